@@ -2,9 +2,38 @@
 #include "server/host/reload.h"
 
 #include "config/config.h"
+#include "config/words.h"
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
+#include "server/identity/cipher_keys.h"
 #include "storage/cluster/rollback.h"
+
+static json_t *keys_by_name(const struct config *s) {
+  json_t *keys = json_object();
+  for (unsigned i = 0; i < s->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &s->encryption.keys[i];
+    json_object_set_new(keys, key->name, json_string(key_fingerprint_of(key->key).hex));
+  }
+  return keys;
+}
+
+/* Adds to "key_problem", which continues a sentence that begins with the host. */
+static void warn_of_undropped(json_t *answer, const char *drop_keys, const json_t *before,
+                              const struct config *s) {
+  json_auto_t *after = keys_by_name(s);
+  for (struct slice word; words_next(&drop_keys, &word);) {
+    char name[CONFIG_NAME_BYTES_MAX + 2];
+    snprintf(name, sizeof name, "%.*s", (int)word.len, (const char *)word.data);
+    const json_t *had = json_object_get(before, name), *has = json_object_get(after, name);
+    if (had && !json_equal(had, has)) continue;
+    const char *others = json_string_value(json_object_get(answer, "key_problem"));
+    json_object_set_new(
+        answer, "key_problem",
+        admin_words("%s%shas dropped nothing for the name %s, because %s", others ? others : "",
+                    others ? "; it " : "", name,
+                    has ? "that key is still in its configuration" : "it has no such key"));
+  }
+}
 
 _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
   char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";
@@ -13,6 +42,7 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400, "the parameter drop_keys is a comma-separated list of key names");
   struct reload *reload = w->host->fronts.reload;
+  json_auto_t *keys_before = keys_by_name(w->config);
   json_auto_t *answer =
       reload ? reload_request(reload, drop_keys, admin_param_is_true(req, "force")) : NULL;
   if (!answer) return admin_error(503, ERR_SHUTDOWN);
@@ -21,6 +51,7 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
     return admin_message(409, "the old configuration stays: %s; after a fix, repeat `kofn reload`",
                          refusal);
   json_object_set_new(answer, "host", json_string(w->objects.map->hosts[w->objects.map->self].id));
+  warn_of_undropped(answer, drop_keys, keys_before, w->config);
   json_t *refused = json_array();
   for (unsigned i = 0; i < w->config->server.tls_count; i++) {
     const struct tls_cert_state state = admin_certificate(w, i);

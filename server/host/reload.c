@@ -130,8 +130,7 @@ json_t *reload_expected_items(const struct config *s, const json_t *summary) {
   return NULL;
 }
 
-/* Returns NULL if the host does not answer, and JSON's null if it has no summary. */
-static _waits_ json_t *summary_ask(struct worker *w, unsigned host, uint64_t timeout_ms) {
+_waits_ json_t *reload_ask_summary(struct worker *w, unsigned host, uint64_t timeout_ms) {
   _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
   if (cluster_control(w->host->cluster, w->peer_hosts[host], drive_reports_request(), timeout_ms,
                       &report) < 0)
@@ -146,7 +145,7 @@ _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const
     if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
         w->objects.map->hosts[h].gone)
       continue;
-    json_auto_t *summary = summary_ask(w, h, timeout_ms);
+    json_auto_t *summary = reload_ask_summary(w, h, timeout_ms);
     json_auto_t *expected = reload_expected_items(w->config, summary);
     if (!fingerprints_same_item(expected, json_object_get(summary, "items"), kind, name))
       return (int)h;
@@ -161,7 +160,7 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints)
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
     if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h])) return false;
-    json_auto_t *summary = summary_ask(w, h, w->objects.peer_timeout_ms);
+    json_auto_t *summary = reload_ask_summary(w, h, w->objects.peer_timeout_ms);
     json_t *told = json_object_get(json_object_get(summary, "keys"), "fingerprints");
     if (json_object_update(fingerprints, told) < 0) return false;
   }
@@ -175,7 +174,7 @@ static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     const struct peer_host *peer = w->peer_hosts[h];
     if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
-      json_array_append_new(summaries, summary_ask(w, h, ASK_MS));
+      json_array_append_new(summaries, reload_ask_summary(w, h, ASK_MS));
   }
   return restart_judge_keys(w->config, summaries);
 }
@@ -329,7 +328,7 @@ static _waits_ int cluster_secret_advance(struct reload *r, struct worker *w) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     const struct peer_host *peer = w->peer_hosts[h];
     if (!peer || peer_host_away(peer) || w->objects.map->hosts[h].gone) continue;
-    json_t *summary = summary_ask(w, h, ASK_MS);
+    json_t *summary = reload_ask_summary(w, h, ASK_MS);
     if (json_is_null(summary) || json_array_append_new(summaries, summary) < 0) return 0;
   }
   if (!rotation_step(&r->rotation, w, summaries)) return 0;
@@ -561,6 +560,7 @@ void reload_attach(struct reload *r, struct host *h) {
   r->keeper.s3 = &h->workers[0].s3;
   r->keeper.ask_hosts = keeper_ask_hosts;
   r->keeper.poll_hosts = keeper_poll_hosts;
+  r->keeper.find_holder = restart_find_key_holder;
   r->key_chosen = h->config->encryption.key_count < 2;
   r->keeper.config_behind = !r->key_chosen; /* Requests wait for the first check. */
   r->urls_compared = r->urls_stored = h->config->remote_count == 0;

@@ -50,6 +50,7 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   second_secret   fingerprint_secret of the other secret that it accepts
  *   users           fingerprints_users
  *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
+ *   keeps_secret    whether its file has the secret in use as the second one
  *   admin_open      whether its admin port answers other machines without credentials
  *   default_password  whether a configured user has the default password of an image
  *   rollback        whether it has KOFN_ROLLBACK_TO
@@ -64,6 +65,8 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  * This returns the `items` that `summary` would have with the configuration `s`, or NULL if the
  * other host has told nothing that can be compared. */
 json_t *reload_expected_items(const struct config *s, const json_t *summary);
+/* Returns NULL if the host does not answer, and JSON's null if it has no summary. */
+_waits_ json_t *reload_ask_summary(struct worker *w, unsigned host, uint64_t timeout_ms);
 /* Returns the first host that does not report this host's item of that kind (fingerprint.h) and
  * name, or -1. An offline host does not count, because it reads its file when it starts. */
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,

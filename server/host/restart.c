@@ -5,8 +5,10 @@
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
 #include "server/identity/users_record.h"
+#include "server/keys/retire.h"
 
 #define CONNECT_MS 2000
+#define ASK_MS 2000
 #define POLL_MS 5
 #define URLS_PREFIX "remotes/" /* and the host's id, in users_set: {NAME: URL} */
 
@@ -38,6 +40,72 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
     poll.has_keyless_host |= !has_any;
   }
   return poll;
+}
+
+static bool is_connected(const struct worker *w, unsigned host) {
+  return w->peer_hosts[host] && peer_host_connected(w->peer_hosts[host]) &&
+         !w->objects.map->hosts[host].gone;
+}
+
+/* Returns the fingerprints of another host's keys, or NULL if it does not tell them. */
+static _waits_ json_t *keys_ask(struct worker *w, unsigned host) {
+  json_auto_t *summary = is_connected(w, host) ? reload_ask_summary(w, host, ASK_MS) : NULL;
+  return json_incref(json_object_get(json_object_get(summary, "keys"), "fingerprints"));
+}
+
+_waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k) {
+  struct worker *w = container_of(k->s3, struct worker, s3);
+  struct plaintext_rule rule = {PLAINTEXT_KEY_LOST};
+  restart_await_hosts(w);
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
+    json_auto_t *held = keys_ask(w, h);
+    bool holds = false;
+    for (unsigned i = 0; i < k->record.count; i++)
+      holds |= json_object_get(held, k->record.entries[i].fingerprint.hex) != NULL;
+    if (held && !holds) continue;
+    rule.finding = holds ? PLAINTEXT_KEY_ELSEWHERE : PLAINTEXT_HOST_SILENT;
+    snprintf(rule.host, sizeof rule.host, "%s", w->objects.map->hosts[h].id);
+    if (holds) break;
+  }
+  return rule;
+}
+
+/* A start takes the secrets of the file at once, which is the step that a rotation waits with. */
+static _waits_ bool secret_would_be_refused(struct worker *w) {
+  json_auto_t *own = reload_ask_summary(w, w->objects.map->self, ASK_MS);
+  if (!json_is_true(json_object_get(own, "waiting_secret"))) return false;
+  if (!json_is_true(json_object_get(own, "keeps_secret"))) return true;
+  /* Older releases do not tell their second secret, so beside them only restarts can go on. */
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    json_auto_t *summary = is_connected(w, h) ? reload_ask_summary(w, h, ASK_MS) : NULL;
+    if (summary && !json_object_get(summary, "second_secret")) return false;
+  }
+  return true;
+}
+
+static bool holds_all(const json_t *held, const struct config *s) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (!json_object_get(held, key_fingerprint_of(s->encryption.keys[i].key).hex)) return false;
+  return true;
+}
+
+_waits_ json_t *restart_obstacle(struct worker *w) {
+  if (secret_would_be_refused(w))
+    return alloc_checked(json_string(
+        "the other hosts would refuse this one after a restart, because its change of the cluster "
+        "secret is unfinished; give all hosts the new secret, and run `kofn reload` on each"));
+  if (object_layer_level(&w->objects) < LEVEL_SECRETS) return NULL;
+  json_auto_t *held = json_object();
+  bool alone = true;
+  for (unsigned h = 0; h < w->objects.map->host_count && !holds_all(held, w->config); h++) {
+    alone &= !is_connected(w, h);
+    json_auto_t *told = keys_ask(w, h);
+    if (told) json_object_update(held, told);
+  }
+  struct key_message why;
+  if (alone || holds_all(held, w->config) || key_stop_check(&w->s3, held, &why) == 0) return NULL;
+  return alloc_checked(json_string_nocheck(why.text));
 }
 
 struct stored_urls {

@@ -10,6 +10,11 @@
 _waits_ void restart_await_hosts(const struct worker *w);
 /* `summaries` lists those of other hosts (reload.h), with a null for a release that has none. */
 struct key_poll restart_judge_keys(const struct config *s, const json_t *summaries);
+/* The `find_holder` of a worker's keeper. */
+_waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k);
+/* Returns why this host's cluster secret or encryption keys forbid a stop now, or NULL. Any worker
+ * may ask. */
+_waits_ json_t *restart_obstacle(struct worker *w);
 
 /* Appends the names of the remotes whose URL is not the one that this host has stored. Each host
  * has its own document, because a host that still has the old URL may run an earlier scan. */

@@ -179,9 +179,10 @@ void rotation_close(struct rotation *r) {
 json_t *rotation_summary(const struct rotation *r, const struct config *s,
                          const struct users *users) {
   const struct hello_secrets now = secrets_of(s);
-  return json_pack("{s:o, s:o, s:b}", "second_secret", fingerprint_secret(now.second_secret),
+  return json_pack("{s:o, s:o, s:b, s:b}", "second_secret", fingerprint_secret(now.second_secret),
                    "users", fingerprints_users(s, users, now.secret), "waiting_secret",
-                   rotation_is_pending(r, s));
+                   rotation_is_pending(r, s), "keeps_secret",
+                   slice_eq(now.secret, secrets_wanted(r, s).second_secret));
 }
 
 void rotation_differences(const struct worker *w, const json_t *summary, json_t *labels) {

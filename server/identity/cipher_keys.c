@@ -33,8 +33,9 @@ static struct {
     enum key_verdict verdict;
   } checked[CONFIG_CIPHER_KEYS_MAX];
   unsigned checked_count;
-  char seen_name[CONFIG_NAME_BYTES_MAX + 1]; /* These two are under checked_lock too. */
+  char seen_name[CONFIG_NAME_BYTES_MAX + 1]; /* These three are under checked_lock too. */
   struct key_fingerprint seen;
+  struct plaintext_rule plaintext;
 
   struct moved_key moved[CIPHER_KEYS_KNOWN_MAX]; /* only appended to, so readers need no lock */
   _Atomic unsigned moved_count;
@@ -98,14 +99,32 @@ static enum key_verdict current_verdict(const struct config *s) {
   return cipher_key_verdict(s->encryption.keys[s->encryption.default_key].key);
 }
 
-_waits_ int cipher_keys_await_current(const struct config *s) {
-  const bool in_doubt = current_verdict(s) == KEY_UNCHECKED || table.pending;
-  const uint64_t ticket = in_doubt ? cipher_keys_request_check() : 0;
+/* Returns whether a new check has ended in time. */
+static _waits_ bool check_await(void) {
+  const uint64_t ticket = cipher_keys_request_check();
   for (unsigned i = 0; i < POLLS_MAX && !cipher_keys_checked(ticket); i++)
     if (fiber_sleep(POLL_MS) < 0) break;
+  return cipher_keys_checked(ticket);
+}
+
+_waits_ int cipher_keys_await_current(const struct config *s) {
+  if (current_verdict(s) == KEY_UNCHECKED || table.pending) check_await();
   const enum key_verdict verdict = current_verdict(s);
   if (verdict == KEY_ACCEPTED) return 0;
   return verdict == KEY_CHANGED ? ERR_REFUSED : ERR_UNAVAILABLE;
+}
+
+static struct plaintext_rule plaintext_rule_get(void) {
+  pthread_mutex_lock(&checked_lock);
+  const struct plaintext_rule rule = table.plaintext;
+  pthread_mutex_unlock(&checked_lock);
+  return rule;
+}
+
+_waits_ struct plaintext_rule cipher_keys_await_plaintext_rule(void) {
+  if (!table.wake || plaintext_rule_get().finding == PLAINTEXT_USUAL)
+    return (struct plaintext_rule){PLAINTEXT_USUAL};
+  return check_await() ? plaintext_rule_get() : (struct plaintext_rule){PLAINTEXT_UNCHECKED};
 }
 
 void cipher_keys_report_lack(void) {
@@ -161,6 +180,12 @@ void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *ve
 
 void cipher_keys_set_pending(bool pending) {
   table.pending = pending;
+}
+
+void cipher_keys_set_plaintext_rule(struct plaintext_rule rule) {
+  pthread_mutex_lock(&checked_lock);
+  table.plaintext = rule;
+  pthread_mutex_unlock(&checked_lock);
 }
 
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]) {

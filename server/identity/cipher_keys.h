@@ -44,6 +44,20 @@ void cipher_keys_report_lack(void);
 /* Tells it which key stored data has named. Only the last report is kept. */
 void cipher_keys_report_seen(struct slice name, struct slice fingerprint);
 
+/* Whether a host without any key may store a secret. */
+struct plaintext_rule {
+  enum {
+    PLAINTEXT_UNCHECKED,
+    PLAINTEXT_USUAL,         /* The cluster does not encrypt its secrets. */
+    PLAINTEXT_KEY_LOST,      /* It does, but no host has a key. */
+    PLAINTEXT_KEY_ELSEWHERE, /* `host` has one. */
+    PLAINTEXT_HOST_SILENT,   /* `host` may have one. */
+  } finding;
+  char host[CONFIG_NAME_BYTES_MAX + 1];
+};
+/* Waits for a new check, unless the last one has found PLAINTEXT_USUAL. */
+_waits_ struct plaintext_rule cipher_keys_await_plaintext_rule(void);
+
 /* ---- for the keeper ---- */
 
 /* From now on a key needs a verdict. Any thread may call `wake`. Call this before they start. */
@@ -53,6 +67,7 @@ void cipher_keys_close(void);
 /* `verdicts` has one for each key of `s`. KEY_UNCHECKED keeps the key's present verdict. */
 void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *verdicts);
 void cipher_keys_set_pending(bool pending);
+void cipher_keys_set_plaintext_rule(struct plaintext_rule rule);
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns the newest ticket, which the keeper passes to cipher_keys_end_check after its check. */
 uint64_t cipher_keys_last_ticket(void);

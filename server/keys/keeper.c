@@ -275,6 +275,12 @@ static void check_conclude(struct key_keeper *k, int err) {
   k->summary_changed(k);
 }
 
+static _waits_ struct plaintext_rule plaintext_judge(struct key_keeper *k, int err) {
+  if (k->record.in_force && !k->s3->config->encryption.key_count) return k->find_holder(k);
+  const bool usual = (err == 0 || k->has_checked) && !k->record.in_force;
+  return (struct plaintext_rule){usual ? PLAINTEXT_USUAL : PLAINTEXT_UNCHECKED};
+}
+
 static _waits_ void checker_main(void *arg) {
   struct key_keeper *k = arg;
   uint64_t ticket;
@@ -285,6 +291,7 @@ static _waits_ void checker_main(void *arg) {
     k->level = object_layer_level(k->s3->objects);
     for (unsigned i = 0; i < RACES_MAX && (err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME); i++)
       err = record_check(k);
+    cipher_keys_set_plaintext_rule(plaintext_judge(k, err));
     if (!fiber_cancelled()) check_conclude(k, err);
     cipher_keys_end_check(ticket);
     fiber_cond_broadcast(&k->progress);

@@ -38,6 +38,8 @@ struct key_keeper {
   bool (*ask_hosts)(struct key_keeper *k, json_t *fingerprints);
   /* It waits, and the result is about the keys that the host has on return. */
   struct key_poll (*poll_hosts)(struct key_keeper *k);
+  /* It waits, and looks for another host that has a key of `record`. */
+  struct plaintext_rule (*find_holder)(struct key_keeper *k);
   void (*summary_changed)(struct key_keeper *k);
 
   struct known_keys record; /* as of the last check */

@@ -5,6 +5,7 @@
 
 #define RACES_MAX 8
 #define COUNT_MS 20000 /* A short count comes first, because it finds most needs. */
+#define STOP_COUNT_MS 2000
 
 #define REFUSE(why, ...) (snprintf((why)->text, sizeof(why)->text, __VA_ARGS__), ERR_REFUSED)
 
@@ -139,4 +140,44 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
   return REFUSE(why,
                 "the count of what needs the key was interrupted; after "
                 "`kofn encryption move`, none is needed");
+}
+
+/* Returns whether `held` has this key, or one to which it has been moved. */
+static bool is_held(const struct known_keys *r, const json_t *held, const char *fingerprint) {
+  for (unsigned depth = 0; depth <= r->count; depth++) {
+    if (json_object_get(held, fingerprint)) return true;
+    const struct key_entry *e = known_keys_find(r, fingerprint, NULL);
+    if (!e) break;
+    fingerprint = e->wrapper.hex;
+  }
+  return false;
+}
+
+_waits_ int key_stop_check(struct s3 *s3, const json_t *held, struct key_message *why) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  _cleanup_(key_count_free) struct key_count *c = NULL;
+  _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
+  const int err = known_keys_read(s3->objects, &doc, r);
+  if (err < 0) return REFUSE(why, "the record of the keys cannot be read: %s", err_words(err));
+  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
+    const char *fingerprint = e->fingerprint.hex;
+    if (!known_keys_opens(r, s3->config, fingerprint) || is_held(r, held, fingerprint)) continue;
+    if (!c) {
+      c = xcalloc(1, sizeof *c);
+      c->sample = true;
+      c->deadline_ms = env_now_ms(fiber_env()) + STOP_COUNT_MS;
+      key_count_run(s3, c);
+    }
+    struct key_use use = {0};
+    key_count_add(c, fingerprint, e->name, &use);
+    if (json_object_size(held) == 0) key_count_add(c, NULL, "", &use);
+    const struct key_use_words words = key_use_words(&use);
+    if (words.text[0] || !c->complete)
+      return REFUSE(why,
+                    "no other online host has the encryption key %s, which %s%s; add it there, and "
+                    "run `kofn reload`",
+                    known_keys_outermost(r, e)->name,
+                    words.text[0] ? "is needed by at least " : "may be needed", words.text);
+  }
+  return 0;
 }

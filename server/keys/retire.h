@@ -15,5 +15,8 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
                               struct key_message *why);
 /* Returns whether the cluster has refused this configured key from the start. */
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
+/* Returns ERR_REFUSED if data needs, or may need, a key that only this host has. `held` has the
+ * fingerprints of the other hosts' keys. */
+_waits_ int key_stop_check(struct s3 *s3, const json_t *held, struct key_message *why);
 
 #endif

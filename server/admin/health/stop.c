@@ -3,6 +3,7 @@
  * Every poll begins after the question, so an approval covers all writes that were acknowledged by
  * then. For later writes, a stopping host waits by itself (server/host/handover.c). */
 #include "server/admin/health/health.h"
+#include "server/host/restart.h"
 
 #define SETTLE_MS 2000 /* for writes that are still on their way to their last drive */
 #define AGAIN_MS 100
@@ -31,7 +32,7 @@ static bool has_other_hosts(const struct cluster_map *map) {
   return false;
 }
 
-_waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) {
+static _waits_ enum stop_answer drives_check(struct worker *w, json_t **ret_words) {
   struct object_layer *o = &w->objects;
   const struct cluster_map *map = o->map;
   const uint32_t layout = o->placement->number;
@@ -55,4 +56,13 @@ _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) 
     if (v.finding == STOP_DRIVE_FULL) return STOP_NEEDS_SPACE;
     return v.finding <= STOP_REBALANCING ? STOP_AFTER_HEAL : STOP_REFUSED;
   }
+}
+
+_waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) {
+  const enum stop_answer answer = drives_check(w, ret_words);
+  json_t *obstacle = answer == STOP_APPROVED ? restart_obstacle(w) : NULL;
+  if (!obstacle) return answer;
+  json_decref(*ret_words);
+  *ret_words = obstacle;
+  return STOP_REFUSED;
 }

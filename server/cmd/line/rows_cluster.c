@@ -130,7 +130,8 @@ const struct cmd cmd_rows_cluster[] = {
           "exits 1 if reads or writes need this host because another drive is offline, 3 if a "
           "heal or rebalance must finish first, 4 if another drive is full, and 5 if the other "
           "hosts can never read a pool without it. For a single host, or one that only writes "
-          "always need, it warns and exits 0."},
+          "always need, it warns and exits 0. It also exits 1 if only this host has a needed "
+          "encryption key, or if its change of the cluster secret is unfinished."},
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),

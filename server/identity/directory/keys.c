@@ -7,6 +7,7 @@
  *   callers it becomes a JSON policy that only limits the key to those buckets.
  * - A bucket's policy can name a user by a bare word, which also matches an access key. Users who
  *   manage their own keys therefore cannot choose the access key. */
+#include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/format.h"
 #include "server/identity/cipher_keys.h"
@@ -18,6 +19,7 @@
 #define PAIR_RULE                                                                               \
   "access_key and secret_key: both or none; 3 to 128 printable characters without space : / , " \
   "= and 8 to 256 printable characters"
+#define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
 #define USER_RULE "user: the name of a user"
 
 enum reach { REACH_NONE, REACH_OWN, REACH_USERS, REACH_ALL };
@@ -243,10 +245,32 @@ static bool take_fields(struct txn *t, struct key_record *k) {
          txn_refuse(t, DIRECTORY_INVALID, PAIR_RULE);
 }
 
+/* A host that lacks the keys must not undo the encryption, unless they are lost on all hosts. */
+static _waits_ void plaintext_check(struct txn *t, const char *access_key, json_t *answer) {
+  if (users_config(t->users)->encryption.key_count || object_layer_level(t->o) < LEVEL_SECRETS)
+    return;
+  const struct plaintext_rule rule = cipher_keys_await_plaintext_rule();
+  if (rule.finding == PLAINTEXT_UNCHECKED) {
+    txn_fail(t, ERR_UNAVAILABLE);
+  } else if (rule.finding == PLAINTEXT_KEY_LOST) {
+    log_warn("encryption", "access key %s: " PLAINTEXT_WARNING, access_key);
+    if (!json_object_get(answer, "warnings")) json_object_set_new(answer, "warnings", json_array());
+    txn_append(t, json_object_get(answer, "warnings"), json_string(PLAINTEXT_WARNING));
+  } else if (rule.finding != PLAINTEXT_USUAL) {
+    txn_refuse(
+        t, DIRECTORY_NOT_ALLOWED,
+        "this host has no encryption key for the secret, and host %s %s; add encryption.keys here "
+        "and run `kofn reload`",
+        rule.host,
+        rule.finding == PLAINTEXT_HOST_SILENT ? "may have one but does not answer" : "has one");
+  }
+}
+
 static _waits_ bool key_write(struct txn *t, const char *access_key, struct key_record *k,
                               const char *operation, const char *done, json_t *answer) {
   INVARIANT(txn_is_root(t) || strcmp(k->user, S3_ROOT_NAME) != 0);
   if (t->r.verb == DIRECTORY_CREATE || txn_has(t, "secret_key")) {
+    plaintext_check(t, access_key, answer);
     int err = cipher_keys_await_current(users_config(t->users));
     if (err == ERR_REFUSED)
       txn_refuse(t, DIRECTORY_NOT_ALLOWED,

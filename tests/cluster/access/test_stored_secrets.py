@@ -29,6 +29,10 @@ def rewritten(hosts, name):
     eventually(said, lambda: all(said in host.log_text() for host in hosts))
 
 
+def stop_answer(host):
+    return kofn(host, "ready", "stop", ends=None).stdout.strip()
+
+
 def test_first_key_rotation_and_loss():
     with running("1 host", drives_per_host=1, pool="1+0") as c:
         drives = c.hosts[0].drives
@@ -56,6 +60,7 @@ def test_first_key_rotation_and_loss():
         expect(Temporary(c, sts(c, "AssumeRole", root)).ask("GET", "/plain/k"), 200)
         assert old.key in kofn(c, "catalog", "export")
         assert "INCOMPLETE" in kofn(c, "catalog", "export", "--secrets", ends=1)
+        assert "stored unencrypted" in kofn(c, "key", "create", "root").stderr
         kofn(c, "key", "set", old.key, "--name", "renamed")
         assert "secret_key" not in admin(c, "GET", f"keys?access_key={old.key}&secrets=true")["keys"][0]
         kofn(c, "catalog", "apply", "-", text=f"keys: {{{new.key}: {{user: root, secret_key: {new.secret}}}}}")
@@ -68,21 +73,32 @@ def test_first_key_rotation_and_loss():
 
 
 def test_waits_until_every_host_has_the_key():
-    with running(hosts=2, pool="1+1") as c:
-        n1, n2 = c.hosts
+    with running() as c:
+        n1, n2, n3 = c.hosts
         key = Key(c, "root")
         reload([n1], encryption=keys(c, "first"))
         eventually("the warning", lambda: "a host is offline or lacks that key" in n1.log_text())
         expect(key.ask("GET", "/", host=n2), 200)
         expect(Key(c, "root").ask("GET", "/", host=n2), 200)
-        reload([n2], encryption=keys(c, "first"))
+        assert "unencrypted" not in kofn(n2, "key", "create", "root")
+        eventually("nothing needs the key yet", lambda: stop_answer(n1) == "ready")
+        reload([n2, n3], encryption=keys(c, "first"))
         late = Key(c, "root")
         rewritten([n2], "first")
         expect(key.ask("GET", "/", host=n1), 200)
         write(n2)  # A host that loses its keys does not bring plaintext back.
+        write(n3)
         c.stop()
         c.start()
         last = Key(c, "root")
+        assert "host n1 has one" in kofn(n2, "key", "create", "root", ends=1)
+        eventually("the refusal", lambda: "has the encryption key first" in stop_answer(n1))
+        reload([n3], encryption=keys(c, "first"))
+        eventually("another host has the key", lambda: stop_answer(n1) == "ready")
+        reload([n3, n1], "--drop-key", "first", "--force")
+        assert "stored unencrypted" in kofn(n2, "key", "create", "root").stderr
+        n1.kill()
+        assert "host n1 may have one" in kofn(n2, "key", "create", "root", ends=1)
         c.stop()
         assert holds(n1.dir, last.key) and not holds(n1.dir, late.secret) and not holds(n1.dir, last.secret)
 

@@ -346,7 +346,11 @@ def test_drop_counts_past_the_sample():
             expect(c.request("POST", "/box?delete", body, headers=md5), 200)
         assert "a is needed by 1 version;" in reload(c.hosts, "--drop-key", "a", ends=1)
         expect(c.request("DELETE", "/box/last?versionId=null"), 204)
-        assert "removed: encryption key a" in reload(c.hosts, "--drop-key", "a")
+        said = reload(c.hosts, "--drop-key", "a", "--drop-key", "nope", encryption=keys(c, "a"))
+        assert "dropped nothing for the name a, because that key is still" in said
+        assert "dropped nothing for the name nope, because it has no such key" in said
+        said = reload(c.hosts, "--drop-key", "a")
+        assert "removed: encryption key a" in said and "dropped nothing" not in said
 
 
 def test_incomplete_count():
@@ -475,6 +479,8 @@ def test_cluster_secret(work):
         for host in (n1, n2):
             said = kofn(host, "reload")
             assert "changed: cluster.secret" in said and "stays valid" in said and "restart" not in said
+        eventually("n3 may stop", lambda: kofn(n3, "ready", "stop", ends=None).stdout == "ready\n")
+        eventually("n1 may not", lambda: "cluster secret is unfinished" in kofn(n1, "ready", "stop", ends=None))
         assert "n2 keeps the old cluster secret" in warnings(n3)
         assert configuration(n1)["differs"] == {"n2": [], "n3": ["the accepted cluster secrets"]}
         assert statuses(key.ask) == {200}
@@ -492,6 +498,7 @@ def test_cluster_secret(work):
         slow.send(b"x")
         assert slow.getresponse().status == 200
         assert statuses(key.ask) == {400} and statuses(temporary_key(c).ask, host=2) == {200}
+        eventually("n1 may stop", lambda: kofn(n1, "ready", "stop", ends=None).stdout == "ready\n")
 
         n3.kill(signal.SIGTERM)
         n3.start({"KOFN_CLUSTER_SECRET": old})

@@ -58,6 +58,7 @@ def secret(c):
         for host in c.hosts:
             edit(host.config, host.config.read_text().splitlines()[0],
                  f"cluster: {{name: test, encrypt: on, {fields}}}")
+            assert "secret" not in kofn(host, "ready", "stop", ends=None)
             restart(host)
             all_see(c.hosts)
             page = expect(c.request("GET", "/bucket?list-type=2&max-keys=1", host=host), 200).body.decode()
