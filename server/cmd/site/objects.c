@@ -131,7 +131,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   /* At another store, a plain rule does not record that an ACL has been revoked. */
   v->defaults.rights &= store.traits.kofn ? store.traits.history : flag_of(source, "only_backup");
   /* A repair knows only today's rules. Without a point, such a rule may have run at that time. */
-  if (!store.traits.kofn && r->at_ms && !cut_ms && !(r, source))
+  if (!store.traits.kofn && r->at_ms && !cut_ms && !restore_fills(r, source))
     v->defaults.rights = false;
   v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
   v->defaults.at_ms = v->history.at_ms;
