@@ -258,9 +258,10 @@ static _waits_ int survey_bucket(struct users *users, const struct bucket_info *
 _waits_ bool tombstones_survey(struct users *users) {
   struct object_layer *o = users_layer(users);
   json_auto_t *due = NULL;
-  uint64_t before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
+  uint64_t before_ms = env_wall_ms(o->env);
+  unsurveyed_before_ms = before_ms;
   while (object_layer_level(o) < LEVEL_SECRETS) {
-    before_ms = unsurveyed_before_ms = env_wall_ms(o->env);
+    unsurveyed_before_ms = before_ms = env_wall_ms(o->env);
     if (fiber_sleep(SURVEY_RETRY_MS) < 0) return false;
   }
   for (unsigned passes = 0;;) {

@@ -188,7 +188,7 @@ def test_rights_and_tags_at_another_store(work):
         kofn(c, "replicate", "add", "--all", "backup", "--force")
         hers = {"x-kofn-import-time": "2024-05-01T12:00:00Z", "x-kofn-import-rights": "ab" * 32 + ";"}
         full = public | {"x-amz-meta-full": "m" * 1980}
-        for key, headers in zip(keys, (public, public, public, {"x-amz-tagging": "t=0"}, hers, full)):
+        for key, headers in zip(keys, (public, public, public, {"x-amz-tagging": "t=0"}, hers, full), strict=True):
             expect(c.put("docs", key, "x", headers=headers), 200)
         first, then = state(c), copied(c)
         for key in ("revoked", "full"):
