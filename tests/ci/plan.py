@@ -13,9 +13,9 @@ from typing import NamedTuple
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "released"))
 import history
 
-# A commit of main that has passed CI. A change whose base is unknown cannot have begun before it. If it is old, such a
-# change only gets more suites than it needs.
-LANDED = "b29d8fca"
+# A commit of main up to which each change has passed the suites without `guard` that it touches. If it is old, a change
+# whose base is unknown only gets more suites than it needs.
+LANDED = "80dcc2b0"
 
 
 class Suite(NamedTuple):
