@@ -22,7 +22,7 @@ struct state {
   const char *cause;    /* what a target says that refuses many objects, or NULL */
 };
 
-/* Takes in a target or a catalog. A refusal from before the command may have been mended since. */
+/* Takes in a target or a catalog. A refusal from before the command may have been fixed since. */
 static void standing_add(struct state *s, const json_t *copy, long long began_ms,
                          long long goal_ms) {
   const long long refused_ms = number_of(copy, "refused_ms");
