@@ -44,7 +44,7 @@ def slow(folder, paths):
 SUITES = (
     slow("access", "server/access/ server/identity/ server/s3/ server/admin/ server/minio/admin/ server/console/ "
          "server/throttle/ server/http/ server/fetch/ server/cmd/access/ server/catalog/ storage/object/doc/ "
-         "config/ server/cmd/mc/"),
+         "config/ server/cmd/mc/ server/keys/"),
     slow("commands", "server/cmd/ server/admin/ server/catalog/ server/import/ server/copy/ server/minio/ "
          "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
          f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "
@@ -53,8 +53,8 @@ SUITES = (
     slow("faults", "storage/ codec/ config/ server/s3/ server/http/ server/admin/ server/lifecycle/"),
     slow("heal", "storage/ codec/ server/admin/ server/cmd/"),
     slow("host", "server/start/ server/cmd/ server/minio/ server/import/ server/copy/ server/http/ server/tls/ "
-         "server/admin/ server/identity/ storage/ codec/ config/ docker/minio/"),
-    slow("lost", "storage/ codec/ server/rescue/ server/admin/ server/cmd/"),
+         "server/admin/ server/identity/ server/keys/ storage/ codec/ config/ docker/minio/"),
+    slow("lost", "storage/ codec/ server/rescue/ server/keys/ server/admin/ server/cmd/"),
     slow("members", "storage/ config/ server/admin/ server/cmd/ server/start/"),
     slow("moves", f"{OBJECTS} storage/maintain/ storage/cluster/ storage/drive/rules/ storage/drive/maintain/ "
          "storage/drive/index/ server/admin/bucket/ server/cmd/bucket/ server/s3/"),
@@ -68,7 +68,8 @@ SUITES = (
     slow("s3", f"{OBJECTS} storage/drive/rules/ storage/drive/index/ codec/ server/s3/ server/http/ server/xml/ "
          "server/access/ server/lifecycle/"),
     Suite("slow-manual", f"tests/manual/ {CTEST} {TOOLS} server/cmd/ server/admin/ server/start/ server/rescue/ "
-          "storage/cluster/ storage/maintain/ config/ docs/start/ docs/deploy/ docs/use/ docs/run/ docs/recover/"),
+          "server/keys/ storage/cluster/ storage/maintain/ config/ docs/start/ docs/deploy/ docs/use/ docs/run/ "
+          "docs/recover/"),
     Suite("slow-sim", f"tests/sim tests/sites/ {CTEST} {PRODUCT}"),
     Suite("slow-unit", f"tests/unit/ {CTEST} {PRODUCT}"),
     Suite("dist", guard=False),
