@@ -1,7 +1,7 @@
 """plan.py: chooses the heavy suites that `.ci/run` runs for a change. That script has the commands of each suite.
 
   plan.py base [COMMIT]   prints the commit that the change starts from, or nothing if it is unknown
-  plan.py release         prints the last release's commit, or nothing if the clone lacks it
+  plan.py lint BASE       prints the arguments of `./run lint`; BASE may be empty
   plan.py names           prints all suites, in the order in which they should start
   plan.py choose BASE     prints `run NAME REASON` or `skip NAME REASON` for each suite; BASE may be empty
 """
@@ -13,9 +13,9 @@ from typing import NamedTuple
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "released"))
 import history
 
-# A commit of main up to which each change has passed the suites without `guard` that it touches. If it is old, a change
-# whose base is unknown only gets more suites than it needs.
-LANDED = "80dcc2b0"
+# A commit of main up to which each change has passed clang-tidy, and the suites without `guard` that it touches. If it
+# is old, a change whose base is unknown only gets more checks than it needs.
+LANDED = "66005474"
 
 
 class Suite(NamedTuple):
@@ -142,12 +142,19 @@ def choose(base):
     return {suite: "the clone has too little history" for suite in SUITES if suite.paths}
 
 
+def lint_scope(base):
+    if base:
+        return f"--since {base}"
+    landed, release = fork_point(LANDED), fork_point(list(history.RELEASES)[-1])
+    return f"--since {landed} --new-since {release}" if landed and release else "--all"
+
+
 def main():
     match sys.argv[1:]:
         case ["base", *given]:
             print(base_commit(*given))
-        case ["release"]:
-            print(fork_point(list(history.RELEASES)[-1]))
+        case ["lint", base]:
+            print(lint_scope(base))
         case ["names"]:
             print(*(suite.name for suite in SUITES))
         case ["choose", base]:

@@ -129,7 +129,7 @@ def test_an_unknown_base(clone):
     clone.commit("LICENSE")
     assert clone.touched() == HEAVY - {"containers", "packages", "compilers", "fresh"}
     assert "the base of the change is unknown" in clone.ci()
-    assert f"run lint --since {release}\n" in clone.calls.read_text()
+    assert f"run lint --since {release} --new-since {release}\n" in clone.calls.read_text()
 
 
 def test_a_landing_accounts_for_every_suite(clone):
