@@ -112,12 +112,12 @@ class Sites:
             took.append(1000 * (time.monotonic() - begin))
         self.turn.record("a change arrives on an idle line, at worst", max(took), "ms", self.network.round_trip_ms / 2)
 
-    def backlog(self, size: int, keys: int) -> tuple[float, float]:
+    def backlog(self, prefix: str, size: int, keys: int) -> tuple[float, float]:
         """Returns objects a second, and the share of the line's bytes that are those of objects."""
         self.command("replicate", "wait")
         before, received = self.copied(), self.network.traffic(2)[0]
         os.kill(self.far.pids()[0], signal.SIGSTOP)
-        self.turn.send(self.near, "PUT", size, min(keys, 16), f"backlog{size}-", keys)
+        self.turn.send(self.near, "PUT", size, min(keys, 16), prefix, keys)
         os.kill(self.far.pids()[0], signal.SIGCONT)
         samples: list[tuple[float, int, int]] = []
         while not samples or samples[-1][1] < keys:
@@ -165,11 +165,13 @@ class Sites:
         if turn.wants("copy-idle"):
             self.idle()
         if turn.wants("copy-large"):
-            rate, share = self.backlog(32 * MIB, max(1, round(3 * scale)))
+            rate, share = self.backlog("large-", 32 * MIB, max(1, round(3 * scale)))
             turn.record("objects of 32 MiB", rate * 32 * MIB, BYTES_S, line, {"on the line, for a byte": 1 / share})
         if turn.wants("copy-small"):
-            rate, share = self.backlog(SMALL, round(4000 * scale))
-            turn.record("objects of 4 KiB", rate, PER_S, line / SMALL, {"on the line, for a byte": 1 / share})
+            # The load always sends the same pattern, so one byte less gives an overwrite another ETag.
+            for what, size in ("objects", SMALL), ("overwrites", SMALL - 1):
+                rate, share = self.backlog("small-", size, round(4000 * scale))
+                turn.record(f"{what} of 4 KiB", rate, PER_S, line / size, {"on the line, for a byte": 1 / share})
         if turn.wants("copy-clients"):
             self.clients()
 
