@@ -1,4 +1,4 @@
-"""test_import_minio.py: `kofn import` from a real MinIO, by the commands of docs/deploy/import.md.
+"""test_import_minio.py: `kofn import` from a real MinIO, by the commands of docs/deploy/from-minio.md.
 
   fill MinIO -> a kofn without keys refuses -> plan -> import, while the importer and a host are killed
   -> boto3 walks both sides -> MinIO changes -> the last run -> verify -> spoil a byte, a tag and a lock -> users"""
@@ -34,6 +34,7 @@ boto3 = pytest.importorskip("boto3")
 botocore = pytest.importorskip("botocore")
 
 PAGE = pathlib.Path(__file__).parents[3] / "docs/deploy/import.md"
+GUIDE = PAGE.with_name("from-minio.md")
 MIB = 1 << 20
 SECRET = "a secret for this test"
 ODD_KEYS = ["a b+c&d=e?f#g%41", "größe/日本語/🙂", "dir/", "x" * 200 + "/" + "y" * 200, "quote\"'<>",
@@ -225,7 +226,8 @@ class Importer:
     def __init__(self, c, work):
         self.c = c
         self.env = {"KOFN_IMPORT_ACCESS_KEY": ROOT[0], "KOFN_IMPORT_SECRET_KEY": ROOT[1], "HOME": str(work)}
-        lines = re.findall(r"^kofn (import --from .*)$", PAGE.read_text().replace("http://minio:9000", Minio.url), re.M)
+        text = GUIDE.read_text() + PAGE.read_text()
+        lines = re.findall(r"^kofn (import --from .*)$", text.replace("http://minio:9000", Minio.url), re.M)
         self.plan, self.copy, self.last, self.verify, self.verify_bytes = map(str.split, lines)
 
     def run(self, words, ends=0):

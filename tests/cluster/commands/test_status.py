@@ -49,13 +49,13 @@ def test_healthy(c):
 
 
 def test_pulled_disk(c):
-    """Any host says why the drive is down, in the words of the README, and its advice mends the cluster."""
+    """Any host says why the drive is down, in the words of the manual, and its advice mends the cluster."""
     kofn(c, "heal", "bandwidth", "0")
     disk = c.hosts[2].drives[0]
     disk.rename(disk.with_name("shelf"))
-    shown = re.search(r"(?m)^  state: DEGRADED.*\n.*\n.*\n", (SOURCE / "README.md").read_text())[0]
+    shown = re.search(r"(?m)^  state: DEGRADED.*\n.*\n.*\n", (SOURCE / "docs/run/status.md").read_text())[0]
     for host in (2, 0):
-        text = glance(c, "^" + re.escape(re.sub(r"local/[\w/-]+", "n3/d1", shown)), host)
+        text = glance(c, "^" + re.escape(re.sub(r"n3/[\w/-]+", "n3/d1", shown)), host)
         assert re.search(r"n3/d1 +DOWN\n +its directory is empty or gone", text), text
     check(c, 1, "WARNING: degraded; drive n3/d1 is down")
     says(c, "taken out of service", "status", "--verbose")
