@@ -80,17 +80,19 @@ networkPolicy:
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 
 disruptionBudget:
-  enabled: true # Allows evictions only as long as every pool keeps its write quorum.
+  enabled: true # Allows evictions only while every pool keeps its write quorum: 1 of 6 pods at 4+2, 3 of 12 at 8+4.
 
 # Graceful shutdown. A terminating pod keeps serving through these steps; `helm uninstall` skips the first three.
+# A pod without a read quorum waits neither for other pods nor for a heal.
+# When a wait runs out, the pod stops anyway, and reads and writes can fail until it is back.
 stop:
-  # The longest wait while other pods are offline and the write quorum needs this one.
+  # The longest wait while this pod is needed because another is offline or has a full drive.
   # 0 also turns off the check for offline pods in `helm upgrade`.
   awaySeconds: 86400
   # A delay in which all pods learn the new address of the pod that restarted last, and Services remove this pod.
-  # Keep it 10 seconds above the TTL of the cluster's DNS.
+  # Keep it 10 seconds above the TTL of the cluster's DNS, which is usually 30.
   settleSeconds: 40
-  healSeconds: 600 # The longest wait for a heal, a rebalance, or space on another pod's full drive.
+  healSeconds: 600 # The longest wait for a heal or a rebalance. Raise it if yours take longer.
   drainSeconds: 5 # A last delay before SIGTERM.
   graceSeconds: 30 # The time for requests in flight after SIGTERM.
 

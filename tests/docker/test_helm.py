@@ -237,11 +237,11 @@ def check_stop_hook(work):
     assert (work / "asked").exists(), "the hook has not asked whether the pod may stop"
     say("one failed probe does not end the wait of a pod that is deleted")
     # Each sleep takes 100 s of this clock.
-    for answer, seconds in {0: 0, 1: 86400, 2: 0, 3: 600, 4: 600, 5: 0}.items():
+    for answer, seconds in {0: 0, 1: 86400, 2: 0, 3: 600, 4: 86900, 5: 0}.items():
         fakes = f"""t=0; date() {{ echo $t; }}; sleep() {{ t=$((t + 100 * $1)); }}
                     kofn() {{ case $2 in uninstall) false ;; stop) return {answer} ;; esac; }}\n"""
         assert int(run(*shell, f"{fakes}{hook}\necho $t").stdout) == seconds, answer
-    say("a pod waits stop.awaySeconds for an offline drive, and stop.healSeconds for a heal or a full drive")
+    say("a pod waits stop.awaySeconds for an offline or full drive, and stop.healSeconds for a heal")
 
 
 def first_start(cluster):
