@@ -47,8 +47,8 @@ SUITES = (
          "config/ server/cmd/mc/ server/keys/"),
     slow("commands", "server/cmd/ server/admin/ server/catalog/ server/import/ server/copy/ server/minio/ "
          "server/identity/ server/bench/ server/start/ storage/cluster/ storage/maintain/ codec/minio/ codec/zip/ "
-         f"config/ tests/bench/ {PAGES} README.md docs/run/status.md docs/deploy/import docs/use/catalog.md "
-         "docs/reference/performance.md"),
+         f"config/ tests/bench/ {PAGES} docs/run/status.md docs/deploy/import docs/use/catalog.md "
+         "docs/deploy/from-minio.md docs/reference/performance.md"),
     slow("drives", "storage/ codec/ config/ server/s3/ server/admin/ server/lifecycle/"),
     slow("faults", "storage/ codec/ config/ server/s3/ server/http/ server/admin/ server/lifecycle/"),
     slow("heal", "storage/ codec/ server/admin/ server/cmd/"),

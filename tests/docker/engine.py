@@ -22,7 +22,7 @@ WAIT_S = 120
 APT_TIMEOUT_S = 1800  # with the wait for another suite that installs
 ENGINE_START_TIMEOUT_S = 60
 ENGINE_TRACES = ("/run/docker", "/run/containerd")  # folders that dockerd makes wherever it is told to work
-PROJECTS = ("kofn", "kofn-six")  # what the manual calls its clusters
+PROJECTS = ("kofn", "kofn-six", "kofn-trial")  # what the manual calls its clusters
 
 
 class Skip(Exception):

@@ -380,6 +380,20 @@ def six(tree):
     check_nothing_left(hosts.project)
 
 
+def check_readme(tree):
+    """The README's cluster, whose image is already built."""
+    readme = (SOURCE / "README.md").read_text()
+    section = readme.split("\n## Kill a node\n")[1].split("\n## ")[0]
+    first, commands = "".join(re.findall(r"^```\n(.*?)^```$", section, re.M | re.S)).split("\n", 1)
+    assert first in manual_blocks()[0].splitlines(), first
+    # Without -T, `exec` needs a terminal.
+    out = run("timeout", "300", "bash", "-c", commands.replace("exec n2", "exec -T n2"), cwd=tree.dir,
+              stdin=subprocess.DEVNULL).stdout
+    assert readme in out and "state: DEGRADED" in out.replace(readme, ""), out
+    check_nothing_left("kofn-trial")
+    say("the README's cluster serves its object without n1")
+
+
 def check_ports():
     for port in (*PORTS, *CONSOLE_PORTS.values()):
         with socket.socket() as s:
@@ -392,7 +406,7 @@ def check_ports():
 
 @contextlib.contextmanager
 def cleaned_up(tree, engine):
-    """Both clusters are taken down, and the engine has the images it had."""
+    """The clusters are taken down, and the engine has the images it had."""
     before = {name: docker("image", "ls", "-q", "--no-trunc", name) for name in IMAGES}
     kept = {image: f"kofn-test-kept:{image[-12:]}" for image in before.values() if image}
     for image, name in kept.items():  # The manual's prune would take an image that has lost its name.
@@ -445,6 +459,7 @@ def main():
             check_from_minio(work, options.image)
             check_any_user(tree)
             check_refusals(tree)
+            check_readme(tree)
             three(tree)
             six(tree)
             command = tree.blocks.pop(0)
