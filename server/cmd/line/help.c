@@ -115,7 +115,10 @@ static json_t *describe(const struct cmd *c) {
       json_sprintf("the admin address of %s (%s unless given)", c->admin, CMD_ADMIN_LOCAL);
   add_item(doc, json_string("ADMIN"), json_string_value(whose));
   for (const struct cmd_option *o = cmd_admin_options; o->name; o++) add_option(doc, o);
-  add_once(doc, "notes", json_string(cmd_admin_note));
+  /* The command's last note introduces its example, so nothing may come between them. */
+  json_t *notes = json_object_get(doc, "notes");
+  json_array_insert_new(notes, c->example ? 0 : json_array_size(notes),
+                        json_string(cmd_admin_note));
   return doc;
 }
 
