@@ -126,6 +126,18 @@ static json_t *body_of(const struct catalog_apply *a, const json_t *change) {
   return in;
 }
 
+/* The plan has the directory's other warnings already. */
+static void warn_of_plaintext(const struct catalog_apply *a, const json_t *change,
+                              const json_t *answer) {
+  const json_t *warning;
+  size_t i;
+  json_array_foreach(json_object_get(answer, "warnings"), i, warning) {
+    if (slice_eq(slice_str(json_string_value(warning)), SLICE_LIT(PLAINTEXT_WARNING)))
+      json_array_append_new(
+          a->warnings, json_sprintf("key %s: " PLAINTEXT_WARNING, catalog_text(change, "name")));
+  }
+}
+
 static _waits_ int account_request(const struct catalog_apply *a, const json_t *change,
                                    enum directory_verb verb) {
   static const enum directory_kind kinds[] = {[CATALOG_POLICIES] = DIRECTORY_POLICIES,
@@ -148,7 +160,10 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);
-  if (status == 200) return 0;
+  if (status == 200) {
+    warn_of_plaintext(a, change, result.doc);
+    return 0;
+  }
   if (status == 404 || (status == 409 && result.error != DIRECTORY_NAME_GRANTED))
     return change_report(a, change, ERR_CONFLICT, result.words);
   return change_report(a, change, status >= 500 ? ERR_UNAVAILABLE : ERR_INVALID, result.words);

@@ -208,7 +208,7 @@ static json_t *buckets_declared(const struct attempt *a) {
   return set;
 }
 
-static _waits_ int attempt_run(struct attempt *a) {
+static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   struct job *job = a->job;
   const struct catalog_request *request = &job->request;
   int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : NULL, job->for_backup,
@@ -229,7 +229,8 @@ static _waits_ int attempt_run(struct attempt *a) {
   if (err < 0) return err;
   json_auto_t *declared = buckets_declared(a);
   return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job,
-                                               a->failure, request->file != NULL, declared});
+                                               a->failure, request->file != NULL, declared,
+                                               warnings});
 }
 
 /* A file is retried after every transient error, but a request only after a lost race. */
@@ -247,15 +248,18 @@ static _waits_ void retry_pause(unsigned retries) {
 
 static _waits_ json_t *attempts_run(struct job *job) {
   char logged[CATALOG_WORDS_BYTES] = "";
+  json_auto_t *warnings = alloc_checked(json_array());
   for (unsigned attempts = 1;; attempts++) {
     if (attempts > 1) retry_pause(attempts - 2);
     _cleanup_(attempt_free) struct attempt a = {job};
-    const int err = attempt_run(&a);
+    const int err = attempt_run(&a, warnings);
     const char *words = a.failure[0] ? a.failure : err_words(err);
     if (err < 0 && fiber_cancelled()) return report_failed(err_words(ERR_SHUTDOWN));
     if (!is_retryable(job, err, attempts)) {
       json_t *report = err < 0 ? report_failed(words) : report_of(&a);
-      if (a.plan.warnings) json_object_set(report, "warnings", a.plan.warnings);
+      json_array_extend(warnings, a.plan.warnings);
+      if (a.plan.warnings || json_array_size(warnings))
+        json_object_set(report, "warnings", warnings);
       return report;
     }
     const bool ordinary_race = err == ERR_CONFLICT && attempts < RACES_MAX;

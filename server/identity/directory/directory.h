@@ -77,6 +77,8 @@ enum directory_error {
 /* Returns the "code" of an error in the admin API, such as "NoSuchUser". */
 const char *directory_error_code(enum directory_error error);
 
+#define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
+
 struct directory_result {
   enum directory_error error;
   int status;                         /* of HTTP: 200, 400, 403, 404, 409 or 503 */

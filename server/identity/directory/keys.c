@@ -19,7 +19,6 @@
 #define PAIR_RULE                                                                               \
   "access_key and secret_key: both or none; 3 to 128 printable characters without space : / , " \
   "= and 8 to 256 printable characters"
-#define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
 #define USER_RULE "user: the name of a user"
 
 enum reach { REACH_NONE, REACH_OWN, REACH_USERS, REACH_ALL };

@@ -63,7 +63,8 @@ def test_first_key_rotation_and_loss():
         assert "stored unencrypted" in kofn(c, "key", "create", "root").stderr
         kofn(c, "key", "set", old.key, "--name", "renamed")
         assert "secret_key" not in admin(c, "GET", f"keys?access_key={old.key}&secrets=true")["keys"][0]
-        kofn(c, "catalog", "apply", "-", text=f"keys: {{{new.key}: {{user: root, secret_key: {new.secret}}}}}")
+        said = kofn(c, "catalog", "apply", "-", text=f"keys: {{{new.key}: {{user: root, secret_key: {new.secret}}}}}")
+        assert f"{new.key}: the secret is stored unencrypted" in said
         expect(new.ask("GET", "/plain/k"), 200)
 
         restart(c, "second")
