@@ -7,6 +7,7 @@
 #include "server/host/secrets.h"
 #include "server/host/services.h"
 #include "server/host/worker_run.h"
+#include "server/identity/directory/configured.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
@@ -111,8 +112,9 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
 
 static _waits_ void grants_protect(void *worker) {
   struct worker *w = worker;
-  if (cluster_upgrade_is_pending(w->host->cluster) && tombstones_survey(w->users))
-    cluster_upgrade_done(w->host->cluster);
+  if (!cluster_upgrade_is_pending(w->host->cluster) || !tombstones_survey(w->users)) return;
+  configured_users_record(w->users); /* The next start would take unrecorded users for new ones. */
+  if (!fiber_cancelled()) cluster_upgrade_done(w->host->cluster);
 }
 
 static int worker_open_servers(struct worker *w) {
@@ -156,7 +158,7 @@ static int worker_open_servers(struct worker *w) {
   err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", grants_protect, w);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "names", tombstones_prepare, w->users);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "names", configured_users_record, w->users);
   if (err == 0 && w->host->fronts.space_watch)
     err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;
@@ -210,8 +212,10 @@ static int worker_open(struct worker *w) {
   if (err == 0) err = quota_open(o);
   if (err == 0) w->config = xmemdup(s, sizeof *s);
   if (err == 0) err = users_new(o, w->config, &w->users);
-  if (err == 0) err = worker_open_servers(w);
-  return err;
+  if (err != 0) return err;
+  *users_admission(w->users) =
+      (struct users_admission){configured_user_check, cluster_upgrade_is_pending(w->host->cluster)};
+  return worker_open_servers(w);
 }
 
 /* ---- the worker's own fiber ---- */

@@ -10,6 +10,7 @@
 #include "config/util/site_mutant.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
+#include "server/identity/users_admission.h"
 #include "server/identity/users_cache.h"
 
 struct users {
@@ -19,6 +20,8 @@ struct users {
   struct rights *rights;
   struct s3_identity **configured; /* one for each key of the configuration */
   unsigned configured_count;
+  struct users_admission admission;
+  bool *admitted; /* for each of `configured` */
   struct list reads, scans;
   unsigned reading;
   struct list queue; /* the reads that have found an access key, and wait for a loader */
@@ -31,6 +34,7 @@ struct users_read {
   struct list link, queue_link, waiting;
   uint64_t began_ms;
   struct key_record key;
+  struct s3_identity **configured; /* if the key is configured, and only waits for admission */
   struct users_refusal refusal;
   bool unseen; /* It counts against the limit of users_cache_may_read. */
   int err;
@@ -69,7 +73,8 @@ static int configured_fill(struct users *u, const struct config *s) {
   unsigned count = 0;
   for (unsigned i = 0; i < s->user_count; i++) count += 1 + s->users[i].key_count;
   u->configured = calloc(count + 1, sizeof(struct s3_identity *)); /* never of size 0 */
-  if (!u->configured) return -ENOMEM;
+  u->admitted = calloc(count + 1, sizeof *u->admitted);
+  if (!u->configured || !u->admitted) return -ENOMEM;
   for (unsigned i = 0; i < s->user_count; i++) {
     const struct config_user *from = &s->users[i];
     const struct config_key first = {from->access_key, from->secret_key, from->policy};
@@ -197,6 +202,7 @@ void users_free(struct users *u) {
   if (!u) return;
   for (unsigned i = 0; i < u->configured_count; i++) s3_identity_unref(u->configured[i]);
   free(u->configured);
+  free(u->admitted);
   users_cache_free(u->cache);
   rights_free(u->rights);
   free(u);
@@ -212,6 +218,38 @@ const struct config *users_config(const struct users *u) {
 
 struct list *users_scans(struct users *u) {
   return &u->scans;
+}
+
+/* ---- admission ---- */
+
+struct users_admission *users_admission(struct users *u) {
+  return &u->admission;
+}
+
+static bool is_admitted(const struct users *u, unsigned index) {
+  return u->admitted[index] || u->configured[index]->principal->is_root || !u->admission.check ||
+         object_layer_level(u->o) < LEVEL_SECRETS;
+}
+
+/* `p` is a configured user. */
+static _waits_ int read_admit(struct users_read *r, const struct principal *p) {
+  struct users *u = r->u;
+  const struct config_user *user = u->config->users;
+  unsigned first = 0;
+  for (; u->configured[first]->principal != p; user++) first += 1 + user->key_count;
+  if (is_admitted(u, first)) return 0;
+  const int err = u->admission.check(u, user);
+  for (unsigned k = 0; err == 0 && k <= user->key_count; k++) u->admitted[first + k] = true;
+  if (err != ERR_REFUSED) return err < 0 ? ERR_UNAVAILABLE : 0;
+  memcpy(r->refusal.user, p->name, sizeof r->refusal.user);
+  r->refusal.cause = "would inherit a removed user's rights; see the host's log";
+  return ERR_NOT_FOUND;
+}
+
+static _waits_ int configured_load(struct users_read *r) {
+  const int err = read_admit(r, (*r->configured)->principal);
+  if (err == 0) r->identity = s3_identity_ref(*r->configured);
+  return err;
 }
 
 /* ---- principals ---- */
@@ -304,9 +342,10 @@ static void read_report(struct env_timer *timer) {
   struct s3_identity *identity = r->identity;
   const struct slice key = slice_str(r->key.access_key);
   const int err = r->err;
-  INVARIANT(err < 0 || (r->key.enabled && slice_eq(key, slice_str(identity->access_key))));
+  INVARIANT(err < 0 ||
+            ((r->configured || r->key.enabled) && slice_eq(key, slice_str(identity->access_key))));
   if (err == 0 && r->unseen) users_cache_read_found(u->cache);
-  if (err == 0) users_cache_store(u->cache, identity, r->began_ms);
+  if (err == 0 && !r->configured) users_cache_store(u->cache, identity, r->began_ms);
   struct users_refusal *refusal =
       err == ERR_NOT_FOUND ? users_cache_store_absent(u->cache, key, r->began_ms) : NULL;
   if (refusal) *refusal = r->refusal;
@@ -334,6 +373,8 @@ static _waits_ int identity_load(struct users_read *r) {
   const struct key_record *k = &r->key;
   struct principal *p = configured_find(r->u, k->canonical_id);
   if (p && strcmp(p->name, k->user) == 0) {
+    const int err = read_admit(r, p);
+    if (err < 0) return err;
     principal_ref(p);
   } else {
     bool disabled = false;
@@ -364,7 +405,7 @@ static _waits_ void loader_main(void *arg) {
   struct users *u = arg;
   for (struct list *link; (link = list_pop_front(&u->queue));) {
     struct users_read *r = container_of(link, struct users_read, queue_link);
-    r->err = identity_load(r);
+    r->err = r->configured ? configured_load(r) : identity_load(r);
     env_timer_start(u->o->env, &r->report, 0);
   }
 }
@@ -416,7 +457,9 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
   r->report.fire = read_report;
   r->began_ms = env_now_ms(u->o->env);
   list_init(&r->waiting);
-  int err = doc_read_start(u->o, &users_set, slice_str(name), read_key, r);
+  r->configured = configured_key_find(u, r->key.access_key);
+  int err = r->configured ? read_enqueue(r)
+                          : doc_read_start(u->o, &users_set, slice_str(name), read_key, r);
   if (err < 0) {
     free(r);
     return ERR_SLOW_DOWN;
@@ -429,8 +472,10 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
 }
 
 void users_find(struct users *u, struct slice access_key, struct users_wait *w) {
-  for (unsigned i = 0; i < u->configured_count; i++) {
-    if (!slice_eq(access_key, slice_str(u->configured[i]->access_key))) continue;
+  bool configured = false;
+  for (unsigned i = 0; i < u->configured_count && !configured; i++) {
+    configured = slice_eq(access_key, slice_str(u->configured[i]->access_key));
+    if (!configured || !is_admitted(u, i)) continue;
     wait_answer(u, w, 0, u->configured[i]);
     return;
   }
@@ -444,7 +489,8 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     wait_answer(u, w, 0, fresh);
     return;
   }
-  if (!access_key_valid(access_key) || users_cache_absent(u->cache, access_key, now_ms)) {
+  if ((!configured && !access_key_valid(access_key)) ||
+      users_cache_absent(u->cache, access_key, now_ms)) {
     wait_answer(u, w, ERR_NOT_FOUND, NULL);
     return;
   }
@@ -454,7 +500,7 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     list_push_back(&r->waiting, &w->link);
     return;
   }
-  bool seen = users_cache_find(u->cache, access_key, now_ms, UINT64_MAX) != NULL;
+  bool seen = configured || users_cache_find(u->cache, access_key, now_ms, UINT64_MAX) != NULL;
   bool room = seen || (u->reading < USERS_READS_MAX && users_cache_may_read(u->cache, now_ms));
   int err = room ? read_start(u, access_key, !seen, w) : ERR_SLOW_DOWN;
   if (err < 0) wait_answer(u, w, err, NULL);

@@ -15,11 +15,15 @@ def is_upgraded(state):
 
 def main():
     release.build()
-    with running("1 host", binary=release.BINARY) as c:
+    with running("1 host", binary=release.BINARY, users=["ann"]) as c:
         c.make_bucket("box")
         admin(c, "POST", "users", {"name": "app"})
         grant = policy(allow(Principal={"AWS": "arn:aws:iam:::user/app"}, Resource="arn:aws:s3:::box/*"))
         expect(c.request("PUT", "/box?policy", grant.encode()), 204)
+        c.make_bucket("kept")
+        expect(c.put("kept", "k", b"x"), 200)
+        to_ann = policy(allow(Principal={"AWS": ["ann", c.key_of("ann")[0]]}, Resource="arn:aws:s3:::kept/*"))
+        expect(c.request("PUT", "/kept?policy", to_ann.encode()), 204)
         admin(c, "DELETE", "users?name=app")
         install(c, c.hosts[0], release.TODAY)
         start(c, c.hosts[0])
@@ -31,6 +35,7 @@ def main():
         expect(c.request("PUT", "/box?policy", grant.replace("/app", "/later").encode()), 204)
         install(c, c.hosts[0], release.TODAY)
         start(c, c.hosts[0])
+        expect(c.request("GET", "/kept/k", None, c.auth("ann"), auth=False), 200)
         kofn(c.hosts[0], "user", "add", "later")
         kofn(c.hosts[0], "user", "add", "app")
 

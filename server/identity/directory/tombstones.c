@@ -10,7 +10,6 @@
 #include "server/identity/directory/tombstones.h"
 
 #include "codec/sum/digest.h"
-#include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/format.h"
@@ -18,8 +17,6 @@
 #include "server/identity/policy/policy_grantee.h"
 #include "storage/await/iter.h"
 
-#define REMOVED_PREFIX "removed/"
-#define RETIRED_PREFIX "retired/"
 #define UNKNOWN_ID "unknown"
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
@@ -123,19 +120,25 @@ static _waits_ int policy_read(struct object_layer *o, const struct bucket_info 
   return policy_parse(slice_str(text), b->dialect, ret_policy, &why);
 }
 
+_waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
+                                    const char *name, bool of_key) {
+  struct policy *policy = NULL;
+  const int err = policy_read(o, b, &policy);
+  const bool grants = policy_grants_to_name(policy, slice_str(name), of_key);
+  policy_free(policy);
+  return err < 0 ? err : grants;
+}
+
 /* `holder` is the canonical id that had the name, or empty. */
 static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, const char *name,
                                  struct slice holder) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
-  struct policy *policy = NULL;
-  const int err = policy_read(t->o, b, &policy);
-  const bool grants = policy_grants_to_name(policy, slice_str(name), of_key);
-  policy_free(policy);
-  t->retryable = err == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
-  if (err < 0)
+  const int grants = tombstone_bucket_grants(t->o, b, name, of_key);
+  t->retryable = grants == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
+  if (grants < 0)
     return txn_refuse(t, DIRECTORY_UNAVAILABLE,
                       "cannot check the bucket %s for grants to this name: %s", b->name,
-                      err_words(err));
+                      err_words(grants));
   if (!grants) return true;
   if (holder.len && !of_key)
     return txn_refuse(t, DIRECTORY_NAME_GRANTED,
@@ -171,58 +174,6 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
         !bucket_check(t, b, name, known ? user : (struct slice){0}))
       return false;
   return it.err == 0 || txn_fail(t, it.err);
-}
-
-/* ---- users of the configuration ---- */
-
-static _waits_ int holder_write(struct object_layer *o, const char *name, struct slice id) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(RETIRED_PREFIX, name, key);
-  const int err = await_doc_read(o, &users_set, slice_str(key), &doc);
-  if (err < 0 ? err != ERR_NO_SUCH_KEY : slice_eq(doc.text, id)) return err;
-  return await_doc_write(o, &users_set, slice_str(key), id, err == 0 ? doc.etag : NULL);
-}
-
-/* A start must not fail, so a configured user who inherits a grant only causes a warning. */
-static _waits_ int configured_warn(struct object_layer *o, const char *name, struct slice id) {
-  _cleanup_(doc_copy_free) struct doc_copy removed = {0};
-  _cleanup_(iter_free) struct iter it = {o};
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(REMOVED_PREFIX, name, key);
-  const int err = await_doc_read(o, &users_set, slice_str(key), &removed);
-  if (err < 0 || slice_eq(removed.text, id)) return err == ERR_NO_SUCH_KEY ? 0 : err;
-  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
-    struct policy *policy = NULL;
-    if (policy_read(o, b, &policy) < 0 || policy_grants_to_name(policy, slice_str(name), false))
-      log_warn("server",
-               "the configured user %s has the name of a removed user; check that the policy of "
-               "the bucket %s is meant to grant it access",
-               name, b->name);
-    policy_free(policy);
-  }
-  return it.err;
-}
-
-static _waits_ int configured_prepare(struct users *users, const struct config_user *u) {
-  struct object_layer *o = users_layer(users);
-  const struct principal *p = users_configured(users, u->name);
-  if (!p || p->is_root) return 0; /* Root needs no grants. */
-  const struct slice id = slice_str(p->canonical_id);
-  int err = holder_write(o, u->name, id);
-  for (unsigned k = 0; err == 0 && k <= u->key_count; k++)
-    err = holder_write(o, k == 0 ? u->access_key : u->keys[k - 1].access_key, id);
-  if (err == 0) log_info("server", "recorded the names of the configured user %s", u->name);
-  return err < 0 ? err : configured_warn(o, u->name, id);
-}
-
-_waits_ void tombstones_prepare(void *users) {
-  const struct config *config = users_config(users);
-  while (object_layer_level(users_layer(users)) < LEVEL_SECRETS)
-    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
-  for (unsigned i = 0; i < config->user_count; i++)
-    for (unsigned retries = 0; configured_prepare(users, &config->users[i]) < 0; retries++)
-      if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, retries)) < 0) return;
 }
 
 /* ---- users that an earlier release has removed ---- */

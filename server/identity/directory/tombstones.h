@@ -4,14 +4,20 @@
 
 #include "server/identity/users.h"
 
+#define REMOVED_PREFIX "removed/"
+#define RETIRED_PREFIX "retired/"
+
+struct bucket_info;
+
 _waits_ int tombstone_has_user(struct users *users, const char *name);
 _waits_ int tombstone_has_secret(struct users *users, const char *access_key, const char *secret);
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);
 
-/* A fiber of each start, which takes a struct users. It writes the tombstones of configured users
- * and their access keys in advance, because an edit of the file removes them without a request. */
-_waits_ void tombstones_prepare(void *users);
+/* Returns whether the bucket's policy grants access to a user's name, or to an access key. */
+_waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
+                                    const char *name, bool of_key);
+
 /* Earlier releases left no tombstones. This waits for LEVEL_SECRETS, and writes one for each name
  * that a bucket's policy grants access to but no user has. It is only for the upgrade, because a
  * policy may also name a user before that is created. Returns false if it is cancelled. */

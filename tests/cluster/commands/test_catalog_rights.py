@@ -208,7 +208,6 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         c.write_config(c.hosts[0])
         c.start()
         assert "bucket granted grants access to this name" in kofn(c, "user", "add", "filed", ends=1)
-        eventually("the policies are read", lambda: "user moved has the name of a removed" in c.hosts[0].log_text())
         apply(c, {"users": {"filed": {}}}, ends=1)
         create_key(filed_key, "ben", 409)
         create_key("filed", "ben", 200)  # An ARN never means an access key.
@@ -216,6 +215,50 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         kofn(c, "user", "add", "later")  # A policy may come before its user, with a start in between.
         apply(c, {"users": {"listed": {}}})
         create_key("later-key", "ben", 200)
+
+
+def test_a_configured_user_inherits_nothing(work):
+    def restart(**users):
+        c.stop()
+        entries = [{"name": name, "access_key": f"key-{name}", "secret_key": "some-secret"} | fields
+                   for name, fields in users.items()]
+        host.config.write_text(base.replace("users:", "\n  - ".join(["users:", *map(json.dumps, entries)])))
+        c.start()
+
+    def reads(access_key):
+        return c.request("GET", "/granted/k", None, basic(access_key, "some-secret"), auth=False).status
+
+    def grant(*names):
+        document = policy(allow(Principal={"AWS": names}, Resource="arn:aws:s3:::granted/*"))
+        expect(c.request("PUT", "/granted?policy", document.encode()), 204)
+
+    with Cluster(work, hosts=1, drives_per_host=3) as c:
+        host, = c.start().hosts
+        base = host.config.read_text()
+        apply(c, {"users": {"anna": {}, "ben": {"canonical_id": "b" * 64}}, "buckets": {"granted": {}},
+                  "keys": {"key-carl": {"user": "ben", "secret_key": "other-secret"}}})
+        expect(c.put("granted", "k", b"x"), 200)
+        grant("anna", "ben", "key-carl", "dora", "emil")
+        for kind, name in ("key", "key-carl"), ("user", "anna"), ("user", "ben"):
+            kofn(c, kind, "rm", name)
+        restart(anna={}, ben={"canonical_id": "b" * 64}, carl={}, dora={}, emil={})
+        assert [reads(f"key-{name}") for name in ("anna", "carl", "ben", "dora", "emil")] == [403, 403, 200, 200, 200]
+        assert "user anna cannot sign in, because the policy of the bucket granted" in host.log_text()
+        grant("dora", "emil")
+        eventually("anna signs in",
+                   lambda: c.request("GET", "/", None, basic("key-anna", "some-secret"), auth=False).status == 200)
+        grant("anna", "dora", "emil")
+        admin(c, "POST", "keys", {"user": "dora", "access_key": "stored", "secret_key": "some-secret"})
+        dora = admin(c, "GET", "users?name=dora")["users"][0]["canonical_id"]
+        eventually("emil is recorded", lambda: "names of the configured user emil" in host.log_text())
+        restart(anna={"access_key": "rotated"})
+        assert reads("rotated") == 200
+        eventually("the removals are recorded", lambda: "the user emil has left" in host.log_text())
+        restart(dora={"access_key": "stranger"}, emil={})
+        assert [reads(key) for key in ("stranger", "stored", "key-emil")] == [403, 403, 200]
+        assert f"set its canonical_id to {dora}" in host.log_text()
+        restart(dora={"access_key": "stranger", "canonical_id": dora}, emil={"canonical_id": "e" * 64})
+        assert [reads(key) for key in ("stranger", "stored", "key-emil")] == [200, 200, 403]
 
 
 def test_a_restart_revives_no_key(work):
