@@ -170,13 +170,17 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints)
 static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
   struct worker *w = container_of(k->s3, struct worker, s3);
   json_auto_t *summaries = json_array();
+  unsigned others = 0;
   restart_await_hosts(w);
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    others += h != w->objects.map->self && !w->objects.map->hosts[h].gone;
     const struct peer_host *peer = w->peer_hosts[h];
     if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
       json_array_append_new(summaries, reload_ask_summary(w, h, ASK_MS));
   }
-  return restart_judge_keys(w->config, summaries);
+  struct key_poll poll = restart_judge_keys(w->config, summaries);
+  poll.has_silent_host = json_array_size(summaries) < others;
+  return poll;
 }
 
 static void keeper_summary_changed(struct key_keeper *k) {

@@ -25,6 +25,7 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
   for (size_t h = 0; h < json_array_size(summaries); h++) {
     const json_t *summary = json_array_get(summaries, h);
     const json_t *held = json_object_get(json_object_get(summary, "keys"), "fingerprints");
+    const json_t *items = json_object_get(summary, "items");
     json_auto_t *expected = reload_expected_items(s, summary);
     bool has_any = json_object_size(held) > 0;
     for (unsigned i = 0; i < s->encryption.key_count; i++) {
@@ -32,9 +33,11 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
       const bool holds = json_object_get(held, key_fingerprint_of(key->key).hex) != NULL;
       /* 0.4.0 tells its keys only as items, and earlier releases not at all. */
       const bool differs =
-          expected && !fingerprints_same_item(expected, json_object_get(summary, "items"),
-                                              LABEL_KEY, key->name);
+          expected && !fingerprints_same_item(expected, items, LABEL_KEY, key->name);
       poll.lacked[i] |= held ? !holds : differs;
+      /* Items equal themselves only where they exist. */
+      poll.disputed[i] |=
+          differs && !holds && fingerprints_same_item(items, items, LABEL_KEY, key->name);
       has_any |= !held && !differs;
     }
     poll.has_keyless_host |= !has_any;

@@ -115,16 +115,6 @@ static void record_forget_unused(const struct key_keeper *k, struct known_keys *
   r->in_force &= kept > 0 || k->s3->config->encryption.key_count > 0;
 }
 
-static int record_add_configured(struct known_keys *r, const struct config *s) {
-  for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    const struct config_cipher_key *key = &s->encryption.keys[i];
-    if (known_keys_judge(r, s, key) == KEY_UNCHECKED &&
-        known_keys_add(r, key->name, key_fingerprint_of(key->key), !r->surveyed) < 0)
-      return ERR_TOO_LARGE;
-  }
-  return 0;
-}
-
 /* A request may meet the original of a changed key long before the survey does. */
 static int record_add_seen(struct known_keys *r, const struct config *s) {
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
@@ -157,8 +147,8 @@ static bool record_adopt(struct key_keeper *k, const struct known_keys *r) {
 }
 
 /* A bucket that stays unreadable is left to the survey, so that it stops no writes to others. */
-static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r) {
-  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SAMPLE_MS;
+static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r,
+                                     uint64_t deadline_ms) {
   for (unsigned i = 0; i < SAMPLE_TRIES && env_now_ms(fiber_env()) < deadline_ms; i++) {
     if (i > 0 && fiber_sleep(SAMPLE_PAUSE_MS) < 0) return ERR_CANCELLED;
     _cleanup_(key_count_free) struct key_count *sample = xcalloc(1, sizeof *sample);
@@ -170,6 +160,34 @@ static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r)
     if (!sample->failed_bucket[0]) return sample->err;
   }
   return fiber_cancelled() ? ERR_CANCELLED : 0;
+}
+
+/* If the sample decides nothing, a count uses the rest of the time. */
+static _waits_ int record_add_evidence(struct key_keeper *k, struct known_keys *r) {
+  const uint64_t began_ms = env_now_ms(fiber_env());
+  const int err = record_add_sample(k, r, began_ms + SAMPLE_MS);
+  if (err < 0 || r->surveyed || record_adopt(k, r)) return err;
+  _cleanup_(key_count_free) struct key_count *count = xcalloc(1, sizeof *count);
+  count->deadline_ms = began_ms + SAMPLE_MS;
+  key_count_run(k->s3, count);
+  return fiber_cancelled() ? ERR_CANCELLED : record_add_found(r, count, true);
+}
+
+static _waits_ int record_add_configured(struct key_keeper *k, struct known_keys *r) {
+  const bool doubts = !r->surveyed && !record_adopt(k, r);
+  const struct key_poll poll = doubts ? k->poll_hosts(k) : (struct key_poll){0};
+  const struct config *s = k->s3->config;
+  const bool lasts = k->disputed && poll.has_silent_host; /* The other host may just restart. */
+  k->disputed = false;
+  for (unsigned i = 0; i < s->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &s->encryption.keys[i];
+    if (known_keys_judge(r, s, key) != KEY_UNCHECKED) continue;
+    if (lasts || poll.disputed[i])
+      k->disputed = true;
+    else if (known_keys_add(r, key->name, key_fingerprint_of(key->key), !r->surveyed) < 0)
+      return ERR_TOO_LARGE;
+  }
+  return 0;
 }
 
 static _waits_ int record_check(struct key_keeper *k) {
@@ -189,8 +207,9 @@ static _waits_ int record_check(struct key_keeper *k) {
   }
   if (err == 0 && k->counting && !r->surveyed) err = record_add_found(r, k->counting, false);
   if (err == 0 && !r->surveyed) err = record_add_seen(r, k->s3->config);
-  if (!record_adopt(k, r) && !r->surveyed && err == 0) err = record_add_sample(k, r);
-  if (err == 0) err = record_add_configured(r, k->s3->config);
+  if (!record_adopt(k, r) && !r->surveyed && !k->disputed && err == 0)
+    err = record_add_evidence(k, r);
+  if (err == 0) err = record_add_configured(k, r);
   if (err == 0 && !r->in_force) r->in_force = all_hosts_have_keys(k);
   if (err == 0 && stores) err = known_keys_write(o, &doc, r);
   if (err < 0) return err;
@@ -248,11 +267,12 @@ static bool count_if_needed(struct key_keeper *k) {
     lacks |= !known_keys_opens(r, k->s3->config, r->entries[i].fingerprint.hex);
   const bool surprised = cipher_keys_take_lack() && !k->problem.text[0];
   k->count_stale |= surprised;
-  const bool needed = (surprised && (lacks || !r->surveyed)) || (lacks && !is_counted(k)) ||
+  const bool needed = k->disputed || (surprised && (lacks || !r->surveyed)) ||
+                      (lacks && !is_counted(k)) ||
                       (unsurveyed && is_first_host(k->s3->objects->map));
   if (needed && !k->counting && env_now_ms(fiber_env()) >= k->count_due_ms)
     (void)!key_keeper_count(k); /* The next check tries again. */
-  return unsurveyed || cipher_keys_are_pending();
+  return unsurveyed || k->disputed || cipher_keys_are_pending();
 }
 
 static void check_conclude(struct key_keeper *k, int err) {
@@ -264,6 +284,10 @@ static void check_conclude(struct key_keeper *k, int err) {
   k->has_checked |= err == 0;
   k->failures = err < 0 ? k->failures + 1 : 0;
   k->obstacle.text[0] = 0;
+  if (k->disputed)
+    snprintf(k->obstacle.text, sizeof k->obstacle.text,
+             "does not write with an encryption key that differs on another host, until a count "
+             "shows which is the original; see `kofn encryption list`");
   if (k->failures > FAILURES_QUIET && !cipher_keys_ready(k->s3->config, true))
     snprintf(k->obstacle.text, sizeof k->obstacle.text,
              "cannot check its encryption keys, so encrypted writes may fail: %s", err_words(err));
@@ -319,6 +343,7 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms) {
 
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms) {
   k->count_stale = true;
+  k->disputed = false;
   k->count_due_ms = 0;
   key_keeper_settle(k, timeout_ms);
 }

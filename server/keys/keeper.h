@@ -6,10 +6,10 @@
  * repeated only while something is wrong or undecided, so a healthy host does nothing.
  *
  * Data may be older than the record, and a complete count, the survey, can take hours. Writes wait
- * only for a sample. A key that it does not contradict is recorded as provisional, and loses its
- * name as soon as the survey or a request finds data with another key of that name. It stays in the
- * record, so what it has encrypted is protected like all data. Below LEVEL_SECRETS no record is
- * written.
+ * for a sample and a count of some seconds, and for the survey only if hosts differ in a key. A key
+ * that nothing contradicts is recorded as provisional, and loses its name as soon as the survey or
+ * a request finds data with another key of that name. It stays in the record, so what it has
+ * encrypted is protected like all data. Below LEVEL_SECRETS no record is written.
  *
  * A host that lacks a recorded key counts once what needs it. The record forgets a key that nothing
  * needs and no host has, unless it takes part in a move. */
@@ -26,8 +26,9 @@ struct key_message {
 
 /* What the other hosts that answer say about the keys of one configuration. */
 struct key_poll {
-  bool has_keyless_host;
-  bool lacked[CONFIG_CIPHER_KEYS_MAX]; /* by some host */
+  bool has_keyless_host, has_silent_host;
+  bool lacked[CONFIG_CIPHER_KEYS_MAX];   /* by some host */
+  bool disputed[CONFIG_CIPHER_KEYS_MAX]; /* Some host has another key of that name. */
 };
 
 struct key_keeper {
@@ -48,6 +49,7 @@ struct key_keeper {
   uint64_t check_due_ms;
   unsigned level, failures;
   bool has_checked;
+  bool disputed;       /* A key waits for the survey, because hosts differ in it. */
   bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
   bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
