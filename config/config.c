@@ -77,12 +77,30 @@ int raw_put(struct raw_item *item, enum section section, const char *field, cons
   return at < 0 ? at : raw_set(&item->values[at], text, strlen(text), 0, env);
 }
 
+/* Resolves the part of a path that exists, so that a lost drive such as ./d2/ keeps its name. */
+static bool resolve_ancestor(const char *dir, char out[PATH_MAX]) {
+  char head[PATH_MAX];
+  size_t end = strlen(dir);
+  while (end > 0 && dir[end - 1] == '/') end--;
+  for (size_t at = end; end < PATH_MAX && at-- > 0;) {
+    if (at > 0 && dir[at - 1] != '/') continue;
+    memcpy(head, dir, at);
+    head[at] = 0;
+    if (!realpath(at ? head : ".", out)) continue;
+    const size_t len = out[1] ? strlen(out) : 0;
+    return snprintf(out + len, PATH_MAX - len, "/%.*s", (int)(end - at), dir + at) <
+           (int)(PATH_MAX - len);
+  }
+  return false;
+}
+
 /* Makes the path absolute and resolves it if it exists, so that two names of one directory compare
  * equal. */
 static int absolute_path(const char *dir, char out[PATH_MAX]) {
   char cwd[PATH_MAX];
   if (realpath(dir, out)) return 0;
   if (errno != ENOENT && errno != EACCES) return -errno;
+  if (resolve_ancestor(dir, out)) return 0;
   if (dir[0] == '/') {
     int len = snprintf(out, PATH_MAX, "%s", dir);
     return len >= PATH_MAX ? -ENAMETOOLONG : 0;

@@ -126,6 +126,17 @@ static json_t *notes_of(const struct worker *w, const json_t *defaults, const js
   return notes;
 }
 
+static void warn_of_unused_directories(json_t *warnings, const struct worker *w) {
+  const struct config_host *self = config_self(w->config);
+  const struct cluster_map *map = w->objects.map;
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++)
+    if (cluster_map_match_drive(map, map->self, d->name) < 0)
+      json_array_append_new(warnings,
+                            admin_words("%s is not used; add its directory with `kofn cluster "
+                                        "grow`, or start the host without it",
+                                        d->path));
+}
+
 json_t *admin_configuration(const struct worker *w, const struct health *health) {
   const struct cluster_map *map = health->poll->map;
   json_t *warnings = json_array(), *differs = json_object(), *open_ports = json_array(), *hosts;
@@ -160,6 +171,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
                               "hosts the same, and run `kofn reload` on each",
                               labels_join(hosts).text, map->hosts[map->self].id, text));
   }
+  if (!w->config->file && health->whole) warn_of_unused_directories(warnings, w);
   return json_pack("{s:o, s:o, s:o, s:o}", "differs", differs, "warnings", warnings,
                    "open_admin_ports", open_ports, "notes", notes_of(w, defaults, rollbacks));
 }

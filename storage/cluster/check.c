@@ -4,6 +4,7 @@
  * A finding is either trouble or a conflict. Trouble means that a drive is missing, empty, replaced
  * or unusable, and the host starts without it. A conflict means that a directory is another drive.
  * That is an operator's mistake, so the host refuses to start and says what differs. */
+#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -293,6 +294,23 @@ static int check_file_systems(struct cluster *c, struct drive_error *e) {
   return 0;
 }
 
+/* Once a store has grown, its stored members count and not the command's directories. A mistyped
+ * one must not go unnoticed. Beside a failed drive it may be that drive's path, unresolved. */
+static int check_named_directories(const struct cluster *c, const struct tally *t,
+                                   struct drive_error *e) {
+  const struct config_host *self = config_self(c->config);
+  struct stat st;
+  if (c->config->file || t->first_troubled || t->empty > 0) return 0;
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++)
+    if (cluster_map_match_drive(c->map, c->map->self, d->name) < 0 && lstat(d->path, &st) < 0 &&
+        errno == ENOENT)
+      return error_words(e, ERR_CONFIG,
+                         "there is no directory %s, and this store has no such drive. Correct the "
+                         "name or leave it out; `kofn help server` says how to add a directory",
+                         d->path);
+  return 0;
+}
+
 int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e) {
   struct tally t = {0};
   struct config_error why;
@@ -300,6 +318,7 @@ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *
     return error_words(e, ERR_CONFIG, "%s", why.text);
   int err = check_state(c, e);
   if (err == 0) err = probe_drives(c, &t, e);
+  if (err == 0) err = check_named_directories(c, &t, e);
   if (err < 0) return err;
   c->share_disk = drives_share_disk(c);
   struct state *s = state_lock(c->dir);

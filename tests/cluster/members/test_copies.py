@@ -218,3 +218,22 @@ def test_grow_from_one_volume(work):
     with host.running():
         assert all(ask("GET", key) == key.encode() * 1000 for key in keys)
     assert "differs" not in host.log_text()
+
+
+def test_a_grown_store_ignores_no_directory(work):
+    dirs = [work / name for name in "abcde"]
+    for directory in dirs[:4]:
+        directory.mkdir()
+    host = Single(work, dirs[:3], {"KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_DRIVE_RESERVE_BYTES": "64MiB"})
+    admin = host.admin.removeprefix("http://")
+    with host.running():
+        kofn("cluster", "grow", dirs[3], admin, "--force")
+    assert f"there is no directory {dirs[4]}" in kofn("server", *dirs, env=host.env, ends=2)
+    dirs[4].mkdir()
+    host.drives = dirs
+    with host.running():
+        eventually("the warning", lambda: f"{dirs[4]} is not used" in " ".join(kofn("status", admin).split()))
+    shutil.rmtree(dirs[3])
+    host.drives = [*dirs[:3], f"{dirs[0]}/../d/", work / "typo"]  # A lost drive must not stop the host.
+    with host.running():
+        assert "is not used" not in kofn("status", admin)
