@@ -178,7 +178,8 @@ static _waits_ int candidate_record(const struct candidate *c) {
   const struct slice removed = c->removed.text.len ? c->removed.text : SLICE_LIT("");
   int err = holder_write(c, c->user->name);
   for (unsigned k = 0; err == 0 && k <= c->user->key_count; k++)
-    err = holder_write(c, access_key_of(c->user, k));
+    if (!users_configured(c->users, access_key_of(c->user, k))) /* The name is that user's. */
+      err = holder_write(c, access_key_of(c->user, k));
   if (err < 0) return err;
   json_auto_t *json = json_pack("{s:s%, s:s, s:s%, s:i}", "id", c->id.data, c->id.len, "access_key",
                                 c->user->access_key, "predecessor", removed.data, removed.len,
@@ -190,6 +191,10 @@ _waits_ int configured_user_check(struct users *users, const struct config_user 
   _cleanup_(candidate_free) struct candidate c = {users, user};
   const int err = candidate_check(&c);
   if (c.refusal[0]) log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server", "%s", c.refusal);
+  if (err < 0 && !c.refusal[0] && !fiber_cancelled())
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+                "the configured user %s cannot sign in until its records can be read: %s",
+                user->name, err_words(err));
   if (err == 0) (void)!candidate_record(&c); /* Full drives must not lock the user out. */
   return err;
 }

@@ -241,7 +241,8 @@ def test_a_configured_user_inherits_nothing(work):
         grant("anna", "ben", "key-carl", "dora", "emil")
         for kind, name in ("key", "key-carl"), ("user", "anna"), ("user", "ben"):
             kofn(c, kind, "rm", name)
-        restart(anna={}, ben={"canonical_id": "b" * 64}, carl={}, dora={}, emil={})
+        restart(finn={"access_key": "emil"}, anna={}, ben={"canonical_id": "b" * 64}, carl={}, dora={}, emil={})
+        eventually("finn is recorded", lambda: "names of the configured user finn" in host.log_text())
         assert [reads(f"key-{name}") for name in ("anna", "carl", "ben", "dora", "emil")] == [403, 403, 200, 200, 200]
         assert "user anna cannot sign in, because the policy of the bucket granted" in host.log_text()
         grant("dora", "emil")
