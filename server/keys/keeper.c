@@ -162,15 +162,21 @@ static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r,
   return fiber_cancelled() ? ERR_CANCELLED : 0;
 }
 
-/* If the sample decides nothing, a count uses the rest of the time. */
+/* If the sample decides nothing, a count uses the rest of the time. One that has used it in vain is
+ * not repeated when the record cannot be written, because writes do not wait for two. */
 static _waits_ int record_add_evidence(struct key_keeper *k, struct known_keys *r) {
-  const uint64_t began_ms = env_now_ms(fiber_env());
-  const int err = record_add_sample(k, r, began_ms + SAMPLE_MS);
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SAMPLE_MS;
+  int err = record_add_sample(k, r, deadline_ms);
   if (err < 0 || r->surveyed || record_adopt(k, r)) return err;
+  if (k->searched || env_now_ms(fiber_env()) >= deadline_ms) return 0;
   _cleanup_(key_count_free) struct key_count *count = xcalloc(1, sizeof *count);
-  count->deadline_ms = began_ms + SAMPLE_MS;
+  count->deadline_ms = deadline_ms;
   key_count_run(k->s3, count);
-  return fiber_cancelled() ? ERR_CANCELLED : record_add_found(r, count, true);
+  if (fiber_cancelled()) return ERR_CANCELLED;
+  const unsigned known = r->count;
+  err = record_add_found(r, count, true);
+  k->searched = err == 0 && !count->err && !count->complete && r->count == known;
+  return err;
 }
 
 static _waits_ int record_add_configured(struct key_keeper *k, struct known_keys *r) {
@@ -343,7 +349,7 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms) {
 
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms) {
   k->count_stale = true;
-  k->disputed = false;
+  k->disputed = k->searched = false;
   k->count_due_ms = 0;
   key_keeper_settle(k, timeout_ms);
 }

@@ -49,6 +49,7 @@ struct key_keeper {
   uint64_t check_due_ms;
   unsigned level, failures;
   bool has_checked;
+  bool searched;       /* The short count has run out of time, and found no further key. */
   bool disputed;       /* A key waits for the survey, because hosts differ in it. */
   bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
