@@ -277,7 +277,7 @@ const struct cmd cmd_rows_data[] = {
            {AT(prefix), "--prefix", "TEXT", "repairs only the keys that begin with TEXT."},
            {AT(deletes), "--delete", NULL,
             "in a repair, also deletes the keys that are not in the backup."},
-           {AT(yes), "--yes", NULL, "repairs without asking."},
+           {AT(yes), "--yes", NULL, "goes on without asking."},
            {AT(force), "--force", NULL, "finishes a restore even if parts have failed or expired."},
            {AT(profile), "--profile", "NAME", "takes the key pair from the aws cli or mc."},
            {AT(bandwidth), "--bandwidth", "SIZE", "reads at most SIZE per second, such as 100MiB."},

@@ -130,8 +130,9 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   copy->fits_target = true;
   /* At another store, a plain rule does not record that an ACL has been revoked. */
   v->defaults.rights &= store.traits.kofn ? store.traits.history : flag_of(source, "only_backup");
-  /* A repair knows only today's rules. Without a point, such a rule may have run at that time. */
-  if (!store.traits.kofn && r->at_ms && !cut_ms && !restore_fills(r, source))
+  /* A repair knows only today's rules. Only a point shows that no such rule ran at that time. */
+  if (!store.traits.kofn && r->at_ms && !restore_fills(r, source) &&
+      !restore_point_is_exclusive(r, source))
     v->defaults.rights = false;
   v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
   v->defaults.at_ms = v->history.at_ms;
@@ -197,6 +198,10 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
     status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &r->has_failures);
   }
   if (status != CMD_OK) return status;
+  /* What clients have deleted during a failover is rightly absent. */
+  if (!copy.repair && copy.mode == COPY_WRITE && r->run.report.findings == findings &&
+      !v.history.has_client_deletions)
+    restore_result_check(r, source, v.versioned && !goes_back);
   json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
   if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);

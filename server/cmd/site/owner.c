@@ -1,8 +1,11 @@
 /* owner.c: decides whether the restored cluster may write to the backup (docs/internals/points.md).
  *
  * With --trial it never may, and with --take-over it does at once. Otherwise the restore asks the
- * owner, and takes over after a silence, because scripts for 0.4.0 have neither option. */
+ * owner. Silence does not prove a loss, so an operator at a terminal must then confirm. An
+ * unattended run takes over, because scripts for 0.4.0 rely on replication resuming. */
 #include "server/replicate/owner.h"
+
+#include <unistd.h>
 
 #include "server/cmd/site/restore.h"
 #include "server/replicate/site.h"
@@ -32,13 +35,18 @@ int restore_owner_check(struct restore *r) {
   return CMD_OK;
 }
 
-void restore_owner_print(const struct restore *r) {
+static bool is_connected(const struct restore *r) {
   bool connected = false;
   const json_t *source;
   size_t i;
   json_array_foreach(r->sources, i, source) {
     connected |= restore_remote_find(r, text_of(source, "target")) != NULL;
   }
+  return connected;
+}
+
+void restore_owner_print(const struct restore *r) {
+  const bool connected = is_connected(r);
   if (restore_only_reads(r))
     puts("This is a trial: it restores no replication rules, and writes nothing to the backup.");
   else if (connected && r->rebuilds && !r->has_claim)
@@ -63,8 +71,17 @@ static _waits_ bool owner_ask(const struct point_place *place, struct remote_wri
   return true;
 }
 
+static _waits_ int take_over_confirm(struct restore *r) {
+  if (r->run.a->take_over || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) return CMD_OK;
+  puts(
+      "The original cluster may still be running. Go on only if this one replaces it, because\n"
+      "this takes its backup over. To test the restore, give --trial instead.");
+  return restore_confirm(r);
+}
+
+/* Returns false if `call` has failed. *ret_status is that of the operator's confirmation. */
 static _waits_ bool owner_settle(struct restore *r, struct remote_writable *backup,
-                                 struct remote_call *call) {
+                                 struct remote_call *call, int *ret_status) {
   const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
   struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
   bool alive = known[0] && !r->run.a->take_over;
@@ -76,6 +93,8 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     if (!restore_remote_find(r, text_of(r->copy, "remote"))) return true;
     if (!alive && !r->run.a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
     if (alive || import_stopped) return true;
+    *ret_status = take_over_confirm(r);
+    if (*ret_status != CMD_OK) return true;
     if (!claim_write(&place, backup, call, own)) return false;
     printf(
         "%s has taken the backup over from the cluster %s.\n"
@@ -101,16 +120,24 @@ _waits_ int restore_owner_settle(struct restore *r) {
     json_object_set_new(r->record, "owner", json_string(owner[0] ? owner : UNKNOWN_CLUSTER));
     json_object_set(r->record, "trial", json_true());
   }
-  if (r->is_trial || !r->has_claim) return CMD_OK;
+  if (r->is_trial) return CMD_OK;
+  if (!r->has_claim)
+    return r->rebuilds && !flag_of(r->record, "unfinished") && is_connected(r)
+               ? take_over_confirm(r)
+               : CMD_OK;
   if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
     return FAIL(r, "%s", call.words);
   fiber_sleep(0); /* The loop's clock has stood still. */
-  const bool ok = owner_settle(r, backup, &call);
+  int status = CMD_OK;
+  const bool ok = owner_settle(r, backup, &call, &status);
   remote_close(remote_of(backup));
+  if (status != CMD_OK) return status;
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok && (!r->is_trial || call.status != 403 || r->run.a->take_over))
     return FAIL(r, "cannot claim the backup: %s; --trial only reads it", call.words);
-  if (r->is_trial && r->rebuilds && restore_remote_find(r, remote))
+  if (!r->is_trial || !restore_remote_find(r, remote)) return CMD_OK;
+  if (was_trial(r)) restore_unclaimed_rules_drop(r);
+  if (r->rebuilds)
     printf(
         "%s, so this is a trial, and replicates nothing.\n"
         "`kofn replicate add --all %s --take-over` hands the backup to this cluster.\n",

@@ -114,11 +114,13 @@ _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct s
   CALL call = {0};
   struct claim claim;
   char why[WHY_BYTES];
-  if (!place.cluster[0] || !catalog_has_backup(r)) return CMD_OK;
-  if (!claim_read(&place, &call, &claim))
+  const bool has_backup = catalog_has_backup(r);
+  if (!place.cluster[0] || (!has_backup && !r->copy)) return CMD_OK;
+  /* The backup may have begun after this catalog, and then has an owner all the same. */
+  if (!claim_read(&place, &call, &claim) && (has_backup || call.status != 403))
     return FAIL(r, "cannot read who owns the backup: %s", call.words);
   r->has_claim = claim.text[0];
-  if (a->latest) return CMD_OK;
+  if (a->latest || !has_backup) return CMD_OK;
   struct catalog_key key;
   if (catalog_key_derive(secret, slice_str(place.cluster), &key) < 0)
     return FAIL(r, "out of memory");
@@ -190,6 +192,16 @@ uint64_t restore_point_cut(const struct restore *r, const json_t *source) {
   return SITE_MUTANT(restore_takes_latest) ? 0 : point_get(entry_find(r, source), "cut_ms");
 }
 
+bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
+  const json_t *entry = entry_find(r, source);
+  return point_get(entry, "cut_ms") && !flag_of(entry, "omits_replicas");
+}
+
+/* A repair must not delete what only the backup lacks. */
+static void deletions_block(struct restore *r, const json_t *source) {
+  r->has_failures |= r->run.a->deletes && !restore_fills(r, source);
+}
+
 static void entry_report(struct restore *r, const json_t *entry, const struct tally *t) {
   const char *bucket = text_of(entry, "name");
   const long long time_ms = number_of(entry, "time_ms");
@@ -232,8 +244,8 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   restore_report(r, "note", bucket, json_string(s.text));
 }
 
-/* Reports a loss, or else what the summary cannot prove. */
-static void summary_report(struct restore *r, const json_t *source, const json_t *summary,
+/* Reports a loss and returns false, or else reports what the summary cannot prove. */
+static bool summary_report(struct restore *r, const json_t *source, const json_t *summary,
                            const struct tally *t) {
   const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
   const uint64_t versions = point_get(summary, "versions");
@@ -244,30 +256,32 @@ static void summary_report(struct restore *r, const json_t *source, const json_t
         r, "missing", bucket,
         catalog_words("%s lacks at least %llu of the versions that the bucket had at %s", target,
                       (unsigned long long)missing, moment_utc(number_of(summary, "time_ms")).text));
-    /* A repair must not delete what only the backup has lost. */
-    r->has_failures |= r->run.a->deletes && !restore_fills(r, source);
-    return;
+    deletions_block(r, source);
+    return false;
   }
   if (!json_object_get(summary, "sizes"))
-    restore_report(r, "note", bucket,
-                   json_string("it was changing, so only a minimum number of objects is checked"));
+    restore_report(r, "note", bucket, json_string("it was changing, so a loss may go unnoticed"));
   else if (!tally_matches(t, summary))
     restore_report(r, "note", bucket,
-                   catalog_words("%s has versions that the bucket did not have then, so only a "
-                                 "minimum number of objects is checked",
+                   catalog_words("%s has versions that the bucket did not have then, so a loss "
+                                 "may go unnoticed",
                                  target));
   if (!t->traits.history && versions > point_get(summary, "objects") && t->versions != versions)
     restore_report(r, "note", bucket,
                    catalog_words("%s %s", target,
                                  t->traits.versioned
-                                     ? "also keeps deleted versions, so only a minimum number of "
-                                       "noncurrent ones is checked"
+                                     ? "also keeps deleted versions, so the loss of a "
+                                       "noncurrent one may go unnoticed"
                                      : "has no versioning, so no noncurrent version comes back"));
+  return !missing;
 }
 
 _waits_ bool restore_point_check(struct restore *r, json_t *source) {
+  const json_t *entry = entry_find(r, source);
+  if (r->lacks_point || (entry && !point_get(entry, "cut_ms")) || point_get(entry, "refused"))
+    deletions_block(r, source);
   if (!r->point) return true;
-  const json_t *entry = entry_find(r, source), *summary = json_object_get(entry, "summary");
+  json_t *summary = json_object_get(entry, "summary");
   const char *bucket = text_of(source, "bucket");
   const struct point_place place = restore_point_place(r, "");
   const struct slice target = slice_str(text_of(entry, "target"));
@@ -305,10 +319,53 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
         json_string(
             "its copy keeps one version of each folder, so later empty folders come back too"));
   }
-  summary_report(r, source, summary, is_older ? &then : &now);
+  if (summary_report(r, source, summary, is_older ? &then : &now) && !is_older &&
+      (point_can_cut(&now.traits) || !r->at_ms))
+    json_object_set(source, "summary", summary);
   if (is_older)
     restore_report(r, "note", bucket,
                    catalog_words("what was written after its last summary, of %s, is not checked",
                                  moment_utc(number_of(summary, "time_ms")).text));
   return true;
+}
+
+/* ---- the result ---- */
+
+_waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent) {
+  const json_t *summary = json_object_get(source, "summary");
+  const char *bucket = text_of(source, "bucket");
+  char why[WHY_BYTES];
+  struct tally t;
+  if (!summary) return;
+  if (!tally_restored(remote_of(r->run.target), bucket, &t, why)) {
+    restore_report(r, "failed", bucket, catalog_words("cannot list the restored bucket: %s", why));
+    r->has_failures = true;
+    return;
+  }
+  uint64_t missing = tally_missing(&t, summary);
+  if (!missing && with_noncurrent) missing = tally_versions_missing(&t, summary);
+  if (missing)
+    restore_report(
+        r, "missing", bucket,
+        catalog_words("versions of the recovery point that have not come back: at least %llu",
+                      (unsigned long long)missing));
+  json_object_set(source, "matches", json_boolean(!missing && tally_matches(&t, summary)));
+}
+
+void restore_result_print(const struct restore *r) {
+  json_auto_t *others = alloc_checked(json_copy(catalog_entries(r->wanted, CATALOG_BUCKETS)));
+  const size_t count = json_object_size(others);
+  const char *name;
+  json_t *item;
+  size_t i;
+  if (!r->point || !count) return;
+  json_array_foreach(r->sources, i, item) {
+    if (flag_of(item, "matches")) json_object_del(others, text_of(item, "bucket"));
+  }
+  printf("Buckets whose objects match the recovery point by name and size: %zu of %zu.\n",
+         count - json_object_size(others), count);
+  if (!json_object_size(others)) return;
+  printf("Not known to be complete:");
+  json_object_foreach(others, name, item) printf(" %s", name);
+  putchar('\n');
 }

@@ -295,6 +295,16 @@ static void unreadable_report(struct restore *r) {
                                "only after `kofn lost forget`"));
 }
 
+_waits_ int restore_confirm(struct restore *r) {
+  signal(SIGINT, SIG_DFL);
+  signal(SIGTERM, SIG_DFL);
+  import_target_close(&r->run); /* No key of root stays behind if the answer is Ctrl-C. */
+  if (!r->run.a->yes && !cmd_confirmed("site")) return CMD_REFUSED;
+  import_signals_catch();
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  return import_target_open(&r->run);
+}
+
 static _waits_ int buckets_repair(struct restore *r) {
   const struct cmd_args *a = r->run.a;
   struct copy_repair repair;
@@ -313,13 +323,7 @@ static _waits_ int buckets_repair(struct restore *r) {
         "The backup receives every change, including mistakes. --at chooses a time before the "
         "damage.");
   if (!changes || a->plan) return CMD_OK;
-  signal(SIGINT, SIG_DFL);
-  signal(SIGTERM, SIG_DFL);
-  import_target_close(&r->run); /* No key of root stays behind if the answer is Ctrl-C. */
-  if (!a->yes && !cmd_confirmed("site")) return CMD_REFUSED;
-  import_signals_catch();
-  fiber_sleep(0); /* The loop's clock has stood still. */
-  status = import_target_open(&r->run);
+  status = restore_confirm(r);
   if (status == CMD_OK) status = restore_repair(r, COPY_WRITE, &repair);
   if (status == CMD_OK) repair_print(&repair, "Done: ");
   return status;
@@ -378,6 +382,7 @@ static _waits_ int fill_run(struct restore *r) {
     fputs("The restore is unfinished. The same command continues it.\n", stderr);
     return CMD_FAILED;
   }
+  restore_result_print(r);
   sum_print(r, COPY_WRITE);
   if (replaces)
     printf(

@@ -37,6 +37,9 @@ struct restore {
   bool has_failures; /* that another run may not have */
 };
 
+/* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
+_must_check_ _waits_ int restore_confirm(struct restore *r);
+
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
@@ -49,8 +52,14 @@ struct point_place restore_point_place(const struct restore *r, const char *clus
 void restore_point_print(struct restore *r);
 /* Returns when a copy was at the point, by its store's clock, or 0. */
 uint64_t restore_point_cut(const struct restore *r, const json_t *source);
-/* Reports how a copy differs from the point, and sets its "has_later". False is a failure. */
+/* Returns whether the point shows that only the backup's rule wrote to a copy. */
+bool restore_point_is_exclusive(const struct restore *r, const json_t *source);
+/* Reports how a copy differs from the point, and sets its "has_later". It also sets its "summary"
+ * if the restored bucket can be checked against that. False is a failure. */
 _waits_ bool restore_point_check(struct restore *r, json_t *source);
+/* Lists a filled bucket, reports what it lacks of that summary, and sets the source's "matches". */
+_waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent);
+void restore_result_print(const struct restore *r);
 
 /* owner.c: returns whether --trial holds, from this run or from the one that built the cluster. */
 bool restore_only_reads(const struct restore *r);
@@ -71,6 +80,8 @@ _must_check_ int restore_sources_add(struct restore *r, const char *bucket, cons
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
 void restore_bucket_want(struct restore *r, const char *bucket);
+/* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
+void restore_unclaimed_rules_drop(struct restore *r);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
 _must_check_ int restore_secrets_replace(struct restore *r);
 enum restore_stage { RESTORE_PLAN, RESTORE_BEFORE_OBJECTS, RESTORE_AFTER_OBJECTS };

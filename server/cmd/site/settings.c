@@ -142,6 +142,26 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 
+void restore_unclaimed_rules_drop(struct restore *r) {
+  const json_t *claimed = restore_remote_find(r, text_of(r->copy, "remote"));
+  const char *bucket;
+  json_t *entry;
+  json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry) {
+    json_t *rules = json_object_get(entry, "replication");
+    for (size_t i = json_array_size(rules); i-- > 0;) {
+      const json_t *rule = json_array_get(rules, i);
+      if (restore_remote_find(r, text_of(rule, "to")) == claimed ||
+          slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE)))
+        continue;
+      restore_report(
+          r, "note", bucket,
+          catalog_words("its rule for %s is left out of the trial", text_of(rule, "to")));
+      json_array_remove(rules, i);
+    }
+    if (!json_array_size(rules)) json_object_del(entry, "replication");
+  }
+}
+
 static void text_wipe(struct byte_writer *text) {
   if (text->data) explicit_bzero(text->data, text->len);
   byte_writer_free(text);

@@ -44,6 +44,7 @@ static bool is_shown(struct copy_history *h, const struct copy_version *v, enum 
     if (v->time_ms <= h->at_ms) h->late_ms = MAX(h->late_ms, arrived_ms);
     return false;
   }
+  h->has_client_deletions |= v->marker && !v->replica;
   if (!version_copies_null(v)) return v->replica || *above != ABOVE_DELETE;
   const bool replaced = *above != ABOVE_NO_NULL && !SITE_MUTANT(replaced_null_restored);
   const bool deletes = v->unnamed && v->marker;

@@ -16,7 +16,8 @@ struct copy_history {
    * only selected by their dates, and have the tags and locks of their copies. */
   bool recorded;
   uint64_t late_ms; /* the last arrival of a version that is left out, but dated before `at_ms` */
-  uint64_t later_replicas; /* how many replicas its lists have left out for their arrival */
+  uint64_t later_replicas;   /* how many replicas its lists have left out for their arrival */
+  bool has_client_deletions; /* Its lists have met a delete marker that is not a replica. */
 
   /* The caller may set it, to get what the second site's clients wrote up to a later time. */
   uint64_t clients_ms;

@@ -207,6 +207,13 @@ _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, s
          tally_list(&store, time_ms, NULL, ret, why);
 }
 
+_waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
+                            char *why) {
+  struct copy_store store = {&copy_store_s3, cluster, .bucket = slice_str(bucket),
+                             .is_target = true, .traits = {LIST_VERSIONS, .kofn = true}};
+  return tally_list(&store, UINT64_MAX, NULL, ret, why);
+}
+
 static _waits_ bool tally_without_history(struct copy_store *store, struct slice catalog_bucket,
                                           uint64_t cut_ms, struct tally *ret, char *why) {
   struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why};

@@ -75,6 +75,9 @@ struct tally {
 /* Counts the versions up to a date in one of this host's buckets. */
 _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, struct tally *ret,
                           char *why);
+/* Counts all versions in a bucket of the restored cluster. */
+_waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
+                            char *why);
 /* Counts what had arrived in a copy by `cut_ms`, or all of it if the store cannot tell. */
 _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                         struct tally *ret, char *why);

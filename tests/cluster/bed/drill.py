@@ -14,7 +14,7 @@ class Drill(contextlib.ExitStack):
 
     def __init__(self, work):
         super().__init__()
-        self.work, self.count, self.remote = work, 0, None
+        self.work, self.count, self.remote, self.other_remotes = work, 0, None, []
         self.key_file = work / "catalog.key"
         self.key_file.touch(mode=0o600)
         self.key_file.write_text("the secret that opens the copies of the catalog")
@@ -23,7 +23,7 @@ class Drill(contextlib.ExitStack):
         self.count += 1
         c = self.enter_context(Cluster(self.work / str(self.count), **CLUSTERS[shape], cipher_keys=keys, **options))
         if self.remote and connected:
-            sites.add_remotes(c, self.remote)
+            sites.add_remotes(c, self.remote, *self.other_remotes)
         for host in c.hosts:
             host.config.write_text(host.config.read_text() + more)
         return c.start()

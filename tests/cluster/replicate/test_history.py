@@ -203,3 +203,8 @@ def test_rights_and_tags_at_another_store(work):
         kofn(c, "replicate", "verify", "docs")
         assert restored() == state(c)
         assert restored("--at", then) == first
+
+        for words in ["--latest"], []:  # Without a point, a repair cannot know that revocations were recorded.
+            expect(c.put("docs", "public", "damaged"), 200)
+            d.restore(c, "--bucket", "docs", "--prefix", "public", "--at", then, "--yes", *words)
+            assert c.get("docs", "public").body == b"x" and (b"AllUsers" in state(c)["public", "acl"]) == (not words)

@@ -1,4 +1,5 @@
 """test_site_damage.py: losses at either site. A backup keeps what damage takes, and a restore names what it lacks."""
+import re
 import shutil
 import signal
 import time
@@ -90,6 +91,24 @@ def test_at_another_store(work):
         assert [current(c, bucket) for bucket in BUCKETS] == objects
 
 
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_the_replica_of_a_deleted_version_hides_no_loss(work):
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        s3, place = sites.client_of(c := d.cluster(keys=[])), {"Bucket": "repo", "Key": "k"}
+        kofn(c, "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}}")
+        ids = [s3.put_object(**place, Body=body)["VersionId"] for body in ("lost", "deleted", "current")]
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+        s3.delete_object(**place, VersionId=ids[1])
+        copied(c)
+        c.stop()
+        oldest = re.findall(b"<VersionId>(.*?)<", minio.ask("GET", "/repo?versions"))[-1]
+        minio.ask("DELETE", f"/repo/k?versionId={oldest.decode()}")
+        assert "have not come back: at least 1" in d.restore(d.cluster(connected=False), ends=1)
+
+
 def test_write_that_a_trust_undoes(d):
     c = d.cluster()
     drives = c.hosts[0].drives
@@ -165,6 +184,21 @@ def test_losses_at_the_target_and_failback(d):
     assert [c.get("repo", key).body for key in c.list_keys("repo")] == [b"only here"] * 2
 
 
+def test_a_repair_keeps_what_the_backup_refused(d):
+    c = d.backed_up("sent")
+    copied(c)
+    d.link.denied = b"PUT /repo/refused"
+    expect(c.put("repo", "refused", "only here"), 200)
+    kofn(c, "replicate", "wait", ends=1)
+
+    def repair(*words):
+        return d.restore(c, "--bucket", "repo", "--at", f"@{time.time() - 0.001:.3f}", *words, ends=None)
+
+    eventually("a point counts the key", lambda: "could not be replicated: 1" in repair("--plan"))
+    assert "nothing is changed" in repair("--delete", "--yes")
+    assert c.list_keys("repo") == ["refused", "sent"]
+
+
 def test_a_full_scan_resumes(work):
     keys = [f"{n:02}" for n in range(24)]
     with sites.linked(work, ["repo"], connections=2, bandwidth="20KiB") as (c, far, _):
@@ -188,7 +222,8 @@ def test_a_surplus_hides_no_loss(d):
         expect(d.far.put("repo", key, "x"), 200)
     expect(c.put("repo", "three", "x"), 200)
     then = copied(c)
-    assert "only a minimum" in d.restore(new, "--plan")
+    assert "may go unnoticed" in d.restore(new, "--plan")
+    assert "0 of 1.\nNot known to be complete: repo" in d.restore(d.cluster(connected=False)).stdout
     erase(d.far, "repo", "two", 1)  # An older version of the same size takes its place.
     assert "lacks at least 1" in d.restore(new, "--plan", "--at", exact, ends=1)
     erase(d.far, "repo", "one")

@@ -11,7 +11,7 @@ import pytest
 
 import sites
 from drill import Drill, catalog, catalog_round, contents, copied
-from program import kofn
+from program import TIMEOUT_S, kofn
 from wire import eventually, expect
 
 CATALOG = "{users: {alice: {}}, buckets: {plain: {ownership: ObjectWriter}, vault: {object_lock: true}, gone: {}}}"
@@ -50,7 +50,7 @@ def test_the_way_back(d):
     said = d.restore(new)
     assert (contents(new), catalog(new)) == lost
     assert "plain: replicas have no object ACLs" in said and "gone: it is at the second site" in said
-    assert said.stdout.count("note") == 2
+    assert said.stdout.count("note") == 2 and "by name and size: 2 of 2" in said
 
 
 def test_a_deletion_overtakes_a_write(d):
@@ -90,6 +90,7 @@ def test_a_trial_and_a_hand_over(d):
     assert "this is a trial" in d.restore(trial, "--at", then, asks=True) and trial.list_keys("repo") == ["old"]
     expect(trial.put("repo", "of the trial", "x"), 200)
     assert "--take-over" in kofn(trial, "replicate", "wait", ends=1)
+    eventually("the status names the hand-over", lambda: "--take-over" in kofn(trial, "status", ends=None))
     assert "belongs to" in kofn(trial, "replicate", "add", "--all", "backup", ends=2)
     assert d.far.list_keys("repo") == ["new", "old"]
 
@@ -99,6 +100,32 @@ def test_a_trial_and_a_hand_over(d):
     expect(c.put("repo", "too late", "x"), 200)
     kofn(c, "replicate", "wait", ends=1)
     assert d.far.list_keys("repo") == ["new", "of the trial", "old"]
+
+
+def test_a_trial_of_a_time_before_the_backup(d):
+    """The catalog of that time has only rules for single buckets, and one of them names a remote without an owner."""
+    d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+    d.other_remotes = [{key: d.remote[key] for key in ("access_key", "secret_key")}
+                       | {"name": "mirror", "url": d.far.hosts[0].s3}]
+    c, trial = d.cluster(), d.cluster()
+    c.make_bucket("repo")
+    for target in "backup", "mirror/mirrored":
+        kofn(c, "replicate", "add", "repo", target)
+    then = copied(c)
+    kofn(c, "replicate", "add", "--all", "backup")
+    expect(c.put("repo", "new", "x"), 200)
+    copied(c)
+    assert "this is a trial" in d.restore(trial, "--at", then, asks=True)
+    assert "mirrored" not in catalog(trial) and "belongs to" in kofn(trial, "replicate", "wait", ends=1)
+    assert d.far.list_keys("repo") == ["new"]
+
+
+def restore_at_a_terminal(d, c, answer):
+    ours, theirs = os.openpty()
+    with open(ours, "wb", 0) as keyboard, open(theirs, "wb", 0) as terminal:
+        keyboard.write(answer)
+        return subprocess.run([c.binary, *d.command, c.hosts[0].admin.removeprefix("http://")], env=os.environ | d.env,
+                              stdin=terminal, stdout=terminal, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT_S)
 
 
 @pytest.mark.parametrize("what", ["--all", "repo"])
@@ -117,12 +144,17 @@ def test_a_trial_writes_nothing(d, what):
     c.stop()
     assert "not both" in d.restore(trial, "--trial", "--take-over", ends=2)
     assert ("names no owner" if what == "repo" else "will take the backup") in d.restore(trial, "--plan", asks=True)
+    assert "nothing was changed" in restore_at_a_terminal(d, trial, b"no\n").stderr
     assert not catalog_round(trial)
     before = contents(d.far)
     d.restore(trial, "--trial", "--at", then)
     assert trial.list_keys("repo") == ["old"] and "replication" not in catalog(trial)
     assert "belongs to" in catalog_round(trial) and contents(d.far) == before
     assert "is a trial" in d.restore(trial, "--at", then, ends=2)
+    if what == "repo":
+        assert restore_at_a_terminal(d, new := d.cluster(), b"yes\n").returncode == 0 and "replication" in catalog(new)
+    else:
+        copied(c.start())
 
 
 def test_a_take_over_is_undone(d):
