@@ -10,6 +10,7 @@
 #include "server/s3/replication/rules.h"
 
 #define PAGE_VERSIONS 1000
+#define SILENT_VERSIONS_MAX 100000 /* A longer list is announced. */
 
 struct point_place restore_point_place(const struct restore *r, const char *cluster) {
   const char *name = text_of(r->copy, "name");
@@ -199,7 +200,10 @@ bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
 
 /* A repair must not delete what only the backup lacks. */
 static void deletions_block(struct restore *r, const json_t *source) {
-  r->has_failures |= r->run.a->deletes && !restore_fills(r, source);
+  if (!r->run.a->deletes || restore_fills(r, source)) return;
+  r->has_failures = true;
+  restore_report(r, "note", text_of(source, "bucket"),
+                 json_string("--delete would also delete the objects that its backup lacks"));
 }
 
 static void entry_report(struct restore *r, const json_t *entry, const struct tally *t) {
@@ -219,9 +223,9 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
                                  "such as %s",
                                  number_of(entry, "ahead"), text_of(entry, "ahead_key")));
   if (number_of(entry, "refused"))
-    restore_report(
-        r, "missing", bucket,
-        catalog_words("keys that could not be replicated: %lld", number_of(entry, "refused")));
+    restore_report(r, "missing", bucket,
+                   catalog_words("keys that could not be replicated: %lld (data, tags or ACL)",
+                                 number_of(entry, "refused")));
 }
 
 /* The new owner rewinds the backup. After that, only an --at from before shows later changes. */
@@ -337,6 +341,10 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
   char why[WHY_BYTES];
   struct tally t;
   if (!summary) return;
+  if (point_get(summary, "listed") > SILENT_VERSIONS_MAX) {
+    printf("bucket %s: comparing the result with the recovery point\n", bucket);
+    fflush(stdout);
+  }
   if (!tally_restored(remote_of(r->run.target), bucket, &t, why)) {
     restore_report(r, "failed", bucket, catalog_words("cannot list the restored bucket: %s", why));
     r->has_failures = true;

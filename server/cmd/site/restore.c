@@ -360,7 +360,8 @@ static _waits_ int fill_plan(struct restore *r) {
 
 static _waits_ int fill_steps(struct restore *r) {
   int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
-
+  /* The forced repair of another bucket must not prevent the rewind. */
+  if (r->run.a->force) r->has_failures = false;
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
   if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_backup_rewind(r);
   if (status != CMD_OK) return status;

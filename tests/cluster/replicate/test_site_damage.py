@@ -195,7 +195,7 @@ def test_a_repair_keeps_what_the_backup_refused(d):
         return d.restore(c, "--bucket", "repo", "--at", f"@{time.time() - 0.001:.3f}", *words, ends=None)
 
     eventually("a point counts the key", lambda: "could not be replicated: 1" in repair("--plan"))
-    assert "nothing is changed" in repair("--delete", "--yes")
+    assert "that its backup lacks" in repair("--delete", "--yes")
     assert c.list_keys("repo") == ["refused", "sent"]
 
 
