@@ -310,6 +310,8 @@ static void replication_check(const struct catalog_case *c) {
     if (s3_replication_target_parse(slice_str(catalog_text(rule, "to")), &to) == 0 &&
         !s3_remote_find(c->ground->config, to.remote))
       refuse(c, "replication", "the configuration has no remote `%s`", to.remote);
+    if (json_object_get(rule, "author") || json_object_get(rule, "author_key"))
+      level_check(c, "replication", LEVEL_SECRETS);
   }
 }
 

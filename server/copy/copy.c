@@ -151,6 +151,11 @@ struct copy_candidate transfer_candidate(const struct transfer *t) {
       t->source.key, v->id, v->time_ms, v->marker, fact(&t->source, FACT_TAGS), v->etag};
 }
 
+bool transfer_is_current(const struct transfer *t) {
+  const struct copy_version *newest = versions_newest(t->plan->source);
+  return newest && slice_eq(newest->id, t->source.listed->id);
+}
+
 void transfer_arrived(const struct transfer *t) {
   const struct copy_candidate version = transfer_candidate(t);
   /* A version that is there already may still be recorded as lost. */
@@ -208,6 +213,24 @@ static bool replica_may_pass(const struct transfer *t) {
          (!newest || newest->replica || newest->time_ms < t->source.listed->time_ms);
 }
 
+/* A backup has lost nothing if the replica has come from there, or has been replaced there. */
+static enum outcome replica_leave_out(struct transfer *t) {
+  const struct copy_version *v = t->source.listed, *newest = versions_newest(t->plan->target);
+  if (!t->copy->backup || t->copy->mode != COPY_WRITE || v->marker || !transfer_is_current(t) ||
+      (newest && (newest->time_ms >= v->time_ms || slice_eq(newest->etag, v->etag))))
+    return OUTCOME_UNWANTED;
+  return explain(OUTCOME_UNSUPPORTED, t->why, "it is a received replica, and %s",
+                 t->copy->passes_replicas ? "the target has no versioning"
+                                          : "another rule also names this target");
+}
+
+static _waits_ enum outcome read_authorize(struct transfer *t, const struct copy_candidate *v) {
+  if (!t->copy->may_read || v->marker) return OUTCOME_OK;
+  const int err = t->copy->may_read(t->copy, v, fact(&t->source, FACT_RIGHTS),
+                                    !t->target.listed && !transfer_is_current(t), t->why);
+  return err == 0 ? OUTCOME_OK : err == ERR_REFUSED ? OUTCOME_UNSUPPORTED : OUTCOME_FAILED;
+}
+
 _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->source.listed;
@@ -219,11 +242,10 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
       v->replica || slice_eq(fact(&t->source, FACT_REPLICATION), SLICE_LIT("REPLICA"));
   /* Such a stand-in only repeats what has been selected before. */
   if (t->stand_in.len && (v->marker || !version_is_null(v))) return OUTCOME_OK;
-  if ((copy->replica && is_replica && !replica_may_pass(t)) ||
-      (copy->wanted && !copy->wanted(copy, &candidate)))
-    return OUTCOME_UNWANTED;
+  if (copy->replica && is_replica && !replica_may_pass(t)) return replica_leave_out(t);
+  if (copy->wanted && !copy->wanted(copy, &candidate)) return OUTCOME_UNWANTED;
   if (!t->rules->target.kofn && name_is_probe(t->source.key)) return OUTCOME_UNWANTED;
   if (key_is_bare_folder(t->rules)) t->target.store->lacks |= LACKS_FOLDER_FACTS;
-  if (!key_is_unfit(t->rules)) return OUTCOME_OK;
+  if (!key_is_unfit(t->rules)) return read_authorize(t, &candidate);
   return explain(OUTCOME_UNSUPPORTED, t->why, "%s", key_unfit_reason(t->rules));
 }

@@ -166,9 +166,13 @@ struct copy {
   const char *catalog_bucket;
   uint64_t created_ms;
 
-  /* Each hook may be NULL, and only the first three may wait.
+  /* Each hook may be NULL, and only the first four may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
+  /* Returns 0 if a wanted object may be copied, or else ERR_REFUSED or a transient error, with
+   * `why`. `rights` is its FACT_RIGHTS. With `by_id` it is noncurrent, and has no copy yet. */
+  int (*may_read)(struct copy *copy, const struct copy_candidate *version, struct slice rights,
+                  bool by_id, char *why);
   void (*found)(struct copy *copy, const struct copy_finding *finding);
   /* Returns 1 if the source may have lost a version of that date by damage, 0, or an error. */
   int (*damaged_since)(struct copy *copy, uint64_t time_ms);

@@ -116,11 +116,56 @@ static _waits_ enum outcome record_write(struct transfer *t, struct record r) {
 
 /* ---- the backup ---- */
 
+static bool can_stamp(const struct transfer *t) {
+  return proof_can_stamp(t->copy, t->source.listed, written(&t->source.facts)) &&
+         !key_is_bare_folder(t->rules) && !(t->target.store->lacks & LACKS_METADATA);
+}
+
+/* Reports a version that a restore would make private. */
+static _waits_ void rights_loss_report(struct transfer *t, bool has_stamp) {
+  const struct copy *copy = t->copy;
+  const char *cause = NULL;
+  char why[WHY_BYTES];
+  if (!copy->backup || copy->mode != COPY_WRITE || !t->rules->source.rights ||
+      !fact(&t->source, FACT_RIGHTS).len || original_keeps_rights(t))
+    return;
+  if (t->rules->target.kofn)
+    cause = "the target needs `kofn site prepare` and a release after 0.4.0";
+  else if (!copy->passes_replicas)
+    cause = "another rule also names this target";
+  else if (!transfer_is_current(t) && !(has_stamp && can_stamp(t)) && t->rules->target.versioned)
+    cause = "the replica of a noncurrent version lacks " FACT_STAMP;
+  if (cause)
+    transfer_report(
+        t,
+        explain(OUTCOME_UNSUPPORTED, why,
+                "its data is copied, but a restore would lose its ACL or owner: %s", cause),
+        why);
+}
+
+/* A new version makes the one before it noncurrent. */
+static _waits_ void predecessor_check(const struct transfer *t) {
+  const struct key_versions *all = t->plan->source;
+  const struct copy_version *v = versions_find(all, t->source.id);
+  if (!v || v->link.next == &all->newest) return;
+  v = version_of(v->link.next);
+  struct transfer older = {t->copy,
+                           t->plan,
+                           t->rules,
+                           t->report,
+                           .source = {t->source.store, t->source.key, v->id, v->size, v},
+                           .target = {t->target.store, t->target.key}};
+  if (!v->marker && !transfer_describe(&older, &older.source, DESCRIBE_HEAD))
+    rights_loss_report(&older, true);
+  copy_object_clear(&older.source);
+}
+
 _waits_ enum outcome records_add_rights(struct transfer *t) {
+  rights_loss_report(t, true);
+  if (deletions_are_recorded(t->copy)) predecessor_check(t);
   if (!deletions_are_recorded(t->copy) || !fact(&t->source, FACT_RIGHTS).len) return OUTCOME_OK;
   const struct stamp own = align_stamp(t->source.listed);
-  if (proof_can_stamp(t->copy, t->source.listed, written(&t->source.facts)) &&
-      !key_is_bare_folder(t->rules) && !(t->target.store->lacks & LACKS_METADATA))
+  if (can_stamp(t))
     return record_write(t, rights_record(&t->target, original_parse(slice_str(own.text))));
   REQUEST head = {.key = t->target.key};
   if (!request_send(t->target.store, REMOTE_HEAD, &head))
@@ -143,11 +188,13 @@ static _waits_ enum outcome rights_check(struct transfer *t, struct original o) 
 
 /* A version that was restored with its copy's id has two names. */
 _waits_ enum outcome records_check_rights(struct transfer *t) {
+  if (t->rules->target.kofn) rights_loss_report(t, true);
   if (!deletions_are_recorded(t->copy) || t->source.listed->marker) return OUTCOME_OK;
   const struct stamp own = align_stamp(t->source.listed);
   const struct original stamped = original_parse(fact(&t->target, FACT_STAMP));
   const bool is_stampless = t->target.listed && !stamped.time_ms;
   enum outcome outcome = t->source.facts.len ? OUTCOME_OK : transfer_select(t, DESCRIBE_HEAD);
+  if (!outcome) rights_loss_report(t, !is_stampless);
   if (!outcome && !is_stampless) outcome = rights_check(t, original_parse(slice_str(own.text)));
   if (outcome || slice_eq(stamped.stamp, slice_str(own.text))) return outcome;
   if (stamped.time_ms) return rights_check(t, stamped);

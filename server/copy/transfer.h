@@ -99,6 +99,8 @@ _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const cha
 /* Counts more bytes of the key as done. */
 void transfer_advance(struct transfer *t, uint64_t bytes);
 struct copy_candidate transfer_candidate(const struct transfer *t);
+/* Returns whether the version is the newest that the source has listed. */
+bool transfer_is_current(const struct transfer *t);
 void transfer_arrived(const struct transfer *t);
 /* Tells the caller's hook of a request that changes the key at the target, whatever its result. */
 void transfer_wrote(const struct transfer *t, const struct remote_call *call);

@@ -15,7 +15,7 @@ struct target_report {
   const struct record *record;
   const struct watched_failures *failures;
   const char *error;   /* why it is failing, or "" */
-  const char *state;   /* disabled, failing, pending, comparing, copying or current */
+  const char *state;   /* disabled, failing, pending, comparing, copying, incomplete or current */
   uint64_t through_ms; /* All changes before it are copied, or will never be. */
   /* When through_ms has reached this, all that is pending now is dealt with. It is in the future
    * if the clock of a host that took a change is ahead of ours. */

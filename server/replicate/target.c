@@ -123,6 +123,14 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
                     version);
 }
 
+static _waits_ int author_may_read(struct copy *copy, const struct copy_candidate *version,
+                                   struct slice rights, bool by_id, char *why) {
+  struct target *t = container_of(copy, struct target, copy);
+  struct s3_read_version v = {copy->source_bucket, version->key, version->tags, rights};
+  if (by_id) v.id = version->version_id;
+  return s3_authorize_copy(&t->author, t->settings, t->index, &v, why, WHY_BYTES);
+}
+
 static bool loss_wanted(struct copy *copy, struct slice key) {
   const struct target *t = container_of(copy, struct target, copy);
   return s3_replication_follows(t->settings->replication, t->index, FEED_KILLED, key);
@@ -533,6 +541,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
                           struct s3_settings *settings, unsigned index) {
   struct target *t = xcalloc(1, sizeof *t);
   t->site = site;
+  t->author.s3 = site->s3;
   t->to = settings->replication->targets[index];
   t->to.prefix = (struct slice){0};
   t->key = s3_target_key_of(bucket, t->to.name);
@@ -541,6 +550,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   list_init(&t->copying);
   t->copy = site_copier(site, t->bucket.name, t->to.bucket, COPY_WRITE);
   t->copy.wanted = version_wanted;
+  t->copy.may_read = author_may_read;
   t->copy.sender = bucket_identity(&bucket->uuid);
   t->copy.created_ms = bucket->created_ms;
   t->copy.follows_losses = loss_wanted;
@@ -571,5 +581,6 @@ void target_free(struct target *t) {
   s3_settings_unref(t->settings);
   free(t->ahead.hashes);
   json_decref(t->witness);
+  s3_identity_unref(t->author.identity);
   free(t);
 }

@@ -13,6 +13,7 @@
 
 #include "server/replicate/site.h"
 #include "server/replicate/state/tracker.h"
+#include "server/s3/authorize/replication.h"
 #include "storage/object/feed/feed.h"
 
 /* Of racing writes, the older version may become visible last. Only a kofn with all its drives can
@@ -42,6 +43,7 @@ struct target {
   bool seemed_empty; /* If a scan does not change that, no further one will. */
 
   struct copy copy;
+  struct s3_rule_reader author;
   struct upload_notes uploads;
   struct list copying; /* tasks, at most one for each key */
   struct fiber_cond key_released;

@@ -240,7 +240,7 @@ void replicate_target_print(const json_t *t) {
   struct sentence s = {""};
   size_t i;
   const char *state = text_of(t, "state");
-  if (refused && strcmp(state, "current") == 0) state = "incomplete";
+  if (refused && strcmp(state, "current") == 0) state = "incomplete"; /* from a host of 0.4.0 */
   sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), state);
   if (number_of(t, "compared"))
     sentence_add(&s, " (%lld versions so far)", number_of(t, "compared"));
@@ -433,10 +433,11 @@ static int target_print_failed(const struct cmd_args *a, const json_t *target) {
     }
   } while (text_of(page, "next")[0]);
   fflush(stdout);
-  if (strcmp(text_of(target, "state"), "current") != 0)
+  const char *state = text_of(target, "state");
+  if (strcmp(state, "current") != 0 && strcmp(state, "incomplete") != 0)
     fprintf(stderr,
             "note: %s -> %s is %s, so changes may still be pending, and the list may grow\n",
-            bucket, to, text_of(target, "state"));
+            bucket, to, state);
   return CMD_OK;
 }
 

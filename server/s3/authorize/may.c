@@ -109,13 +109,17 @@ void may_collect(struct s3_may *m, struct slice stored_tags) {
 }
 
 void may_learn(struct s3_may *m, const struct row *row) {
-  struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
+  may_learn_attrs(m, row_attr_find(row, S3_OWNER_ATTR), row_attr_find(row, S3_ACL_ATTR),
+                  row_attr_find(row, S3_TAGS_ATTR));
+}
+
+void may_learn_attrs(struct s3_may *m, struct slice owner, struct slice acl, struct slice tags) {
   const struct s3_identity *i = m->op->identity;
   m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
   m->mine =
       m->foreign ? i && slice_eq(owner, slice_str(i->principal->canonical_id)) : asks_as_owner(m);
-  m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
-  may_collect(m, row_attr_find(row, S3_TAGS_ATTR));
+  m->object_grants = acl_grants(m, acl, m->mine);
+  may_collect(m, tags);
 }
 
 /* ---- deciding ---- */

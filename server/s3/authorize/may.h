@@ -44,6 +44,7 @@ enum s3_acls may_acls(const struct s3_may *m);
 /* One of these gives conditions their values before anything is judged. */
 void may_collect(struct s3_may *m, struct slice stored_tags);
 void may_learn(struct s3_may *m, const struct row *row); /* also takes the ACL and the owner */
+void may_learn_attrs(struct s3_may *m, struct slice owner, struct slice acl, struct slice tags);
 
 /* Judges by the credential and the principal alone. */
 enum policy_verdict may_caller(struct s3_may *m, const char *action, struct slice key);

@@ -4,9 +4,13 @@
 #include "config/base/log.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/policy/policy_keys.h"
+#include "server/identity/users.h"
+#include "server/identity/users_cache.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/meta/replication.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
+#include "storage/await/await.h"
 
 #define SAMPLES_MAX 1000 /* from policies, for one request; the loop does nothing else meanwhile */
 
@@ -63,10 +67,107 @@ enum s3_error s3_authorize_replication(struct s3_op *op, struct slice xml) {
                           "Narrow its prefix, or ask an administrator to add it.",
                           n + 1);
   s3_replication_free(r);
-  if (!refused)
+  if (!refused && object_layer_level(op->s3->objects) >= LEVEL_SECRETS)
+    log_info("replicate",
+             "bucket %s: the replication rules of user %s copy every object that they select and "
+             "that this user may read",
+             op->bucket.name, op->identity->principal->name);
+  else if (!refused)
     log_warn("replicate",
              "bucket %s: the replication rules of user %s copy every object that they select, even "
              "if a policy denies that user reading it",
              op->bucket.name, op->identity->principal->name);
   return refused;
+}
+
+/* ---- each version ---- */
+
+/* Sets r->identity, which is valid until the next wait. */
+static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replication_author *author,
+                               uint64_t rules_ms) {
+  struct users *users = r->s3->users;
+  const uint64_t began_ms = env_now_ms(fiber_env());
+  struct s3_identity *found = NULL;
+  if (r->rules_ms == rules_ms && began_ms < r->valid_ms) return 0;
+  if (!users || !author->user.len) return ERR_NOT_FOUND;
+  if (author->access_key.len) {
+    const int err = await_users_find(users, author->access_key, false, &found);
+    if (err < 0) return err;
+  } else {
+    _cleanup_free_ char *name = xmemdup(author->user.data, author->user.len);
+    struct principal *user;
+    const int err = await_users_principal(users, name, &user);
+    if (err < 0) return err;
+    found = alloc_checked(s3_identity_new(user));
+    principal_unref(user);
+  }
+  if (!slice_eq(author->user, slice_str(found->principal->name))) {
+    s3_identity_unref(found);
+    return ERR_NOT_FOUND;
+  }
+  s3_identity_unref(r->identity);
+  r->identity = found;
+  r->rules_ms = rules_ms;
+  r->valid_ms = began_ms + USERS_CACHE_FRESH_MS;
+  return 0;
+}
+
+/* With ERR_REFUSED, m->action and m->why say what is missing. */
+static int version_judge(struct s3_may *m, const struct s3_read_version *version) {
+  const struct slice rights = version->rights;
+  _cleanup_(byte_writer_free) struct byte_writer stored = {.max = S3_TAGS_XML_BYTES_MAX};
+  _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
+  const uint8_t *end = rights.len ? memchr(rights.data, ';', rights.len) : NULL;
+  const size_t len = end ? (size_t)(end - rights.data) : 0;
+  const struct slice none = {0};
+  s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
+  if (version->tags.len && may_wants_tags(m)) {
+    if (s3_tags_from_query(tags, version->tags) < 0) return ERR_CORRUPT;
+    s3_tags_encode(tags, &stored);
+  }
+  if (stored.failed) return -ENOMEM;
+  may_learn_attrs(m, len ? slice_of(rights.data, len) : none,
+                  end ? slice_of(end + 1, rights.len - len - 1) : none,
+                  stored.len ? slice_of(stored.data, stored.len) : none);
+  s3_values_add(&m->values, "s3:versionid", version->id);
+  m->action = "s3:GetObject";
+  bool allowed = may_action(m, m->action, version->key);
+  if (allowed && version->id.len) {
+    m->action = "s3:GetObjectVersion";
+    allowed = may_action(m, m->action, version->key);
+  }
+  const int err = m->values.err;
+  s3_values_free(&m->values);
+  return err < 0 || allowed ? err : ERR_REFUSED;
+}
+
+_waits_ int s3_authorize_copy(struct s3_rule_reader *r, struct s3_settings *rules, unsigned target,
+                              const struct s3_read_version *version, char *why, size_t why_bytes) {
+  const struct s3_replication_author *author = &rules->replication->targets[target].author;
+  if (!author->user.len && !author->access_key.len) return 0;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *held = rules;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *newest = NULL;
+  _cleanup_free_ struct s3_op *op = xcalloc(1, sizeof *op); /* without a request */
+  struct s3_may m = {.op = op, .key = version->key};
+  char words[REASON_BYTES] = "that user or its access key is removed, disabled or expired";
+  held->refs++;
+  op->s3 = r->s3;
+  int err = await_bucket_lookup(r->s3->objects, version->bucket, false, &m.bucket);
+  if (err == 0) err = await_settings(r->s3, &m.bucket, &newest);
+  if (err == 0) err = author_find(r, author, held->replication->written_ms);
+  if (err == 0) {
+    op->identity = r->identity;
+    m.settings = newest;
+    err = version_judge(&m, version);
+    if (err == ERR_REFUSED) reason_words(&m.why, m.action, words);
+  }
+  if (err == ERR_REFUSED || err == ERR_NOT_FOUND) {
+    snprintf(why, why_bytes, "the rule's author %.*s may not read it: %.300s",
+             (int)MIN(author->user.len, CONFIG_NAME_BYTES_MAX),
+             author->user.len ? (const char *)author->user.data : "", words);
+    return ERR_REFUSED;
+  }
+  if (err < 0)
+    snprintf(why, why_bytes, "cannot read the rights of the rule's author: %s", err_words(err));
+  return err;
 }

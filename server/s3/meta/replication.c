@@ -139,6 +139,24 @@ static enum s3_error backups_check(struct s3_op *op, const struct s3_replication
   return S3E_NONE;
 }
 
+/* It also replaces any author that the client has named. */
+static enum s3_error author_set(struct s3_op *op, struct s3_replication *rules) {
+  const struct s3_identity *i = op->identity;
+  struct s3_replication_author author = {0};
+  if (object_layer_level(op->s3->objects) >= LEVEL_SECRETS &&
+      !s3_replication_is_administrator(op)) {
+    if (i->session || i->principal->is_external)
+      return s3_refuse(op, S3E_ACCESS_DENIED,
+                       "Rules copy only what their author may read, and the rights of this session "
+                       "end with it. Use a user's access key, or ask an administrator.");
+    author.user = slice_str(i->principal->name);
+    if (i->policy.kind != KEY_POLICY_READWRITE)
+      author.access_key = slice_str(i->is_temporary ? i->parent_key : i->access_key);
+  }
+  for (unsigned n = 0; n < rules->rule_count; n++) rules->rules[n].author = author;
+  return S3E_NONE;
+}
+
 enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w) {
   char words[S3_REPLICATION_WORDS_BYTES];
   struct s3_replication *rules;
@@ -157,6 +175,7 @@ enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct by
   enum s3_error refused = backups_check(op, rules);
   for (unsigned i = 0; !refused && i < rules->target_count; i++)
     refused = target_check(op, &rules->targets[i]);
+  if (!refused) refused = author_set(op, rules);
   if (!refused) s3_replication_store(op->s3, rules, op->settings->replication, w);
   s3_replication_free(rules);
   return refused;

@@ -184,10 +184,13 @@ static int rule_parse(struct parse *p, const struct xml_node *node) {
   const struct slice priority = xml_child_text(node, "Priority");
   rule->node = node;
   rule->id = xml_child_text(node, "ID");
+  rule->author = (struct s3_replication_author){xml_child_text(node, "Author"),
+                                                xml_child_text(node, "AuthorKey")};
   rule->markers = !xml_child(node, "Filter"); /* as in the first form of the document */
   int err = children_check(p, node,
                            " ID Priority Status Prefix Filter Destination DeleteMarkerReplication "
-                           "ExistingObjectReplication SourceSelectionCriteria DeleteReplication ");
+                           "ExistingObjectReplication SourceSelectionCriteria DeleteReplication "
+                           "Author AuthorKey ");
   if (err == 0) err = status_parse(p, node, &rule->enabled);
   if (err == 0) err = filter_parse(p, node);
   if (err == 0) err = destination_parse(p, xml_child(node, "Destination"));
@@ -246,8 +249,11 @@ static int rule_check(struct parse *p, struct xml_node *node) {
   for (const struct s3_replication_rule *other = p->all->rules; other < rule; other++) {
     const bool overlap = slice_starts_with(rule->prefix, other->prefix) ||
                          slice_starts_with(other->prefix, rule->prefix);
-    if (overlap && !rule->backup && !other->backup && other->target == rule->target &&
-        other->priority == rule->priority &&
+    if (rule->backup || other->backup || other->target != rule->target) continue;
+    if (!slice_eq(rule->author.user, other->author.user) ||
+        !slice_eq(rule->author.access_key, other->author.access_key))
+      return refuse(p, ERR_INVALID, other->id, "has the same target, but another author");
+    if (overlap && other->priority == rule->priority &&
         (other->markers != rule->markers || other->existing != rule->existing))
       return refuse(p, ERR_INVALID, other->id,
                     "overlaps with it, and has the same target and the same Priority");
@@ -265,6 +271,7 @@ static void target_add(struct s3_replication_target *t, const struct s3_replicat
   t->prefix.len = shared;
   t->enabled = true;
   t->backup |= rule->backup;
+  t->author = t->backup ? (struct s3_replication_author){0} : rule->author;
   t->existing |= rule->existing;
   t->wants_tags |= rule->tag_count > 0;
 }
@@ -349,14 +356,29 @@ static void element_write(struct byte_writer *w, const struct xml_node *top) {
   }
 }
 
+static void rule_rewrite(const struct s3_replication_rule *rule, bool stored,
+                         struct byte_writer *w) {
+  if (rule->backup && !stored) return;
+  xml_open(w, "Rule", NULL);
+  for (const struct xml_node *n = rule->node->child; n; n = n->next)
+    if (!xml_is(n, "Author") && !xml_is(n, "AuthorKey")) element_write(w, n);
+  if (stored && rule->author.user.len) xml_text(w, "Author", rule->author.user);
+  if (stored && rule->author.access_key.len) xml_text(w, "AuthorKey", rule->author.access_key);
+  xml_close(w, "Rule");
+}
+
 void s3_replication_write(const struct s3_replication *r, uint64_t written_ms,
                           struct byte_writer *w) {
   char stamp[STAMP_LEN + 1];
   xml_prolog(w);
   xml_open(w, ROOT, XML_S3_NAMESPACE);
   const struct s3_replication_rule *rule = r->rules;
-  for (const struct xml_node *n = r->doc.root->child; n; n = n->next)
-    if (!xml_is(n, "Rule") || !rule++->backup || written_ms) element_write(w, n);
+  for (const struct xml_node *n = r->doc.root->child; n; n = n->next) {
+    if (xml_is(n, "Rule"))
+      rule_rewrite(rule++, written_ms, w);
+    else
+      element_write(w, n);
+  }
   xml_close(w, ROOT);
   snprintf(stamp, sizeof stamp, STAMP, (unsigned long long)written_ms);
   if (written_ms) put_bytes(w, slice_str(stamp));

@@ -20,16 +20,24 @@
 #define S3_BACKUP_RULE "kofn-all:"
 #define S3_REPLICATION_TARGET_BYTES (2 * CONFIG_NAME_BYTES_MAX + 2)
 
+/* The user whose rights limit what a rule copies, and the access key if that has a policy. An
+ * administrator's rule has neither. Clients do not see these elements, which need level 5. */
+struct s3_replication_author {
+  struct slice user, access_key;
+};
+
 struct s3_replication_target {
   char name[S3_REPLICATION_TARGET_BYTES]; /* "REMOTE/BUCKET" */
   char remote[CONFIG_NAME_BYTES_MAX + 1], bucket[CONFIG_NAME_BYTES_MAX + 1];
   /* These sum its enabled rules up. */
   bool enabled, existing, wants_tags, backup;
   struct slice prefix; /* that all of them share */
+  struct s3_replication_author author;
 };
 
 struct s3_replication_rule {
   struct slice id, prefix;
+  struct s3_replication_author author;
   struct s3_tag tags[S3_OBJECT_TAGS_MAX];
   unsigned tag_count;
   unsigned target; /* an index into `targets` */

@@ -143,7 +143,8 @@ def check_pages(store, c):
 def settle(c, bucket, refused):
     kofn(c, "replicate", "wait", bucket, "--timeout", "280s", ends=1 if refused else 0)
     target, = sites.targets(c.hosts[0], bucket)
-    assert target["state"] == "current" and {k["key"] for k in target["refused_keys"]} == refused, target
+    assert target["state"] == ("incomplete" if refused else "current"), target
+    assert {k["key"] for k in target["refused_keys"]} == refused, target
 
 
 def versions_sent(c):

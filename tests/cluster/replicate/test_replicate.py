@@ -55,11 +55,12 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
         **{name: VERSIONED | to(f"far/{name}") for name in ("undone", "holed", "covered")},
         "covered-plain": to("far/covered-plain"), "fresh": {}, "hidden": to("far/hidden"),
         "overgrown": to("far/overgrown"), "crowded": to("open/crowded"),
+        "authored": VERSIONED | {"owner": "alice", "ownership": "ObjectWriter"},
         "dated": {"replication": [{"to": "open/dated", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED,
        "guarded": {}, "slow": {}, "busy": VERSIONED, "tagged": VERSIONED, "long": VERSIONED, "papers": {},
        "dated": VERSIONED, "buried": LOCKED, "brief": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 3}},
-       "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED,
+       "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED, "authored": VERSIONED,
        "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED, "hidden": VERSIONED,
        "crowded": {"quota": 1000}, "robbed": VERSIONED, "covered": VERSIONED, "covered-plain": VERSIONED,
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
@@ -146,6 +147,37 @@ def test_a_rule_copies_only_what_its_author_may_read(c):
             assert b"lacks s3:GetObject" in answer.body if prefix in refused else answer.status == 200, (limit, prefix)
     assert "the replication rules of user alice copy every object" in c.hosts[0].log_text()
     expect(c.request("DELETE", "/hers"), 204)
+
+
+def test_each_version_needs_the_rights_of_the_author(two, c):
+    def withheld():
+        wait(c, "authored", ends=1)
+        return {k["key"] for k in targets(c.hosts[0], "authored")[0]["refused_keys"] if "author alice" in k["why"]}
+
+    for key in "open", "twice", "twice":
+        expect(c.put("authored", key, "x"), 200)
+    expect(c.put("authored", "tagged", "x", headers={"x-amz-tagging": "secret=a%20b"}), 200)
+    expect(c.put("authored", "his", "x", headers=IMPORT | {"x-kofn-import-rights": "ab" * 32 + ";"}), 200)
+    made = Key(c, "alice", policy(allow(), deny("s3:GetObjectVersion"), deny(
+        "s3:GetObject", Condition={"StringEquals": {"s3:ExistingObjectTag/secret": "a b"}})))
+    rules = rule("far/authored", more="<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>"
+                                      "<Author>root</Author>")
+    expect(set_rules(c, "authored", rules, headers=basic(made.key, made.secret), auth=False), 200)
+    assert withheld() == {"tagged", "twice", "his"} and len(ids(two.far, "authored")) == 2
+    assert b"<Author" not in c.request("GET", "/authored?replication").body
+    assert "author: alice" in kofn(c, "catalog", "export")
+
+    kofn(c, "key", "rm", made.key)
+    kofn(c, "replicate", "resync", "authored")
+    assert "open" in withheld()
+
+    expect(set_rules(c, "authored", rules, user="alice"), 200)
+    later = policy(deny("s3:GetObject", Principal="*", Resource="arn:aws:s3:::authored/later"))
+    expect(c.request("PUT", "/authored?policy", later), 204)
+    expect(c.put("authored", "later", "x"), 200)
+    eventually("the retries", lambda: withheld() == {"his", "later"})
+    assert two.far.list_keys("authored") == ["open", "tagged", "twice"]
+    expect(c.request("DELETE", "/authored?replication"), 204)
 
 
 def test_a_bucket_is_no_copy_of_itself(c):

@@ -121,7 +121,7 @@ def test_wait_ends_when_objects_are_refused(c):
         assert "some objects cannot be replicated" in said and f"`kofn replicate resync {bucket}`" in said
     eventually("all have FAILED", lambda: {status(c, "many", key) for key in keys["many"]} == {"FAILED"})
     for bucket in ("names", "few"):
-        eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "current")
+        eventually("no lag", lambda bucket=bucket: targets(c.hosts[0], bucket)[0]["state"] == "incomplete")
         assert f"incomplete, {len(keys[bucket])} not copied" in kofn(c, "replicate", "status", bucket)
     Picky.full = False
     kofn(c, "replicate", "resync", "few")

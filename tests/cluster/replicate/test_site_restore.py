@@ -152,9 +152,11 @@ def test_all_of_the_site_comes_back(work):
         for bucket in "www", "both-ways":
             expect(c.put(bucket, "late", "x", headers=replica), 200)
         expect(c.request("DELETE", "/www/deleted", headers=replica), 204)
-        copied(c)
+        assert "late: it is a received replica" in kofn(c, "replicate", "wait", ends=1)
         kofn(c, "replicate", "verify", "www")
         assert "late" in kofn(c, "replicate", "verify", "both-ways", ends=1) and not d.far.list_keys("both-ways")
+        expect(c.delete("both-ways", "late"), 204)
+        copied(c)
         tenant = encryption(c, "www", "tenant")
         c.stop()
         forged = {"x-amz-meta-kofn-source": "1/null/0 none"}

@@ -50,10 +50,9 @@ async function encryption(bucket) {
 function targetOf(target, remove, remotes) {
   const point = target.backup && remotes.find(({ name }) => target.to.startsWith(`${name}/`))?.point;
   const say = words.replication;
-  const state = target.state === 'current' && target.refused ? 'incomplete' : target.state;
   const tone = target.state === 'failing' || target.refused ? 'warn' : target.state === 'current' ? 'good' : 'plain';
   return h('div.stack', { role: 'group', 'aria-label': target.to },
-    h('div.row', h('strong', target.to), badge(say.states[state], tone),
+    h('div.row', h('strong', target.to), badge(say.states[target.state], tone),
       target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
       may('SetBucketTarget') && !target.backup && button(say.stop, () => remove(target.to))),
     target.rules.map(rule => h('small', say.copies(say.rule(rule)))),
