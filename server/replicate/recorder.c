@@ -109,6 +109,17 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   return err < 0 ? err : ERR_BUSY;
 }
 
+static struct key_filter behind_names(const json_t *point) {
+  struct key_filter names = {0};
+  const char *hex;
+  json_t *entry;
+  json_object_foreach(json_object_get(point, "buckets"), hex, entry) {
+    if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
+      key_filter_add(&names, slice_str(catalog_text(entry, "name")));
+  }
+  return names;
+}
+
 static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = POINT_BYTES_MAX};
   struct point_record *record = &s->recorder.record;
@@ -129,6 +140,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   record->catalog_ms = point_get(point, "catalog_ms");
   record->etag_hash = etag_hash(&call);
   record->behind = point_get(point, "behind");
+  record->behind_names = behind_names(point);
   record->outdated_ms =
       time_earlier(s->site.cut.oldest_ms,
                    record->behind ? MAX(record->outdated_ms, point_get(point, "behind_ms")) : 0);

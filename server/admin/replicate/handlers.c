@@ -334,10 +334,26 @@ static json_t *target_json(const struct target_report *t) {
       (json_int_t)t->refused, "refused_keys", page_json(&t->failures->first), "rules",
       report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
       t->stuck, "error", admin_text(t->error), "omits_replicas", omits_replicas, "complete",
-      strcmp(t->state, "current") == 0 && !t->refused && !omits_replicas);
+      strcmp(t->state, "current") == 0 && !omits_replicas);
 }
 
-static json_t *remote_json(const struct replicator *r, unsigned i) {
+/* With a bucket's name, it describes only the point that has this bucket, and counts no other. */
+static json_t *point_json(const struct replicator *r, unsigned i, const char *bucket) {
+  const struct point_record *p = report_point(r, i);
+  struct report_cursor at = {0};
+  if (!p || !bucket[0]) return report_point_json(r, i);
+  for (struct target_report t; report_next(r, &at, &t);) {
+    if (!t.to->backup || strcmp(t.of->bucket.name, bucket) != 0 ||
+        strcmp(t.to->remote, r->s3->config->remotes[i].name) != 0)
+      continue;
+    json_t *point = report_point_json(r, i);
+    point_set(point, "buckets_behind", key_filter_may_have(&p->behind_names, slice_str(bucket)));
+    return point;
+  }
+  return NULL;
+}
+
+static json_t *remote_json(const struct replicator *r, unsigned i, const char *bucket) {
   const struct config_remote *remote = &r->s3->config->remotes[i];
   const struct catalog_record *p = report_catalog(r, i);
   const struct catalog_copy *own = &r->remotes[i].catalog;
@@ -351,7 +367,7 @@ static json_t *remote_json(const struct replicator *r, unsigned i) {
           : json_null();
   return json_pack("{s:s, s:s, s:I, s:o, s:o*}", "name", remote->name, "url", remote->url,
                    "waiting", (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog, "point",
-                   report_point_json(r, i));
+                   point_json(r, i, bucket));
 }
 
 /* Heeds the parameter catalog_since, and returns false if it is no number. */
@@ -422,7 +438,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
     asked_ms = MAX(asked_ms, t.horizon_ms);
   }
   for (unsigned i = 0; r && i < r->remote_count; i++)
-    json_array_append_new(remotes, remote_json(r, i));
+    json_array_append_new(remotes, remote_json(r, i, name));
   err = points && r ? points_hurry(r, remotes) : 0;
   if (err < 0) return admin_error(503, err);
   return admin_json(

@@ -207,7 +207,7 @@ const struct cmd cmd_rows_data[] = {
           "lists every key that failed to replicate, with the reason."},
          {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(timeout)},
           "waits until all earlier writes are replicated, and without BUCKET the catalog too. It "
-          "exits 1 if something cannot be replicated."},
+          "exits 1 if something cannot be replicated, or if a backup gets no recovery point."},
          {"verify", cmd_replicate_verify, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
           {AT(deep), AT(json)},
           "compares every version with its replica, and changes nothing. It exits 1 if one "

@@ -9,7 +9,8 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/replicate/shared.h"
 
-#define POINT_WAIT_MS 60000 /* Later writes can delay a point for ever. */
+#define POINT_WAIT_MS 900000 /* without --timeout; later writes can delay a point for ever */
+#define POINT_GRACE_MS 30000 /* A --timeout that suffices for the writes need not cover it. */
 #define LINE_EVERY_MS 10000
 #define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
 
@@ -17,9 +18,10 @@
 struct state {
   bool behind, failing;
   bool awaits_point;
-  const char *bucket;   /* the first of which something will not arrive, or NULL */
-  const char *hopeless; /* why some will not arrive, or NULL */
-  const char *cause;    /* what a target says that refuses many objects, or NULL */
+  const json_t *unconfirmed; /* a recovery point that may lack the writes, or NULL */
+  const char *bucket;        /* the first of which something will not arrive, or NULL */
+  const char *hopeless;      /* why some will not arrive, or NULL */
+  const char *cause;         /* what a target says that refuses many objects, or NULL */
 };
 
 /* Takes in a target or a catalog. A refusal from before the command may have been fixed since. */
@@ -77,7 +79,7 @@ static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
 /* The request for recovery points. */
 struct points {
   json_t *answer; /* It has a ticket for each remote. */
-  uint64_t until_ms;
+  uint64_t asked_ms;
 };
 
 static void points_free(struct points *p) {
@@ -96,44 +98,47 @@ static bool point_is_pending(const struct points *p, size_t remote, const json_t
           number_of(point, "outdated_ms") < number_of(p->answer, "asked_ms"));
 }
 
-/* A restore goes to the last recovery point, so that should have all that was waited for. The point
+/* A restore goes to the last recovery point, so that must have all that was waited for. The point
  * also proves that the remote still has the backup. If not, the targets fall behind again. */
-static int points_follow(const struct cmd_args *a, const json_t *remotes, uint64_t ms,
-                         struct points *p, struct state *s) {
+static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t ms, struct points *p,
+                         struct state *s) {
+  struct path path = {ROUTE "?point=true"};
   const json_t *remote;
   size_t i;
   if (s->behind) {
     points_free(p);
     return CMD_OK;
   }
-  json_array_foreach(remotes, i, remote) {
+  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
     const json_t *point = json_object_get(remote, "point");
     if (!point) continue;
-    if (flag_of(point, "has_other_owner") && !s->hopeless) {
-      s->hopeless = "the backup gets no recovery point";
-      s->cause = text_of(point, "error");
-    }
     s->awaits_point |=
         s->hopeless ? !point_is_answered(p, i, point) : point_is_pending(p, i, point);
+    if (text_of(point, "error")[0] || point_is_pending(p, i, point)) s->unconfirmed = point;
   }
   if (p->answer || !s->awaits_point) return CMD_OK;
-  p->until_ms = ms + POINT_WAIT_MS;
-  return replicate_ask(a, "GET", &(struct path){ROUTE "?point=true"}, &p->answer);
+  p->asked_ms = ms;
+  path_add(&path, "bucket", a->word_count ? a->words[0] : NULL);
+  return replicate_ask(a, "GET", &path, &p->answer);
 }
 
-/* The exit status is about the writes, which are replicated even without a point. */
-static void points_warn(const json_t *remotes, const struct points *p) {
-  const json_t *remote;
-  size_t i;
-  json_array_foreach(remotes, i, remote) {
-    const json_t *point = json_object_get(remote, "point");
-    if (point && (text_of(point, "error")[0] || point_is_pending(p, i, point)))
-      fprintf(
-          stderr,
-          "kofn: warning: all writes were sent to %s, but no recovery point confirms them yet.\n"
-          "Until one does, `kofn site restore` needs --latest to include them.\n",
-          text_of(remote, "name"));
-  }
+static bool wait_is_over(const struct state *s, const struct points *p, uint64_t ms,
+                         uint64_t timeout_ms) {
+  const uint64_t grace_ms = p->asked_ms + POINT_GRACE_MS;
+  if (s->behind) return ms >= timeout_ms;
+  if (!s->awaits_point) return true;
+  if (s->hopeless) return ms >= MIN(timeout_ms, grace_ms);
+  return ms >= (timeout_ms == UINT64_MAX ? p->asked_ms + POINT_WAIT_MS : MAX(timeout_ms, grace_ms));
+}
+
+static int point_tell(const json_t *point) {
+  const char *error = text_of(point, "error");
+  advice_print(flag_of(point, "has_other_owner")
+                   ? "see `kofn replicate status`"
+                   : "run `kofn replicate wait` again; until it succeeds, a restore needs --latest",
+               "kofn: no recovery point at %s confirms the writes%s%s", text_of(point, "remote"),
+               error[0] ? ": " : " yet", error);
+  return CMD_FAILED;
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
@@ -179,15 +184,14 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       }
       s.behind = rechecks < 0;
     }
-    if (points_follow(a, remotes, ms, &points, &s) != CMD_OK) return CMD_FAILED;
-    const bool over = ms >= timeout_ms || !(s.behind || (s.awaits_point && ms < points.until_ms));
+    if (points_follow(a, doc, ms, &points, &s) != CMD_OK) return CMD_FAILED;
+    const bool over = wait_is_over(&s, &points, ms, timeout_ms);
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
     print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;
-    if (over && !s.behind && !s.hopeless) points_warn(remotes, &points);
-    if (over) return standing_tell(&s);
+    if (over) return s.unconfirmed && !s.hopeless ? point_tell(s.unconfirmed) : standing_tell(&s);
   }
 }

@@ -270,6 +270,8 @@ struct point_record point_record_decode(struct slice bytes) {
   if (get_u8(&r) != FORMAT) return p;
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(&r);
   text_get(&r, p.error, sizeof p.error - 1);
+  for (size_t i = 0; p.behind && i < sizeof p.behind_names.bits; i++)
+    p.behind_names.bits[i] = get_u8(&r);
   return r.failed ? (struct point_record){0} : p;
 }
 
@@ -279,4 +281,5 @@ void point_record_encode(const struct point_record *p, struct byte_writer *w) {
   put_u8(w, FORMAT);
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_str16(w, slice_str(p->error));
+  if (p->behind) put_bytes(w, slice_of(p->behind_names.bits, sizeof p->behind_names.bits));
 }

@@ -116,7 +116,8 @@ struct catalog_record {
 struct point_record {
   uint64_t number, time_ms; /* The time is 0 if the remote has no point. */
   uint64_t catalog_ms, etag_hash;
-  uint64_t behind;          /* buckets that have only an earlier point, or none */
+  uint64_t behind; /* buckets that have only an earlier point, or none */
+  struct key_filter behind_names;
   uint64_t outdated_ms;     /* the date of the first change that it lacks, or 0 */
   uint64_t drafts;          /* the last number that has been used */
   uint64_t asked, answered; /* These count the requests for a new point. */

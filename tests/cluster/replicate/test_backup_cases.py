@@ -19,6 +19,7 @@ from program import kofn
 from wire import eventually, expect, running
 
 CATALOG = {"catalog_bucket": "catalogs", "catalog_key": "a-key-for-the-catalog"}
+PUBLIC = {"x-amz-acl": "public-read"}
 
 
 def fill(c, *buckets, key="key"):
@@ -61,8 +62,13 @@ def test_names_and_earlier_rules():
         wait(c)
         assert backups(c) == names and not far.list_keys(names["again"]), "it goes on where it has stopped"
 
-        kofn(c, "catalog", "apply", "-", text="buckets: {again: {object_lock: true}}")
+        kofn(c, "catalog", "apply", "-", text="buckets: {again: {object_lock: true, ownership: ObjectWriter}}")
         eventually("the later lock", lambda: far.request("GET", f"/{names['again']}?object-lock").status == 200)
+
+        expect(c.put("again", "public", "x", headers=PUBLIC), 200)
+        assert "would lose its ACL" in wait(c, ends=1) and far.list_keys(names["again"]) == ["public"]
+        expect(c.request("PUT", "/again/public?acl", headers={"x-amz-acl": "private"}), 200)
+        wait(c)
 
 
 def test_offline_refusing_and_killed():
@@ -108,7 +114,7 @@ def test_wait_and_recovery_points():
     with connected() as (c, far, link, _):
         fill(c, "idle", "busy")
         kofn(c, "replicate", "add", "--all", "far")
-        assert "warning" not in wait(c)
+        wait(c)
         for bucket in "idle", "busy":
             erase(far, bucket)
         expect(c.put("busy", "later", "x"), 200)
@@ -117,10 +123,15 @@ def test_wait_and_recovery_points():
 
         link.denied = b"/clock/"
         expect(c.put("busy", "last", "x"), 200)
-        assert "warning" not in kofn(c, "replicate", "wait", "busy")
-        assert "needs --latest" in wait(c) and summary(c.hosts[0])["code"] == "copy_failing"
+        for words in ["busy"], []:
+            assert "needs --latest" in kofn(c, "replicate", "wait", *words, ends=1)
+        assert summary(c.hosts[0])["code"] == "copy_failing"
+        link.denied = b"PUT /refused "
+        fill(c, "refused")
+        kofn(c, "replicate", "wait", "busy", "--timeout", "200s")  # Another bucket does not hold it up.
         link.denied = None
-        assert "warning" not in wait(c)
+        eventually("the bucket", lambda: not sites.targets(c.hosts[0], "refused")[0]["error"])
+        wait(c)
 
         claim, = (key for key in far.list_keys("main-catalogs") if key.endswith("/claim"))
         sites.client_of(far).put_object(Bucket="main-catalogs", Key=claim, Body=b"a" * 32)
@@ -131,6 +142,15 @@ def test_wait_and_recovery_points():
         assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
         wait(c)
         assert far.list_keys("busy") == ["key", "last", "later"]
+
+        # The second site is rolled back, and a new point must not hide that.
+        s3 = sites.client_of(far)
+        for bucket, prefix in ("busy", "last"), ("main-catalogs", claim.replace("claim", "points/")):
+            newest = s3.list_object_versions(Bucket=bucket, Prefix=prefix)["Versions"][0]
+            s3.delete_object(Bucket=bucket, Key=newest["Key"], VersionId=newest["VersionId"])
+        expect(c.put("idle", "more", "x"), 200)
+        wait(c)
+        assert "last" in far.list_keys("busy")
 
 
 def test_removed_key_is_one_warning():
@@ -279,6 +299,16 @@ def test_minio(work):
         assert b"Enabled" in minio.ask("GET", "/acme-late?versioning=")
         assert b"Enabled" in minio.ask("GET", "/acme-vault?object-lock=")
         assert b"kofn-check" not in minio.ask("GET", "/")
+
+        kofn(c, "catalog", "apply", "-", text="buckets: {vault: {ownership: ObjectWriter}}")
+        expect(c.put("vault", "public", "x", headers=PUBLIC), 200)
+        expect(c.put("vault", "full", "x", headers=PUBLIC | {"x-amz-meta-full": "m" * 1980}), 200)
+        wait(c)
+        for key in "public", "full":
+            expect(c.put("vault", key, "newer"), 200)
+        assert re.findall(r"(\w+): its data is copied.*noncurrent", wait(c, ends=1))[-1:] == ["full"]
+        expect(sites.set_rules(c, "vault", sites.rule("far/acme-vault")), 200)
+        assert re.search("public: its data is copied.*another rule", wait(c, ends=1))
 
 
 @real_minio.needed
