@@ -195,6 +195,14 @@ int restore_secrets_replace(struct restore *r) {
   return err < 0 ? REFUSE(r, "cannot write %s: %s", path, err_words(err)) : CMD_OK;
 }
 
+/* Without the bucket's policy and ownership, these would copy more than their author may read. */
+static void authored_rules_drop(json_t *bucket) {
+  json_t *rules = json_object_get(bucket, "replication");
+  for (size_t i = json_array_size(rules); i-- > 0;)
+    if (json_object_get(json_array_get(rules, i), "author")) json_array_remove(rules, i);
+  if (!json_array_size(rules)) json_object_del(bucket, "replication");
+}
+
 /* In a living cluster the bucket gets its rules at once, or `replicate add --all` would give it a
  * new target. An import ignores the default retention. */
 static void catalog_reduce(const struct restore *r, json_t *catalog) {
@@ -210,6 +218,7 @@ static void catalog_reduce(const struct restore *r, json_t *catalog) {
       for (size_t i = 0; i < ARRAY_LEN(needed); i++) stays |= strcmp(field, needed[i]) == 0;
       if (!stays) json_object_del(entry, field);
     }
+    authored_rules_drop(entry);
     /* No restored ACL may take effect before the policy and the public access block do. */
     json_object_set_new(entry, "ownership", json_string("BucketOwnerEnforced"));
   }

@@ -1,6 +1,7 @@
 """test_backup_cases.py: the backup of all buckets with taken names, faults and other stores, and the verdict."""
 import concurrent.futures
 import hmac
+import json
 import os
 import re
 import time
@@ -13,6 +14,7 @@ import real_stores
 import sites
 from backup_bed import backups, connect, connected, reload, wait
 from cluster import LONG, free_ports
+from drill import Drill, copied
 from heal_bed import metric
 from policies import allow, deny
 from program import kofn
@@ -151,6 +153,37 @@ def test_wait_and_recovery_points():
         expect(c.put("idle", "more", "x"), 200)
         wait(c)
         assert "last" in far.list_keys("busy")
+
+
+def test_a_restored_rule_keeps_to_its_author(work):
+    with Drill(work) as d:
+        far = d.cluster()
+        far.make_bucket("her-copy")
+        link = sites.Link([far.hosts[0].s3_port])
+        d.callback(link.close)
+        d.connect(link.url, far.access_key, far.secret_key)
+        c = d.backed_up(users=["alice"])
+        kofn(c, "catalog", "apply", "-", text="buckets: {hers: {owner: alice}}")
+        copied(c)
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {"hers": {
+            "owner": "alice", "replication": [{"to": "backup/her-copy", "author": "alice", "existing_objects": True}],
+            "policy": {"Statement": [deny("s3:GetObject", Principal={"AWS": "alice"},
+                                          Resource="arn:aws:s3:::hers/secret")]}}}}))
+        for key in "open", "secret":
+            expect(c.put("hers", key, "x"), 200)
+        assert "author alice" in wait(c, ends=1)
+        then = f"@{time.time():.3f}"
+        for path in "/hers/open", "/hers/secret", "/hers":
+            expect(c.request("DELETE", path), 204)
+        expect(far.delete("her-copy", "open"), 204)
+        link.denied = b"GET /hers/open"  # The bucket stays without its policy.
+        d.restore(c, "--bucket", "hers", "--at", then, ends=1)
+        link.denied = None
+        wait(c)
+        assert (c.list_keys("hers"), far.list_keys("her-copy")) == (["secret"], [])
+        d.restore(c, "--bucket", "hers", "--at", then)
+        assert "author alice" in wait(c, ends=1)
+        assert (c.list_keys("hers"), far.list_keys("her-copy")) == (["open", "secret"], ["open"])
 
 
 def test_removed_key_is_one_warning():
