@@ -310,8 +310,21 @@ static void replication_check(const struct catalog_case *c) {
     if (s3_replication_target_parse(slice_str(catalog_text(rule, "to")), &to) == 0 &&
         !s3_remote_find(c->ground->config, to.remote))
       refuse(c, "replication", "the configuration has no remote `%s`", to.remote);
-    if (json_object_get(rule, "author") || json_object_get(rule, "author_key"))
-      level_check(c, "replication", LEVEL_SECRETS);
+  }
+}
+
+/* An export may name an author that has been removed, and must still restore. */
+static void authors_check(const struct catalog_case *c) {
+  const json_t *rule;
+  size_t i;
+  json_array_foreach(json_object_get(c->to, "replication"), i, rule) {
+    const char *user = catalog_text(rule, "author"), *key = catalog_text(rule, "author_key");
+    if (!user[0] && !key[0]) continue;
+    level_check(c, "replication", LEVEL_SECRETS);
+    if (!user_exists(c, user) || (key[0] && !entry_after(c, CATALOG_KEYS, key) &&
+                                  !key_is_configured(c->ground->config, key)))
+      warning(c, "replication",
+              "a rule copies no object, because its author or author_key does not exist");
   }
 }
 
@@ -364,6 +377,7 @@ static void bucket_check(const struct catalog_case *c) {
   policy_field_check(c);
   if (is_set_anew(c, "notifications")) notifications_check(c);
   if (is_set_anew(c, "replication")) replication_check(c);
+  authors_check(c);
   if (json_object_get(c->to, "logging") && (c->prune || catalog_case_changes(c, "logging")))
     logging_check(c);
   level_check(c, "quota", LEVEL_REPAIR);

@@ -9,8 +9,9 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/replicate/shared.h"
 
-#define POINT_WAIT_MS 900000 /* without --timeout; later writes can delay a point for ever */
-#define POINT_GRACE_MS 30000 /* A --timeout that suffices for the writes need not cover it. */
+#define POINT_WAIT_MS 900000    /* without --timeout; later writes can delay a point for ever */
+#define POINT_WAIT_MS_MIN 10000 /* An idle backup must pass `--timeout 1s`, as it did in 0.4.0. */
+#define HOPELESS_WAIT_MS 30000  /* for a point, if the command fails anyway */
 #define LINE_EVERY_MS 10000
 #define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
 
@@ -124,11 +125,11 @@ static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t m
 
 static bool wait_is_over(const struct state *s, const struct points *p, uint64_t ms,
                          uint64_t timeout_ms) {
-  const uint64_t grace_ms = p->asked_ms + POINT_GRACE_MS;
   if (s->behind) return ms >= timeout_ms;
   if (!s->awaits_point) return true;
-  if (s->hopeless) return ms >= MIN(timeout_ms, grace_ms);
-  return ms >= (timeout_ms == UINT64_MAX ? p->asked_ms + POINT_WAIT_MS : MAX(timeout_ms, grace_ms));
+  if (s->hopeless) return ms >= MIN(timeout_ms, p->asked_ms + HOPELESS_WAIT_MS);
+  if (timeout_ms == UINT64_MAX) return ms >= p->asked_ms + POINT_WAIT_MS;
+  return ms >= MAX(timeout_ms, POINT_WAIT_MS_MIN);
 }
 
 static int point_tell(const json_t *point) {

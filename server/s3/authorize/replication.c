@@ -149,7 +149,8 @@ _waits_ int s3_authorize_copy(struct s3_rule_reader *r, struct s3_settings *rule
   _cleanup_(s3_settings_unrefp) struct s3_settings *newest = NULL;
   _cleanup_free_ struct s3_op *op = xcalloc(1, sizeof *op); /* without a request */
   struct s3_may m = {.op = op, .key = version->key};
-  char words[REASON_BYTES] = "that user or its access key is removed, disabled or expired";
+  char words[REASON_BYTES] =
+      "that user or its access key is removed, disabled or expired, so store the rules again";
   held->refs++;
   op->s3 = r->s3;
   int err = await_bucket_lookup(r->s3->objects, version->bucket, false, &m.bucket);

@@ -16,7 +16,9 @@ from cluster import Cluster
 from heal_bed import metric
 from policies import allow, deny, policy
 from program import kofn
+from providers import Temporary, signer, sts
 from scratch import scratch
+from sign import Signed
 from sites import rule, set_rules, targets, walk
 from uploads import Upload
 from user_keys import Key, basic
@@ -170,8 +172,17 @@ def test_each_version_needs_the_rights_of_the_author(two, c):
     kofn(c, "key", "rm", made.key)
     kofn(c, "replicate", "resync", "authored")
     assert "open" in withheld()
+    assert "author_key does not exist" in kofn(c, "catalog", "apply", "-", text=kofn(c, "catalog", "export").stdout)
 
-    expect(set_rules(c, "authored", rules, user="alice"), 200)
+    # A key without a policy, and so its session, may end before the rules do.
+    plain = Key(c, "alice")
+    body = f"<ReplicationConfiguration>{rules}</ReplicationConfiguration>".encode()
+    for limit, code in ({"Policy": policy(allow())}, 403), ({}, 200):
+        session = Temporary(c, sts(c, "AssumeRole", plain, **limit))
+        put = signer(Signed(c, "PUT", "/authored", query=[("replication", "")], body=body), session).sign()
+        answer = c.request("PUT", put.target, body, put.headers, auth=False)
+        assert answer.status == code and (b"this session" in answer.body) == bool(limit), answer
+    kofn(c, "key", "rm", plain.key)
     later = policy(deny("s3:GetObject", Principal="*", Resource="arn:aws:s3:::authored/later"))
     expect(c.request("PUT", "/authored?policy", later), 204)
     expect(c.put("authored", "later", "x"), 200)

@@ -76,7 +76,7 @@ async function replication(bucket) {
     fill(shown, targets.map(target => targetOf(target, remove, remotes)));
     if (shown.isConnected) dispatchEvent(new Event('setting-saved'));
     clearTimeout(timer);
-    if (targets.some(target => !['current', 'disabled'].includes(target.state)) ||
+    if (targets.some(target => !['current', 'incomplete', 'disabled'].includes(target.state)) ||
       remotes.some(({ point }) => point && (point.age_seconds || !point.time_ms))) later();
     return remotes;
   }
