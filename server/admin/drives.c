@@ -121,6 +121,74 @@ _waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive) {
   return false;
 }
 
+/* Why a trust could undo a write that other drives have (docs/internals/repair.md). */
+struct trust_risk {
+  const char *name, *what; /* NULL if there is none */
+  bool may_pass;
+};
+
+static bool is_redundant_slot(const struct state_poll *c, unsigned pool, unsigned part,
+                              unsigned drive) {
+  return pool < c->placement->pool_count && placement_is_open(c->placement, pool) &&
+         c->map->pools[pool].n > c->map->pools[pool].d &&
+         placement_slot_of(c->placement, pool, part, drive) >= 0;
+}
+
+static bool queues_for_others(const struct state_poll *c, unsigned peer, unsigned drive) {
+  struct byte_reader r = byte_reader_of(c->drives[peer].state.tallies);
+  for (struct heal_tally t; heal_tally_next(&r, &t);) {
+    if (t.partition >= partition_count || !is_redundant_slot(c, t.pool, t.partition, drive))
+      continue;
+    const uint16_t *slots = placement_slots(c->placement, t.pool, t.partition);
+    for (unsigned s = 0; s < c->placement->n[t.pool]; s++)
+      if ((t.missing >> s & 1) && slots[s] != drive) return true;
+  }
+  return false;
+}
+
+static _waits_ struct trust_risk trust_risk_find(struct object_layer *o, unsigned drive) {
+  _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(o, POLL_PATIENT);
+  const struct placement *p = c->placement;
+  bool is_peer[MAP_DRIVES_MAX] = {0};
+  struct trust_risk risk = {0};
+  if (state_poll_votes(c, drive)) return risk;
+  for (unsigned pool = 0; pool < p->pool_count; pool++) {
+    for (unsigned part = 0; part < partition_count; part++) {
+      if (!is_redundant_slot(c, pool, part, drive)) continue;
+      if (c->map->pools[pool].r == 1)
+        risk = (struct trust_risk){c->map->pools[pool].name, "is a pool that reads from one drive"};
+      if (placement_arriving(p, pool, part))
+        risk = (struct trust_risk){c->map->pools[pool].name, "is being rebalanced"};
+      for (unsigned s = 0; s < p->n[pool]; s++) is_peer[placement_slots(p, pool, part)[s]] = true;
+    }
+  }
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const char *name = c->map->drives[d].name;
+    if (!is_peer[d] || d == drive) continue;
+    if (!state_poll_votes(c, d)) return (struct trust_risk){name, "is not in service"};
+    if (!risk.what && (c->drives[d].undecided || queues_for_others(c, d, drive)))
+      risk = (struct trust_risk){name, "has writes that are unfinished or not healed", true};
+  }
+  return risk;
+}
+
+/* A drive has one vote for all its pools, so the trust that a pool without parity needs also
+ * reaches the redundant ones. */
+static _waits_ struct admin_reply trust_check(struct worker *w, struct http_request *req,
+                                              unsigned drive) {
+  if (admin_param_is_true(req, "force") || drive_is_replaceable(w->objects.map, drive))
+    return ADMIN_CONTINUE;
+  const struct trust_risk risk = trust_risk_find(&w->objects, drive);
+  if (!risk.what) return ADMIN_CONTINUE;
+  json_t *failure = admin_words(
+      "%s is not trusted, because that could undo acknowledged writes of its redundant pools: %s "
+      "%s. Try again when the other drives are in service and healed. If that does not help, save "
+      "the objects with `kofn rescue`, and accept the risk with --force",
+      w->objects.map->drives[drive].name, risk.name, risk.what);
+  return admin_json(200, json_pack("{s:b, s:b, s:o, s:b}", "runs", false, "votes", false, "failure",
+                                   failure, "retry", risk.may_pass));
+}
+
 _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request *req) {
   static const char *const names[DRIVE_ACTIONS] = {[DRIVE_CHECK] = "check",
                                                    [DRIVE_REBUILD] = "rebuild",
@@ -139,6 +207,9 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
     return admin_message(
         400, "expected ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
 
+  const struct admin_reply unsafe =
+      action == DRIVE_TRUST ? trust_check(w, req, drive) : ADMIN_CONTINUE;
+  if (unsafe.status) return unsafe;
   if (action == DRIVE_TRUST && damage_record_soon(&w->s3) < 0)
     return admin_error(503, ERR_SLOW_DOWN);
   const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);

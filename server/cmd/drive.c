@@ -6,6 +6,8 @@
 #include "storage/drive/salvage/salvage.h"
 
 #define RETURN_US 3000000
+#define TRUST_TRIES \
+  30 /* a second apart; the other drives decide an interrupted write within 20 s */
 #define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
 
 /* Orders a job and waits for its end. `drive` is encoded for a query. */
@@ -19,6 +21,16 @@ static json_t *job_run(const char *address, const char *action, const char *driv
     job = cmd_ask_ok(address, "GET", path);
   }
   return job;
+}
+
+static json_t *trust_run(const struct cmd_args *a, const char *drive) {
+  for (unsigned tries = 1;; tries++) {
+    json_t *job = job_run(a->address, a->force ? "trust&force=true" : "trust", drive);
+    if (!flag_of(job, "retry") || tries == TRUST_TRIES) return job;
+    json_decref(job);
+    if (tries == 1) fprintf(stderr, "waiting until the other drives have all writes\n");
+    sleep(1);
+  }
 }
 
 /* Returns false if the job has found no damaged log. */
@@ -67,6 +79,14 @@ static void drive_await(const char *address, const char *name) {
   }
 }
 
+/* Only the other drives' scrubs find the rows that a trusted drive lacks. */
+static bool scrubs_start(const char *address) {
+  json_auto_t *started = cmd_ask_ok(address, "POST", "/admin/v1/scrub");
+  if (!started)
+    fprintf(stderr, "kofn drive: the drive is in service; run `kofn scrub start` to heal it\n");
+  return started != NULL;
+}
+
 static bool too_few_are_left(const char *address) {
   json_auto_t *status = NULL;
   if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return false;
@@ -79,16 +99,20 @@ int cmd_drive_job(const struct cmd_args *a) {
   char encoded[ADMIN_PATH_BYTES_MAX - 64] = "";
   if (!cmd_path_append(encoded, sizeof encoded, drive))
     return cmd_misused("drive", "the drive's name is too long");
+  if (a->force && !a->trust) return cmd_misused("drive", "`check` takes --force only with --trust");
   json_auto_t *job = job_run(a->address, a->rebuild ? "rebuild" : a->verb, encoded);
-  const bool damaged = losses_print(job);
+  const bool damaged = losses_print(job), is_shared = losses_have_line(job, SALVAGE_WARNING);
   if (job && a->trust && (damaged || !text_of(job, "failure")[0])) {
     const bool asks = damaged && !a->yes && losses_need_consent(job);
     json_decref(TAKE(job));
-    job = asks && !cmd_confirmed("drive") ? NULL : job_run(a->address, "trust", encoded);
+    job = asks && !cmd_confirmed("drive") ? NULL : trust_run(a, encoded);
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
-  if (!failed && a->trust && flag_of(job, "votes")) drive_await(a->address, drive);
+  if (!failed && a->trust && flag_of(job, "votes")) {
+    drive_await(a->address, drive);
+    if (is_shared && !scrubs_start(a->address)) return CMD_FAILED;
+  }
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",
             text_of(job, "failure"));

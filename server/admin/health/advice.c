@@ -77,7 +77,7 @@ static const struct {
                              {"to list what is lost and then serve what is intact, run "
                               "`{kofn} drive check {drive} --trust`"},
                              "the changes in the damaged part of the log are undone, deletions "
-                             "too, even in redundant pools; without --trust the command only lists "
+                             "too; without --trust the command only lists "
                              "them. The log is kept, and no chunk is erased"},
     [PROBLEM_NO_REDUNDANCY] = {"no_redundancy",
                                {"no other drive has its data; once the cause is fixed, run " CHECK,

@@ -166,7 +166,8 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"drive", "list, check, replace or compact drives, or declare one destroyed",
-   FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes)}, .either = {AT(rebuild), AT(trust)}, .help =
+   FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes), AT(force)},
+          .either = {AT(rebuild), AT(trust)}, .help =
           "reads the drive's index from its disk, returns the drive to service and scrubs it. A "
           "drive that has lost anything first copies its metadata from its peers. If its log is "
           "damaged, the check lists what is lost."},
@@ -199,7 +200,8 @@ const struct cmd cmd_rows_cluster[] = {
             "returns when the drive is replaced and every drive has all its metadata and chunks, "
             "or when the data of a destroyed drive has moved."},
            {AT(force), "--force", NULL,
-            "uses the directory even if no disk is mounted where the old one was."},
+            "uses the directory even if no disk is mounted where the old one was. With --trust, it "
+            "accepts that the drive's redundant pools may lose writes too."},
            {AT(cancel), "--cancel", NULL,
             "cancels the pending replacement."}, {AT(yes), "--yes"}, JSON),
    "The drive is out of service during check and compact, and heals what it has missed afterwards.",

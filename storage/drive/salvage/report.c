@@ -187,8 +187,8 @@ void salvage_report(struct salvage *s) {
     say(s, "No transaction that this host knows of is lost.\n");
   if (s->shared && (s->lost_count || s->drive.incarnation.serial > s->opt->serial_known + 1))
     say(s, SALVAGE_WARNING
-        " --trust can also undo acknowledged changes in this drive's redundant pools, although "
-        "other drives have them. That includes buckets, users and policies. Run `kofn rescue` "
-        "before it.\n");
+        " with --force, with an older copy, or if other drives are damaged too, --trust can also "
+        "undo acknowledged changes in this drive's redundant pools. That includes buckets, users "
+        "and policies. In those cases, run `kofn rescue` first.\n");
   put_u8(&s->report, 0);
 }

@@ -288,14 +288,32 @@ def test_floor_ignores_an_absurd_date():
 
 
 def test_shared_with_a_redundant_pool():
-    """A loss that can reach a redundant pool needs --yes, after a warning"""
+    """A loss that can reach a redundant pool needs --yes, and --force unless the other drives have all writes"""
     with stored("1 host", pools=[("default", "2+1", ""), ("bare", "1+0", "")], env=CLOCK.env) as (c, store):
         crash = Crash(c, store, c.hosts[0])
-        crash.restart(overwrite(crash.record("first")[0], bytes(100)))
+        third, command = crash.host.drives[2], ("drive", "check", "n1/d1", "--trust", "--yes")
+
+        def damage(log):
+            for key in ("first", "last"):
+                overwrite(crash.record(key)[0], bytes(100))(log)
+            third.rename(third.with_suffix(".away"))
+
+        crash.restart(damage)
         assert "undo acknowledged changes in this drive's redundant pools" in trust(c, ends=1)
+        assert "n1/d3 is not in service" in kofn(c, *command, ends=1)
         assert not list(crash.host.drives[0].glob("index/log.damaged.*"))
-        assert "is in service" in kofn(c, "drive", "check", "n1/d1", "--trust", "--yes")
+        third.with_suffix(".away").rename(third)
+        kofn(c, "drive", "check", "n1/d3")
+        assert "is in service" in kofn(c, *command)
         assert not crash.undone()
+
+        def healed():
+            with c.paused():
+                return any(b"first" in key for key in index_of(crash.host.drives[0])["row"])
+
+        eventually("the drive gets its lost row back", healed)
+        crash.restart(damage)
+        assert "is in service" in kofn(c, *command, "--force")
 
 
 def test_no_vote_while_others_have_more():
