@@ -35,7 +35,7 @@ struct cmd_args {
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
   const char *latest, *take_over, *trial;
   const char *min_duration, *status;
-  const char *deletes, *from_drives, *objects_only, *plan, *repair, *verify,
+  const char *deletes, *from_drives, *listed_only, *objects_only, *plan, *repair, *verify,
       *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */

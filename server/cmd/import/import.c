@@ -54,8 +54,11 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   import_report_found(r, totals);
   if (r->found.err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   if (r->watch) return CMD_OK;
-  if (r->of_minio && !r->volume && !r->a->json)
-    puts("not checked: MinIO lists no key a/b beside a key a; only --from-drives finds such keys.");
+  json_object_set_new(totals, "listed_only", json_boolean(r->skips_hidden));
+  if (r->skips_hidden && !r->a->json)
+    printf("not checked: MinIO lists no key a/b beside a key a, and %s.\n",
+           r->a->listed_only ? "--listed-only skips the search"
+                             : "the search needs admin:InspectData");
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -289,6 +292,7 @@ static int run_on_loop(struct import_run *r, void (*steps)(void *r)) {
 int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   if (!random_is_available()) return CMD_REFUSED;
   r->ended = json_object();
+  r->late = json_object();
   r->report.buckets = json_object();
   r->report.changes = json_array();
   int status = options_check(r);
@@ -296,10 +300,18 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   if (status == CMD_OK && import_found_open(&r->found) < 0)
     status = import_report_error(r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(r, steps);
-  json_t *all[] = {r->profile, r->status,         r->s3,
-                   r->cluster, r->base,           r->ended,
-                   r->usage,   r->report.buckets, r->report.changes,
-                   r->offered, r->needs.variables};
+  json_t *all[] = {r->profile,
+                   r->status,
+                   r->s3,
+                   r->cluster,
+                   r->base,
+                   r->ended,
+                   r->usage,
+                   r->report.buckets,
+                   r->report.changes,
+                   r->offered,
+                   r->needs.variables,
+                   r->late};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r->found);
   import_drives_close(r);

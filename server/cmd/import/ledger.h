@@ -33,6 +33,9 @@ enum ledger_mark {
   LEDGER_ACCEPTED,   /* The operator has accepted those bytes. */
   LEDGER_TRUE_ETAGS, /* Without a key: some version of the bucket has matched its ETag. */
   LEDGER_COMPLETE,   /* Without a key: the ledger is as old as the first import of the bucket. */
+  LEDGER_LATE,       /* Without a key: the ledger of an earlier import was missing. */
+  LEDGER_UNKNOWN,    /* kofn lacked the version then, so a client may have deleted it. */
+  LEDGER_CAUGHT_UP,  /* Without a key: a whole walk has marked all such versions. */
 };
 bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
                       const struct copy_candidate *version);

@@ -12,10 +12,11 @@
 _waits_ int import_minio_ask(struct import_run *r, const char *key, struct remote_call *call) {
   call->bucket = SLICE_LIT("minio");
   call->key = slice_str(key);
-  call->answer_bytes_max = ANSWER_BYTES_MAX;
+  if (!call->answer_bytes_max) call->answer_bytes_max = ANSWER_BYTES_MAX;
   for (unsigned tries = 0; tries <= QUICK_TRIES; tries++) {
     call->once = tries < QUICK_TRIES;
     await_remote_read(r->source, call);
+    if (call->err == ERR_TOO_LARGE) break;
     if (call->err == 0 && (call->status == 500 || !remote_call_may_pass(call))) return call->status;
   }
   return 0;
@@ -162,16 +163,21 @@ _waits_ void import_minio_usage_read(struct import_run *r) {
 }
 
 /* No list shows a/b while there is a key a, whatever its prefix. The scanner of a MinIO with one
- * drive counts it all the same. But that count may be hours old, so a surplus proves nothing. */
+ * drive counts it all the same. But that count may be hours old, so a surplus fails a run only
+ * if MinIO has not allowed the search of hidden.c. */
 void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t listed) {
   const json_t *usage = json_object_get(json_object_get(r->usage, "bucketsUsageInfo"), bucket);
   const long long counted = number_of(usage, "objectsCount");
-  if (counted > (long long)listed)
-    import_note(&r->found, CATALOG_BUCKETS, bucket,
-                "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
-                "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
-                "imported; the manual's page on the import says how to find them",
-                counted, (unsigned long long)listed);
+  if (counted <= (long long)listed) return;
+  import_report_finding(
+      r, r->skips_hidden && !r->a->listed_only ? "left" : "note",
+      json_pack(
+          "{s:s, s:s, s:o}", "kind", "bucket", "name", bucket, "why",
+          catalog_words(
+              "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
+              "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
+              "imported; --from-drives finds them, and --listed-only ignores them",
+              counted, (unsigned long long)listed)));
 }
 
 /* ---- policies that break the export ---- */

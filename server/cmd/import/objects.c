@@ -25,6 +25,11 @@ struct walk {
     bool just_checked;       /* The next version to arrive has been written by this run. */
     uint64_t fresh, earlier; /* versions with a false ETag, by the run that has copied them */
   } etags;
+  struct late {
+    bool is_late, has_caught_up; /* see LEDGER_LATE */
+    bool just_withheld;  /* The next finding is about a version that may have been deleted. */
+    uint64_t created_ms; /* of kofn's bucket */
+  } late;
   bool quiet;
   int err;
   const struct copy_progress *whole; /* may be NULL */
@@ -128,6 +133,10 @@ static void walk_found(struct copy *copy, const struct copy_finding *found) {
   struct import_watch *watch = w->r->watch;
   struct copy_finding screened = *found, *f = &screened;
   if (w->quiet && f->kind != COPY_FAILED) return;
+  if (f->kind == COPY_CONFLICT && f->had_arrived && w->late.just_withheld)
+    f->words =
+        "a client may have deleted or replaced it in kofn, and the state of the earlier import "
+        "is missing; --objects-only --force copies all that kofn lacks";
   if (watch && watch->screen && !watch->screen(watch, f)) return;
   import_report_finding(
       w->r, copy_finding_name(f->kind),
@@ -178,8 +187,22 @@ static void walk_arrived(struct copy *copy, const struct copy_candidate *version
   w->etags.just_checked = false;
 }
 
+/* kofn itself refuses what was deleted within purge_after. Half of that allows for wrong clocks. */
+static bool may_have_been_deleted(struct walk *w, const struct copy_candidate *version) {
+  if (!w->late.is_late || (w->r->a->force && w->r->a->objects_only)) return false;
+  if (!w->late.has_caught_up)
+    ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
+  else if (!ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version))
+    return false;
+  const uint64_t remembered_ms = (uint64_t)number_of(w->r->s3, "purge_after_ms") / 2;
+  return MAX(version->time_ms, w->late.created_ms) + remembered_ms <= env_wall_ms(fiber_env());
+}
+
 static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *version) {
-  return ledger_has(&container_of(copy, struct walk, copy)->ledger, version);
+  struct walk *w = container_of(copy, struct walk, copy);
+  const bool is_known = ledger_has(&w->ledger, version);
+  w->late.just_withheld = !is_known && may_have_been_deleted(w, version);
+  return is_known || w->late.just_withheld;
 }
 
 static bool walk_was_skipped(struct copy *copy, const struct copy_candidate *version) {
@@ -205,6 +228,14 @@ static _waits_ void walk_ledger_open(struct walk *w) {
   if (w->copy.mode != COPY_WRITE) return;
   w->copy.had_arrived = walk_had_arrived;
   w->copy.was_skipped = walk_was_skipped;
+  w->late = (struct late){json_object_get(w->r->late, w->bucket) ||
+                              ledger_is_marked(&w->ledger, LEDGER_LATE, &whole_bucket),
+                          ledger_is_marked(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket)};
+  if (w->late.is_late) {
+    w->late.created_ms = import_bucket_created_ms(w->r, w->bucket);
+    return;
+  }
+  ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket); /* An empty file counts as missing. */
   if (bucket_is_empty(w)) ledger_mark(&w->ledger, LEDGER_COMPLETE, &whole_bucket);
 }
 
@@ -235,6 +266,8 @@ static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
 
 static void walk_ledger_close(struct walk *w) {
   false_etags_judge(w);
+  if (w->late.is_late && w->err == 0 && !import_stopped)
+    ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket);
   ledger_close(&w->ledger);
   if (w->ledger.err < 0 && w->copy.mode == COPY_WRITE)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
@@ -280,10 +313,13 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                     .key_used = walk_key_used};
   if (r->watch) walk_watch_attach(w, r->watch);
   if (mode != COPY_COUNT && !r->watch) walk_ledger_open(w);
-  const int err = walk_watch(w);
+  const bool lacks_ledger = mode == COPY_WRITE && w->ledger.err == ERR_UNAVAILABLE &&
+                            catalog_entry(r->cluster, CATALOG_BUCKETS, w->bucket);
+  const int err = lacks_ledger ? ERR_UNAVAILABLE : walk_watch(w);
   if (mode != COPY_COUNT && !r->watch) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
+  if (err == 0 && !w->quiet && !import_stopped) import_hidden_search(r, w->bucket);
   if (import_stopped)
     return import_report_error(r, CMD_FAILED, "interrupted%s",
                                r->watch ? "" : "; the same `kofn import` resumes from here");

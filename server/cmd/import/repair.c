@@ -213,6 +213,8 @@ static int ledger_find(struct repair *p) {
     r->watch->repair_ledger_open(r->watch, p->bucket, &p->ledger);
   else if (p->knows_history)
     ledger_open(&p->ledger, p->ledger_path);
+  if (ledger_is_marked(&p->ledger, LEDGER_LATE, &(struct copy_candidate){0}))
+    p->knows_history = false;
   return err;
 }
 

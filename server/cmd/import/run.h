@@ -43,8 +43,10 @@ struct import_run {
   struct import_needs needs;
   char refusal[2 * CATALOG_WORDS_BYTES]; /* why kofn cannot take the source's settings, or "" */
   bool of_minio, knows_users;
-  json_t *usage; /* what MinIO's scanner has counted, or NULL */
-  json_t *ended; /* the set of the buckets whose walk has reached its end */
+  json_t *usage;     /* what MinIO's scanner has counted, or NULL */
+  bool skips_hidden; /* Some bucket has not been searched for the keys that MinIO hides. */
+  json_t *late;      /* the set of the buckets whose ledger this run has found missing */
+  json_t *ended;     /* the set of the buckets whose walk has reached its end */
 
   struct {
     json_t *buckets, *changes; /* for JSON, which has them behind the findings */
@@ -113,6 +115,9 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 /* Names in r->found the policies that keep MinIO from exporting its users. */
 _waits_ void import_minio_policies_name(struct import_run *r);
 
+/* hidden.c: reports the keys that a running MinIO does not list, or sets r->skips_hidden. */
+_waits_ void import_hidden_search(struct import_run *r, const char *bucket);
+
 /* target.c: asks kofn about itself. */
 _must_check_ int import_target_ask(struct import_run *r);
 /* Opens r->target with a key of root. */
@@ -131,12 +136,14 @@ _must_check_ int import_cluster_read(struct import_run *r); /* only r->cluster *
 /* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
  * caller owns them. If no import can do without what is left out, it sets r->refusal. */
 _must_check_ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
-/* Fails if the planned changes may undo what was revoked after an import whose base is missing.
- * r->target must be open. */
+/* Fails if the planned changes may undo what was revoked after an import whose base is missing, and
+ * fills r->late. r->target must be open. */
 _must_check_ _waits_ int import_base_check(struct import_run *r, const json_t *changes);
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
 /* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
 void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l);
+/* Returns when the bucket was created in kofn, or 0 if that is unknown. */
+uint64_t import_bucket_created_ms(const struct import_run *r, const char *bucket);
 /* Gives the ledger's path, and makes only its folder. */
 _must_check_ int import_ledger_path(const struct import_run *r, const char *bucket,
                                     char out[PATH_MAX]);

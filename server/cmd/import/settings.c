@@ -24,7 +24,7 @@
 #include "server/identity/principal.h"
 #include "storage/protocol/level.h"
 
-#define TRACE_VERSIONS 1000 /* So many of a bucket are searched for an imported one. */
+#define PAGE_VERSIONS 1000
 
 /* ---- the base ---- */
 
@@ -90,14 +90,26 @@ static int base_keep(struct import_run *r, json_t *next) {
   return CMD_OK;
 }
 
-/* A bucket that has been made anew gets a new ledger. */
-int import_ledger_path(const struct import_run *r, const char *bucket, char out[PATH_MAX]) {
-  char path[PATH_MAX] = "/admin/v1/buckets?bucket=", end[128];
+/* Returns what the admin port says of kofn's bucket, or NULL. */
+static json_t *bucket_ask(const struct import_run *r, const char *bucket) {
+  char path[PATH_MAX] = "/admin/v1/buckets?bucket=";
   _cleanup_(catalog_unrefp) json_t *report = NULL;
   if (!cmd_path_append(path, sizeof path, bucket) ||
       cmd_ask(r->a->address, "GET", path, NULL, &report) != 200)
-    return ERR_UNAVAILABLE;
-  const json_t *row = json_array_get(json_object_get(report, "buckets"), 0);
+    return NULL;
+  return json_incref(json_array_get(json_object_get(report, "buckets"), 0));
+}
+
+uint64_t import_bucket_created_ms(const struct import_run *r, const char *bucket) {
+  json_auto_t *row = bucket_ask(r, bucket);
+  return (uint64_t)number_of(row, "created");
+}
+
+/* A bucket that has been made anew gets a new ledger. */
+int import_ledger_path(const struct import_run *r, const char *bucket, char out[PATH_MAX]) {
+  json_auto_t *row = bucket_ask(r, bucket);
+  char end[128];
+  if (!row) return ERR_UNAVAILABLE;
   snprintf(end, sizeof end, "-%s-%lld.copied", text_of(row, "name"), number_of(row, "created"));
   if (!state_path(r, end, out)) return -ENOENT;
   folders_make(out);
@@ -274,14 +286,16 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
 static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, bool *found) {
   struct copy_store store = import_target_store(r, bucket);
   _cleanup_(lister_free) struct lister l = {&store};
-  _cleanup_(versions_free) struct list page;
   char why[WHY_BYTES];
-  list_init(&page);
-  while (!l.ended && l.count < TRACE_VERSIONS)
-    if (lister_fetch(&l, TRACE_VERSIONS, &page, why))
+  while (!l.ended && !*found) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (import_stopped) return import_report_error(r, CMD_FAILED, "interrupted");
+    if (lister_fetch(&l, PAGE_VERSIONS, &page, why))
       return import_report_error(r, CMD_FAILED, "cannot list %s: %s", bucket, why);
-  list_foreach(it, &page) {
-    *found |= version_of(it)->imported && !version_of(it)->replica;
+    list_foreach(it, &page) {
+      *found |= version_of(it)->imported && !version_of(it)->replica;
+    }
   }
   return CMD_OK;
 }
@@ -305,6 +319,32 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
   return status;
 }
 
+/* Marks the buckets that an earlier import may have filled, and that have no ledger. If its base is
+ * missing too, any bucket may be one that clients have emptied. */
+static _waits_ int ledgers_check(struct import_run *r, bool lacks_base) {
+  const char *name;
+  json_t *unused;
+  json_object_foreach(catalog_entries(r->found.catalog, CATALOG_BUCKETS), name, unused) {
+    char path[PATH_MAX];
+    struct ledger l;
+    struct stat st;
+    bool is_late = lacks_base;
+    if (!catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
+    const int err = import_ledger_path(r, name, path);
+    if (err == ERR_UNAVAILABLE)
+      return import_report_error(r, CMD_FAILED, "the bucket %s: %s", name, err_words(err));
+    if (err == 0 && access(path, R_OK | W_OK) == 0 && stat(path, &st) == 0 && st.st_size > 0)
+      continue;
+    if (bucket_has_imports(r, name, &is_late) != CMD_OK) return CMD_FAILED;
+    if (!is_late) continue;
+    json_object_set_new(r->late, name, json_true());
+    import_ledger_open(r, name, &l);
+    ledger_mark(&l, LEDGER_LATE, &(struct copy_candidate){0});
+    ledger_close(&l);
+  }
+  return CMD_OK;
+}
+
 static bool may_grant_or_expire(const json_t *change) {
   static const char *const risky[] = {"policy", "acl", "grants", "cors", "lifecycle"};
   const json_t *field;
@@ -322,8 +362,10 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
   char path[PATH_MAX];
   bool has_traces = false;
   size_t i;
-  if (r->has_base_file || r->watch || (r->a->force && !r->a->bucket)) return CMD_OK;
-  if (traces_find(r, true, &has_traces) != CMD_OK) return CMD_FAILED;
+  if (r->watch) return CMD_OK;
+  if (!r->has_base_file && traces_find(r, true, &has_traces) != CMD_OK) return CMD_FAILED;
+  if (ledgers_check(r, has_traces) != CMD_OK) return CMD_FAILED;
+  if (r->has_base_file || (r->a->force && !r->a->bucket)) return CMD_OK;
   const bool has_path = state_path(r, ".json", path);
   if (!has_traces) {
     /* The file lets a killed first run resume. base_keep reports if it cannot be written. */
@@ -338,7 +380,8 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
     if (!has_traces) return CMD_OK;
   }
   json_array_foreach(changes, i, change) {
-    if (may_grant_or_expire(change))
+    /* A deleted bucket would return with all its objects. */
+    if (may_grant_or_expire(change) || (!r->a->bucket && catalog_change_is(change, "create")))
       import_report_finding(r, "left",
                             json_pack("{s:s, s:s, s:s}", "kind", text_of(change, "kind"), "name",
                                       text_of(change, "name"), "why",

@@ -141,7 +141,7 @@ const struct cmd cmd_rows_data[] = {
   {"import", "migrate from MinIO or another S3 store",
    FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
           AT(verify_bytes), AT(deletes), AT(force), AT(objects_only), AT(bandwidth),
-          AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
+          AT(listed_only), AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
          {"", cmd_import, {{"DIR", WORD_MANY | WORD_NO_COLON}},
           {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(force),
            AT(repair), AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)},
@@ -166,6 +166,8 @@ const struct cmd cmd_rows_data[] = {
             "gives users and settings the source's values, even if they were changed in kofn."},
            {AT(repair), "--repair", NULL,
             "only replaces or adds the versions that release 0.4.0 has misread from the drives."},
+           {AT(listed_only), "--listed-only", NULL,
+            "skips the search for keys that MinIO does not list, such as a/b beside a."},
            {AT(objects_only), "--objects-only", NULL,
             "imports no users or settings, only objects into buckets that exist in kofn. A bucket "
             "without object lock gets no locks, and one without versioning gets only the newest "

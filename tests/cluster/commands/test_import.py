@@ -4,10 +4,12 @@ import os
 import pty
 import re
 import subprocess
+import time
 
 import pytest
 
 from cluster import BINARY
+from heal_bed import PURGE_S, QUICK_PURGE
 from policies import allow, policy
 from program import kofn
 from scratch import scratch
@@ -198,3 +200,27 @@ def test_another_home_publishes_nothing_again(c, source, env, run):
     for words, ends, status in ((["--objects-only"], 0, 404), ([], 1, 404), ([], 1, 404), (["--force"], 0, 200)):
         kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends, env=other)
         expect(c.request("GET", "/site?policy"), status)
+
+
+def test_another_home_revives_no_object(source, env):
+    def run(home, *words, ends):
+        other = env | {"HOME": env["HOME"] / home}
+        return kofn(c, "import", "--from", source.hosts[0].s3, *words, env=other, ends=ends)
+
+    chosen = "--bucket", "thinned", "--bucket", "emptied"
+    kofn(source, "catalog", "apply", "-", text="buckets: {thinned: {}, emptied: {}}")
+    for bucket, key in (("thinned", "kept"), ("thinned", "k"), ("emptied", "k")):
+        source.put_whole(bucket, key, b"1")
+    with running("1 host", repair=QUICK_PURGE) as c:
+        run("first", *chosen, ends=0)
+        for path in ("/thinned/k", "/emptied/k"):  # as if the tombstones had been purged
+            expect(c.request("DELETE", path, headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+        time.sleep(PURGE_S / 2)  # For younger buckets, the command relies on the tombstones.
+        assert run("second", *chosen, ends=1).count("the state of the earlier import is missing") == 2
+        source.put_whole("thinned", "new", b"1")
+        run("second", *chosen, "--force", ends=1)
+        assert c.list_keys("thinned") == ["kept", "new"] and c.list_keys("emptied") == []
+        expect(c.request("DELETE", "/emptied"), 204)
+        assert "left: bucket emptied" in run("third", ends=1)
+        run("second", "--bucket", "thinned", "--objects-only", "--force", ends=0)
+        assert c.list_keys("thinned") == ["k", "kept", "new"]

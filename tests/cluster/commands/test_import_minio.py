@@ -384,8 +384,8 @@ def test_what_minio_withholds(work):
         importer, url = Importer(c, work), Minio.url.replace("http", "https")
         assert "--from-cacert" in importer.run(["import", "--from", url], ends=1)
         words = ["import", "--from", url, "--from-cacert", ca]
-        assert importer.findings(words) == [("unsupported", "docs", "customer"), ("left", "*", None),
-                                            ("left", "p", None)]
+        assert importer.findings(words) == [("unsupported", "docs", "customer"), ("left", "docs", "a/b"),
+                                            ("left", "*", None), ("left", "p", None)]
         assert c.get("docs", "a").body == large
 
         minio.ask("PUT", f"{admin}add-canned-policy?name=p", policy(ALL).encode())
@@ -393,13 +393,35 @@ def test_what_minio_withholds(work):
                    timeout=120)
         said = importer.run(words, ends=1)
         assert "created user anna" in said and "MinIO has counted 4 keys, but lists 3" in said
-        (search,) = re.findall(r"^find /mnt/drive.*\n.*$", PAGE.read_text(), re.M)
-        found = subprocess.check_output(search.replace("/mnt/drive", "data"), shell=True, cwd=work)
-        assert found == b"data/docs/a/b/\n" and "not checked: MinIO lists no key" in said
+        minio.add_user("reader", [ALL, {"Effect": "Allow", "Action": ["admin:DataUsageInfo"]}])
+        reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
+        said = kofn(c, *words, "--objects-only", env=reader, ends=1)
+        assert "left: bucket docs: MinIO has counted 4" in said and "needs admin:InspectData" in said
 
         kofn(c, "user", "rm", "anna")
         importer.env["HOME"] = str(work / "another")
         assert "left: user anna" in importer.run(words, ends=1) and "anna" not in kofn(c, "user", "list")
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_hidden_keys_are_no_success(work):
+    """With several drives, not even MinIO's scanner counts them."""
+    listed = ["a", "ab", "d/", "d/1/x", "d/1/y", "d/2/x", "e[*..?", "f/ä1", "f/ä2", "f/ö/x", "gone", "z"]
+    hidden = ["a/b", "ab/folder/", "d/2/x/p/[q]/r", "e[*..?/x", "f/ä2/large", "gone/x", "z/1", "z/1/2"]
+    with real_minio.started(work, volumes=("d{1...4}",)), running("1 host") as c:
+        s3, importer = client(PORT), Importer(c, work)
+        s3.create_bucket(Bucket="docs")
+        set_versioning(s3, "docs", "Enabled")
+        for key in listed:
+            s3.put_object(Bucket="docs", Key=key, Body=bytes(MIB * (key == "a")))
+        s3.delete_object(Bucket="docs", Key="gone")
+        assert "not checked" not in importer.run(importer.copy)
+        for key in hidden:
+            s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
+        for words in (importer.plan, importer.last, importer.verify):
+            assert sorted(importer.findings(words)) == [("left", "docs", key) for key in hidden]
+        assert "not checked" in importer.run([*importer.last, "--listed-only"])
 
 
 class OldExport(http.server.BaseHTTPRequestHandler):

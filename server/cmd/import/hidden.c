@@ -1,0 +1,269 @@
+/* hidden.c: finds the keys that a running MinIO does not list.
+ *
+ * MinIO stores the key a/b inside the directory of the key a, and its lists never enter that. But
+ * the admin call of `mc support inspect` returns the files on its drives that match a pattern.
+ *
+ *   list -> batches of keys with equally many slashes -> patterns that match only those keys
+ *     -> look for an xl.meta below their directories -> drop what a second list shows
+ *
+ * The call is slow and sends the files' contents, so the few patterns usually match nothing.
+ * MinIO cannot list a hidden key's versions either, so such a key is reported but not copied. */
+#include "codec/zip/zip.h"
+#include "config/base/err.h"
+#include "server/cmd/import/run.h"
+#include "server/copy/history.h"
+#include "server/minio/admin/envelope.h"
+
+#define BATCH_KEYS 10000 /* From here on, a batch ends where its keys' common prefix does. */
+#define BATCH_KEYS_MAX 50000
+#define FOUND_KEYS_MAX 10000
+#define ARCHIVE_BYTES_MAX (16u << 20)
+#define PATTERN_BYTES_MAX 8192
+#define PAGE_VERSIONS 1000
+#define SEARCH_WIDTH 8
+#define ZIP_ENTRY_BYTES 46
+#define META_FILE "/xl.meta"
+#define FOLDER_META_FILE "__XLDIR__" META_FILE
+
+struct search {
+  struct import_run *r;
+  const char *bucket;
+  json_t *batch, *before;     /* `before` is the last key of the previous batch, or NULL */
+  json_t *found;              /* a set of keys */
+  struct byte_writer pattern; /* for the fiber that is about to start */
+  struct fiber_group fibers;
+  char why[WHY_BYTES]; /* the first reason why the search is incomplete */
+};
+
+static struct slice key_of(const json_t *text) {
+  return text ? slice_of(json_string_value(text), json_string_length(text)) : SLICE_LIT("");
+}
+
+static size_t depth_of(struct slice path) {
+  size_t count = 0;
+  for (size_t i = 0; i < path.len; i++) count += path.data[i] == '/';
+  return count;
+}
+
+static size_t common_len(struct slice a, struct slice b) {
+  size_t len = 0;
+  while (len < MIN(a.len, b.len) && a.data[len] == b.data[len]) len++;
+  return len;
+}
+
+static bool suffix_cut(struct slice *text, const char *suffix) {
+  const size_t len = strlen(suffix);
+  if (text->len < len || memcmp(text->data + text->len - len, suffix, len) != 0) return false;
+  text->len -= len;
+  return true;
+}
+
+static void search_fail(struct search *s, const char *why) {
+  if (!s->why[0]) snprintf(s->why, sizeof s->why, "%s", why);
+}
+
+/* ---- one call ---- */
+
+/* The answer is the byte 1, a key, and a zip archive in an envelope's fragments with nonce 0. */
+static int archive_open(struct slice answer, struct byte_writer *plain, struct zip *ret_zip) {
+  static const uint8_t head[ENVELOPE_HEAD_LEN];
+  _cleanup_(byte_writer_free) struct byte_writer envelope = {.max = answer.len + sizeof head};
+  struct envelope_key key = {.suite = ENVELOPE_ARGON2ID_AES_GCM};
+  const size_t start = 1 + sizeof key.bytes;
+  if (answer.len < start || answer.data[0] != 1) return ERR_CORRUPT;
+  memcpy(key.bytes, answer.data + 1, sizeof key.bytes);
+  put_bytes(&envelope, slice_of(head, sizeof head));
+  put_bytes(&envelope, slice_of(answer.data + start, answer.len - start));
+  if (envelope.failed) return -ENOMEM;
+  const int err = envelope_open(&key, slice_of(envelope.data, envelope.len), plain);
+  return err < 0 ? err : zip_open(slice_of(plain->data, plain->len), ret_zip);
+}
+
+/* A match has the name HOST/DRIVE/BUCKET/PATH, where PATH is as deep as the pattern. Returns PATH,
+ * or nothing for the files that MinIO adds. */
+static struct slice path_of(struct slice name, const char *bucket, size_t depth) {
+  if (suffix_cut(&name, "/.minio.sys/format.json")) return SLICE_LIT("");
+  suffix_cut(&name, "/");
+  struct slice head = name;
+  for (size_t slashes = 0; head.len && slashes <= depth;) slashes += head.data[--head.len] == '/';
+  const size_t start = head.len + 1;
+  return suffix_cut(&head, bucket) ? slice_of(name.data + start, name.len - start) : SLICE_LIT("");
+}
+
+static void path_note(struct search *s, struct slice path) {
+  char key[PATTERN_BYTES_MAX];
+  const bool is_folder = suffix_cut(&path, FOLDER_META_FILE);
+  if (!is_folder && !suffix_cut(&path, META_FILE)) return;
+  snprintf(key, sizeof key, "%.*s%s", (int)path.len, (const char *)path.data, is_folder ? "/" : "");
+  if (json_object_size(s->found) == FOUND_KEYS_MAX ||
+      json_object_set_new_nocheck(s->found, key, json_true()) < 0)
+    search_fail(s, "there are too many");
+}
+
+/* Notes the keys whose files match. Returns 1 if anything matches, or else 0. ERR_REFUSED means
+ * that MinIO lacks the call or denies it. */
+static _waits_ int inspect(struct search *s, const char *bucket, struct slice pattern) {
+  _cleanup_(byte_writer_free) struct byte_writer plain = {.max = ARCHIVE_BYTES_MAX};
+  CALL call = {.answer_bytes_max = ARCHIVE_BYTES_MAX};
+  struct zip zip = {0};
+  bool matches = false;
+  remote_call_param(&call, "file", pattern);
+  remote_call_param(&call, "volume", slice_str(bucket));
+  const int status = import_minio_ask(s->r, "admin/v3/inspect-data", &call);
+  if (call.err == ERR_TOO_LARGE) return ERR_TOO_LARGE;
+  if (status != 200) return status == 0 || status == 500 ? ERR_PEER_DOWN : ERR_REFUSED;
+  const int err = archive_open(answer_of(&call), &plain, &zip);
+  if (err < 0) return err;
+  for (struct byte_reader entries = byte_reader_of(zip.directory); byte_reader_left(&entries);) {
+    const uint8_t *e = byte_reader_take(&entries, ZIP_ENTRY_BYTES);
+    if (!e) return ERR_CORRUPT;
+    const struct slice name = get_bytes(&entries, e[28] + 256u * e[29]);
+    get_bytes(&entries, e[30] + 256u * e[31] + e[32] + 256u * e[33]); /* extra field, comment */
+    if (entries.failed || slice_eq(name, SLICE_LIT("GetRawData-err.txt"))) return ERR_CORRUPT;
+    const struct slice path = path_of(name, bucket, depth_of(pattern));
+    matches |= path.len > 0;
+    path_note(s, path);
+  }
+  return matches;
+}
+
+static _waits_ int inspect_below(struct search *s, struct byte_writer *pattern, const char *end) {
+  put_bytes(pattern, slice_str(end));
+  if (pattern->failed) return -ENAMETOOLONG;
+  const int result = inspect(s, s->bucket, slice_of(pattern->data, pattern->len));
+  pattern->len -= strlen(end);
+  return result;
+}
+
+/* An object's own parts lie two levels below it, so whatever lies deeper belongs to another key.
+ * MinIO's recursive wildcard would miss the names that have a bracket. */
+static _waits_ void pattern_search(void *arg) {
+  struct search *s = arg;
+  _cleanup_(byte_writer_free) struct byte_writer pattern = s->pattern;
+  int result;
+  do {
+    put_bytes(&pattern, SLICE_LIT("/*"));
+    result = inspect_below(s, &pattern, META_FILE);
+    if (result < 0) break;
+    result = inspect_below(s, &pattern, "/*/*");
+  } while (result > 0 || result == ERR_TOO_LARGE);
+  if (result < 0)
+    search_fail(s, result == ERR_TOO_LARGE ? "there are too many" : err_words(result));
+}
+
+/* ---- the patterns ---- */
+
+/* Some releases of MinIO refuse a pattern with two dots in a row. */
+static void literal_put(struct byte_writer *pattern, struct slice text) {
+  for (size_t i = 0; i < text.len; i++) {
+    const uint8_t c = text.data[i];
+    if (strchr("*?[\\", c) || (c == '.' && i && text.data[i - 1] == '.'))
+      put_bytes(pattern, slice_of((uint8_t[]){'[', '\\', c, ']'}, 4));
+    else
+      put_u8(pattern, c);
+  }
+}
+
+/* Covers the batch with the shortest prefixes that the keys before and `after` it do not have. */
+static _waits_ void batch_search(struct search *s, struct slice after) {
+  const size_t count = json_array_size(s->batch);
+  for (size_t i = 0, end; i < count && !s->why[0] && !import_stopped; i = end) {
+    struct slice key = key_of(json_array_get(s->batch, i));
+    size_t len = MAX(common_len(key, key_of(s->before)), common_len(key, after));
+    if (s->before || after.len) len++;
+    while (len < key.len && (key.data[len] & 0xc0) == 0x80) len++; /* a whole UTF-8 character */
+    end = i + 1;
+    while (end < count && common_len(key, key_of(json_array_get(s->batch, end))) >= len) end++;
+    const bool is_alone = end == i + 1;
+    if (is_alone && suffix_cut(&key, "/")) continue; /* A folder's object hides nothing. */
+    const struct slice prefix = slice_of(key.data, is_alone ? key.len : len);
+    s->pattern = (struct byte_writer){.max = PATTERN_BYTES_MAX};
+    literal_put(&s->pattern, prefix);
+    if (!is_alone) put_u8(&s->pattern, '*');
+    for (size_t n = depth_of(key) - depth_of(prefix); n > 0; n--)
+      put_bytes(&s->pattern, SLICE_LIT("/*"));
+    fiber_spawn(&s->fibers, SEARCH_WIDTH, pattern_search, s);
+  }
+  json_decref(s->before);
+  s->before = count ? json_incref(json_array_get(s->batch, count - 1)) : NULL;
+  json_array_clear(s->batch);
+}
+
+static _waits_ void batch_add(struct search *s, struct slice key) {
+  const size_t count = json_array_size(s->batch);
+  if (count) {
+    const struct slice first = key_of(json_array_get(s->batch, 0));
+    const struct slice last = key_of(json_array_get(s->batch, count - 1));
+    if (slice_eq(key, last)) return;
+    if (depth_of(key) != depth_of(last) || count == BATCH_KEYS_MAX ||
+        (count >= BATCH_KEYS && common_len(last, key) <= common_len(first, last)))
+      batch_search(s, key);
+  }
+  if (json_array_append_new(s->batch, json_stringn_nocheck((const char *)key.data, key.len)) < 0)
+    search_fail(s, err_words(-ENOMEM));
+}
+
+/* ---- a bucket ---- */
+
+/* A key below another is listed after all if it is new, or lies in another erasure set. */
+enum pass { PASS_SEARCH, PASS_DROP_LISTED };
+
+static _waits_ void bucket_list(struct search *s, enum pass pass) {
+  struct copy_store store = {&copy_store_s3, s->r->source, .bucket = slice_str(s->bucket)};
+  _cleanup_(lister_free) struct lister l = {&store};
+  struct store_traits traits = {0};
+  char why[WHY_BYTES];
+  enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &traits, why);
+  store.traits = traits;
+  while (!outcome && !l.ended && !import_stopped) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
+    list_foreach(it, &page) {
+      const struct slice key = version_of(it)->key;
+      if (pass == PASS_SEARCH)
+        batch_add(s, key);
+      else
+        json_object_deln(s->found, (const char *)key.data, key.len);
+    }
+  }
+  if (outcome) search_fail(s, why);
+}
+
+static void search_report(struct search *s) {
+  const char *key;
+  json_t *unused;
+  json_object_foreach(s->found, key, unused) {
+    import_report_finding(
+        s->r, "left",
+        json_pack("{s:s, s:s, s:o, s:s}", "kind", "object", "name", s->bucket, "key",
+                  catalog_words("%s", key), "why",
+                  "MinIO does not list a key below another object; copy it with `mc cp`, or import "
+                  "all its versions with --from-drives"));
+  }
+  if (s->why[0])
+    import_report_finding(
+        s->r, "failed",
+        json_pack("{s:s, s:s, s:o}", "kind", "bucket", "name", s->bucket, "why",
+                  catalog_words("the search for keys that MinIO does not list is incomplete: %s; "
+                                "--from-drives finds them, and --listed-only ignores them",
+                                s->why)));
+}
+
+_waits_ void import_hidden_search(struct import_run *r, const char *bucket) {
+  if (!r->of_minio || r->volume) return;
+  json_auto_t *batch = json_array(), *found = json_object();
+  struct search s = {r, bucket, batch, .found = found};
+  /* Every MinIO has this directory, so it shows whether patterns work. */
+  const int works = r->a->listed_only ? 0 : inspect(&s, ".minio.sys", SLICE_LIT("confi?"));
+  if (works <= 0) r->skips_hidden = true;
+  if (works == ERR_PEER_DOWN) search_fail(&s, err_words(works));
+  if (works > 0) {
+    bucket_list(&s, PASS_SEARCH);
+    batch_search(&s, SLICE_LIT(""));
+    fiber_join(&s.fibers);
+  }
+  if (json_object_size(found)) bucket_list(&s, PASS_DROP_LISTED);
+  if (!import_stopped) search_report(&s);
+  json_decref(s.before);
+}
