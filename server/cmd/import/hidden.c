@@ -230,16 +230,28 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
   if (outcome) search_fail(s, why);
 }
 
-static void search_report(struct search *s) {
+/* The operator may have copied the key in another way. */
+static _waits_ bool is_in_kofn(const struct search *s, const char *key) {
+  CALL original = {slice_str(s->bucket), slice_str(key), .head_only = true};
+  CALL copy = {slice_str(s->bucket), slice_str(key), .head_only = true};
+  if (!s->r->target || !await_remote_read(remote_of(s->r->target), &copy) ||
+      !await_remote_read(s->r->source, &original))
+    return false;
+  const struct slice etag = remote_call_answer(&original, "etag");
+  return etag.len && slice_eq(etag, remote_call_answer(&copy, "etag"));
+}
+
+static _waits_ void search_report(struct search *s) {
   const char *key;
   json_t *unused;
   json_object_foreach(s->found, key, unused) {
-    import_report_finding(
-        s->r, "left",
-        json_pack("{s:s, s:s, s:o, s:s}", "kind", "object", "name", s->bucket, "key",
-                  catalog_words("%s", key), "why",
-                  "MinIO does not list a key below another object; copy it with `mc cp`, or import "
-                  "all its versions with --from-drives"));
+    const bool is_there = is_in_kofn(s, key);
+    const char *why = is_there ? "MinIO does not list it, so only its current ETag was compared"
+                               : "MinIO does not list a key below another object; copy it with `mc "
+                                 "cp`, or import all its versions with --from-drives";
+    import_report_finding(s->r, is_there ? "note" : "left",
+                          json_pack("{s:s, s:s, s:o, s:s}", "kind", "object", "name", s->bucket,
+                                    "key", catalog_words("%s", key), "why", why));
   }
   if (s->why[0])
     import_report_finding(

@@ -200,8 +200,8 @@ const struct cmd cmd_rows_cluster[] = {
             "returns when the drive is replaced and every drive has all its metadata and chunks, "
             "or when the data of a destroyed drive has moved."},
            {AT(force), "--force", NULL,
-            "uses the directory even if no disk is mounted where the old one was. With --trust, it "
-            "accepts that the drive's redundant pools may lose writes too."},
+            "uses the directory even if no disk is mounted where the old one was. With `check`, it "
+            "trusts the drive even if its redundant pools may lose writes too."},
            {AT(cancel), "--cancel", NULL,
             "cancels the pending replacement."}, {AT(yes), "--yes"}, JSON),
    "The drive is out of service during check and compact, and heals what it has missed afterwards.",

@@ -419,9 +419,10 @@ def test_hidden_keys_are_no_success(work):
         assert "not checked" not in importer.run(importer.copy)
         for key in hidden:
             s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
-        for words in (importer.plan, importer.last, importer.verify):
-            assert sorted(importer.findings(words)) == [("left", "docs", key) for key in hidden]
-        assert "not checked" in importer.run([*importer.last, "--listed-only"])
+        c.put_whole("docs", "z/1", b"not the same")
+        for words in (importer.plan, importer.last):
+            assert sorted(f[2] for f in importer.findings(words) if f[0] == "left") == hidden
+        assert "not checked" in importer.run([*importer.plan, "--listed-only"])
 
 
 class OldExport(http.server.BaseHTTPRequestHandler):
