@@ -6,8 +6,7 @@
 #include "storage/drive/salvage/salvage.h"
 
 #define RETURN_US 3000000
-#define TRUST_TRIES \
-  30 /* a second apart; the other drives decide an interrupted write within 20 s */
+#define TRUST_TRIES 30           /* a second apart; an interrupted write is decided in 20 s */
 #define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
 
 /* Orders a job and waits for its end. `drive` is encoded for a query. */

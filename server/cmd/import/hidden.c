@@ -21,6 +21,7 @@
 #define PATTERN_BYTES_MAX 8192
 #define PAGE_VERSIONS 1000
 #define SEARCH_WIDTH 8
+#define LINE_EVERY_MS 60000
 #define ZIP_ENTRY_BYTES 46
 #define META_FILE "/xl.meta"
 #define FOLDER_META_FILE "__XLDIR__" META_FILE
@@ -215,12 +216,19 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
   char why[WHY_BYTES];
   enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &traits, why);
   store.traits = traits;
-  while (!outcome && !l.ended && !import_stopped) {
+  uint64_t versions = 0, line_ms = env_now_ms(fiber_env());
+  while (!outcome && !l.ended && !import_stopped && !(pass == PASS_SEARCH && s->why[0])) {
+    if (env_now_ms(fiber_env()) - line_ms >= LINE_EVERY_MS) {
+      fprintf(stderr, "searching %s for hidden keys: %llu versions; --listed-only skips this\n",
+              s->bucket, (unsigned long long)versions);
+      line_ms = env_now_ms(fiber_env());
+    }
     _cleanup_(versions_free) struct list page;
     list_init(&page);
     outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
     list_foreach(it, &page) {
       const struct slice key = version_of(it)->key;
+      versions++;
       if (pass == PASS_SEARCH)
         batch_add(s, key);
       else
@@ -245,6 +253,7 @@ static _waits_ void search_report(struct search *s) {
   const char *key;
   json_t *unused;
   json_object_foreach(s->found, key, unused) {
+    if (import_stopped) return;
     const bool is_there = is_in_kofn(s, key);
     const char *why = is_there ? "MinIO does not list it, so only its current ETag was compared"
                                : "MinIO does not list a key below another object; copy it with `mc "

@@ -163,21 +163,16 @@ _waits_ void import_minio_usage_read(struct import_run *r) {
 }
 
 /* No list shows a/b while there is a key a, whatever its prefix. The scanner of a MinIO with one
- * drive counts it all the same. But that count may be hours old, so a surplus fails a run only
- * if MinIO has not allowed the search of hidden.c. */
+ * drive counts it all the same. But that count may be hours old, so a surplus proves nothing. */
 void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t listed) {
   const json_t *usage = json_object_get(json_object_get(r->usage, "bucketsUsageInfo"), bucket);
   const long long counted = number_of(usage, "objectsCount");
-  if (counted <= (long long)listed) return;
-  import_report_finding(
-      r, r->skips_hidden && !r->a->listed_only ? "left" : "note",
-      json_pack(
-          "{s:s, s:s, s:o}", "kind", "bucket", "name", bucket, "why",
-          catalog_words(
-              "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
-              "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
-              "imported; --from-drives finds them, and --listed-only ignores them",
-              counted, (unsigned long long)listed)));
+  if (counted > (long long)listed)
+    import_note(&r->found, CATALOG_BUCKETS, bucket,
+                "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
+                "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
+                "imported; the manual's page on the import says how to find them",
+                counted, (unsigned long long)listed);
 }
 
 /* ---- policies that break the export ---- */

@@ -12,6 +12,7 @@
 #define RATE_SPAN_MS 10000  /* The rates forget what is older. */
 #define LINE_EVERY_MS 60000 /* without a terminal */
 #define BAR_COLUMNS 20
+#define PAGE_VERSIONS 1000
 
 static const struct copy_candidate whole_bucket; /* for the ledger */
 
@@ -29,6 +30,8 @@ struct walk {
     bool is_late, has_caught_up; /* see LEDGER_LATE */
     bool just_withheld;  /* The next finding is about a version that may have been deleted. */
     uint64_t created_ms; /* of kofn's bucket */
+    uint64_t new_after_ms;
+    bool has_new;
   } late;
   bool quiet;
   int err;
@@ -190,12 +193,17 @@ static void walk_arrived(struct copy *copy, const struct copy_candidate *version
 /* kofn itself refuses what was deleted within purge_after. Half of that allows for wrong clocks. */
 static bool may_have_been_deleted(struct walk *w, const struct copy_candidate *version) {
   if (!w->late.is_late || (w->r->a->force && w->r->a->objects_only)) return false;
-  if (!w->late.has_caught_up)
-    ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
-  else if (!ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version))
-    return false;
   const uint64_t remembered_ms = (uint64_t)number_of(w->r->s3, "purge_after_ms") / 2;
-  return MAX(version->time_ms, w->late.created_ms) + remembered_ms <= env_wall_ms(fiber_env());
+  const bool is_old =
+      MAX(version->time_ms, w->late.created_ms) + remembered_ms <= env_wall_ms(fiber_env());
+  if (ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version)) return is_old;
+  if (w->late.has_caught_up) return false;
+  if (is_old && version->time_ms > w->late.new_after_ms) {
+    w->late.has_new = true;
+    return false;
+  }
+  ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
+  return is_old;
 }
 
 static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *version) {
@@ -220,6 +228,27 @@ static _waits_ bool bucket_is_empty(const struct walk *w) {
   return !lister_fetch(&l, 1, &page, why) && l.ended && !l.count;
 }
 
+/* A job that keeps no state must still copy new versions: those that are younger than kofn's bucket
+ * and all in it. Returns that time, or UINT64_MAX if clients may be using the bucket. */
+static _waits_ uint64_t new_after_find(const struct walk *w) {
+  struct copy_store store = import_target_store(w->r, w->bucket);
+  _cleanup_(lister_free) struct lister l = {&store};
+  uint64_t newest_ms = w->late.created_ms;
+  char why[WHY_BYTES];
+  if (!newest_ms) return UINT64_MAX;
+  while (!l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (import_stopped || lister_fetch(&l, PAGE_VERSIONS, &page, why)) return UINT64_MAX;
+    list_foreach(it, &page) {
+      const struct copy_version *v = version_of(it);
+      if (!v->imported || v->replica) return UINT64_MAX;
+      newest_ms = MAX(newest_ms, v->time_ms);
+    }
+  }
+  return newest_ms;
+}
+
 static _waits_ void walk_ledger_open(struct walk *w) {
   import_ledger_open(w->r, w->bucket, &w->ledger);
   w->copy.arrived = walk_arrived;
@@ -233,6 +262,7 @@ static _waits_ void walk_ledger_open(struct walk *w) {
                           ledger_is_marked(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket)};
   if (w->late.is_late) {
     w->late.created_ms = import_bucket_created_ms(w->r, w->bucket);
+    if (!w->late.has_caught_up) w->late.new_after_ms = new_after_find(w);
     return;
   }
   ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket); /* An empty file counts as missing. */
@@ -269,6 +299,10 @@ static void walk_ledger_close(struct walk *w) {
   if (w->late.is_late && w->err == 0 && !import_stopped)
     ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket);
   ledger_close(&w->ledger);
+  if (w->late.has_new)
+    import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
+                "the state of the earlier import is missing, so versions that are newer than all "
+                "in kofn count as new, even if a client has deleted them there");
   if (w->ledger.err < 0 && w->copy.mode == COPY_WRITE)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
                 "objects that clients delete in kofn may be imported again, because the record of "

@@ -208,14 +208,20 @@ def test_another_home_revives_no_object(source, env):
         return kofn(c, "import", "--from", source.hosts[0].s3, *words, env=other, ends=ends)
 
     chosen = "--bucket", "thinned", "--bucket", "emptied"
-    kofn(source, "catalog", "apply", "-", text="buckets: {thinned: {}, emptied: {}}")
-    for bucket, key in (("thinned", "kept"), ("thinned", "k"), ("emptied", "k")):
+    kofn(source, "catalog", "apply", "-", text="buckets: {thinned: {}, emptied: {}, nightly: {}, used: {}}")
+    for bucket, key in (("thinned", "kept"), ("thinned", "k"), ("emptied", "k"), ("nightly", "k")):
         source.put_whole(bucket, key, b"1")
     with running("1 host", repair=QUICK_PURGE) as c:
-        run("first", *chosen, ends=0)
+        run("first", *chosen, "--bucket", "nightly", "--bucket", "used", ends=0)
+        c.put_whole("used", "own", b"1")
+        for bucket, key in (("nightly", "k"), ("nightly", "new"), ("used", "new")):
+            source.put_whole(bucket, key, b"2")
         for path in ("/thinned/k", "/emptied/k"):  # as if the tombstones had been purged
             expect(c.request("DELETE", path, headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
         time.sleep(PURGE_S / 2)  # For younger buckets, the command relies on the tombstones.
+        assert "count as new" in run("job", "--bucket", "nightly", ends=0)
+        assert [c.get("nightly", key).body for key in ("k", "new")] == [b"2", b"2"]
+        assert "may have deleted" in run("job", "--bucket", "used", ends=1)
         assert run("second", *chosen, ends=1).count("the state of the earlier import is missing") == 2
         source.put_whole("thinned", "new", b"1")
         run("second", *chosen, "--force", ends=1)

@@ -396,7 +396,7 @@ def test_what_minio_withholds(work):
         minio.add_user("reader", [ALL, {"Effect": "Allow", "Action": ["admin:DataUsageInfo"]}])
         reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
         said = kofn(c, *words, "--objects-only", env=reader, ends=1)
-        assert "left: bucket docs: MinIO has counted 4" in said and "needs admin:InspectData" in said
+        assert "note: bucket docs: MinIO has counted 4" in said and "needs admin:InspectData" in said
 
         kofn(c, "user", "rm", "anna")
         importer.env["HOME"] = str(work / "another")
