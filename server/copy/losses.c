@@ -35,7 +35,10 @@ static void pass_free(struct pass *p) {
 
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
   if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
-  return !id128_is_zero(&v->sender) && id128_eq(&v->sender, &copy->sender);
+  if (id128_is_zero(&copy->sender)) return false;
+  /* A cluster that owned the backup for a while has adopted what it restored. */
+  return id128_eq(&v->sender, &copy->sender) ||
+         (copy->backup && id128_eq(&v->first_sender, &copy->sender));
 }
 
 static bool needs_adoption(const struct copy *copy, const struct copy_version *v) {

@@ -13,6 +13,10 @@
 #define QUICK_TRIES 4      /* The last of so many has the full timeout, for a slow line. */
 #define MISS_PAUSE_MS 250
 #define REFUSAL_PAUSE_MS_MAX 600000
+#define DEPOSED_ADVICE                                                                  \
+  OWNER_DEPOSED                                                                         \
+      "%s; that is normal after a trial. `kofn replicate add --all %.63s --take-over` " \
+      "stops that cluster's backup, and a restore may then mix the objects of both"
 
 struct point_key claim_key(const struct point_place *place) {
   struct point_key key;
@@ -155,10 +159,8 @@ static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
     return true; /* A later request has overtaken this one. */
   const bool deposed = names_successor(&claim);
   if (deposed && !site->owner.other[0])
-    log_warn("replicate",
-             "replication to %s has stopped: " OWNER_DEPOSED
-             "%s; `kofn replicate add --all %s --take-over` hands it to this one",
-             site->config->name, claim.text, site->config->name);
+    log_warn("replicate", "replication to %s has stopped: " DEPOSED_ADVICE, site->config->name,
+             claim.text, site->config->name);
   snprintf(site->owner.other, sizeof site->owner.other, "%s", deposed ? claim.text : "");
   site->owner.valid_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
   if (known && !deposed && site->has_points && !claim_renew(site, timeout_ms, call, &claim))
@@ -190,11 +192,7 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   remote_call_reset(call);
   if (!site->owner.other[0]) return true;
   call->status = 403;
-  snprintf(call->words, sizeof call->words,
-           OWNER_DEPOSED
-           "%s; `kofn replicate add --all %.63s --take-over` "
-           "hands it to this one",
-           site->owner.other, site->config->name);
+  snprintf(call->words, sizeof call->words, DEPOSED_ADVICE, site->owner.other, site->config->name);
   return false;
 }
 

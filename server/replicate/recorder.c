@@ -37,6 +37,11 @@ static _waits_ int record_read(struct site *site, struct doc_copy *doc, struct p
   return 0;
 }
 
+_waits_ int recorder_read(struct site *site, struct point_record *ret) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  return record_read(site, &doc, ret);
+}
+
 /* Stores all of *record but `asked`. With `asks` it changes only that, and returns the rest. */
 static _waits_ int record_store(struct site *site, struct point_record *record, bool asks) {
   const struct s3_target_key key = recorder_key(site->config);

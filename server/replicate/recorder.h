@@ -42,6 +42,7 @@ _waits_ void recorder_stop(struct shipper *s);
 /* Asks for a point with all that has been copied so far. Any host may call it. The request is done
  * when the record's `answered` has reached *ret_ticket. */
 _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket);
+_waits_ int recorder_read(struct site *site, struct point_record *ret);
 struct s3_target_key recorder_key(const struct config_remote *remote);
 
 /* ---- draft.c ---- */

@@ -1,4 +1,5 @@
 /* scan.c: a target's work on many keys: full scans, and retries of the keys that have failed. */
+#include "server/replicate/recorder.h"
 #include "server/replicate/task.h"
 
 #define RETRY_STRIDE_MAX 144 /* so many rounds take a day */
@@ -117,4 +118,48 @@ _waits_ void target_scan(void *arg) {
     tr->scan.attempts = 0;
   }
   if (tracker_sync(tr) && t->scan.aborted && t->health == TARGET_GOOD) target_probe(t);
+}
+
+/* ---- deletions, once another cluster has owned the backup ---- */
+
+/* The other cluster may change the copy before this one gets it back. Its restore also brings back
+ * what was deleted here after the recovery point. */
+_waits_ void hand_back_prepare(struct target *t) {
+  struct tracker *tr = &t->tracker;
+  struct point_record point = {0};
+  if (recorder_read(t->site, &point) < 0) {
+    tr->closed = true; /* It is opened again. */
+    return;
+  }
+  if (!tr->record.owned_ms) tr->record.owned_ms = MAX(point.time_ms, 1);
+  tr->record.had_other_owner = tr->dirty = true;
+  tracker_add_scan(tr, t->settings->replication->written_ms, true);
+}
+
+bool target_is_deposed(const struct target *t) {
+  return t->tracker.record.owned_ms &&
+         slice_starts_with(slice_str(t->tracker.record.error), SLICE_LIT(OWNER_DEPOSED));
+}
+
+/* Returns whether a DELETE that is pending may hide the copy. Another owner's objects stay. */
+_waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,
+                             enum hides needed) {
+  struct tracker *tr = &t->tracker;
+  if (tr->record.had_other_owner && needed == HIDES_NEW_COPY) needed = HIDES_OLD_COPY;
+  if (!tr->record.owned_ms || marker->hides.time_ms <= tr->record.owned_ms)
+    return tracker_may_hide(tr, marker->key, needed, target_has_gap(t));
+  const struct failure_row row = tracker_find(tr, marker->key);
+  if (row.failure.hides == HIDES_ANYTHING) return true;
+  tracker_spare(tr, marker->key, row.found);
+  return false;
+}
+
+/* After the scan and its retries, the other owner's keys are among the spared ones. */
+void hand_back_tick(struct target *t) {
+  struct record *r = &t->tracker.record;
+  if (!r->owned_ms || r->scan.due_ms || (r->failed.count && r->failed.has_deletes) ||
+      target_has_gap(t))
+    return;
+  r->owned_ms = 0;
+  t->tracker.dirty = true;
 }

@@ -115,9 +115,7 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   /* An imported version may be of any age, and is new all the same. */
   const bool is_new = change && change->kind <= FEED_MARKER &&
                       slice_eq(slice_str(task->version_id), version->version_id);
-  if (checks.pending_delete &&
-      !tracker_may_hide(&t->tracker, version->key, needed[checks.hidden], target_has_gap(t)))
-    return false;
+  if (checks.pending_delete && !target_may_hide(t, version, needed[checks.hidden])) return false;
   if (checks.damage && may_be_damage(t, version)) return false;
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
                     version);
@@ -278,9 +276,7 @@ static bool backup_needs_lock(const struct target *t) {
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
   if (!owner_confirm(t->site, call)) {
-    /* The other cluster may change the copy before this one gets it back. */
-    if (t->site->owner.other[0] && is_backup(t) && t->health != TARGET_BROKEN)
-      tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
+    if (t->site->owner.other[0] && is_backup(t) && !target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
@@ -359,6 +355,8 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
                 t->bucket.name, t->to.name);
     return true;
   }
+  /* A scan could not always tell the deleted version from one of the other owner. */
+  if (target_is_deposed(t) && (c->kind == FEED_DELETED || c->kind == FEED_KILLED)) return false;
   tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
   return true;
 }
@@ -507,6 +505,7 @@ void target_tick(struct target *t) {
       schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
+  hand_back_tick(t);
   if (backup_needs_lock(t) && !t->probe.running)
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;

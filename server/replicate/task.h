@@ -59,4 +59,11 @@ _waits_ void target_probe(void *arg);
 _waits_ void target_retry(void *arg);
 _waits_ void target_scan(void *arg);
 
+/* scan.c, for a backup that has had another owner */
+_waits_ void hand_back_prepare(struct target *t);
+void hand_back_tick(struct target *t);
+bool target_is_deposed(const struct target *t);
+_waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,
+                             enum hides needed);
+
 #endif

@@ -99,7 +99,9 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     printf(
         "%s has taken the backup over from the cluster %s.\n"
         "To undo that, stop this cluster. On the other one, run\n"
-        "`kofn replicate add --all %s --take-over`, and `kofn replicate resync` for each bucket.\n",
+        "`kofn replicate add --all %s --take-over`, and `kofn replicate resync` for each bucket.\n"
+        "That copies none of this cluster's writes there, but a later restore may bring them "
+        "back.\n",
         r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", place.cluster,
         text_of(r->copy, "remote"));
     fflush(stdout);
@@ -140,7 +142,8 @@ _waits_ int restore_owner_settle(struct restore *r) {
   if (r->rebuilds)
     printf(
         "%s, so this is a trial, and replicates nothing.\n"
-        "`kofn replicate add --all %s --take-over` hands the backup to this cluster.\n",
+        "`kofn replicate add --all %s --take-over` stops the owner's backup, and starts this "
+        "one's.\n",
         ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
   return CMD_OK;
 }

@@ -397,6 +397,10 @@ static _waits_ int fill_run(struct restore *r) {
 static int finished_report(struct restore *r) {
   const long long findings = number_of(r->record, "findings");
   if (restore_owner_check(r) != CMD_OK) return CMD_REFUSED;
+  if (r->run.a->trial)
+    return REFUSE(r,
+                  "this cluster has already been restored, so nothing was tested; "
+                  "use a spare cluster with empty drives");
   if (!choice_is_repeated(r, r->record) ||
       (r->run.a->new_secrets && !flag_of(r->record, "new_secrets")))
     return REFUSE(r,

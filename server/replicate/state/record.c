@@ -188,6 +188,8 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
     r.resume.len = text_get(&in, r.resume.key, sizeof r.resume.key);
     r.resume.deletes = get_u8(&in);
   }
+  r.had_other_owner = !in.failed && byte_reader_left(&in);
+  if (r.had_other_owner) r.owned_ms = get_u64(&in);
   if (!valid || in.failed) return ERR_CORRUPT;
   *ret = r;
   *ret_legacy = (struct legacy_failures){0};
@@ -208,9 +210,10 @@ void record_encode(const struct record *r, const struct failure_page *named,
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
-  if (!r->resume.len) return;
+  if (!r->resume.len && !r->had_other_owner) return;
   put_str16(w, slice_of(r->resume.key, r->resume.len));
   put_u8(w, r->resume.deletes);
+  if (r->had_other_owner) put_u64(w, r->owned_ms);
 }
 
 bool record_add_scan(struct record *r, struct s3_pending_scan span) {

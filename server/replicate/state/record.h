@@ -88,6 +88,8 @@ struct record {
     bool deletes; /* as for tracker_begin_scan */
   } resume;
   struct spared_keys spared;
+  bool had_other_owner; /* Any copy may be another cluster's, so all count as old. */
+  uint64_t owned_ms; /* Until a scan has sorted them: later copies may be that cluster's. Or 0. */
   struct {
     struct id128 rows;
     uint64_t count;

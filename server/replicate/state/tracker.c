@@ -188,6 +188,15 @@ static _waits_ void spare(struct tracker *tr, struct spared_keys *s, struct slic
   if (err != ERR_PRECONDITION) close_on_error(tr, err);
 }
 
+_waits_ void tracker_spare(struct tracker *tr, struct slice key, bool has_failed) {
+  if (tr->scan.running) spare(tr, &tr->scan_spared, key);
+  if (has_failed) { /* The scan in which the key failed may be over. */
+    spare(tr, &tr->record.spared, key);
+    tr->dirty = true;
+    tracker_sync(tr);
+  }
+}
+
 _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides needed,
                               bool has_gap) {
   INVARIANT(needed > HIDES_NOTHING);
@@ -195,12 +204,7 @@ _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides n
   if (row.failure.hides >= needed) return true;
   if (needed != HIDES_OLD_COPY) return needed == HIDES_NEW_COPY && tr->record.scan_deletes;
   if (tr->record.scan_deletes && bucket_had(tr, key)) return true;
-  if (tr->scan.running) spare(tr, &tr->scan_spared, key);
-  if (row.found && !has_gap) { /* The scan in which the key failed may be over. */
-    spare(tr, &tr->record.spared, key);
-    tr->dirty = true;
-    tracker_sync(tr);
-  }
+  tracker_spare(tr, key, row.found && !has_gap);
   return false;
 }
 

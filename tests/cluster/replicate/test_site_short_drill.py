@@ -91,6 +91,7 @@ def test_a_trial_and_a_hand_over(d):
     expect(trial.put("repo", "of the trial", "x"), 200)
     assert "--take-over" in kofn(trial, "replicate", "wait", ends=1)
     eventually("the status names the hand-over", lambda: "--take-over" in kofn(trial, "status", ends=None))
+    assert "stops that cluster's backup" in " ".join(kofn(trial, "status", ends=None).stdout.split())
     assert "belongs to" in kofn(trial, "replicate", "add", "--all", "backup", ends=2)
     assert d.far.list_keys("repo") == ["new", "old"]
 
@@ -151,6 +152,7 @@ def test_a_trial_writes_nothing(d, what):
     assert trial.list_keys("repo") == ["old"] and "replication" not in catalog(trial)
     assert "belongs to" in catalog_round(trial) and contents(d.far) == before
     assert "is a trial" in d.restore(trial, "--at", then, ends=2)
+    assert "nothing was tested" in d.restore(trial, "--trial", "--at", then, ends=2)
     if what == "repo":
         assert restore_at_a_terminal(d, new := d.cluster(), b"yes\n").returncode == 0 and "replication" in catalog(new)
     else:
@@ -158,18 +160,39 @@ def test_a_trial_writes_nothing(d, what):
 
 
 def test_a_take_over_is_undone(d):
-    c, new, third = d.backed_up("old"), d.cluster(), d.cluster(connected=False)
+    c, new, third = d.backed_up("old", "sent", "queued", "deposed"), d.cluster(), d.cluster(connected=False)
+    kofn(c, "catalog", "apply", "-", text="buckets: {vault: {object_lock: true}}")
+    ids = {key: c.put("vault", key, key).headers["x-amz-version-id"] for key in c.list_keys("repo")}
+
+    def delete(key):
+        expect(c.delete("repo", key), 204)
+        expect(c.request("DELETE", f"/vault/{key}?versionId={ids[key]}"), 204)
+
     then = copied(c)
+    delete("sent")
     for key in "old", "new":
         expect(c.put("repo", key, "later"), 200)
     copied(c)
+    with d.link.cut():
+        delete("queued")
+        c.stop(signal.SIGKILL)
     undo = re.search("`kofn (replicate add .*?)`", d.restore(new, "--at", then))[1]
+    for bucket in "repo", "vault":
+        expect(new.put(bucket, "theirs", "x"), 200)
     copied(new)
     new.stop()
-    kofn(c, *undo.split())
+    c.start()
+    delete("deposed")
+    assert "belongs to" in kofn(c, "replicate", "wait", ends=1)
+    c.stop()
+    kofn(c.start(), *undo.split())
     kofn(c, "replicate", "resync", "repo")
     copied(c)
     d.restore(third)
+    assert [third.list_keys(bucket) for bucket in ("repo", "vault")] == [["new", "old", "theirs"], ["old", "theirs"]]
+    expect(third.delete("repo", "theirs"), 204)
+    theirs = third.head("vault", "theirs").headers["x-amz-version-id"]
+    expect(third.request("DELETE", f"/vault/theirs?versionId={theirs}"), 204)
     assert contents(third) == contents(c)
 
 
