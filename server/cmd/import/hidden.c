@@ -3,10 +3,11 @@
  * MinIO stores the key a/b inside the directory of the key a, and its lists never enter that. But
  * the admin call of `mc support inspect` returns the files on its drives that match a pattern.
  *
- *   list -> batches of keys with equally many slashes -> patterns that match only those keys
+ *   list -> groups of keys with a common prefix -> patterns that match only those keys
  *     -> look for an xl.meta below their directories -> drop what a second list shows
  *
  * The call is slow and sends the files' contents, so the few patterns usually match nothing.
+ * A wildcard makes MinIO read its whole folder, so it must stand for a fixed share of that.
  * MinIO cannot list a hidden key's versions either, so such a key is reported but not copied. */
 #include "codec/zip/zip.h"
 #include "config/base/err.h"
@@ -14,8 +15,10 @@
 #include "server/copy/history.h"
 #include "server/minio/admin/envelope.h"
 
-#define BATCH_KEYS 10000 /* From here on, a batch ends where its keys' common prefix does. */
-#define BATCH_KEYS_MAX 50000
+#define GROUP_KEYS_MAX 50000  /* keeps a call short */
+#define GROUPS_PER_FOLDER 12  /* In a huge folder, a group may grow to this share instead. */
+#define ENTRIES_PER_CALL 2000 /* MinIO reads about so many names in the time of one call. */
+#define DEPTHS 32             /* Deeper keys are searched one by one. */
 #define FOUND_KEYS_MAX 10000
 #define ARCHIVE_BYTES_MAX (16u << 20)
 #define PATTERN_BYTES_MAX 8192
@@ -26,10 +29,26 @@
 #define META_FILE "/xl.meta"
 #define FOLDER_META_FILE "__XLDIR__" META_FILE
 
+/* Neighbours in the list. Where keys and folders are equally deep, a pattern tells them apart by
+ * the last characters of their names. The sets have a bit for each of `ends`, and END_OTHER. */
+static const char ends[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+#define END_OTHER (1ull << 63)
+
+struct group {
+  struct group *before;
+  size_t shared, first_len; /* of its first key: the bytes in common with `before`, and all */
+  uint64_t keys, key_ends[DEPTHS], folder_ends[DEPTHS];
+  json_t *patterns; /* not sent yet */
+  bool is_final;    /* No shorter prefix can cover it. */
+};
+
 struct search {
   struct import_run *r;
   const char *bucket;
-  json_t *batch, *before;     /* `before` is the last key of the previous batch, or NULL */
+  json_t *last; /* the previous key of the list, or NULL */
+  struct group *top;
+  uint64_t entries[DEPTHS];   /* of the folders of `last`, so far */
+  json_t *widths;             /* the entries of each folder that has more than ENTRIES_PER_CALL */
   json_t *found;              /* a set of keys */
   struct byte_writer pattern; /* for the fiber that is about to start */
   struct fiber_group fibers;
@@ -49,6 +68,7 @@ static size_t depth_of(struct slice path) {
 static size_t common_len(struct slice a, struct slice b) {
   size_t len = 0;
   while (len < MIN(a.len, b.len) && a.data[len] == b.data[len]) len++;
+  while (len && len < a.len && (a.data[len] & 0xc0) == 0x80) len--; /* whole UTF-8 characters */
   return len;
 }
 
@@ -165,49 +185,125 @@ static void literal_put(struct byte_writer *pattern, struct slice text) {
   }
 }
 
-/* Covers the batch with the shortest prefixes that the keys before and `after` it do not have. */
-static _waits_ void batch_search(struct search *s, struct slice after) {
-  const size_t count = json_array_size(s->batch);
-  for (size_t i = 0, end; i < count && !s->why[0] && !import_stopped; i = end) {
-    struct slice key = key_of(json_array_get(s->batch, i));
-    size_t len = MAX(common_len(key, key_of(s->before)), common_len(key, after));
-    if (s->before || after.len) len++;
-    while (len < key.len && (key.data[len] & 0xc0) == 0x80) len++; /* a whole UTF-8 character */
-    end = i + 1;
-    while (end < count && common_len(key, key_of(json_array_get(s->batch, end))) >= len) end++;
-    const bool is_alone = end == i + 1;
-    if (is_alone && suffix_cut(&key, "/")) continue; /* A folder's object hides nothing. */
-    const struct slice prefix = slice_of(key.data, is_alone ? key.len : len);
-    s->pattern = (struct byte_writer){.max = PATTERN_BYTES_MAX};
-    literal_put(&s->pattern, prefix);
-    if (!is_alone) put_u8(&s->pattern, '*');
-    for (size_t n = depth_of(key) - depth_of(prefix); n > 0; n--)
-      put_bytes(&s->pattern, SLICE_LIT("/*"));
-    fiber_spawn(&s->fibers, SEARCH_WIDTH, pattern_search, s);
-  }
-  json_decref(s->before);
-  s->before = count ? json_incref(json_array_get(s->batch, count - 1)) : NULL;
-  json_array_clear(s->batch);
+static uint64_t end_of(struct slice key, size_t len) {
+  const char *at = len ? memchr(ends, key.data[len - 1], sizeof ends - 1) : NULL;
+  return at ? 1ull << (at - ends) : END_OTHER;
 }
 
-static _waits_ void batch_add(struct search *s, struct slice key) {
-  const size_t count = json_array_size(s->batch);
-  if (count) {
-    const struct slice first = key_of(json_array_get(s->batch, 0));
-    const struct slice last = key_of(json_array_get(s->batch, count - 1));
-    if (slice_eq(key, last)) return;
-    if (depth_of(key) != depth_of(last) || count == BATCH_KEYS_MAX ||
-        (count >= BATCH_KEYS && common_len(last, key) <= common_len(first, last)))
-      batch_search(s, key);
-  }
-  if (json_array_append_new(s->batch, json_stringn_nocheck((const char *)key.data, key.len)) < 0)
+/* `stars` is the number of levels with a wildcard. */
+static void pattern_add(struct search *s, struct group *g, struct slice prefix, size_t stars,
+                        uint64_t other_ends) {
+  _cleanup_(byte_writer_free) struct byte_writer p = {.max = PATTERN_BYTES_MAX};
+  literal_put(&p, prefix);
+  for (size_t i = 0; i < stars; i++) put_bytes(&p, slice_str(i ? "/*" : "*"));
+  if (other_ends) put_bytes(&p, SLICE_LIT("[^"));
+  for (size_t i = 0; ends[i]; i++)
+    if (other_ends >> i & 1) put_u8(&p, (uint8_t)ends[i]);
+  if (other_ends) put_u8(&p, ']');
+  if (p.failed ||
+      json_array_append_new(g->patterns, json_stringn_nocheck((const char *)p.data, p.len)) < 0)
     search_fail(s, err_words(-ENOMEM));
+}
+
+static _waits_ void group_send(struct search *s, struct group *g) {
+  for (size_t i = 0; i < json_array_size(g->patterns) && !s->why[0] && !import_stopped; i++) {
+    s->pattern = (struct byte_writer){.max = PATTERN_BYTES_MAX};
+    put_bytes(&s->pattern, key_of(json_array_get(g->patterns, i)));
+    fiber_spawn(&s->fibers, SEARCH_WIDTH, pattern_search, s);
+  }
+  json_array_clear(g->patterns);
+}
+
+static void group_pop(struct search *s) {
+  struct group *g = s->top;
+  s->top = g->before;
+  json_decref(g->patterns);
+  free(g);
+}
+
+/* Joins the groups with the longest common prefix, which no later key has. */
+static _waits_ void groups_join(struct search *s) {
+  const struct slice prefix = slice_of(key_of(s->last).data, s->top->shared);
+  struct group *g = s->top;
+  while (g->before && g->shared == prefix.len) g = g->before;
+  for (; s->top != g; group_pop(s)) {
+    g->keys += s->top->keys;
+    g->is_final |= s->top->is_final;
+    if (json_array_extend(g->patterns, s->top->patterns) < 0) search_fail(s, err_words(-ENOMEM));
+    for (size_t d = 0; d < DEPTHS; d++) {
+      g->key_ends[d] |= s->top->key_ends[d];
+      g->folder_ends[d] |= s->top->folder_ends[d];
+      g->is_final |= g->key_ends[d] && (g->folder_ends[d] & (g->key_ends[d] | END_OTHER));
+    }
+  }
+  size_t folder_len = prefix.len;
+  while (folder_len && prefix.data[folder_len - 1] != '/') folder_len--;
+  const uint64_t width = (uint64_t)json_integer_value(
+      json_object_getn(s->widths, (const char *)prefix.data, folder_len));
+  g->is_final |= g->keys > MAX(GROUP_KEYS_MAX, width / GROUPS_PER_FOLDER);
+  if (g->is_final) group_send(s, g);
+  if (g->is_final || g->keys * ENTRIES_PER_CALL < width) return;
+  const size_t depth = depth_of(prefix);
+  json_array_clear(g->patterns);
+  for (size_t d = depth; d < DEPTHS; d++) {
+    if (!g->key_ends[d]) continue;
+    pattern_add(s, g, prefix, d - depth + 1, g->folder_ends[d]);
+    /* That pattern needs one more character, but the prefix may be a key itself. */
+    if (d == depth && g->folder_ends[d] && g->first_len == prefix.len && folder_len < prefix.len)
+      pattern_add(s, g, prefix, 0, 0);
+  }
+}
+
+static _waits_ void key_add(struct search *s, struct slice key, size_t shared) {
+  while (s->top && s->top->shared > shared) groups_join(s);
+  struct group *g = malloc(sizeof *g);
+  if (!g) {
+    search_fail(s, err_words(-ENOMEM));
+    return;
+  }
+  *g = (struct group){s->top, shared, key.len, .keys = 1, .patterns = json_array()};
+  s->top = g;
+  size_t depth = 0;
+  for (size_t i = 0; i < key.len && depth < DEPTHS; i++)
+    if (key.data[i] == '/') g->folder_ends[depth++] = end_of(key, i);
+  g->is_final = depth == DEPTHS;
+  if (suffix_cut(&key, "/")) return; /* A folder's object hides nothing. */
+  if (depth < DEPTHS) g->key_ends[depth] = end_of(key, key.len);
+  pattern_add(s, g, key, 0, 0);
+}
+
+/* Counts the entries that the key adds to its folders. */
+static void key_measure(struct search *s, struct slice key, size_t shared) {
+  for (size_t i = 0, start = 0, depth = 0; i <= key.len && depth < DEPTHS; i++) {
+    if (i < key.len && key.data[i] != '/') continue;
+    if (start > shared) s->entries[depth] = 0;
+    if (i >= shared && ++s->entries[depth] > ENTRIES_PER_CALL)
+      json_object_setn_new_nocheck(s->widths, (const char *)key.data, start,
+                                   json_integer((json_int_t)s->entries[depth]));
+    start = i + 1;
+    depth++;
+  }
 }
 
 /* ---- a bucket ---- */
 
 /* A key below another is listed after all if it is new, or lies in another erasure set. */
-enum pass { PASS_SEARCH, PASS_DROP_LISTED };
+enum pass { PASS_MEASURE, PASS_SEARCH, PASS_DROP_LISTED };
+
+static _waits_ void key_visit(struct search *s, enum pass pass, struct slice key) {
+  if (slice_eq(key, key_of(s->last))) return;
+  const size_t shared = common_len(key, key_of(s->last));
+  json_t *copy = json_stringn_nocheck((const char *)key.data, key.len);
+  if (!copy) {
+    search_fail(s, err_words(-ENOMEM));
+    return;
+  }
+  if (pass == PASS_MEASURE) key_measure(s, key, shared);
+  if (pass == PASS_SEARCH) key_add(s, key, s->top ? shared : 0);
+  if (pass == PASS_DROP_LISTED) json_object_deln(s->found, (const char *)key.data, key.len);
+  json_decref(s->last);
+  s->last = copy;
+}
 
 static _waits_ void bucket_list(struct search *s, enum pass pass) {
   struct copy_store store = {&copy_store_s3, s->r->source, .bucket = slice_str(s->bucket)};
@@ -227,15 +323,14 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
     list_init(&page);
     outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
     list_foreach(it, &page) {
-      const struct slice key = version_of(it)->key;
       versions++;
-      if (pass == PASS_SEARCH)
-        batch_add(s, key);
-      else
-        json_object_deln(s->found, (const char *)key.data, key.len);
+      key_visit(s, pass, version_of(it)->key);
     }
   }
   if (outcome) search_fail(s, why);
+  while (s->top && s->top->before) groups_join(s);
+  for (; s->top; group_pop(s)) group_send(s, s->top);
+  json_decref(TAKE(s->last));
 }
 
 /* The operator may have copied the key in another way. */
@@ -271,20 +366,20 @@ static _waits_ void search_report(struct search *s) {
                                 s->why)));
 }
 
-_waits_ void import_hidden_search(struct import_run *r, const char *bucket) {
+_waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint64_t keys) {
   if (!r->of_minio || r->volume) return;
-  json_auto_t *batch = json_array(), *found = json_object();
-  struct search s = {r, bucket, batch, .found = found};
+  json_auto_t *widths = json_object(), *found = json_object();
+  struct search s = {r, bucket, .widths = widths, .found = found};
+  const bool skips = r->a->listed_only || !import_only_reads(r);
   /* Every MinIO has this directory, so it shows whether patterns work. */
-  const int works = r->a->listed_only ? 0 : inspect(&s, ".minio.sys", SLICE_LIT("confi?"));
+  const int works = skips ? 0 : inspect(&s, ".minio.sys", SLICE_LIT("confi?"));
   if (works <= 0) r->skips_hidden = true;
   if (works == ERR_PEER_DOWN) search_fail(&s, err_words(works));
   if (works > 0) {
+    if (keys > ENTRIES_PER_CALL) bucket_list(&s, PASS_MEASURE);
     bucket_list(&s, PASS_SEARCH);
-    batch_search(&s, SLICE_LIT(""));
     fiber_join(&s.fibers);
   }
   if (json_object_size(found)) bucket_list(&s, PASS_DROP_LISTED);
   if (!import_stopped) search_report(&s);
-  json_decref(s.before);
 }

@@ -57,8 +57,9 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
   json_object_set_new(totals, "listed_only", json_boolean(r->skips_hidden));
   if (r->skips_hidden && !r->a->json)
     printf("not checked: MinIO lists no key a/b beside a key a, and %s.\n",
-           r->a->listed_only ? "--listed-only skips the search"
-                             : "the search needs admin:InspectData");
+           !import_only_reads(r) ? "only --plan and --verify search for such keys"
+           : r->a->listed_only   ? "--listed-only skips the search"
+                                 : "the search needs admin:InspectData");
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -206,7 +207,10 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes, json_
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
   if (status != CMD_OK) return status;
   sum_words(&s, COPY_WRITE, &sum, totals);
-  return verdict(r, &s, "Nothing is left behind", "Things left behind", totals);
+  return verdict(
+      r, &s,
+      r->skips_hidden ? "Nothing is left behind of what MinIO lists" : "Nothing is left behind",
+      "Things left behind", totals);
 }
 
 /* ---- the command ---- */

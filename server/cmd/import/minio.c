@@ -171,7 +171,7 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
     import_note(&r->found, CATALOG_BUCKETS, bucket,
                 "MinIO has counted %lld keys, but lists %llu. Unless the others were deleted "
                 "recently, they are hidden (MinIO does not list a/b if a key a exists) and are not "
-                "imported; the manual's page on the import says how to find them",
+                "imported; --verify searches for them",
                 counted, (unsigned long long)listed);
 }
 

@@ -139,7 +139,8 @@ static void walk_found(struct copy *copy, const struct copy_finding *found) {
   if (f->kind == COPY_CONFLICT && f->had_arrived && w->late.just_withheld)
     f->words =
         "a client may have deleted or replaced it in kofn, and the state of the earlier import "
-        "is missing; --objects-only --force copies all that kofn lacks";
+        "is missing; --objects-only --force copies all that kofn lacks, which is safe if this "
+        "source's bucket was never imported";
   if (watch && watch->screen && !watch->screen(watch, f)) return;
   import_report_finding(
       w->r, copy_finding_name(f->kind),
@@ -353,7 +354,8 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   if (mode != COPY_COUNT && !r->watch) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
-  if (err == 0 && !w->quiet && !import_stopped) import_hidden_search(r, w->bucket);
+  if (err == 0 && !w->quiet && !import_stopped)
+    import_hidden_search(r, w->bucket, w->copy.progress.keys);
   if (import_stopped)
     return import_report_error(r, CMD_FAILED, "interrupted%s",
                                r->watch ? "" : "; the same `kofn import` resumes from here");

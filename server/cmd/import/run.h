@@ -115,8 +115,9 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 /* Names in r->found the policies that keep MinIO from exporting its users. */
 _waits_ void import_minio_policies_name(struct import_run *r);
 
-/* hidden.c: reports the keys that a running MinIO does not list, or sets r->skips_hidden. */
-_waits_ void import_hidden_search(struct import_run *r, const char *bucket);
+/* hidden.c: reports the keys that a running MinIO does not list, or sets r->skips_hidden. A copy
+ * does not search, because it could not copy them. `keys` is the number of listed keys. */
+_waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint64_t keys);
 
 /* target.c: asks kofn about itself. */
 _must_check_ int import_target_ask(struct import_run *r);
@@ -188,6 +189,10 @@ void import_bar_clear(struct import_run *r);
 static inline const char *import_env(const char *name) {
   const char *text = getenv(name);
   return text && text[0] ? text : NULL;
+}
+
+static inline bool import_only_reads(const struct import_run *r) {
+  return r->a->plan || r->a->verify || r->a->verify_bytes;
 }
 
 static inline struct slice answer_of(const struct remote_call *call) {

@@ -5,6 +5,7 @@
  * The base is a file in the home of the user who runs the command, one for each pair of source and
  * cluster. Without it, a run takes every value that kofn has for an operator's, and adds
  * no rights if it finds the traces of an earlier import. */
+#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -22,9 +23,11 @@
 #include "server/copy/history.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
+#include "server/minio/drives/source.h"
 #include "storage/protocol/level.h"
 
 #define PAGE_VERSIONS 1000
+#define OTHER_SOURCES_MAX 64
 
 /* ---- the base ---- */
 
@@ -283,6 +286,82 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
 
 /* ---- a run without the base ---- */
 
+/* The ledgers that imports from other addresses have left for one of kofn's buckets. */
+struct others {
+  struct ledger ledgers[OTHER_SOURCES_MAX];
+  size_t count;
+};
+
+static void others_close(struct others *o) {
+  while (o->count) ledger_close(&o->ledgers[--o->count]);
+}
+
+/* Returns false if there are none, or if they may not tell all that was copied. */
+static bool others_open(const struct import_run *r, const char *bucket, struct others *o) {
+  char folder[PATH_MAX], path[2 * PATH_MAX];
+  if (import_ledger_path(r, bucket, folder) < 0) return false;
+  char *own = strrchr(folder, '/');
+  *own++ = 0;
+  const size_t start = strlen("import-0123456789abcdef");
+  DIR *dir = opendir(folder);
+  if (!dir) return false;
+  bool is_whole = true;
+  for (const struct dirent *e; is_whole && (e = readdir(dir));) {
+    if (strlen(e->d_name) < start || strcmp(e->d_name + start, own + start) != 0) continue;
+    is_whole = o->count < OTHER_SOURCES_MAX && strcmp(e->d_name, own) != 0;
+    if (!is_whole) break;
+    struct ledger *l = &o->ledgers[o->count++];
+    snprintf(path, sizeof path, "%s/%s", folder, e->d_name);
+    ledger_open(l, path);
+    is_whole = !ledger_is_marked(l, LEDGER_LATE, &(struct copy_candidate){0});
+  }
+  closedir(dir);
+  return is_whole && o->count;
+}
+
+/* Returns 1, 0 or an error. The copy of a "null" version may have an id of its own. */
+static int others_have(struct others *o, const struct copy_version *v) {
+  const struct copy_candidate as_listed = {v->key, v->id, v->time_ms, .etag = v->etag};
+  const struct copy_candidate as_null = {v->key, SLICE_LIT("null"), v->time_ms, .etag = v->etag};
+  for (struct ledger *l = o->ledgers; l < o->ledgers + o->count; l++) {
+    if (ledger_has(l, &as_listed) || ledger_has(l, &as_null)) return 1;
+    if (l->err < 0) return l->err;
+  }
+  return 0;
+}
+
+/* Returns whether the ledgers have all of kofn's imported versions, or none of the source's. */
+static _waits_ bool others_explain(struct others *o, struct copy_store *store, bool is_kofn) {
+  _cleanup_(lister_free) struct lister l = {store};
+  char why[WHY_BYTES];
+  while (!l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    if (import_stopped || lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
+    list_foreach(it, &page) {
+      const struct copy_version *v = version_of(it);
+      if (is_kofn && (!v->imported || v->replica)) continue;
+      if (others_have(o, v) != (is_kofn ? 1 : 0)) return false;
+    }
+  }
+  return true;
+}
+
+/* Another address alone proves nothing, because one source can have several. */
+static _waits_ bool bucket_is_of_other_sources(struct import_run *r, const char *bucket) {
+  _cleanup_(others_close) struct others o = {0};
+  if (!others_open(r, bucket, &o)) return false;
+  const struct copy_source from =
+      r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source);
+  struct copy_store source = {from.ops, from.arg, .bucket = slice_str(bucket)};
+  struct copy_store target = import_target_store(r, bucket);
+  struct store_traits traits = {0};
+  char why[WHY_BYTES];
+  if (source.ops->survey(&source, SLICE_LIT(""), &traits, why)) return false;
+  source.traits = traits;
+  return others_explain(&o, &source, false) && others_explain(&o, &target, true);
+}
+
 static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, bool *found) {
   struct copy_store store = import_target_store(r, bucket);
   _cleanup_(lister_free) struct lister l = {&store};
@@ -314,7 +393,8 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
   json_object_foreach(names, name, unused) {
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
     *found |= has_pair;
-    if (!*found) status = bucket_has_imports(r, name, found);
+    if (!*found && !bucket_is_of_other_sources(r, name))
+      status = bucket_has_imports(r, name, found);
   }
   return status;
 }
@@ -335,6 +415,7 @@ static _waits_ int ledgers_check(struct import_run *r, bool lacks_base) {
       return import_report_error(r, CMD_FAILED, "the bucket %s: %s", name, err_words(err));
     if (err == 0 && access(path, R_OK | W_OK) == 0 && stat(path, &st) == 0 && st.st_size > 0)
       continue;
+    if (bucket_is_of_other_sources(r, name)) continue;
     if (bucket_has_imports(r, name, &is_late) != CMD_OK) return CMD_FAILED;
     if (!is_late) continue;
     json_object_set_new(r->late, name, json_true());
@@ -393,7 +474,8 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
   import_report_found(r, totals);
   return import_report_error(r, CMD_FAILED,
                              "nothing is changed, because the state file of an earlier import is "
-                             "missing; --objects-only works without it");
+                             "missing; --objects-only works without it. Import a new bucket with "
+                             "--bucket NAME, and a source that was never imported with --force");
 }
 
 /* ---- the change ---- */

@@ -167,7 +167,7 @@ const struct cmd cmd_rows_data[] = {
            {AT(repair), "--repair", NULL,
             "only replaces or adds the versions that release 0.4.0 has misread from the drives."},
            {AT(listed_only), "--listed-only", NULL,
-            "skips the search for keys that MinIO does not list, such as a/b beside a."},
+            "skips the search of --plan and --verify for keys that MinIO does not list."},
            {AT(objects_only), "--objects-only", NULL,
             "imports no users or settings, only objects into buckets that exist in kofn. A bucket "
             "without object lock gets no locks, and one without versioning gets only the newest "

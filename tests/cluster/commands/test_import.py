@@ -230,3 +230,25 @@ def test_another_home_revives_no_object(source, env):
         assert "left: bucket emptied" in run("third", ends=1)
         run("second", "--bucket", "thinned", "--objects-only", "--force", ends=0)
         assert c.list_keys("thinned") == ["k", "kept", "new"]
+
+
+def test_second_source(source, env):
+    def run(store, ends, home="both", url=None):
+        pair = {"KOFN_IMPORT_ACCESS_KEY": store.access_key, "KOFN_IMPORT_SECRET_KEY": store.secret_key}
+        return kofn(c, "import", "--from", url or store.hosts[0].s3, *["--bucket", "shared"] * (store is source),
+                    env=pair | {"HOME": env["HOME"] / home}, ends=ends)
+
+    with running("1 host") as second, running("1 host", repair=QUICK_PURGE) as c:
+        second.make_bucket("more")
+        for store, keys in (second, ["b"]), (source, ["a", "deleted"]):
+            store.make_bucket("shared")
+            for key in keys:
+                store.put_whole("shared", key, b"1")
+        run(source, 0)
+        expect(c.request("DELETE", "/shared/deleted", headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+        time.sleep(PURGE_S / 2)
+        assert "never imported with --force" in " ".join(run(second, 1, home="neither").split())
+        said = run(second, 1)  # The first source's object is the only finding.
+        assert "created bucket more" in said and "extra: object shared/a" in said and "may have deleted" not in said
+        assert "may have deleted" in run(source, 1, url=source.hosts[0].s3.replace("127.0.0.1", "localhost"))
+        assert c.list_keys("shared") == ["a", "b"]

@@ -384,9 +384,10 @@ def test_what_minio_withholds(work):
         importer, url = Importer(c, work), Minio.url.replace("http", "https")
         assert "--from-cacert" in importer.run(["import", "--from", url], ends=1)
         words = ["import", "--from", url, "--from-cacert", ca]
-        assert importer.findings(words) == [("unsupported", "docs", "customer"), ("left", "docs", "a/b"),
-                                            ("left", "*", None), ("left", "p", None)]
+        assert importer.findings(words) == [("unsupported", "docs", "customer"), ("left", "*", None),
+                                            ("left", "p", None)]
         assert c.get("docs", "a").body == large
+        assert ("left", "docs", "a/b") in importer.findings([*words, "--plan"])
 
         minio.ask("PUT", f"{admin}add-canned-policy?name=p", policy(ALL).encode())
         eventually("MinIO counts", lambda: json.loads(minio.ask("GET", f"{admin}datausageinfo"))["objectsCount"] == 4,
@@ -395,7 +396,7 @@ def test_what_minio_withholds(work):
         assert "created user anna" in said and "MinIO has counted 4 keys, but lists 3" in said
         minio.add_user("reader", [ALL, {"Effect": "Allow", "Action": ["admin:DataUsageInfo"]}])
         reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
-        said = kofn(c, *words, "--objects-only", env=reader, ends=1)
+        said = kofn(c, *words, "--objects-only", "--verify", env=reader, ends=1)
         assert "note: bucket docs: MinIO has counted 4" in said and "needs admin:InspectData" in said
 
         kofn(c, "user", "rm", "anna")
@@ -409,6 +410,8 @@ def test_hidden_keys_are_no_success(work):
     """With several drives, not even MinIO's scanner counts them."""
     listed = ["a", "ab", "d/", "d/1/x", "d/1/y", "d/2/x", "e[*..?", "f/ä1", "f/ä2", "f/ö/x", "gone", "z"]
     hidden = ["a/b", "ab/folder/", "d/2/x/p/[q]/r", "e[*..?/x", "f/ä2/large", "gone/x", "z/1", "z/1/2"]
+    listed += ["m/k", "m/k1.é", "m/k1/t", "m/k2.jpg", "m/k2/t", "n/a1", "n/b1/t"]  # Depths alternate.
+    hidden = sorted([*hidden, "m/k/x", "m/k1.é/x", "m/k2/t/x", "n/a1/x"])
     with real_minio.started(work, volumes=("d{1...4}",)), running("1 host") as c:
         s3, importer = client(PORT), Importer(c, work)
         s3.create_bucket(Bucket="docs")
@@ -416,11 +419,12 @@ def test_hidden_keys_are_no_success(work):
         for key in listed:
             s3.put_object(Bucket="docs", Key=key, Body=bytes(MIB * (key == "a")))
         s3.delete_object(Bucket="docs", Key="gone")
-        assert "not checked" not in importer.run(importer.copy)
+        assert "only --plan and --verify search" in importer.run(importer.copy)
+        assert "not checked" not in importer.run(importer.verify)
         for key in hidden:
             s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
         c.put_whole("docs", "z/1", b"not the same")
-        for words in (importer.plan, importer.last):
+        for words in (importer.plan, importer.verify):
             assert sorted(f[2] for f in importer.findings(words) if f[0] == "left") == hidden
         assert "not checked" in importer.run([*importer.plan, "--listed-only"])
 
