@@ -45,6 +45,7 @@ struct get_found {
   uint8_t *attr_bytes; /* and, after object_get_set_attrs, from these */
   struct digests_head digests;
   uint32_t healthy;
+  uint32_t late; /* slots that the write may have yet to reach, which is no damage */
 };
 
 /* The manifest of a multipart object. */

@@ -84,8 +84,8 @@ void commit_send_seen(struct object_layer *o, const struct key_place *place, str
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
 }
 
-void commit_send_damage(struct object_layer *o, const struct key_place *place, struct slice key,
-                        const struct version *ver, uint32_t missing) {
+void damage_log(const struct object_layer *o, const struct key_place *place, struct slice key,
+                uint32_t missing) {
   slots_foreach(i, missing) {
     const char *name = o->map->drives[place->peers[i]->drive].name;
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, name, "heal",
@@ -93,5 +93,10 @@ void commit_send_damage(struct object_layer *o, const struct key_place *place, s
                 "healing: key %.*s",
                 name, (int)key.len, (const char *)key.data);
   }
+}
+
+void commit_send_damage(struct object_layer *o, const struct key_place *place, struct slice key,
+                        const struct version *ver, uint32_t missing) {
+  damage_log(o, place, key, missing);
   commit_send(o, place, key, ver, missing, slots_all(place->n));
 }

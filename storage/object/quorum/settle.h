@@ -55,7 +55,10 @@ void commit_send(struct object_layer *o, const struct key_place *place, struct s
  * of missing slots has not come, so the drive queues every slot but those seen `whole`. */
 void commit_send_seen(struct object_layer *o, const struct key_place *place, struct slice key,
                       const struct row *row, uint32_t whole, uint32_t to);
-/* Queues the chunks that a read could not use, and logs each drive once a minute. */
+/* Warns of chunks that a read could not use, once a minute for each drive. */
+void damage_log(const struct object_layer *o, const struct key_place *place, struct slice key,
+                uint32_t missing);
+/* Logs such chunks, and queues them for healing. */
 void commit_send_damage(struct object_layer *o, const struct key_place *place, struct slice key,
                         const struct version *ver, uint32_t missing);
 

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "config/base/log.h"
 #include "tests/unit/storage/object/get_bed.h"
 
 static const size_t sizes[] = {
@@ -91,6 +92,27 @@ Test(object_get, rot_is_decoded_around_counted_and_queued_once) {
   get_bed_ok(&b);
   cr_assert_eq(fake_calls(b.c, PEER_COMMIT), commits, "not a write for every GET");
   get_bed_close(&b);
+}
+
+static void damage_count(void *count, const struct log_warning *w) {
+  *(unsigned *)count += strstr(w->text, "missing or damaged") != NULL;
+}
+
+Test(object_get, a_drive_that_is_late_with_a_write_is_not_called_damaged) {
+  for (unsigned is_old = 0; is_old < 2; is_old++) {
+    struct get_bed b;
+    unsigned warnings = 0;
+    get_bed_open(&b, 4, 2, "reed_sol_van", STRIPE);
+    log_level_set(LOG_WARN);
+    b.object = fake_object_store(b.c, KEY, b.data, b.len, b.all & ~1u, b.all & ~1u);
+    if (is_old) b.bed.now_ms += 2ull * b.c->objects.peer_timeout_ms;
+    get_bed_ok(&b);
+    log_warnings_visit(damage_count, &warnings);
+    cr_assert_eq(warnings, is_old);
+    cr_assert_eq(
+        fake_drive_heal(&get_bed_slot(&b, 3)->drive, &b.c->bucket.uuid, KEY, &b.object.ver), 1);
+    get_bed_close(&b);
+  }
 }
 
 Test(object_get, a_slow_drive_is_hedged) {
