@@ -218,6 +218,13 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
     for (const char *left = drop_keys; words_next(&left, &word);)
       allowed |= slice_eq(word, slice_str(key->name));
     if (allowed) continue;
+    if (!has_bytes && !has_name && key_is_moved(&r->keeper, c->config, key)) {
+      snprintf(c->error.text, sizeof c->error.text,
+               "encryption.keys: the key %s has been moved; confirm its removal with "
+               "`kofn reload --drop-key %s`",
+               key->name, key->name);
+      return ERR_CONFIG;
+    }
     snprintf(c->error.text, sizeof c->error.text,
              "encryption.keys: the key %s %s; put it back, or if nothing needs it, run "
              "`kofn reload --drop-key %s`",

@@ -74,6 +74,15 @@ bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_k
          !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, NULL);
 }
 
+/* It reads the record anew, because another host may just have moved the key. */
+_waits_ bool key_is_moved(const struct key_keeper *k, const struct config *next,
+                          const struct config_cipher_key *key) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  _cleanup_free_ struct known_keys *known = xcalloc(1, sizeof *known);
+  return known_keys_read(k->s3->objects, &doc, known) == 0 &&
+         known_keys_opens(known, next, key_fingerprint_of(key->key).hex);
+}
+
 static bool name_is_lost(const struct known_keys *r, const struct config *next, const char *name) {
   return !key_named(next, name) && !name_is_moved(r, next, name);
 }

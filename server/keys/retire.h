@@ -13,6 +13,9 @@ _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message 
  * `next`. That can take hours. A moved key needs no count. */
 _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
                               struct key_message *why);
+/* Returns whether `next`, which lacks this key, is known to open its objects all the same. */
+_waits_ bool key_is_moved(const struct key_keeper *k, const struct config *next,
+                          const struct config_cipher_key *key);
 /* Returns whether the cluster has refused this configured key from the start. */
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
 /* Returns ERR_REFUSED if data needs, or may need, a key that only this host has. `held` has the

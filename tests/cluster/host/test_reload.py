@@ -262,6 +262,7 @@ def test_key_retires():
             said = reload(c.hosts, "--drop-key", old, encryption=keys(c, new), ends=1)
             assert f"{old} is needed by 3 versions, 1 unfinished upload, 1 bucket default" in said
             kofn(c, "encryption", "move", old)
+            assert f"{old} has been moved; confirm" in reload(c.hosts, encryption=keys(c, new), ends=1)
             reload(c.hosts, "--drop-key", old, encryption=keys(c, new))
             assert user.ask("GET", f"/box/k?versionId={first}").body == b"first"
         restart_with(c, keys(c, "c"))
