@@ -139,6 +139,7 @@ def test_wait_and_recovery_points():
         sites.client_of(far).put_object(Bucket="main-catalogs", Key=claim, Body=b"a" * 32)
         eventually("it is deposed", lambda: "add --all far --take-over" in str(summary(c.hosts[0])["problem"]))
         assert "belongs to" in wait(c, ends=1)
+        eventually("no lag is claimed", lambda: "lag unknown" in kofn(c, "status", ends=None))
         expect(far.request("DELETE", f"/busy/last?versionId={far.head('busy', 'last').headers['x-amz-version-id']}"),
                204)
         assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
