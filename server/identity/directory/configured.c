@@ -125,11 +125,11 @@ static _waits_ int grants_check(struct candidate *c, const char *name, bool of_k
     if (grants < 0) return grants;
     if (!grants) continue;
     snprintf(c->refusal, sizeof c->refusal,
-             "the configured user %s cannot sign in, because the policy of the bucket %s grants "
+             "the configured user %s cannot sign in, because %s of the bucket %s grants "
              "access to an earlier holder of its %s. Remove that grant until the user has signed "
              "in, or if it is the same user, set its canonical_id to %.*s",
-             c->user->name, b->name, of_key ? "access key" : "name", (int)id.len,
-             (const char *)id.data);
+             c->user->name, grants == GRANT_BY_RULE ? "a replication rule" : "the policy", b->name,
+             of_key ? "access key" : "name", (int)id.len, (const char *)id.data);
     return ERR_REFUSED;
   }
   return it.err;

@@ -15,6 +15,7 @@
 #include "config/util/format.h"
 #include "server/identity/directory/txn.h"
 #include "server/identity/policy/policy_grantee.h"
+#include "server/xml/read.h"
 #include "storage/await/iter.h"
 
 #define UNKNOWN_ID "unknown"
@@ -107,17 +108,43 @@ _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
 /* The survey has yet to visit the buckets that were created before this time. 0 means none. */
 static _Atomic uint64_t unsurveyed_before_ms;
 
-/* Returns no policy in the dialect minio, where it gives users nothing. */
-static _waits_ int policy_read(struct object_layer *o, const struct bucket_info *b,
-                               struct policy **ret_policy) {
+/* Gives a JSON string, or nothing if the bucket lacks that section. */
+static _waits_ int section_read(struct object_layer *o, const struct bucket_info *b,
+                                const char *section, json_t **ret_text) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  if (id128_is_zero(&b->settings) || b->dialect == DIALECT_MINIO) return 0;
+  if (id128_is_zero(&b->settings)) return 0;
   const int err = await_bucket_settings_read(o, &b->settings, &doc);
   if (err < 0) return err;
   json_auto_t *settings = json_loadb((const char *)doc.text.data, doc.text.len, 0, NULL);
-  const char *text = json_string_value(json_object_get(settings, "policy")), *why;
-  if (!text) return settings ? 0 : ERR_CORRUPT;
-  return policy_parse(slice_str(text), b->dialect, ret_policy, &why);
+  json_t *text = json_object_get(settings, section);
+  if (json_is_string(text)) *ret_text = json_incref(text);
+  return settings ? 0 : ERR_CORRUPT;
+}
+
+/* Returns no policy in the dialect minio, where it gives users nothing. */
+static _waits_ int policy_read(struct object_layer *o, const struct bucket_info *b,
+                               struct policy **ret_policy) {
+  json_auto_t *text = NULL;
+  const char *why;
+  if (b->dialect == DIALECT_MINIO) return 0;
+  const int err = section_read(o, b, "policy", &text);
+  if (!text) return err;
+  return policy_parse(slice_str(json_string_value(text)), b->dialect, ret_policy, &why);
+}
+
+/* A rule copies with the rights of any user with its author's name (s3/replication/rules.h). */
+static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info *b,
+                               const char *name) {
+  json_auto_t *text = NULL;
+  _cleanup_(xml_doc_free) struct xml_doc doc = {0};
+  int err = section_read(o, b, "replication", &text);
+  if (!text) return err;
+  const struct slice xml = slice_str(json_string_value(text));
+  err = xml_read(xml, (unsigned)(xml.len / strlen("<a/>")) + 1, &doc);
+  if (err < 0) return err;
+  for (const struct xml_node *n = xml_child(doc.root, "Rule"); n; n = xml_next(n, "Rule"))
+    if (slice_eq(xml_child_text(n, "Author"), slice_str(name))) return GRANT_BY_RULE;
+  return 0;
 }
 
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
@@ -126,7 +153,9 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
   const int err = policy_read(o, b, &policy);
   const bool grants = policy_grants_to_name(policy, slice_str(name), of_key);
   policy_free(policy);
-  return err < 0 ? err : grants;
+  if (err < 0) return err;
+  if (grants) return GRANT_BY_POLICY;
+  return of_key ? 0 : rules_grant(o, b, name);
 }
 
 /* `holder` is the canonical id that had the name, or empty. */
@@ -140,6 +169,12 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
                       "cannot check the bucket %s for grants to this name: %s", b->name,
                       err_words(grants));
   if (!grants) return true;
+  if (grants == GRANT_BY_RULE)
+    return txn_refuse(t, DIRECTORY_NAME_GRANTED,
+                      "a removed user of this name wrote a replication rule of the bucket %s; "
+                      "remove or replace the rule%s%.*s",
+                      b->name, holder.len ? ", or restore that user with the canonical id " : "",
+                      (int)holder.len, holder.len ? (const char *)holder.data : "");
   if (holder.len && !of_key)
     return txn_refuse(t, DIRECTORY_NAME_GRANTED,
                       "the policy of the bucket %s grants access to a removed user of this name; "

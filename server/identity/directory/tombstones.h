@@ -14,7 +14,9 @@ _waits_ int tombstone_has_secret(struct users *users, const char *access_key, co
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);
 
-/* Returns whether the bucket's policy grants access to a user's name, or to an access key. */
+enum { GRANT_BY_POLICY = 1, GRANT_BY_RULE };
+/* Returns GRANT_BY_POLICY if the bucket's policy grants access to a user's name or an access key,
+ * or else GRANT_BY_RULE if that user is the author of one of its replication rules. */
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key);
 

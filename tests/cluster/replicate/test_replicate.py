@@ -191,6 +191,18 @@ def test_each_version_needs_the_rights_of_the_author(two, c):
     expect(c.request("DELETE", "/authored?replication"), 204)
 
 
+def test_a_new_user_inherits_no_rule(c):
+    made = json.loads(kofn(c, "user", "add", "gone", "--json").stdout)
+    bucket = to("far/orphaned", author="gone") | {"dialect": "minio"}
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {"orphaned": bucket}}))
+    kofn(c, "user", "rm", "gone")
+    assert "a replication rule of the bucket orphaned" in kofn(c, "user", "add", "gone", ends=1)
+    kofn(c, "user", "add", "gone", "--canonical-id", made["canonical_id"])
+    kofn(c, "user", "rm", "gone")
+    expect(c.request("DELETE", "/orphaned?replication"), 204)
+    kofn(c, "user", "add", "gone")
+
+
 def test_a_bucket_is_no_copy_of_itself(c):
     expect(c.put("own", "k", "x"), 200)
     expect(set_rules(c, "own", rule("itself/own")), 200)
