@@ -16,6 +16,8 @@
 #define CATALOG_COPY_REMOTE "x-amz-meta-kofn-remote"
 #define CATALOG_COPY_PREVIOUS "x-amz-meta-kofn-previous"
 #define CATALOG_COPY_RESTORED "x-amz-meta-kofn-restored"
+/* Present if a backup of the cluster must have recovery points. */
+#define CATALOG_COPY_POINTS "x-amz-meta-kofn-points"
 
 bool catalog_is_sealed(struct slice file);
 /* Appends the sealed text. `salt` is random. The errors are -ENOMEM and ERR_INVALID. */

@@ -20,7 +20,7 @@
 #define UNNAMED_CHECKED 10 /* how many copies without a cluster id are checked for a mix-up */
 
 /* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
- * "restored"}. */
+ * "restored", "points"}. */
 struct search {
   struct restore *r;
   struct slice secret;
@@ -122,7 +122,8 @@ static _waits_ void copy_describe(void *arg) {
   static const char *const members[][2] = {{"cluster", CATALOG_COPY_CLUSTER},
                                            {"remote", CATALOG_COPY_REMOTE},
                                            {"previous", CATALOG_COPY_PREVIOUS},
-                                           {"restored", CATALOG_COPY_RESTORED}};
+                                           {"restored", CATALOG_COPY_RESTORED},
+                                           {"points", CATALOG_COPY_POINTS}};
   struct search *s = arg;
   json_t *copy = s->next;
   CALL call = {.head_only = true};

@@ -84,9 +84,10 @@ static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct
   return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
 }
 
-/* Sets r->lacks_point. A time before the first claim is one of a release without points. */
+/* Sets r->lacks_point, unless a release without points made the backup. Either the catalog or the
+ * claim shows that: an upgrade copies no new catalog, and the claim may be refused or lost. */
 static _waits_ bool absence_judge(struct restore *r, const struct point_place *place, char *why) {
-  r->lacks_point = r->has_claim && !r->at_ms;
+  r->lacks_point = text_of(r->copy, "points")[0] || (r->has_claim && !r->at_ms);
   if (!r->has_claim || !r->at_ms) return true;
   const struct point_key key = claim_key(place);
   struct copy_store store = {&copy_store_s3, place->remote, .bucket = place->bucket};
@@ -96,6 +97,7 @@ static _waits_ bool absence_judge(struct restore *r, const struct point_place *p
   /* Without versions, a later point has overwritten the one of that time. */
   if (!store.traits.versioned && !point_find(place, (struct point_query){0}, &later, why))
     return false;
+  if (later) r->lacks_point = false;
   while (!later && !l.ended) {
     _cleanup_(versions_free) struct list page;
     list_init(&page);

@@ -234,6 +234,7 @@ def test_a_surplus_hides_no_loss(d):
     points, = (key for key in d.far.list_keys("main-catalogs") if "/points/" in key)
     expect(d.far.put("main-catalogs", points, "garbage"), 200)
     assert "damaged or have another key: 1" in d.restore(new, "--plan", ends=1)
-    erase(d.far, "main-catalogs", points)
-    for words in (), ("--at", then):
-        assert "not reached" in d.restore(new, "--plan", *words, ends=1)
+    for lost in points, points.partition("/points/")[0] + "/claim":
+        erase(d.far, "main-catalogs", lost)
+        for words in (), ("--at", then):
+            assert "not reached" in d.restore(new, "--plan", *words, ends=1)
