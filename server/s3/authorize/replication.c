@@ -2,6 +2,7 @@
 #include "server/s3/authorize/replication.h"
 
 #include "config/base/log.h"
+#include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/users.h"
@@ -82,6 +83,14 @@ enum s3_error s3_authorize_replication(struct s3_op *op, struct slice xml) {
 
 /* ---- each version ---- */
 
+/* A configured user is found by its access key, which fails if it has a removed user's name. */
+static struct slice author_key(const struct config *c, const struct s3_replication_author *author) {
+  for (unsigned i = 0; !author->access_key.len && i < c->user_count; i++)
+    if (slice_eq(author->user, slice_str(c->users[i].name)))
+      return slice_str(c->users[i].access_key);
+  return author->access_key;
+}
+
 /* Sets r->identity, which is valid until the next wait. */
 static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replication_author *author,
                                uint64_t rules_ms) {
@@ -90,8 +99,9 @@ static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replica
   struct s3_identity *found = NULL;
   if (r->rules_ms == rules_ms && began_ms < r->valid_ms) return 0;
   if (!users || !author->user.len) return ERR_NOT_FOUND;
-  if (author->access_key.len) {
-    const int err = await_users_find(users, author->access_key, false, &found);
+  const struct slice access_key = author_key(users_config(users), author);
+  if (access_key.len) {
+    const int err = await_users_find(users, access_key, false, &found);
     if (err < 0) return err;
   } else {
     _cleanup_free_ char *name = xmemdup(author->user.data, author->user.len);

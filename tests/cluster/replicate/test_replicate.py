@@ -203,6 +203,24 @@ def test_a_new_user_inherits_no_rule(c):
     kofn(c, "user", "add", "gone")
 
 
+def test_a_configured_user_inherits_no_rule(two, work):
+    two.far.make_bucket("inherited")
+    with Cluster(work, **CLUSTERS["1 host"], users=["alice"]) as c:
+        sites.add_remotes(c, sites.remote("far", two.far))
+        host, = c.start().hosts
+        public = json.loads(policy(allow("s3:GetObject", Principal="*", Resource="arn:aws:s3:::orphaned/*")))
+        bucket = to("far/inherited", author="gone") | {"policy": public}
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"users": {"gone": {}}, "buckets": {"orphaned": bucket}}))
+        expect(c.put("orphaned", "before", "x"), 200)
+        wait(c, "orphaned")
+        kofn(c, "user", "rm", "gone")
+        c.stop()
+        host.config.write_text(host.config.read_text().replace("name: alice", "name: gone"))
+        expect(c.start().put("orphaned", "after", "x"), 200)
+        wait(c, "orphaned", ends=1)
+        assert two.far.list_keys("inherited") == ["before"]
+
+
 def test_a_bucket_is_no_copy_of_itself(c):
     expect(c.put("own", "k", "x"), 200)
     expect(set_rules(c, "own", rule("itself/own")), 200)
