@@ -10,15 +10,15 @@ import release
 import strace
 import write_cost
 
-STATES = ("healthy", "killed")
+ROUNDS = {"healthy": 2, "killed": 1}  # The first samples can include the records that a new cluster writes.
 COUNTS = ("stage", "accept", "syncs")
 
 
 def counts(directory, binary):
     with write_cost.cluster(directory, binary, 3, "2+1") as c:
         write_cost.prepare(c)
-        return {(state, write, n): samples[n] for state in STATES
-                for write, samples in write_cost.measure(c, state, 1, 5).items() for n in COUNTS}
+        return {(state, write, n): samples[n] for state, rounds in ROUNDS.items()
+                for write, samples in write_cost.measure(c, state, rounds, 5).items() for n in COUNTS}
 
 
 def main():
