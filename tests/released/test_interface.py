@@ -106,6 +106,8 @@ def shape(value, path):
     """Returns the path and type of every value in a JSON document, but not the content of a transient field."""
     if TRANSIENT.search(path):
         return {f"{path}: list" if isinstance(value, list) else path}
+    if value is None and re.search(r"\.points\[\]\.p\d+_ms$", path):
+        return set()  # Only a slow run has an interval without requests.
     if isinstance(value, dict):
         return {fact for name, inner in value.items() for fact in shape(inner, f"{path}.{name}")}
     if isinstance(value, list):
