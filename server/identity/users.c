@@ -144,21 +144,21 @@ bool users_configured_key(const struct users *u, struct slice access_key) {
   return false;
 }
 
-static struct s3_identity **configured_key_find(const struct users *u, const char *access_key) {
+static struct s3_identity **configured_key_find(const struct users *u, struct slice access_key) {
   for (unsigned i = 0; i < u->configured_count; i++)
-    if (strcmp(access_key, u->configured[i]->access_key) == 0) return &u->configured[i];
+    if (slice_eq(access_key, slice_str(u->configured[i]->access_key))) return &u->configured[i];
   return NULL;
 }
 
 const char *users_configured_secret(const struct users *u, const char *access_key) {
-  struct s3_identity **at = configured_key_find(u, access_key);
+  struct s3_identity **at = configured_key_find(u, slice_str(access_key));
   return at ? (*at)->secret_key : NULL;
 }
 
 /* Requests in progress keep the old identity, and temporary keys notice that there is a new one. */
 static void secret_reload(struct users *u, const char *user, const char *access_key,
                           const char *secret_key) {
-  struct s3_identity **at = configured_key_find(u, access_key), *old = at ? *at : NULL;
+  struct s3_identity **at = configured_key_find(u, slice_str(access_key)), *old = at ? *at : NULL;
   if (!old || strcmp(old->principal->name, user) != 0 || strcmp(old->secret_key, secret_key) == 0)
     return;
   struct s3_identity *i = alloc_checked(s3_identity_new(old->principal));
@@ -457,7 +457,7 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
   r->report.fire = read_report;
   r->began_ms = env_now_ms(u->o->env);
   list_init(&r->waiting);
-  r->configured = configured_key_find(u, r->key.access_key);
+  r->configured = configured_key_find(u, access_key);
   int err = r->configured ? read_enqueue(r)
                           : doc_read_start(u->o, &users_set, slice_str(name), read_key, r);
   if (err < 0) {
