@@ -12,6 +12,7 @@ from minio_swap import FOUR, Swapped, accepting, contents, fill_box
 from minio_volume import COMPRESSION, MIB, VERSIONING, noise, prose, put, put_parts, s3
 from real_minio import PORT
 from sign import quote
+from wire import eventually
 
 pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 REDUCED = {"x-amz-storage-class": "REDUCED_REDUNDANCY"}  # 3+1 instead of 2+2
@@ -190,15 +191,19 @@ def test_lock_in_a_bucket_without_object_lock(work):
 
 def test_object_that_has_lost_its_mark_of_compression(work):
     """MinIO compresses an upload of any size, but a copy onto itself takes a small one for uncompressed."""
-    host = Swapped(work, FOUR)
-    with host.minio(**COMPRESSION):
-        put("/box")
+    def spoil():
         for key, headers in (("2+2.txt", {}), ("3+1.txt", REDUCED)):
             put_parts(f"/box/{key}", {1: prose(3000)}, headers)
             put(f"/box/{key}", headers=headers | {"x-amz-copy-source": quote(f"/box/{key}", "/"),
                                                   "x-amz-metadata-directive": "REPLACE"})
+        return all(b"S2sTwO" in body for body in contents().values())
+
+    host = Swapped(work, FOUR)
+    with host.minio(**COMPRESSION):
+        put("/box")
+        eventually("MinIO compresses", spoil)  # Its first upload after the start can stay uncompressed.
         expected = contents()
-    assert len(expected) == 2 and all(b"S2sTwO" in body for body in expected.values())
+    assert len(expected) == 2
     with host.serving():
         assert contents() == expected and host.log_text().count("has forgotten that it compressed") >= 2
         assert "box/3+1.txt are not verified" in host.log_text()
