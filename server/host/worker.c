@@ -159,6 +159,7 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", grants_protect, w);
   if (err == 0) err = fiber_start(w->objects.env, NULL, "names", configured_users_record, w->users);
+  if (err == 0) err = fiber_start(w->objects.env, NULL, "root", tombstones_survey_root, w->users);
   if (err == 0 && w->host->fronts.space_watch)
     err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;

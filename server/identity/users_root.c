@@ -3,12 +3,18 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
+#include "config/config.h"
+#include "config/util/backoff.h"
 #include "server/identity/cipher_keys.h"
 #include "server/identity/identity.h"
+#include "server/identity/policy/policy_grantee.h"
 #include "server/identity/users.h"
 #include "storage/await/iter.h"
 
 #define ROOT_RETRY_MS 1000
+#define RESERVE_RETRIES_MAX 7
+#define RESERVE_RETRY_MS 8
+#define RESERVE_RETRY_MS_MAX 512
 #define ACCESS_KEY_LEN 20
 #define SECRET_KEY_LEN 40
 
@@ -105,4 +111,57 @@ static _waits_ void root_main(void *u) {
 
 int users_root_start(struct users *u) {
   return fiber_start(users_layer(u)->env, NULL, "first user", root_main, u);
+}
+
+/* ---- a configured root ---- */
+
+/* Returns NULL after the last one. */
+static const char *root_key_at(const struct users *users, unsigned k) {
+  const struct config *config = users_config(users);
+  for (unsigned i = 0; i < config->user_count; i++) {
+    const struct config_user *u = &config->users[i];
+    if (strcmp(u->name, S3_ROOT_NAME) == 0 && k <= u->key_count)
+      return k == 0 ? u->access_key : u->keys[k - 1].access_key;
+  }
+  return NULL;
+}
+
+static _waits_ int key_reserve(struct users *users, const char *access_key) {
+  struct object_layer *o = users_layer(users);
+  const struct slice id = slice_str(users_configured(users, S3_ROOT_NAME)->canonical_id);
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(RETIRED_PREFIX, access_key, key);
+  for (unsigned retries = 0; retries <= RESERVE_RETRIES_MAX; retries++) {
+    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+    uint32_t random;
+    int err = await_doc_read(o, &users_set, slice_str(key), &doc);
+    if (err == ERR_NO_SUCH_KEY || (err == 0 && !slice_eq(doc.text, id)))
+      err = await_doc_write(o, &users_set, slice_str(key), id, doc.etag);
+    if (err != ERR_PRECONDITION && err != ERR_CONFLICT && err != ERR_UNKNOWN_OUTCOME) return err;
+    env_random(o->env, &random, sizeof random);
+    if (fiber_sleep(backoff_jitter(backoff_ms(RESERVE_RETRY_MS, RESERVE_RETRY_MS_MAX, retries),
+                                   random)) < 0)
+      break;
+  }
+  return ERR_UNAVAILABLE;
+}
+
+bool root_keys_are_granted(const struct users *users, struct slice text) {
+  struct policy *policy = NULL;
+  const char *why, *access_key;
+  bool granted = policy_parse(text, DIALECT_AWS, &policy, &why) == -ENOMEM;
+  for (unsigned k = 0; !granted && (access_key = root_key_at(users, k)); k++)
+    granted = policy_grants_to_name(policy, slice_str(access_key), false);
+  policy_free(policy);
+  return granted;
+}
+
+_waits_ int root_keys_reserve(struct users *users) {
+  const char *access_key;
+  int err = 0;
+  if (object_layer_level(users_layer(users)) < LEVEL_SECRETS) return 0;
+  for (unsigned k = 0; err == 0 && (access_key = root_key_at(users, k)); k++)
+    if (!users_configured(users, access_key)) /* Otherwise the name is that user's. */
+      err = key_reserve(users, access_key);
+  return err;
 }

@@ -5,12 +5,19 @@
  *                                                        └ another host was first ─> remove the key
  *
  * The key has no user until the claim. If a host dies between the claim and the print, the secret
- * is never shown, and `kofn key create root` makes another. */
+ * is never shown, and `kofn key create root` makes another.
+ *
+ * If root is configured instead, no host knows its old access key after a rotation. So the key's
+ * tombstone (directory/tombstones.c) is written in advance: before a bucket policy that names the
+ * key is stored, and at a start that finds such a policy. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_ROOT_H
 #define KOFN_SERVER_IDENTITY_USERS_ROOT_H
 
 #include "server/identity/users_record.h"
+#include "storage/fiber/fiber.h"
 #include "storage/object/object.h"
+
+#define RETIRED_PREFIX "retired/"
 
 struct users;
 
@@ -19,5 +26,11 @@ _must_check_ int users_root_start(struct users *u);
 
 /* A new random pair. */
 void key_record_random(struct env *env, struct key_record *r);
+
+/* Returns whether a bucket's policy names a configured access key of root. The bucket's dialect
+ * does not matter, because it can change. */
+bool root_keys_are_granted(const struct users *users, struct slice text);
+/* Writes their tombstones. It does nothing before LEVEL_SECRETS. */
+_waits_ int root_keys_reserve(struct users *users);
 
 #endif

@@ -127,12 +127,15 @@ static json_t *body_of(const struct catalog_apply *a, const json_t *change) {
 }
 
 /* The plan has the directory's other warnings already. */
-static void warn_of_plaintext(const struct catalog_apply *a, const json_t *change,
-                              const json_t *answer) {
+static void warnings_pass_on(const struct catalog_apply *a, const json_t *change,
+                             const json_t *answer) {
   const json_t *warning;
   size_t i;
   json_array_foreach(json_object_get(answer, "warnings"), i, warning) {
-    if (slice_eq(slice_str(json_string_value(warning)), SLICE_LIT(PLAINTEXT_WARNING)))
+    const char *text = json_string_value(warning);
+    if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)))
+      json_array_append_new(a->warnings, json_string(text));
+    if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)))
       json_array_append_new(
           a->warnings, json_sprintf("key %s: " PLAINTEXT_WARNING, catalog_text(change, "name")));
   }
@@ -161,7 +164,7 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);
   if (status == 200) {
-    warn_of_plaintext(a, change, result.doc);
+    warnings_pass_on(a, change, result.doc);
     return 0;
   }
   if (status == 404 || (status == 409 && result.error != DIRECTORY_NAME_GRANTED))
@@ -232,6 +235,20 @@ static _waits_ int bucket_make(struct object_layer *o, struct slice name, const 
                 slice_str(catalog_text(entry, "location")), catalog_dialect(entry),
                 await_bucket_done, &wait);
   return fiber_await(&wait, 0);
+}
+
+static _waits_ int root_keys_protect(const struct catalog_apply *a) {
+  const json_t *change;
+  size_t i;
+  json_array_foreach(a->plan->changes, i, change) {
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = POLICY_BYTES_MAX};
+    const json_t *policy = json_object_get(change_target(a, change), "policy");
+    if (catalog_change_section(change) != CATALOG_BUCKETS || !policy) continue;
+    if (catalog_document_write(policy, &w) < 0 || w.failed ||
+        root_keys_are_granted(a->s3->users, slice_of(w.data, w.len)))
+      return root_keys_reserve(a->s3->users);
+  }
+  return 0;
 }
 
 static _waits_ int bucket_change(const struct catalog_apply *a, const json_t *change) {
@@ -469,7 +486,8 @@ static _waits_ int stages_apply(const struct catalog_apply *a, bool deletions) {
 
 _waits_ int catalog_apply(const struct catalog_apply *a) {
   INVARIANT(json_array_size(a->plan->problems) == 0);
-  int err = stages_apply(a, false);
+  int err = root_keys_protect(a);
+  if (err == 0) err = stages_apply(a, false);
   if (err == 0) err = quotas_apply(a);
   return err < 0 ? err : stages_apply(a, true);
 }

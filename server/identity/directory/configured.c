@@ -119,7 +119,9 @@ static _waits_ int grants_check(struct candidate *c, const char *name, bool of_k
   if (!holder.len || slice_eq(holder, c->id)) return 0;
   /* The survey of an upgrade knows neither access keys nor the users of other hosts' files. */
   if (!known && (c->user->canonical_id || users_admission(c->users)->upgrading)) return 0;
-  const struct slice id = known ? holder : c->id;
+  const struct principal *root = users_configured(c->users, S3_ROOT_NAME);
+  const bool was_root = root && slice_eq(holder, slice_str(root->canonical_id));
+  const struct slice id = was_root ? SLICE_LIT("") : known ? holder : c->id;
   for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
     const int grants = tombstone_bucket_grants(it.o, b, name, of_key);
     if (grants < 0) return grants;
@@ -127,9 +129,14 @@ static _waits_ int grants_check(struct candidate *c, const char *name, bool of_k
     snprintf(c->refusal, sizeof c->refusal,
              "the configured user %s cannot sign in, because %s of the bucket %s grants "
              "access to an earlier holder of its %s. Remove that grant until the user has signed "
-             "in, or if it is the same user, set its canonical_id to %.*s",
-             c->user->name, grants == GRANT_BY_RULE ? "a replication rule" : "the policy", b->name,
-             of_key ? "access key" : "name", (int)id.len, (const char *)id.data);
+             "in%s%.*s",
+             c->user->name,
+             grants == GRANT_BY_RULE     ? "a replication rule"
+             : grants == GRANT_BY_FOLDER ? "${aws:username} in the policy"
+                                         : "the policy",
+             b->name, of_key ? "access key" : "name",
+             was_root ? "" : ", or if it is the same user, set its canonical_id to ", (int)id.len,
+             (const char *)id.data);
     return ERR_REFUSED;
   }
   return it.err;
@@ -201,7 +208,7 @@ _waits_ int configured_user_check(struct users *users, const struct config_user 
 
 static _waits_ int arrival_record(struct users *users, const struct config_user *user) {
   _cleanup_(candidate_free) struct candidate c = {users, user};
-  if (strcmp(user->name, S3_ROOT_NAME) == 0) return 0; /* Root needs no grants. */
+  if (strcmp(user->name, S3_ROOT_NAME) == 0) return 0; /* See users_root.h. */
   int err = candidate_check(&c);
   if (c.refusal[0]) {
     log_error("server", "%s", c.refusal);

@@ -1,6 +1,6 @@
 /* groups.c: the directory's handlers for groups. A group's members stand in the users' records, so
  * a request needs no more than its own user's. See txn.h. */
-#include "server/identity/directory/txn.h"
+#include "server/identity/directory/folders.h"
 
 static void list_one(struct txn *t, const char *name, json_t *list, json_t *members_of) {
   const struct slice text = txn_doc(t, GROUP_KEY_PREFIX, name);
@@ -89,6 +89,7 @@ _waits_ bool groups_change(struct txn *t) {
   txn_audit_fields(t, text.data ? operation : "CreateGroup", t->r.name);
   json_t *answer = json_pack("{s:s}", "status", status);
   if (policies.adds) txn_warn_of_overrides(t, &g.policies, "a member", answer);
+  if (policies.adds && text.data) folders_warn_of_group(t, &g, answer);
   return txn_write(t, GROUP_KEY_PREFIX, t->r.name, done, answer);
 }
 

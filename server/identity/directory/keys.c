@@ -253,8 +253,7 @@ static _waits_ void plaintext_check(struct txn *t, const char *access_key, json_
     txn_fail(t, ERR_UNAVAILABLE);
   } else if (rule.finding == PLAINTEXT_KEY_LOST) {
     log_warn("encryption", "access key %s: " PLAINTEXT_WARNING, access_key);
-    if (!json_object_get(answer, "warnings")) json_object_set_new(answer, "warnings", json_array());
-    txn_append(t, json_object_get(answer, "warnings"), json_string(PLAINTEXT_WARNING));
+    txn_warn(t, answer, json_string(PLAINTEXT_WARNING));
   } else if (rule.finding != PLAINTEXT_USUAL) {
     txn_refuse(
         t, DIRECTORY_NOT_ALLOWED,
@@ -351,7 +350,7 @@ _waits_ bool keys_create(struct txn *t) {
   k.created_ms = env_wall_ms(t->o->env);
   if (!key_new(t, &k)) return false;
   const bool brings_name = txn_has(t, "access_key") && strcmp(k.access_key, k.user) != 0;
-  if (brings_name && !tombstone_check_name(t, k.access_key, k.canonical_id)) return false;
+  if (brings_name && !tombstone_check_name(t, k.access_key, k.canonical_id, NULL)) return false;
   INVARIANT(!t->r.caller || !s3_identity_is_limited(t->r.caller));
   json_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "access_key", k.access_key,
                              "secret_key", k.secret_key, "user", k.user, "policy", k.policy, "name",

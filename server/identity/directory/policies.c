@@ -24,8 +24,7 @@ static void describe_stored(struct txn *t, json_t *entry, const char *name,
                             const struct policy_record *p) {
   txn_describe_policy(t, entry, p->document, p->dialect);
   if (builtin_policy_find(name) < 0) return;
-  if (!json_object_get(entry, "warnings")) json_object_set_new(entry, "warnings", json_array());
-  txn_append(t, json_object_get(entry, "warnings"), json_string(BUILTIN_OVERRIDE_WARNING));
+  txn_warn(t, entry, json_string(BUILTIN_OVERRIDE_WARNING));
 }
 
 /* A built-in document has no dialect of its own. It is read in that of its user. */

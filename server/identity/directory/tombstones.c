@@ -10,10 +10,11 @@
 #include "server/identity/directory/tombstones.h"
 
 #include "codec/sum/digest.h"
+#include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "config/util/format.h"
-#include "server/identity/directory/txn.h"
+#include "server/identity/directory/folders.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "server/xml/read.h"
 #include "storage/await/iter.h"
@@ -150,17 +151,21 @@ static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info 
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key) {
   struct policy *policy = NULL;
-  const int err = policy_read(o, b, &policy);
-  const bool grants = policy_grants_to_name(policy, slice_str(name), of_key);
+  int grants = policy_read(o, b, &policy);
+  if (policy_grants_to_name(policy, slice_str(name), of_key)) grants = GRANT_BY_POLICY;
+  if (!grants && !of_key) grants = rules_grant(o, b, name);
+  if (!grants && !of_key) {
+    const int found = folders_have_data(o, b, policy, name);
+    grants = found > 0 ? GRANT_BY_FOLDER : found;
+  }
   policy_free(policy);
-  if (err < 0) return err;
-  if (grants) return GRANT_BY_POLICY;
-  return of_key ? 0 : rules_grant(o, b, name);
+  return grants;
 }
 
-/* `holder` is the canonical id that had the name, or empty. */
+/* `holder` is the canonical id that had the name, or empty. Without a tombstone, a folder may
+ * have been prepared for the first user of its name. */
 static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, const char *name,
-                                 struct slice holder) {
+                                 struct slice holder, bool has_tombstone) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
   const int grants = tombstone_bucket_grants(t->o, b, name, of_key);
   t->retryable = grants == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
@@ -168,7 +173,14 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
     return txn_refuse(t, DIRECTORY_UNAVAILABLE,
                       "cannot check the bucket %s for grants to this name: %s", b->name,
                       err_words(grants));
-  if (!grants) return true;
+  if (!grants || (grants == GRANT_BY_FOLDER && !has_tombstone)) return true;
+  if (grants == GRANT_BY_FOLDER)
+    return txn_refuse(
+        t, DIRECTORY_NAME_GRANTED,
+        "${aws:username} in the policy of the bucket %s may open the files of a removed "
+        "user of this name; move them away, with old versions and uploads%s%.*s",
+        b->name, holder.len ? ", or restore that user with the canonical id " : "", (int)holder.len,
+        holder.len ? (const char *)holder.data : "");
   if (grants == GRANT_BY_RULE)
     return txn_refuse(t, DIRECTORY_NAME_GRANTED,
                       "a removed user of this name wrote a replication rule of the bucket %s; "
@@ -187,7 +199,8 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
       b->name, of_key ? "access key" : "user");
 }
 
-_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id) {
+_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id,
+                                  json_t *answer) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
   uint64_t before_ms = tombstones_are_kept(t) ? unsurveyed_before_ms : 0;
   txn_want(t, REMOVED_PREFIX, name);
@@ -204,10 +217,18 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
   if (id.data) before_ms = UINT64_MAX;
   if (!before_ms) return true;
   _cleanup_(iter_free) struct iter it = {t->o};
-  for (const struct bucket_info *b; (b = iter_next_bucket(&it));)
-    if (b->created_ms < before_ms && !json_object_get(t->r.declared_buckets, b->name) &&
-        !bucket_check(t, b, name, known ? user : (struct slice){0}))
-      return false;
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+    if (b->created_ms >= before_ms) continue;
+    if (!json_object_get(t->r.declared_buckets, b->name)) {
+      if (!bucket_check(t, b, name, known ? user : (struct slice){0}, id.data != NULL))
+        return false;
+    } else if (answer && id.data && tombstone_bucket_grants(t->o, b, name, of_key) != 0) {
+      txn_warn(
+          t, answer,
+          json_sprintf(REUSED_NAME_WARNING "%s, and the new one gets its access to the bucket %s",
+                       name, b->name));
+    }
+  }
   return it.err == 0 || txn_fail(t, it.err);
 }
 
@@ -266,4 +287,30 @@ _waits_ bool tombstones_survey(struct users *users) {
     }
     if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, passes)) < 0) return false;
   }
+}
+
+/* ---- root's configured access keys ---- */
+
+static _waits_ int survey_root(struct users *users, uint64_t before_ms) {
+  _cleanup_(iter_free) struct iter it = {users_layer(users)};
+  int failure = 0;
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+    json_auto_t *text = NULL;
+    int err = b->created_ms <= before_ms ? section_read(it.o, b, "policy", &text) : 0;
+    if (err < 0) failure = err;
+    if (!text || !root_keys_are_granted(users, slice_str(json_string_value(text)))) continue;
+    err = root_keys_reserve(users);
+    if (err == 0) log_info("server", "reserved root's access keys for the bucket %s", b->name);
+    return err;
+  }
+  return it.err < 0 ? it.err : failure;
+}
+
+_waits_ void tombstones_survey_root(void *users) {
+  if (!users_configured(users, S3_ROOT_NAME)) return;
+  while (object_layer_level(users_layer(users)) < LEVEL_SECRETS)
+    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
+  const uint64_t before_ms = env_wall_ms(fiber_env());
+  for (unsigned retries = 0; survey_root(users, before_ms) < 0; retries++)
+    if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, retries)) < 0) return;
 }

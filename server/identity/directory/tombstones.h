@@ -3,9 +3,9 @@
 #define KOFN_SERVER_IDENTITY_DIRECTORY_TOMBSTONES_H
 
 #include "server/identity/users.h"
+#include "server/identity/users_root.h"
 
 #define REMOVED_PREFIX "removed/"
-#define RETIRED_PREFIX "retired/"
 
 struct bucket_info;
 
@@ -14,9 +14,10 @@ _waits_ int tombstone_has_secret(struct users *users, const char *access_key, co
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);
 
-enum { GRANT_BY_POLICY = 1, GRANT_BY_RULE };
+enum { GRANT_BY_POLICY = 1, GRANT_BY_RULE, GRANT_BY_FOLDER };
 /* Returns GRANT_BY_POLICY if the bucket's policy grants access to a user's name or an access key,
- * or else GRANT_BY_RULE if that user is the author of one of its replication rules. */
+ * or else GRANT_BY_RULE if that user is the author of one of its replication rules, or else
+ * GRANT_BY_FOLDER if the policy gives that name a folder with data (folders.h). */
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key);
 
@@ -24,5 +25,8 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
  * that a bucket's policy grants access to but no user has. It is only for the upgrade, because a
  * policy may also name a user before that is created. Returns false if it is cancelled. */
 _waits_ bool tombstones_survey(struct users *users);
+/* A fiber of each start, which takes a struct users. A policy may have named an access key before
+ * root got it (users_root.h). */
+_waits_ void tombstones_survey_root(void *users);
 
 #endif

@@ -196,6 +196,11 @@ void txn_append(struct txn *t, json_t *list, json_t *entry) {
   if (json_array_append_new(list, entry) < 0) txn_fail(t, -ENOMEM);
 }
 
+void txn_warn(struct txn *t, json_t *answer, json_t *warning) {
+  if (!json_object_get(answer, "warnings")) json_object_set_new(answer, "warnings", json_array());
+  txn_append(t, json_object_get(answer, "warnings"), warning);
+}
+
 bool txn_answer_list(struct txn *t, const char *field, json_t *entries) {
   t->result->doc = json_pack("{s:O, s:b}", field, entries, "truncated", (int)t->truncated);
   return t->result->doc ? !t->result->error : txn_fail(t, -ENOMEM);

@@ -65,6 +65,8 @@ _waits_ _must_check_ bool txn_wait_for_scan(struct txn *t);
 
 /* Takes over `entry`, and refuses if that is NULL. */
 void txn_append(struct txn *t, json_t *list, json_t *entry);
+/* Adds to the "warnings" of `answer`, like txn_append. */
+void txn_warn(struct txn *t, json_t *answer, json_t *warning);
 bool txn_answer_list(struct txn *t, const char *field, json_t *entries);
 /* `operation` is static. The last two may be NULL. */
 void txn_audit(struct txn *t, const char *operation, const char *subject, const char *of_user,
@@ -90,8 +92,10 @@ _waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k);
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
                                     const struct key_record *k);
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record);
-/* Refuses a new user or access key that would inherit what a bucket's policy grants to its name. */
-_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id);
+/* Refuses a new user or access key that would inherit what a bucket's policy grants to its name.
+ * If the request declares that policy, `answer` gets a warning instead, unless it is NULL. */
+_waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id,
+                                  json_t *answer);
 
 /* ---- rules.c ---- */
 

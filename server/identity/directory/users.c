@@ -3,7 +3,7 @@
 #include "config/base/hex.h"
 #include "config/config.h"
 #include "server/identity/builtin.h"
-#include "server/identity/directory/txn.h"
+#include "server/identity/directory/folders.h"
 
 #define NAME_RULE "name: 1 to 63 of A-Z a-z 0-9 . _ - @ +"
 #define ID_RULE "canonical_id: 64 lower-case hex digits"
@@ -197,9 +197,8 @@ _waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *poli
     if (builtin_policy_find(name) < 0 || !txn_read(t, POLICY_KEY_PREFIX, name, &stored) ||
         !stored.data)
       continue;
-    if (!json_object_get(answer, "warnings")) json_object_set_new(answer, "warnings", json_array());
-    txn_append(
-        t, json_object_get(answer, "warnings"),
+    txn_warn(
+        t, answer,
         json_sprintf("with the dialect aws, %s gets the built-in policy %s and not its override",
                      who, name));
   }
@@ -226,15 +225,17 @@ _waits_ bool users_create(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights, idle;
   if (!user_new(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u) || !tombstone_check_name(t, u.name, u.canonical_id))
+      !take_dialect(t, &u))
     return false;
   INVARIANT(!is_root(u.name) || txn_is_root(t));
   user_record_write(&u, &t->text);
+  json_auto_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
+                                  u.canonical_id, "display_name", u.display_name, "email", u.email,
+                                  "dialect", dialect_name(u.dialect));
+  if (!tombstone_check_name(t, u.name, u.canonical_id, answer)) return false;
+  folders_warn_of_user(t, &u, answer);
   txn_audit_fields(t, "CreateUser", u.name);
-  json_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
-                             u.canonical_id, "display_name", u.display_name, "email", u.email,
-                             "dialect", dialect_name(u.dialect));
-  return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, answer));
+  return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, TAKE(answer)));
 }
 
 _waits_ bool users_change(struct txn *t) {
@@ -255,6 +256,7 @@ _waits_ bool users_change(struct txn *t) {
   const char *done = more ? "changed" : u.enabled ? "enabled" : "disabled";
   json_t *answer = json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
                              txn_has(t, "dialect") ? dialect_name(u.dialect) : NULL);
+  if (!idle) folders_warn_of_user(t, &u, answer);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, done, warn_of_overrides(t, &u, answer));
 }
 

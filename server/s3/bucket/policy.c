@@ -7,6 +7,7 @@
 
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/users.h"
+#include "server/identity/users_root.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/settings_table.h"
@@ -40,6 +41,11 @@ static void check_next(void *arg, int err, struct slice text, const char *etag) 
   if (err <= 0) check_end(op, err);
 }
 
+static _waits_ void check_reserve(void *arg) {
+  struct s3_op *op = arg;
+  check_next(op, root_keys_reserve(op->s3->users), SLICE_LIT(""), NULL);
+}
+
 static void check_body(struct s3_op *op, struct slice body) {
   struct user_check *c = op->state = calloc(1, sizeof *c);
   const char *why;
@@ -52,8 +58,10 @@ static void check_body(struct s3_op *op, struct slice body) {
     check_end(op, ERR_SLOW_DOWN);
   else if (err < 0 || !op->s3->users || policy_flaw_find(c->policy, c->denied.words))
     check_end(op, 0);
-  else
+  else if (!root_keys_are_granted(op->s3->users, body))
     check_next(op, 0, SLICE_LIT(""), NULL);
+  else if (fiber_start(op->s3->objects->env, NULL, "root keys", check_reserve, op) < 0)
+    check_end(op, ERR_SLOW_DOWN);
 }
 
 void s3_bucket_policy_put(struct s3_op *op) {

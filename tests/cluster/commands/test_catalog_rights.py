@@ -187,6 +187,86 @@ def test_a_new_user_inherits_no_grant(c):
     kofn(c, "user", "add", "named")
 
 
+OWN = "${aws:username}"
+FOLDERS = {"plain": allow(Resource=f"arn:aws:s3:::plain/u/{OWN}/*"),
+           "wild": allow(Resource="arn:aws:s3:::wild/*/${AWS:UserName, 'guest'}/*"),
+           "rest": {"Effect": "Deny", "Action": "s3:GetObject", "NotResource": f"arn:aws:s3:::rest/u/{OWN}/*"},
+           "lists": allow("s3:ListBucket", Resource="arn:aws:s3:::lists",
+                          Condition={"StringLike": {"s3:prefix": f"u/{OWN}/*"}}),
+           "tags": allow("s3:GetObject", Resource="arn:aws:s3:::tags/u/tags/*",
+                         Condition={"StringEquals": {"s3:ExistingObjectTag/owner": OWN}})}
+
+
+def test_a_folder_with_data_reserves_its_name(c):
+    buckets = {name: {"policy": policy(s | {"Principal": "*"}), "versioning": "enabled"} for name, s in FOLDERS.items()}
+    apply(c, {"buckets": buckets})
+    for name in FOLDERS:
+        path = f"/{name}/u/{name}/k"
+        version = c.request("PUT", path, b"x").headers["x-amz-version-id"]
+        expect(c.put(name, f"u/{name}2/k", b"x"), 200)
+        old = admin(c, "POST", "users", {"name": name})  # A folder may come before its first user.
+        admin(c, "DELETE", f"users?name={name}")
+        expect(c.request("DELETE", path), 204)
+        said = kofn(c, "user", "add", name, ends=1)
+        assert f"bucket {name} may open the files" in said and old["canonical_id"] in said
+        admin(c, "POST", "users", old)
+        admin(c, "DELETE", f"users?name={name}")
+        expect(c.request("DELETE", f"{path}?versionId={version}"), 204)
+        admin(c, "POST", "users", {"name": name})
+    expect(c.request("POST", "/plain/u/plain/k?uploads"), 200)
+    admin(c, "DELETE", "users?name=plain")
+    apply(c, {"users": {"plain": {}}}, ends=1)
+    assert "gets its access to the bucket plain" in apply(c, {"users": {"plain": {}}, "buckets": buckets})
+
+
+@pytest.mark.parametrize("dialect, variable", [("aws", OWN), ("minio", "${aws:userid}")])
+def test_a_named_policy_hands_a_folder_over_with_a_warning(c, dialect, variable):
+    name = f"home-{dialect}"
+    warning = f"the policy {name} gives the new one {name}/{name}/*"
+    document = json.loads(policy(allow(Resource=f"arn:aws:s3:::{name}/{variable}/*")))
+    admin(c, "PUT", f"policies?name={name}", document | {"dialect": dialect})
+    c.make_bucket(name)
+    expect(c.put(name, f"{name}/k", b"x"), 200)
+    assert "warnings" not in admin(c, "POST", "users", {"name": name, "policies": [name]})
+    kofn(c, "user", "rm", name)
+    kofn(c, "user", "add", name, "--dialect", dialect)
+    expect(Key(c, name).ask("GET", f"/{name}/{name}/k"), 403)
+    assert "warning" not in kofn(c, "group", "add", name, name)
+    assert warning in kofn(c, "policy", "attach", name, "--user", name)
+    expect(Key(c, name).ask("GET", f"/{name}/{name}/k"), 200)
+    assert warning in kofn(c, "policy", "attach", name, "--group", name)
+    kofn(c, "user", "rm", name)
+    assert warning in apply(c, {"users": {name: {"groups": [name]}}})
+
+
+def test_no_grant_outlives_an_access_key_of_root(work):
+    def rotate(access_key):
+        c.stop()
+        c.access_key = access_key
+        c.write_config(c.hosts[0])
+        c.start()
+
+    def grant(count):
+        return policy(allow(Principal={"AWS": keys[:count]}, Resource="arn:aws:s3:::granted/*"))
+
+    with Cluster(work, hosts=1, drives_per_host=3) as c:
+        keys = [c.start().access_key, "by-request", "in-advance"]
+        apply(c, {"users": {"ben": {}}, "buckets": {"granted": {"policy": grant(1)}}})
+        rotate(keys[1])
+        expect(c.request("PUT", "/granted?policy", grant(3).encode()), 204)
+        c.hosts[0].log.unlink()
+        rotate(keys[2])
+        eventually("it is recorded", lambda: "reserved root's access keys" in c.hosts[0].log_text())
+        c.users = [keys[2]]
+        rotate("current")
+        for key in keys[:2]:
+            assert "bucket granted grants access" in kofn(c, "user", "add", key, ends=1)
+            for user, status in ("ben", 409), ("root", 200):
+                admin(c, "POST", "keys", {"user": user, "access_key": key, "secret_key": "some-secret"}, status=status)
+        expect(c.request("GET", "/", user=keys[2]), 403)
+        assert "canonical_id" not in c.hosts[0].log_text()
+
+
 def test_no_grant_outlives_a_key_or_a_configured_user(work):
     def create_key(name, user, status):
         admin(c, "POST", "keys", {"user": user, "access_key": name, "secret_key": "some-secret"}, status=status)

@@ -1,5 +1,6 @@
 // groups.js: groups, which give their policies to their members.
 import { admin, may } from '../api.js';
+import { showWarnings } from './dialects.js';
 import { encode } from '../format.js';
 import { stateOf, switches } from './keys.js';
 import { filtered } from '../places.js';
@@ -15,7 +16,7 @@ const pathOf = name => `groups?name=${encode(name)}`;
 async function changeMembers(group, { add_users: joining = [], remove_users: leaving = [] }) {
   for (const name of [...joining, ...leaving]) {
     const body = { [joining.includes(name) ? 'add_groups' : 'remove_groups']: [group] };
-    await admin('PUT', `users?name=${encode(name)}`, body).catch(error => {
+    await admin('PUT', `users?name=${encode(name)}`, body).then(showWarnings).catch(error => {
       throw Object.assign(error, { message: `${name}: ${error.message}` });
     });
   }
@@ -31,7 +32,7 @@ function askGroup(group) {
     const typed = name.value.trim();
     const changes = policies ? policies.changes() : {};
     if (typed !== made) await admin('POST', pathOf(typed), changes);
-    else if (Object.keys(changes).length) await admin('PUT', pathOf(typed), changes);
+    else if (Object.keys(changes).length) showWarnings(await admin('PUT', pathOf(typed), changes));
     made = typed;
     if (members) await changeMembers(typed, members.changes());
     refresh();

@@ -1,6 +1,6 @@
 // users.js: users, with their groups, policies, quotas and access keys.
 import { admin, may } from '../api.js';
-import { dialectBadge, dialectField } from './dialects.js';
+import { dialectBadge, dialectField, showWarnings } from './dialects.js';
 import { encode } from '../format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
 import { filtered } from '../places.js';
@@ -46,7 +46,7 @@ function askUser() {
   const [rights, readRights] = rightsFields({ groups: [], policies: [], create_buckets: true, dialect: 'aws' });
   ask(say.add, [field(words.name, name), field(say.fullName, fullName), rights], words.create, async () => {
     const names = { name: name.value.trim(), display_name: fullName.value || undefined };
-    await admin('POST', 'users', { ...names, ...readRights() });
+    showWarnings(await admin('POST', 'users', { ...names, ...readRights() }));
     expanded.add(names.name);
     refresh();
   });
@@ -55,7 +55,7 @@ function askUser() {
 function askRights(user) {
   const [rights, readRights] = rightsFields(user);
   ask(say.rightsOf(user.name), rights, words.save, async () => {
-    if (Object.keys(readRights()).length) await admin('PUT', pathOf(user), readRights());
+    if (Object.keys(readRights()).length) showWarnings(await admin('PUT', pathOf(user), readRights()));
     refresh();
   });
 }
