@@ -165,6 +165,8 @@ static _waits_ struct trust_risk trust_risk_find(struct object_layer *o, unsigne
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const char *name = c->map->drives[d].name;
     if (!is_peer[d] || d == drive) continue;
+    if (!c->drives[d].heard && o->peers[d]->up)
+      return (struct trust_risk){name, "does not answer", true};
     if (!state_poll_votes(c, d)) return (struct trust_risk){name, "is not in service"};
     if (!risk.what && (c->drives[d].undecided || queues_for_others(c, d, drive)))
       risk = (struct trust_risk){name, "has writes that are unfinished or not healed", true};

@@ -108,9 +108,9 @@ int cmd_drive_job(const struct cmd_args *a) {
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
-  if (!failed && a->trust && flag_of(job, "votes")) {
+  if (!failed && flag_of(job, "votes")) {
     drive_await(a->address, drive);
-    if (is_shared && !scrubs_start(a->address)) return CMD_FAILED;
+    if (a->trust && is_shared && !scrubs_start(a->address)) return CMD_FAILED;
   }
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",

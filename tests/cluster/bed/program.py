@@ -32,6 +32,6 @@ def kofn(*args: Any, host: int = 0, ends: int | None = 0, text: str = "", env: d
     sanitizers = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
     done = subprocess.run([binary, *args], input=text, env=sanitizers | (env or {}), capture_output=True, text=True,
                           timeout=TIMEOUT_S, **options)
-    assert ends in (None, done.returncode), done
+    assert ends in (None, done.returncode), f"{done.stderr[-400:]!r} from {done}"  # Reports cut long lines.
     assert not any(word in done.stderr for word in SANITIZER_WORDS), done
     return Output(done)

@@ -211,3 +211,11 @@ def test_trust():
         eventually("n2 is in reach", lambda: status(c.hosts[0])["hosts"][1]["connected"])
         assert "is in service" in kofn(c, "drive", "check", "n2/d1", "--trust")
         store.check_without(c.hosts[0])
+
+
+def test_in_service_when_it_says_so():
+    """`kofn drive check` returns only when requests reach the drive, so that a script can go on to the next one"""
+    with stored("1 host") as (c, _):
+        for _ in range(4):
+            assert "is in service" in kofn(c, "drive", "check", "n1/d3")
+            assert c.hosts[0].admin_json("/admin/v1/status")["hosts"][0]["drives"][2]["up"]
