@@ -51,6 +51,7 @@ static _waits_ void counter_main(void *arg) {
     json_auto_t *unheld = json_object();
     for (unsigned i = 0; i < k->record.count; i++)
       json_object_set_new(unheld, k->record.entries[i].fingerprint.hex, json_true());
+    const bool early = object_layer_level(k->s3->objects) < LEVEL_SECRETS;
     bool known = k->ask_hosts(k, held);
     key_count_run(k->s3, k->counting);
     known = known && k->ask_hosts(k, held);
@@ -62,6 +63,7 @@ static _waits_ void counter_main(void *arg) {
       json_object_del(unheld, json_object_iter_key(at));
     k->unheld = known ? TAKE(unheld) : NULL;
     k->count_recorded = false;
+    k->count_early = early;
     k->count_pause_ms = k->count->complete ? 0 : MAX(4 * k->count_pause_ms, (uint64_t)WATCH_MS);
     k->count_due_ms = env_now_ms(fiber_env()) + k->count_pause_ms;
     k->check_due_ms = 0;
@@ -208,7 +210,7 @@ static _waits_ int record_check(struct key_keeper *k) {
     r->surveyed = false; /* Other hosts have written since, without a record. */
   }
   if (k->count && !k->count_recorded) {
-    err = record_add_found(r, k->count, true);
+    err = record_add_found(r, k->count, !stores || !k->count_early);
     record_forget_unused(k, r);
   }
   if (err == 0 && k->counting && !r->surveyed) err = record_add_found(r, k->counting, false);
@@ -220,6 +222,7 @@ static _waits_ int record_check(struct key_keeper *k) {
   if (err == 0 && stores) err = known_keys_write(o, &doc, r);
   if (err < 0) return err;
   k->count_recorded = true;
+  k->has_survey = r->surveyed && (stores || doc.etag[0]);
   record_adopt(k, r);
   return 0;
 }
@@ -230,6 +233,11 @@ static bool is_counted(const struct key_keeper *k) {
   return k->count && k->count->complete && !k->count_stale;
 }
 
+bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
+  return k->has_survey && cipher_key_verdict(key->key) == KEY_CHANGED &&
+         !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, NULL);
+}
+
 static struct key_message problem_find(const struct key_keeper *k) {
   const struct config *s = k->s3->config;
   const struct known_keys *r = &k->record;
@@ -237,23 +245,27 @@ static struct key_message problem_find(const struct key_keeper *k) {
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     const struct config_cipher_key *key = &s->encryption.keys[i];
     if (cipher_key_verdict(key->key) != KEY_CHANGED) continue;
-    const bool was_used = known_keys_find(r, key_fingerprint_of(key->key).hex, NULL) != NULL;
+    const bool unused = key_was_never_used(k, key);
     snprintf(m.text, sizeof m.text, "has a changed encryption key %s, and does not write with it%s",
-             key->name, was_used ? "; data may need it too, so keep it under another name" : "");
+             key->name, unused ? "" : "; data may need it too, so keep it under another name");
     return m;
   }
   for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
     if (known_keys_opens(r, s, e->fingerprint.hex)) continue;
     const struct key_use_words use = missing_key_use(k, e);
     const char *name = known_keys_outermost(r, e)->name;
+    const char *twin = key_named(s, name)
+                           ? "; its own key of that name differs, so keep both, under two names"
+                           : "";
     if (use.text[0]) {
-      snprintf(m.text, sizeof m.text, "lacks the encryption key %s, needed by at least %s", name,
-               use.text);
+      snprintf(m.text, sizeof m.text, "lacks the encryption key %s, needed by at least %s%s", name,
+               use.text, twin);
       return m;
     }
     if (!is_counted(k) || k->counting)
       snprintf(m.text, sizeof m.text,
-               "lacks the encryption key %s, and has not finished counting what needs it", name);
+               "lacks the encryption key %s, and has not finished counting what needs it%s", name,
+               twin);
   }
   return m;
 }

@@ -49,6 +49,7 @@ struct key_keeper {
   uint64_t check_due_ms;
   unsigned level, failures;
   bool has_checked;
+  bool has_survey;     /* The stored record is surveyed. */
   bool searched;       /* The short count has run out of time, and found no further key. */
   bool disputed;       /* A key waits for the survey, because hosts differ in it. */
   bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
@@ -60,6 +61,7 @@ struct key_keeper {
   json_t *unheld;      /* the recorded fingerprints that no host had before or after `count` */
   bool count_recorded; /* Its findings are in the stored record. */
   bool count_stale;    /* It may have missed data that needs a missing key. */
+  bool count_early;    /* It began below LEVEL_SECRETS, where hosts write with unrecorded keys. */
   bool count_wanted;   /* Another count follows the one that runs. */
   uint64_t count_due_ms, count_pause_ms; /* for the repetition of an incomplete count */
 };
@@ -75,6 +77,9 @@ _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
 _waits_ void key_keeper_await_first_check(struct key_keeper *k);
 /* Starts a count, now or after the one that runs. */
 _must_check_ int key_keeper_count(struct key_keeper *k);
+/* Returns whether the cluster has refused this configured key from the start, and the survey has
+ * found no data with it. Until the survey ends, a refused key may be the original. */
+bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
 /* Returns {"fingerprints": {FINGERPRINT: true}, "problem", "warning"}. The last two may be
  * absent, and continue a sentence that begins with the host. */
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s);

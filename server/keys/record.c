@@ -83,14 +83,21 @@ const struct config_cipher_key *key_configured(const struct config *s, const cha
   return NULL;
 }
 
+const struct config_cipher_key *key_named(const struct config *s, const char *name) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (strcmp(s->encryption.keys[i].name, name) == 0) return &s->encryption.keys[i];
+  return NULL;
+}
+
 enum key_verdict known_keys_judge(const struct known_keys *r, const struct config *s,
                                   const struct config_cipher_key *key) {
   const struct key_fingerprint fingerprint = key_fingerprint_of(key->key);
   const struct key_entry *own = known_keys_find(r, fingerprint.hex, key->name);
   if (own && !own->provisional) return KEY_ACCEPTED;
-  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
-    if (strcmp(e->name, key->name) == 0 && !key_configured(s, e->fingerprint.hex))
-      return KEY_CHANGED;
+  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
+    if (strcmp(e->name, key->name) != 0 || key_configured(s, e->fingerprint.hex)) continue;
+    if (!own || !known_keys_opens(r, s, e->fingerprint.hex)) return KEY_CHANGED;
+  }
   return own ? KEY_ACCEPTED : KEY_UNCHECKED;
 }
 

@@ -48,8 +48,10 @@ _must_check_ int known_keys_add(struct known_keys *r, const char *name,
                                 struct key_fingerprint fingerprint, bool provisional);
 /* Returns the key of `s` with this fingerprint, or NULL. */
 const struct config_cipher_key *key_configured(const struct config *s, const char *fingerprint);
+/* Returns the key that `s` itself has under this name, or NULL. */
+const struct config_cipher_key *key_named(const struct config *s, const char *name);
 /* Judges one key of `s`. It is changed if its name belongs to a key that `s` has under no name.
- * KEY_UNCHECKED means that it may be added. */
+ * A recorded key may also share its name with a moved one. KEY_UNCHECKED: it may be added. */
 enum key_verdict known_keys_judge(const struct known_keys *r, const struct config *s,
                                   const struct config_cipher_key *key);
 

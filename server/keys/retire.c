@@ -9,12 +9,6 @@
 
 #define REFUSE(why, ...) (snprintf((why)->text, sizeof(why)->text, __VA_ARGS__), ERR_REFUSED)
 
-const struct config_cipher_key *key_named(const struct config *s, const char *name) {
-  for (unsigned i = 0; i < s->encryption.key_count; i++)
-    if (strcmp(s->encryption.keys[i].name, name) == 0) return &s->encryption.keys[i];
-  return NULL;
-}
-
 static bool name_is_moved(const struct known_keys *r, const struct config *s, const char *name) {
   for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
     if (strcmp(e->name, name) == 0 && e->wrapper.hex[0] &&
@@ -67,11 +61,6 @@ _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message 
              err_words(err));
   cipher_keys_request_check();
   return err;
-}
-
-bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
-  return cipher_key_verdict(key->key) == KEY_CHANGED &&
-         !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, NULL);
 }
 
 /* It reads the record anew, because another host may just have moved the key. */

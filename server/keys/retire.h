@@ -5,8 +5,6 @@
 
 #include "server/keys/keeper.h"
 
-/* Returns the key that `s` itself has under this name, or NULL. */
-const struct config_cipher_key *key_named(const struct config *s, const char *name);
 /* Moves the key with this name to the current one (record.h). It can be repeated. */
 _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why);
 /* Refuses unless a complete count finds no need for what the host would lose by taking the keys of
@@ -16,8 +14,6 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
 /* Returns whether `next`, which lacks this key, is known to open its objects all the same. */
 _waits_ bool key_is_moved(const struct key_keeper *k, const struct config *next,
                           const struct config_cipher_key *key);
-/* Returns whether the cluster has refused this configured key from the start. */
-bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
 /* Returns ERR_REFUSED if data needs, or may need, a key that only this host has. `held` has the
  * fingerprints of the other hosts' keys. */
 _waits_ int key_stop_check(struct s3 *s3, const json_t *held, struct key_message *why);

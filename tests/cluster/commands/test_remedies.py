@@ -163,7 +163,7 @@ def test_changed_key(t):
     with stopped(t, host):
         original = file.read_text()
         file.write_text("ab" * 32)
-    t.read("key_missing", "host n3 has a changed encryption key k1")
+    t.read("key_missing", "host n3 has a changed encryption key k1, and does not write with it(?!; data may need it)")
     assert [t.c.put("sealed", "k", b"x", headers=S3, host=i).status for i in (0, 2)] == [200, 503]
     t.follow("key_missing", by_hand={"original key": lambda: (file.write_text(original), kofn(host, "reload"))})
 
