@@ -115,19 +115,20 @@ def erase(far, bucket):
 def test_wait_and_recovery_points():
     with connected() as (c, far, link, _):
         fill(c, "idle", "busy")
+        expect(c.put("busy", "key2", "x"), 200)  # One missing object beside a newer one counts as a single loss.
         kofn(c, "replicate", "add", "--all", "far")
         wait(c)
         for bucket in "idle", "busy":
             erase(far, bucket)
         expect(c.put("busy", "later", "x"), 200)
         wait(c)
-        assert (far.list_keys("idle"), far.list_keys("busy")) == (["key"], ["key", "later"])
+        assert (far.list_keys("idle"), far.list_keys("busy")) == (["key"], ["key", "key2", "later"])
 
         link.denied = b"/clock/"
         expect(c.put("busy", "last", "x"), 200)
         for words in ["busy"], []:
             assert "needs --latest" in kofn(c, "replicate", "wait", *words, ends=1)
-        assert summary(c.hosts[0])["code"] == "copy_failing"
+        eventually("the verdict", lambda: summary(c.hosts[0])["code"] == "copy_failing")
         link.denied = b"PUT /refused "
         fill(c, "refused")
         kofn(c, "replicate", "wait", "busy", "--timeout", "200s")  # Another bucket does not hold it up.
@@ -144,7 +145,7 @@ def test_wait_and_recovery_points():
                204)
         assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
         wait(c)
-        assert far.list_keys("busy") == ["key", "last", "later"]
+        assert far.list_keys("busy") == ["key", "key2", "last", "later"]
 
         # The second site is rolled back, and a new point must not hide that.
         s3 = sites.client_of(far)
