@@ -483,7 +483,8 @@ def test_cluster_secret(work):
         eventually("n3 may stop", lambda: kofn(n3, "ready", "stop", ends=None).stdout == "ready\n")
         eventually("n1 may not", lambda: "cluster secret is unfinished" in kofn(n1, "ready", "stop", ends=None))
         assert "n2 keeps the old cluster secret" in warnings(n3)
-        assert configuration(n1)["differs"] == {"n2": [], "n3": ["the accepted cluster secrets"]}
+        eventually("both accept the new secret",  # A host puts that step off while another one answers late.
+                   lambda: configuration(n1)["differs"] == {"n2": [], "n3": ["the accepted cluster secrets"]})
         assert statuses(key.ask) == {200}
 
         slow = stack.enter_context(contextlib.closing(c.connection(n1)))
