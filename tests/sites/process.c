@@ -13,6 +13,7 @@
 #include "server/cmd/line/table.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
+#include "server/identity/directory/tombstones.h"
 #include "server/minio/minio.h"
 #include "storage/cluster/report.h"
 #include "storage/loop/env_uv_fiber.h"
@@ -241,6 +242,9 @@ REPLACE(int, worker_adopt, struct worker *w) {
 }
 
 REPLACE(void, worker_follow, struct worker *w) {}
+
+/* No story has a bucket policy for it to find, and its reads would shift the recorded seeds. */
+REPLACE(void, tombstones_survey_root, void *users) {}
 
 static _waits_ void thread_run(void *arg) {
   struct process *p = arg;
