@@ -166,7 +166,7 @@ struct copy {
   const char *catalog_bucket;
   uint64_t created_ms;
 
-  /* Each hook may be NULL, and only the first four may wait.
+  /* Each hook may be NULL, and only the first five may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
   /* Returns 0 if a wanted object may be copied, or else ERR_REFUSED or a transient error, with
@@ -176,6 +176,9 @@ struct copy {
   void (*found)(struct copy *copy, const struct copy_finding *finding);
   /* Returns 1 if the source may have lost a version of that date by damage, 0, or an error. */
   int (*damaged_since)(struct copy *copy, uint64_t time_ms);
+  /* Runs just before a key is deleted, hidden or given a tombstone. Returns 1 if the caller will
+   * have that done later, 0, or an error. */
+  int (*defers_deletion)(struct copy *copy, struct slice key, bool of_walk);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */

@@ -133,6 +133,7 @@ static _waits_ enum outcome copy_visit(struct transfer *key, struct copy_version
   if (*unrecorded) return OUTCOME_OK;
   bool deleted = presence == BEHIND_MARKER;
   if (!deleted) outcome = deletion_confirm(key, o, of_deletion, &deleted);
+  if (!outcome && deleted) outcome = deletion_admit(key);
   if (outcome || !deleted) return outcome;
   return tombstone_send(key, REMOTE_PUT, tombstone_of(key->target.store, v->key, o));
 }

@@ -237,6 +237,22 @@ static void kept_apply(struct transfer *t) {
   t->source.facts = facts;
 }
 
+_waits_ enum outcome deletion_admit(struct transfer *t) {
+  if (!t->copy->defers_deletion) return OUTCOME_OK;
+  const int result = t->copy->defers_deletion(t->copy, t->source.key, t->report->of_walk);
+  if (result < 0) return explain(OUTCOME_FAILED, t->why, "%s", err_words(result));
+  return result ? OUTCOME_UNWANTED : OUTCOME_OK;
+}
+
+/* Returns whether the version is a delete marker that no object follows. */
+static bool deletes_key(const struct transfer *t) {
+  list_foreach(it, &t->plan->source->newest) {
+    if (!version_of(it)->marker) return false;
+    if (version_of(it) == t->source.listed) return true;
+  }
+  return false;
+}
+
 static _waits_ enum outcome send_once(struct transfer *t) {
   t->is_conditional = t->source.unproven = false;
   t->source.doubts_etag = t->read_twice || t->source.store->lacks & LACKS_TRUE_ETAGS;
@@ -246,6 +262,7 @@ static _waits_ enum outcome send_once(struct transfer *t) {
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
       !t->copy->state->target_encrypts)
     outcome = multipart_try_encryption(t);
+  if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
   t->read_twice |= t->source.store->lacks & LACKS_TRUE_ETAGS && t->source.foreign_etag &&
@@ -325,6 +342,8 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;
   if (!copy->deletes || copy->mode != COPY_WRITE)
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
+  const enum outcome deferred = deletion_admit(t);
+  if (deferred) return deferred;
 
   const enum outcome refusal = deletion_send(t);
   t->without_condition = refusal == OUTCOME_BAD_CONDITION;

@@ -232,6 +232,8 @@ _waits_ void quirks_report_unread(struct transfer *t);
 _waits_ enum outcome send_version(struct transfer *t);
 /* Carries out ACTION_DELETE. It only reports the version if the copy may not delete. */
 _waits_ enum outcome send_deletion(struct transfer *t);
+/* Returns OUTCOME_UNWANTED if the hook `defers_deletion` holds the key's deletion back. */
+_waits_ enum outcome deletion_admit(struct transfer *t);
 
 /* Returns true if the source's ETag follows from the bytes, and then gives its digest. */
 bool send_etag_digest(const struct transfer *t, uint8_t ret_md5[MD5_LEN]);

@@ -179,6 +179,8 @@ struct reading {
   bool skipped;      /* Such a change has left its bucket out of the cut. */
   uint64_t ahead_ms; /* the last of the changes that have been sent already, or 0 */
   struct id128 first_write;
+  struct cut_search *search;
+  bool chosen; /* The change that is being visited will be delivered. */
   struct feed_scan scan;
   struct fiber_wait *wait;
 };
@@ -193,6 +195,7 @@ static bool reading_found(struct feed_scan *s, const struct feed_found *found) {
   if (row_decode(e->row, &e->bucket, e->key, &row) < 0 ||
       feed_change_of(e->key, &row, &change, &wants) < 0)
     return true;
+  r->chosen = found->verdict == FEED_CHOSEN;
   return r->visit(r, &change);
 }
 
@@ -329,4 +332,22 @@ _waits_ bool cut_earlier_writes_done(struct site *site, const struct feed_change
     first->valid_ms = env_now_ms(fiber_env()) + FIRST_WRITE_VALID_MS;
   }
   return memcmp(&change->sequencer, &first->sequencer, sizeof first->sequencer) < 0;
+}
+
+static bool deletion_visit(struct reading *r, const struct feed_change *c) {
+  struct cut_search *s = r->search;
+  const bool deletes = c->kind == FEED_DELETED || c->kind == FEED_MARKER ||
+                       (c->kind == FEED_KILLED && s->kills_count);
+  if (!deletes || !id128_eq(&c->bucket, &s->bucket) || !slice_eq(c->key, s->key)) return true;
+  r->unfinished |= !r->chosen;
+  s->deleted_ms = MAX(s->deleted_ms, c->time_ms);
+  return true;
+}
+
+_waits_ int cut_find_deletion(struct site *site, struct cut_search *search) {
+  _cleanup_(cut_view_free) struct cut_view view = {0};
+  struct reading r = {site, deletion_visit, &view, .search = search};
+  const int err = feed_read(&r);
+  search->has_gap = point_get(bucket_entry(&view.buckets, &search->bucket), "gap") > 0;
+  return err == 0 && r.unfinished ? ERR_UNAVAILABLE : err;
 }

@@ -77,4 +77,15 @@ void cut_reset(struct site *site);
 /* Returns false if a write that came before the change may still be in the feed. */
 _waits_ bool cut_earlier_writes_done(struct site *site, const struct feed_change *change);
 
+struct cut_search {
+  struct id128 bucket; /* its identity */
+  struct slice key;
+  bool kills_count; /* The deletion of a version counts too. */
+
+  uint64_t deleted_ms; /* the date of the key's last deletion in the feed, or 0 */
+  bool has_gap;
+};
+/* Reads the whole feed, and fills in the second paragraph. */
+_waits_ int cut_find_deletion(struct site *site, struct cut_search *search);
+
 #endif

@@ -1,9 +1,12 @@
-/* scan.c: a target's work on many keys: full scans, and retries of the keys that have failed. */
+/* scan.c: a target's work on many keys: full scans, retries, and the order of deletions. */
+#include "config/util/site_mutant.h"
 #include "server/replicate/recorder.h"
+#include "server/replicate/state/point.h"
 #include "server/replicate/task.h"
 
 #define RETRY_STRIDE_MAX 144 /* so many rounds take a day */
 #define SCAN_PAUSE_MS_MAX 3600000
+#define DELETION_WAIT_MS_MAX 900000
 
 struct retries {
   struct target *target;
@@ -118,6 +121,96 @@ _waits_ void target_scan(void *arg) {
     tr->scan.attempts = 0;
   }
   if (tracker_sync(tr) && t->scan.aborted && t->health == TARGET_GOOD) target_probe(t);
+}
+
+/* ---- the order of deletions, at a backup that cannot show an earlier state ----
+ *
+ * A deletion in the feed waits for the writes before it. A scan or a retry may find the key deleted
+ * sooner, and leaves it to that change. If the feed has dropped the change, the scan deletes:
+ *
+ *   first pass: copy, and hold deletions back -> retry transient failures -> second pass: delete */
+
+static bool orders_deletions(const struct target *t) {
+  return t->site->has_points && t->copy.backup && !point_can_cut(copy_target_traits(&t->copy)) &&
+         !SITE_MUTANT(deletion_overtakes);
+}
+
+static bool is_deletion(const struct feed_change *c) {
+  return c->kind == FEED_DELETED || c->kind == FEED_MARKER || c->kind == FEED_KILLED;
+}
+
+static bool feed_is_short(const struct target *t) {
+  return feed_backlog(t->site->feed).count < FEED_WINDOW / 2;
+}
+
+/* Scans and retries can last for ever, and waiting deletions would then fill the feed's window. */
+static bool may_wait(struct target *t) {
+  if (!t->deletions_ms) t->deletions_ms = now_of(t) + DELETION_WAIT_MS_MAX;
+  return now_of(t) < t->deletions_ms && feed_is_short(t);
+}
+
+void order_note_change(struct target *t, const struct feed_change *c) {
+  if (is_deletion(c)) t->released_ms = MAX(t->released_ms, c->time_ms);
+}
+
+_waits_ bool order_holds_change(struct target *t, const struct feed_change *c) {
+  const struct record *r = &t->tracker.record;
+  if (is_deletion(c) && orders_deletions(t)) {
+    if (!cut_earlier_writes_done(t->site, c)) return true;
+    /* An earlier write may also have left the feed, for a retry or a scan. */
+    const uint64_t pending_ms = time_earlier(r->scan.due_ms, r->failed.totals.transient_ms);
+    if (pending_ms && pending_ms <= c->time_ms && may_wait(t)) return true;
+  }
+  order_note_change(t, c);
+  return false;
+}
+
+bool order_holds_scan(struct target *t) {
+  const struct record *r = &t->tracker.record;
+  return r->resume.pass == PASS_DELETES && r->failed.totals.transient_ms && may_wait(t);
+}
+
+/* Returns 1 if a change in the feed will delete the key, 0, or an error. */
+static _waits_ int feed_will_delete(struct target *t, struct slice key) {
+  struct cut_search search = {bucket_identity(&t->bucket.uuid), key,
+                              .kills_count = !copy_target_traits(&t->copy)->kofn};
+  const int err = feed_is_short(t) ? cut_find_deletion(t->site, &search) : 0;
+  if (err < 0) return err;
+  if (search.deleted_ms > t->released_ms) return 1;
+  /* The feed may have dropped the deletion, and a write that the running scan has passed. */
+  if (search.has_gap || target_has_gap(t)) tracker_add_scan(&t->tracker, date_of(t), true);
+  return 0;
+}
+
+/* Returns whether the second pass of the pending scan can take a deletion over. */
+static _waits_ bool scan_will_delete(struct target *t, struct slice key, bool of_retry) {
+  struct tracker *tr = &t->tracker;
+  const struct record *r = &tr->record;
+  /* A retry removes the key's row, which may be the only proof of the deletion. */
+  if (of_retry && t->bucket.versioning == VERSIONING_OFF &&
+      (tracker_find(tr, key).failure.hides == HIDES_ANYTHING || !r->scan_deletes))
+    return false;
+  return r->scan.due_ms &&
+         (r->resume.pass != PASS_DELETES || (!tr->scan.running && !r->resume.len));
+}
+
+_waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_walk) {
+  struct target *t = container_of(copy, struct target, copy);
+  struct tracker *tr = &t->tracker;
+  const struct task *task = of_walk ? NULL : task_find(t, key);
+  const struct feed_change *c = task && !task->rechecks ? task->change : NULL;
+  if (!orders_deletions(t) || (c && is_deletion(c))) return 0;
+  if (!task && SITE_MUTANT(scan_deletes_first)) return 0;
+  /* The deletion's own change follows that of a write. */
+  if (c && c->kind == FEED_CREATED && !task->failed_before) return 1;
+  if (!task && tr->record.resume.pass == PASS_HAS_HELD) return 1;
+  const int result = feed_will_delete(t, key);
+  if (result || !scan_will_delete(t, key, task != NULL)) return result;
+  if (tr->record.resume.pass == PASS_COPIES) {
+    tr->record.resume.pass = PASS_HAS_HELD;
+    tr->dirty = true;
+  }
+  return tracker_sync(tr) ? 1 : ERR_UNAVAILABLE;
 }
 
 /* ---- deletions, once another cluster has owned the backup ---- */

@@ -20,8 +20,7 @@
 #define RETRY_PAUSE_MS_PER_KEY 10 /* so that many failed keys do not keep the remote busy */
 #define SCAN_REPORT_MS 5000
 #define BULK_KEYS_MAX 1024 /* that all scans and retries of a remote copy at a time */
-#define DELETION_WAIT_MS_MAX 900000
-#define AHEAD_WAYS 8 /* slots in which one hash may stand */
+#define AHEAD_WAYS 8       /* slots in which one hash may stand */
 #define AHEAD_SLOTS_MAX (1u << 17)
 #define AHEAD_IDLE_MS 60000
 #define YOUNG_MS (TARGET_RACE_MS - 100)
@@ -87,16 +86,6 @@ static _waits_ bool may_be_damage(struct target *t, const struct copy_candidate 
   return true;
 }
 
-/* A restore cannot undo a deletion there, so none may overtake a write. */
-static bool orders_deletions(const struct target *t) {
-  return t->site->has_points && t->copy.backup && !point_can_cut(copy_target_traits(&t->copy)) &&
-         !SITE_MUTANT(deletion_overtakes);
-}
-
-static bool is_deletion(const struct feed_change *c) {
-  return c->kind == FEED_DELETED || c->kind == FEED_MARKER || c->kind == FEED_KILLED;
-}
-
 static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidate *version) {
   static const enum hides needed[] = {[HIDDEN_NEW_COPY] = HIDES_NEW_COPY,
                                       [HIDDEN_OLD_COPY] = HIDES_OLD_COPY,
@@ -106,10 +95,6 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   const struct feed_change *change = task ? task->change : NULL;
   /* The deletion may have come from the target, where a client has written the key again. */
   if (is_of_replica(change) && version->hides.exact && !version->hides.imported) return false;
-  /* The deletion's own change follows. */
-  if (version->marker && change && change->kind == FEED_CREATED && !t->versioned &&
-      orders_deletions(t))
-    return false;
   const struct plan_checks checks = checks_of(t, task, version);
   if (checks.refused || (task && checks.age && task_skips(t, task, version))) return false;
   /* An imported version may be of any age, and is new all the same. */
@@ -357,6 +342,7 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
   }
   /* A scan could not always tell the deleted version from one of the other owner. */
   if (target_is_deposed(t) && (c->kind == FEED_DELETED || c->kind == FEED_KILLED)) return false;
+  order_note_change(t, c);
   tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
   return true;
 }
@@ -397,17 +383,6 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   return true;
 }
 
-/* An earlier write may also have left the feed, for a retry or a scan. Those can last for ever, and
- * waiting deletions would then fill the feed's window. */
-static _waits_ bool deletion_waits(struct target *t, const struct feed_change *c) {
-  const struct record *r = &t->tracker.record;
-  if (!cut_earlier_writes_done(t->site, c)) return true;
-  const uint64_t pending_ms = time_earlier(r->scan.due_ms, r->failed.totals.transient_ms);
-  if (!pending_ms || pending_ms > c->time_ms) return false;
-  if (!t->deletions_ms) t->deletions_ms = now_of(t) + DELETION_WAIT_MS_MAX;
-  return now_of(t) < t->deletions_ms && feed_backlog(t->site->feed).count < FEED_WINDOW / 2;
-}
-
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
   if (is_of_replica(c) && !is_backup(t)) return true;
@@ -415,7 +390,7 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
   if (t->health == TARGET_OFFLINE) return false;
-  if (is_deletion(c) && orders_deletions(t) && deletion_waits(t, c)) return false;
+  if (order_holds_change(t, c)) return false;
   if (c->version.id[0] || c->version.is_null)
     snprintf(task.version_id, sizeof task.version_id, "%s",
              c->version.id[0] ? c->version.id : "null");
@@ -510,7 +485,7 @@ void target_tick(struct target *t) {
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
   if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
-      schedule_is_due(&tr->scan, now_ms, 0, t->scan.pause_ms_max))
+      schedule_is_due(&tr->scan, now_ms, 0, t->scan.pause_ms_max) && !order_holds_scan(t))
     background_start(t, "replicate scan", target_scan);
   if (!has_room && tr->record.failed.count > FEW_KEYS) return;
   const uint64_t pause_ms = PAUSE_MS + tr->record.failed.count * RETRY_PAUSE_MS_PER_KEY;
@@ -555,6 +530,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.follows_losses = loss_wanted;
   t->copy.follows_current = has_backup_rule;
   t->copy.damaged_since = damaged_since;
+  t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   t->copy.wrote = key_written;

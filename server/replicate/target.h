@@ -36,6 +36,7 @@ struct target {
   bool opening, syncing;
   uint64_t retry_rounds;
   uint64_t deletions_ms; /* until when they wait for the present scan or retries, or 0 */
+  uint64_t released_ms;  /* the date of the newest deletion that may have left the feed */
 
   /* These belong to audit.c. */
   uint64_t refills, refill_store, audit_ms;

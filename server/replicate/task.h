@@ -55,6 +55,15 @@ struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
 
+/* scan.c, for the order of deletions */
+/* Returns whether the change is a deletion that must stay in the feed for now. */
+_waits_ bool order_holds_change(struct target *t, const struct feed_change *c);
+/* Notes that the change may leave the feed. */
+void order_note_change(struct target *t, const struct feed_change *c);
+/* Returns whether the pending scan's second pass must wait for retries. */
+bool order_holds_scan(struct target *t);
+_waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_walk);
+
 /* scan.c: `arg` is the target. */
 _waits_ void target_retry(void *arg);
 _waits_ void target_scan(void *arg);

@@ -90,6 +90,7 @@ static const struct mutant {
     {"point_ignores_gap", "fire calm narrow long_upload", "at the reported time"},
     {"summary_unchecked", "fire calm damage", "at the reported time"},
     {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
+    {"scan_deletes_first", "fire calm no_versioning overflow prune", "a scan has deleted"},
     {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},
     {"copies_not_audited", "fire calm audit", "a single loss"},
     {"generation_frozen", "idle calm", "not copied after a rest"},

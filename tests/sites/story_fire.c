@@ -53,6 +53,30 @@ static _waits_ void audit_check(void) {
   damaged = false;
 }
 
+static _waits_ bool backup_has(const char *path) {
+  return request_repeat(&(struct request){far, "HEAD", path}, NULL) == 200;
+}
+
+/* A scan meets a deleted key, and its host may die. With the bias "overflow", the feed has dropped
+ * the deletion and the write before it. Otherwise both are still in the feed. */
+static _waits_ void prune_check(void) {
+  struct bucket *b = &buckets[1];
+  SIM_CHECK(change_make(b, "index0", 9) && command_run(PROGRESS_MS, "replicate wait") == 0);
+  world.lines[far] = (struct line){.delay_ms = 100, .segment_bytes = 2048};
+  for (unsigned i = 0; i < 12; i++) SIM_CHECK(change_make(b, text("index0.%u", i).s, 9));
+  SIM_CHECK(change_make(b, "index1", 200000) && change_make(b, "index0", 0));
+  if (!biased("overflow")) command_run(PROGRESS_MS, "replicate resync kept");
+  uint64_t kill_ms = now_ms() + below(30 * SECOND_MS);
+  for (uint64_t waited_ms = 0; backup_has("/kept/index0");) {
+    retry_pause(&waited_ms, "a deletion that a scan has held back");
+    if (now_ms() < kill_ms) continue;
+    for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++) host_interrupt(i, true, 500);
+    kill_ms = NEVER;
+  }
+  if (!backup_has("/kept/index1")) run_fail("a scan has deleted before it has copied");
+  world.lines[far] = line_sound;
+}
+
 static _waits_ void fire_prepare(void) {
   if (!biased("fire")) return;
   far = world.sites[SITE_BACKUP].host_count ? SITE_BACKUP : SITE_OUTSIDE;
@@ -73,6 +97,7 @@ static _waits_ void fire_prepare(void) {
   for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, line.s) != 0;)
     retry_pause(&waited_ms, line.s);
   if (biased("audit") && !has_no_history()) audit_check();
+  if (biased("prune") && has_no_history()) prune_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
   began_ms = now_ms();
   fire_ms = began_ms + below(70 * SECOND_MS);

@@ -186,7 +186,9 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   text_get(&in, r.failed.totals.denial, RECORD_ERROR_BYTES - 1);
   if (!in.failed && byte_reader_left(&in)) {
     r.resume.len = text_get(&in, r.resume.key, sizeof r.resume.key);
-    r.resume.deletes = get_u8(&in);
+    const unsigned flags = get_u8(&in);
+    r.resume.deletes = flags & 1;
+    r.resume.pass = MIN(flags >> 1, (unsigned)PASS_DELETES);
   }
   r.had_other_owner = !in.failed && byte_reader_left(&in);
   if (r.had_other_owner) r.owned_ms = get_u64(&in);
@@ -210,9 +212,9 @@ void record_encode(const struct record *r, const struct failure_page *named,
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
-  if (!r->resume.len && !r->had_other_owner) return;
+  if (!r->resume.len && !r->resume.pass && !r->had_other_owner) return;
   put_str16(w, slice_of(r->resume.key, r->resume.len));
-  put_u8(w, r->resume.deletes);
+  put_u8(w, (uint8_t)(r->resume.pass << 1 | r->resume.deletes));
   if (r->had_other_owner) put_u64(w, r->owned_ms);
 }
 
@@ -221,7 +223,8 @@ bool record_add_scan(struct record *r, struct s3_pending_scan span) {
   r->scan.due_ms = time_earlier(old.due_ms, MAX(span.due_ms, 1));
   r->scan.from_ms = old.due_ms ? MIN(old.from_ms, span.from_ms) : span.from_ms;
   r->scan.until_ms = MAX(old.until_ms, span.until_ms);
-  const bool had_begun = r->resume.len;
+  const bool had_begun = r->resume.len || r->resume.pass;
+  r->resume.pass = PASS_COPIES;
   r->resume.len = 0;
   return had_begun || memcmp(&old, &r->scan, sizeof old) != 0;
 }

@@ -70,6 +70,9 @@ struct spared_keys {
   struct id128 rows; /* If this is zero, every key that passes the filter is spared. */
 };
 
+/* A scan that has held a deletion back makes a second pass (scan.c). */
+enum scan_pass { PASS_COPIES, PASS_HAS_HELD, PASS_DELETES };
+
 /* All zero is the record of a new target. */
 struct record {
   uint64_t rules_ms; /* the written_ms of the rules that it is about */
@@ -86,6 +89,7 @@ struct record {
     uint8_t key[RECORD_RESUME_BYTES];
     size_t len;
     bool deletes; /* as for tracker_begin_scan */
+    enum scan_pass pass;
   } resume;
   struct spared_keys spared;
   bool had_other_owner; /* Any copy may be another cluster's, so all count as old. */

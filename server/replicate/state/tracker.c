@@ -151,14 +151,16 @@ void tracker_advance_scan(struct tracker *tr, struct slice key) {
 void tracker_end_scan(struct tracker *tr, bool has_gap) {
   struct record *r = &tr->record;
   INVARIANT(!tr->scan_outdated);
+  r->resume.len = 0;
+  r->resume.pass = r->resume.pass == PASS_HAS_HELD ? PASS_DELETES : PASS_COPIES;
+  tr->dirty = tr->retry.at_once = true;
+  if (r->resume.pass == PASS_DELETES) return;
   log_info("replicate", "bucket %s: finished the full scan for %s", tr->bucket->name, tr->target);
   if (!r->spared.known || !has_gap) r->spared = tr->scan_spared;
   /* The scan may have copied failed keys. The lag lasts until a retry has removed their rows. */
   if (r->failed.count) failure_totals_add(&r->failed.totals, &(struct failure){r->scan.due_ms});
   r->scan = (struct s3_pending_scan){0};
   r->scan_deletes = false;
-  r->resume.len = 0;
-  tr->dirty = tr->retry.at_once = true;
 }
 
 /* ---- pending DELETEs ---- */

@@ -81,7 +81,8 @@ _waits_ void tracker_spare(struct tracker *tr, struct slice key, bool has_failed
 void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes);
 /* A scan that is interrupted resumes after this key, once the record has been stored. */
 void tracker_advance_scan(struct tracker *tr, struct slice key);
-/* The scan has copied every key or given it a row, and is not outdated. */
+/* The scan has copied every key or given it a row, and is not outdated. If it has held a deletion
+ * back, it stays pending for its second pass. */
 void tracker_end_scan(struct tracker *tr, bool has_gap);
 
 #endif

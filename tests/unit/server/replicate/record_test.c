@@ -72,3 +72,15 @@ Test(record, an_error_repeats_however_long_the_request_took) {
   cr_assert(!error_repeats("port 9 after 0 ms: refused", ""));
   cr_assert(!error_repeats("HTTP 500", "HTTP 503"));
 }
+
+Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
+  for (enum scan_pass pass = PASS_HAS_HELD; pass <= PASS_DELETES; pass++) {
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+    struct record r = {.scan = {1, 1, 1}, .resume.pass = pass}, read;
+    struct legacy_failures legacy;
+    record_encode(&r, &(struct failure_page){0}, &w);
+    cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
+    cr_assert(read.resume.pass == pass && !read.resume.deletes && !read.had_other_owner);
+    cr_assert(record_add_scan(&read, r.scan) && read.resume.pass == PASS_COPIES);
+  }
+}
