@@ -121,7 +121,7 @@ export async function dialects(person) {
   await person.audit('warnings');
   await person.press('Edit moved');
   const editor = person.field('Policy (JSON)');
-  await editor.fill((await editor.inputValue()).replace('Objct', 'Object'));
+  await editor.fill((await editor.inputValue()).replace('Objct', 'Object').replace('/*', '/${aws:username}/*'));
   await person.field('Dialect').selectOption('minio');
   await person.confirm('Save');
   await person.role('row', /^moved ?MinIO dialect Edit/).waitFor();
@@ -135,4 +135,19 @@ export async function dialects(person) {
   await person.press('Delete mover');
   await person.sees('Take the name out of all bucket policies before you give it to a new user.');
   await person.confirm('Delete');
+
+  for (const [list, kind, name, ...choices] of [['Users', 'user', 'mover'], ['Groups', 'group', 'heirs', 'mover']]) {
+    await person.follow(list);
+    await person.press(`New ${kind}`);
+    await person.field('Name').fill(name);
+    for (const choice of ['moved', ...choices]) await person.field(choice).check();
+    await person.press('Create');
+    await person.sees('the policy moved gives the new one moved/mover/*');
+    await person.confirm('Close');
+  }
+  for (const [list, name] of [['Groups', 'heirs'], ['Users', 'mover']]) {
+    await person.follow(list);
+    await person.press(`Delete ${name}`);
+    await person.confirm('Delete');
+  }
 }

@@ -1,5 +1,5 @@
 // dialects.js: shows and chooses the dialect of a user or policy, and shows a policy's warnings.
-import { badge, dialog, field, h, select } from '../ui.js';
+import { badge, dialog, field, h, refresh, select } from '../ui.js';
 import { words } from '../words.js';
 
 const say = words.dialects;
@@ -7,8 +7,11 @@ const say = words.dialects;
 export const dialectBadge = ({ dialect }) => dialect === 'minio' && badge(say.minio);
 export const warningsOf = ({ warnings = [] }) => warnings.map(text => h('p.caution.warn', text));
 
-export function showWarnings(answer) {
-  if (answer.warnings) dialog(say.savedWithWarnings, warningsOf(answer));
+// A refresh closes all dialogs, so it comes first.
+export function refreshAndWarn(...answers) {
+  const warnings = answers.flatMap(warningsOf);
+  refresh();
+  if (warnings.length) dialog(say.savedWithWarnings, warnings);
 }
 
 // Returns the field, and a function that reads the choice if it was changed. Without `current` the server decides.

@@ -1,11 +1,11 @@
 // groups.js: groups, which give their policies to their members.
 import { admin, may } from '../api.js';
-import { showWarnings } from './dialects.js';
+import { refreshAndWarn } from './dialects.js';
 import { encode } from '../format.js';
 import { stateOf, switches } from './keys.js';
 import { filtered } from '../places.js';
 import { mayAttach, picker, someOf } from './policies.js';
-import { ask, button, empty, field, h, heading, hidden, input, later, refresh, table } from '../ui.js';
+import { ask, button, empty, field, h, heading, hidden, input, later, table } from '../ui.js';
 import { words } from '../words.js';
 
 const say = words.groups;
@@ -13,12 +13,12 @@ const say = words.groups;
 const pathOf = name => `groups?name=${encode(name)}`;
 
 // It is the user who names its groups, so each one that joins or leaves is a request. They can be repeated.
-async function changeMembers(group, { add_users: joining = [], remove_users: leaving = [] }) {
+async function changeMembers(group, { add_users: joining = [], remove_users: leaving = [] }, answers) {
   for (const name of [...joining, ...leaving]) {
     const body = { [joining.includes(name) ? 'add_groups' : 'remove_groups']: [group] };
-    await admin('PUT', `users?name=${encode(name)}`, body).then(showWarnings).catch(error => {
+    answers.push(await admin('PUT', `users?name=${encode(name)}`, body).catch(error => {
       throw Object.assign(error, { message: `${name}: ${error.message}` });
-    });
+    }));
   }
 }
 
@@ -27,15 +27,16 @@ function askGroup(group) {
   const policies = mayAttach() && picker('policies', group?.policies);
   const members = may('AddUserToGroup') && picker('users', group?.members);
   const content = [!group && field(words.name, name), policies.element, members.element];
+  const answers = [];
   let made = group?.name;
   ask(group ? words.editNamed(group.name) : say.add, content, group ? words.save : words.create, async () => {
     const typed = name.value.trim();
     const changes = policies ? policies.changes() : {};
-    if (typed !== made) await admin('POST', pathOf(typed), changes);
-    else if (Object.keys(changes).length) showWarnings(await admin('PUT', pathOf(typed), changes));
+    if (typed !== made) answers.push(await admin('POST', pathOf(typed), changes));
+    else if (Object.keys(changes).length) answers.push(await admin('PUT', pathOf(typed), changes));
     made = typed;
-    if (members) await changeMembers(typed, members.changes());
-    refresh();
+    if (members) await changeMembers(typed, members.changes(), answers);
+    refreshAndWarn(...answers);
   });
 }
 

@@ -1,6 +1,6 @@
 // keys.js: access keys. Operators manage everybody's on the page of the users, and each user their own here.
 import { admin, may, session } from '../api.js';
-import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
+import { dialectBadge, dialectField, refreshAndWarn, warningsOf } from './dialects.js';
 import { date, day, encode } from '../format.js';
 import { permissionCells } from './permissions.js';
 import {
@@ -75,8 +75,8 @@ function keyControls(key) {
     const [dialect, readDialect] = dialectField(key.dialect);
     ask(title, [labels, isDocument(key.policy) && dialect], words.save, async () => {
       const changes = { ...readLabels(), dialect: readDialect() };
-      if (Object.values(changes).some(value => value !== undefined)) showWarnings(await admin('PUT', path, changes));
-      refresh();
+      const changed = Object.values(changes).some(value => value !== undefined);
+      refreshAndWarn(changed ? await admin('PUT', path, changes) : {});
     });
   };
   const mayDisable = (own && session.dialect !== 'minio') || may('UpdateServiceAccount');

@@ -1,10 +1,10 @@
 // policies.js: named policies, and the choice with which they are attached to users and groups.
 import { admin, may, putPolicy } from '../api.js';
-import { dialectBadge, dialectField, showWarnings, warningsOf } from './dialects.js';
+import { dialectBadge, dialectField, refreshAndWarn, warningsOf } from './dialects.js';
 import { encode } from '../format.js';
 import { switches } from './keys.js';
 import { filtered } from '../places.js';
-import { ask, badge, button, dialog, field, h, heading, hidden, input, later, refresh, select, table } from '../ui.js';
+import { ask, badge, button, dialog, field, h, heading, hidden, input, later, select, table } from '../ui.js';
 import { words } from '../words.js';
 
 const NAMES_SHOWN = 6;
@@ -73,8 +73,7 @@ function askPolicy(policy) {
     if (!policy && (await listOf('policies')).some(other => other.name === typed)) throw new Error(say.exists(typed));
     const chosen = readDialect() ?? policy?.dialect;
     const answer = await putPolicy(`name=${encode(typed)}${chosen ? `&dialect=${chosen}` : ''}`, editor.value);
-    refresh();
-    showWarnings(answer);
+    refreshAndWarn(answer);
   });
 }
 

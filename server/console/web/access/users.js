@@ -1,12 +1,12 @@
 // users.js: users, with their groups, policies, quotas and access keys.
 import { admin, may } from '../api.js';
-import { dialectBadge, dialectField, showWarnings } from './dialects.js';
+import { dialectBadge, dialectField, refreshAndWarn } from './dialects.js';
 import { encode } from '../format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
 import { filtered } from '../places.js';
 import { attached, mayAttach, picker, someOf } from './policies.js';
 import { allUse, askUserQuota, use, useOfUser } from '../buckets/quota.js';
-import { ask, badge, button, checkbox, field, fill, h, heading, input, later, refresh } from '../ui.js';
+import { ask, badge, button, checkbox, field, fill, h, heading, input, later } from '../ui.js';
 import { words } from '../words.js';
 
 const say = words.users;
@@ -46,17 +46,16 @@ function askUser() {
   const [rights, readRights] = rightsFields({ groups: [], policies: [], create_buckets: true, dialect: 'aws' });
   ask(say.add, [field(words.name, name), field(say.fullName, fullName), rights], words.create, async () => {
     const names = { name: name.value.trim(), display_name: fullName.value || undefined };
-    showWarnings(await admin('POST', 'users', { ...names, ...readRights() }));
+    const answer = await admin('POST', 'users', { ...names, ...readRights() });
     expanded.add(names.name);
-    refresh();
+    refreshAndWarn(answer);
   });
 }
 
 function askRights(user) {
   const [rights, readRights] = rightsFields(user);
   ask(say.rightsOf(user.name), rights, words.save, async () => {
-    if (Object.keys(readRights()).length) showWarnings(await admin('PUT', pathOf(user), readRights()));
-    refresh();
+    refreshAndWarn(Object.keys(readRights()).length ? await admin('PUT', pathOf(user), readRights()) : {});
   });
 }
 
