@@ -5,6 +5,7 @@ import pytest
 
 from cluster import Cluster
 from directory import admin
+from madmin import Admin
 from policies import allow, deny, policy
 from program import kofn
 from rescue_bed import Rescue
@@ -217,6 +218,28 @@ def test_a_folder_with_data_reserves_its_name(c):
     admin(c, "DELETE", "users?name=plain")
     apply(c, {"users": {"plain": {}}}, ends=1)
     assert "gets its access to the bucket plain" in apply(c, {"users": {"plain": {}}, "buckets": buckets})
+
+
+def test_a_folder_reserves_its_name_against_mc_and_the_configuration(work):
+    def mc_add():
+        return Admin(c).ask("PUT", "add-user", sealed={"secretKey": "some-secret", "status": "enabled"},
+                            accessKey="anna")
+
+    with Cluster(work, hosts=1, drives_per_host=3) as c:
+        apply(c.start(), {"buckets": {"plain": {"policy": policy(FOLDERS["plain"] | {"Principal": "*"})}}})
+        expect(c.put("plain", "u/anna/k", b"x"), 200)
+        assert [mc_add(), mc_add()] == [None, None]
+        assert Admin(c).ask("DELETE", "remove-user", accessKey="anna") is None
+        assert mc_add() == "XMinioIAMActionNotAllowed"
+        c.stop()
+        c.users = ["anna"]
+        c.write_config(c.hosts[0])
+        expect(c.start().request("GET", "/plain/u/anna/k", user="anna"), 403)
+        assert f"because {OWN} in the policy of the bucket plain" in c.hosts[0].log_text()
+        expect(c.request("DELETE", "/plain/u/anna/k"), 204)
+        eventually("anna signs in", lambda: c.request("PUT", "/plain/u/anna/k", b"y", user="anna").status == 200)
+        c.stop()
+        expect(c.start().request("GET", "/plain/u/anna/k", user="anna"), 200)  # Her own files do not lock her out.
 
 
 @pytest.mark.parametrize("dialect, variable", [("aws", OWN), ("minio", "${aws:userid}")])
