@@ -21,6 +21,7 @@
 struct records {
   struct rescue_reader *reader;
   struct catalog_stored stored;
+  int former_count; /* of the records that only an index.damaged lists */
 };
 
 /* One walk over a set of documents. */
@@ -97,6 +98,13 @@ static int moved_keys_take(struct walk *w, const struct rescue_version *v) {
   return 0;
 }
 
+/* These records stay out of the catalog, because they could bring back a revoked right. */
+static int former_found(void *arg, const struct rescue_version *v) {
+  struct records *r = arg;
+  r->former_count += v->former && v->newest && v->row.kind == ROW_PUT;
+  return 0;
+}
+
 static int records_read(struct records *r, const struct config *keys) {
   static const struct {
     const struct id128 *set;
@@ -116,6 +124,9 @@ static int records_read(struct records *r, const struct config *keys) {
     struct walk w = {r, kinds[i].take};
     err = set_walk(&w, kinds[i].set, kinds[i].prefix);
     byte_writer_free(&w.text);
+    if (err == 0 && r->reader->drives->has_former)
+      err = rescue_versions_walk_former(r->reader->drives, kinds[i].set, slice_str(kinds[i].prefix),
+                                        former_found, r);
   }
   s3_canonical_id_of(S3_ROOT_NAME, root);
   if (err == 0 && !json_object_get(r->stored.ids, S3_ROOT_NAME))
@@ -148,7 +159,10 @@ int records_rescue(struct rescue_reader *reader, struct target *target, const st
   if (err == 0) err = target_keep(target, RECORDS_FILE, 0);
   target_end(target);
   if (err == 0) records_print(&r.stored, secrets);
-  if (err == 0) err = (int)json_object_size(r.stored.damaged);
+  if (err == 0 && r.former_count)
+    printf("records left out of the catalog, because only index.damaged lists them: %d\n",
+           r.former_count);
+  if (err == 0) err = r.former_count + (int)json_object_size(r.stored.damaged);
   byte_writer_free(&text);
   catalog_stored_close(&r.stored);
   return err;

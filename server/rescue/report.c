@@ -64,6 +64,7 @@ static void row_print_decrypted(FILE *f, const struct digest_keys *keys, struct 
 static void report_count(struct report *r, const struct report_line *line) {
   const struct rescue_version *v = line->version;
   r->undecided += !v->decided;
+  r->former += v->former;
   r->renamed += line->renamed;
   if (line->leftover) {
     r->leftovers += !line->why;
@@ -94,7 +95,7 @@ int report_add(struct report *r, const struct report_line *line) {
   if (line->renamed) fputs(", \"renamed\": true", f);
   if (line->padded) fputs(", \"padded\": true", f);
   if (!v->decided) fputs(", \"undecided\": true", f);
-  if (!line->leftover) row_print_decrypted(f, &r->digest_keys, v->row);
+  if (!line->leftover || v->former) row_print_decrypted(f, &r->digest_keys, v->row);
   fputs("}\n", f);
   if (fflush(f) != 0) return -errno; /* an interrupted rescue still tells what its files are */
   return ferror(f) ? -EIO : 0;
@@ -121,7 +122,7 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
       printf("%s: the index is empty; --leftovers finds objects that no other index has\n",
              d->path);
     if (d->former.fd >= 0)
-      printf("%s: objects that only index.damaged names are not counted\n", d->path);
+      printf("%s: objects that only index.damaged names count as leftovers\n", d->path);
     if (d->unlisted_dirs)
       printf("%s: unreadable directories in data/: %u\n", d->path, d->unlisted_dirs);
     if (d->denied) printf("%s: permission denied for some chunks; run as root\n", d->path);
@@ -131,11 +132,14 @@ void report_summary(const struct report *r, const struct rescue_drives *drives) 
   printf("objects lost: %" PRIu64 "\n", r->lost);
   count_print("files whose path is not their key", r->renamed);
   count_print("undecided writes", r->undecided);
+  count_print("lost or deleted objects that only index.damaged lists", r->former);
   count_print("leftovers rebuilt", r->leftovers);
-  count_print("leftovers with too few chunks", r->lost_leftovers);
+  count_print(
+      r->former ? "leftovers not rebuilt (the report says why)" : "leftovers with too few chunks",
+      r->lost_leftovers);
   if (r->leftovers)
     printf(
         "Leftovers are in _leftovers/BUCKET/KEY/. They may be deleted objects, parts of "
-        "uploads\nor still encrypted. Small objects are stored only in the indexes, and have no "
-        "leftovers.\n");
+        "uploads\nor still encrypted. Small objects are stored only in the indexes, and are lost "
+        "with them.\n");
 }

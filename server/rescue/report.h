@@ -12,7 +12,7 @@
 struct report_line {
   const char *bucket;
   const struct rescue_version *version;
-  char id[VERSION_ID_BYTES_MAX + 1]; /* S3's VersionId, or the blob id of a leftover */
+  char id[VERSION_ID_BYTES_MAX + 1]; /* S3's VersionId, or the id of a leftover */
   bool current, leftover, padded, renamed;
   struct slice path;
   const char *why; /* it is lost; NULL if it is not */
@@ -21,6 +21,7 @@ struct report_line {
 struct report {
   FILE *file;
   uint64_t rescued, bytes, lost, renamed, undecided, leftovers, lost_leftovers;
+  uint64_t former; /* the leftovers, rebuilt or not, that an index.damaged lists */
   struct digest_keys digest_keys;
 };
 

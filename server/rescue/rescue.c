@@ -20,7 +20,7 @@ struct rescue {
   struct rescue_options *opt;
   struct config keys; /* has only the encryption keys */
   struct rescue_drives drives;
-  struct rescue_buckets buckets;
+  struct rescue_buckets buckets, former_buckets;
   struct inventory inventory;
   struct rescue_reader reader;
   struct target target;
@@ -101,6 +101,20 @@ static int version_found(void *arg, const struct rescue_version *v) {
   return v->row.kind == ROW_PUT || !v->decided || marker_shown ? report_add(&r->report, &line) : 0;
 }
 
+/* A version that only an index.damaged lists was either lost with that index, or deleted later.
+ * The drives cannot tell which, so it becomes a leftover. */
+static int former_version_found(void *arg, const struct rescue_version *v) {
+  struct rescue *r = arg;
+  if (v->newest) r->key.has_decided = false;
+  if (r->key.has_decided && !r->opt->versions) return 0;
+  r->key.has_decided |= v->decided;
+  if (!v->former || v->row.kind != ROW_PUT) return 0;
+  struct report_line line = {.bucket = r->bucket, .version = v, .leftover = true};
+  id128_hex(&v->row.op_id, line.id);
+  const int err = file_write(r, &line);
+  return err < 0 ? err : report_add(&r->report, &line);
+}
+
 static bool bucket_wanted(const struct rescue *r, const char *name) {
   return !r->opt->bucket || strcmp(r->opt->bucket, name) == 0;
 }
@@ -150,6 +164,12 @@ static int rescue_write(struct rescue *r) {
       err = rescue_versions_walk(&r->drives, &r->buckets.all[i].uuid, slice_str(r->opt->prefix),
                                  version_found, r);
   }
+  for (size_t i = 0; i < r->former_buckets.count && err == 0; i++) {
+    r->bucket = r->former_buckets.all[i].name;
+    if (bucket_wanted(r, r->bucket))
+      err = rescue_versions_walk_former(&r->drives, &r->former_buckets.all[i].uuid,
+                                        slice_str(r->opt->prefix), former_version_found, r);
+  }
   if (!r->opt->leftovers && any_index_intact(r)) return err;
   struct id128 data_id;
   for (uint64_t at = 0; err == 0 && (err = inventory_next_left(&r->inventory, &at, &data_id)) > 0;)
@@ -170,7 +190,8 @@ static int rescue_fill(struct rescue *r) {
   if (err < 0)
     fprintf(stderr, "kofn rescue: stopped before the end, while writing to %s: %s\n", r->opt->to,
             err_words(err));
-  return err == 0 && (r->report.lost > 0 || r->records_lost || !any_index_intact(r))
+  return err == 0 && (r->report.lost > 0 || r->report.former > 0 || r->records_lost ||
+                      !any_index_intact(r))
              ? ERR_UNAVAILABLE
              : err;
 }
@@ -184,6 +205,8 @@ static int bucket_check(const struct rescue *r) {
   if (!r->opt->bucket || r->opt->bucket[0] == '_') return 0; /* only chunk files may know a uuid */
   for (size_t i = 0; i < r->buckets.count; i++)
     if (bucket_wanted(r, r->buckets.all[i].name)) return 0;
+  for (size_t i = 0; i < r->former_buckets.count; i++)
+    if (bucket_wanted(r, r->former_buckets.all[i].name)) return 0;
   fprintf(stderr, "kofn rescue: these drives know no bucket `%s`; they know:", r->opt->bucket);
   for (size_t i = 0; i < r->buckets.count && i <= BUCKETS_SHOWN; i++)
     fprintf(stderr, " %s", i < BUCKETS_SHOWN ? r->buckets.all[i].name : "...");
@@ -200,6 +223,7 @@ static int rescue_start(struct rescue *r) {
   const struct rescue_drive *above = rescue_drive_above(&r->drives, r->opt->to);
   if (above) return refuse(above->path, "--to is inside this drive, which must not be modified");
   int err = rescue_buckets_read(&r->buckets, &r->drives);
+  if (err == 0) err = rescue_buckets_read_former(&r->former_buckets, &r->drives);
   if (err < 0) return refuse("listing the buckets", err_words(err));
   if (bucket_check(r) < 0) return ERR_REFUSED;
   err = target_open(&r->target, r->opt->to);
@@ -215,6 +239,7 @@ int rescue_run(struct rescue_options *opt) {
   struct rescue r = {.opt = opt};
   int err = rescue_start(&r);
   free(r.buckets.all);
+  free(r.former_buckets.all);
   rescue_drives_close(&r.drives);
   return err;
 }

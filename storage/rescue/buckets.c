@@ -63,21 +63,36 @@ static int register_found(void *arg, const struct rescue_version *v) {
   return buckets_add(arg, bucket);
 }
 
+static int buckets_add_indexed(struct rescue_buckets *buckets, struct index_file *index) {
+  _cleanup_(index_cursor_close) struct index_cursor c = {0};
+  struct index_entry e;
+  struct id128 uuid;
+  int err = 0;
+  index_seek(&c, index, INDEX_CTX, SLICE_LIT(""));
+  while (err == 0 && index_next(&c, &e)) {
+    if (e.key.len != sizeof uuid) continue;
+    memcpy(uuid.bytes, e.key.data, sizeof uuid);
+    if (!space_is_of_bucket(&uuid) || space_of(&uuid) != SPACE_OBJECTS) continue;
+    err = buckets_add(buckets, rescue_bucket_of(buckets, &uuid));
+  }
+  return err;
+}
+
 int rescue_buckets_read(struct rescue_buckets *buckets, struct rescue_drives *drives) {
   *buckets = (struct rescue_buckets){0};
   int err =
       rescue_versions_walk(drives, &bucket_system_uuid, SLICE_LIT(""), register_found, buckets);
-  for (unsigned i = 0; i < drives->count; i++) {
-    _cleanup_(index_cursor_close) struct index_cursor c = {0};
-    struct index_entry e;
-    struct id128 uuid;
-    index_seek(&c, &drives->all[i].index, INDEX_CTX, SLICE_LIT(""));
-    while (err == 0 && index_next(&c, &e)) {
-      if (e.key.len != sizeof uuid) continue;
-      memcpy(uuid.bytes, e.key.data, sizeof uuid);
-      if (!space_is_of_bucket(&uuid) || space_of(&uuid) != SPACE_OBJECTS) continue;
-      err = buckets_add(buckets, rescue_bucket_of(buckets, &uuid));
-    }
-  }
+  for (unsigned i = 0; err == 0 && i < drives->count; i++)
+    err = buckets_add_indexed(buckets, &drives->all[i].index);
+  return err;
+}
+
+int rescue_buckets_read_former(struct rescue_buckets *buckets, struct rescue_drives *drives) {
+  *buckets = (struct rescue_buckets){0};
+  if (!drives->has_former) return 0;
+  int err = rescue_versions_walk_former(drives, &bucket_system_uuid, SLICE_LIT(""), register_found,
+                                        buckets);
+  for (unsigned i = 0; err == 0 && i < drives->count; i++)
+    if (drives->all[i].former.fd >= 0) err = buckets_add_indexed(buckets, &drives->all[i].former);
   return err;
 }

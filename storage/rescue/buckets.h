@@ -19,6 +19,9 @@ struct rescue_buckets {
 };
 
 _must_check_ int rescue_buckets_read(struct rescue_buckets *buckets, struct rescue_drives *drives);
+/* Lists the buckets in which rescue_versions_walk_former may find more. */
+_must_check_ int rescue_buckets_read_former(struct rescue_buckets *buckets,
+                                            struct rescue_drives *drives);
 /* Returns the bucket with this uuid, even if no index knows it. Its present instance may differ. */
 struct rescue_bucket rescue_bucket_of(const struct rescue_buckets *buckets,
                                       const struct id128 *uuid);

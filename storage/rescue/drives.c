@@ -54,7 +54,7 @@ static bool has_rows(struct index_file *index) {
 
 /* A host sets a damaged index aside and makes an empty one. Until that has copied rows from other
  * drives, only the former index knows the objects. Afterwards its rows are outdated, but it still
- * has the small chunks that the other drives could not rebuild. */
+ * has the rows and small chunks that the other drives could not rebuild. */
 static void former_index_open(struct rescue_drive *d) {
   struct index_file former = {0};
   int fd = openat(d->dir_fd, "index/index.damaged", READ_ONLY);
@@ -107,6 +107,7 @@ int rescue_drives_open(struct rescue_drives *drives, const char *const *paths, u
     struct rescue_drive *d = &drives->all[drives->count++];
     int err = open_one(d, paths[i], ret_error);
     if (err < 0) return err;
+    drives->has_former |= d->former.fd >= 0;
     for (const struct rescue_drive *other = drives->all; other < d; other++) {
       if (same_file(&d->stat, &other->stat))
         return refuse(ret_error, d->path, "the same directory as ", other->path);

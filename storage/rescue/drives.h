@@ -16,7 +16,7 @@ struct rescue_drive {
   int index_err; /* why there is no index, or 0 */
   bool has_rows, has_files;
   bool reads_former_index;  /* index.damaged stands in for an empty index */
-  struct index_file former; /* index.damaged otherwise, for its chunks; fd is -1 without one */
+  struct index_file former; /* index.damaged otherwise; fd is -1 without one */
   struct index_cursor inline_cursor, former_cursor; /* keep their pages from one blob to the next */
   unsigned unlisted_dirs; /* chunk directories that could not be read to the end */
   uint64_t damaged_chunks;
@@ -26,6 +26,7 @@ struct rescue_drive {
 struct rescue_drives {
   struct rescue_drive *all;
   unsigned count;
+  bool has_former; /* Some drive has a `former` index. */
 };
 
 /* Opens the directories and keeps servers out of them. It refuses one that is no drive, is in use,

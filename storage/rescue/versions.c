@@ -9,9 +9,9 @@
 struct merge {
   struct rescue_version version; /* borrows from the two arrays */
   uint8_t key[KEY_BYTES_MAX], bytes[ROW_BYTES_MAX];
-  bool null_replaced;    /* lower rows of this key without KEEP are superseded */
-  struct version buried; /* the key's newest buried tombstone, or zero */
-  unsigned count;
+  bool null_replaced;            /* lower rows of this key without KEEP are superseded */
+  struct version buried;         /* the key's newest buried tombstone, or zero */
+  unsigned count, present_count; /* The former indexes follow the present ones. */
   struct rescue_rows drives[];
 };
 
@@ -48,6 +48,7 @@ static bool merge_unbury(struct merge *m) {
   if (m->null_replaced || version_cmp(&m->version.row.ver, &m->buried) > 0) return false;
   m->version.row = (struct row){.kind = ROW_TOMB, .ver = m->buried};
   m->version.decided = m->null_replaced = true;
+  m->version.former = false;
   return true;
 }
 
@@ -63,13 +64,17 @@ static bool merge_pass(struct merge *m) {
   bool exists = v->row.keep || !m->null_replaced;
   unsigned votes = 0;
   v->decided = false;
+  v->former = true;
   for (struct rescue_rows *d = m->drives; d < m->drives + m->count; d++) {
+    const bool former = d >= m->drives + m->present_count;
     for (; d->depth > 0 && slice_eq(d->key, v->key) && version_cmp(&d->row.ver, &lowest) >= 0;
          rescue_rows_next(d)) {
       if (d->row.kind == ROW_KILLED && !d->row.keep) m->null_replaced = true;
       if (!id128_eq(&d->row.op_id, &v->row.op_id)) continue;
       if (d->row.kind == ROW_KILLED) exists = false;
       if (d->chosen) v->decided = true;
+      v->former &= former;
+      if (former != v->former) continue; /* A drive must not vote with both of its indexes. */
       if (version_cmp(&d->row.ver, &v->row.ver) == 0 && !d->doubted) votes++;
     }
   }
@@ -78,14 +83,18 @@ static bool merge_pass(struct merge *m) {
   return exists;
 }
 
-int rescue_versions_walk(struct rescue_drives *drives, const struct id128 *bucket,
-                         struct slice prefix, rescue_version_cb cb, void *arg) {
-  struct merge *m = calloc(1, sizeof *m + drives->count * sizeof m->drives[0]);
+static int merge_walk(struct rescue_drives *drives, bool with_former, const struct id128 *bucket,
+                      struct slice prefix, rescue_version_cb cb, void *arg) {
+  const unsigned count_max = drives->count * (with_former ? 2 : 1);
+  struct merge *m = calloc(1, sizeof *m + count_max * sizeof m->drives[0]);
   if (!m) return -ENOMEM;
   m->version.bucket = *bucket;
-  m->count = drives->count;
+  m->count = m->present_count = drives->count;
   for (unsigned i = 0; i < m->count; i++)
     rescue_rows_open(&m->drives[i], &drives->all[i].index, bucket, prefix);
+  for (unsigned i = 0; with_former && i < drives->count; i++)
+    if (drives->all[i].former.fd >= 0)
+      rescue_rows_open(&m->drives[m->count++], &drives->all[i].former, bucket, prefix);
   int err = 0;
   for (const struct rescue_rows *first; err == 0 && (first = merge_first(m));) {
     err = merge_copy(m, first);
@@ -96,4 +105,14 @@ int rescue_versions_walk(struct rescue_drives *drives, const struct id128 *bucke
   for (unsigned i = 0; i < m->count; i++) rescue_rows_close(&m->drives[i]);
   free(m);
   return err;
+}
+
+int rescue_versions_walk(struct rescue_drives *drives, const struct id128 *bucket,
+                         struct slice prefix, rescue_version_cb cb, void *arg) {
+  return merge_walk(drives, false, bucket, prefix, cb, arg);
+}
+
+int rescue_versions_walk_former(struct rescue_drives *drives, const struct id128 *bucket,
+                                struct slice prefix, rescue_version_cb cb, void *arg) {
+  return merge_walk(drives, true, bucket, prefix, cb, arg);
 }

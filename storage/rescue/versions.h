@@ -15,6 +15,7 @@ struct rescue_version {
   struct row row; /* ROW_PUT or ROW_TOMB */
   bool newest;    /* of its key */
   bool decided;
+  bool former; /* Only an index.damaged lists it. */
 };
 
 /* `version` is valid during the call. An error ends the walk, which returns it. */
@@ -23,5 +24,9 @@ typedef int (*rescue_version_cb)(void *arg, const struct rescue_version *version
 /* Reports each version once, in key order and newest first. It holds one row for each drive. */
 _must_check_ int rescue_versions_walk(struct rescue_drives *drives, const struct id128 *bucket,
                                       struct slice prefix, rescue_version_cb cb, void *arg);
+/* Does the same, but also merges the outdated rows of each drive's index.damaged. */
+_must_check_ int rescue_versions_walk_former(struct rescue_drives *drives,
+                                             const struct id128 *bucket, struct slice prefix,
+                                             rescue_version_cb cb, void *arg);
 
 #endif

@@ -354,6 +354,25 @@ def test_only_small_objects():
         t.has_rescued()
 
 
+def test_objects_that_only_damaged_indexes_list():
+    """After the loss was accepted, a rescue saves them apart from the current objects, and reports no success."""
+    with operated(sizes=(100,), repair="check_after: 1s", **ONE_HOST) as t:
+        damage_indexes(t, t.asked.drives)
+        t.follow("too_few_drives", skip=2)
+        whole(t.c)
+        t.c.make_bucket("later")
+        assert t.c.put("later", "key", "new").status == 200
+        t.asked.kill(signal.SIGTERM)
+        rescue, to = ("rescue", *t.asked.drives, "--to"), t.c.dir / "rescued"
+        assert "only index.damaged lists" in kofn(*rescue, to, ends=1)
+        t.has_rescued()
+        old, = (to / "_leftovers").iterdir()
+        assert old.name[0] != "_" and not (to / old.name).exists() and (to / "later/key").read_text() == "new"
+        assert "leftovers rebuilt" in kofn(*rescue, t.c.dir / "old", "--bucket", old.name, ends=1)
+        kofn(*rescue, t.c.dir / "new", "--bucket", "later")
+        assert "only index.damaged lists" in kofn(*rescue, t.c.dir / "catalog", "--catalog-only", ends=1)
+
+
 @case("too_few_drives", repair="check_after: 1s", cipher_keys=("k1", "k2"))
 def test_indexes_of_all_hosts(t):
     """The hosts make new indexes by themselves, and the rescue finds the smallest objects in the damaged ones"""
