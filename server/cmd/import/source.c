@@ -12,6 +12,7 @@
 #include "server/import/bucket.h"
 #include "server/import/policy.h"
 #include "server/import/users.h"
+#include "server/s3/history/history.h"
 #include "server/s3/request/params.h"
 
 #define EXPORT_BYTES_MAX (64u << 20)
@@ -192,13 +193,16 @@ static json_t *names_by_id(const json_t *cluster) {
   return names;
 }
 
+static bool may_be_kofn(const struct remote_call *call) {
+  return call->err < 0 || slice_starts_with(remote_call_answer(call, "server"), SLICE_LIT("kofn"));
+}
+
 /* Another kofn names the dialect in its answer to HeadBucket. */
 static _waits_ int dialect_read(struct import_run *r, struct import_bucket *b) {
   CALL call = {.bucket = slice_str(b->name), .head_only = true};
   char what[128];
   snprintf(what, sizeof what, "the bucket %.63s", b->name);
-  if (!r->of_minio && !await_remote_read(r->source, &call) &&
-      (call.err < 0 || slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("kofn"))))
+  if (!r->of_minio && !await_remote_read(r->source, &call) && may_be_kofn(&call))
     return source_failed(r, what, &call);
   if (r->of_minio || slice_eq(remote_call_answer(&call, "x-kofn-dialect"), SLICE_LIT("minio")))
     import_put(b->found, b->entry, "dialect", json_string("minio"));
@@ -215,6 +219,28 @@ static _waits_ int cors_probe(struct import_run *r, const struct import_bucket *
   if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
   r->needs.cors_open = remote_call_answer(&call, "access-control-allow-origin").len > 0;
   r->needs.cors_restricted = !r->needs.cors_open;
+  return CMD_OK;
+}
+
+/* The rules of a backup bucket expire only what its source has deleted. In an ordinary bucket they
+ * would also expire the versions that the source has kept. */
+static _waits_ int backup_lifecycle_drop(struct import_run *r, struct import_bucket *b) {
+  if (!json_object_get(b->entry, "lifecycle")) return CMD_OK;
+  CALL call = {.bucket = slice_str(b->name)};
+  char what[128];
+  snprintf(what, sizeof what, "?versions of the bucket %.63s", b->name);
+  remote_call_param(&call, "max-keys", SLICE_LIT("1"));
+  remote_call_param(&call, "versions", SLICE_LIT(""));
+  remote_call_header(&call, "x-kofn-import-list", SLICE_LIT("true"));
+  /* A bucket that denies listing fails later, before its rules apply, and stops no other. */
+  if (!await_remote_read(r->source, &call) && call.status != 403 && may_be_kofn(&call))
+    return source_failed(r, what, &call);
+  if (!remote_call_answer(&call, S3_HISTORY_KEPT).data) return CMD_OK;
+  json_object_del(b->entry, "lifecycle");
+  setting_spare(r, b, "lifecycle");
+  import_note(&r->found, CATALOG_BUCKETS, b->name,
+              "it is a backup, so its lifecycle rules are left out, and deleted and overwritten "
+              "versions are copied too; `kofn site restore` rebuilds the original bucket");
   return CMD_OK;
 }
 
@@ -246,6 +272,7 @@ static _waits_ int bucket_read(struct import_run *r, const char *name, const str
     import_leave(&r->found, CATALOG_BUCKETS, name,
                  "its quota is unknown, because MinIO does not export its buckets to this key");
   }
+  if (status == CMD_OK && r->source && !r->of_minio) status = backup_lifecycle_drop(r, &b);
   if (status == CMD_OK && r->source) status = cors_probe(r, &b);
   if (status == CMD_OK) import_add(&r->found, CATALOG_BUCKETS, name, TAKE(entry));
   return status;

@@ -70,6 +70,24 @@ def test_an_undelete_and_an_erased_version(pair):
     assert lost(far, "key", NOW) == set(ids[1:])
 
 
+def test_an_import_leaves_the_backups_lifecycle_out(pair):
+    """In an ordinary bucket, that rule would expire every noncurrent version."""
+    _, far = pair
+    env = {"KOFN_IMPORT_ACCESS_KEY": far.access_key, "KOFN_IMPORT_SECRET_KEY": far.secret_key}
+    assert b"NoncurrentDays" in far.request("GET", "/vault?lifecycle").body
+    with running("1 host", cipher_keys=["one"]) as new:
+        command = new, "import", "--from", far.hosts[0].s3, "--bucket", "vault"
+        env["HOME"] = new.dir
+        said = kofn(*command, env=env)
+        expect(new.request("GET", "/vault?lifecycle"), 404)
+        assert "kofn site restore" in " ".join(said.split())
+        sites.client_of(new).put_bucket_lifecycle_configuration(Bucket="vault", LifecycleConfiguration={
+            "Rules": [{"ID": "own", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 9}}]})
+        kofn(*command, "--delete", env=env)
+        kofn(*command, "--verify", env=env)
+        assert b"<ID>own</ID>" in new.request("GET", "/vault?lifecycle").body
+
+
 def test_bad_records_delete_nothing(pair):
     _, far = pair
     kofn(far, "bucket", "create", "plain", "--versioning")
