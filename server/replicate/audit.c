@@ -125,13 +125,18 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   struct target *t = target_find(s, target);
   if (!t || t->health != TARGET_GOOD || t->tracker.record.scan.due_ms) return 0;
   const struct bucket_info bucket = t->bucket;
+  const bool may_refuse = t->seemed_empty || t->tracker.record.failed.count;
   json_auto_t *known = json_incref(t->witness), *keys = alloc_checked(json_array());
   json_t *key = NULL;
   int err = known ? witness_check(s, target, known) : ERR_NO_SUCH_KEY;
   if (err != ERR_NO_SUCH_KEY) return err;
 
   witnesses_find(s->site.o, &bucket, point_get(entry, "time_ms"), keys);
-  for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(keys), WITNESSES); n++) {
+  /* A newer object may have arrived after the loss, so it counts only if the target may have
+   * refused the oldest. */
+  const bool excused = may_refuse && !json_equal(known, json_array_get(keys, 0));
+  const size_t count = excused || SITE_MUTANT(copies_not_audited) ? WITNESSES : 1;
+  for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(keys), count); n++) {
     key = json_array_get(keys, n);
     err = witness_check(s, target, key);
   }

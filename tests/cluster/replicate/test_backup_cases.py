@@ -115,14 +115,16 @@ def erase(far, bucket):
 def test_wait_and_recovery_points():
     with connected() as (c, far, link, _):
         fill(c, "idle", "busy")
-        expect(c.put("busy", "key2", "x"), 200)  # One missing object beside a newer one counts as a single loss.
         kofn(c, "replicate", "add", "--all", "far")
         wait(c)
         for bucket in "idle", "busy":
             erase(far, bucket)
         expect(c.put("busy", "later", "x"), 200)
+        written_ms = sites.client_of(c).list_objects_v2(Bucket="busy")["Contents"][1]["LastModified"].timestamp() * 1000
+        eventually("a point has the newer object", timeout=200, check=lambda:
+                   c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["point"]["time_ms"] >= written_ms)
         wait(c)
-        assert (far.list_keys("idle"), far.list_keys("busy")) == (["key"], ["key", "key2", "later"])
+        assert (far.list_keys("idle"), far.list_keys("busy")) == (["key"], ["key", "later"])
 
         link.denied = b"/clock/"
         expect(c.put("busy", "last", "x"), 200)
@@ -145,7 +147,7 @@ def test_wait_and_recovery_points():
                204)
         assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
         wait(c)
-        assert far.list_keys("busy") == ["key", "key2", "last", "later"]
+        assert far.list_keys("busy") == ["key", "last", "later"]
 
         # The second site is rolled back, and a new point must not hide that.
         s3 = sites.client_of(far)
