@@ -498,12 +498,15 @@ static _waits_ bool request_wait(struct reload *r) {
   return !r->host->stopping && fiber_cond_wait(&r->progress, RETRY_MS / 10) != ERR_CANCELLED;
 }
 
+bool reload_scans_pending(const struct worker *w) {
+  const struct reload *r = w->host->fronts.reload;
+  return r && w->index == 0 && (!r->urls_compared || json_array_size(r->unscanned));
+}
+
 _waits_ void reload_await_scans(struct worker *w) {
   struct reload *r = w->host->fronts.reload;
-  if (!r || w->index != 0) return;
   const uint64_t deadline_ms = env_now_ms(fiber_env()) + SCANS_WAIT_MS;
-  while ((!r->urls_compared || json_array_size(r->unscanned)) &&
-         env_now_ms(fiber_env()) < deadline_ms) {
+  while (reload_scans_pending(w) && env_now_ms(fiber_env()) < deadline_ms) {
     r->retry_ms = 0;
     reload_follow(w);
     if (!request_wait(r)) return;

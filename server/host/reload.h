@@ -39,7 +39,9 @@ void reload_follow(struct worker *w);
  * names the encryption keys that may be lost (config/words.h), with `force` even if they are
  * needed. Only for worker 0. */
 _waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force);
-/* Waits briefly until the full scans for changed URLs of remotes are requested. */
+/* Returns whether a remote may have a new URL whose full scans are not yet requested. */
+bool reload_scans_pending(const struct worker *w);
+/* Waits briefly until they are. */
 _waits_ void reload_await_scans(struct worker *w);
 /* Returns the keeper of the encryption keys, which only worker 0 may use, or NULL. */
 struct key_keeper *reload_key_keeper(const struct host *h);

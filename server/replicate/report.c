@@ -124,6 +124,15 @@ bool report_next(const struct replicator *r, struct report_cursor *at, struct ta
   return true;
 }
 
+/* The scan will be dated by its request, so a waiting client's horizon must lie beyond that. */
+void report_expect_scan(const struct replicator *r, struct target_report *t) {
+  if (!t->of->settings || !t->to->enabled) return;
+  if (!t->error[0]) t->state = "comparing";
+  t->stuck = false;
+  t->through_ms = 0;
+  t->sure_horizon_ms = env_date_ms(r->s3->objects->env) + S3_DATES_APART_MS;
+}
+
 _waits_ int report_find(struct replicator *r, const char *bucket, const char *to,
                         struct target_report *ret) {
   const int err = watch_refresh(&r->watch);

@@ -33,6 +33,8 @@ struct report_cursor {
   unsigned target;
 };
 bool report_next(const struct replicator *r, struct report_cursor *at, struct target_report *ret);
+/* Corrects a report whose record may describe the store at the remote's former URL. */
+void report_expect_scan(const struct replicator *r, struct target_report *t);
 /* Refreshes the watch first. Returns ERR_NOT_FOUND unless the bucket is copied to that target. */
 _waits_ int report_find(struct replicator *r, const char *bucket, const char *to,
                         struct target_report *ret);

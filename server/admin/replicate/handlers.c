@@ -419,6 +419,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
     return admin_message(400, "the parameter recheck is true or false");
   if (!catalogs_hurry(r, req))
     return admin_message(400, "the parameter catalog_since is a time like asked_ms");
+  const bool scans_pending = reload_scans_pending(w); /* before the records are read */
   uint64_t asked_ms = env_date_ms(w->objects.env);
   int err = admin_param(req, "bucket", (uint8_t *)name, sizeof name, &len);
   if (err < 0 && err != ERR_NOT_FOUND) return admin_message(404, "no such bucket");
@@ -434,6 +435,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   struct report_cursor at = {0};
   for (struct target_report t; r && report_next(r, &at, &t);) {
     if (name[0] && strcmp(name, t.of->bucket.name) != 0) continue;
+    if (scans_pending) report_expect_scan(r, &t);
     json_array_append_new(targets, target_json(&t));
     asked_ms = MAX(asked_ms, t.horizon_ms);
   }
@@ -443,9 +445,10 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (err < 0) return admin_error(503, err);
   return admin_json(
       200,
-      json_pack("{s:I, s:I, s:O*, s:O*, s:O, s:O, s:o*}", "asked_ms", (json_int_t)asked_ms,
+      json_pack("{s:I, s:I, s:O*, s:O*, s:O, s:O, s:o*, s:b}", "asked_ms", (json_int_t)asked_ms,
                 "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
                 r ? r->watch.buckets.plans : NULL, "uncopied",
                 r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes, "targets",
-                targets, "rechecked", rechecks ? json_integer(MAX(rechecked, -1)) : NULL));
+                targets, "rechecked", rechecks ? json_integer(MAX(rechecked, -1)) : NULL,
+                "scans_pending", scans_pending));
 }

@@ -165,7 +165,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     json_array_foreach(targets, i, item) {
       horizon_ms = MAX(horizon_ms, number_of(item, "horizon_ms"));
     }
-    goal_ms = MAX(began_ms, MIN(goal_ms, horizon_ms));
+    goal_ms = flag_of(doc, "scans_pending") ? INT64_MAX : MAX(began_ms, MIN(goal_ms, horizon_ms));
     json_array_foreach(targets, i, item) standing_add(&s, item, began_ms, goal_ms);
     /* The catalog says where each bucket's backup is, so it is copied after the buckets. */
     if (!catalog_ms && !(s.behind && json_object_size(json_object_get(doc, "backups"))))

@@ -1,4 +1,4 @@
-"""failing_disk.py: a preloaded library that makes the syncs of one drive fail, or its writes or cached reads hang."""
+"""failing_disk.py: a preloaded library that makes the syncs of one drive fail or lag, or its writes or reads hang."""
 import os
 import subprocess
 
@@ -24,6 +24,7 @@ static int struck(int fd, const char *variable) {
   int name(int fd) {                                             \
     static int (*real)(int);                                     \
     if (!real) real = (int (*)(int))dlsym(RTLD_NEXT, #name);     \
+    if (struck(fd, "LAGGING_TRIGGER")) usleep(200000);           \
     if (!struck(fd, "FAILING_TRIGGER")) return real(fd);         \
     errno = EIO;                                                 \
     return -1;                                                   \

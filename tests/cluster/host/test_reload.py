@@ -13,6 +13,7 @@ import types
 import pytest
 
 from cluster import Cluster
+from failing_disk import build_preload
 from program import kofn
 from providers import Provider, SigningKey, Temporary, sts
 from reloading import hook, keys, reload, sso, write
@@ -88,17 +89,28 @@ def test_remotes(c):
 
 
 def test_restart_with_new_url():
+    """Slow drives and other buckets delay the request for the full scan by seconds."""
     with running("1 host") as c, running("1 host") as far, running("1 host") as other:
         c.make_bucket("copied")
         expect(c.put("copied", "k", b"1"), 200)
         reload(c.hosts, remotes=[remote("far", far)])
         kofn(c, "replicate", "add", "copied", "far/copied")
+        earlier = {f"before{n}": {"replication": [{"to": f"far/before{n}"}]} for n in range(12)}
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": earlier}))
         kofn(c, "replicate", "wait", "copied")
         kofn(other, "bucket", "create", "copied", "--versioning")
         c.stop()
         write(c.hosts[0], remotes=[remote("far", other)])
-        c.start()
-        kofn(c, "replicate", "wait", "copied")
+        lags = c.dir / "lags"
+        lags.touch()
+        c.hosts[0].start({"LD_PRELOAD": str(build_preload(c.dir)), "FAILING_DIRECTORY": str(c.dir),
+                          "LAGGING_TRIGGER": str(lags), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        c.wait_ready()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waited = pool.submit(kofn, c, "replicate", "wait", "copied")
+            assert not targets(c.hosts[0], "copied")[0]["complete"] or other.list_keys("copied")
+            lags.unlink()
+            waited.result()
         assert other.list_keys("copied") == ["k"]
 
 
