@@ -199,7 +199,8 @@ static bool has_versions(struct bucket *b, const char *key, const struct listing
   return listed >= written || !b->versioned || has_no_history();
 }
 
-/* Only as many keys may be later, or wrong, as the restore has admitted. */
+/* Only as many keys may be later, or wrong, as the restore has admitted. A key that it reports as
+ * not replicated may be either, since its retry can succeed during the cut. */
 static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
   const uint64_t time_ms = time_said(text("%s: it was behind", b->name).s) ?: point_ms;
   const unsigned ahead = count_said(b, "keys that kept changing may have a later state: at most");
@@ -219,7 +220,7 @@ static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
       wrong++;
     else if (!state_fits(b, w->key, &a, time_ms, time_ms))
       later++;
-    if (wrong > refused || (later > ahead && !has_no_history()))
+    if (wrong > refused || (later + wrong > ahead + refused && !has_no_history()))
       run_fail("%s/%s %s, and is not as it was at the reported time, %llu ms", b->name, w->key,
                a.status == 200 ? "exists" : "is missing",
                (unsigned long long)(time_ms - SIM_WALL_START_MS));
