@@ -31,6 +31,10 @@ enum catalog_section {
   CATALOG_SECTIONS
 };
 
+/* An optional member beside the sections, which maps the names of removed users to their canonical
+ * ids. Earlier releases skip it because of the "x-". */
+#define CATALOG_REMOVED "x-kofn-removed-users"
+
 /* What is wrong with one entry. */
 struct catalog_fault {
   const char *field; /* NULL: the entry as a whole */

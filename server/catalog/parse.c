@@ -273,7 +273,8 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
   char known[CATALOG_WORDS_BYTES] = "";
   size_t len = 0;
   for (const struct catalog_shape *f = record->of; f->name && len < sizeof known; f++)
-    len += (size_t)snprintf(known + len, sizeof known - len, "%s%s", len ? ", " : "", f->name);
+    if (strcmp(f->name, CATALOG_REMOVED) != 0)
+      len += (size_t)snprintf(known + len, sizeof known - len, "%s%s", len ? ", " : "", f->name);
   if (strchr(node_text(key), ':'))
     refuse(r, key, "a blank must follow the colon");
   else if (strstr(node_text(key), "\xc2\xa0"))
@@ -339,7 +340,7 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
                           const yaml_node_t *node) {
   _cleanup_(catalog_unrefp) json_t *members = members_of(r, node);
   json_t *table = made(r, node, json_object()), *member;
-  const bool is_section = r->depth == 1;
+  const bool is_section = r->depth == 1 && shape < catalog_shape.of + CATALOG_SECTIONS;
   const char *name;
   json_object_foreach(members, name, member) {
     char wants[CATALOG_WORDS_BYTES];

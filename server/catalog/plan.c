@@ -42,6 +42,22 @@ static void ids_give(struct planner *p) {
   }
 }
 
+static void removed_plan(struct planner *p) {
+  const json_t *known = json_object_get(p->c.ground->stored->catalog, CATALOG_REMOVED);
+  struct catalog_plan *plan = p->c.plan;
+  const char *name;
+  json_t *id;
+  json_object_foreach(json_object_get(p->c.wanted, CATALOG_REMOVED), name, id) {
+    if (!json_object_get(known, name) && !json_equal(id, json_object_get(plan->ids, name)))
+      put(p, plan->removed, NULL, json_pack("{s:s, s:O}", "name", name, "id", id));
+  }
+  const size_t count = json_array_size(plan->removed);
+  if (count)
+    put(p, plan->notes, NULL,
+        catalog_words("the file adds %zu name%s to the list of removed users", count,
+                      count == 1 ? "" : "s"));
+}
+
 /* ---- one entry ---- */
 
 static void keep(struct planner *p, json_t *to, const char *field) {
@@ -257,11 +273,12 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
   struct planner p = {{wanted, ground, prune, ret, S3_ROOT_NAME}};
   *ret = (struct catalog_plan){json_array(), catalog_new(), json_copy(ground->stored->ids),
                                json_array(), json_array(),  json_array(),
-                               true};
+                               true,         json_array()};
   if (!ret->changes || !ret->target || !ret->ids || !ret->notes || !ret->warnings || !ret->problems)
     return -ENOMEM;
   if (ground->config->server.anonymous) s3_canonical_id_of("anonymous", p.c.usual_owner);
   ids_give(&p);
+  removed_plan(&p);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
     p.c.section = (enum catalog_section)s;
     section_plan(&p);
@@ -280,8 +297,8 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
 }
 
 void catalog_plan_free(struct catalog_plan *plan) {
-  json_t *all[] = {plan->changes, plan->target,   plan->ids,
-                   plan->notes,   plan->warnings, plan->problems};
+  json_t *all[] = {plan->changes,  plan->target,   plan->ids,    plan->notes,
+                   plan->warnings, plan->problems, plan->removed};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *plan = (struct catalog_plan){0};
 }

@@ -28,6 +28,10 @@ static bool is_access_key(const char *text) {
   return access_key_valid(slice_str(text));
 }
 
+static bool is_removed_id(const char *text) {
+  return canonical_id_valid(text) || strcmp(text, UNKNOWN_ID) == 0;
+}
+
 static bool is_secret(const char *text) {
   return strlen(text) >= SECRET_BYTES_MIN && display_text_valid(text, CONFIG_SECRET_BYTES_MAX);
 }
@@ -197,7 +201,9 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
            {"policy", CATALOG_DOCUMENT, .usual = "readwrite", .valid = is_key_policy,
             .wants = "readwrite, readonly, up to 16 buckets such as "
                      "photos=readwrite,logs=readonly, or an IAM policy"})},
-  {"buckets", BUCKET_NAME, TABLE(CATALOG_RECORD, .of = bucket_fields, .keeps_empty = true)})};
+  {"buckets", BUCKET_NAME, TABLE(CATALOG_RECORD, .of = bucket_fields, .keeps_empty = true)},
+  {CATALOG_REMOVED, USER_NAME,
+   TABLE(CATALOG_TEXT, .valid = is_removed_id, .wants = "a canonical id or `" UNKNOWN_ID "`")})};
 /* clang-format on */
 
 const struct catalog_shape *catalog_entry_shape(enum catalog_section section) {

@@ -118,6 +118,18 @@ static int user_add(struct catalog_stored *s, const char *name, struct slice tex
   return entry_add(s, CATALOG_USERS, name, entry, err);
 }
 
+static int removed_add(struct catalog_stored *s, const char *name, struct slice text) {
+  char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
+  int err = 0;
+  if (!user_name_valid(name)) return 0;
+  if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
+  if (!json_object_get(s->catalog, CATALOG_REMOVED))
+    put(s->catalog, CATALOG_REMOVED, json_object(), &err);
+  put(json_object_get(s->catalog, CATALOG_REMOVED), name,
+      json_string(canonical_id_valid(id) ? id : UNKNOWN_ID), &err);
+  return err;
+}
+
 static int key_add(struct catalog_stored *s, const char *name, struct slice text) {
   struct key_record r;
   int err = 0;
@@ -173,11 +185,10 @@ int catalog_stored_add_document(struct catalog_stored *s, struct slice key, stru
   static const struct {
     const char *prefix, *section;
     int (*add)(struct catalog_stored *s, const char *name, struct slice text);
-  } kinds[] = {{POLICY_KEY_PREFIX, "policies", policy_add},
-               {GROUP_KEY_PREFIX, "groups", group_add},
-               {USER_KEY_PREFIX, "users", user_add},
-               {ACCESS_KEY_PREFIX, "keys", key_add},
-               {LIMITS_KEY_PREFIX, "quotas", limits_add}};
+  } kinds[] = {
+      {POLICY_KEY_PREFIX, "policies", policy_add}, {GROUP_KEY_PREFIX, "groups", group_add},
+      {USER_KEY_PREFIX, "users", user_add},        {REMOVED_PREFIX, CATALOG_REMOVED, removed_add},
+      {ACCESS_KEY_PREFIX, "keys", key_add},        {LIMITS_KEY_PREFIX, "quotas", limits_add}};
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
     const size_t skipped = strlen(kinds[i].prefix);
     char name[NAME_BYTES];
@@ -290,6 +301,16 @@ json_t *catalog_bucket_translate(const json_t *bucket, const json_t *by) {
   return copy;
 }
 
+/* A user that is back with its canonical id is not removed. */
+static void removed_join(struct catalog_stored *s) {
+  json_t *removed = json_object_get(s->catalog, CATALOG_REMOVED), *id;
+  const char *name;
+  json_object_foreach(s->ids, name, id) {
+    if (json_equal(id, json_object_get(removed, name))) json_object_del(removed, name);
+  }
+  if (json_object_size(removed) == 0) json_object_del(s->catalog, CATALOG_REMOVED);
+}
+
 int catalog_stored_finish(struct catalog_stored *s) {
   json_t *keys = catalog_entries(s->catalog, CATALOG_KEYS), *entry;
   json_t *buckets = catalog_entries(s->catalog, CATALOG_BUCKETS);
@@ -297,6 +318,7 @@ int catalog_stored_finish(struct catalog_stored *s) {
   void *next;
   int err = 0;
   _cleanup_(catalog_unrefp) json_t *names = users_join(s, &err);
+  removed_join(s);
   json_object_foreach(catalog_entries(s->catalog, CATALOG_GROUPS), name, entry) {
     links_join(s, entry, CATALOG_POLICIES, &err);
   }

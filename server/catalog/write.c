@@ -159,11 +159,16 @@ static int write_document(struct writer *w, const struct catalog_shape *shape, c
   return out->failed ? ERR_TOO_LARGE : w->failed ? -ENOMEM : 0;
 }
 
-/* Each section is emitted by itself, so that an empty line can stand between them. */
+/* Each section is emitted by itself, so that an empty line can stand between them. The buckets
+ * come last, so that a script can append one. */
 int catalog_write(const json_t *catalog, bool secrets, struct byte_writer *w) {
+  static const char *const order[] = {"policies",      "groups", "users",
+                                      CATALOG_REMOVED, "keys",   "buckets"};
   int err = 0;
-  for (const struct catalog_shape *s = catalog_shape.of; err == 0 && s->name; s++) {
-    if (s != catalog_shape.of) put_u8(w, '\n');
+  for (size_t i = 0; err == 0 && i < ARRAY_LEN(order); i++) {
+    const struct catalog_shape *s = catalog_field(&catalog_shape, order[i]);
+    if (!json_object_get(catalog, s->name)) continue;
+    if (i > 0) put_u8(w, '\n');
     err = write_document(&(struct writer){.secrets = secrets}, s, catalog, s->name, w);
   }
   return err;

@@ -30,6 +30,8 @@
 #define ACCESS_KEY_PREFIX "key/"
 #define GROUP_KEY_PREFIX "group/"
 #define POLICY_KEY_PREFIX "policy/"
+#define REMOVED_PREFIX "removed/" /* see directory/tombstones.c */
+#define UNKNOWN_ID "unknown"
 #define USERS_LINKS_MAX 32 /* policies of one user or group, and groups of one user */
 #define USERS_LINK_NAME_BYTES_MAX 128
 #define USERS_KEY_NAME_BYTES_MAX 128

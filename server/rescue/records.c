@@ -114,6 +114,7 @@ static int records_read(struct records *r, const struct config *keys) {
                {&users_set, POLICY_KEY_PREFIX, document_take},
                {&users_set, GROUP_KEY_PREFIX, document_take},
                {&users_set, USER_KEY_PREFIX, document_take},
+               {&users_set, REMOVED_PREFIX, document_take},
                {&users_set, ACCESS_KEY_PREFIX, document_take},
                {&quota_set, LIMITS_KEY_PREFIX, document_take},
                {&bucket_system_uuid, "", bucket_take}};

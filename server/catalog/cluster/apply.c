@@ -185,6 +185,23 @@ static _waits_ int account_change(const struct catalog_apply *a, const json_t *c
   return err;
 }
 
+/* The cluster's own tombstone of that name prevails. */
+static _waits_ int removed_write(const void *arg, size_t index) {
+  const struct catalog_apply *a = arg;
+  const json_t *user = json_array_get(a->plan->removed, index);
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(REMOVED_PREFIX, catalog_text(user, "name"), key);
+  const int err = await_doc_write(a->s3->objects, &users_set, slice_str(key),
+                                  slice_str(catalog_text(user, "id")), NULL);
+  return err == ERR_PRECONDITION ? 0 : err;
+}
+
+/* This follows the users, because a start does not create a user whose name has a tombstone. */
+static _waits_ int removed_apply(const struct catalog_apply *a) {
+  const size_t count = json_array_size(a->plan->removed);
+  return count ? stage_run((struct stage){removed_write, a, 0, count}, ACCOUNTS_AT_ONCE) : 0;
+}
+
 /* ---- buckets ---- */
 
 struct settings_wait {
@@ -488,6 +505,7 @@ _waits_ int catalog_apply(const struct catalog_apply *a) {
   INVARIANT(json_array_size(a->plan->problems) == 0);
   int err = root_keys_protect(a);
   if (err == 0) err = stages_apply(a, false);
+  if (err == 0) err = removed_apply(a);
   if (err == 0) err = quotas_apply(a);
   return err < 0 ? err : stages_apply(a, true);
 }

@@ -1,6 +1,6 @@
 /* apply.h: applies a plan to a running cluster.
  *
- *   policies -> groups -> users -> keys -> buckets -> quotas -> the deletions, in reverse
+ *   policies -> groups -> users -> keys -> buckets -> tombstones -> quotas -> deletions, in reverse
  *
  * The changes of one stage run concurrently, and a stage begins only when all before it have
  * succeeded. So no bucket gets an owner for which another host has generated a different id. */

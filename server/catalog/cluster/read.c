@@ -90,21 +90,36 @@ static _waits_ int buckets_read(struct reader *r) {
   return err;
 }
 
-static _waits_ int documents_read(struct reader *r, const struct id128 *set, const char *prefix) {
-  _cleanup_(iter_free) struct iter it = {r->o, NULL, set, slice_str(prefix), .page_items = PAGE};
+/* Reads the documents that `it` lists, through those with the prefix `last`. */
+static _waits_ int range_read(struct reader *r, struct iter *it, const char *last) {
+  bool past = false;
   int err = 0;
-  r->set = set;
-  while (err == 0 && iter_may_have_more(&it)) {
+  r->set = it->set;
+  while (err == 0 && !past && iter_may_have_more(it)) {
     size_t count = 0;
-    for (const struct object_list_item *item; count < PAGE && (item = iter_next_object(&it));) {
+    for (const struct object_list_item *item; count < PAGE && (item = iter_next_object(it));) {
+      past = memcmp(item->key.data, last, MIN(item->key.len, strlen(last))) > 0;
+      if (past) break;
       char *key = r->page[count++].key;
       if (item->key.len >= USERS_KEY_BYTES_MAX) return ERR_CORRUPT;
       memcpy(key, item->key.data, item->key.len);
       key[item->key.len] = 0;
     }
-    err = it.err < 0 ? it.err : fiber_for_each(count, READS_MAX, document_read, r);
+    err = it->err < 0 ? it->err : fiber_for_each(count, READS_MAX, document_read, r);
   }
   return err;
+}
+
+static _waits_ int documents_read(struct reader *r, const struct id128 *set, const char *prefix) {
+  _cleanup_(iter_free) struct iter it = {r->o, NULL, set, slice_str(prefix), .page_items = PAGE};
+  return range_read(r, &it, prefix);
+}
+
+/* The two prefixes are adjacent, so one listing serves both. */
+static _waits_ int policies_and_removed_read(struct reader *r) {
+  _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
+                                         .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
+  return range_read(r, &it, REMOVED_PREFIX);
 }
 
 _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
@@ -125,5 +140,5 @@ _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
   if (err == 0) err = documents_read(r, &users_set, ACCESS_KEY_PREFIX);
   if (err == 0) err = documents_read(r, &users_set, USER_KEY_PREFIX);
   if (err == 0) err = documents_read(r, &users_set, GROUP_KEY_PREFIX);
-  return err < 0 ? err : documents_read(r, &users_set, POLICY_KEY_PREFIX);
+  return err < 0 ? err : policies_and_removed_read(r);
 }

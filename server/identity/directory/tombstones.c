@@ -19,7 +19,6 @@
 #include "server/xml/read.h"
 #include "storage/await/iter.h"
 
-#define UNKNOWN_ID "unknown"
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
 #define REVOKED_PREFIX "revoked/"

@@ -5,8 +5,6 @@
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 
-#define REMOVED_PREFIX "removed/"
-
 struct bucket_info;
 
 _waits_ int tombstone_has_user(struct users *users, const char *name);

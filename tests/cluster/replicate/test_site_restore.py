@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import http.client
+import json
 import re
 import urllib.parse
 
@@ -11,7 +12,9 @@ import real_minio
 import sites
 from drill import Drill, catalog, contents, copied, current
 from odd_store import SSE, Bucket, OddStore, error, odd_store
+from policies import allow, policy
 from program import kofn
+from rescue_bed import Rescue
 from uploads import Upload
 from wire import expect
 
@@ -56,6 +59,37 @@ def test_partial_and_missing_copies(d):
     assert "bucket forgotten: it has no replica" in said and 'only the keys that begin with "left"' in said
     assert contents(new) == lost | {"forgotten": {}} and catalog(new) == settings
     d.restore(new, ends=1)
+
+
+def test_removed_users_are_remembered(d):
+    """Eve has a folder by a bucket policy, and the others by a group. Finn's name is in use again."""
+    c = site_with(d, "home", "open")
+    own = "arn:aws:s3:::%s/${aws:username}/*"
+    kofn(c, "catalog", "apply", "-", text=json.dumps({
+        "policies": {"home": policy(allow(Resource=own % "home"))}, "groups": {"staff": {"policies": ["home"]}},
+        "users": {"dora": {}, "eve": {"canonical_id": "e" * 64}, "finn": {}}}))
+    expect(c.request("PUT", "/open?policy", policy(allow(Principal="*", Resource=own % "open")).encode()), 204)
+    folders = {"dora": "home", "eve": "open", "finn": "home"}
+    for name, bucket in folders.items():
+        expect(c.put(bucket, f"{name}/t", "x"), 200)
+        kofn(c, "user", "rm", name)
+    kofn(c, "user", "add", "finn")
+    copied(c)
+    exported = catalog(c)
+    c.stop()
+    restored, applied = d.cluster(), d.cluster(connected=False)
+    d.restore(restored)
+    kofn(applied, "catalog", "apply", "-", text=re.sub(r"    replication:\n(    [- ].*\n)+", "", exported))
+    for name, bucket in folders.items():
+        expect(applied.put(bucket, f"{name}/t", "x"), 200)
+    for new in restored, applied:
+        kofn(new, "user", "add", "dora")
+        for name in "dora", "finn":
+            assert f"gives the new one home/{name}/*" in kofn(new, "group", "add", "staff", name)
+        assert "bucket open may open the files" in kofn(new, "user", "add", "eve", ends=1)
+        kofn(new, "user", "add", "eve", "--canonical-id", "e" * 64)
+        assert "eve: eee" not in catalog(new)
+    assert "eve: eee" in Rescue(c.hosts[0].drives, "--catalog-only").catalog
 
 
 def test_refusals(d):
