@@ -135,7 +135,7 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   /* A newer object may have arrived after the loss, so it counts only if the target may have
    * refused the oldest. */
   const bool excused = may_refuse && !json_equal(known, json_array_get(keys, 0));
-  const size_t count = excused || SITE_MUTANT(copies_not_audited) ? WITNESSES : 1;
+  const size_t count = excused ? WITNESSES : 1;
   for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(keys), count); n++) {
     key = json_array_get(keys, n);
     err = witness_check(s, target, key);

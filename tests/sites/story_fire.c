@@ -91,6 +91,8 @@ static _waits_ void fire_prepare(void) {
                      .s);
   for (size_t i = 0; i < ARRAY_LEN(buckets); i++) {
     bucket_make(&buckets[i]);
+    /* The sample asks for the oldest key, so only the rolling comparison finds a later loss. */
+    if (biased("audit")) SIM_CHECK(change_make(&buckets[i], "first", 9));
     SIM_CHECK(change_make(&buckets[i], "old", 9) && change_make(&buckets[i], "pack0", 9));
   }
   const struct text line = text("replicate add --all %s --force", site_names[far]);
