@@ -273,7 +273,7 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
   char known[CATALOG_WORDS_BYTES] = "";
   size_t len = 0;
   for (const struct catalog_shape *f = record->of; f->name && len < sizeof known; f++)
-    if (strcmp(f->name, CATALOG_REMOVED) != 0)
+    if (strncmp(f->name, "x-", 2) != 0)
       len += (size_t)snprintf(known + len, sizeof known - len, "%s%s", len ? ", " : "", f->name);
   if (strchr(node_text(key), ':'))
     refuse(r, key, "a blank must follow the colon");

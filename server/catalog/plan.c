@@ -11,10 +11,12 @@
 #include "config/base/hex.h"
 #include "config/config.h"
 #include "server/catalog/document.h"
+#include "server/catalog/retired.h"
 #include "server/catalog/rules.h"
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
+#include "server/identity/users_root.h"
 #include "server/s3/replication/rules.h"
 
 struct planner {
@@ -42,6 +44,39 @@ static void ids_give(struct planner *p) {
   }
 }
 
+static void tombstone_plan(struct planner *p, const char *prefix, const char *name,
+                           const char *text) {
+  put(p, p->c.plan->removed, NULL,
+      json_pack("{s:s, s:s, s:s}", "prefix", prefix, "name", name, "text", text));
+}
+
+/* A tombstone could lock a configured holder out. Stored ones are checked only at creation. */
+static void retired_plan(struct planner *p) {
+  const struct catalog_stored *stored = p->c.ground->stored;
+  const char *name;
+  json_t *entry;
+  size_t count = 0;
+  json_object_foreach(json_object_get(p->c.wanted, CATALOG_RETIRED), name, entry) {
+    if (catalog_name_is_configured(p->c.ground->config, name)) {
+      put(p, p->c.plan->notes, NULL,
+          catalog_words("the retired name %s is in the configuration, and its holder gets all that "
+                        "is granted to that name",
+                        name));
+      continue;
+    }
+    const bool is_new = !json_object_get(stored->retired, name);
+    const bool has_left =
+        json_object_get(entry, "access_key") && !json_object_get(stored->admissions, name);
+    _cleanup_free_ char *record = has_left ? json_dumps(entry, JSON_COMPACT) : NULL;
+    if (has_left) tombstone_plan(p, CONFIGURED_PREFIX, name, record);
+    if (is_new) tombstone_plan(p, RETIRED_PREFIX, name, catalog_text(entry, "id"));
+    count += is_new || has_left;
+  }
+  if (count)
+    put(p, p->c.plan->notes, NULL,
+        catalog_words("the file adds %zu retired name%s", count, count == 1 ? "" : "s"));
+}
+
 static void removed_plan(struct planner *p) {
   const json_t *known = json_object_get(p->c.ground->stored->catalog, CATALOG_REMOVED);
   struct catalog_plan *plan = p->c.plan;
@@ -49,7 +84,7 @@ static void removed_plan(struct planner *p) {
   json_t *id;
   json_object_foreach(json_object_get(p->c.wanted, CATALOG_REMOVED), name, id) {
     if (!json_object_get(known, name) && !json_equal(id, json_object_get(plan->ids, name)))
-      put(p, plan->removed, NULL, json_pack("{s:s, s:O}", "name", name, "id", id));
+      tombstone_plan(p, REMOVED_PREFIX, name, json_string_value(id));
   }
   const size_t count = json_array_size(plan->removed);
   if (count)
@@ -279,6 +314,7 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
   if (ground->config->server.anonymous) s3_canonical_id_of("anonymous", p.c.usual_owner);
   ids_give(&p);
   removed_plan(&p);
+  retired_plan(&p);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
     p.c.section = (enum catalog_section)s;
     section_plan(&p);

@@ -29,7 +29,7 @@ struct catalog_plan {
   json_t *warnings; /* sentences about the policies of the catalog, changed or not */
   json_t *problems; /* see catalog_problem_add; with any, nothing may be done */
   bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
-  json_t *removed;  /* the {"name", "id"} of each removed user that is new to the cluster */
+  json_t *removed;  /* the {"prefix", "name", "text"} of each tombstone that the cluster lacks */
 };
 
 /* Fills `ret`, which the caller frees also after -ENOMEM. */

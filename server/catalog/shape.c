@@ -28,6 +28,10 @@ static bool is_access_key(const char *text) {
   return access_key_valid(slice_str(text));
 }
 
+static bool is_user_or_key(const char *text) {
+  return user_name_valid(text) || is_access_key(text);
+}
+
 static bool is_removed_id(const char *text) {
   return canonical_id_valid(text) || strcmp(text, UNKNOWN_ID) == 0;
 }
@@ -65,6 +69,7 @@ static bool is_key_policy(const char *text) {
 #define RECORD(...) .kind = CATALOG_RECORD, .of = FIELDS(__VA_ARGS__)
 #define TABLE(...) .kind = CATALOG_TABLE, .of = (&(const struct catalog_shape){NULL, __VA_ARGS__})
 #define ENTRIES(...) TABLE(RECORD(__VA_ARGS__), .keeps_empty = true)
+#define REMOVED_ID .valid = is_removed_id, .wants = "a canonical id or `" UNKNOWN_ID "`"
 #define USER_NAME .valid = user_name_valid, .wants = "a name of 1 to 63 of A-Z a-z 0-9 . _ - @ +"
 #define POLICY_NAME \
   .valid = link_name_valid, .wants = "a name of 1 to 128 of A-Z a-z 0-9 . _ - @ + = :"
@@ -202,8 +207,11 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
             .wants = "readwrite, readonly, up to 16 buckets such as "
                      "photos=readwrite,logs=readonly, or an IAM policy"})},
   {"buckets", BUCKET_NAME, TABLE(CATALOG_RECORD, .of = bucket_fields, .keeps_empty = true)},
-  {CATALOG_REMOVED, USER_NAME,
-   TABLE(CATALOG_TEXT, .valid = is_removed_id, .wants = "a canonical id or `" UNKNOWN_ID "`")})};
+  {CATALOG_REMOVED, USER_NAME, TABLE(CATALOG_TEXT, REMOVED_ID)},
+  {CATALOG_RETIRED, .valid = is_user_or_key, .wants = "a user's name or an access key",
+   ENTRIES({"id", .required = true, REMOVED_ID},
+           {"access_key", .valid = is_access_key, .wants = "an access key"},
+           {"predecessor", REMOVED_ID})})};
 /* clang-format on */
 
 const struct catalog_shape *catalog_entry_shape(enum catalog_section section) {

@@ -10,10 +10,12 @@
 
 #include "config/base/err.h"
 #include "server/catalog/document.h"
+#include "server/catalog/retired.h"
 #include "server/catalog/settings.h"
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
+#include "server/identity/users_root.h"
 #include "storage/object/quota/limits.h"
 
 #define NAME_BYTES USERS_KEY_BYTES_MAX
@@ -41,8 +43,9 @@ static int damage_note(struct catalog_stored *s, const char *section, const char
 }
 
 int catalog_stored_open(struct catalog_stored *s) {
-  json_t **objects[] = {&s->ids,    &s->configured, &s->quotas,   &s->orphans,    &s->damaged,
-                        &s->moving, &s->filled,     &s->link_ids, &s->bucket_ids, &s->undecrypted};
+  json_t **objects[] = {&s->ids,        &s->configured,  &s->quotas,  &s->orphans,
+                        &s->damaged,    &s->moving,      &s->filled,  &s->link_ids,
+                        &s->bucket_ids, &s->undecrypted, &s->retired, &s->admissions};
   *s = (struct catalog_stored){0};
   bool whole = (s->catalog = catalog_new());
   for (size_t i = 0; i < ARRAY_LEN(objects); i++) whole = (*objects[i] = json_object()) && whole;
@@ -50,8 +53,9 @@ int catalog_stored_open(struct catalog_stored *s) {
 }
 
 void catalog_stored_close(struct catalog_stored *s) {
-  json_t *all[] = {s->catalog, s->ids,    s->configured, s->quotas,     s->orphans,    s->damaged,
-                   s->moving,  s->filled, s->link_ids,   s->bucket_ids, s->undecrypted};
+  json_t *all[] = {s->catalog,     s->ids,     s->configured, s->quotas,   s->orphans,
+                   s->damaged,     s->moving,  s->filled,     s->link_ids, s->bucket_ids,
+                   s->undecrypted, s->retired, s->admissions};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *s = (struct catalog_stored){0};
 }
@@ -185,10 +189,14 @@ int catalog_stored_add_document(struct catalog_stored *s, struct slice key, stru
   static const struct {
     const char *prefix, *section;
     int (*add)(struct catalog_stored *s, const char *name, struct slice text);
-  } kinds[] = {
-      {POLICY_KEY_PREFIX, "policies", policy_add}, {GROUP_KEY_PREFIX, "groups", group_add},
-      {USER_KEY_PREFIX, "users", user_add},        {REMOVED_PREFIX, CATALOG_REMOVED, removed_add},
-      {ACCESS_KEY_PREFIX, "keys", key_add},        {LIMITS_KEY_PREFIX, "quotas", limits_add}};
+  } kinds[] = {{POLICY_KEY_PREFIX, "policies", policy_add},
+               {GROUP_KEY_PREFIX, "groups", group_add},
+               {USER_KEY_PREFIX, "users", user_add},
+               {REMOVED_PREFIX, CATALOG_REMOVED, removed_add},
+               {ACCESS_KEY_PREFIX, "keys", key_add},
+               {LIMITS_KEY_PREFIX, "quotas", limits_add},
+               {RETIRED_PREFIX, CATALOG_RETIRED, catalog_retired_add},
+               {CONFIGURED_PREFIX, CATALOG_RETIRED, catalog_retired_add_admission}};
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
     const size_t skipped = strlen(kinds[i].prefix);
     char name[NAME_BYTES];
@@ -325,6 +333,8 @@ int catalog_stored_finish(struct catalog_stored *s) {
   json_object_foreach_safe(keys, next, name, entry) {
     const json_t *id = json_object_get(s->ids, catalog_text(entry, "user"));
     const bool his = json_equal(id, json_object_get(entry, "canonical_id"));
+    if (!his && err == 0)
+      err = catalog_retired_add(s, name, slice_str(catalog_text(entry, "canonical_id")));
     json_object_del(entry, "canonical_id");
     if (!his) put(s->orphans, name, json_true(), &err);
     if (!his) json_object_del(keys, name);
@@ -335,6 +345,8 @@ int catalog_stored_finish(struct catalog_stored *s) {
     if (quota) put(entry, "quota", json_incref(quota), &err);
     put(buckets, name, catalog_bucket_translate(entry, names), &err);
   }
+  json_auto_t *retired = catalog_retired_select(s);
+  if (json_object_size(retired)) put(s->catalog, CATALOG_RETIRED, json_incref(retired), &err);
   return err;
 }
 

@@ -21,6 +21,8 @@ struct catalog_stored {
   json_t *quotas;     /* by canonical id, also of users that are gone */
   json_t *orphans;    /* the set of the keys whose user is gone */
   json_t *damaged;    /* the set of paths, such as "users.alice", whose records cannot be read */
+  json_t *retired;    /* the last holder's id by retired name, or "" if it was not read */
+  json_t *admissions; /* the records configured/NAME; they may be missing if `retired` is empty */
   json_t *moving;     /* the other pool of each bucket that moves; the caller fills it */
   json_t *filled;     /* the set of buckets that hold objects; the caller fills it */
   const struct config *config; /* has the keys that decrypt secrets; the caller sets it */

@@ -18,6 +18,7 @@
 #include "storage/object/object.h"
 
 #define RETIRED_PREFIX "retired/"
+#define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 
 struct users;
 

@@ -12,6 +12,7 @@
 #include "config/base/err.h"
 #include "server/catalog/stored.h"
 #include "server/identity/principal.h"
+#include "server/identity/users_root.h"
 #include "server/keys/record.h"
 #include "storage/object/bucket/row.h"
 #include "storage/object/bucket/settings.h"
@@ -115,6 +116,8 @@ static int records_read(struct records *r, const struct config *keys) {
                {&users_set, GROUP_KEY_PREFIX, document_take},
                {&users_set, USER_KEY_PREFIX, document_take},
                {&users_set, REMOVED_PREFIX, document_take},
+               {&users_set, RETIRED_PREFIX, document_take},
+               {&users_set, CONFIGURED_PREFIX, document_take},
                {&users_set, ACCESS_KEY_PREFIX, document_take},
                {&quota_set, LIMITS_KEY_PREFIX, document_take},
                {&bucket_system_uuid, "", bucket_take}};

@@ -188,11 +188,11 @@ static _waits_ int account_change(const struct catalog_apply *a, const json_t *c
 /* The cluster's own tombstone of that name prevails. */
 static _waits_ int removed_write(const void *arg, size_t index) {
   const struct catalog_apply *a = arg;
-  const json_t *user = json_array_get(a->plan->removed, index);
+  const json_t *tombstone = json_array_get(a->plan->removed, index);
   char key[USERS_KEY_BYTES_MAX];
-  users_key(REMOVED_PREFIX, catalog_text(user, "name"), key);
+  users_key(catalog_text(tombstone, "prefix"), catalog_text(tombstone, "name"), key);
   const int err = await_doc_write(a->s3->objects, &users_set, slice_str(key),
-                                  slice_str(catalog_text(user, "id")), NULL);
+                                  slice_str(catalog_text(tombstone, "text")), NULL);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 

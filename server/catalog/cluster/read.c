@@ -2,8 +2,10 @@
 #include "server/catalog/cluster/read.h"
 
 #include "config/config.h"
+#include "server/catalog/retired.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
+#include "server/identity/users_root.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/await/iter.h"
 #include "storage/object/quota/limits.h"
@@ -90,6 +92,13 @@ static _waits_ int buckets_read(struct reader *r) {
   return err;
 }
 
+/* Most retired names do not matter, so they are only listed at first. */
+static int retired_note(struct reader *r, const struct object_list_item *item) {
+  if (!slice_starts_with(item->key, SLICE_LIT(RETIRED_PREFIX))) return 0;
+  const bool known = item->size == CONFIG_CANONICAL_ID_LEN;
+  return catalog_stored_add_document(r->into, item->key, slice_str(known ? "" : UNKNOWN_ID));
+}
+
 /* Reads the documents that `it` lists, through those with the prefix `last`. */
 static _waits_ int range_read(struct reader *r, struct iter *it, const char *last) {
   bool past = false;
@@ -100,6 +109,10 @@ static _waits_ int range_read(struct reader *r, struct iter *it, const char *las
     for (const struct object_list_item *item; count < PAGE && (item = iter_next_object(it));) {
       past = memcmp(item->key.data, last, MIN(item->key.len, strlen(last))) > 0;
       if (past) break;
+      if (retired_note(r, item) < 0) return -ENOMEM;
+      if (!it->prefix.len && !slice_starts_with(item->key, SLICE_LIT(POLICY_KEY_PREFIX)) &&
+          !slice_starts_with(item->key, SLICE_LIT(REMOVED_PREFIX)))
+        continue;
       char *key = r->page[count++].key;
       if (item->key.len >= USERS_KEY_BYTES_MAX) return ERR_CORRUPT;
       memcpy(key, item->key.data, item->key.len);
@@ -115,11 +128,24 @@ static _waits_ int documents_read(struct reader *r, const struct id128 *set, con
   return range_read(r, &it, prefix);
 }
 
-/* The two prefixes are adjacent, so one listing serves both. */
-static _waits_ int policies_and_removed_read(struct reader *r) {
+/* Few documents lie between the three prefixes, so one listing serves all. */
+static _waits_ int policies_and_tombstones_read(struct reader *r) {
   _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
                                          .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
-  return range_read(r, &it, REMOVED_PREFIX);
+  return range_read(r, &it, RETIRED_PREFIX);
+}
+
+static _waits_ int retired_read(struct reader *r) {
+  if (json_object_size(r->into->retired) == 0) return 0;
+  int err = documents_read(r, &users_set, CONFIGURED_PREFIX);
+  json_auto_t *names = catalog_retired_select(r->into);
+  for (void *at = json_object_iter(names); err == 0 && at;) {
+    size_t count = 0;
+    for (; count < PAGE && at; at = json_object_iter_next(names, at))
+      users_key(RETIRED_PREFIX, json_object_iter_key(at), r->page[count++].key);
+    err = fiber_for_each(count, READS_MAX, document_read, r);
+  }
+  return err;
 }
 
 _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
@@ -140,5 +166,6 @@ _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
   if (err == 0) err = documents_read(r, &users_set, ACCESS_KEY_PREFIX);
   if (err == 0) err = documents_read(r, &users_set, USER_KEY_PREFIX);
   if (err == 0) err = documents_read(r, &users_set, GROUP_KEY_PREFIX);
-  return err < 0 ? err : policies_and_removed_read(r);
+  if (err == 0) err = policies_and_tombstones_read(r);
+  return err < 0 ? err : retired_read(r);
 }

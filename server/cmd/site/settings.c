@@ -18,6 +18,8 @@
 void restore_accounts_want(struct restore *r) {
   const char *name;
   json_t *entry, *removed = json_object_get(r->catalog, CATALOG_REMOVED);
+  json_t *retired = json_object_get(r->catalog, CATALOG_RETIRED);
+  if (retired) json_object_set(r->wanted, CATALOG_RETIRED, retired);
   if (removed) json_object_set(r->wanted, CATALOG_REMOVED, removed);
   for (enum catalog_section s = 0; s < CATALOG_BUCKETS; s++)
     json_object_foreach(catalog_entries(r->catalog, s), name, entry) {

@@ -20,7 +20,6 @@
 #include "server/identity/directory/tombstones.h"
 #include "storage/await/iter.h"
 
-#define CONFIGURED_PREFIX "configured/"
 #define RETRY_MS 1000
 #define RETRY_MS_MAX 600000
 

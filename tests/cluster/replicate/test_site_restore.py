@@ -16,7 +16,8 @@ from policies import allow, policy
 from program import kofn
 from rescue_bed import Rescue
 from uploads import Upload
-from wire import expect
+from user_keys import basic
+from wire import eventually, expect
 
 KMS_KEY = f"{SSE}-aws-kms-key-id"
 TENANT = {SSE: "aws:kms", KMS_KEY: "tenant"}
@@ -90,6 +91,48 @@ def test_removed_users_are_remembered(d):
         kofn(new, "user", "add", "eve", "--canonical-id", "e" * 64)
         assert "eve: eee" not in catalog(new)
     assert "eve: eee" in Rescue(c.hosts[0].drives, "--catalog-only").catalog
+
+
+def test_retired_names_are_remembered(d):
+    """Gus and Hal leave the configuration, and root's key is replaced. The new cluster has a Hal of its own."""
+    def restart(c, pattern, replacement):
+        c.stop()
+        c.hosts[0].config.write_text(re.sub(pattern, replacement, c.hosts[0].config.read_text()))
+        c.start()
+
+    def status(c, access_key, secret_key):
+        return c.request("GET", "/", headers=basic(access_key, secret_key), auth=False).status
+
+    def key_add(c, name, **options):
+        return kofn(c, "catalog", "apply", "-", text=f"keys: {{{name}: {{user: ida}}}}", **options)
+
+    c = d.backed_up("k", users=("gus", "hal"))
+    former, gus = c.access_key, c.key_of("gus")[0]
+    assert [status(c, *c.key_of(name)) for name in c.users] == [200, 200]
+    kofn(c, "catalog", "apply", "-", text="{users: {ida: {}}, keys: {named: {user: root}, unnamed: {user: root}}}")
+    grant = allow(Principal={"AWS": ["named", former, "hal"]}, Resource="arn:aws:s3:::repo/*")
+    expect(c.request("PUT", "/repo?policy", policy(grant).encode()), 204)
+    kofn(c, "key", "rm", "unnamed")
+    assert "x-kofn" not in catalog(c)
+    kofn(c, "key", "rm", "named")
+    c.access_key = "SECONDROOTKEY"
+    restart(c, rf"{former}(.*\n)(  - .name: (gus|hal),.*\n)+", rf"{c.access_key}\1")
+    eventually("both have left", lambda: catalog(c).count("access_key:") == 2)
+    copied(c)
+    retired = re.search(r"x-kofn-retired-names:\n(.+\n)+", catalog(c))[0]
+    assert set(re.findall(r"(?m)^  (\w+):", retired)) == {"gus", "hal", "named", former}
+    c.stop()
+    assert retired in Rescue(c.hosts[0].drives, "--catalog-only").catalog
+    new = d.cluster(users=("hal",))
+    d.restore(new)
+    assert "the file adds" not in kofn(new, "catalog", "apply", "-", text=retired)
+    for name in "named", former:
+        assert "grants access to this name" in key_add(new, name, ends=1)
+    key_add(new, "unnamed")
+    restart(new, r"  - .name: root, access_key: \w+(.*\n)", r"\g<0>  - {name: gus, access_key: ANOTHERGUS\1")
+    assert (status(new, "ANOTHERGUS", new.secret_key), status(new, *new.key_of("hal"))) == (403, 200)
+    restart(new, "ANOTHERGUS", gus)
+    assert status(new, gus, new.secret_key) == 200
 
 
 def test_refusals(d):

@@ -1,0 +1,100 @@
+/* retired.c: see retired.h. */
+#include "server/catalog/retired.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/alloc.h"
+#include "config/config.h"
+#include "server/identity/policy/policy_grantee.h"
+#include "server/identity/users_record.h"
+
+bool catalog_name_is_configured(const struct config *config, const char *name) {
+  for (unsigned i = 0; config && i < config->user_count; i++) {
+    const struct config_user *u = &config->users[i];
+    if (strcmp(u->name, name) == 0 || strcmp(u->access_key, name) == 0) return true;
+    for (unsigned k = 0; k < u->key_count; k++)
+      if (strcmp(u->keys[k].access_key, name) == 0) return true;
+  }
+  return false;
+}
+
+int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text) {
+  char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
+  if (!user_name_valid(name) && !access_key_valid(slice_str(name))) return 0;
+  if (catalog_name_is_configured(s->config, name)) return 0;
+  if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
+  json_t *holder = json_string(!text.len || canonical_id_valid(id) ? id : UNKNOWN_ID);
+  return json_object_set_new(s->retired, name, holder) < 0 ? -ENOMEM : 0;
+}
+
+int catalog_retired_add_admission(struct catalog_stored *s, const char *name, struct slice text) {
+  json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
+  if (!canonical_id_valid(catalog_text(record, "id")) ||
+      !access_key_valid(slice_str(catalog_text(record, "access_key"))))
+    return 0;
+  if (!catalog_text(record, "predecessor")[0]) json_object_del(record, "predecessor");
+  return json_object_set(s->admissions, name, record) < 0 ? -ENOMEM : 0;
+}
+
+/* A condition can ignore the case of a name. */
+static const char *folded(const char *name, char out[USERS_KEY_BYTES_MAX]) {
+  snprintf(out, USERS_KEY_BYTES_MAX, "%s", name);
+  for (char *c = out; *c; c++) *c = (char)tolower((unsigned char)*c);
+  return out;
+}
+
+static void grantees_add(json_t *set, const json_t *bucket) {
+  const json_t *document = json_object_get(bucket, "policy"), *item;
+  char name[USERS_KEY_BYTES_MAX];
+  size_t i;
+  json_array_foreach(json_object_get(bucket, "replication"), i, item) {
+    json_object_set(set, folded(catalog_text(item, "author"), name), json_true());
+  }
+  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return;
+  _cleanup_free_ char *dumped = json_dumps(document, JSON_COMPACT);
+  const char *text = dumped ? dumped : catalog_text(bucket, "policy"), *why;
+  struct policy *policy = NULL;
+  if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return;
+  json_auto_t *names = alloc_checked(policy_grantees(policy));
+  policy_free(policy);
+  json_array_foreach(names, i, item) {
+    json_object_set(set, folded(json_string_value(item), name), json_true());
+  }
+}
+
+static bool has_folders(const struct catalog_stored *s, enum catalog_section section) {
+  _cleanup_free_ char *text = json_dumps(catalog_entries(s->catalog, section), JSON_COMPACT);
+  return !text || strcasestr(text, "${aws:user") || strcasestr(text, "${ldap:username");
+}
+
+json_t *catalog_retired_select(const struct catalog_stored *s) {
+  json_t *table = alloc_checked(json_object()), *value;
+  if (json_object_size(s->retired) == 0) return table;
+  json_auto_t *granted = alloc_checked(json_object());
+  const bool folders = has_folders(s, CATALOG_POLICIES) || has_folders(s, CATALOG_BUCKETS);
+  char lower[USERS_KEY_BYTES_MAX];
+  const char *name;
+  json_object_foreach(catalog_entries(s->catalog, CATALOG_BUCKETS), name, value) {
+    grantees_add(granted, value);
+  }
+  json_object_foreach(s->retired, name, value) {
+    const char *id = json_string_value(value);
+    if (json_object_get(s->ids, name) || catalog_entry(s->catalog, CATALOG_KEYS, name)) continue;
+    /* An unknown holder may have been a user, with a folder. */
+    if (json_object_get(granted, folded(name, lower)) || (folders && strcmp(id, UNKNOWN_ID) == 0))
+      json_object_set_new(table, name, json_pack("{s:s}", "id", id[0] ? id : UNKNOWN_ID));
+  }
+  json_object_foreach(s->admissions, name, value) {
+    const json_t *user = catalog_entry(s->catalog, CATALOG_USERS, name);
+    if (json_object_get(value, "host")) {
+      json_object_del(table, name);
+      json_object_del(table, catalog_text(value, "access_key"));
+    } else if (json_object_get(s->retired, name) &&
+               strcmp(catalog_text(user, "canonical_id"), catalog_text(value, "id")) != 0) {
+      json_object_set(table, name, value);
+    }
+  }
+  return table;
+}

@@ -1,0 +1,21 @@
+/* retired.h: the names that a catalog reserves besides those of removed users.
+ *
+ * They come from retired/NAME and configured/NAME (identity/directory/). Every removed access key
+ * has a tombstone, so a catalog lists only the names that could give a new holder something. */
+#ifndef KOFN_SERVER_CATALOG_RETIRED_H
+#define KOFN_SERVER_CATALOG_RETIRED_H
+
+#include "server/catalog/stored.h"
+
+/* Returns whether a user or an access key of the configuration has this name. */
+bool catalog_name_is_configured(const struct config *config, const char *name);
+
+/* These take the text of retired/NAME, which is empty if it is not read, and of configured/NAME. */
+_must_check_ int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text);
+_must_check_ int catalog_retired_add_admission(struct catalog_stored *s, const char *name,
+                                               struct slice text);
+
+/* Returns a new table for CATALOG_RETIRED from what has been added. */
+json_t *catalog_retired_select(const struct catalog_stored *s);
+
+#endif
