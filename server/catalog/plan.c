@@ -77,6 +77,15 @@ static void retired_plan(struct planner *p) {
         catalog_words("the file adds %zu retired name%s", count, count == 1 ? "" : "s"));
 }
 
+static void revoked_plan(struct planner *p) {
+  const char *name;
+  json_t *kind;
+  json_object_foreach(json_object_get(p->c.wanted, CATALOG_REVOKED), name, kind) {
+    const bool is_term = strcmp(json_string_value(kind), "term") == 0;
+    tombstone_plan(p, is_term ? TERM_PREFIX : REVOKED_PREFIX, name, "{}");
+  }
+}
+
 static void removed_plan(struct planner *p) {
   const json_t *known = json_object_get(p->c.ground->stored->catalog, CATALOG_REMOVED);
   struct catalog_plan *plan = p->c.plan;
@@ -315,6 +324,7 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
   ids_give(&p);
   removed_plan(&p);
   retired_plan(&p);
+  revoked_plan(&p);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
     p.c.section = (enum catalog_section)s;
     section_plan(&p);

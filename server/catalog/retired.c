@@ -9,6 +9,39 @@
 #include "config/config.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "server/identity/users_record.h"
+#include "server/identity/users_root.h"
+
+#define TAG_LEN 6
+/* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
+#define REVOKED_MAX 20000
+
+bool catalog_revoked_name_valid(const char *name) {
+  const char *slash = strchr(name, '/');
+  return slash && access_key_valid(slice_of(name, (size_t)(slash - name))) &&
+         strspn(slash + 1, "0123456789abcdef") == TAG_LEN && !slash[1 + TAG_LEN];
+}
+
+int catalog_revoked_add(json_t *catalog, struct slice key) {
+  const bool is_term = slice_starts_with(key, SLICE_LIT(TERM_PREFIX));
+  if (!is_term && !slice_starts_with(key, SLICE_LIT(REVOKED_PREFIX))) return 0;
+  _cleanup_free_ char *text = xmemdup(key.data, key.len);
+  const char *name = text + strlen(is_term ? TERM_PREFIX : REVOKED_PREFIX);
+  json_t *table = json_object_get(catalog, CATALOG_REVOKED);
+  if (!catalog_revoked_name_valid(name) || json_object_size(table) == REVOKED_MAX) return 0;
+  if (!table && json_object_set_new(catalog, CATALOG_REVOKED, table = json_object()) < 0)
+    return -ENOMEM;
+  json_t *kind = json_string(is_term ? "term" : "secret");
+  return json_object_set_new(table, name, kind) < 0 ? -ENOMEM : 0;
+}
+
+/* The empty secret stands for all. */
+bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret) {
+  const json_t *table = json_object_get(catalog, CATALOG_REVOKED);
+  char one[PAIR_NAME_BYTES], all[PAIR_NAME_BYTES];
+  tombstone_pair_name(access_key, secret, one);
+  tombstone_pair_name(access_key, "", all);
+  return json_object_get(table, one) || json_object_get(table, all);
+}
 
 bool catalog_name_is_configured(const struct config *config, const char *name) {
   for (unsigned i = 0; config && i < config->user_count; i++) {

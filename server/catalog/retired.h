@@ -7,6 +7,15 @@
 
 #include "server/catalog/stored.h"
 
+/* A member that only a backup has. It maps the ACCESS_KEY/TAG of each tombstone under revoked/ to
+ * "secret", and of each under term/ to "term". */
+#define CATALOG_REVOKED "x-kofn-revoked-keys"
+
+bool catalog_revoked_name_valid(const char *name);
+/* Takes the key of any document, and ignores all but those tombstones. */
+_must_check_ int catalog_revoked_add(json_t *catalog, struct slice key);
+bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret);
+
 /* Returns whether a user or an access key of the configuration has this name. */
 bool catalog_name_is_configured(const struct config *config, const char *name);
 

@@ -7,6 +7,7 @@
 
 #include "config/schema.h"
 #include "config/util/format.h"
+#include "server/catalog/retired.h"
 #include "server/identity/users_record.h"
 #include "server/s3/replication/rules.h"
 #include "server/s3/request/params.h"
@@ -34,6 +35,10 @@ static bool is_user_or_key(const char *text) {
 
 static bool is_removed_id(const char *text) {
   return canonical_id_valid(text) || strcmp(text, UNKNOWN_ID) == 0;
+}
+
+static bool is_revoked_kind(const char *text) {
+  return strcmp(text, "secret") == 0 || strcmp(text, "term") == 0;
 }
 
 static bool is_secret(const char *text) {
@@ -208,6 +213,8 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
                      "photos=readwrite,logs=readonly, or an IAM policy"})},
   {"buckets", BUCKET_NAME, TABLE(CATALOG_RECORD, .of = bucket_fields, .keeps_empty = true)},
   {CATALOG_REMOVED, USER_NAME, TABLE(CATALOG_TEXT, REMOVED_ID)},
+  {CATALOG_REVOKED, .valid = catalog_revoked_name_valid, .wants = "ACCESS_KEY/TAG",
+   TABLE(CATALOG_TEXT, .valid = is_revoked_kind, .wants = "`secret` or `term`")},
   {CATALOG_RETIRED, .valid = is_user_or_key, .wants = "a user's name or an access key",
    ENTRIES({"id", .required = true, REMOVED_ID},
            {"access_key", .valid = is_access_key, .wants = "an access key"},

@@ -8,6 +8,7 @@
 #include <yaml.h>
 
 #include "config/base/err.h"
+#include "server/catalog/retired.h"
 
 #define FLOW_BYTES_MAX 72 /* A list of texts stands in one line if it is no longer. */
 
@@ -162,8 +163,8 @@ static int write_document(struct writer *w, const struct catalog_shape *shape, c
 /* Each section is emitted by itself, so that an empty line can stand between them. The buckets
  * come last, so that a script can append one. */
 int catalog_write(const json_t *catalog, bool secrets, struct byte_writer *w) {
-  static const char *const order[] = {"policies",      "groups", "users",  CATALOG_REMOVED,
-                                      CATALOG_RETIRED, "keys",   "buckets"};
+  static const char *const order[] = {"policies",      "groups",        "users", CATALOG_REMOVED,
+                                      CATALOG_RETIRED, CATALOG_REVOKED, "keys",  "buckets"};
   int err = 0;
   for (size_t i = 0; err == 0 && i < ARRAY_LEN(order); i++) {
     const struct catalog_shape *s = catalog_field(&catalog_shape, order[i]);

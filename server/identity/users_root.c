@@ -165,3 +165,10 @@ _waits_ int root_keys_reserve(struct users *users) {
       err = key_reserve(users, access_key);
   return err;
 }
+
+/* The tag tells one key's secrets apart, but is too short to recover a secret from. */
+void tombstone_pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]) {
+  uint8_t mac[SHA256_LEN];
+  hmac_sha256(slice_str(secret), slice_str(access_key), mac);
+  snprintf(out, PAIR_NAME_BYTES, "%s/%02x%02x%02x", access_key, mac[0], mac[1], mac[2]);
+}

@@ -19,6 +19,12 @@
 
 #define RETIRED_PREFIX "retired/"
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
+#define REVOKED_PREFIX "revoked/"
+#define TERM_PREFIX "term/"
+#define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
+
+/* Writes the ACCESS_KEY/TAG that follows the last two prefixes (directory/tombstones.c). */
+void tombstone_pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]);
 
 struct users;
 

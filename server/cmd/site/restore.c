@@ -425,6 +425,7 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = catalog_choose(r, names);
   if (status == CMD_OK) status = restore_owner_check(r);
   if (status == CMD_OK) status = work_choose(r, names);
+  if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");

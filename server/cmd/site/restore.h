@@ -80,6 +80,8 @@ _must_check_ int restore_sources_add(struct restore *r, const char *bucket, cons
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
 void restore_bucket_want(struct restore *r, const char *bucket);
+/* Refuses a cluster that has a user or an access key which r->wanted lists as removed. */
+_must_check_ int restore_revived_check(struct restore *r);
 /* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
 void restore_unclaimed_rules_drop(struct restore *r);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */

@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "server/catalog/document.h"
+#include "server/catalog/retired.h"
 #include "server/catalog/write.h"
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/site/restore.h"
@@ -19,6 +20,8 @@ void restore_accounts_want(struct restore *r) {
   const char *name;
   json_t *entry, *removed = json_object_get(r->catalog, CATALOG_REMOVED);
   json_t *retired = json_object_get(r->catalog, CATALOG_RETIRED);
+  json_t *revoked = json_object_get(r->catalog, CATALOG_REVOKED);
+  if (revoked) json_object_set(r->wanted, CATALOG_REVOKED, revoked);
   if (retired) json_object_set(r->wanted, CATALOG_RETIRED, retired);
   if (removed) json_object_set(r->wanted, CATALOG_REMOVED, removed);
   for (enum catalog_section s = 0; s < CATALOG_BUCKETS; s++)
@@ -26,6 +29,32 @@ void restore_accounts_want(struct restore *r) {
       if (s != CATALOG_KEYS || !import_key_is_temporary(entry))
         json_object_set_new(catalog_entries(r->wanted, s), name, json_deep_copy(entry));
     }
+}
+
+/* An entry that the backup also has is overwritten. Only a stored user has an id here. */
+int restore_revived_check(struct restore *r) {
+  const json_t *removed = json_object_get(r->wanted, CATALOG_REMOVED);
+  const char *name;
+  json_t *entry;
+  bool found = false;
+  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, entry) {
+    if (catalog_entry(r->wanted, CATALOG_KEYS, name) ||
+        !catalog_revoked_has(r->wanted, name, text_of(entry, "secret_key")))
+      continue;
+    printf("access key %s: it was revoked; run `kofn key rm %s`\n", name, name);
+    found = true;
+  }
+  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_USERS), name, entry) {
+    if (catalog_entry(r->wanted, CATALOG_USERS, name) || !json_object_get(removed, name) ||
+        !json_object_get(entry, "canonical_id"))
+      continue;
+    printf("user %s: it was removed; run `kofn user rm %s`\n", name, name);
+    found = true;
+  }
+  if (!found) return CMD_OK;
+  return REFUSE(r,
+                "this cluster has accounts that were removed before the backup; remove them as "
+                "shown above, or restore to empty drives before you set server.catalog_file");
 }
 
 static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *entry) {
@@ -187,7 +216,8 @@ int restore_secrets_replace(struct restore *r) {
     const char *secret = text_of(catalog_entry(r->run.cluster, CATALOG_KEYS, name), "secret_key");
     struct key_record generated;
     key_record_random(fiber_env(), &generated);
-    if (!secret[0] || strcmp(secret, text_of(key, "secret_key")) == 0)
+    if (!secret[0] || strcmp(secret, text_of(key, "secret_key")) == 0 ||
+        catalog_revoked_has(r->catalog, name, secret))
       secret = generated.secret_key;
     json_object_set_new(key, "secret_key", alloc_checked(json_string(secret)));
     explicit_bzero(generated.secret_key, sizeof generated.secret_key);

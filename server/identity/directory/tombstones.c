@@ -9,7 +9,6 @@
  * then fails, the tombstone has no effect, because it is read only to bring something back. */
 #include "server/identity/directory/tombstones.h"
 
-#include "codec/sum/digest.h"
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
@@ -21,9 +20,6 @@
 
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
-#define REVOKED_PREFIX "revoked/"
-#define TERM_PREFIX "term/"
-#define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
 _Static_assert(sizeof REVOKED_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
 
 bool tombstones_are_kept(const struct txn *t) {
@@ -40,24 +36,17 @@ static _waits_ int tombstone_exists(struct users *users, const char *prefix, con
 
 /* ---- access keys ---- */
 
-/* The tag tells one key's secrets apart, but is too short to recover a secret from. */
-static void pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]) {
-  uint8_t mac[SHA256_LEN];
-  hmac_sha256(slice_str(secret), slice_str(access_key), mac);
-  snprintf(out, PAIR_NAME_BYTES, "%s/%02x%02x%02x", access_key, mac[0], mac[1], mac[2]);
-}
-
 static _waits_ bool pair_write(struct txn *t, const char *prefix, const char *value) {
   char name[PAIR_NAME_BYTES];
   if (!tombstones_are_kept(t) || t->r.at_start) return true;
-  pair_name(t->r.name, value, name);
+  tombstone_pair_name(t->r.name, value, name);
   return txn_write_ahead(t, prefix, name, SLICE_LIT("{}"));
 }
 
 static _waits_ int pair_exists(struct users *users, const char *prefix, const char *access_key,
                                const char *value) {
   char name[PAIR_NAME_BYTES];
-  pair_name(access_key, value, name);
+  tombstone_pair_name(access_key, value, name);
   return tombstone_exists(users, prefix, name);
 }
 

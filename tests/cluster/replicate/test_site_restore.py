@@ -135,6 +135,49 @@ def test_retired_names_are_remembered(d):
     assert status(new, gus, new.secret_key) == 200
 
 
+def test_a_catalog_file_revives_nothing(d):
+    """One new cluster gets the file after its restore, and the other before."""
+    def applied(c):
+        eventually("the file is applied", lambda: "marker" in catalog(c))
+
+    def working(c):
+        return [name for name in keys
+                if c.request("GET", "/", headers=basic(name, "from-the-file"), auth=False).status == 200]
+
+    file = d.work / "catalog.yaml"
+    keys = {name: {"user": "root", "secret_key": "from-the-file"} for name in ("gone", "rotated", "limited", "hers")}
+    keys["hers"]["user"] = "ida"
+    declared = {"users": {"ida": {}}, "keys": keys}
+    c = site_with(d, "one")
+    kofn(c, "catalog", "apply", "-", text=json.dumps(declared))
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"keys": {
+        "rotated": keys["rotated"] | {"secret_key": "another-secret"},
+        "limited": keys["limited"] | {"policy": "readonly"}}}))
+    kofn(c, "key", "rm", "gone")
+    kofn(c, "user", "rm", "ida")
+    copied(c)
+    assert "x-kofn-revoked" not in catalog(c)
+    c.stop()
+
+    file.write_text("{}")
+    new = d.cluster(server=f"catalog_file: {file}")
+    d.restore(new, "--trial")
+    new.stop()
+    file.write_text(json.dumps(declared | {"buckets": {"marker": {}}}))
+    applied(new.start())
+    assert working(new) == ["limited"] and "policy: readonly" in catalog(new)
+    new.stop()
+
+    new = d.cluster(server=f"catalog_file: {file}")
+    applied(new)
+    said = d.restore(new, ends=2)
+    assert "`kofn key rm gone`" in said and "`kofn user rm ida`" in said
+    kofn(new, "key", "rm", "gone")
+    kofn(new, "user", "rm", "ida")
+    d.restore(new, "--new-secrets", d.work / "secrets")
+    assert working(new) == []
+
+
 def test_refusals(d):
     c, new = site_with(d, "one"), d.cluster()
     before = catalog(new)
