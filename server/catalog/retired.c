@@ -12,8 +12,6 @@
 #include "server/identity/users_root.h"
 
 #define TAG_LEN 6
-/* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
-#define REVOKED_MAX 20000
 
 bool catalog_revoked_name_valid(const char *name) {
   const char *slash = strchr(name, '/');
@@ -27,7 +25,7 @@ int catalog_revoked_add(json_t *catalog, struct slice key) {
   _cleanup_free_ char *text = xmemdup(key.data, key.len);
   const char *name = text + strlen(is_term ? TERM_PREFIX : REVOKED_PREFIX);
   json_t *table = json_object_get(catalog, CATALOG_REVOKED);
-  if (!catalog_revoked_name_valid(name) || json_object_size(table) == REVOKED_MAX) return 0;
+  if (!catalog_revoked_name_valid(name) || json_object_size(table) == CATALOG_REVOKED_MAX) return 0;
   if (!table && json_object_set_new(catalog, CATALOG_REVOKED, table = json_object()) < 0)
     return -ENOMEM;
   json_t *kind = json_string(is_term ? "term" : "secret");

@@ -10,6 +10,8 @@
 /* A member that only a backup has. It maps the ACCESS_KEY/TAG of each tombstone under revoked/ to
  * "secret", and of each under term/ to "term". */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
+/* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
+#define CATALOG_REVOKED_MAX 20000
 
 bool catalog_revoked_name_valid(const char *name);
 /* Takes the key of any document, and ignores all but those tombstones. */

@@ -51,6 +51,11 @@ int restore_revived_check(struct restore *r) {
     printf("user %s: it was removed; run `kofn user rm %s`\n", name, name);
     found = true;
   }
+  if (json_object_size(json_object_get(r->wanted, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
+    printf(
+        "warning: the backup has only %d of the revocations; take revoked access keys out of "
+        "server.catalog_file\n",
+        CATALOG_REVOKED_MAX);
   if (!found) return CMD_OK;
   return REFUSE(r,
                 "this cluster has accounts that were removed before the backup; remove them as "
