@@ -181,6 +181,11 @@ void bucket_list(struct object_layer *o, struct slice from, struct slice prefix,
   t->limit = limit;
 }
 
+void bucket_list_any(struct object_layer *o, struct slice from, unsigned limit, bucket_list_cb cb,
+                     void *arg) {
+  bucket_list(o, from, (struct slice){0}, limit, cb, arg);
+}
+
 void bucket_set_versioning(struct object_layer *o, struct slice name,
                            enum bucket_versioning versioning, const struct id128 *settings,
                            bucket_cb cb, void *arg) {
