@@ -58,6 +58,8 @@ static void retired_plan(struct planner *p) {
   size_t count = 0;
   json_object_foreach(json_object_get(p->c.wanted, CATALOG_RETIRED), name, entry) {
     if (catalog_name_is_configured(p->c.ground->config, name)) {
+      if (catalog_name_is_configured(p->c.ground->config, catalog_text(entry, "access_key")))
+        continue; /* It is the same user. */
       put(p, p->c.plan->notes, NULL,
           catalog_words("the retired name %s is in the configuration, and its holder gets all that "
                         "is granted to that name",

@@ -54,7 +54,7 @@ bool catalog_name_is_configured(const struct config *config, const char *name) {
 int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text) {
   char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
   if (!user_name_valid(name) && !access_key_valid(slice_str(name))) return 0;
-  if (catalog_name_is_configured(s->config, name)) return 0;
+  if (!s->for_backup && catalog_name_is_configured(s->config, name)) return 0;
   if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
   json_t *holder = json_string(!text.len || canonical_id_valid(id) ? id : UNKNOWN_ID);
   return json_object_set_new(s->retired, name, holder) < 0 ? -ENOMEM : 0;
@@ -66,6 +66,7 @@ int catalog_retired_add_admission(struct catalog_stored *s, const char *name, st
       !access_key_valid(slice_str(catalog_text(record, "access_key"))))
     return 0;
   if (!catalog_text(record, "predecessor")[0]) json_object_del(record, "predecessor");
+  if (s->for_backup) json_object_del(record, "host");
   return json_object_set(s->admissions, name, record) < 0 ? -ENOMEM : 0;
 }
 

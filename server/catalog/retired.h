@@ -1,7 +1,8 @@
 /* retired.h: the names that a catalog reserves besides those of removed users.
  *
  * They come from retired/NAME and configured/NAME (identity/directory/). Every removed access key
- * has a tombstone, so a catalog lists only the names that could give a new holder something. */
+ * has a tombstone, so a catalog lists only the names that could give a new holder something.
+ * A backup also lists configured names, because the restored site's configuration may lack them. */
 #ifndef KOFN_SERVER_CATALOG_RETIRED_H
 #define KOFN_SERVER_CATALOG_RETIRED_H
 

@@ -26,6 +26,7 @@ struct catalog_stored {
   json_t *moving;     /* the other pool of each bucket that moves; the caller fills it */
   json_t *filled;     /* the set of buckets that hold objects; the caller fills it */
   const struct config *config; /* has the keys that decrypt secrets; the caller sets it */
+  bool for_backup;             /* Configured names count as retired; the caller sets it. */
 
   /* The rest is private to stored.c. */
   json_t *link_ids, *bucket_ids, *undecrypted;

@@ -17,7 +17,6 @@
 struct reader {
   struct object_layer *o;
   const json_t *kept;
-  bool for_backup;
   struct catalog_stored *into;
   const struct id128 *set; /* of the keys in the page */
   union {
@@ -61,7 +60,7 @@ static _waits_ int bucket_read(void *arg, size_t i) {
   if (err < 0) return err == ERR_NO_SUCH_BUCKET || err == ERR_BUCKET_DELETING ? 0 : err;
   const struct map_pool *pools = r->o->map->pools;
   err = catalog_stored_add_bucket(r->into, b, pools[b->pool].name, settings.text);
-  if (err == 0 && r->for_backup)
+  if (err == 0 && r->into->for_backup)
     err = slashes_note(catalog_entry(r->into->catalog, CATALOG_BUCKETS, b->name), b->dialect,
                        settings.text);
   if (err == 0 && b->move.phase != MOVE_NONE)
@@ -133,7 +132,7 @@ static _waits_ int documents_read(struct reader *r, const struct id128 *set, con
 static _waits_ int policies_and_tombstones_read(struct reader *r) {
   _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
                                          .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
-  return range_read(r, &it, r->for_backup ? TERM_PREFIX : RETIRED_PREFIX);
+  return range_read(r, &it, r->into->for_backup ? TERM_PREFIX : RETIRED_PREFIX);
 }
 
 static _waits_ int retired_read(struct reader *r) {
@@ -154,10 +153,10 @@ _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
   _cleanup_free_ struct reader *r = xcalloc(1, sizeof *r);
   r->o = s3->objects;
   r->kept = kept;
-  r->for_backup = for_backup;
   r->into = into;
   int err = catalog_stored_open(into);
   into->config = s3->config;
+  into->for_backup = for_backup;
   for (unsigned i = 0; err == 0 && i < s3->config->user_count; i++) {
     const struct principal *user = users_configured(s3->users, s3->config->users[i].name);
     err = catalog_stored_add_configured(into, user->name, user->canonical_id);
