@@ -208,7 +208,7 @@ static int check_cipher_keys(struct raw *raw, const struct config *s) {
 static int fill_self(struct raw *raw, struct config *s) {
   struct place p = single_place(raw, SECTION_SERVER, "host");
   const struct config_host *found = s->server.host ? NULL
-                                    : s->host_count == 1
+                                    : s->host_count == 1 || raw->any_host
                                         ? s->hosts
                                         : config_host_of_machine(s, s->server.state_dir);
   if (found) {

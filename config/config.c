@@ -41,16 +41,27 @@ static int refuse_file(struct config_error *e, const char *path, const char *wor
   return ERR_CONFIG;
 }
 
-int config_from_text(const char *path, struct slice text, struct config **ret_config,
-                     struct config_error *ret_error) {
+static int text_parse(const char *path, struct slice text, bool any_host,
+                      struct config **ret_config, struct config_error *ret_error) {
   _cleanup_free_ struct raw *raw = xcalloc(1, sizeof *raw);
   raw->file = path;
+  raw->any_host = any_host;
   raw->error = ret_error;
   int err = raw_read_yaml(raw, (const char *)text.data, text.len);
   if (err == 0) err = config_from_raw(raw, ret_config);
   raw_free(raw);
   /* Whatever the error was, the caller prints the message and exits. */
   return err < 0 ? ERR_CONFIG : 0;
+}
+
+int config_from_text(const char *path, struct slice text, struct config **ret_config,
+                     struct config_error *ret_error) {
+  return text_parse(path, text, false, ret_config, ret_error);
+}
+
+int config_from_shared_text(const char *path, struct slice text, struct config **ret_config,
+                            struct config_error *ret_error) {
+  return text_parse(path, text, true, ret_config, ret_error);
 }
 
 int config_read_text(const char *path, char **ret_text, size_t *ret_len,

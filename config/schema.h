@@ -130,6 +130,7 @@ struct raw {
   struct raw_item singles[SECTION_COUNT]; /* the sections that are not lists */
   struct raw_list lists[SECTION_COUNT];
   struct config_error *error;
+  bool any_host; /* see config_from_shared_text */
 };
 
 void raw_free(struct raw *raw);
@@ -167,6 +168,10 @@ _must_check_ int config_read_text(const char *path, char **ret_text, size_t *ret
                                   struct config_error *ret_error);
 _must_check_ int config_from_text(const char *path, struct slice text, struct config **ret_config,
                                   struct config_error *ret_error);
+/* For a command that reads only what all hosts share. server.host defaults to the first host. */
+_must_check_ int config_from_shared_text(const char *path, struct slice text,
+                                         struct config **ret_config,
+                                         struct config_error *ret_error);
 /* Works like config_for_dirs, but lets `adjust` change the values before the environment does. */
 _must_check_ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
                                           int (*adjust)(struct raw *raw, void *arg), void *arg,

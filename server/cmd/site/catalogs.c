@@ -28,7 +28,7 @@ struct search {
   json_t *clusters;          /* by "BUCKET/CLUSTER ID": its copies, oldest first */
   json_t *next;              /* for the fiber that is being spawned */
   size_t later, locked, own; /* what was left out, for the refusal */
-  char failure[WHY_BYTES];
+  char failure[WHY_BYTES + 256];
 };
 
 /* ---- listing ---- */
@@ -64,7 +64,7 @@ static void copy_add(struct search *s, const struct copy_store *store, const str
 }
 
 /* `place` is BUCKET, BUCKET/CLUSTER, or the name of one copy, for which --at does not count. */
-static _waits_ int place_list(struct search *s, const char *place) {
+static _waits_ void place_list(struct search *s, const char *place) {
   const size_t len = strcspn(place, "/");
   const char *rest = place + len + (place[len] == '/');
   char why[WHY_BYTES], prefix[PAGE_TEXT_BYTES_MAX];
@@ -83,8 +83,9 @@ static _waits_ int place_list(struct search *s, const char *place) {
         slice_starts_with(slice_str(l.place.key), SLICE_LIT(POINTS_FOLDER)))
       place_set(&l.place, SLICE_LIT(POINTS_FOLDER_END), SLICE_LIT(""));
   }
-  return outcome ? FAIL(s->r, "cannot list the copies of the catalog in %s: %s", place, why)
-                 : CMD_OK;
+  if (outcome)
+    snprintf(s->failure, sizeof s->failure, "cannot list the copies of the catalog in %.200s: %s",
+             place, why);
 }
 
 /* Without a remote of this address, it tries the buckets whose names suggest it. */
@@ -98,9 +99,9 @@ static _waits_ int places_list(struct search *s) {
     if (name[0] && restore_is_source(s->r, item)) json_object_set(places, name, json_true());
   }
   const bool configured = json_object_size(places) > 0;
-  int status = configured ? CMD_OK : import_buckets_list(&s->r->run, places);
+  const int status = configured ? CMD_OK : import_buckets_list(&s->r->run, places);
   json_object_foreach(places, name, item) {
-    if (status == CMD_OK && (configured || strstr(name, "catalog"))) status = place_list(s, name);
+    if (status == CMD_OK && (configured || strstr(name, "catalog"))) place_list(s, name);
   }
   return status;
 }
@@ -340,7 +341,8 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
 
 static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret_copy) {
   json_auto_t *candidates = json_array();
-  const int status = place ? place_list(s, place) : places_list(s);
+  if (place) place_list(s, place);
+  const int status = place ? CMD_OK : places_list(s);
   if (status != CMD_OK) return status;
   clusters_gather(s);
   json_t *named = json_object_get(s->copies, place);
@@ -364,4 +366,55 @@ _waits_ int restore_catalog_find(struct restore *r, const char *place, struct sl
   json_decref(s.copies);
   json_decref(s.clusters);
   return status;
+}
+
+/* ---- whose objects a repair reads ---- */
+
+/* Two clusters may have different names for the remote. */
+static bool replicates_to(const json_t *catalog, const char *target) {
+  const char *name;
+  json_t *entry, *rule;
+  size_t i;
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      if (slice_eq(slice_str(strchr(text_of(rule, "to"), '/')), slice_str(strchr(target, '/'))))
+        return true;
+    }
+  }
+  return false;
+}
+
+static _waits_ void predecessor_add(struct search *s, json_t *copy, json_t *catalogs) {
+  if (restore_is_own(s->r, copy) || flag_of(copy, "replaced") ||
+      descends_from(s, copy, text_of(s->r->run.status, "cluster_id")))
+    return;
+  json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : NULL, *source;
+  bool is_read = false;
+  size_t i;
+  s->locked += !catalog;
+  json_array_foreach(s->r->sources, i, source) {
+    is_read |= replicates_to(catalog, text_of(source, "target"));
+  }
+  if (is_read) json_array_append(catalogs, catalog);
+}
+
+/* server.catalog_file can give a new cluster the rules of a lost one. A repair then follows those
+ * rules, and has not chosen the lost cluster's catalog. It must also work without any catalog. */
+_waits_ json_t *restore_predecessors_find(struct restore *r) {
+  if (r->rebuilds || (r->copy && !restore_is_own(r, r->copy))) return json_pack("[O]", r->catalog);
+  const json_t *remote = restore_remote_find(r, text_of(json_array_get(r->sources, 0), "target"));
+  const char *place = text_of(json_object_get(remote, "catalog"), "bucket"), *name;
+  json_t *catalogs = alloc_checked(json_array()), *copies;
+  struct search s = {r, r->key, json_object(), json_object()};
+  if (place[0]) place_list(&s, place);
+  clusters_gather(&s);
+  json_object_foreach(s.clusters, name, copies) predecessor_add(&s, last_of(copies), catalogs);
+  if (s.failure[0] || s.locked)
+    restore_report(
+        r, "note", "*",
+        catalog_words("access keys that an earlier cluster has revoked are not checked: %s",
+                      s.failure[0] ? s.failure : "that needs its catalog_key as --key-file"));
+  json_decref(s.copies);
+  json_decref(s.clusters);
+  return catalogs;
 }

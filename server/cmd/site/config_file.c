@@ -59,8 +59,11 @@ static bool file_load(struct config_file *f, const char *path, struct config_err
                       ? value_read_file(f->path, CONFIG_FILE_BYTES_MAX, &bytes, &len)
                       : -errno;
   if (err < 0) snprintf(e->text, sizeof e->text, "%.400s: %s", path, err_words(err));
-  if (err == 0) f->text = xmemdup(bytes, len);
-  return err == 0 && config_from_text(f->path, slice_of(bytes, len), &f->config, e) == 0;
+  if (err < 0) return false;
+  f->text = xmemdup(bytes, len);
+  if (f->any_host)
+    return config_from_shared_text(f->path, slice_of(bytes, len), &f->config, e) == 0;
+  return config_from_text(f->path, slice_of(bytes, len), &f->config, e) == 0;
 }
 
 void config_file_try(struct config_file *f) {

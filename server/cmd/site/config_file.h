@@ -13,6 +13,7 @@ struct config_file {
   char path[PATH_MAX];
   char *text;
   struct config *config;
+  bool any_host; /* The caller sets it if it reads only what all hosts share. */
 };
 
 /* `path` may be NULL for the package's file. The caller zeroes `f` first, and always frees it. */

@@ -263,7 +263,7 @@ _waits_ int restore_expiry_check(struct restore *r) {
 
 /* ---- filling ---- */
 
-_waits_ int restore_empty_check(struct restore *r) {
+_waits_ int restore_filled_find(struct restore *r, const char **ret_bucket) {
   const char *name;
   json_t *entry;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_BUCKETS), name, entry) {
@@ -275,11 +275,9 @@ _waits_ int restore_empty_check(struct restore *r) {
     list_init(&page);
     while (!l.count && !l.ended)
       if (lister_fetch(&l, 1, &page, why)) return FAIL(r, "cannot list %s: %s", name, why);
-    if (l.count)
-      return REFUSE(r,
-                    "this cluster is in use: its bucket %s has objects. A whole site is restored "
-                    "only into an empty cluster, and --bucket repairs a bucket of this one",
-                    name);
+    if (!l.count) continue;
+    *ret_bucket = name;
+    break;
   }
   return CMD_OK;
 }

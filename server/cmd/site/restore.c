@@ -139,24 +139,18 @@ static int names_read(struct restore *r, json_t *names) {
   return CMD_OK;
 }
 
-static _waits_ int catalog_open(struct restore *r, const json_t *choice, struct slice secret) {
-  const int status =
-      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->run.a->catalog, secret);
-  return status == CMD_OK ? restore_point_find(r, choice, secret) : status;
-}
-
 static _waits_ int catalog_find(struct restore *r, const json_t *choice) {
-  uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   const char *key_file = r->run.a->key_file;
-  if (!key_file && r->run.configured && r->run.configured->catalog_key)
-    return catalog_open(r, choice, slice_str(r->run.configured->catalog_key));
-  if (!key_file)
+  if (key_file) {
+    const int len = value_read_secret(key_file, r->key_bytes);
+    if (len < 0) return REFUSE(r, "cannot read the key in %s: %s", key_file, err_words(len));
+    r->key = slice_of(r->key_bytes, (size_t)len);
+  } else if (!r->key.len) {
     return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
-  const int len = value_read_secret(key_file, secret);
-  if (len < 0) return REFUSE(r, "cannot read the key in %s: %s", key_file, err_words(len));
-  const int status = catalog_open(r, choice, slice_of(secret, (size_t)len));
-  explicit_bzero(secret, sizeof secret);
-  return status;
+  }
+  const int status =
+      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->run.a->catalog, r->key);
+  return status == CMD_OK ? restore_point_find(r, choice, r->key) : status;
 }
 
 static bool set_has_all(const json_t *set, json_t *names) {
@@ -216,12 +210,17 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
   const json_t *choice = choice_find(r, names);
   if (choice) return choice_continue(r, choice, names);
   if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names)) {
-    const char *secret = r->run.configured ? r->run.configured->catalog_key : NULL;
-    r->lacks_key = !secret;
-    return r->at_ms && secret ? restore_point_find(r, NULL, slice_str(secret)) : CMD_OK;
+    r->lacks_key = !r->key.len;
+    return r->at_ms && r->key.len ? restore_point_find(r, NULL, r->key) : CMD_OK;
   }
-  int status = a->bucket ? CMD_OK : restore_empty_check(r);
-  if (status == CMD_OK) status = catalog_find(r, NULL);
+  const char *filled = NULL;
+  if (!a->bucket && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
+  if (filled)
+    return REFUSE(r,
+                  "this cluster is in use: its bucket %s has objects. A whole site is restored "
+                  "only into an empty cluster, and --bucket repairs a bucket of this one",
+                  filled);
+  const int status = catalog_find(r, NULL);
   r->rebuilds = !a->bucket || cluster_is_new(r);
   return status;
 }
@@ -463,13 +462,15 @@ int cmd_site_restore(const struct cmd_args *a) {
   if (a->trial && a->take_over) return cmd_misused("site", "give --trial or --take-over, not both");
   json_auto_t *prefix = json_string(a->prefix ? a->prefix : "");
   if (!prefix) return cmd_misused("site", "--prefix is not UTF-8");
-  _cleanup_(config_file_free) struct config_file f = {""};
+  _cleanup_(config_file_free) struct config_file f = {.any_host = true};
   if (a->config && !config_file_open(&f, a->config)) return CMD_REFUSED;
   if (!a->config) config_file_try(&f);
   struct restore r = {
       {a, .command = "site"}, (uint64_t)at_ms, .wanted = catalog_new(), .sources = json_array()};
   if (f.config) r.run.configured = restore_remote_configured(f.config, a->from);
+  if (r.run.configured) r.key = slice_str(r.run.configured->catalog_key);
   const int status = import_run_steps(&r.run, restore_main);
+  explicit_bzero(r.key_bytes, sizeof r.key_bytes);
   json_t *all[] = {r.remotes, r.record, r.copy, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;

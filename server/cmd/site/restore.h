@@ -5,6 +5,7 @@
 #define KOFN_SERVER_CMD_SITE_RESTORE_H
 
 #include "config/base/alloc.h"
+#include "config/config.h"
 #include "server/cmd/bucket/moment.h"
 #include "server/cmd/import/run.h"
 
@@ -19,6 +20,8 @@ struct restore {
   uint64_t began_ms;     /* by the host's clock */
   json_t *remotes;       /* of the cluster's configuration, as the admin port lists them */
   json_t *record;        /* see restore.c */
+  struct slice key;      /* the catalog_key, or empty */
+  uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
 
   json_t *copy;     /* the chosen copy of the catalog, or NULL; see catalogs.c */
   json_t *catalog;  /* borrowed from `copy` */
@@ -43,6 +46,8 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
+/* Returns a new array with the catalogs of the other clusters whose objects this run reads. */
+_waits_ json_t *restore_predecessors_find(struct restore *r);
 
 /* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished
  * run, or NULL. */
@@ -80,8 +85,9 @@ _must_check_ int restore_sources_add(struct restore *r, const char *bucket, cons
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
 void restore_bucket_want(struct restore *r, const char *bucket);
-/* Refuses a cluster that has a user or an access key which r->wanted lists as removed. */
-_must_check_ int restore_revived_check(struct restore *r);
+/* Reports the users and access keys that the backup lists as removed, and refuses a new cluster
+ * that has any. */
+_must_check_ _waits_ int restore_revived_check(struct restore *r);
 /* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
 void restore_unclaimed_rules_drop(struct restore *r);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
@@ -91,8 +97,8 @@ _must_check_ int restore_settings_send(struct restore *r, enum restore_stage sta
 /* Has future buckets copied again, if the lost cluster did that. */
 _must_check_ int restore_backup_resume(struct restore *r);
 
-/* objects.c: refuses a cluster that has objects. */
-_must_check_ _waits_ int restore_empty_check(struct restore *r);
+/* objects.c: gives a bucket of this cluster that has objects, if there is one. */
+_must_check_ _waits_ int restore_filled_find(struct restore *r, const char **ret_bucket);
 /* Refuses an --at whose versions may have expired. With --force that is only a finding. */
 _must_check_ _waits_ int restore_expiry_check(struct restore *r);
 /* Counts or copies the versions of the wanted buckets into r->sum. */

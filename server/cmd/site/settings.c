@@ -31,35 +31,65 @@ void restore_accounts_want(struct restore *r) {
     }
 }
 
-/* An entry that the backup also has is overwritten. Only a stored user has an id here. */
-int restore_revived_check(struct restore *r) {
-  const json_t *removed = json_object_get(r->wanted, CATALOG_REMOVED);
+/* A wanted access key is overwritten. The lost cluster may also have taken a secret back. */
+static size_t revoked_keys_print(const struct restore *r, const json_t *lost) {
   const char *name;
   json_t *entry;
-  bool found = false;
+  size_t count = 0;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, entry) {
+    const json_t *kept = catalog_entry(lost, CATALOG_KEYS, name);
     if (catalog_entry(r->wanted, CATALOG_KEYS, name) ||
-        !catalog_revoked_has(r->wanted, name, text_of(entry, "secret_key")))
+        json_equal(json_object_get(kept, "secret_key"), json_object_get(entry, "secret_key")) ||
+        !catalog_revoked_has(lost, name, text_of(entry, "secret_key")))
       continue;
     printf("access key %s: it was revoked; run `kofn key rm %s`\n", name, name);
-    found = true;
+    count++;
   }
-  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_USERS), name, entry) {
-    if (catalog_entry(r->wanted, CATALOG_USERS, name) || !json_object_get(removed, name) ||
-        !json_object_get(entry, "canonical_id"))
-      continue;
-    printf("user %s: it was removed; run `kofn user rm %s`\n", name, name);
-    found = true;
-  }
-  if (json_object_size(json_object_get(r->wanted, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
+  if (json_object_size(json_object_get(lost, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
     printf(
         "warning: the backup has only %d of the revocations; take revoked access keys out of "
         "server.catalog_file\n",
         CATALOG_REVOKED_MAX);
-  if (!found) return CMD_OK;
-  return REFUSE(r,
-                "this cluster has accounts that were removed before the backup; remove them as "
-                "shown above, or restore to empty drives before you set server.catalog_file");
+  return count;
+}
+
+/* Only a stored user has an id here. */
+static size_t removed_users_print(const struct restore *r, const json_t *lost) {
+  const json_t *removed = json_object_get(lost, CATALOG_REMOVED);
+  const char *name;
+  json_t *entry;
+  size_t count = 0;
+  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_USERS), name, entry) {
+    if (catalog_entry(lost, CATALOG_USERS, name) || !json_object_get(removed, name) ||
+        !json_object_get(entry, "canonical_id"))
+      continue;
+    printf("user %s: it was removed; run `kofn user rm %s`\n", name, name);
+    count++;
+  }
+  return count;
+}
+
+/* A cluster whose accounts were restored has the tombstones, so only an operator can have brought
+ * one back. A cluster in use gets its objects in any case, and its user may be another person. */
+_waits_ int restore_revived_check(struct restore *r) {
+  if (json_object_get(r->record, r->rebuilds ? "done" : "copy")) return CMD_OK;
+  json_auto_t *catalogs = restore_predecessors_find(r);
+  const json_t *lost;
+  const char *filled = NULL;
+  size_t i, keys = 0, users = 0;
+  json_array_foreach(catalogs, i, lost) {
+    keys += revoked_keys_print(r, lost);
+    users += removed_users_print(r, lost);
+  }
+  if (!keys && !users) return CMD_OK;
+  if (!r->rebuilds && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
+  if (!filled)
+    return REFUSE(r,
+                  "this cluster has accounts that were removed before the backup; remove them as "
+                  "shown above, or restore to empty drives before you set server.catalog_file");
+  restore_report(r, keys ? "differs" : "note", "*",
+                 json_string("the accounts above were removed before the backup, but exist here"));
+  return CMD_OK;
 }
 
 static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *entry) {

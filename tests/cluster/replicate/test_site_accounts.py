@@ -1,0 +1,113 @@
+"""test_site_accounts.py: `kofn site restore` into a cluster whose configuration or accounts are not the lost one's."""
+import hashlib
+import hmac
+import json
+import re
+import struct
+
+import pytest
+
+import madmin
+import scratch as scratches
+from drill import Drill, catalog, copied
+from policies import allow, policy
+from program import kofn
+from user_keys import basic
+from wire import eventually, expect
+
+ACCOUNTS = {"users": {"ida": {}},
+            "keys": {name: {"user": "root", "secret_key": "from-the-file"} for name in ("gone", "rotated", "kept")}}
+
+
+def apply(c, declared, **options):
+    return kofn(c, "catalog", "apply", "-", text=json.dumps(declared), **options)
+
+
+@pytest.fixture(scope="module")
+def d():
+    """The lost site has removed Ida, and revoked two secrets. Gus and Hal were in its configuration to the end."""
+    with scratches.scratch() as work, Drill(work) as d:
+        d.far = d.cluster()
+        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        d.lost = c = d.cluster(users=("gus", "hal"))
+        eventually("both are recorded", lambda: c.hosts[0].log_text().count("recorded the names") == 2)
+        c.make_bucket("repo")
+        expect(c.put("repo", "k", "data"), 200)
+        grant = allow(Principal={"AWS": ["gus", c.key_of("gus")[0], "hal"]}, Resource="arn:aws:s3:::repo/*")
+        expect(c.request("PUT", "/repo?policy", policy(grant).encode()), 204)
+        apply(c, ACCOUNTS)
+        apply(c, {"keys": {"rotated": {"user": "root", "secret_key": "another-secret"}}})
+        kofn(c, "key", "rm", "gone")
+        kofn(c, "user", "rm", "ida")
+        kofn(c, "replicate", "add", "repo", "backup/copy")
+        copied(c)
+        assert " rm " not in d.restore(c, "--bucket", "repo", "--yes")
+        c.stop()
+        yield d
+
+
+def test_omitted_users_stay_reserved(d):
+    def reads(*pair):
+        return new.request("GET", "/repo/k", headers=basic(*pair), auth=False).status
+
+    new, gus = d.cluster(connected=False, users=("hal",)), d.lost.key_of("gus")[0]
+    d.restore(new, "--trial")
+    assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
+    assert "grants access" in apply(new, {"users": {"joe": {}}, "keys": {gus: {"user": "joe"}}}, ends=1)
+    config = new.hosts[0].config.read_text()
+    for key, status in ("ANOTHERGUS", 403), (gus, 200):
+        new.stop()
+        new.hosts[0].config.write_text(
+            re.sub(r"  - .name: root, access_key: \w+(.*\n)", rf"\g<0>  - {{name: gus, access_key: {key}\1", config))
+        new.start()
+        assert (reads(key, new.secret_key), reads(*new.key_of("hal"))) == (status, 200)
+
+
+def test_a_shared_configuration(d):
+    new, shared = d.cluster(connected=False), d.work / "shared.yaml"
+    other = "hosts:\n  - {id: n2, address: '127.0.0.1:1', drives: [/absent]}\n"
+    shared.write_text(re.sub(r"  (host|state_dir): .*\n", "", d.lost.hosts[0].config.read_text())
+                      .replace("hosts:\n", other))
+    kofn(new, *d.command[:4], "--trial", "--config", shared)
+    assert new.get("repo", "k").body == b"data"
+
+
+def test_too_many_revocations(d):
+    """Real revocations would take minutes, so this encrypts a catalog as server/catalog/cluster/sealed.c does."""
+    new, salt = d.cluster(connected=False), bytes(16)
+    key = hashlib.pbkdf2_hmac("sha256", d.key_file.read_bytes(), salt, 200_000)
+    key = hmac.digest(key, salt + struct.pack(">III", 0, 1, 0), "sha256")
+    d.far.make_bucket("made")
+    for count in 19_999, 20_000:
+        text = json.dumps({"x-kofn-revoked-keys": {f"KEY/{i:06x}": "secret" for i in range(count)}}, indent=1).encode()
+        sealed = madmin.aead(None, key, bytes(12), struct.pack(">Q", len(text)), text)
+        name = "test/2026-03-01T13-30-00.012Z.catalog"
+        expect(d.far.put("made", name, b"kofn catalog, encrypted, format 1\n" + salt + sealed), 200)
+        said = d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}")
+        assert ("only 20000 of the revocations" in said) == (count == 20_000)
+
+
+@pytest.mark.parametrize("has_rule", [False, True])
+def test_one_bucket_revives_nothing(d, has_rule):
+    """With the lost site's rule in the file, the restore needs no catalog, or takes the new cluster's own."""
+    def restore(ends):
+        said = kofn(new, *d.command[:4], *words, "--bucket", "repo", "--yes", env=d.env, ends=ends)
+        return set(re.findall(r"`kofn (?:key|user) rm (\w+)`", said))
+
+    file = d.work / f"{has_rule}.yaml"
+    rule = {"id": "all", "to": "backup/copy", "existing_objects": True}
+    file.write_text(json.dumps(ACCOUNTS | {"buckets": {"repo": {"replication": [rule]} if has_rule else {}}}))
+    new = d.cluster(connected=has_rule, server=f"catalog_file: {file}")
+    eventually("the file is applied", lambda: ("backup/copy" if has_rule else "repo") in catalog(new))
+    words = ["--key-file", d.key_file]
+    if has_rule:
+        copied(new)
+        assert "`kofn key rm gone`" in d.restore(new, "--bucket", "repo", "--yes", ends=2)
+        words = ["--config", new.hosts[0].config]
+    assert restore(ends=2) == {"gone", "rotated", "ida"} and not new.list_keys("repo")
+    new.make_bucket("in-use")
+    expect(new.put("in-use", "k", "x"), 200)
+    assert restore(ends=1) == {"gone", "rotated", "ida"} and new.get("repo", "k").body == b"data"
+    for key in "gone", "rotated":
+        kofn(new, "key", "rm", key)
+    assert restore(ends=0) == {"ida"}
