@@ -56,11 +56,9 @@ static bool buckets_fetch(const struct cmd_args *a, json_t *buckets) {
   return true;
 }
 
-static void warn_of_bucket_policies(const struct cmd_args *a) {
-  json_auto_t *buckets = json_array();
+static void warn_of_bucket_policies(const struct cmd_args *a, const json_t *buckets) {
   const json_t *bucket;
   size_t i, found = 0;
-  buckets_fetch(a, buckets);
   json_array_foreach(buckets, i, bucket) {
     const char *name = text_of(bucket, "name");
     if (!json_object_get(bucket, "names_user"))
@@ -309,11 +307,26 @@ int cmd_user_info(const struct cmd_args *a) {
   return keys && listed ? CMD_OK : CMD_FAILED;
 }
 
+static void warn_of_owned_buckets(const json_t *buckets, const char *id) {
+  const json_t *bucket;
+  size_t i;
+  json_array_foreach(buckets, i, bucket) {
+    if (id[0] && strcmp(text_of(bucket, "owner"), id) == 0)
+      fprintf(stderr,
+              "warning: the bucket %s has lost its owner; run `kofn bucket set %s --owner USER`\n",
+              text_of(bucket, "name"), text_of(bucket, "name"));
+  }
+}
+
 int cmd_user_change(const struct cmd_args *a) {
-  int result = change(a, "users?name=");
-  if (result != CMD_OK || strcmp(a->verb, "rm") != 0) return result;
-  result = remove_keys(a);
-  warn_of_bucket_policies(a);
+  if (strcmp(a->verb, "rm") != 0) return change(a, "users?name=");
+  json_auto_t *user = access_ask(a, "DELETE", "users?name=", a->words[0], NULL);
+  json_auto_t *buckets = json_array();
+  if (access_finish(a, json_incref(user), "user", a->words[0]) != CMD_OK) return CMD_FAILED;
+  const int result = remove_keys(a);
+  buckets_fetch(a, buckets);
+  warn_of_bucket_policies(a, buckets);
+  warn_of_owned_buckets(buckets, text_of(user, "canonical_id"));
   return result;
 }
 

@@ -264,8 +264,10 @@ _waits_ bool users_remove(struct txn *t) {
   struct slice text = {0};
   if (!txn_needs(t, "admin:DeleteUser") || !user_read(t, &text) || !tombstone_write_user(t, text))
     return false;
+  struct user_record u;
+  const char *id = user_record_parse(text, &u) == 0 ? u.canonical_id : NULL;
   txn_audit(t, "RemoveUser", t->r.name, NULL, NULL);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, "removed",
-                   json_pack("{s:s, s:[s*]}", "status", "removed", "warnings",
-                             tombstones_are_kept(t) ? NULL : REMOVED_WARNING));
+                   json_pack("{s:s, s:s*, s:[s*]}", "status", "removed", "canonical_id", id,
+                             "warnings", tombstones_are_kept(t) ? NULL : REMOVED_WARNING));
 }

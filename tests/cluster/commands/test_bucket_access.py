@@ -169,7 +169,7 @@ def test_new_owner(c):
     expect(taker.ask("PUT", "/passed/b", b"x"), 200)
     assert b"quota" in taker.ask("PUT", "/passed/c", b"x").body
     assert re.search(f"owns: +passed\naccess keys: +{taker.key} .* inherited", kofn(c, "user", "info", "taker"))
-    kofn(c, "user", "rm", "taker")
+    assert re.findall(r"bucket (\S+) has lost its owner", kofn(c, "user", "rm", "taker").stderr) == ["passed"]
     kofn(c, "bucket", "set", "passed", "--owner", "root")
     info = kofn_json(c, "bucket", "info", "passed")
     assert (info["owner_name"], info["quota_objects"]) == ("root", 2)
