@@ -66,7 +66,7 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
     sentence_add(s, " Notes on possible differences: %llu; see above.",
                  (unsigned long long)r->report.notes);
   else
-    sentence_add(s, " %s.", none);
+    sentence_add(s, " %s%s.", none, r->skips_hidden ? " among the keys that MinIO lists" : "");
   say(r, s);
   return r->report.findings ? CMD_FAILED : CMD_OK;
 }
@@ -207,10 +207,7 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes, json_
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
   if (status != CMD_OK) return status;
   sum_words(&s, COPY_WRITE, &sum, totals);
-  return verdict(
-      r, &s,
-      r->skips_hidden ? "Nothing is left behind of what MinIO lists" : "Nothing is left behind",
-      "Things left behind", totals);
+  return verdict(r, &s, "Nothing is left behind", "Things left behind", totals);
 }
 
 /* ---- the command ---- */

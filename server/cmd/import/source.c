@@ -240,7 +240,9 @@ static _waits_ int backup_lifecycle_drop(struct import_run *r, struct import_buc
   setting_spare(r, b, "lifecycle");
   import_note(&r->found, CATALOG_BUCKETS, b->name,
               "it is a backup, so its lifecycle rules are left out, and deleted and overwritten "
-              "versions are copied too; `kofn site restore` rebuilds the original bucket");
+              "versions are copied too; `kofn site restore` rebuilds the original bucket. Do not "
+              "replicate the import back into this bucket, where overwritten versions still "
+              "expire; `kofn replicate add --all` chooses a new one");
   return CMD_OK;
 }
 

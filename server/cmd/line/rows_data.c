@@ -183,8 +183,8 @@ const struct cmd cmd_rows_data[] = {
    "later run copies what has changed, and keeps what was written to kofn.",
    {"The source's key pair comes from KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY, unless a "
     "profile or alias is named.",
-    "Exit status: 0 nothing differs, 1 something differs or has failed, 2 refused before any "
-    "change."},
+    "Exit status: 0 nothing that was checked differs, 1 something differs or has failed, 2 "
+    "refused before any change."},
    .example =
      "  kofn import --from http://minio:9000 --plan\n"
      "  kofn import --from http://minio:9000\n"

@@ -412,7 +412,7 @@ def test_hidden_keys_are_no_success(work):
     hidden = ["a/b", "ab/folder/", "d/2/x/p/[q]/r", "e[*..?/x", "f/ä2/large", "gone/x", "z/1", "z/1/2"]
     listed += ["m/k", "m/k1.é", "m/k1/t", "m/k2.jpg", "m/k2/t", "n/a1", "n/b1/t"]  # Depths alternate.
     hidden = sorted([*hidden, "m/k/x", "m/k1.é/x", "m/k2/t/x", "n/a1/x"])
-    with real_minio.started(work, volumes=("d{1...4}",)), running("1 host") as c:
+    with real_minio.started(work, volumes=("d{1...4}",)) as minio, running("1 host") as c:
         s3, importer = client(PORT), Importer(c, work)
         s3.create_bucket(Bucket="docs")
         set_versioning(s3, "docs", "Enabled")
@@ -423,6 +423,11 @@ def test_hidden_keys_are_no_success(work):
         assert "not checked" not in importer.run(importer.verify)
         for key in hidden:
             s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
+        minio.add_user("reader", [ALL])
+        reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
+        said = " ".join(kofn(c, *importer.verify, "--objects-only", env=reader).split())
+        assert "needs admin:InspectData" in said and "Nothing differs among the keys that MinIO lists." in said
+        importer.run(importer.copy)  # the new user
         c.put_whole("docs", "z/1", b"not the same")
         for words in (importer.plan, importer.verify):
             assert sorted(f[2] for f in importer.findings(words) if f[0] == "left") == hidden

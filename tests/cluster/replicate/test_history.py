@@ -80,7 +80,7 @@ def test_an_import_leaves_the_backups_lifecycle_out(pair):
         env["HOME"] = new.dir
         said = kofn(*command, env=env)
         expect(new.request("GET", "/vault?lifecycle"), 404)
-        assert "kofn site restore" in " ".join(said.split())
+        assert "kofn site restore" in " ".join(said.split()) and "`kofn replicate add --all` chooses a new one" in said
         sites.client_of(new).put_bucket_lifecycle_configuration(Bucket="vault", LifecycleConfiguration={
             "Rules": [{"ID": "own", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 9}}]})
         kofn(*command, "--delete", env=env)
