@@ -5,7 +5,7 @@
 #define KOFN_SERVER_CMD_SITE_RESTORE_H
 
 #include "config/base/alloc.h"
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/cmd/bucket/moment.h"
 #include "server/cmd/import/run.h"
 
