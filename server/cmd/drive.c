@@ -5,7 +5,7 @@
 #include "server/cmd/answer.h"
 #include "storage/drive/salvage/salvage.h"
 
-#define RETURN_US 3000000
+#define RETURN_US 10000000
 #define TRUST_TRIES 30           /* a second apart; an interrupted write is decided in 20 s */
 #define REPLACE_CHECK_US 5000000 /* so long an order without --wait waits for the host's finding */
 
@@ -68,12 +68,20 @@ static json_t *status_drive(const json_t *status, const char *name) {
   return NULL;
 }
 
-/* The event loops learn a moment after the job that the drive is back. */
-static void drive_await(const char *address, const char *name) {
-  for (uint64_t us = 0; us < RETURN_US; us += ANSWER_POLL_US) {
-    json_auto_t *status = NULL;
-    if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
-    if (!json_is_false(json_object_get(status_drive(status, name), "up"))) return;
+/* Returns whether the host uses the drive, and otherwise prints why not. All hosts learn a moment
+ * after the job that the drive is back. */
+static bool drive_await(const char *address, const char *name) {
+  for (uint64_t us = 0;; us += ANSWER_POLL_US) {
+    json_auto_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status");
+    if (!status) return false;
+    const json_t *drive = status_drive(status, name);
+    if (!json_is_false(json_object_get(drive, "up"))) return true;
+    if (us >= RETURN_US) {
+      struct sentence why = {""};
+      sentence_add(&why, "%s was opened, but is still down: %s", name, text_of(drive, "reason"));
+      fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n", why.text);
+      return false;
+    }
     usleep(ANSWER_POLL_US);
   }
 }
@@ -82,7 +90,7 @@ static void drive_await(const char *address, const char *name) {
 static bool scrubs_start(const char *address) {
   json_auto_t *started = cmd_ask_ok(address, "POST", "/admin/v1/scrub");
   if (!started)
-    fprintf(stderr, "kofn drive: the drive is in service; run `kofn scrub start` to heal it\n");
+    fprintf(stderr, "kofn drive: the drive is trusted; run `kofn scrub start` to heal it\n");
   return started != NULL;
 }
 
@@ -109,8 +117,10 @@ int cmd_drive_job(const struct cmd_args *a) {
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
   if (!failed && flag_of(job, "votes")) {
-    drive_await(a->address, drive);
+    const char *name = text_of(job, "drive"); /* The operator may have given a path. */
+    const bool serves = drive_await(a->address, name[0] ? name : drive);
     if (a->trust && is_shared && !scrubs_start(a->address)) return CMD_FAILED;
+    if (!serves) return CMD_FAILED;
   }
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",

@@ -98,6 +98,7 @@ void worker_follow(struct worker *w) {
   /* The new layout may need a drive that has just begun to vote. */
   for (uint16_t d = 0; d < w->objects.map->drive_count; d++)
     if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
+  if (w->chunk_server) chunk_server_announce(w->chunk_server);
   reload_follow(w);
 }
 

@@ -99,6 +99,7 @@ struct own_drive {
   struct own_compare compare;
   atomic_bool keeps;         /* see cluster_drive_set_keeps */
   uint64_t committed_serial; /* Only the thread that commits uses it. */
+  bool committed_votes;      /* likewise */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */

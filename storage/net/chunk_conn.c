@@ -566,6 +566,7 @@ int chunk_conn_accept(struct chunk_server *s, int fd) {
     return err;
   }
   c->server = s;
+  c->returns = s->returns;
   c->write_ms = uv_now(s->loop);
   list_init(&c->calls);
   for (unsigned i = 0; i < CHUNK_CONN_STAGE_HASH; i++) list_init(&c->stages[i]);

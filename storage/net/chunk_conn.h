@@ -39,8 +39,11 @@ struct chunk_server {
   struct block_pool pool;
   uint64_t drive_bytes[MAP_DRIVES_MAX]; /* of the pool, by drive */
   unsigned unused_ticks;
-  struct list waiting;   /* chunk_conn.wait: for memory, in order */
-  struct list resumable; /* chunk_conn.wait: may read again */
+  bool was_up[MAP_DRIVES_MAX]; /* at the last chunk_server_announce */
+  uint32_t edition;            /* of the policy, likewise */
+  uint32_t returns;            /* how often drives have entered service */
+  struct list waiting;         /* chunk_conn.wait: for memory, in order */
+  struct list resumable;       /* chunk_conn.wait: may read again */
   bool stopping, handles_closing;
   void (*stopped)(void *arg);
   void *stopped_arg;
@@ -100,6 +103,7 @@ struct chunk_conn {
   uint64_t handed;                         /* bytes that the kernel took */
   char host_id[CONFIG_NAME_BYTES_MAX + 1]; /* once it is open */
   uint32_t pongs, incarnations_crc;
+  uint32_t returns; /* the server's count when the peer last heard of the drives */
 };
 
 /* chunk_conn.c */

@@ -83,6 +83,23 @@ int chunk_server_pong(struct chunk_conn *c) {
   return err;
 }
 
+void chunk_server_announce(struct chunk_server *s) {
+  /* The edition reveals a drive that was closed and opened between two calls. */
+  const uint32_t edition = hello_edition(s->policy);
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    const bool up = s->local[d] && s->local[d]->up;
+    s->returns += up && (!s->was_up[d] || edition != s->edition);
+    s->was_up[d] = up;
+  }
+  s->edition = edition;
+  list_foreach_safe(l, &s->conns) {
+    struct chunk_conn *c = container_of(l, struct chunk_conn, link);
+    if (!c->open || c->gone || c->returns == s->returns) continue;
+    c->returns = s->returns;
+    (void)chunk_server_pong(c); /* Without memory, the peer learns it from its next PING. */
+  }
+}
+
 /* ---- ticks ---- */
 
 static void tick_fired(uv_timer_t *timer) {

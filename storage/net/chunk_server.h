@@ -25,6 +25,9 @@ _must_check_ int chunk_server_start(struct env_uv *env, const struct cluster_map
                                     const char *listen, struct chunk_server **ret_server);
 /* Goes on with a later map, whose drives `local` has already. */
 void chunk_server_follow(struct chunk_server *s, const struct cluster_map *map);
+/* Sends every peer a PONG if a drive has entered service, so that none waits for its next PING.
+ * Call it after refreshing `local`. */
+void chunk_server_announce(struct chunk_server *s);
 /* Stops accepting, closes each connection when its calls have ended, then calls `stopped`. */
 void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void *arg);
 

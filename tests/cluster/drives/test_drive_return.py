@@ -1,16 +1,21 @@
 """test_drive_return.py: a drive that has failed, lost its index or been restored from a copy returns by itself."""
 import contextlib
 import fcntl
+import http.server
 import json
 import os
 import shutil
 import signal
+import threading
 import time
+
+import pytest
 
 import remains
 from failing_disk import build_preload
 from heal_bed import FILE, QUICK_PURGE, SIZES, B, away, drives, logs, says, start, status, stored, whole
 from program import kofn
+from slow_clock import SlowClock
 from wire import eventually
 
 LOST = "lacks transactions that it has acknowledged"
@@ -219,3 +224,40 @@ def test_in_service_when_it_says_so():
         for _ in range(4):
             assert "is in service" in kofn(c, "drive", "check", "n1/d3")
             assert c.hosts[0].admin_json("/admin/v1/status")["hosts"][0]["drives"][2]["up"]
+
+
+def test_not_in_service_unless_the_status_agrees():
+    """The job has ended well, but the host does not use the drive, and then gives no status"""
+    answers = [{"drive": "n1/d1", "votes": True}, {"hosts": [{"drives": [{"name": "n1/d1", "up": False}]}]}]
+
+    class Port(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200 if answers else 503)
+            self.end_headers()
+            self.wfile.write(json.dumps(answers.pop(0) if answers else {}).encode())
+        do_POST = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Port) as port:
+        threading.Thread(target=port.serve_forever, daemon=True).start()
+        said = kofn("drive", "check", "/mnt/d1", f"127.0.0.1:{port.server_port}", ends=None)
+        port.shutdown()
+    assert said.returncode == 1 and "in service" not in said and not answers, said
+
+
+@pytest.mark.parametrize("verb", ["check", "replace"])
+def test_peers_learn_without_a_ping(verb):
+    """n2 uses a drive that has entered service, although its clock is too slow for another PING"""
+    with stored(server="workers: 2") as (c, _):
+        clock, (_, n2, n3) = SlowClock(5000), c.hosts
+        n2.kill(signal.SIGTERM)
+        start(c, n2, env=clock.env)
+        whole(c)
+        with away(c, n3, sig=signal.SIGTERM):
+            shelf = n3.drives[0].rename(c.dir / "shelf")
+            n3.drives[0].mkdir()
+        eventually("n2 knows of the loss", lambda: "empty or gone" in drives(n2)["n3/d1"]["reason"])
+        with clock:
+            if verb == "check":
+                shelf.rename(n3.drives[0])
+            kofn(n3, "drive", verb, "n3/d1")
+            eventually("n2 uses the drive", lambda: drives(n2)["n3/d1"]["up"])
