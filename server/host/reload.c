@@ -20,6 +20,7 @@
 
 #define RETRY_MS 1000
 #define ASK_MS 1000
+#define OFFLINE_MS 15000 /* A silent host counts as offline sooner, unless its name lookup hangs. */
 #define KEYS_SETTLE_MS 3000
 #define SCANS_WAIT_MS 3000
 
@@ -52,7 +53,6 @@ struct reload {
   json_t *fixed;                 /* and as of the start */
   json_t *restart, *unscanned;   /* lists for the summary */
   bool refused;
-  bool key_chosen;                 /* The start has set default_key. */
   bool urls_compared, urls_stored; /* restart.h */
   uint64_t retry_ms;
   struct fiber_group task;
@@ -167,20 +167,23 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints)
   return true;
 }
 
-static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
-  struct worker *w = container_of(k->s3, struct worker, s3);
+static _waits_ struct key_poll keys_poll(struct worker *w, uint64_t connect_ms, uint64_t ask_ms) {
   json_auto_t *summaries = json_array();
   unsigned others = 0;
-  restart_await_hosts(w);
+  restart_await_hosts(w, connect_ms);
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     others += h != w->objects.map->self && !w->objects.map->hosts[h].gone;
     const struct peer_host *peer = w->peer_hosts[h];
     if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
-      json_array_append_new(summaries, reload_ask_summary(w, h, ASK_MS));
+      json_array_append_new(summaries, reload_ask_summary(w, h, ask_ms));
   }
   struct key_poll poll = restart_judge_keys(w->config, summaries);
   poll.has_silent_host = json_array_size(summaries) < others;
   return poll;
+}
+
+static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
+  return keys_poll(container_of(k->s3, struct worker, s3), RESTART_CONNECT_MS, ASK_MS);
 }
 
 static void keeper_summary_changed(struct key_keeper *k) {
@@ -306,9 +309,12 @@ static _waits_ int other_workers_switch(struct reload *r) {
   return r->host->stopping ? ERR_CANCELLED : 0;
 }
 
-/* A start does not know the former default, and takes the first key that no host lacks. */
+/* A start does not know the former default, and takes the first key that no host lacks. As in
+ * a reload, each host must have answered or count as offline. */
 static _waits_ void default_key_choose(struct reload *r, struct worker *w) {
-  const struct key_poll poll = keeper_poll_hosts(&r->keeper);
+  restart_await_hosts(w, RESTART_CONNECT_MS);
+  r->keeper.config_behind = false; /* Only requests that may encrypt wait longer. */
+  const struct key_poll poll = keys_poll(w, OFFLINE_MS, OFFLINE_MS);
   unsigned place = 0;
   while (place < w->config->encryption.key_count && poll.lacked[place]) place++;
   if (place > 0 && place < w->config->encryption.key_count) {
@@ -317,8 +323,7 @@ static _waits_ void default_key_choose(struct reload *r, struct worker *w) {
              w->config->encryption.keys[0].name);
     other_workers_switch(r);
   }
-  r->key_chosen = true;
-  r->keeper.config_behind = false;
+  cipher_keys_set_choosing(false);
 }
 
 static _waits_ int default_key_advance(struct reload *r, struct worker *w) {
@@ -463,7 +468,7 @@ static _waits_ void reload_retry(struct reload *r, struct worker *w) {
 static _waits_ void reload_task(void *arg) {
   struct reload *r = arg;
   struct worker *w = &r->host->workers[0];
-  if (!r->key_chosen) default_key_choose(r, w);
+  if (cipher_keys_are_choosing()) default_key_choose(r, w);
   if (!r->candidate) reload_retry(r, w);
   for (struct candidate *c; !r->host->stopping && (c = atomic_exchange(&r->candidate, NULL));) {
     candidate_run(r, w, c);
@@ -478,7 +483,7 @@ void reload_follow(struct worker *w) {
   if (w->index == 0) {
     key_keeper_follow(&r->keeper);
     r->keeper.reload_waits |= r->candidate != NULL;
-    const bool unfinished = !r->key_chosen || !r->urls_stored || r->default_key ||
+    const bool unfinished = cipher_keys_are_choosing() || !r->urls_stored || r->default_key ||
                             json_array_size(r->unscanned) ||
                             rotation_is_pending(&r->rotation, w->config);
     const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
@@ -575,8 +580,8 @@ void reload_attach(struct reload *r, struct host *h) {
   r->keeper.ask_hosts = keeper_ask_hosts;
   r->keeper.poll_hosts = keeper_poll_hosts;
   r->keeper.find_holder = restart_find_key_holder;
-  r->key_chosen = h->config->encryption.key_count < 2;
-  r->keeper.config_behind = !r->key_chosen; /* Requests wait for the first check. */
+  cipher_keys_set_choosing(h->config->encryption.key_count > 1);
+  r->keeper.config_behind = cipher_keys_are_choosing(); /* Requests wait for the first check. */
   r->urls_compared = r->urls_stored = h->config->remote_count == 0;
   r->keeper.summary_changed = keeper_summary_changed;
   cipher_keys_open(keeper_wake, h);

@@ -7,13 +7,12 @@
 #include "server/identity/users_record.h"
 #include "server/keys/retire.h"
 
-#define CONNECT_MS 2000
 #define ASK_MS 2000
 #define POLL_MS 5
 #define URLS_PREFIX "remotes/" /* and the host's id, in users_set: {NAME: URL} */
 
-_waits_ void restart_await_hosts(const struct worker *w) {
-  const uint64_t deadline_ms = env_now_ms(fiber_env()) + CONNECT_MS;
+_waits_ void restart_await_hosts(const struct worker *w, uint64_t timeout_ms) {
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + timeout_ms;
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     while (w->peer_hosts[h] && !w->objects.map->hosts[h].gone &&
            !peer_host_connected(w->peer_hosts[h]) && !peer_host_away(w->peer_hosts[h]))
@@ -59,7 +58,7 @@ static _waits_ json_t *keys_ask(struct worker *w, unsigned host) {
 _waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k) {
   struct worker *w = container_of(k->s3, struct worker, s3);
   struct plaintext_rule rule = {PLAINTEXT_KEY_LOST};
-  restart_await_hosts(w);
+  restart_await_hosts(w, RESTART_CONNECT_MS);
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
     json_auto_t *held = keys_ask(w, h);

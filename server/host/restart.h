@@ -6,8 +6,10 @@
 #include "server/host/host.h"
 #include "server/keys/keeper.h"
 
-/* Waits briefly until each other host is connected, or known to be offline. */
-_waits_ void restart_await_hosts(const struct worker *w);
+#define RESTART_CONNECT_MS 2000
+
+/* Waits until each other host is connected, or known to be offline. */
+_waits_ void restart_await_hosts(const struct worker *w, uint64_t timeout_ms);
 /* `summaries` lists those of other hosts (reload.h), with a null for a release that has none. */
 struct key_poll restart_judge_keys(const struct config *s, const json_t *summaries);
 /* The `find_holder` of a worker's keeper. */

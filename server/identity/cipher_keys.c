@@ -26,7 +26,7 @@ static struct {
   void (*wake)(void *arg);
   void *wake_arg;
   _Atomic uint64_t last_ticket, ended_ticket;
-  _Atomic bool loaded, lacked, pending;
+  _Atomic bool loaded, lacked, pending, choosing;
 
   struct {
     uint8_t key[CIPHER_KEY_LEN];
@@ -63,7 +63,11 @@ bool cipher_keys_ready(const struct config *s, bool for_write) {
   if (!table.wake || s->encryption.key_count == 0) return true;
   for (unsigned i = 0; for_write && i < s->encryption.key_count; i++)
     if (cipher_key_verdict(s->encryption.keys[i].key) == KEY_UNCHECKED) return false;
-  return table.loaded;
+  return table.loaded && !(for_write && table.choosing);
+}
+
+bool cipher_keys_are_choosing(void) {
+  return table.choosing;
 }
 
 bool cipher_keys_are_pending(void) {
@@ -108,6 +112,8 @@ static _waits_ bool check_await(void) {
 }
 
 _waits_ int cipher_keys_await_current(const struct config *s) {
+  while (table.choosing)
+    if (fiber_sleep(POLL_MS) < 0) return ERR_UNAVAILABLE;
   if (current_verdict(s) == KEY_UNCHECKED || table.pending) check_await();
   const enum key_verdict verdict = current_verdict(s);
   if (verdict == KEY_ACCEPTED) return 0;
@@ -176,6 +182,10 @@ void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *ve
   table.checked_count = count;
   pthread_mutex_unlock(&checked_lock);
   table.loaded = true;
+}
+
+void cipher_keys_set_choosing(bool choosing) {
+  table.choosing = choosing;
 }
 
 void cipher_keys_set_pending(bool pending) {

@@ -25,6 +25,8 @@ enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED };
 enum key_verdict cipher_key_verdict(const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns whether the moved keys are loaded and, for a write, all keys of `s` have a verdict. */
 bool cipher_keys_ready(const struct config *s, bool for_write);
+/* Returns whether the start has yet to choose the default key. No write is ready until then. */
+bool cipher_keys_are_choosing(void);
 /* Returns whether the cluster is still getting its first key, because a host has none. Secrets are
  * then stored as in a cluster without a key, and rewritten later. */
 bool cipher_keys_are_pending(void);
@@ -66,6 +68,7 @@ void cipher_keys_open(void (*wake)(void *arg), void *arg);
 void cipher_keys_close(void);
 /* `verdicts` has one for each key of `s`. KEY_UNCHECKED keeps the key's present verdict. */
 void cipher_keys_set_verdicts(const struct config *s, const enum key_verdict *verdicts);
+void cipher_keys_set_choosing(bool choosing);
 void cipher_keys_set_pending(bool pending);
 void cipher_keys_set_plaintext_rule(struct plaintext_rule rule);
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]);

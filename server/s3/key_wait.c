@@ -43,8 +43,9 @@ static void wait_poll(struct env_timer *timer) {
   struct s3_op *op = w->op;
   struct env *env = op->s3->objects->env;
   void (*next)(struct s3_op * op) = w->next;
-  if (!op->gone && !is_ready(op) && !cipher_keys_checked(w->ticket) &&
-      env_now_ms(env) < w->deadline_ms) {
+  const bool may_change = cipher_keys_are_choosing() ||
+                          (!cipher_keys_checked(w->ticket) && env_now_ms(env) < w->deadline_ms);
+  if (!op->gone && !is_ready(op) && may_change) {
     env_timer_start(env, timer, POLL_MS);
     return;
   }

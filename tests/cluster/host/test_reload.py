@@ -190,6 +190,25 @@ def rewritten(hosts, name):
     return all(f"all stored secrets are encrypted with the key {name}" in host.log_text() for host in hosts)
 
 
+def test_a_restart_waits_for_a_slow_host():
+    """Only a host that counts as offline may lack the new default key."""
+    with running("3 hosts", server="workers: 1") as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        first, _, slow = c.hosts
+        c.make_bucket("sealed")
+        reload(c.hosts, encryption=keys(c, "old"))
+        reload(c.hosts[:2], encryption=keys(c, "new", "old"))
+        first.kill(signal.SIGTERM)
+        before = first.log_text()
+        slow.kill(signal.SIGSTOP)
+        try:
+            c.wait_ready([first.start()])
+            put = pool.submit(c.put, "sealed", "key", b"data", headers=KMS, host=0)
+            concurrent.futures.wait([put], timeout=3)
+        finally:
+            slow.kill(signal.SIGCONT)
+        assert put.result().headers[KEY_ID] == "old" or ") is offline" in first.log_text().removeprefix(before)
+
+
 def test_keys(c):
     """A new default waits for the last host, and no key is lost without a confirmation."""
     def used(key):
