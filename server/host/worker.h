@@ -51,6 +51,7 @@ struct worker {
   struct work_report work;     /* of both, as of the last refresh */
   uint64_t stalled_after_ms;   /* Work that stands still for so long is a problem of the status. */
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
+  bool catalogue_healing;      /* The cluster was not whole then. */
   struct fiber_group catalogue_reader;
   struct status_check { /* the last verdict of the status, for the metrics */
     struct fiber_group running;

@@ -155,12 +155,16 @@ _waits_ struct use_report *use_report_polled(struct worker *w, bool healing) {
   if (object_layer_level(o) < LEVEL_REPAIR ||
       admin_pool_up(w, MAP_POOL_SYSTEM) < o->map->pools[MAP_POOL_SYSTEM].r)
     return NULL;
+  const bool has_buckets = cached && cached->buckets > 0;
   uint64_t lasts_ms = cached ? (uint64_t)cached->buckets * CATALOGUE_MS_PER_BUCKET : 0;
-  if (healing) lasts_ms += CATALOGUE_HEALING_MS;
+  if (healing && has_buckets && w->catalogue_healing) lasts_ms += CATALOGUE_HEALING_MS;
   const bool recent = cached && env_now_ms(o->env) - cached->read_ms < lasts_ms;
-  if (!recent && reader->count == 0 &&
-      fiber_start(o->env, reader, "bucket usage", catalogue_refresh, w) == 0 && reader->count > 0)
-    fiber_cond_wait(&reader->member_ended, CATALOGUE_WAIT_MS);
+  const bool starts = !recent && reader->count == 0 &&
+                      fiber_start(o->env, reader, "bucket usage", catalogue_refresh, w) == 0;
+  if (starts) w->catalogue_healing = healing;
+  const bool late = (starts || !has_buckets) && reader->count > 0 &&
+                    fiber_cond_wait(&reader->member_ended, CATALOGUE_WAIT_MS) < 0;
+  if (late && !has_buckets) return NULL; /* An old, empty list would say that all data is gone. */
   return w->catalogue ? use_report_of(o, w->catalogue) : NULL;
 }
 

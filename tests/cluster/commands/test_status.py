@@ -110,6 +110,14 @@ def test_hosts_away(c):
     whole(c)
 
 
+def test_counts_just_after_a_failure():
+    """The host has last listed the buckets when there were none."""
+    with stored() as (c, _):
+        c.hosts[2].kill()
+        assert "0 buckets" not in kofn(c, "status")
+        glance(c, "in 1 bucket")
+
+
 def test_one_host():
     """Drives on one file system share its space, writes can stop before reads, and a long absence is another case."""
     with stored("1 host", drives_per_host=6, pools=[("default", "2+2", ", write_quorum: 4")]) as (c, _):
