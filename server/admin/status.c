@@ -125,6 +125,9 @@ static void status_drive_report(const struct worker *w, const struct health *hea
   const struct incarnation t = cluster_incarnation(w->host->cluster, d);
   json_object_set_new(out, "to_be_replaced", json_boolean(incarnation_is_ordered(&t)));
   if (!r->heard) return;
+  if (r->new_path.len)
+    json_object_set_new(out, "new_path",
+                        admin_words("%.*s", (int)r->new_path.len, (const char *)r->new_path.data));
   if (r->medium != MEDIUM_UNKNOWN)
     json_object_set_new(out, "rotational", json_boolean(r->medium == MEDIUM_HARD_DISK));
   json_object_set_new(out, "shares_file_system", json_boolean(r->sharers > 1 && health->up[d]));

@@ -319,6 +319,7 @@ static void print_drive(const json_t *drive, bool of_host_down, size_t width) {
                   bytes_words(room).text);
   else
     putchar('\n');
+  print_remark("    ", "now at ", text_of(drive, "new_path"));
   if (!of_host_down) print_remark("    ", "", text_of(drive, "reason"));
   if (flag_of(drive, "index_full")) print_remark("    ", "", "its index is full");
   print_remark("    ", "WARNING: this drive is on ", text_of(drive, "filesystem_warning"));

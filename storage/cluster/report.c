@@ -110,6 +110,18 @@ static enum drive_medium medium_of(const struct own_drive *o) {
   return s.rotates ? MEDIUM_HARD_DISK : MEDIUM_SOLID_STATE;
 }
 
+static void new_paths_put(const struct cluster *c, struct byte_writer *reply) {
+  const struct config_host *self = config_self(c->config);
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++) {
+    if (d->name[0] != '/' || strcmp(d->name, d->path) == 0) continue;
+    const int drive = cluster_map_match_drive(c->map, c->map->self, d->name);
+    if (drive < 0) continue;
+    put_u16(reply, (uint16_t)drive);
+    put_str16(reply, slice_str(d->path));
+  }
+  put_u16(reply, UINT16_MAX);
+}
+
 int reports_answer(struct cluster *c, struct byte_writer *reply) {
   if (!c->keeper.runs) return ERR_PROTOCOL;
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
@@ -147,6 +159,7 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
     work.bandwidth = c->bandwidth; /* The tasks learn it later. */
   work_report_put(reply, &work);
   state_unlock(c->dir);
+  new_paths_put(c, reply);
   return 0;
 }
 

@@ -12,6 +12,8 @@
  *   a u16 count, and for so many drives a u16 number and a u8 `enum drive_medium`
  *   a u8: 1 if the host cannot save its state
  *   a struct work_report
+ *   for each drive that is named after a former path, a u16 number and its path as a str16
+ *   a u16 of 0xffff
  *
  * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
@@ -60,12 +62,13 @@ struct drive_detail {
 struct drive_report {
   bool heard;
   bool slow;
-  uint8_t fault;        /* enum drive_fault */
-  uint8_t medium;       /* enum drive_medium */
-  uint16_t sharers;     /* the host's drives on its file system, with itself */
-  uint64_t room_bytes;  /* what that file system has free beyond the reserve */
-  struct slice cause;   /* a few words, or empty without a fault */
-  struct slice trouble; /* the whole story, as cluster_drive_trouble tells it */
+  uint8_t fault;         /* enum drive_fault */
+  uint8_t medium;        /* enum drive_medium */
+  uint16_t sharers;      /* the host's drives on its file system, with itself */
+  uint64_t room_bytes;   /* what that file system has free beyond the reserve */
+  struct slice cause;    /* a few words, or empty without a fault */
+  struct slice trouble;  /* the whole story, as cluster_drive_trouble tells it */
+  struct slice new_path; /* empty unless the drive is named after a former path */
   struct drive_detail detail;
 };
 

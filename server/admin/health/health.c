@@ -48,6 +48,11 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
   }
   of->state_unsaved = get_u8(&reader) != 0;
   of->work = work_report_get(&reader);
+  while ((drive = get_u16(&reader)) != UINT16_MAX && !reader.failed) {
+    const struct slice path = get_str16(&reader);
+    if (drive < map->drive_count && map->drives[drive].host == host)
+      r->drives[drive].new_path = path;
+  }
 }
 
 /* ---- the query ---- */

@@ -379,6 +379,7 @@ def test_renamed_mount_points(work):
                 shutil.rmtree(host.dir / "state")
             kofn("config", "check", host.config)
             reads(c.start())
+            assert re.findall(r"now at\s+(\S+)", kofn(c, "status")) == list(map(str, paths))
         for text in (host.config.read_text(), kofn(c, "cluster", "show").stdout):
             said = kofn(c, "cluster", "plan", "-", text=text)
             assert "Nothing moves" in said and "is added" not in said, said
@@ -398,6 +399,7 @@ def test_renamed_mount_point_of_another_host(work):
         for host in c.hosts:
             edit(host, (str(old), str(new)))
         reads(c.start())
+        assert eventually("n3 reports", lambda: re.findall(r"now at\s+(\S+)", kofn(n1, "status"))) == [str(new)]
         entry = f"name: {old}, path: {new}"
         assert entry in n1.log_text() and entry in kofn(n1, "cluster", "plan", n1.config, ends=None)
         edit(n1, (f"path: {new}", entry))
