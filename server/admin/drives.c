@@ -224,8 +224,7 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
                             &reply);
   if (err == 0) err = drive_job_state_get(slice_of(reply.data, reply.len), &job);
   if (err != 0) return admin_error(503, err);
-  return admin_json(200, json_pack("{s:o, s:b, s:b, s:o, s:o*}", "drive",
-                                   admin_text(w->objects.map->drives[drive].name), "runs", job.runs,
-                                   "votes", job.votes, "failure", admin_text(job.failure.text),
-                                   "losses", lines_of(job.losses)));
+  return admin_json(
+      200, json_pack("{s:b, s:b, s:o, s:o*}", "runs", job.runs, "votes", job.votes, "failure",
+                     admin_text(job.failure.text), "losses", lines_of(job.losses)));
 }

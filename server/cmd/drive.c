@@ -60,11 +60,16 @@ static bool losses_need_consent(const json_t *job) {
   return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
 }
 
+/* Like the host, this also takes the path of a local drive, and ignores slashes at the end. */
 static json_t *status_drive(const json_t *status, const char *name) {
+  struct slice wanted = slice_str(name);
+  while (wanted.len > 1 && name[wanted.len - 1] == '/') wanted.len--;
   json_t *host, *drive;
   for (size_t h = 0; (host = json_array_get(json_object_get(status, "hosts"), h)); h++)
     for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
-      if (strcmp(text_of(drive, "name"), name) == 0) return drive;
+      if (slice_eq(slice_str(text_of(drive, "name")), wanted) ||
+          slice_eq(slice_str(text_of(drive, "path")), wanted))
+        return drive;
   return NULL;
 }
 
@@ -117,8 +122,7 @@ int cmd_drive_job(const struct cmd_args *a) {
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
   if (!failed && flag_of(job, "votes")) {
-    const char *name = text_of(job, "drive"); /* The operator may have given a path. */
-    const bool serves = drive_await(a->address, name[0] ? name : drive);
+    const bool serves = drive_await(a->address, drive);
     if (a->trust && is_shared && !scrubs_start(a->address)) return CMD_FAILED;
     if (!serves) return CMD_FAILED;
   }

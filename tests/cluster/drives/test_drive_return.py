@@ -228,7 +228,7 @@ def test_in_service_when_it_says_so():
 
 def test_not_in_service_unless_the_status_agrees():
     """The job has ended well, but the host does not use the drive, and then gives no status"""
-    answers = [{"drive": "n1/d1", "votes": True}, {"hosts": [{"drives": [{"name": "n1/d1", "up": False}]}]}]
+    answers = [{"votes": True}, {"hosts": [{"drives": [{"name": "n1/d1", "path": "/mnt/d1", "up": False}]}]}]
 
     class Port(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -239,7 +239,7 @@ def test_not_in_service_unless_the_status_agrees():
 
     with http.server.HTTPServer(("127.0.0.1", 0), Port) as port:
         threading.Thread(target=port.serve_forever, daemon=True).start()
-        said = kofn("drive", "check", "/mnt/d1", f"127.0.0.1:{port.server_port}", ends=None)
+        said = kofn("drive", "check", "/mnt/d1/", f"127.0.0.1:{port.server_port}", ends=None)
         port.shutdown()
     assert said.returncode == 1 and "in service" not in said and not answers, said
 
