@@ -3,6 +3,7 @@
 #include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/advice.h"
+#include "server/admin/request/broadcast.h"
 #include "server/replicate/state/damage.h"
 #include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
@@ -24,6 +25,16 @@ struct admin_reply admin_drive_param(struct worker *w, const struct http_request
       return ADMIN_CONTINUE;
   }
   return admin_message(404, "the cluster has no drive of that name; `kofn status` shows the names");
+}
+
+_waits_ int admin_damage_announce(struct worker *w) {
+  const int err = damage_record_soon(&w->s3);
+  if (err < 0 || object_layer_level(&w->objects) < LEVEL_SECRETS) return err;
+  _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_DAMAGE);
+  put_u16(&request, (uint16_t)w->objects.map->self);
+  struct broadcast *answers = broadcast_send(w, &request);
+  broadcast_freep(&answers);
+  return 0;
 }
 
 /* ---- orders that each drive takes itself ---- */
@@ -77,7 +88,7 @@ _waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_reque
   json_t *obstacle = admin_stranded_obstacle(health->poll);
   if (obstacle) return admin_json(409, json_pack("{s:o}", "error", obstacle));
   if (req->method == HTTP_M_POST) {
-    if (damage_record_soon(&w->s3) < 0) return admin_error(503, ERR_SLOW_DOWN);
+    if (admin_damage_announce(w) < 0) return admin_error(503, ERR_SLOW_DOWN);
     return order_send(w, req, (struct operator_order){OPERATOR_WRITE_OFF});
   }
   const uint64_t bytes = advice_bytes_at_stake(health);
@@ -212,7 +223,7 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
   const struct admin_reply unsafe =
       action == DRIVE_TRUST ? trust_check(w, req, drive) : ADMIN_CONTINUE;
   if (unsafe.status) return unsafe;
-  if (action == DRIVE_TRUST && damage_record_soon(&w->s3) < 0)
+  if (action == DRIVE_TRUST && admin_damage_announce(w) < 0)
     return admin_error(503, ERR_SLOW_DOWN);
   const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);
   const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);

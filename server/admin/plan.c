@@ -11,7 +11,6 @@
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
-#include "server/replicate/state/damage.h"
 #include "storage/await/layout.h"
 #include "storage/cluster/moved/moved.h"
 #include "storage/cluster/survey.h"
@@ -388,7 +387,7 @@ _waits_ struct admin_reply admin_drive_destroyed(struct worker *w, struct http_r
   if (refusal.status) return refusal;
   if (plan.destroyed == ALL_DRIVES) return admin_message(400, "wants ?drive=NAME");
   if (plan.stores && admin_drive_lacks_sources(&w->objects, plan.destroyed) &&
-      damage_record_soon(&w->s3) < 0)
+      admin_damage_announce(w) < 0)
     return admin_error(503, ERR_SLOW_DOWN);
   return plan_run(&plan);
 }

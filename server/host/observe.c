@@ -4,6 +4,7 @@
 #include "config/base/err.h"
 #include "config/util/clock.h"
 #include "server/host/traffic.h"
+#include "server/replicate/state/damage.h"
 #include "server/s3/report/trace.h"
 
 #define LOAD(counter) __atomic_load_n(&(counter), __ATOMIC_RELAXED)
@@ -40,6 +41,9 @@ int observe_answer(void *host, struct byte_reader *request, struct byte_writer *
       return traffic_answer(h->traffic, monotonic_ms(), request, reply);
     case OBSERVE_WARNINGS:
       log_warnings_visit(warning_put, reply);
+      return 0;
+    case OBSERVE_DAMAGE:
+      if (get_u16(request) != cluster_members(h->cluster)->self) damage_hear(h->config);
       return 0;
     default:
       return ERR_PROTOCOL;

@@ -6,6 +6,7 @@
  * An answer may end with `next`, which ?from= takes: the scan's position in hex. A search has a
  * number in the place of the pool. */
 #include "config/base/hex.h"
+#include "server/admin/handlers.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/lost/search.h"
 #include "server/replicate/state/damage.h"
@@ -125,7 +126,7 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
   if (object_layer_level(&w->objects) < LEVEL_REPAIR)
     return admin_message(409, "this is not available until every host is upgraded");
   if (s.scan.action == SCAN_REPAIR) s.scan.at.drive = SCAN_BUCKETS;
-  if (s.scan.action == SCAN_FORGET && damage_record(&w->s3) < 0 && damage_record_soon(&w->s3) < 0)
+  if (s.scan.action == SCAN_FORGET && damage_record(&w->s3) < 0 && admin_damage_announce(w) < 0)
     return admin_error(503, ERR_SLOW_DOWN);
 
   _cleanup_(state_poll_closep) struct state_poll *poll = state_poll_take(&w->objects, POLL_PROBING);

@@ -58,6 +58,10 @@ _waits_ int damage_record_soon(struct s3 *s3) {
   return err < 0 ? err : fiber_start(s3->objects->env, NULL, "record damage", pending_record, s3);
 }
 
+void damage_hear(const struct config *config) {
+  pending_add(&(struct pending_work){config->server.state_dir, LEVEL_SECRETS});
+}
+
 _waits_ int damage_since(struct object_layer *o, uint64_t time_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   if (pending_damage()) return 1; /* A scan may get its quorum before the record does. */

@@ -39,6 +39,9 @@ def damaged_site(d):
     dead = "n2/d1", "n3/d1"
     destroy(c, dead)
     replace(c, dead)
+    # This order brings no quorum back, so it shows what the hosts know before the loss can be recorded.
+    assert c.hosts[0].request_admin("POST", "/admin/v1/lost/accept?drive=n1/d1")[0] == 200
+    eventually("any host's scan would know", lambda: all((h.dir / "state/damage.pending").exists() for h in c.hosts))
     accept(c)
     return c, good, objects
 
