@@ -157,9 +157,9 @@ _waits_ bool order_holds_change(struct target *t, const struct feed_change *c) {
   const struct record *r = &t->tracker.record;
   if (is_deletion(c) && orders_deletions(t)) {
     if (!cut_earlier_writes_done(t->site, c)) return true;
-    /* An earlier write may also have left the feed, for a retry or a scan. */
+    /* An earlier write may also have left the feed, for a retry, a scan or a gap. */
     const uint64_t pending_ms = time_earlier(r->scan.due_ms, r->failed.totals.transient_ms);
-    if (pending_ms && pending_ms <= c->time_ms && may_wait(t)) return true;
+    if (((pending_ms && pending_ms <= c->time_ms) || target_has_gap(t)) && may_wait(t)) return true;
   }
   order_note_change(t, c);
   return false;
@@ -183,13 +183,8 @@ static _waits_ int feed_will_delete(struct target *t, struct slice key) {
 }
 
 /* Returns whether the second pass of the pending scan can take a deletion over. */
-static _waits_ bool scan_will_delete(struct target *t, struct slice key, bool of_retry) {
-  struct tracker *tr = &t->tracker;
+static bool scan_will_delete(const struct tracker *tr) {
   const struct record *r = &tr->record;
-  /* A retry removes the key's row, which may be the only proof of the deletion. */
-  if (of_retry && t->bucket.versioning == VERSIONING_OFF &&
-      (tracker_find(tr, key).failure.hides == HIDES_ANYTHING || !r->scan_deletes))
-    return false;
   return r->scan.due_ms &&
          (r->resume.pass != PASS_DELETES || (!tr->scan.running && !r->resume.len));
 }
@@ -197,7 +192,7 @@ static _waits_ bool scan_will_delete(struct target *t, struct slice key, bool of
 _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_walk) {
   struct target *t = container_of(copy, struct target, copy);
   struct tracker *tr = &t->tracker;
-  const struct task *task = of_walk ? NULL : task_find(t, key);
+  struct task *task = of_walk ? NULL : task_find(t, key);
   const struct feed_change *c = task && !task->rechecks ? task->change : NULL;
   if (!orders_deletions(t) || (c && is_deletion(c))) return 0;
   if (!task && SITE_MUTANT(scan_deletes_first)) return 0;
@@ -205,7 +200,8 @@ _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_w
   if (c && c->kind == FEED_CREATED && !task->failed_before) return 1;
   if (!task && tr->record.resume.pass == PASS_HAS_HELD) return 1;
   const int result = feed_will_delete(t, key);
-  if (result || !scan_will_delete(t, key, task != NULL)) return result;
+  if (result || !scan_will_delete(tr)) return result;
+  if (task) task->keeps_row = true;
   if (tr->record.resume.pass == PASS_COPIES) {
     tr->record.resume.pass = PASS_HAS_HELD;
     tr->dirty = true;

@@ -369,7 +369,7 @@ _waits_ bool task_run(struct target *t, struct task *task) {
 
   if (!task->failed) {
     if (task->skipped_own) return false;
-    if (row.found) tracker_clear_failure(tr, task->key, &row);
+    if (row.found && !task->keeps_row) tracker_clear_failure(tr, task->key, &row);
     if (t->health == TARGET_GOOD) tracker_set_error(tr, "");
     return true;
   }
@@ -470,7 +470,9 @@ void target_tick(struct target *t) {
     free(TAKE(t->ahead.hashes));
     t->ahead.slots = 0;
   }
-  if (!tr->record.scan.due_ms && !tr->record.failed.totals.transient_ms) t->deletions_ms = 0;
+  if (t->deletions_ms && !tr->record.scan.due_ms && !tr->record.failed.totals.transient_ms &&
+      !target_has_gap(t))
+    t->deletions_ms = 0;
   if (!tr->closed && !t->opening) background_start(t, "replicate open", target_open);
   if (tr->closed || t->health == TARGET_UNKNOWN) return;
   rules_follow(t);

@@ -18,6 +18,7 @@ struct task {
   struct list link;
   bool failed, failed_before, precedes_scan;
   bool rechecks; /* It only undoes a late write, and replaces no object of a client. */
+  bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
 };

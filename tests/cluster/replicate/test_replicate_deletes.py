@@ -141,3 +141,28 @@ def test_a_comparison_before_the_gap(work):
         kofn(c, "replicate", "rm", "silent", "far/silent")
         kofn(c, "replicate", "wait", "--timeout", "200s")
         assert far.list_keys(B) == ["dropped"]
+
+
+def test_a_retried_deletion_waits_for_dropped_writes(work):
+    """The target keeps no history, and the feed drops a write and then the deletion of a key that has failed."""
+    catalog = {"catalog_bucket": "catalogs", "catalog_key": "a-key-for-the-catalog"}
+    with sites.linked(work, [], queue_max=5, **catalog) as (c, far, link):
+        c.make_bucket(B)
+        expect(c.put(B, "old", "x"), 200)
+        kofn(c, "replicate", "add", "--all", "far", "--force")
+        kofn(c, "replicate", "wait")
+        link.denied = f"PUT /{B}/old".encode()
+        expect(c.put(B, "old", "y"), 200)
+        kofn(c, "replicate", "wait", ends=1)
+        with link.cut():
+            for key in *"abcdefghij", "new":
+                expect(c.put(B, key, "x"), 200)
+            expect(c.delete(B, "old"), 204)
+            link.denied, link.dropped = None, f"PUT /{B}/new".encode()
+        eventually("the scan fails", lambda: "new is not replicated" in c.hosts[0].log_text())
+        assert "old" in far.list_keys(B)
+        link.dropped = None
+        kofn(c, "replicate", "resync", B)
+        eventually("the deletion", lambda: "old" not in far.list_keys(B))
+        assert "new" in far.list_keys(B)
+        eventually("the rows go", lambda: not target(c)["refused_keys"])
