@@ -225,10 +225,14 @@ static enum outcome replica_leave_out(struct transfer *t) {
 }
 
 static _waits_ enum outcome read_authorize(struct transfer *t, const struct copy_candidate *v) {
-  if (!t->copy->may_read || v->marker) return OUTCOME_OK;
+  if (!t->copy->may_read) return OUTCOME_OK;
   const int err = t->copy->may_read(t->copy, v, fact(&t->source, FACT_RIGHTS),
-                                    !t->target.listed && !transfer_is_current(t), t->why);
+                                    !v->marker && !t->target.listed && !transfer_is_current(t), t->why);
   return err == 0 ? OUTCOME_OK : err == ERR_REFUSED ? OUTCOME_UNSUPPORTED : OUTCOME_FAILED;
+}
+
+_waits_ enum outcome transfer_authorize_deletion(struct transfer *t) {
+  return read_authorize(t, &(struct copy_candidate){t->source.key, .marker = true});
 }
 
 _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
@@ -246,6 +250,6 @@ _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags) {
   if (copy->wanted && !copy->wanted(copy, &candidate)) return OUTCOME_UNWANTED;
   if (!t->rules->target.kofn && name_is_probe(t->source.key)) return OUTCOME_UNWANTED;
   if (key_is_bare_folder(t->rules)) t->target.store->lacks |= LACKS_FOLDER_FACTS;
-  if (!key_is_unfit(t->rules)) return read_authorize(t, &candidate);
+  if (!key_is_unfit(t->rules)) return v->marker ? OUTCOME_OK : read_authorize(t, &candidate);
   return explain(OUTCOME_UNSUPPORTED, t->why, "%s", key_unfit_reason(t->rules));
 }

@@ -169,8 +169,8 @@ struct copy {
   /* Each hook may be NULL, and only the first five may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
-  /* Returns 0 if a wanted object may be copied, or else ERR_REFUSED or a transient error, with
-   * `why`. `rights` is its FACT_RIGHTS. With `by_id` it is noncurrent, and has no copy yet. */
+  /* Returns 0 if an object or a deletion may be sent, or else ERR_REFUSED or a transient error,
+   * with `why`. `rights` is its FACT_RIGHTS. With `by_id` it is noncurrent, and has no copy yet. */
   int (*may_read)(struct copy *copy, const struct copy_candidate *version, struct slice rights,
                   bool by_id, char *why);
   void (*found)(struct copy *copy, const struct copy_finding *finding);

@@ -109,6 +109,8 @@ static _waits_ enum outcome record(struct transfer *key, struct slice id, bool l
                         : "the target has recorded it as deleted, but the source has it");
     return OUTCOME_OK;
   }
+  const enum outcome withheld = lost ? transfer_authorize_deletion(key) : OUTCOME_OK;
+  if (withheld) return withheld;
   REQUEST call = {.key = key->target.key};
   remote_call_param(&call, "versionId", id);
   remote_call_header(&call, S3_HISTORY_LOST, slice_str(lost ? "true" : "false"));

@@ -262,6 +262,7 @@ static _waits_ enum outcome send_once(struct transfer *t) {
   if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
       !t->copy->state->target_encrypts)
     outcome = multipart_try_encryption(t);
+  if (!outcome && t->source.listed->marker) outcome = transfer_authorize_deletion(t);
   if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
@@ -342,8 +343,9 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;
   if (!copy->deletes || copy->mode != COPY_WRITE)
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
-  const enum outcome deferred = deletion_admit(t);
-  if (deferred) return deferred;
+  enum outcome withheld = transfer_authorize_deletion(t);
+  if (!withheld) withheld = deletion_admit(t);
+  if (withheld) return withheld;
 
   const enum outcome refusal = deletion_send(t);
   t->without_condition = refusal == OUTCOME_BAD_CONDITION;

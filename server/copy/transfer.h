@@ -107,6 +107,8 @@ void transfer_wrote(const struct transfer *t, const struct remote_call *call);
 /* These read the facts or the layout of t->source or t->target. */
 _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags);
 _waits_ enum outcome transfer_read_layout(struct transfer *t, struct copy_object *o);
+/* A deletion needs the right to read its key, as an object without tags or an ACL. */
+_waits_ enum outcome transfer_authorize_deletion(struct transfer *t);
 /* Describes the source's version, and returns OUTCOME_OK if it belongs at the target. */
 _waits_ enum outcome transfer_select(struct transfer *t, unsigned flags);
 

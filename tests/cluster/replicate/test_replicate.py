@@ -191,6 +191,26 @@ def test_each_version_needs_the_rights_of_the_author(two, c):
     expect(c.request("DELETE", "/authored?replication"), 204)
 
 
+@pytest.mark.parametrize("versioned", [False, True])
+def test_a_deletion_needs_the_rights_of_the_author(two, c, versioned):
+    name = f"withheld-{int(versioned)}"
+    bucket = to(f"far/{name}", author="alice", delete_markers=True) | {"owner": "alice"}
+    bucket |= {"versioning": "enabled"} if versioned else {}
+    kofn(two.far, "bucket", "create", name, "--versioning")
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {name: bucket}}))
+    for key in "open", "secret":
+        expect(c.put(name, key, "x"), 200)
+    wait(c, name)
+    denial = policy(deny("s3:GetObject", Principal="*", Resource=f"arn:aws:s3:::{name}/secret"))
+    expect(c.request("PUT", f"/{name}?policy", denial), 204)
+    for key in "open", "secret":
+        expect(c.delete(name, key), 204)
+    assert "author alice" in wait(c, name, ends=1) and two.far.list_keys(name) == ["secret"]
+    expect(c.request("DELETE", f"/{name}?policy"), 204)
+    eventually("the retry", lambda: not two.far.list_keys(name))
+    expect(c.request("DELETE", f"/{name}?replication"), 204)
+
+
 def test_a_new_user_inherits_no_rule(c):
     made = json.loads(kofn(c, "user", "add", "gone", "--json").stdout)
     bucket = to("far/orphaned", author="gone") | {"dialect": "minio"}
