@@ -223,8 +223,7 @@ _waits_ struct admin_reply admin_drive_job(struct worker *w, struct http_request
   const struct admin_reply unsafe =
       action == DRIVE_TRUST ? trust_check(w, req, drive) : ADMIN_CONTINUE;
   if (unsafe.status) return unsafe;
-  if (action == DRIVE_TRUST && admin_damage_announce(w) < 0)
-    return admin_error(503, ERR_SLOW_DOWN);
+  if (action == DRIVE_TRUST && admin_damage_announce(w) < 0) return admin_error(503, ERR_SLOW_DOWN);
   const bool irreplaceable = action == DRIVE_TRUST && admin_drive_lacks_sources(&w->objects, drive);
   const struct drive_order order = drive_order_of((uint16_t)drive, action, irreplaceable);
   _cleanup_(byte_writer_free) struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX +

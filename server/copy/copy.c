@@ -226,8 +226,9 @@ static enum outcome replica_leave_out(struct transfer *t) {
 
 static _waits_ enum outcome read_authorize(struct transfer *t, const struct copy_candidate *v) {
   if (!t->copy->may_read) return OUTCOME_OK;
-  const int err = t->copy->may_read(t->copy, v, fact(&t->source, FACT_RIGHTS),
-                                    !v->marker && !t->target.listed && !transfer_is_current(t), t->why);
+  const int err =
+      t->copy->may_read(t->copy, v, fact(&t->source, FACT_RIGHTS),
+                        !v->marker && !t->target.listed && !transfer_is_current(t), t->why);
   return err == 0 ? OUTCOME_OK : err == ERR_REFUSED ? OUTCOME_UNSUPPORTED : OUTCOME_FAILED;
 }
 

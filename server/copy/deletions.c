@@ -99,7 +99,7 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
 static _waits_ enum outcome deletion_confirm(struct transfer *key, struct original o,
                                              bool of_deletion, bool *ret_deleted) {
   const struct plan_rules *r = key->rules;
-  const bool is_ours = o.time_ms >= key->copy->created_ms;
+  const bool is_ours = o.time_ms >= key->copy->created_ms || key->copy->had_older;
   if (!r->source.versioned) {
     const struct copy_candidate marker = {r->key, o.id, env_wall_ms(fiber_env()), true,
                                           .hides = {o.time_ms, true, true}};

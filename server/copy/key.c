@@ -146,7 +146,8 @@ static void rules_set(struct key *k) {
                                       .key = k->name,
                                       .changed_id = k->changed_id,
                                       .stale = k->lists == LISTS_FROM_WALK,
-                                      .source_latest_ms = latest_ms};
+                                      .source_latest_ms = latest_ms,
+                                      .reclaimed_ms = copy->reclaimed_ms};
   k->sends_blind = may_send_blind(k);
 }
 

@@ -26,6 +26,8 @@ struct pass {
   bool null_lost;            /* They are lost instead, or one of them would take its place. */
   struct copy_version *postponed; /* the first of these, which hides the rest until the end */
   bool has_spared;
+  bool above_current; /* After a hand-back: the source has versions, and none has been seen yet. */
+  bool only_above;    /* The pass ends with that. */
 };
 
 static void pass_free(struct pass *p) {
@@ -36,6 +38,7 @@ static void pass_free(struct pass *p) {
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
   if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
   if (id128_is_zero(&copy->sender)) return false;
+  if (copy->had_older && v->replica && v->time_ms < copy->created_ms) return true;
   /* A cluster that owned the backup for a while has adopted what it restored. */
   return id128_eq(&v->sender, &copy->sender) ||
          (copy->backup && id128_eq(&v->first_sender, &copy->sender));
@@ -147,8 +150,12 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
     p->null_settled = true;
     return OUTCOME_OK;
   }
-  const bool ours = was_ours(key->copy, v) || (is_null && p->null_lost);
-  const bool certain = is_null && (p->null_deleted || p->null || p->postponed);
+  const bool sent_here = was_ours(key->copy, v);
+  const bool hides = key->copy->reclaimed_ms && v->replica && !sent_here &&
+                     (p->above_current || (is_null && p->null));
+  const bool ours = sent_here || hides || (is_null && p->null_lost);
+  const bool certain = (is_null && (p->null_deleted || p->null || p->postponed)) ||
+                       (hides && !id128_is_zero(&v->sender) && id128_is_zero(&v->first_sender));
   bool damaged = false;
   const enum outcome outcome =
       ours && !certain ? damage_ask(key, v->time_ms, &damaged) : OUTCOME_OK;
@@ -188,27 +195,9 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   if (!outcome && !held && !version_is_null(v)) outcome = losses_source_has(p->key, v->id, &held);
   if (outcome) return outcome;
   if (!held) return absent_visit(p, v);
+  p->above_current = false;
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
 }
-
-static _waits_ enum outcome versions_visit(struct transfer *key, struct copy_store *target,
-                                           bool null_deleted) {
-  _cleanup_(pass_free) struct pass p = {key, null_deleted,
-                                        .null_lost = key->rules->changed_id.len > 0};
-  LISTER lister = {target, key->source.key, .one_key = true};
-  enum outcome outcome = OUTCOME_OK;
-  /* A page also has the keys that begin with this one, and each version costs the target a read. */
-  for (unsigned count = 8; !outcome && !lister.ended; count = MIN(4 * count, PLAN_WINDOW)) {
-    VERSIONS page;
-    list_init(&page);
-    outcome = lister_fetch(&lister, count, &page, key->why);
-    for (const struct list *it = page.next; !outcome && it != &page; it = it->next)
-      outcome = version_visit(&p, version_of(it));
-  }
-  return outcome || !p.postponed ? outcome : record(key, p.postponed->id, true);
-}
-
-/* ---- the stand-in ---- */
 
 static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store *s,
                                         struct list *ret) {
@@ -218,6 +207,34 @@ static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store 
     outcome = lister_fetch(&lister, 1, ret, key->why);
   return outcome;
 }
+
+static bool pass_goes_on(const struct pass *p) {
+  return !p->only_above || p->above_current || p->postponed;
+}
+
+static _waits_ enum outcome versions_visit(struct pass start, struct copy_store *target) {
+  _cleanup_(pass_free) struct pass p = start;
+  struct transfer *key = p.key;
+  LISTER lister = {target, key->source.key, .one_key = true};
+  VERSIONS ours;
+  list_init(&ours);
+  enum outcome outcome =
+      key->copy->reclaimed_ms ? newest_list(key, key->source.store, &ours) : OUTCOME_OK;
+  p.above_current = !list_empty(&ours);
+  /* A page also has the keys that begin with this one, and each version costs the target a read. */
+  for (unsigned count = 8; !outcome && !lister.ended && pass_goes_on(&p);
+       count = MIN(4 * count, PLAN_WINDOW)) {
+    VERSIONS page;
+    list_init(&page);
+    outcome = lister_fetch(&lister, count, &page, key->why);
+    list_foreach(it, &page) {
+      if (!outcome && pass_goes_on(&p)) outcome = version_visit(&p, version_of(it));
+    }
+  }
+  return outcome || !p.postponed ? outcome : record(key, p.postponed->id, true);
+}
+
+/* ---- the stand-in ---- */
 
 /* Its id follows from the version that it covers, so that a repetition writes nothing. */
 static _waits_ enum outcome stand_in_send(struct transfer *key, const struct copy_version *v,
@@ -264,7 +281,7 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
   enum outcome outcome;
   target.lists_history = true;
   if (!id.len || slice_eq(id, SLICE_LIT("null"))) {
-    outcome = versions_visit(key, &target, of_deletion);
+    outcome = versions_visit((struct pass){key, of_deletion, .null_lost = id.len > 0}, &target);
   } else {
     bool held, damaged = false;
     outcome = losses_source_has(key, id, &held);
@@ -272,6 +289,9 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
     if (!outcome && !damaged) outcome = record(key, id, !held);
     /* A copy that was listed has expired since. Any other was not to be sent. */
     if (outcome == OUTCOME_NO_COPY && !versions_find(key->plan->target, id)) outcome = OUTCOME_OK;
+    /* The deletion may have uncovered a version of another owner. */
+    if (!outcome && !held && key->copy->reclaimed_ms)
+      outcome = versions_visit((struct pass){key, .only_above = true}, &target);
   }
   return outcome || !key->rules->source.versioned ? outcome : current_follow(key, &target);
 }

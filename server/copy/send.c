@@ -328,6 +328,24 @@ static bool is_of_other_import(const struct transfer *t) {
   return !t->copy->had_arrived(t->copy, &original);
 }
 
+/* A restore from another store undoes a deletion by writing the object anew. After a hand-back,
+ * such a copy counts as old as the first one with its bytes. */
+static _waits_ enum outcome revival_backdate(struct transfer *t, struct copy_candidate *marker) {
+  const struct copy_version *first = t->target.listed;
+  if (t->rules->target.exact || marker->hides.time_ms > t->copy->reclaimed_ms) return OUTCOME_OK;
+  list_foreach(it, &t->plan->target->newest) {
+    if (slice_eq(version_of(it)->etag, first->etag)) first = version_of(it);
+  }
+  if (first == t->target.listed || t->rules->source.versioned) return OUTCOME_OK;
+  struct transfer older = *t;
+  struct copy_candidate origin = {.hides = {first->time_ms}};
+  older.target = (struct copy_object){t->target.store, first->key, first->id, first->size, first};
+  const enum outcome outcome = proof_read_origin(&older, &origin);
+  if (outcome) return explain(outcome, t->why, "%s", older.why);
+  if (origin.hides.imported) marker->hides.time_ms = origin.hides.time_ms;
+  return OUTCOME_OK;
+}
+
 _waits_ enum outcome send_deletion(struct transfer *t) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->target.listed;
@@ -337,7 +355,8 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   if (outcome != OUTCOME_GONE) return outcome;
   struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
                                   .hides = {v->time_ms, t->rules->target.exact, v->imported}};
-  const enum outcome unknown = proof_read_origin(t, &marker);
+  enum outcome unknown = proof_read_origin(t, &marker);
+  if (!unknown) unknown = revival_backdate(t, &marker);
   if (unknown) return unknown;
   if (copy->replica && copy->wanted && !copy->wanted(copy, &marker)) return OUTCOME_UNWANTED;
   if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;

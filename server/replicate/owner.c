@@ -5,6 +5,7 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "server/catalog/cluster/job.h"
+#include "server/replicate/recorder.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
 
@@ -161,6 +162,7 @@ static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
   if (deposed && !site->owner.other[0])
     log_warn("replicate", "replication to %s has stopped: " DEPOSED_ADVICE, site->config->name,
              claim.text, site->config->name);
+  if (deposed && !site->owner.other[0]) site->owner.owned_ms = site->owner.sent_ms;
   snprintf(site->owner.other, sizeof site->owner.other, "%s", deposed ? claim.text : "");
   site->owner.valid_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
   if (known && !deposed && site->has_points && !claim_renew(site, timeout_ms, call, &claim))
@@ -196,6 +198,12 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   return false;
 }
 
+static _waits_ int hand_back_record(struct site *site) {
+  struct point_record point = {0};
+  const int err = recorder_read(site, &point);
+  return err < 0 ? err : hand_back_write(site->o, site->config->name, point.time_ms);
+}
+
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken) {
   const struct point_place own = site_point_place(site);
   struct point_place other = own;
@@ -208,6 +216,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     *ret_taken = claim_write(&other, site->remote, call, own.cluster);
     if (!*ret_taken && call->status != 404) return false; /* A missing bucket has no owner. */
     fiber_sleep(OWNER_POLL_MS);                           /* until the other cluster has stopped */
+    if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
   const int err = trial_end(site);

@@ -2,6 +2,7 @@
 #include "config/util/site_mutant.h"
 #include "server/replicate/recorder.h"
 #include "server/replicate/state/point.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/replicate/task.h"
 
 #define RETRY_STRIDE_MAX 144 /* so many rounds take a day */
@@ -86,18 +87,21 @@ static _waits_ bool earlier_tasks_await(struct target *t) {
 _waits_ void target_scan(void *arg) {
   struct target *t = arg;
   struct tracker *tr = &t->tracker;
+  const uint64_t rules_ms = tr->record.rules_ms;
+  schedule_begin(&tr->scan);
+  t->site->bulk_jobs++;
+  hand_back_follow(t);
   const struct slice rules_prefix = t->settings->replication->targets[t->index].prefix;
   _cleanup_free_ void *prefix = xmemdup(rules_prefix.data, rules_prefix.len);
   t->copy.prefix = slice_of(prefix, rules_prefix.len);
   t->scan.aborted = t->scan.denied = false;
   t->scan.versions_before = t->copy.progress.versions_done;
   t->scan.reported_ms = now_of(t);
-  schedule_begin(&tr->scan);
   tracker_begin_scan(tr, t->copy.prefix, t->copy.deletes);
+  tr->scan_outdated = tr->record.rules_ms != rules_ms;
   _cleanup_free_ void *after = xmemdup(tr->record.resume.key, tr->record.resume.len);
   t->copy.passed = scan_passed;
   t->copy.after = slice_of(after, tr->record.resume.len);
-  t->site->bulk_jobs++;
   if (earlier_tasks_await(t) && tracker_sync(tr))
     copy_walk(&t->copy); /* finding_record has seen every failure. */
   if (!tr->closed) interrupted_keys_scan(t);
@@ -213,16 +217,34 @@ _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_w
 
 /* The other cluster may change the copy before this one gets it back. Its restore also brings back
  * what was deleted here after the recovery point. */
-_waits_ void hand_back_prepare(struct target *t) {
+static void hand_back_add_scan(struct target *t, uint64_t point_ms) {
   struct tracker *tr = &t->tracker;
-  struct point_record point = {0};
-  if (recorder_read(t->site, &point) < 0) {
-    tr->closed = true; /* It is opened again. */
-    return;
-  }
-  if (!tr->record.owned_ms) tr->record.owned_ms = MAX(point.time_ms, 1);
+  const uint64_t owned_ms = MAX(point_ms, t->site->owner.owned_ms);
+  if (!tr->record.owned_ms) tr->record.owned_ms = MAX(owned_ms, 1);
   tr->record.had_other_owner = tr->dirty = true;
   tracker_add_scan(tr, t->settings->replication->written_ms, true);
+}
+
+_waits_ void hand_back_prepare(struct target *t) {
+  struct point_record point = {0};
+  if (recorder_read(t->site, &point) < 0)
+    t->tracker.closed = true; /* It is opened again. */
+  else
+    hand_back_add_scan(t, point.time_ms);
+}
+
+/* A target that was offline may never have seen the other owner's claim. */
+_waits_ void hand_back_follow(struct target *t) {
+  struct record *r = &t->tracker.record;
+  struct hand_back last = {0};
+  if (t->copy.backup && hand_back_read(t->site->o, t->to.remote, &last) < 0)
+    t->tracker.closed = true;
+  if (last.time_ms <= t->bucket.created_ms) return;
+  t->copy.reclaimed_ms = last.time_ms;
+  t->copy.had_older = t->bucket.created_ms <= last.restored_ms;
+  if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
+  r->reclaimed_ms = last.time_ms;
+  hand_back_add_scan(t, last.point_ms);
 }
 
 bool target_is_deposed(const struct target *t) {

@@ -33,6 +33,8 @@ struct site {
     char other[ID128_HEX_LEN + 1];        /* the cluster that owns the backup, or "" for this one */
     uint64_t valid_ms, poll_ms, write_ms; /* by the loop's clock */
     unsigned misses, refusals;            /* in a row: of polls, and of writes of the claim */
+    /* The date of the newest version sent under a valid claim: now, and when the claim was lost. */
+    uint64_t sent_ms, owned_ms;
     bool reading, failing;
     struct fiber_cond read;
   } owner;

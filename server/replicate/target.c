@@ -165,6 +165,8 @@ static void ahead_add(struct target *t, uint64_t hash) {
 static void version_arrived(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   const struct task *task = task_find(t, version->key);
+  if (now_of(t) < t->site->owner.valid_ms && version->time_ms <= date_of(t))
+    t->site->owner.sent_ms = MAX(t->site->owner.sent_ms, version->time_ms);
   if (!task || slice_eq(slice_str(task->version_id), version->version_id) ||
       slice_eq(version->version_id, SLICE_LIT("null")))
     return;
@@ -440,6 +442,7 @@ static _waits_ void target_open(void *arg) {
   t->opening = true;
   tracker_open(&t->tracker);
   if (!t->tracker.closed) rules_follow(t);
+  if (!t->tracker.closed) hand_back_follow(t);
   if (tracker_sync(&t->tracker)) target_probe(t);
 }
 

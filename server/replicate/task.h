@@ -17,7 +17,7 @@ struct task {
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
   bool failed, failed_before, precedes_scan;
-  bool rechecks; /* It only undoes a late write, and replaces no object of a client. */
+  bool rechecks;  /* It only undoes a late write, and replaces no object of a client. */
   bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
@@ -71,6 +71,7 @@ _waits_ void target_scan(void *arg);
 
 /* scan.c, for a backup that has had another owner */
 _waits_ void hand_back_prepare(struct target *t);
+_waits_ void hand_back_follow(struct target *t);
 void hand_back_tick(struct target *t);
 bool target_is_deposed(const struct target *t);
 _waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,

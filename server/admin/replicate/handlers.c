@@ -221,6 +221,8 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   const bool refused = found.fatal || (json_array_size(problems) && !force);
   if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over, notes);
   if (reply.status) return reply;
+  if (err == 0 && !refused && !dry_run && take_over)
+    err = replicate_resync_remote(w->replicator, to.remote);
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);
   return admin_json(

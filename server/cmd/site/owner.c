@@ -99,7 +99,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     printf(
         "%s has taken the backup over from the cluster %s.\n"
         "To undo that, stop this cluster. On the other one, run\n"
-        "`kofn replicate add --all %s --take-over`, and `kofn replicate resync` for each bucket.\n"
+        "`kofn replicate add --all %s --take-over`.\n"
         "That copies none of this cluster's writes there, but a later restore may bring them "
         "back.\n",
         r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", place.cluster,

@@ -192,6 +192,7 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   }
   r.had_other_owner = !in.failed && byte_reader_left(&in);
   if (r.had_other_owner) r.owned_ms = get_u64(&in);
+  if (!in.failed && byte_reader_left(&in)) r.reclaimed_ms = get_u64(&in);
   if (!valid || in.failed) return ERR_CORRUPT;
   *ret = r;
   *ret_legacy = (struct legacy_failures){0};
@@ -216,6 +217,7 @@ void record_encode(const struct record *r, const struct failure_page *named,
   put_str16(w, slice_of(r->resume.key, r->resume.len));
   put_u8(w, (uint8_t)(r->resume.pass << 1 | r->resume.deletes));
   if (r->had_other_owner) put_u64(w, r->owned_ms);
+  if (r->had_other_owner && r->reclaimed_ms) put_u64(w, r->reclaimed_ms);
 }
 
 bool record_add_scan(struct record *r, struct s3_pending_scan span) {

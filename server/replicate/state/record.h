@@ -94,6 +94,7 @@ struct record {
   struct spared_keys spared;
   bool had_other_owner; /* Any copy may be another cluster's, so all count as old. */
   uint64_t owned_ms; /* Until a scan has sorted them: later copies may be that cluster's. Or 0. */
+  uint64_t reclaimed_ms; /* the time of the last hand-back that has got its scan */
   struct {
     struct id128 rows;
     uint64_t count;

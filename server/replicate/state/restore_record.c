@@ -9,6 +9,9 @@
 static const struct id128 site_docs = {
     {'k', 'o', 'f', 'n', ' ', 's', 'i', 't', 'e', ' ', 'o', 'r', 'i', 'g', 'i', 'n'}};
 
+static const struct id128 hand_back_docs = {
+    {'k', 'o', 'f', 'n', ' ', 'h', 'a', 'n', 'd', 'e', 'd', ' ', 'b', 'a', 'c', 'k'}};
+
 static json_t *record_parse(struct slice text) {
   json_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
   if (!json_is_object(record)) json_decref(TAKE(record));
@@ -31,4 +34,36 @@ _waits_ int restore_record_write(struct object_layer *o, struct slice text) {
   const int err = await_doc_read(o, &site_docs, KEY, &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   return await_doc_write(o, &site_docs, KEY, text, doc.etag);
+}
+
+/* A trial, which has an "owner", leaves the later changes in the backup. */
+static _waits_ int whole_restore_find(struct object_layer *o, uint64_t *ret_ms) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &site_docs, KEY, &doc);
+  if (err < 0) return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
+  json_auto_t *record = record_parse(doc.text);
+  const json_t *findings = json_object_get(record, "findings");
+  if (findings && !json_integer_value(findings) && !json_object_get(record, "owner"))
+    *ret_ms = doc.written_ms;
+  return 0;
+}
+
+_waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &hand_back_docs, slice_str(remote), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  *ret = (struct hand_back){0};
+  if (err < 0 || doc.text.len < sizeof ret->point_ms) return 0;
+  *ret = (struct hand_back){doc.written_ms, load_be64(doc.text.data)};
+  return whole_restore_find(o, &ret->restored_ms);
+}
+
+_waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  uint8_t text[sizeof point_ms];
+  store_be64(text, point_ms);
+  const int err = await_doc_read(o, &hand_back_docs, slice_str(remote), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  return await_doc_write(o, &hand_back_docs, slice_str(remote), slice_of(text, sizeof text),
+                         doc.etag);
 }

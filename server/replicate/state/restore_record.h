@@ -1,8 +1,8 @@
 /* restore_record.h: what a cluster remembers of `kofn site restore`.
  *
  * The command writes the record through the admin port (docs/reference/admin.md), so that a
- * repeated run continues with the same copy of the catalog from any machine. The hosts read two
- * members: "unfinished" stops the copies of the catalog, and "copy" names the one that was
+ * repeated run continues with the same copy of the catalog from any machine. The hosts read it
+ * too: "unfinished" stops the copies of the catalog, and "copy" names the one that was
  * restored. */
 #ifndef KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
 #define KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
@@ -15,5 +15,14 @@
 _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record);
 /* Returns ERR_INVALID unless `text` is a JSON object. */
 _waits_ int restore_record_write(struct object_layer *o, struct slice text);
+
+/* The last time that this cluster took a remote's backup over from another one. */
+struct hand_back {
+  uint64_t time_ms;     /* 0: never */
+  uint64_t point_ms;    /* its own last recovery point before that, or 0 */
+  uint64_t restored_ms; /* when a restore left it with all that the backup had, or 0 */
+};
+_waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
+_waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);
 
 #endif

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+import hand_back
 import real_minio
 import sites
 from drill import Drill, contents, copied, current
@@ -241,3 +242,26 @@ def test_a_surplus_hides_no_loss(d):
         erase(d.far, "main-catalogs", lost)
         for words in (), ("--at", then):
             assert "not reached" in d.restore(new, "--plan", *words, ends=1)
+
+
+def test_hand_back(d):
+    hand_back.play(d, sites.client_of(d.far))
+
+
+def test_hand_back_with_gaps(d):
+    hand_back.play(d, sites.client_of(d.far), rebuilt=True, queue_max=5)
+
+
+def test_hand_back_without_history(work):
+    with Drill(work) as d:
+        far = d.cluster()
+        d.connect(far.hosts[0].s3, far.access_key, far.secret_key)
+        hand_back.play(d, sites.client_of(far), records_deletions=False)
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_hand_back_at_another_store(work):
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        hand_back.play(d, sites.client(minio.url, *real_minio.ROOT))
