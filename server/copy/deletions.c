@@ -73,6 +73,12 @@ _waits_ enum outcome deletions_revive(struct transfer *t) {
 
 enum presence { PRESENT, ABSENT, BEHIND_MARKER, REPLACED };
 
+/* A restore cannot see that such a marker has replaced an object, since its copy has another id. */
+static bool has_null_marker(const struct key_versions *source) {
+  const struct copy_version *null = versions_find(source, SLICE_LIT("null"));
+  return null && null->marker;
+}
+
 /* The plan's lists may be old, so this asks the source again. */
 static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy_version *v,
                                          struct original o, enum presence *ret) {
@@ -85,13 +91,16 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
         held && same_id && version_is_null(same_id) && !plan_is_copy(key->plan, same_id, v);
     if (!outcome && (!held || replaced)) outcome = losses_source_has(key, v->id, &held);
     *ret = held ? PRESENT : replaced ? REPLACED : ABSENT;
-    return outcome;
+    if (outcome || *ret != REPLACED || !has_null_marker(key->plan->source)) return outcome;
   }
   _cleanup_(history_clear) struct key_history h = {0};
   history_init(&h, key->source.store, key->source.key);
   const enum outcome outcome = history_read_newest(&h, key->why);
   const struct copy_version *newest = versions_newest(&h.versions);
-  *ret = !newest ? ABSENT : newest->marker && !v->size ? BEHIND_MARKER : PRESENT;
+  if (!has_one_copy(key->rules))
+    *ret = has_null_marker(&h.versions) ? BEHIND_MARKER : REPLACED;
+  else
+    *ret = !newest ? ABSENT : newest->marker && !v->size ? BEHIND_MARKER : PRESENT;
   return outcome;
 }
 
@@ -144,7 +153,8 @@ static bool needs_visit(const struct plan *p, bool of_deletion) {
   if (key_is_folder(&p->rules)) return true;
   if (!p->rules.target.versioned) return target->count && !source->count;
   if (p->rules.changed_id.len)
-    return of_deletion && slice_eq(p->rules.changed_id, SLICE_LIT("null"));
+    return (of_deletion || has_null_marker(source)) &&
+           slice_eq(p->rules.changed_id, SLICE_LIT("null"));
   if (target->has_older || target->count - target->markers > source->count - source->markers)
     return true;
   list_foreach(copy, &target->newest) {
