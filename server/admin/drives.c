@@ -4,7 +4,6 @@
 #include "server/admin/handlers.h"
 #include "server/admin/health/advice.h"
 #include "server/admin/request/broadcast.h"
-#include "server/replicate/state/damage.h"
 #include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/maintain/operator/order.h"
@@ -25,16 +24,6 @@ struct admin_reply admin_drive_param(struct worker *w, const struct http_request
       return ADMIN_CONTINUE;
   }
   return admin_message(404, "the cluster has no drive of that name; `kofn status` shows the names");
-}
-
-_waits_ int admin_damage_announce(struct worker *w) {
-  const int err = damage_record_soon(&w->s3);
-  if (err < 0 || object_layer_level(&w->objects) < LEVEL_SECRETS) return err;
-  _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_DAMAGE);
-  put_u16(&request, (uint16_t)w->objects.map->self);
-  struct broadcast *answers = broadcast_send(w, &request);
-  broadcast_freep(&answers);
-  return 0;
 }
 
 /* ---- orders that each drive takes itself ---- */

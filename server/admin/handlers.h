@@ -44,9 +44,6 @@ admin_keyed_handler_fn admin_quota_own;
 /* Finds the drive that ?drive= names, or ALL_DRIVES without that parameter. */
 struct admin_reply admin_drive_param(struct worker *w, const struct http_request *req,
                                      unsigned *ret_drive);
-/* Precedes an order that gives data up. Every host that answers then knows of the damage and tries
- * to record it, since its full scan may get a quorum first, and this host may die. */
-_must_check_ _waits_ int admin_damage_announce(struct worker *w);
 /* Returns true if the drive could not rejoin even if every silent drive came back. */
 _waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive);
 

@@ -11,6 +11,7 @@
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
+#include "server/admin/request/broadcast.h"
 #include "storage/await/layout.h"
 #include "storage/cluster/moved/moved.h"
 #include "storage/cluster/survey.h"

@@ -6,9 +6,9 @@
  * An answer may end with `next`, which ?from= takes: the scan's position in hex. A search has a
  * number in the place of the pool. */
 #include "config/base/hex.h"
-#include "server/admin/handlers.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/lost/search.h"
+#include "server/admin/request/broadcast.h"
 #include "server/replicate/state/damage.h"
 #include "server/s3/authorize/closed.h"
 #include "server/s3/meta/changes.h"

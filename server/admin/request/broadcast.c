@@ -1,6 +1,7 @@
 /* broadcast.c: see broadcast.h. */
 #include "server/admin/request/broadcast.h"
 
+#include "server/replicate/state/damage.h"
 #include "storage/cluster/report.h"
 #include "storage/net/frame.h"
 
@@ -61,4 +62,14 @@ const char *broadcast_failure(int err) {
     default:
       return "silent";
   }
+}
+
+_waits_ int admin_damage_announce(struct worker *w) {
+  const int err = damage_record_soon(&w->s3);
+  if (err < 0 || object_layer_level(&w->objects) < LEVEL_SECRETS) return err;
+  _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_DAMAGE);
+  put_u16(&request, (uint16_t)w->objects.map->self);
+  struct broadcast *answers = broadcast_send(w, &request);
+  broadcast_freep(&answers);
+  return 0;
 }

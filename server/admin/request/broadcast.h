@@ -26,4 +26,8 @@ void broadcast_freep(struct broadcast **b);
 /* Returns the `state` that the admin API shows for a host's error. */
 const char *broadcast_failure(int err);
 
+/* Precedes an order that gives data up. Every host that answers then knows of the damage and tries
+ * to record it, since its full scan may get a quorum first, and this host may die. */
+_must_check_ _waits_ int admin_damage_announce(struct worker *w);
+
 #endif

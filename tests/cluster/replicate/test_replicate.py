@@ -194,8 +194,7 @@ def test_each_version_needs_the_rights_of_the_author(two, c):
 @pytest.mark.parametrize("versioned", [False, True])
 def test_a_deletion_needs_the_rights_of_the_author(two, c, versioned):
     name = f"withheld-{int(versioned)}"
-    bucket = to(f"far/{name}", author="alice", delete_markers=True) | {"owner": "alice"}
-    bucket |= {"versioning": "enabled"} if versioned else {}
+    bucket = to(f"far/{name}", author="alice") | {"owner": "alice"} | (VERSIONED if versioned else {})
     kofn(two.far, "bucket", "create", name, "--versioning")
     kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {name: bucket}}))
     for key in "open", "secret":
