@@ -121,6 +121,10 @@ int cmd_drive_job(const struct cmd_args *a) {
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
+  if (!failed && a->trust)
+    printf(
+        "If writes are undone, replicas keep them, and webhooks get no event. Write or delete\n"
+        "those keys again. In replicated buckets, `kofn replicate verify` names them.\n");
   if (!failed && flag_of(job, "votes")) {
     const bool serves = drive_await(a->address, drive);
     if (a->trust && is_shared && !scrubs_start(a->address)) return CMD_FAILED;

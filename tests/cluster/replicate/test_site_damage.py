@@ -134,7 +134,7 @@ def test_write_that_a_trust_undoes(d):
     c.hosts[0].start()
     eventually("the host runs", lambda: c.hosts[0].log_text().count("serving S3") > starts)
     for drive in drives:
-        kofn(c, "drive", "check", f"n1/{drive.name}", "--trust", "--yes")
+        assert "`kofn replicate verify`" in kofn(c, "drive", "check", f"n1/{drive.name}", "--trust", "--yes")
     c.wait_ready()
     expect(c.get("photos", "undone"), 404)
     kofn(c, "replicate", "resync", "photos")
@@ -143,6 +143,11 @@ def test_write_that_a_trust_undoes(d):
     d.restore(new)
     expect(new.get("photos", "undone"), 200)
     assert "lost by damage" in kofn(c, "replicate", "verify")
+    expect(c.delete("photos", "undone"), 204)
+    copied(c)
+    new = d.cluster(connected=False)
+    d.restore(new)
+    expect(new.get("photos", "undone"), 404)
 
 
 def test_a_time_that_has_expired(d):
