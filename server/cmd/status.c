@@ -424,6 +424,7 @@ static void print_copies(const json_t *replication) {
     sentence_add_point(&s, json_array_get(points, i));
     print_labelled("backup", &s);
   }
+  if (text_of(replication, "note")[0]) print_plain("note", text_of(replication, "note"));
 }
 
 /* Without it, the advised commands would go to whichever host has the default address. */

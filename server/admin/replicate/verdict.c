@@ -110,6 +110,25 @@ static json_t *points_json(const struct replicator *r, json_t *summary, json_t *
   return points;
 }
 
+/* A rule that a user stored below level 5 looks like an administrator's, so this is only a note. */
+static json_t *authors_note(const struct replicator *r) {
+  struct report_cursor at = {0};
+  struct target_report first = {0};
+  unsigned count = 0;
+  for (struct target_report t; report_next(r, &at, &t);) {
+    const struct config_remote *remote = s3_remote_find(r->s3->config, t.to->remote);
+    if (!remote || !remote->users || !remote->users[0]) continue;
+    if (!t.to->enabled || t.to->backup || t.to->author.user.len) continue;
+    if (count++ == 0) first = t;
+  }
+  if (!count) return NULL;
+  return admin_words(
+      "bucket %s replicates to %s with an administrator's rights%s; if users stored "
+      "such rules before the upgrade from 0.4.0, have them store the rules again after it",
+      first.of->bucket.name, first.to->name,
+      count > 1 ? ", like all rules without an author in `kofn catalog export`" : "");
+}
+
 static json_t *copies_json(const struct replicator *r, json_t *summary) {
   struct report_cursor at = {0};
   json_int_t count = 0, unfinished = 0, lag_seconds = 0;
@@ -147,10 +166,10 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
       r->watch.err < 0 || !r->watch.rounds_ended || watch_stale_ms(&r->watch) / 1000 >= COPY_LAG_S;
   if (unknown && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
-  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o}", "targets", count, "unfinished",
+  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o, s:o*}", "targets", count, "unfinished",
                    unfinished, "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings,
                    "uncopied", r->watch.buckets.uncopied, "points",
-                   points_json(r, summary, warnings));
+                   points_json(r, summary, warnings), "note", authors_note(r));
 }
 
 static _waits_ void restore_judge(struct worker *w, json_t *summary) {
