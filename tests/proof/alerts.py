@@ -23,7 +23,7 @@ import suite
 import sites  # suite has put its folder on the path.
 from cluster import Cluster, free_ports
 from heal_bed import flip
-from wire import eventually, expect
+from wire import eventually, expect, running
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SHIPPED = ROOT / "docker/monitoring"
@@ -172,8 +172,22 @@ def faults(c, p):
             (c.dir / "short" / file.name).replace(file)
 
 
+def without_parity(directory):
+    """A pool without parity never has a spare chunk, which is no fault. promtool replays its metrics."""
+    with running("1 host", pools=[("default", "1+0", "")]) as c:
+        def samples():
+            page = c.hosts[0].request_admin("GET", "/metrics")[1].decode()
+            return 'reads_survive{pool="default"} 0' in page and re.findall(r'(?m)^(\S+pool="default"\S+) (\S+)$', page)
+        series = [{"series": name, "values": f"{value}x10"} for name, value in eventually("the metrics", samples)]
+    silent = {"eval_time": "10m", "alertname": "KofnSpareChunksGone", "exp_alerts": []}
+    test = {"interval": "1m", "input_series": series, "alert_rule_test": [silent]}
+    (directory / "test.yml").write_text(json.dumps({"rule_files": [str(SHIPPED / "alerts.yml")], "tests": [test]}))
+    subprocess.run(["promtool", "test", "rules", directory / "test.yml"], check=True)
+
+
 def run(_arguments, directory):
     subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
+    without_parity(directory)
     c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
                 pools=[("default", "2+1", ""), ("other", "2+1", "")],
                 settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB\nappend_max: 0")

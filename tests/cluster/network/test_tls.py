@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import ssl
+import subprocess
 import time
 
 from cluster import free_ports
@@ -81,6 +82,20 @@ def alpn(port):
             assert chosen == "refused"
 
 
+def key_update(c, port):
+    """Python cannot send a KeyUpdate. The line K makes s_client send one, and ask for the server's."""
+    out = c.dir / "s_client"
+    command = ["openssl", "s_client", "-tls1_3", "-msg", "-connect", f"127.0.0.1:{port}"]
+    with out.open("wb") as log, subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=log,
+                                                 stderr=log) as process:
+        process.stdin.write(b"K\n")
+        eventually("s_client has read the line", lambda: b"KEYUPDATE" in out.read_bytes())
+        process.stdin.write(head("GET", "/tls/small", auth_line(c), "Connection: close"))
+        process.wait(120)
+    said = out.read_bytes()
+    assert said.count(b", KeyUpdate") == 2 and b"HTTP/1.1 200" in said, said
+
+
 def test_one_port():
     patient = "header_timeout: 1h\nidle_timeout: 1h\nbody_timeout: 1h\nshutdown_grace: 10m"  # No timer ends a wait.
     with running("1 host", tls=True, server=f"workers: 2\n{patient}") as c:
@@ -93,6 +108,7 @@ def test_one_port():
         no_tickets.options |= ssl.OP_NO_TICKET
         sessions(c, port, no_tickets)
         alpn(port)
+        key_update(c, port)
         with Wire(port) as w:
             assert b"speaks HTTPS" in expect(call(c, w, "PUT", "/tls/plain", body=BIG), 400).body
             assert w.is_closed()
