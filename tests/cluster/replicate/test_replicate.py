@@ -13,7 +13,7 @@ import pytest
 
 import sites
 from cluster import Cluster
-from heal_bed import metric, says
+from heal_bed import metric
 from policies import allow, deny, policy
 from program import kofn
 from providers import Temporary, signer, sts
@@ -65,7 +65,6 @@ FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 100
        "mild": LOCKED | {"retention": {"mode": "GOVERNANCE", "days": 3}}, "grown": VERSIONED, "authored": VERSIONED,
        "undone": VERSIONED, "holed": VERSIONED, "fresh": {}, "overgrown": VERSIONED, "hidden": VERSIONED,
        "crowded": {"quota": 1000}, "robbed": VERSIONED, "covered": VERSIONED, "covered-plain": VERSIONED,
-       "unauthored": {},
        "vault": {"policy": {"Statement": [NOBODY["Statement"][0] | {"Action": "s3:PutObject",
                                                                     "Resource": "arn:aws:s3:::vault/*"}]}},
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
@@ -209,21 +208,6 @@ def test_a_deletion_needs_the_rights_of_the_author(two, c, versioned):
     expect(c.request("DELETE", f"/{name}?policy"), 204)
     eventually("the retry", lambda: not two.far.list_keys(name))
     expect(c.request("DELETE", f"/{name}?replication"), 204)
-
-
-def test_status_notes_rules_without_an_author(two, work):
-    """Root's rules are stored like those of any user in 0.4.0."""
-    with Cluster(work, **CLUSTERS["1 host"], users=["alice"]) as c:
-        sites.add_remotes(c, sites.remote("open", two.far, users="alice"), sites.remote("closed", two.far))
-        c.start()
-        kofn(c, "bucket", "create", "old", "--owner", "alice")
-        key = Key(c, "alice")
-        alice = {"headers": basic(key.key, key.secret), "auth": False}
-        for remote, caller, noted in ("closed", {}, False), ("open", {}, True), ("open", alice, False):
-            expect(set_rules(c, "old", rule(f"{remote}/unauthored"), **caller), 200)
-            wait(c, "old")
-            says(c, "state: healthy", "status")
-            assert ("administrator's" in kofn(c, "status")) == noted
 
 
 def test_a_new_user_inherits_no_rule(c):

@@ -3,8 +3,10 @@ import concurrent.futures
 import json
 
 import sites
+from cluster import Cluster
 from program import kofn
-from wire import eventually, expect
+from user_keys import Key, basic
+from wire import CLUSTERS, eventually, expect
 
 B = "photos"
 
@@ -71,3 +73,18 @@ def test_rows_go_with_their_target_or_bucket(work):
         far.hosts[0].kill()
         expect(c.put("stays", "waits", "x"), 200)
         eventually("the note", lambda: "the list may grow" in kofn(c, "replicate", "failed").stderr)
+
+
+def test_status_notes_rules_without_an_author(work):
+    """Root's rules are stored like those of any user in 0.4.0."""
+    with Cluster(work, **CLUSTERS["1 host"], users=["alice"]) as c:
+        sites.add_remotes(c, sites.remote("open", c, users="alice"), sites.remote("closed", c))
+        c.start().make_bucket("copy")
+        kofn(c, "bucket", "create", "old", "--owner", "alice")
+        key = Key(c, "alice")
+        alice = {"headers": basic(key.key, key.secret), "auth": False}
+        for remote, caller, noted in ("closed", {}, False), ("open", {}, True), ("open", alice, False):
+            expect(sites.set_rules(c, "old", sites.rule(f"{remote}/copy"), **caller), 200)
+            kofn(c, "replicate", "wait", "old", "--timeout", "200s")
+            eventually("it is healthy", lambda: "state: healthy" in kofn(c, "status"))
+            assert ("administrator's" in kofn(c, "status")) == noted
