@@ -63,7 +63,6 @@ static _waits_ int bucket_make(void *arg, size_t i) {
       .dialect = config->server.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET,
       .versioning = b->versioning,
       .lock = b->lock,
-      .ignores_quota = true, /* A refusal would keep the host from becoming ready. */
       .policy = slice_str(policy[0] ? policy : NULL)};
   struct bucket_info info = {0};
   struct fiber_wait wait = FIBER_WAIT(&info);

@@ -63,7 +63,6 @@ static _waits_ struct admin_reply make_for(struct worker *w, struct http_request
   if (err == ERR_BUCKET_EXISTS)
     return admin_message(409, "there is a bucket %s already", (const char *)wanted.name.data);
   if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
-  if (err == ERR_USER_QUOTA) return admin_message(409, "a " S3_TOO_MANY_BUCKETS_WORDS);
   admin_audit(w, req, err ? "perhaps changed" : "changed",
               &(struct admin_change){"CreateBucket", wanted.name, owner});
   if (err < 0) return admin_error(err == ERR_CONFLICT ? 409 : 503, err);

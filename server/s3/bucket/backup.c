@@ -11,9 +11,7 @@
 
 static void backup_created(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (err == ERR_USER_QUOTA)
-    s3_answer_error_words(op, S3E_TOO_MANY_BUCKETS, "A " S3_TOO_MANY_BUCKETS_WORDS ".");
-  else if (err < 0)
+  if (err < 0)
     s3_answer_error(op, err == ERR_BUCKET_EXISTS ? S3E_BUCKET_EXISTS : s3_op_error(op, err, true));
   else
     s3_answer(op, 200, (struct slice){NULL, 0});

@@ -100,8 +100,6 @@ static void bucket_put_done(void *arg, int err, const struct bucket_info *info) 
     s3_answer_error_words(
         op, S3E_INVALID_REQUEST,
         "A bucket cannot have a dialect until every host runs kofn 0.4.0 or later.");
-  else if (err == ERR_USER_QUOTA)
-    s3_answer_error_words(op, S3E_TOO_MANY_BUCKETS, "A " S3_TOO_MANY_BUCKETS_WORDS ".");
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else

@@ -1,6 +1,6 @@
 /* new_bucket.h: makes a bucket with its first settings, for CreateBucket and for kofn itself.
  *
- *   check the owner's quota -> create -> enable versioning -> store the settings
+ *   create -> enable versioning -> store the settings
  *
  * Versioning comes first, so that a bucket left half made can still get object lock. */
 #ifndef KOFN_SERVER_S3_META_NEW_BUCKET_H
@@ -8,11 +8,9 @@
 
 #include "storage/object/object.h"
 
-#define S3_TOO_MANY_BUCKETS_WORDS "user with a quota can own at most 1900 buckets"
-
 struct s3_new_bucket {
   struct slice name;  /* has passed s3_bucket_name_valid; copied */
-  struct slice owner; /* a canonical id; copied */
+  struct slice owner; /* a canonical id; copied, but borrowed with `resumes` */
   unsigned pool;      /* map->pool_default, or what s3_new_bucket_pool returns */
   enum dialect dialect;
   bool versioning;
@@ -21,15 +19,13 @@ struct s3_new_bucket {
   /* These sections of the settings are borrowed until the callback. data == NULL: not set. */
   struct slice acl, ownership, tags, policy, lifecycle;
   bool resumes; /* It completes a bucket of this owner that exists without any settings. */
-  bool ignores_quota;
 };
 
 /* Returns the pool of this name if it takes buckets, or else ERR_NOT_FOUND. */
 int s3_new_bucket_pool(const struct cluster_map *map, struct slice name);
 
 /* If this returns 0, cb runs once, later. The errors are those of bucket_create, whose
- * ERR_BUCKET_EXISTS leaves that bucket as it is, and those of bucket_settings_change.
- * ERR_USER_QUOTA means that the owner's quota cannot cover another bucket. */
+ * ERR_BUCKET_EXISTS leaves that bucket as it is, and those of bucket_settings_change. */
 _must_check_ int s3_new_bucket_start(struct object_layer *o, const struct s3_new_bucket *wanted,
                                      bucket_cb cb, void *arg);
 

@@ -8,7 +8,7 @@ import pytest
 from heal_bed import VERSIONING, B, each, metric, says, stored
 from program import kofn
 from quota_bed import announced, holds, limit, refused
-from wire import eventually, expect, running
+from wire import eventually, expect
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 
@@ -92,25 +92,6 @@ def test_of_user(c, store):
         refused(answer, "owner.")
     shows(c.hosts[1], "kofn_user_used_bytes", 6000, 'user="ann"')
     store.put("not hers", 7000)
-
-
-@pytest.mark.long
-def test_no_bucket_beyond_those_that_a_quota_covers():
-    """a bucket that could take no writes is not created"""
-    with running("1 host") as c:
-        each(lambda i: c.make_bucket(f"many{i}"), range(1899))
-        kofn(c, "user", "add", "ann")
-        kofn(c, "bucket", "create", "hers", "--owner", "ann")
-        kofn(c, "quota", "set", "--user", "root", "--bytes", "1GB")
-        c.make_bucket("last")
-        assert b"1900 buckets" in expect(c.request("PUT", "/surplus"), 400, "TooManyBuckets").body
-        assert "1900 buckets" in kofn(c, "bucket", "create", "surplus", ends=2)
-        expect(c.request("PUT", "/last"), 200)
-        expect(c.request("DELETE", "/last"), 204)
-        c.make_bucket("surplus")
-        expect(c.put("surplus", "k", "x"), 200)
-        kofn(c, "quota", "set", "--user", "root", "--bytes", "none")
-        c.make_bucket("last")
 
 
 def test_bad_input(c):
