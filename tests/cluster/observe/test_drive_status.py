@@ -67,4 +67,5 @@ def test_hard_disks_of_every_host(work):
             eventually("both hosts have reported",
                        lambda host=host: [d.get("rotational") for d in drives(host).values()] == [False, True])
         lines = kofn(c.hosts[1], "status").splitlines()
-        assert lines[-1] == "Treated as hard disks: n2/d1" and lines[-2].endswith("iB")
+        assert lines[-1] == "Treated as hard disks: n2/d1"
+        assert [line for line in lines[:-1] if "this drive is on" not in line][-1].endswith("iB")
