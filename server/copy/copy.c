@@ -158,6 +158,7 @@ bool transfer_is_current(const struct transfer *t) {
 
 void transfer_arrived(const struct transfer *t) {
   const struct copy_candidate version = transfer_candidate(t);
+  quirks_count_stripped(t);
   /* A version that is there already may still be recorded as lost. */
   if (t->copy->replica && t->rules->target.history && (t->stand_in.len || t->result != SENT))
     return;

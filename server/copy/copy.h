@@ -187,6 +187,8 @@ struct copy {
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */
   void (*etag_checked)(struct copy *copy, const struct copy_candidate *version, bool matches);
+  /* Runs for each written or checked version whose tags or user metadata the target drops. */
+  void (*stripped)(struct copy *copy);
   /* Runs after each request that changes a key at the target, also in a cancelled fiber. One that
    * is `in_doubt` may still take effect, even after later ones. */
   void (*wrote)(struct copy *copy, struct slice key, bool in_doubt);

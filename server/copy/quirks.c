@@ -61,7 +61,7 @@ _waits_ void quirks_report_unread(struct transfer *t) {
 void quirks_forget(struct copy_state *s) {
   if (s->quirks.probing) return;
   s->quirks.probed = s->quirks.probe_denied = false;
-  s->quirks.refused_conditions = 0;
+  s->quirks.refused_conditions = s->quirks.read_back = 0;
   s->target.lacks &= ~(unsigned)(LACKS_TAGS | LACKS_METADATA);
 }
 
@@ -332,18 +332,33 @@ static _waits_ void case_learn(const struct transfer *t) {
   if (call.status == 404) q->letter_case = CASE_KEPT;
 }
 
-/* Garage accepts tags and drops them. The store's `describe` notices that it has no such call. */
-static _waits_ void tags_learn(const struct transfer *t, struct slice id) {
+/* Returns the lacks of a store that would affect this version. */
+static unsigned needs_of(const struct copy_object *o) {
+  return (fact(o, FACT_TAGS).len ? LACKS_TAGS : 0) |
+         (facts_have_metadata(written(&o->facts)) ? LACKS_METADATA : 0);
+}
+
+void quirks_count_stripped(const struct transfer *t) {
+  const unsigned lacks = key_is_bare_folder(t->rules) ? ~0u : t->target.store->lacks;
+  if (t->copy->stripped && lacks && needs_of(&t->source) & lacks) t->copy->stripped(t->copy);
+}
+
+/* A store may accept tags or metadata and drop them, as Garage does with tags. */
+static _waits_ void drops_learn(const struct transfer *t, struct slice id) {
   _cleanup_(copy_object_clear) struct copy_object o = {t->target.store, t->target.key, id};
+  struct quirks *q = &t->copy->state->quirks;
+  const unsigned needs = needs_of(&t->source) & ~(q->read_back | o.store->lacks);
   char why[WHY_BYTES];
-  t->copy->state->quirks.tags_read = true;
-  o.store->ops->describe(&o, DESCRIBE_HEAD | DESCRIBE_TAGS, why);
+  if (!needs || is_well_known(&t->rules->target)) return;
+  enum outcome outcome =
+      o.store->ops->describe(&o, DESCRIBE_HEAD | (needs & LACKS_TAGS ? DESCRIBE_TAGS : 0), why);
+  if (!outcome && needs & ~(needs_of(&o) | o.store->lacks)) outcome = quirks_learn(t, why);
+  if (outcome != OUTCOME_UNREACHABLE) q->read_back |= needs;
 }
 
 _waits_ void quirks_learn_from_copy(const struct transfer *t, const struct remote_call *write) {
   const struct quirks *q = &t->copy->state->quirks;
   if (t->rules->target.kofn || t->source.listed->marker) return;
   if (q->letter_case != CASE_KEPT) case_learn(t);
-  if (!q->tags_read && fact(&t->source, FACT_TAGS).len)
-    tags_learn(t, remote_call_answer(write, "x-amz-version-id"));
+  drops_learn(t, remote_call_answer(write, "x-amz-version-id"));
 }

@@ -12,7 +12,7 @@ struct quirks {
   struct fiber_cond probe_ended;
   unsigned folds; /* the shapes of keys (format/names.h) that the target does not keep */
   enum { CASE_UNKNOWN, CASE_KEPT, CASE_IGNORED } letter_case;
-  bool tags_read; /* The tags of one copy have been read back. */
+  unsigned read_back; /* the lacks for which a copy has been tested */
   /* Copied versions whose ETags are the MD5s of their bytes, and those whose ETags are not. */
   uint64_t true_etags, false_etags;
   uint64_t unchecked;          /* Those of the latter that no checksum has confirmed either. */
@@ -217,6 +217,7 @@ _waits_ enum outcome quirks_check_key(struct transfer *t);
 /* Finds out whether the target lacks tags or metadata. If it denies the test, it lacks neither. */
 _waits_ enum outcome quirks_learn(const struct transfer *t, char *why);
 _waits_ void quirks_learn_from_copy(const struct transfer *t, const struct remote_call *write);
+void quirks_count_stripped(const struct transfer *t);
 /* Counts whether the ETag of a copied version was true, and names a false one. */
 _waits_ void quirks_count_etag(struct transfer *t);
 /* At the end of a walk, reports the false ETags that may be due to damage. */

@@ -88,12 +88,12 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&
              MIN(failed->denied, watched_failure_count(watched)) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;
-  t->state = !t->to->enabled                  ? "disabled"
-             : t->error[0]                    ? "failing"
-             : !begun || p->scan.due_ms       ? "comparing"
-             : oldest_ms                      ? "copying"
-             : watched_failure_count(watched) ? "incomplete"
-                                              : "current";
+  t->state = !t->to->enabled                                 ? "disabled"
+             : t->error[0]                                   ? "failing"
+             : !begun || p->scan.due_ms                      ? "comparing"
+             : oldest_ms                                     ? "copying"
+             : watched_failure_count(watched) || p->stripped ? "incomplete"
+                                                             : "current";
   if (!t->to->enabled) return;
   t->through_ms =
       oldest_ms ? MIN(feed->through_ms, oldest_ms - MIN(oldest_ms, CLOCKS_MS)) : feed->through_ms;

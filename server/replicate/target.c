@@ -173,6 +173,12 @@ static void version_arrived(struct copy *copy, const struct copy_candidate *vers
   ahead_add(t, version_hash(version->key, version->version_id));
 }
 
+static void version_stripped(struct copy *copy) {
+  struct tracker *tr = &container_of(copy, struct target, copy)->tracker;
+  tr->record.stripped++;
+  tr->dirty = true;
+}
+
 /* Once this host has lost the lease, even a write that has its answer may have come after those of
  * the next host. */
 static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
@@ -538,6 +544,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
+  t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
   t->uploads.hooks.secret = site->config->secret_key;

@@ -248,6 +248,9 @@ void replicate_target_print(const json_t *t) {
     sentence_add(&s, lag < 120 ? ", %lld s behind" : ", %lld min behind",
                  lag < 120 ? lag : lag / 60);
   if (refused) sentence_add(&s, ", %lld not copied", refused);
+  if (number_of(t, "stripped"))
+    sentence_add(&s, ", up to %lld without their tags or metadata, which the store cannot hold",
+                 number_of(t, "stripped"));
   if (text_of(t, "error")[0]) sentence_add(&s, ": %s", text_of(t, "error"));
   puts(s.text);
   rules_print("copies", json_object_get(t, "rules"));

@@ -6,6 +6,7 @@
 #include "config/base/invariant.h"
 
 #define FORMAT 1
+#define HAS_STRIPPED 0x80u
 #define CATALOG_UNUSED_BYTES (6 * 8 + 1) /* 0.3.0 reads a catalog's record like a target's. */
 
 /* Returns the length. `out` gets no NUL. */
@@ -188,7 +189,8 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
     r.resume.len = text_get(&in, r.resume.key, sizeof r.resume.key);
     const unsigned flags = get_u8(&in);
     r.resume.deletes = flags & 1;
-    r.resume.pass = MIN(flags >> 1, (unsigned)PASS_DELETES);
+    r.resume.pass = MIN((flags & ~HAS_STRIPPED) >> 1, (unsigned)PASS_DELETES);
+    if (flags & HAS_STRIPPED) r.stripped = get_u64(&in);
   }
   r.had_other_owner = !in.failed && byte_reader_left(&in);
   if (r.had_other_owner) r.owned_ms = get_u64(&in);
@@ -213,9 +215,10 @@ void record_encode(const struct record *r, const struct failure_page *named,
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
-  if (!r->resume.len && !r->resume.pass && !r->had_other_owner) return;
+  if (!r->resume.len && !r->resume.pass && !r->had_other_owner && !r->stripped) return;
   put_str16(w, slice_of(r->resume.key, r->resume.len));
-  put_u8(w, (uint8_t)(r->resume.pass << 1 | r->resume.deletes));
+  put_u8(w, (uint8_t)(r->resume.pass << 1 | r->resume.deletes | (r->stripped ? HAS_STRIPPED : 0)));
+  if (r->stripped) put_u64(w, r->stripped);
   if (r->had_other_owner) put_u64(w, r->owned_ms);
   if (r->had_other_owner && r->reclaimed_ms) put_u64(w, r->reclaimed_ms);
 }

@@ -91,6 +91,8 @@ struct record {
     bool deletes; /* as for tracker_begin_scan */
     enum scan_pass pass;
   } resume;
+  /* Versions whose tags or metadata the store drops. Only a full scan lowers the count. */
+  uint64_t stripped;
   struct spared_keys spared;
   bool had_other_owner; /* Any copy may be another cluster's, so all count as old. */
   uint64_t owned_ms; /* Until a scan has sorted them: later copies may be that cluster's. Or 0. */

@@ -129,8 +129,10 @@ bool tracker_follow(struct tracker *tr, const struct s3_replication *rules, unsi
 void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes) {
   if (tr->record.resume.deletes != deletes) tr->record.resume.len = 0;
   tr->record.resume.deletes = deletes;
-  if (!tr->record.resume.len)
+  if (!tr->record.resume.len) {
     env_random(tr->o->env, &tr->record.scan_id, sizeof tr->record.scan_id);
+    tr->record.stripped = 0;
+  }
   tr->scan_spared =
       (struct spared_keys){true, (uint16_t)prefix.len, crc32c(0, prefix.data, prefix.len)};
   if (deletes) tr->scan_spared.rows = tr->record.scan_id;

@@ -143,7 +143,7 @@ def check_pages(store, c):
 def settle(c, bucket, refused):
     kofn(c, "replicate", "wait", bucket, "--timeout", "280s", ends=1 if refused else 0)
     target, = sites.targets(c.hosts[0], bucket)
-    assert target["state"] == ("incomplete" if refused else "current"), target
+    assert target["state"] == ("incomplete" if refused or target["stripped"] else "current"), target
     assert {k["key"] for k in target["refused_keys"]} == refused, target
 
 

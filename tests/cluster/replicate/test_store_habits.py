@@ -310,6 +310,29 @@ def test_target_without_tags(p, store):
     assert p.copies() == [("a", b"bytes"), ("b", b"bytes")] and p.writes("b") == 1
 
 
+@pytest.mark.parametrize("lack", ["tags", "headers"])
+def test_what_a_store_drops_is_not_current(p, lack):
+    def state():
+        eventually("no lag", lambda: sites.targets(p.c.hosts[0], p.name)[0]["state"] in ("current", "incomplete"))
+        target, = sites.targets(p.c.hosts[0], p.name)
+        return target["state"], target.get("stripped", 0)
+
+    facts = {"tags": TAGS, "headers": {"x-amz-meta-n": "1"}}
+    dropped = facts.pop(lack)
+    p.far.add = lambda v: Bucket.add(p.far, dataclasses.replace(v, **{lack: {}}))
+    p.put("kept", b"bytes", *facts.values())
+    p.run("add", "wait")
+    assert state() == ("current", 0)
+    for key in "ab":
+        p.put(key, b"bytes", dropped)
+    assert "without their tags or metadata" in p.run("wait")
+    assert state() >= ("incomplete", 2)
+    for key, left in ("a", ("incomplete", 1)), ("b", ("current", 0)):
+        p.put(key, b"plain")
+        p.run("wait", "resync", "wait")
+        assert state() == left
+
+
 def test_one_refused_tag_is_no_lack_of_tags(p):
     p.habit = lambda r: "bad" in r.headers.get("x-amz-tagging", r.body.decode("latin-1")) and error(400, "InvalidTag")
     p.put("a", b"bytes", {"x-amz-tagging": "bad=1"})
