@@ -13,9 +13,11 @@
 #define AUDIT_EVERY_CHECKS 60 /* times catalog_every, which makes an hour by default */
 #define AUDIT_MS_MAX 3600000
 #define AUDIT_MS_PER_VERSION 20
+#define SNAPSHOT_VERSIONS_FREE 1000
+#define SNAPSHOT_MS_PER_VERSION 10
 #define STORE_POLL_MS 50
 #define SAMPLE_BUCKETS 10 /* at each check */
-#define SAMPLE_KEYS 32    /* The witnesses are the oldest of a bucket's first objects. */
+#define SAMPLE_KEYS 1000  /* The witnesses are the oldest of a bucket's first objects. */
 #define WITNESSES 2
 
 struct audit {
@@ -80,30 +82,39 @@ struct sample {
   bool refills;
 };
 
-/* Appends the keys of objects that the copy must have had since `time_ms`, the oldest first. */
+/* Finds objects that the copy must have had since `time_ms`, the oldest first. */
 static _waits_ void witnesses_find(struct object_layer *o, const struct bucket_info *bucket,
-                                   uint64_t time_ms, json_t *keys) {
+                                   uint64_t time_ms, json_t *found) {
   _cleanup_(iter_free) struct iter it = {o, bucket, .page_items = SAMPLE_KEYS};
   const struct object_list_item *item;
-  uint64_t dates_ms[SAMPLE_KEYS];
   for (size_t i = 0; i < SAMPLE_KEYS && (item = iter_next_object(&it)); i++) {
-    size_t place = 0;
-    dates_ms[i] = item->mtime_ms;
-    if (dates_ms[i] > time_ms) continue;
-    for (size_t j = 0; j < i; j++) place += dates_ms[j] <= dates_ms[i];
-    json_array_insert_new(keys, place,
-                          json_stringn_nocheck((const char *)item->key.data, item->key.len));
+    size_t place = json_array_size(found);
+    while (place && point_get(json_array_get(found, place - 1), "time_ms") > item->mtime_ms)
+      place--;
+    if (item->mtime_ms > time_ms || place == WITNESSES) continue;
+    json_t *key = json_stringn_nocheck((const char *)item->key.data, item->key.len);
+    json_array_insert_new(
+        found, place, json_pack("{s:o, s:I}", "key", key, "time_ms", (json_int_t)item->mtime_ms));
+    json_array_remove(found, WITNESSES);
   }
 }
 
-/* A delete marker is no loss: a client may have written it during a failover. */
-static _waits_ int witness_check(struct shipper *s, const char *target, const json_t *key) {
+/* A delete marker is no loss: a client may have written it during a failover. But any other version
+ * than the one that was first seen may have arrived after a loss, and so proves nothing. */
+static _waits_ int witness_check(struct shipper *s, const char *target, json_t *witness) {
+  const json_t *key = json_object_get(witness, "key");
   REQUEST call = {slice_str(target), slice_of(json_string_value(key), json_string_length(key)),
                   .head_only = true, .timeout_ms = POINT_REQUEST_MS};
-  if (await_remote_read(remote_of(s->site.remote), &call)) return 0;
-  if (call.err < 0 || remote_call_may_pass(&call)) return ERR_PEER_DOWN;
+  if (!await_remote_read(remote_of(s->site.remote), &call) &&
+      (call.err < 0 || remote_call_may_pass(&call)))
+    return ERR_PEER_DOWN;
   const bool marker = slice_eq(remote_call_answer(&call, "x-amz-delete-marker"), SLICE_LIT("true"));
-  return call.status == 404 && !marker ? ERR_NO_SUCH_KEY : 0;
+  if (call.status == 404 && !marker) return ERR_NO_SUCH_KEY;
+  const uint64_t version = s3_key_hash(remote_call_answer(&call, "x-amz-version-id")) +
+                           s3_key_hash(remote_call_answer(&call, "last-modified")) +
+                           s3_key_hash(remote_call_answer(&call, "etag"));
+  if (!json_object_get(witness, "version")) point_set(witness, "version", version);
+  return point_get(witness, "version") == version ? 0 : ERR_NO_SUCH_KEY;
 }
 
 /* An imported object has an old date before it is sent. */
@@ -126,26 +137,27 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   if (!t || t->health != TARGET_GOOD || t->tracker.record.scan.due_ms) return 0;
   const struct bucket_info bucket = t->bucket;
   const bool may_refuse = t->seemed_empty || t->tracker.record.failed.count;
-  json_auto_t *known = json_incref(t->witness), *keys = alloc_checked(json_array());
-  json_t *key = NULL;
+  json_auto_t *known = json_incref(t->witness), *found = alloc_checked(json_array());
+  json_t *witness = NULL;
   int err = known ? witness_check(s, target, known) : ERR_NO_SUCH_KEY;
   if (err != ERR_NO_SUCH_KEY) return err;
 
-  witnesses_find(s->site.o, &bucket, point_get(entry, "time_ms"), keys);
+  witnesses_find(s->site.o, &bucket, point_get(entry, "time_ms"), found);
   /* A newer object may have arrived after the loss, so it counts only if the target may have
    * refused the oldest. */
-  const bool excused = may_refuse && !json_equal(known, json_array_get(keys, 0));
+  const bool excused = may_refuse && !json_equal(json_object_get(known, "key"),
+                                                 json_object_get(json_array_get(found, 0), "key"));
   const size_t count = excused ? WITNESSES : 1;
-  for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(keys), count); n++) {
-    key = json_array_get(keys, n);
-    err = witness_check(s, target, key);
+  for (size_t n = 0; err == ERR_NO_SUCH_KEY && n < MIN(json_array_size(found), count); n++) {
+    witness = json_array_get(found, n);
+    err = witness_check(s, target, witness);
   }
   if (err == ERR_PEER_DOWN) return err;
-  if (!key || (err < 0 && may_be_unsent(s, &bucket))) return 0;
+  if (!witness || (err < 0 && may_be_unsent(s, &bucket))) return 0;
   t = target_find(s, target);
   if (!t) return 0;
   json_decref(t->witness);
-  t->witness = err == 0 ? json_incref(key) : NULL;
+  t->witness = err == 0 ? json_incref(witness) : NULL;
   /* The witnesses may be among the keys that the target has refused. */
   if (err < 0 && t->tracker.record.failed.count && !known) return 0;
   if (err < 0 && !t->seemed_empty) sample->refills |= copy_refill(t);
@@ -166,6 +178,30 @@ _waits_ bool audit_sample(struct shipper *s, bool all) {
   }
   fiber_for_each(json_array_size(entries), SAMPLE_BUCKETS, copy_sample, &sample);
   return sample.refills;
+}
+
+/* ---- snapshots ---- */
+
+/* A copy at another store keeps all overwritten versions, so its lists have their own pace. */
+_waits_ void audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
+  const char *bucket = catalog_text(entry, "target");
+  const uint64_t began_ms = env_now_ms(fiber_env());
+  struct target *t = target_find(s, bucket);
+  if (!t || !t->versioned || began_ms < t->snapshot_ms) return;
+  snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy),
+                point_get(entry, "cut_ms"), ret);
+  t = target_find(s, bucket);
+  if (t && ret->tally.listed > SNAPSHOT_VERSIONS_FREE)
+    t->snapshot_ms = began_ms + SNAPSHOT_MS_PER_VERSION * ret->tally.listed;
+}
+
+bool audit_summary(struct shipper *s, const json_t *entry) {
+  const json_t *lost = json_object_get(json_object_get(entry, "summary"), "lost");
+  struct target *t = target_find(s, catalog_text(entry, "target"));
+  if (!t || !lost) return false;
+  const bool is_new = !t->had_losses;
+  t->had_losses = json_integer_value(lost) > 0;
+  return t->had_losses && is_new && copy_refill(t);
 }
 
 /* ---- the rolling comparison ---- */
@@ -195,6 +231,7 @@ static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const j
   if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
   if (site_probe(&s->site, &call, bucket, NULL, &versioned))
     lacks = tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &t, why) &&
+            snapshot_check(&place, slice_str(bucket), summary, &t, why) &&
             tally_missing(&t, summary);
   else
     lacks = call.status == 404;

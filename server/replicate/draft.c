@@ -30,6 +30,7 @@ struct draft {
    * the later changes, "done" and "summary" from the list, and the "point" that has used it. */
   json_t *counts;
   json_t *recounts; /* an array of those that this draft begins */
+  bool refills;
   char *why;
 };
 
@@ -83,12 +84,13 @@ json_t *draft_buckets_ready(struct shipper *s) {
   list_foreach(it, &s->targets) {
     const struct target *t = container_of(it, struct target, link);
     if (!t->copy.backup || !target_is_ready(t)) continue;
-    json_object_set_new(all, identity_of(&t->bucket).hex,
-                        json_pack("{s:I, s:I, s:b}", "scan",
-                                  (json_int_t)s3_key_hash(
-                                      slice_of(&t->tracker.record.scan_id, sizeof(struct id128))),
-                                  "refused", (json_int_t)t->tracker.record.failed.count,
-                                  "omits_replicas", !t->copy.passes_replicas));
+    json_object_set_new(
+        all, identity_of(&t->bucket).hex,
+        json_pack(
+            "{s:I, s:I, s:I, s:b}", "scan",
+            (json_int_t)s3_key_hash(slice_of(&t->tracker.record.scan_id, sizeof(struct id128))),
+            "refused", (json_int_t)t->tracker.record.failed.count, "stripped",
+            (json_int_t)t->tracker.record.stripped, "omits_replicas", !t->copy.passes_replicas));
   }
   return all;
 }
@@ -264,7 +266,9 @@ static _waits_ int summary_count(void *arg, size_t i) {
   const uint64_t time_ms = point_get(entry, "time_ms");
   char why[WHY_BYTES];
   struct tally t;
-  const bool ok = tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &t, why);
+  _cleanup_(snapshot_free) struct snapshot copy = {0};
+  audit_snapshot(b->s, entry, &copy);
+  const bool ok = tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &copy, &t, why);
   point_set(entry, "done", 1);
   if (!ok) return 0;
   if (point_get(entry, "late")) b->s->recorder.recount_ms = 0;
@@ -278,6 +282,7 @@ static _waits_ int summary_count(void *arg, size_t i) {
   if (!t.later) point_set(summary, "sizes", t.sizes);
   point_set(summary, "dates", t.dates);
   tally_groups_store(&t, summary);
+  snapshot_store(&copy, &t, summary);
   json_object_set_new(entry, "summary", summary);
   return 0;
 }
@@ -299,6 +304,11 @@ static void summary_weaken(json_t *entry, const json_t *since) {
   json_object_del(summary, "sizes");
   point_set(summary, "objects", objects - MIN(objects, doubtful));
   point_set(summary, "versions", refused ? 0 : versions - MIN(versions, doubtful));
+  const uint64_t lost = point_get(summary, "lost");
+  if (lost && (refused || lost <= doubtful))
+    json_object_del(summary, "lost");
+  else if (lost)
+    point_set(summary, "lost", lost - doubtful);
   if (point_get(since, "gap")) json_object_del(entry, "summary");
 }
 
@@ -310,6 +320,7 @@ static void count_use(struct draft *d, json_t *entry, json_t *count, const json_
   json_t *summary = json_object_get(result, "summary");
   if (!summary || !is_same_copy(count, entry)) return;
   json_object_set(entry, "summary", summary);
+  d->refills |= audit_summary(d->s, entry);
   if (json_object_get(count, "since"))
     recount_schedule(d, summary_pause(summary));
   else
@@ -338,7 +349,7 @@ static _waits_ int summaries_add(struct draft *d, const json_t *ready) {
   json_object_foreach(done, hex, count) {
     count_use(d, json_object_get(d->buckets, hex), count, json_object_get(since.buckets, hex));
   }
-  return 0;
+  return d->refills ? ERR_BUSY : 0;
 }
 
 /* ---- the point ---- */

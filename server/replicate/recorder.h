@@ -11,6 +11,7 @@
 #include "server/replicate/owner.h"
 #include "server/replicate/watch.h"
 
+struct snapshot;
 struct shipper;
 
 /* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
@@ -64,6 +65,10 @@ _waits_ bool audit_refill(struct shipper *s);
 /* Looks for an old object in the next few copies, or in all, and has those filled again that seem
  * to have been emptied. Returns whether there was one. */
 _waits_ bool audit_sample(struct shipper *s, bool all);
+/* Lists the copy of a point's bucket as of its cut, unless that has cost too much lately. */
+_waits_ void audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret);
+/* Has a copy filled again if its new summary shows a loss. Returns whether it has done so. */
+bool audit_summary(struct shipper *s, const json_t *entry);
 /* In the background, lets the copies of the point's deleted buckets expire, and compares one copy
  * with its summary if that is due. */
 void audit_start(struct shipper *s, json_t *point);

@@ -39,9 +39,10 @@ struct target {
   uint64_t released_ms;  /* the date of the newest deletion that may have left the feed */
 
   /* These belong to audit.c. */
-  uint64_t refills, refill_store, audit_ms;
-  json_t *witness;   /* the key of an old object that the copy has had, or NULL */
+  uint64_t refills, refill_store, audit_ms, snapshot_ms;
+  json_t *witness;   /* an old object that the copy has had, or NULL */
   bool seemed_empty; /* If a scan does not change that, no further one will. */
+  bool had_losses;   /* The same, for those that a summary has found. */
 
   struct copy copy;
   struct s3_rule_reader author;

@@ -224,6 +224,11 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
                    catalog_words("keys that kept changing may have a later state: at most %lld, "
                                  "such as %s",
                                  number_of(entry, "ahead"), text_of(entry, "ahead_key")));
+  if (number_of(entry, "stripped"))
+    restore_report(
+        r, "note", bucket,
+        catalog_words("versions whose tags or metadata the store has not kept: at most %lld",
+                      number_of(entry, "stripped")));
   if (number_of(entry, "refused"))
     restore_report(r, "missing", bucket,
                    catalog_words("keys that could not be replicated: %lld (data, tags or ACL)",
@@ -266,7 +271,11 @@ static bool summary_report(struct restore *r, const json_t *source, const json_t
     return false;
   }
   if (!json_object_get(summary, "sizes"))
-    restore_report(r, "note", bucket, json_string("it was changing, so a loss may go unnoticed"));
+    restore_report(
+        r, "note", bucket,
+        json_string(json_object_get(summary, "lost")
+                        ? "keys that changed while it was counted are checked only for later losses"
+                        : "it was changing, so a loss may go unnoticed"));
   else if (!tally_matches(t, summary))
     restore_report(r, "note", bucket,
                    catalog_words("%s has versions that the bucket did not have then, so a loss "
@@ -306,7 +315,8 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
     return true;
   }
   if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &now, why) ||
-      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), &then, why))) {
+      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), &then, why)) ||
+      !snapshot_check(&place, target, summary, is_older ? &then : &now, why)) {
     restore_report(r, "failed", bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));
     return false;

@@ -382,13 +382,13 @@ static _waits_ int fill_run(struct restore *r) {
     fputs("The restore is unfinished. The same command continues it.\n", stderr);
     return CMD_FAILED;
   }
-  restore_result_print(r);
   sum_print(r, COPY_WRITE);
   if (replaces)
     printf(
         "Every restored access key and password has a new secret, which is in %s.\n"
         "You must replace the secrets in the configuration, such as root.key, yourself.\n",
         r->run.a->new_secrets);
+  restore_result_print(r);
   return CMD_OK;
 }
 

@@ -12,6 +12,7 @@
 #define KEYS_MAX 9999999999ULL
 #define PAGE_VERSIONS 1000
 #define HEADS_AT_ONCE 32
+#define FILTER_BITS (1u << 23)
 #define VERSIONS _cleanup_(versions_free) struct list
 
 /* ---- finding a point ---- */
@@ -136,6 +137,31 @@ static void tally_add(struct tally *t, const struct copy_version *v, bool curren
   t->dates += hash * v->time_ms;
 }
 
+/* Clients may delete their own versions, and another store may replace a folder. */
+static void fingerprint_add(struct tally *t, const struct copy_version *v, bool current) {
+  if (v->marker || (t->traits.history ? !v->replica : is_folder(v))) return;
+  const uint64_t hash =
+      (s3_key_hash(v->key) | 1) * (t->traits.history ? v->time_ms : s3_key_hash(v->id));
+  t->fingerprint.all += hash;
+  t->fingerprint.current += current ? hash : 0;
+  t->fingerprint.objects += current;
+}
+
+/* Adds a version of the copy to the filter, or returns whether that lacks one of the source. */
+static bool filter_visit(struct snapshot *copy, const struct copy_version *v, bool of_copy,
+                         bool current) {
+  const bool history = copy->tally.traits.history;
+  if (v->marker || (!history && (is_folder(v) || !(of_copy || current)))) return false;
+  const uint64_t facts[] = {s3_key_hash(v->key), v->size, history ? v->time_ms : 0};
+  uint64_t hash = s3_key_hash(slice_of(facts, sizeof facts));
+  for (unsigned i = 0; i < 2; i++, hash /= FILTER_BITS) {
+    uint8_t *byte = &copy->filter[hash % FILTER_BITS / 8];
+    if (of_copy) *byte |= (uint8_t)(1u << hash % 8);
+    if (!(*byte & 1u << hash % 8)) return true;
+  }
+  return false;
+}
+
 struct deletions {
   struct copy_store *store;
   struct tombstones tombstones;
@@ -175,7 +201,8 @@ static _waits_ bool deletions_mark(struct deletions *d, struct list *page, struc
 /* At the source, a later version may have replaced the one that was current. So the one beneath it
  * counts as current only in a copy. */
 static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
-                               struct deletions *deletions, struct tally *t, char *why) {
+                               struct deletions *deletions, struct snapshot *copy, struct tally *t,
+                               char *why) {
   _cleanup_(lister_free) struct lister l = {store, SLICE_LIT("")};
   _cleanup_(place_free) struct place last = {0};
   const bool of_copy = store->ops != &copy_store_local;
@@ -194,24 +221,26 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
       if (later && point_may_have_folder(&t->traits, v))
         t->folder_groups[group_of(s3_key_hash(v->key))]++;
       if (!later) tally_add(t, v, first, of_copy && store->traits.exact && !v->replica);
+      if (!later && of_copy) fingerprint_add(t, v, first);
+      if (!later && copy && copy->filter) t->lost += filter_visit(copy, v, of_copy, first);
       if (first && !(later && of_copy)) place_set(&last, v->key, SLICE_LIT(""));
     }
   }
   return true;
 }
 
-_waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, struct tally *ret,
-                          char *why) {
+_waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms,
+                          struct snapshot *copy, struct tally *ret, char *why) {
   struct copy_store store = {&copy_store_local, s3, .bucket = slice_str(bucket)};
   return !store.ops->survey(&store, SLICE_LIT(""), &store.traits, why) &&
-         tally_list(&store, time_ms, NULL, ret, why);
+         tally_list(&store, time_ms, NULL, copy, ret, why);
 }
 
 _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
                             char *why) {
   struct copy_store store = {&copy_store_s3, cluster, .bucket = slice_str(bucket),
                              .is_target = true, .traits = {LIST_VERSIONS, .kofn = true}};
-  return tally_list(&store, UINT64_MAX, NULL, ret, why);
+  return tally_list(&store, UINT64_MAX, NULL, NULL, ret, why);
 }
 
 static _waits_ bool tally_without_history(struct copy_store *store, struct slice catalog_bucket,
@@ -219,9 +248,20 @@ static _waits_ bool tally_without_history(struct copy_store *store, struct slice
   struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why};
   const bool ok =
       (store->traits.kofn || !tombstones_load(&d.tombstones, store, why)) &&
-      tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, ret, why);
+      tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, NULL, ret, why);
+  ret->has_tombstones = d.tombstones.filter != NULL;
   ret->later_tombstones = d.tombstones.later;
   tombstones_unload(&d.tombstones);
+  return ok;
+}
+
+static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, struct snapshot *copy,
+                                  struct tally *ret, char *why) {
+  struct copy_history history = {store.arg, cut_ms};
+  store.ops = &copy_store_history;
+  store.arg = &history;
+  const bool ok = tally_list(&store, UINT64_MAX, NULL, copy, ret, why);
+  ret->later = history.later_replicas;
   return ok;
 }
 
@@ -229,14 +269,9 @@ _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, ui
                         struct tally *ret, char *why) {
   struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket,
                              .marks_imports = true};
-  struct copy_history history = {place->remote, cut_ms};
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history) return tally_without_history(&store, place->bucket, cut_ms, ret, why);
-  store.ops = &copy_store_history;
-  store.arg = &history;
-  const bool ok = tally_list(&store, UINT64_MAX, NULL, ret, why);
-  ret->later = history.later_replicas;
-  return ok;
+  return tally_history(store, cut_ms, NULL, ret, why);
 }
 
 static json_t *groups_json(const uint64_t *groups) {
@@ -300,9 +335,70 @@ uint64_t tally_missing(const struct tally *copy, const json_t *summary) {
   const uint64_t objects =
       groups_missing(copy->object_groups, json_object_get(summary, "object_groups"),
                      point_get(summary, "objects"));
-  if (versions || objects) return MAX(versions, objects);
+  const uint64_t counted = MAX(versions, objects);
+  if (counted || copy->lost) return MAX(counted, copy->lost);
   if (has_surplus(copy, summary) || copy->has_client_writes || !json_object_get(summary, "sizes") ||
       !point_can_cut(&copy->traits))
     return 0;
   return !tally_matches(copy, summary);
+}
+
+/* ---- snapshots ---- */
+
+void snapshot_free(struct snapshot *copy) {
+  free(TAKE(copy->filter));
+}
+
+_waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
+                           uint64_t cut_ms, struct snapshot *ret) {
+  struct copy_store store = {&copy_store_s3, remote, .bucket = bucket, .marks_imports = true,
+                             .traits = traits};
+  char why[WHY_BYTES];
+  if (!traits.versioned && store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return;
+  if (!point_can_cut(&store.traits)) return;
+  ret->filter = xcalloc(FILTER_BITS / 8, 1);
+  const bool ok = store.traits.history ? tally_history(store, cut_ms, ret, &ret->tally, why)
+                                       : tally_list(&store, cut_ms, NULL, ret, &ret->tally, why);
+  if (!ok) snapshot_free(ret);
+}
+
+void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary) {
+  const struct tally_fingerprint *f = &copy->tally.fingerprint;
+  if (!copy->filter) return;
+  json_t *stored = alloc_checked(json_object());
+  point_set(stored, "cut_ms", point_get(summary, "cut_ms"));
+  point_set(stored, "objects", f->objects);
+  point_set(stored, "current", f->current);
+  point_set(stored, "all", f->all);
+  json_object_set_new(summary, "snapshot", stored);
+  if (!copy->tally.has_client_writes) point_set(summary, "lost", source->lost);
+}
+
+/* An operator may remove from a copy what the source did not have. At another store, that includes
+ * the replicas of versions that were overwritten without versioning, or deleted. */
+static bool snapshot_differs(const struct tally *copy, const json_t *summary) {
+  const json_t *stored = json_object_get(summary, "snapshot");
+  const struct tally_fingerprint *f = &copy->fingerprint;
+  if (!stored || !point_can_cut(&copy->traits)) return false;
+  if (tally_matches(copy, summary) &&
+      (copy->traits.history || f->objects != point_get(stored, "objects")))
+    return false;
+  const bool needs_all =
+      copy->traits.history || (!copy->has_tombstones && !json_object_get(summary, "sizes") &&
+                               json_object_get(summary, "version_groups"));
+  return f->current != point_get(stored, "current") ||
+         (needs_all && f->all != point_get(stored, "all"));
+}
+
+/* The summary of an idle bucket moves on to later cuts, by which clients may have written. */
+_waits_ bool snapshot_check(const struct point_place *place, struct slice bucket,
+                            const json_t *summary, struct tally *copy, char *why) {
+  const uint64_t cut_ms = point_get(json_object_get(summary, "snapshot"), "cut_ms");
+  struct tally then = *copy;
+  copy->lost = point_get(summary, "lost");
+  if (!snapshot_differs(copy, summary)) return true;
+  if (cut_ms != point_get(summary, "cut_ms") && !tally_copy(place, bucket, cut_ms, &then, why))
+    return false;
+  copy->lost += snapshot_differs(&then, summary);
+  return true;
 }

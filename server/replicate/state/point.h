@@ -70,11 +70,32 @@ struct tally {
   uint64_t object_groups[TALLY_GROUPS], version_groups[TALLY_GROUPS];
   uint64_t folder_groups[TALLY_GROUPS]; /* later ones; see point_may_have_folder */
   bool has_client_writes;               /* at a copy, where they hide replicas */
+  bool has_tombstones;
+  uint64_t lost; /* versions that a snapshot shows to be missing from the copy */
+  /* What no later write can change in a copy: its objects, their hash, and that of all versions. */
+  struct tally_fingerprint {
+    uint64_t objects, current, all;
+  } fingerprint;
   struct store_traits traits;
 };
-/* Counts the versions up to a date in one of this host's buckets. */
-_waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms, struct tally *ret,
-                          char *why);
+
+/* A list of a copy as of a cut. Unlike that of the source, it is exact while clients write. */
+struct snapshot {
+  struct tally tally;
+  uint8_t *filter; /* a Bloom filter of its versions, or NULL if there is no such list */
+};
+/* `ret` is zeroed. `traits` saves requests, and may be all zero. */
+_waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
+                           uint64_t cut_ms, struct snapshot *ret);
+void snapshot_free(struct snapshot *copy);
+void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary);
+/* Sets `lost` in the tally of a copy at the summary's cut. Returns false if the remote fails. */
+_waits_ bool snapshot_check(const struct point_place *place, struct slice bucket,
+                            const json_t *summary, struct tally *copy, char *why);
+
+/* Counts the versions up to a date in one of this host's buckets, and those that `copy` lacks. */
+_waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms,
+                          struct snapshot *copy, struct tally *ret, char *why);
 /* Counts all versions in a bucket of the restored cluster. */
 _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
                             char *why);

@@ -112,6 +112,21 @@ def erase(far, bucket):
         s3.delete_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"])
 
 
+def test_an_overwrite_hides_no_emptied_copy():
+    with running("1 host") as c, running("1 host") as far:
+        sites.add_remotes(c, sites.remote("far", far, **CATALOG))
+        reload(c)
+        fill(c, "repo")
+        expect(c.put("repo", "other", "x"), 200)
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        wait(c)  # This one samples the oldest key.
+        erase(far, "repo")
+        expect(c.put("repo", "key", "again"), 200)
+        wait(c)
+        assert far.list_keys("repo") == ["key", "other"]
+
+
 def test_wait_and_recovery_points():
     with connected() as (c, far, link, _):
         fill(c, "idle", "busy")

@@ -1,7 +1,10 @@
 """test_site_damage.py: losses at either site. A backup keeps what damage takes, and a restore names what it lacks."""
+import concurrent.futures
+import random
 import re
 import shutil
 import signal
+import threading
 import time
 
 import pytest
@@ -191,6 +194,64 @@ def test_losses_at_the_target_and_failback(d):
     expect(d.far.delete("repo", "two"), 204)
     assert "has no copy of it" in d.restore(c, "--bucket", "repo", "--prefix", "two", "--yes", ends=1)
     assert [c.get("repo", key).body for key in c.list_keys("repo")] == [b"only here"] * 2
+
+
+def test_a_new_point_finds_a_single_loss(d):
+    c = d.backed_up("one", "two")
+    copied(c)
+    erase(d.far, "repo", "two")
+    expect(c.put("repo", "three", "x"), 200)
+    copied(c)
+    assert d.far.list_keys("repo") == ["one", "three", "two"]
+
+
+def burn_while_busy(c, buckets):
+    """Writes, overwrites and deletes until a recovery point has been made meanwhile, and then kills the site."""
+    def write():
+        for _ in range(400):  # A larger bucket may keep an earlier summary.
+            for bucket in buckets:
+                key = f"k{random.randrange(40)}"
+                c.delete(bucket, key) if random.random() < 0.2 else c.put(bucket, key, random.randbytes(8))
+            if burnt.wait(0.1):
+                return
+
+    burnt = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(write)
+        copied(c)
+        c.stop(signal.SIGKILL)
+        burnt.set()
+
+
+@pytest.mark.parametrize("store", [
+    "kofn", pytest.param("minio", marks=[real_minio.needed, pytest.mark.unshare("--net")])])
+def test_a_loss_in_a_busy_bucket(work, store):
+    with Drill(work) as d:
+        if store == "kofn":
+            d.prepare()
+            far = sites.client_of(d.far)
+        else:
+            d.connect(url := d.enter_context(real_minio.started(work)).url, *real_minio.ROOT)
+            far = sites.client(url, *real_minio.ROOT)
+        c, buckets = d.cluster(keys=[]), {"plain": {}, "photos": {"versioning": "enabled"}}
+        kofn(c, "catalog", "apply", "-", text=f"buckets: {buckets}")
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        for bucket in buckets:
+            for n in range(20):
+                expect(c.put(bucket, f"k{n}", random.randbytes(8)), 200)
+        copied(c)
+        burn_while_busy(c, buckets)
+        healthy = d.restore(new := d.cluster(connected=False), "--trial")
+        assert re.match("Not known to be complete|Buckets whose", healthy.stdout.splitlines()[-1])
+
+        for bucket in buckets:
+            copies = {v["ETag"]: v for v in far.list_object_versions(Bucket=bucket)["Versions"]}
+            lost = copies[random.choice(sites.client_of(new).list_objects_v2(Bucket=bucket)["Contents"])["ETag"]]
+            far.delete_object(Bucket=bucket, Key=lost["Key"], VersionId=lost["VersionId"])
+        # On a stalled machine, a list can be too late for its point.
+        checked = [b for b in buckets if not re.search(f"{b}: (what was written after|it has no summary)", healthy)]
+        said = d.restore(d.cluster(connected=False), "--trial", ends=1 if checked else None)
+        assert all(f"/{bucket} lacks at least" in said for bucket in checked), said
 
 
 def test_a_repair_keeps_what_the_backup_refused(d):
