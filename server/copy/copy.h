@@ -168,7 +168,7 @@ struct copy {
   /* When the backup was last taken back from another cluster, or 0. That cluster's versions stay,
    * unless they would hide one of the source's. */
   uint64_t reclaimed_ms;
-  bool had_older; /* Besides, a restore has given the bucket every version that predates it. */
+  bool had_older; /* Besides, a restore has given the bucket every copy that arrived before it. */
 
   /* Each hook may be NULL, and only the first five may wait.
    * A version for which it returns false is neither copied nor missed. */

@@ -318,6 +318,30 @@ def test_hand_back_with_gaps(d):
     hand_back.play(d, sites.client_of(d.far), rebuilt=True, queue_max=5)
 
 
+def test_hand_back_keeps_a_late_copy(d):
+    """The version is older than the rebuilt cluster, but has reached the backup only after its restore."""
+    def take_back(c):
+        kofn(c.start(), "replicate", "add", "--all", "backup", "--take-over")
+        eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
+        copied(c)
+        c.stop()
+
+    first = d.cluster()
+    kofn(first, "bucket", "create", "photos", "--versioning")
+    kofn(first, "replicate", "add", "--all", "backup")
+    copied(first)
+    with d.link.cut():
+        expect(first.put("photos", "late", "x"), 200)
+        first.stop()
+    d.restore(rebuilt := d.cluster())
+    copied(rebuilt)
+    rebuilt.stop()
+    take_back(first)
+    take_back(rebuilt)
+    d.restore(new := d.cluster(connected=False), "--trial")
+    assert new.list_keys("photos") == ["late"]
+
+
 def test_hand_back_without_history(work):
     with Drill(work) as d:
         far = d.cluster()
