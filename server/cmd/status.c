@@ -384,7 +384,8 @@ void sentence_add_point(struct sentence *s, const json_t *point) {
   if (!number_of(point, "time_ms"))
     sentence_add(s, "no recovery point yet");
   else if (!age)
-    sentence_add(s, "the recovery point is up to date");
+    sentence_add(s, "the recovery point is %s",
+                 text_of(point, "error")[0] ? "unconfirmed" : "up to date");
   else
     sentence_add(s, "the recovery point is %lld %s old", age < 120 ? age : age / 60,
                  age < 120 ? "s" : "min");

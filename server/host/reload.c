@@ -229,8 +229,8 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
       return ERR_CONFIG;
     }
     snprintf(c->error.text, sizeof c->error.text,
-             "encryption.keys: the key %s %s; put it back, or if nothing needs it, run "
-             "`kofn reload --drop-key %s`",
+             "encryption.keys: the key %s %s; put it back and run `kofn encryption move`, "
+             "or if nothing needs it, run `kofn reload --drop-key %s`",
              key->name,
              has_bytes  ? "has another name, so writes that ask for this name would fail"
              : has_name ? "has changed, so its objects would be unreadable"

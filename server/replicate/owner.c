@@ -14,9 +14,9 @@
 #define QUICK_TRIES 4      /* The last of so many has the full timeout, for a slow line. */
 #define MISS_PAUSE_MS 250
 #define REFUSAL_PAUSE_MS_MAX 600000
-#define DEPOSED_ADVICE                                                              \
-  OWNER_DEPOSED                                                                     \
-  "%s; that is normal after a trial. `kofn replicate add --all %.63s --take-over` " \
+#define DEPOSED_ADVICE                                                           \
+  OWNER_DEPOSED                                                                  \
+  "%s, so this one has no backup. `kofn replicate add --all %.63s --take-over` " \
   "stops that cluster's backup, and a restore may then mix the objects of both"
 
 struct point_key claim_key(const struct point_place *place) {

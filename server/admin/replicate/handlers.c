@@ -185,10 +185,10 @@ static _waits_ struct admin_reply owner_check(struct site *site, bool take_over,
       (!take_over || owner_take_over(site, &call, &taken)) && owner_confirm(site, &call);
   if (taken)
     json_array_append_new(notes,
-                          json_string("the backup keeps the previous owner's objects that this "
-                                      "cluster lacks, and a later restore "
-                                      "brings them back. To leave them out, restore onto empty "
-                                      "drives with `kofn site restore --at TIME --take-over`"));
+                          json_string("this fetches none of the previous owner's objects, and a "
+                                      "later restore may or may not have them. Copy those that you "
+                                      "need. To leave all out, restore onto empty drives with "
+                                      "`kofn site restore --at TIME --take-over`"));
   if (ok) return ADMIN_CONTINUE;
   return admin_message(call.status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
                        call.words);

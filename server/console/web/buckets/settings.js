@@ -56,7 +56,8 @@ function targetOf(target, remove, remotes) {
       target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
       may('SetBucketTarget') && !target.backup && button(say.stop, () => remove(target.to))),
     target.rules.map(rule => h('small', say.copies(say.rule(rule)))),
-    point && h('small', point.time_ms ? say.point(point.age_seconds && duration(point.age_seconds)) : say.noPoint),
+    point && h('small',
+      point.time_ms ? say.point(point.age_seconds && duration(point.age_seconds), point.error) : say.noPoint),
     target.error && h('p.fault', sentence(target.error)),
     target.refused > 0 && [h('p', say.refused(target.refused)),
       nameList(target.refused_keys.map(({ key, why }) => `${key}: ${why}`))]);

@@ -259,7 +259,7 @@ export const bucketsWords = {
     copies: rule => `Replicates ${rule}`,
     replaced: (saved, rules) => `${saved}. This replaces: ${rules.join('; ')}`,
     behind: time => `${time} behind`,
-    point: age => `The recovery point is ${age ? `${age} old` : 'up to date'}.`,
+    point: (age, error) => `The recovery point is ${age ? `${age} old` : error ? 'unconfirmed' : 'up to date'}.`,
     noPoint: 'The backup has no recovery point yet.',
     refused: count => `${count} ${count === 1 ? 'object is' : 'objects are'} not replicated:`,
     stop: 'Stop replication',
