@@ -34,6 +34,17 @@ def summary(host):
     return host.admin_json("/admin/v1/status")["summary"]
 
 
+def test_a_point_that_cannot_be_checked_is_not_up_to_date():
+    with connected() as (c, _, link, _):
+        fill(c, "box")
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        link.denied = b"/main-catalogs/"
+        wait(c, ends=1)
+        eventually("the error", lambda: c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["point"]["error"])
+        assert "point is up to date" not in " ".join(kofn(c, "replicate", "status", ends=None).split())
+
+
 def test_names_and_earlier_rules():
     long_names = ["a" * 62 + end for end in "xy"]
     with running("1 host") as c, running("1 host") as far:
