@@ -107,6 +107,19 @@ static bool original_has_expired(const struct plan *p, const struct copy_version
   return true;
 }
 
+/* Without the older copies, a marker above `object` could pass for one from before its original. */
+static bool marker_is_ambiguous(const struct plan *p, const struct copy_version *object) {
+  const struct list *above = p->target->newest.next;
+  while (above != &object->link && !version_of(above)->marker) above = above->next;
+  if (object->stamp || above == &object->link) return false;
+  bool is_older = false;
+  list_foreach(it, &p->source->newest) {
+    if (is_older && version_of(it)->marker) return true;
+    is_older |= plan_is_copy(p, version_of(it), object);
+  }
+  return false;
+}
+
 bool plan_can_start_at(const struct plan *p, const struct copy_version *object) {
   const struct copy_version *changed = versions_find(p->source, p->rules.changed_id);
   const struct list *older = object->link.next;
@@ -117,7 +130,7 @@ bool plan_can_start_at(const struct plan *p, const struct copy_version *object) 
   if (originals_count(p, object) == 0) return original_has_expired(p, object);
   if (originals_count(p, object) > 1 || (!object->stamp && p->source->has_older)) return false;
   for (const struct list *it = &changed->link; it != &p->source->newest; it = it->next)
-    if (plan_is_copy(p, version_of(it), object)) return true;
+    if (plan_is_copy(p, version_of(it), object)) return !marker_is_ambiguous(p, object);
   return false;
 }
 

@@ -203,6 +203,20 @@ Test(copy_plan, a_copy_counts_as_expired_only_beyond_the_skew_of_the_clocks) {
   cr_assert(plan_can_start_at(&p, &target.at[1]));
 }
 
+/* The target's last marker has lost its original, and also fits the source's first one. */
+Test(copy_plan, a_plan_does_not_start_below_an_ambiguous_marker) {
+  for (unsigned has_marker = 0; has_marker < 2; has_marker++) {
+    struct side source = {{original_of(0, 1, !has_marker), original_of(0, 2, 2)}, .count = 2};
+    struct side target = {.now_ms = 3 * TICK_MS};
+    struct plan_rules rules = rules_of(0);
+    rules.changed_id = source.at[1].id;
+    for (unsigned i = 0; i < 2; i++) target_write(UNSTAMPED, &target, source.at[i]);
+    target_write(UNSTAMPED, &target, original_of(0, 3, 0));
+    _cleanup_(plan_free) struct plan p = planned(rules, &source, &target);
+    cr_assert_eq(plan_can_start_at(&p, &target.at[1]), !has_marker);
+  }
+}
+
 /* ---- properties ---- */
 
 static unsigned below(uint64_t *state, unsigned bound) {
