@@ -5,6 +5,8 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/alloc.h"
+#include "config/base/bytes.h"
+#include "config/base/hex.h"
 #include "config/base/invariant.h"
 #include "config/util/site_mutant.h"
 
@@ -84,11 +86,32 @@ static bool may_copy_another(const struct plan *p, const struct copy_version *ob
   return false;
 }
 
+/* Returns whether a marker above `object` could pass for one from before its original. */
+static bool marker_is_ambiguous(const struct plan *p, const struct copy_version *object) {
+  const struct list *above = p->target->newest.next;
+  while (above != &object->link && !version_of(above)->marker) above = above->next;
+  if (object->stamp || above == &object->link) return false;
+  bool is_older = false;
+  list_foreach(it, &p->source->newest) {
+    if (is_older && version_of(it)->marker) return true;
+    is_older |= plan_is_copy(p, version_of(it), object);
+  }
+  return false;
+}
+
+/* A marker that a fast clock has dated does not fit its copy, but may fit that of a later one. */
+static bool newest_markers_differ(const struct plan *p) {
+  const struct copy_version *ours = versions_newest(p->source),
+                            *theirs = versions_newest(p->target);
+  return ours->marker && theirs->marker && !plan_is_copy(p, ours, theirs);
+}
+
 bool plan_needs_stamp(const struct plan *p, const struct copy_version *object) {
   const struct plan_rules *r = &p->rules;
   if (r->target.exact) return false;
   if (originals_count(p, object) > 0)
-    return has_younger_twin(p, object) || may_copy_another(p, object);
+    return has_younger_twin(p, object) || may_copy_another(p, object) ||
+           (newest_markers_differ(p) && marker_is_ambiguous(p, object));
   list_foreach(it, &p->source->newest) {
     const struct copy_version *v = version_of(it);
     /* An ordinary overwrite is sent without a look at the copy that it replaces. */
@@ -105,19 +128,6 @@ static bool original_has_expired(const struct plan *p, const struct copy_version
   const uint64_t time_ms = align_stamp_time_ms(object->stamp) + HOST_CLOCKS_APART_MS;
   list_foreach(it, &p->source->newest) if (version_of(it)->time_ms <= time_ms) return false;
   return true;
-}
-
-/* Without the older copies, a marker above `object` could pass for one from before its original. */
-static bool marker_is_ambiguous(const struct plan *p, const struct copy_version *object) {
-  const struct list *above = p->target->newest.next;
-  while (above != &object->link && !version_of(above)->marker) above = above->next;
-  if (object->stamp || above == &object->link) return false;
-  bool is_older = false;
-  list_foreach(it, &p->source->newest) {
-    if (is_older && version_of(it)->marker) return true;
-    is_older |= plan_is_copy(p, version_of(it), object);
-  }
-  return false;
 }
 
 bool plan_can_start_at(const struct plan *p, const struct copy_version *object) {
@@ -251,6 +261,15 @@ static bool key_may_be_unlisted(const struct plan *p) {
          !(r->changed_id.len && p->source->count == 1);
 }
 
+/* Returns the latest date that a version before `v` may have had. A kofn's id begins with a time
+ * that follows those of earlier versions, even of deleted ones that a fast clock has dated. */
+static uint64_t predecessors_latest_ms(const struct plan_rules *r, const struct copy_version *v) {
+  uint8_t id[16];
+  const uint64_t id_ms = hex_decode(v->id, id, sizeof id) < 0 ? 0 : load_be64(id) >> 16;
+  if (SITE_MUTANT(dates_give_order)) return 0;
+  return MAX(r->source_latest_ms, id_ms <= v->time_ms + HOST_CLOCKS_APART_MS ? id_ms : 0);
+}
+
 /* The target has neither this version nor a newer one of the source. */
 static struct action new_version_action(struct plan *p, const struct copy_version *v) {
   const struct plan_rules *r = &p->rules;
@@ -260,7 +279,7 @@ static struct action new_version_action(struct plan *p, const struct copy_versio
     return (struct action){ACTION_NONE, v};
   /* The source's newer version has been deleted permanently, which a replica does not follow. */
   if (newest_only(r) && r->replica && r->source.versioned && newest && newest->imported &&
-      newest->time_ms > MAX(v->time_ms, SITE_MUTANT(dates_give_order) ? 0 : r->source_latest_ms))
+      newest->time_ms > MAX(v->time_ms, predecessors_latest_ms(r, v)))
     return (struct action){ACTION_NONE, v};
   if (written_by_client(p, newest)) return conflict_action(p);
   /* A marker that a replica lacks counts as missing, because its rules may leave markers out. */

@@ -217,6 +217,33 @@ Test(copy_plan, a_plan_does_not_start_below_an_ambiguous_marker) {
   }
 }
 
+Test(copy_plan, an_object_between_misdated_markers_needs_the_stamp) {
+  struct side source = {{original_of(0, 1, 0), original_of(0, 2, 2), original_of(0, 3, 0)},
+                        .count = 3};
+  struct side target = {.now_ms = 3 * TICK_MS};
+  for (unsigned i = 0; i < 3; i++) target_write(UNSTAMPED, &target, source.at[i]);
+  _cleanup_(plan_free) struct plan p = planned(rules_of(0), &source, &target);
+  cr_assert(!plan_needs_stamp(&p, &target.at[1]));
+  source.at[2].time_ms += 10000;
+  cr_assert(plan_needs_stamp(&p, &target.at[1]));
+}
+
+/* The replica has the later date, and its original is deleted. */
+Test(copy_plan, the_id_tells_whether_a_version_follows_a_deleted_one) {
+  static const char *const ids[] = {"000000001000000000000000000000aa",
+                                    "000000003000000000000000000000aa",
+                                    "ffffffffffff000000000000000000aa"};
+  for (unsigned i = 0; i < ARRAY_LEN(ids); i++) {
+    struct side source = {{original_of(0, 1, 1)}, .count = 1}, target = {0};
+    target_write(KOFN | FLAT_TARGET, &target, original_of(0, 2, 2));
+    source.at[0].id = slice_str(ids[i]);
+    source.at[0].time_ms = 0x1000;
+    target.at[0].time_ms = 0x2000;
+    _cleanup_(plan_free) struct plan p = planned(rules_of(KOFN | FLAT_TARGET), &source, &target);
+    cr_assert_eq(p.actions[0].kind, i == 1 ? ACTION_SEND : ACTION_NONE);
+  }
+}
+
 /* ---- properties ---- */
 
 static unsigned below(uint64_t *state, unsigned bound) {
