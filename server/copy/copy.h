@@ -67,6 +67,7 @@ struct copy_candidate {
     uint64_t time_ms;
     bool exact;    /* The target tells copies from other objects, and their originals' times. */
     bool imported; /* The target has got it as a copy, and not from a client. */
+    uint64_t arrived_ms; /* by the target's clock, or 0 if it is unknown */
   } hides;
 };
 
@@ -168,7 +169,7 @@ struct copy {
   /* When the backup was last taken back from another cluster, or 0. That cluster's versions stay,
    * unless they would hide one of the source's. */
   uint64_t reclaimed_ms;
-  bool had_older; /* Besides, a restore has given the bucket every copy that arrived before it. */
+  bool had_older; /* A restore has given the bucket every copy that arrived before it. */
 
   /* Each hook may be NULL, and only the first five may wait.
    * A version for which it returns false is neither copied nor missed. */

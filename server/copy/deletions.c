@@ -113,7 +113,7 @@ static _waits_ enum outcome deletion_confirm(struct transfer *key, struct origin
   const bool is_ours = o.time_ms >= created_ms || (key->copy->had_older && arrived_ms < created_ms);
   if (!r->source.versioned) {
     const struct copy_candidate marker = {r->key, o.id, env_wall_ms(fiber_env()), true,
-                                          .hides = {o.time_ms, true, true}};
+                                          .hides = {o.time_ms, true, true, arrived_ms}};
     *ret_deleted = (is_ours || r->changed_id.len) && key->copy->wanted(key->copy, &marker);
     return OUTCOME_OK;
   }

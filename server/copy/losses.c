@@ -209,6 +209,18 @@ static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store 
   return outcome;
 }
 
+_waits_ enum outcome losses_read_arrival(struct transfer *t, uint64_t *ret_ms) {
+  struct copy_store target = *t->target.store;
+  *ret_ms = target.traits.exact ? 0 : t->target.listed->time_ms;
+  if (!target.traits.history) return OUTCOME_OK;
+  VERSIONS newest;
+  list_init(&newest);
+  target.lists_history = true;
+  const enum outcome outcome = newest_list(t, &target, &newest);
+  if (!list_empty(&newest)) *ret_ms = version_of(newest.next)->arrived_ms;
+  return outcome;
+}
+
 static bool pass_goes_on(const struct pass *p) {
   return !p->only_above || p->above_current || p->postponed;
 }

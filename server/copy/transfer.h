@@ -145,6 +145,8 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion);
 /* Asks whether the source may have lost a version of that date by damage. */
 _waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
 _waits_ enum outcome losses_source_has(struct transfer *key, struct slice id, bool *ret_has);
+/* Finds when the target's current version arrived. A kofn without history gives 0. */
+_waits_ enum outcome losses_read_arrival(struct transfer *t, uint64_t *ret_ms);
 
 /* ---- deletions.c ---- */
 

@@ -198,6 +198,16 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   return false;
 }
 
+_waits_ bool owner_has_succeeded(struct site *site, const char *cluster) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  if (!site->config->catalog_bucket) return false;
+  const struct point_place own = site_point_place(site);
+  struct point_place other = own;
+  snprintf(other.cluster, sizeof other.cluster, "%.32s", cluster);
+  return strcmp(cluster, own.cluster) != 0 && owner_find(&other, &call) &&
+         strcmp(other.cluster, own.cluster) == 0;
+}
+
 static _waits_ int hand_back_record(struct site *site) {
   struct point_record point = {0};
   const int err = recorder_read(site, &point);

@@ -33,6 +33,8 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);
+/* Returns whether the remote's claims lead from that other cluster to this one. */
+_waits_ bool owner_has_succeeded(struct site *site, const char *cluster);
 /* Sets *ret_taken if the backup has had another owner. */
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken);
 

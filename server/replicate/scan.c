@@ -1,4 +1,5 @@
 /* scan.c: a target's work on many keys: full scans, retries, and the order of deletions. */
+#include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/replicate/recorder.h"
 #include "server/replicate/state/point.h"
@@ -233,15 +234,22 @@ _waits_ void hand_back_prepare(struct target *t) {
     hand_back_add_scan(t, point.time_ms);
 }
 
+/* Clients may delete restored versions before the first full scan has seen them. */
+static _waits_ void restore_follow(struct target *t) {
+  const int found = restored_copy_find(t->site->o, &t->bucket, t->to.name, t->site->config->url);
+  if (found < 0) t->tracker.closed = true;
+  t->copy.had_older = found > 0;
+}
+
 /* A target that was offline may never have seen the other owner's claim. */
 _waits_ void hand_back_follow(struct target *t) {
   struct record *r = &t->tracker.record;
   struct hand_back last = {0};
+  if (t->copy.backup) restore_follow(t);
   if (t->copy.backup && hand_back_read(t->site->o, t->to.remote, &last) < 0)
     t->tracker.closed = true;
   if (last.time_ms <= t->bucket.created_ms) return;
   t->copy.reclaimed_ms = last.time_ms;
-  t->copy.had_older = t->bucket.created_ms <= last.restored_ms;
   if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
   r->reclaimed_ms = last.time_ms;
   hand_back_add_scan(t, last.point_ms);

@@ -57,6 +57,12 @@ static bool task_skips(struct target *t, struct task *task, const struct copy_ca
   return task->skipped_young;
 }
 
+static bool was_restored(const struct target *t, const struct copy_candidate *marker) {
+  const uint64_t arrived_ms = marker->hides.arrived_ms;
+  return t->copy.had_older && marker->hides.imported && arrived_ms &&
+         arrived_ms < t->bucket.created_ms;
+}
+
 static struct plan_checks checks_of(const struct target *t, const struct task *task,
                                     const struct copy_candidate *version) {
   struct plan_offer offer = {.cause = task ? CAUSE_RETRY : CAUSE_SCAN,
@@ -65,7 +71,7 @@ static struct plan_checks checks_of(const struct target *t, const struct task *t
                              .hidden_ms = version->hides.time_ms,
                              .exact = version->hides.exact,
                              .imported = version->hides.imported,
-                             .bucket_ms = t->bucket.created_ms,
+                             .bucket_ms = was_restored(t, version) ? 0 : t->bucket.created_ms,
                              .rules_ms = t->tracker.record.since_ms};
   if (task && task->change)
     offer.cause = task->change->kind == FEED_DELETED ? CAUSE_DELETE : CAUSE_CHANGE;

@@ -7,6 +7,7 @@
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
 #include "server/replicate/rules.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/replicate/verify.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/request/params.h"
@@ -241,6 +242,22 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
       w->replicator ? backup_stop(&w->replicator->watch, remote, &removed) : ERR_NOT_FOUND;
   if (err < 0 && err != ERR_NOT_FOUND) return admin_error(503, err);
   return admin_json(200, json_pack("{s:b, s:i}", "found", err == 0, "removed", (int)removed));
+}
+
+_waits_ struct admin_reply admin_backup_restored(struct worker *w, struct http_request *req) {
+  char name[NAME_BYTES], cluster[ID128_HEX_LEN + 1];
+  struct s3_replication_target to;
+  struct bucket_info bucket;
+  struct admin_reply reply = names_read(req, name, &to);
+  if (!reply.status) reply = bucket_find(w, name, &bucket);
+  if (reply.status) return reply;
+  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
+  if (!site) return admin_message(400, "the configuration has no remote %s", to.remote);
+  const int given = admin_param_text(req, "taken_from", cluster, sizeof cluster);
+  if (given != ERR_NOT_FOUND && (given < 0 || !owner_has_succeeded(site, cluster)))
+    return admin_message(409, "the remote %s does not show that take-over", to.remote);
+  const int err = restored_copy_add(&w->objects, &bucket, to.name, site->config->url);
+  return err < 0 ? admin_error(503, err) : admin_message(200, "stored");
 }
 
 /* ---- verify ---- */

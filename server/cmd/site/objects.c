@@ -179,6 +179,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
   const bool reports = !copy.repair || copy.mode != COPY_WRITE;
+  const uint64_t earlier_findings = r->run.report.findings;
   if (!view_open(r, source, &v, &copy) ||
       (reports && uses_point(r, source) && !restore_point_check(r, source))) {
     r->has_failures = true;
@@ -203,6 +204,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
   json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
+  json_object_set(source, "whole", json_boolean(r->run.report.findings == earlier_findings));
   if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
@@ -364,6 +366,31 @@ _waits_ int restore_backup_rewind(struct restore *r) {
   }
   remote_close(remote_of(backup));
   return status;
+}
+
+/* A remote with another url than --from is the same store if it shows this cluster's claim. */
+int restore_copies_record(struct restore *r) {
+  bool may_show_claim = r->has_claim && r->rebuilds;
+  const json_t *source;
+  size_t i;
+  json_array_foreach(r->sources, i, source) {
+    const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
+    const json_t *remote = restore_remote_find(r, target);
+    const bool has_url = restore_is_source(r, remote);
+    if (!remote || !restore_fills(r, source) || !flag_of(source, "complete") ||
+        !flag_of(source, "whole") || text_of(source, "prefix")[0] ||
+        (!has_url && (!may_show_claim || flag_of(source, "rewinds"))))
+      continue;
+    json_auto_t *path =
+        catalog_words("/admin/v1/site/restored?bucket=%s&to=%s%s%s", bucket, target,
+                      has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
+    json_auto_t *answer = NULL;
+    const int status = cmd_ask(r->run.a->address, "POST", json_string_value(path), NULL, &answer);
+    may_show_claim &= status != 409;
+    if (status != 200 && status != 409 && !route_is_unknown(answer))
+      return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
+  }
+  return CMD_OK;
 }
 
 /* ---- repairing ---- */

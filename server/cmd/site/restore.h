@@ -108,6 +108,8 @@ _must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
                                         struct copy_repair *repair);
 /* Tells the second site that the filled buckets lack what came after their point or --at. */
 _must_check_ _waits_ int restore_backup_rewind(struct restore *r);
+/* Tells the cluster which buckets have got all of their copies. It must precede their rules. */
+_must_check_ int restore_copies_record(struct restore *r);
 
 /* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */
 static inline void restore_report(struct restore *r, const char *finding, const char *bucket,

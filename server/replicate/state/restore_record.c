@@ -3,6 +3,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "server/s3/replication/board.h"
 
 #define KEY SLICE_LIT("restore")
 
@@ -36,16 +37,20 @@ _waits_ int restore_record_write(struct object_layer *o, struct slice text) {
   return await_doc_write(o, &site_docs, KEY, text, doc.etag);
 }
 
-/* A trial, which has an "owner", leaves the later changes in the backup. */
-static _waits_ int whole_restore_find(struct object_layer *o, uint64_t *ret_ms) {
+_waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info *bucket,
+                               const char *target, const char *url) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const int err = await_doc_read(o, &site_docs, KEY, &doc);
+  const struct s3_target_key key = s3_target_key_of(bucket, target);
+  const int err = await_doc_read(o, &site_docs, slice_str(key.text), &doc);
   if (err < 0) return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
-  json_auto_t *record = record_parse(doc.text);
-  const json_t *findings = json_object_get(record, "findings");
-  if (findings && !json_integer_value(findings) && !json_object_get(record, "owner"))
-    *ret_ms = doc.written_ms;
-  return 0;
+  return slice_eq(doc.text, slice_str(url));
+}
+
+_waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *bucket,
+                              const char *target, const char *url) {
+  const struct s3_target_key key = s3_target_key_of(bucket, target);
+  const int err = await_doc_write(o, &site_docs, slice_str(key.text), slice_str(url), NULL);
+  return err == ERR_PRECONDITION ? 0 : err;
 }
 
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret) {
@@ -55,7 +60,7 @@ _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct ha
   *ret = (struct hand_back){0};
   if (err < 0 || doc.text.len < sizeof ret->point_ms) return 0;
   *ret = (struct hand_back){doc.written_ms, load_be64(doc.text.data)};
-  return whole_restore_find(o, &ret->restored_ms);
+  return 0;
 }
 
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms) {

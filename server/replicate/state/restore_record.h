@@ -16,11 +16,18 @@ _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record);
 /* Returns ERR_INVALID unless `text` is a JSON object. */
 _waits_ int restore_record_write(struct object_layer *o, struct slice text);
 
+/* A restored copy is one that a restore has left equal to its bucket. If the bucket lacks one of
+ * those versions later, it has been deleted. That says nothing about a store at another `url`.
+ * restored_copy_find returns 1, 0 or an error. */
+_waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info *bucket,
+                               const char *target, const char *url);
+_waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *bucket,
+                              const char *target, const char *url);
+
 /* The last time that this cluster took a remote's backup over from another one. */
 struct hand_back {
-  uint64_t time_ms;     /* 0: never */
-  uint64_t point_ms;    /* its own last recovery point before that, or 0 */
-  uint64_t restored_ms; /* when a restore left it with all that the backup had, or 0 */
+  uint64_t time_ms;  /* 0: never */
+  uint64_t point_ms; /* its own last recovery point before that, or 0 */
 };
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);

@@ -310,6 +310,67 @@ def test_a_surplus_hides_no_loss(d):
             assert "not reached" in d.restore(new, "--plan", *words, ends=1)
 
 
+def deletes_before_the_first_scan(d):
+    """A wrong key delays the scan, and the queue overflows. So only that scan can find the deletions."""
+    d.remote["queue_max"] = 1
+    keys = [f"{n:03}" for n in range(8)]
+    first = d.backed_up(*keys, keys=())
+    kofn(first, "bucket", "create", "photos", "--versioning")
+    s3 = sites.client_of(first)
+    for key in keys:
+        s3.put_object(Bucket="photos", Key=key, Body=key)
+    for key in keys[::2]:
+        s3.delete_object(Bucket="photos", Key=key)
+    copied(first)
+    first.stop()
+    d.remote["access_key"], access_key = "held-back", d.remote["access_key"]
+    assert "new buckets are not replicated" in d.restore(c := d.cluster(), "--force", ends=1)
+    s3 = sites.client_of(c)
+    listed = s3.list_object_versions(Bucket="photos")
+    for v in listed["Versions"] + listed["DeleteMarkers"]:
+        if v["IsLatest"]:
+            s3.delete_object(Bucket="photos", Key=v["Key"], VersionId=v["VersionId"])
+    for key in keys[1:]:
+        s3.delete_object(Bucket="repo", Key=key)
+    c.stop()
+    c.hosts[0].config.write_text(c.hosts[0].config.read_text().replace("held-back", access_key))
+    kofn(c.start(), "replicate", "add", "--all", "backup", "--force")
+    eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
+    copied(c)
+    for bucket in ("photos", "repo"):
+        kofn(c, "replicate", "verify", bucket)
+    d.restore(new := d.cluster(connected=False), "--trial")
+    assert (new.list_keys("photos"), new.list_keys("repo")) == (keys[::2], keys[:1])
+
+
+def test_deletions_before_the_first_scan(d):
+    deletes_before_the_first_scan(d)
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_deletions_before_the_first_scan_at_another_store(work):
+    with real_minio.started(work) as minio, Drill(work) as d:
+        d.connect(minio.url, *real_minio.ROOT)
+        deletes_before_the_first_scan(d)
+
+
+def test_first_scan_keeps_what_a_restore_has_missed(d):
+    first = d.backed_up("got", "missed")
+    copied(first)
+    first.stop()
+    d.link.denied = b"/repo/missed"
+    d.restore(c := d.cluster(), "--force", ends=1)
+    d.link.denied = None
+    assert c.list_keys("repo") == ["got"]
+    unproven = f"/admin/v1/site/restored?bucket=repo&to=backup/repo&taken_from={'0' * 32}"
+    assert c.hosts[0].request_admin("POST", unproven)[0] == 409
+    kofn(c, "replicate", "resync", "repo")
+    copied(c)
+    d.restore(new := d.cluster(connected=False), "--trial")
+    assert new.list_keys("repo") == ["got", "missed"]
+
+
 def test_hand_back(d):
     hand_back.play(d, sites.client_of(d.far))
 
