@@ -221,7 +221,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
   if (json_is_true(json_object_get(json_object_get(status, "minio_files"), "changed")))
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));
-  if (asks && w->s3.config->remote_count) restore_judge(w, summary);
+  if (asks) restore_judge(w, summary);
   if (refresh && asks && w->replicator && !watch_is_unused(&w->replicator->watch))
     copies_refresh(w);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));

@@ -5,6 +5,7 @@ import pytest
 
 import sites
 from cluster import free_ports
+from directory import admin
 from failing_disk import build_preload
 from program import kofn
 from wire import eventually, running
@@ -58,3 +59,9 @@ def test_unreadable(c, key, subject):
     finally:
         (c.dir / "link").unlink()
     eventually("healthy again", lambda: summary()["verdict"] == "healthy")
+
+
+def test_an_unfinished_restore_without_remotes():
+    with running("1 host") as plain:
+        admin(plain, "POST", "site/restore", {"unfinished": True})
+        eventually("the problem", lambda: "a restore has not finished" in kofn(plain, "status", "--check", ends=1))
