@@ -135,9 +135,10 @@ static void warnings_pass_on(const struct catalog_apply *a, const json_t *change
     const char *text = json_string_value(warning);
     if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)))
       json_array_append_new(a->warnings, json_string(text));
-    if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)))
-      json_array_append_new(
-          a->warnings, json_sprintf("key %s: " PLAINTEXT_WARNING, catalog_text(change, "name")));
+    if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)) ||
+        slice_starts_with(slice_str(text), SLICE_LIT(NO_OVERRIDE_WARNING)))
+      json_array_append_new(a->warnings, json_sprintf("%s %s: %s", catalog_text(change, "kind"),
+                                                      catalog_text(change, "name"), text));
   }
 }
 

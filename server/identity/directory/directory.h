@@ -79,6 +79,7 @@ const char *directory_error_code(enum directory_error error);
 
 #define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
 #define REUSED_NAME_WARNING "an earlier user had the name " /* begins a warning */
+#define NO_OVERRIDE_WARNING "with the dialect aws, "        /* likewise */
 
 struct directory_result {
   enum directory_error error;

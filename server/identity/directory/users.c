@@ -197,10 +197,9 @@ _waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *poli
     if (builtin_policy_find(name) < 0 || !txn_read(t, POLICY_KEY_PREFIX, name, &stored) ||
         !stored.data)
       continue;
-    txn_warn(
-        t, answer,
-        json_sprintf("with the dialect aws, %s gets the built-in policy %s and not its override",
-                     who, name));
+    txn_warn(t, answer,
+             json_sprintf(NO_OVERRIDE_WARNING "%s gets the built-in policy %s and not its override",
+                          who, name));
   }
 }
 

@@ -1,5 +1,6 @@
 """test_policy_overrides.py: a stored policy replaces a built-in one for users of the dialect minio."""
 import json
+import re
 
 import pytest
 
@@ -80,3 +81,8 @@ def test_the_catalog_carries_an_override(c):
         assert warning in said.stdout + said.stderr
         assert kofn(c, "catalog", "export").stdout == catalog
         eventually("the catalog applies", lambda users=users: who_lists(c, keys, "other") == users)
+    said = kofn(c, "catalog", "apply", "-", text=json.dumps({
+        "groups": {"crew": {"policies": ["readwrite"]}},
+        "users": {"wide": {"policies": ["readwrite"]}, "joins": USERS["native"], "narrow": USERS["direct"]}}))
+    warned = re.findall(r"warning: (.*): .* not its override", said.stdout + said.stderr)
+    assert sorted(warned) == ["group crew", "user joins", "user wide"]
