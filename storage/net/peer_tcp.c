@@ -244,7 +244,10 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
     link_demand(h);
     return;
   }
-  if (call->req.verb == PEER_ACCEPT) link_tell_serials(h);
+  if (call->req.verb == PEER_ACCEPT && !link_tell_serials(h)) {
+    call_finish(h, call, -ENOMEM);
+    return;
+  }
   if (!peer_host_connected(h) || (call->req.verb == PEER_ACCEPT && link_is_outdated(h))) {
     call_finish(h, call, ERR_PEER_DOWN);
     return;
@@ -460,7 +463,7 @@ static void control_fail(struct peer_host *h, struct flight *f, int err) {
   wake(h);
 }
 
-void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
+bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg) {
   struct flight *f = NULL;
   int err = ERR_PEER_DOWN;
@@ -477,6 +480,7 @@ void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeo
   f->control_cb = cb;
   f->control_arg = arg;
   if (!sent) control_fail(h, f, err);
+  return sent;
 }
 
 /* After a failure, the next PONG leads to another trade. */

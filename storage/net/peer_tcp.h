@@ -64,9 +64,9 @@ int peer_host_refusal(const struct peer_host *h);
 /* Any thread may read the stats until peer_host_close. */
 const struct call_stats *peer_host_stats(const struct peer_host *h);
 /* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with
- * ERR_PEER_DOWN if the host is not connected. */
+ * ERR_PEER_DOWN if the host is not connected. Returns whether the frame was queued. */
 typedef void (*peer_control_cb)(void *arg, int err, struct slice reply);
-void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
+bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg);
 /* Returns a visitor's last HELLO, or NULL if none has arrived. */
 const struct hello *peer_host_hello(const struct peer_host *h);

@@ -161,8 +161,9 @@ void link_check_run(struct peer_host *h);
 void link_take_run(struct peer_host *h, const struct hello *pong);
 /* A host learns this run's later serials on its own connections. If it has made none, this sends
  * them, so that it can recognise a copy that was taken earlier in this run. Any other host
- * gets them once after a drive has opened, because its next PING may come too late. */
-void link_tell_serials(struct peer_host *h);
+ * gets them once after a drive has opened, because its next PING may come too late. Returns false
+ * if there was no memory to send them. */
+_must_check_ bool link_tell_serials(struct peer_host *h);
 
 /* peer_tcp_link.c */
 /* Connects for the first call, at the address that the scout uses. */

@@ -50,17 +50,18 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
 /* Hosts of 0.4.0 and earlier refuse the request. */
 static void serials_told(void *arg, int err, struct slice reply) {}
 
-void link_tell_serials(struct peer_host *h) {
+bool link_tell_serials(struct peer_host *h) {
   struct hello_policy *p = h->policy;
-  if (!p->put_pong || !peer_host_connected(h)) return;
-  if (host_has_connected(h)) {
-    const uint32_t edition = hello_edition(p);
-    if (h->stream->hs.edition == edition) return;
-    h->stream->hs.edition = edition;
-  }
+  if (!p->put_pong || !peer_host_connected(h)) return true;
+  const bool once = host_has_connected(h);
+  const uint32_t edition = hello_edition(p);
+  if (once && h->stream->hs.edition == edition) return true;
   struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
   p->put_pong(p, &w);
-  if (w.len && !w.failed)
-    peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
+  const bool sent =
+      w.len && !w.failed &&
+      peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
   byte_writer_free(&w);
+  if (sent && once && peer_host_connected(h)) h->stream->hs.edition = edition;
+  return sent;
 }

@@ -222,6 +222,19 @@ static void test_controls(struct client *c) {
   CHECK(strcmp(hello->canonical, "two hosts") == 0);
 }
 
+static void put_no_pong(struct hello_policy *p, struct byte_writer *request) {}
+
+static void test_serials_without_memory(struct client *c) {
+  TEST("an ACCEPT fails if the serials cannot be sent before it");
+  struct asked a;
+  struct peer_request req = read_of("k", 5000);
+  req.verb = PEER_ACCEPT;
+  req.row = SLICE_LIT("row");
+  c->policy.policy.put_pong = put_no_pong;
+  CHECK(ask_wait(c, &a, 2, &req) == -ENOMEM);
+  c->policy.policy.put_pong = NULL;
+}
+
 static void test_real_server(enum config_switch encrypt) {
   static struct toy_host n;
   static struct client c;
@@ -243,6 +256,7 @@ static void test_real_server(enum config_switch encrypt) {
   test_deadline_and_cancel(&c, &n);
   test_suspect(&c, &n);
   test_controls(&c);
+  test_serials_without_memory(&c);
 
   TEST("closing ends what is under way");
   static struct asked many[20];
