@@ -73,19 +73,24 @@ static json_t *status_drive(const json_t *status, const char *name) {
   return NULL;
 }
 
-/* Returns whether the host uses the drive, and otherwise prints why not. All hosts learn a moment
- * after the job that the drive is back. */
-static bool drive_await(const char *address, const char *name) {
+/* Returns the drive's state in words, or prints why the host does not use it and returns NULL. All
+ * hosts learn a moment after the job that the drive is back. admin:Heal includes no status. */
+static const char *drive_await(const char *address, const char *name) {
   for (uint64_t us = 0;; us += ANSWER_POLL_US) {
-    json_auto_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status");
-    if (!status) return false;
+    json_auto_t *status = NULL;
+    const int code = cmd_ask(address, "GET", "/admin/v1/status", NULL, &status);
     const json_t *drive = status_drive(status, name);
-    if (!json_is_false(json_object_get(drive, "up"))) return true;
-    if (us >= RETURN_US) {
+    if (code == 403) return "was opened, and seeing its state needs admin:ServerInfo";
+    if (flag_of(drive, "up")) return "is in service";
+    if (!drive || us >= RETURN_US) {
       struct sentence why = {""};
-      sentence_add(&why, "%s was opened, but is still down: %s", name, text_of(drive, "reason"));
+      sentence_add(&why, "%s was opened, but ", name);
+      if (drive)
+        sentence_add(&why, "is still down: %s", text_of(drive, "reason"));
+      else
+        sentence_add(&why, "the status %s", code == 200 ? "does not list it" : "cannot be read");
       fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n", why.text);
-      return false;
+      return NULL;
     }
     usleep(ANSWER_POLL_US);
   }
@@ -125,10 +130,11 @@ int cmd_drive_job(const struct cmd_args *a) {
     printf(
         "If writes are undone, replicas keep them, and webhooks get no event. Write or delete\n"
         "those keys again. In replicated buckets, `kofn replicate verify` names them.\n");
+  const char *state = "is copying its metadata from the other drives";
   if (!failed && flag_of(job, "votes")) {
-    const bool serves = drive_await(a->address, drive);
+    state = drive_await(a->address, drive);
     if (a->trust && is_shared && !scrubs_start(a->address)) return CMD_FAILED;
-    if (!serves) return CMD_FAILED;
+    if (!state) return CMD_FAILED;
   }
   if (failed)
     fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n",
@@ -140,9 +146,7 @@ int cmd_drive_job(const struct cmd_args *a) {
         "`kofn status` has the next step\n",
         drive);
   else
-    printf(
-        "%s %s; `kofn heal watch` waits until it is fully healed\n", drive,
-        flag_of(job, "votes") ? "is in service" : "is copying its metadata from the other drives");
+    printf("%s %s; `kofn heal watch` waits until it is fully healed\n", drive, state);
   return failed ? CMD_FAILED : CMD_OK;
 }
 

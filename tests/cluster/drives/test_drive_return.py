@@ -226,13 +226,17 @@ def test_in_service_when_it_says_so():
             assert c.hosts[0].admin_json("/admin/v1/status")["hosts"][0]["drives"][2]["up"]
 
 
-def test_not_in_service_unless_the_status_agrees():
-    """The job has ended well, but the host does not use the drive, and then gives no status"""
-    answers = [{"votes": True}, {"hosts": [{"drives": [{"name": "n1/d1", "path": "/mnt/d1", "up": False}]}]}]
+@pytest.mark.parametrize("path, statuses, then, words", [
+    ("/mnt/d1", 1, 503, "cannot be read"), ("/mnt/d2", 1, 503, "does not list it"),
+    ("/mnt/d1", 10_000, 503, "still down: it hangs"), ("/mnt/d1", 0, 403, "admin:ServerInfo")])
+def test_not_in_service_unless_the_status_agrees(path, statuses, then, words):
+    """The job has ended well, but no status confirms that. Only a caller who may not see one succeeds."""
+    drive = {"name": "n1/d1", "path": path, "up": False, "reason": "it hangs"}
+    answers = [{"votes": True}] + [{"hosts": [{"drives": [drive]}]}] * statuses
 
     class Port(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            self.send_response(200 if answers else 503)
+            self.send_response(200 if answers else then)
             self.end_headers()
             self.wfile.write(json.dumps(answers.pop(0) if answers else {}).encode())
         do_POST = do_GET
@@ -241,7 +245,7 @@ def test_not_in_service_unless_the_status_agrees():
         threading.Thread(target=port.serve_forever, daemon=True).start()
         said = kofn("drive", "check", "/mnt/d1/", f"127.0.0.1:{port.server_port}", ends=None)
         port.shutdown()
-    assert said.returncode == 1 and "in service" not in said and not answers, said
+    assert said.returncode == (then != 403) and "in service" not in said and words in said, said
 
 
 @pytest.mark.parametrize("verb", ["check", "replace"])
