@@ -1,11 +1,13 @@
 /* folders.c: see folders.h. */
 #include "server/identity/directory/folders.h"
 
+#include "config/base/log.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "storage/await/iter.h"
 
 #define FOLDER_ITEMS_MAX 10000 /* A longer search ends, and the folder counts as not empty. */
+#define ANY_NAME "\x01"        /* marks the place of the name in a folder's pattern */
 
 /* ---- a bucket's policy ---- */
 
@@ -41,6 +43,49 @@ _waits_ int folders_have_data(struct object_layer *o, const struct bucket_info *
     if (found == 0) found = folder_has_data(o, b, folder);
   }
   return found;
+}
+
+/* Appends each NAME of the keys PREFIX NAME/..., and returns 1 if there are too many to list. */
+static _waits_ int subfolders_list(struct object_layer *o, const struct bucket_info *b,
+                                   struct slice prefix, json_t *names) {
+  _cleanup_free_ char *after = NULL;
+  _cleanup_(iter_free) struct iter it = {o, b, .prefix = prefix};
+  unsigned steps = 0;
+  for (const struct object_version_item *v; (v = iter_next_version(&it));) {
+    const char *key = (const char *)v->key.data, *name = key + prefix.len;
+    const char *slash = memchr(name, '/', v->key.len - prefix.len);
+    if (++steps > FOLDER_ITEMS_MAX) return 1;
+    if (!slash) continue;
+    json_array_append_new(names, json_stringn(name, (size_t)(slash - name)));
+    const size_t len = (size_t)(slash + 1 - key);
+    free(after);
+    after = xmemdup(key, len);
+    after[len - 1] = '/' + 1; /* The list continues behind this folder. */
+    iter_free(&it);
+    it = (struct iter){o, b, .prefix = prefix, .after = slice_of(after, len)};
+  }
+  return it.err;
+}
+
+_waits_ int folders_find_names(struct object_layer *o, const struct bucket_info *b,
+                               const struct policy *policy, json_t *names) {
+  json_auto_t *folders = alloc_checked(policy_folders(policy, ANY_NAME));
+  const char *folder;
+  bool incomplete = false;
+  NAMES_FOREACH(folder, folders) {
+    const char *slash = strchr(folder, '/'), *key = slash ? slash + 1 : "";
+    const struct slice prefix = slice_of(key, strcspn(key, "*?" ANY_NAME));
+    const bool is_plain = slice_starts_with(slice_str(key + prefix.len), SLICE_LIT(ANY_NAME "/"));
+    const int more = is_plain ? subfolders_list(o, b, prefix, names) : 1;
+    if (more < 0) return more;
+    incomplete |= more > 0;
+  }
+  if (incomplete)
+    log_warn("server",
+             "cannot find all ${aws:username} folders of the bucket %s; empty those of users that "
+             "were removed before the upgrade",
+             b->name);
+  return 0;
 }
 
 /* ---- named policies ---- */

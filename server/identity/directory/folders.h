@@ -14,6 +14,10 @@ struct bucket_info;
  * this name; otherwise 0 or an error. `policy` may be NULL. */
 _waits_ int folders_have_data(struct object_layer *o, const struct bucket_info *b,
                               const struct policy *policy, const char *name);
+/* Appends the names that have such a folder with a version in it. It logs a warning if the keys
+ * do not tell all of them. */
+_waits_ int folders_find_names(struct object_layer *o, const struct bucket_info *b,
+                               const struct policy *policy, json_t *names);
 
 /* These add the warnings to `answer`. A failed read refuses the request. */
 _waits_ void folders_warn_of_user(struct txn *t, const struct user_record *u, json_t *answer);

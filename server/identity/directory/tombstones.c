@@ -150,10 +150,9 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
   return grants;
 }
 
-/* `holder` is the canonical id that had the name, or empty. Without a tombstone, a folder may
- * have been prepared for the first user of its name. */
+/* `holder` is the canonical id that had the name, or empty. */
 static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, const char *name,
-                                 struct slice holder, bool has_tombstone) {
+                                 struct slice holder) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
   const int grants = tombstone_bucket_grants(t->o, b, name, of_key);
   t->retryable = grants == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
@@ -161,7 +160,7 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
     return txn_refuse(t, DIRECTORY_UNAVAILABLE,
                       "cannot check the bucket %s for grants to this name: %s", b->name,
                       err_words(grants));
-  if (!grants || (grants == GRANT_BY_FOLDER && !has_tombstone)) return true;
+  if (!grants) return true;
   if (grants == GRANT_BY_FOLDER)
     return txn_refuse(
         t, DIRECTORY_NAME_GRANTED,
@@ -208,8 +207,7 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
   for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
     if (b->created_ms >= before_ms) continue;
     if (!json_object_get(t->r.declared_buckets, b->name)) {
-      if (!bucket_check(t, b, name, known ? user : (struct slice){0}, id.data != NULL))
-        return false;
+      if (!bucket_check(t, b, name, known ? user : (struct slice){0})) return false;
     } else if (answer && id.data && tombstone_bucket_grants(t->o, b, name, of_key) != 0) {
       txn_warn(
           t, answer,
@@ -241,6 +239,7 @@ static _waits_ int survey_bucket(struct users *users, const struct bucket_info *
   const char *name;
   int err = policy_read(users_layer(users), b, &policy);
   json_auto_t *names = policy_grantees(policy);
+  if (err == 0) err = folders_find_names(users_layer(users), b, policy, names);
   policy_free(policy);
   NAMES_FOREACH(name, names) {
     if (err == 0) err = survey_name(users, name);
@@ -248,7 +247,23 @@ static _waits_ int survey_bucket(struct users *users, const struct bucket_info *
   return names ? err : -ENOMEM;
 }
 
-/* After the first complete pass, only the buckets that have failed are visited again. One damaged
+/* `kofn user rm` leaves the user's access keys behind. Root's first key precedes its user. */
+static _waits_ int survey_keys(struct users *users) {
+  _cleanup_(iter_free) struct iter it = {users_layer(users), .set = &users_set,
+                                         .prefix = SLICE_LIT(ACCESS_KEY_PREFIX)};
+  int failure = 0;
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+    _cleanup_(key_record_wipe) struct key_record k = {0};
+    int err = await_doc_read(it.o, &users_set, item->key, &doc);
+    if (err == 0 && key_record_parse(doc.text, &k) == 0 && strcmp(k.user, S3_ROOT_NAME) != 0)
+      err = survey_name(users, k.user);
+    if (err < 0 && err != ERR_NO_SUCH_KEY) failure = err;
+  }
+  return it.err < 0 ? it.err : failure;
+}
+
+/* After the first complete pass, only what has failed is visited again. One damaged
  * bucket must not keep all users from being created. */
 _waits_ bool tombstones_survey(struct users *users) {
   struct object_layer *o = users_layer(users);
@@ -262,10 +277,13 @@ _waits_ bool tombstones_survey(struct users *users) {
   for (unsigned passes = 0;;) {
     _cleanup_(iter_free) struct iter it = {o};
     json_auto_t *failed = alloc_checked(json_object());
-    for (const struct bucket_info *b; (b = iter_next_bucket(&it));)
-      if (b->created_ms < before_ms && (!due || json_object_get(due, b->name)) &&
-          survey_bucket(users, b) < 0)
-        json_object_set(failed, b->name, json_true());
+    bool keys_due = json_object_get(due, ACCESS_KEY_PREFIX);
+    for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+      if (b->created_ms >= before_ms || (due && !json_object_get(due, b->name))) continue;
+      keys_due |= !due;
+      if (survey_bucket(users, b) < 0) json_object_set(failed, b->name, json_true());
+    }
+    if (keys_due && survey_keys(users) < 0) json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
     if (it.err == 0) {
       unsurveyed_before_ms = 0;
       if (json_object_size(failed) == 0) return true;
