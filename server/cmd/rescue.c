@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "codec/codec.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/schema.h"
@@ -31,10 +32,16 @@ static int key_file_read(struct rescue_options *opt, const char *path) {
 }
 
 static int config_read(struct rescue_options *opt, const char *path) {
-  struct config *config;
+  struct config *config = NULL;
   struct config_error error = {""};
-  if (config_load(path, &config, &error) < 0)
-    return cmd_misused("rescue", "%s\n--key-file needs no configuration.", error.text);
+  _cleanup_free_ char *text = NULL;
+  size_t len = 0;
+  int err = config_read_text(path, &text, &len, &error);
+  if (err == 0) {
+    err = config_from_shared_text(path, slice_of(text, len), &config, &error);
+    explicit_bzero(text, len);
+  }
+  if (err != 0) return cmd_misused("rescue", "%s\n--key-file needs no configuration.", error.text);
   int status = CMD_OK;
   for (unsigned i = 0; i < config->encryption.key_count && status == CMD_OK; i++)
     status = key_add(opt, config->encryption.keys[i].key);

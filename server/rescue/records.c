@@ -10,7 +10,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "server/catalog/stored.h"
+#include "server/catalog/retired.h"
 #include "server/identity/principal.h"
 #include "server/identity/users_root.h"
 #include "server/keys/record.h"
@@ -22,6 +22,7 @@
 struct records {
   struct rescue_reader *reader;
   struct catalog_stored stored;
+  bool secrets;
   int former_count; /* of the records that only an index.damaged lists */
 };
 
@@ -75,6 +76,11 @@ static int document_take(struct walk *w, const struct rescue_version *v) {
   return err == 0 && is_key ? configured_note(&w->r->stored, text) : err;
 }
 
+/* A tombstone's tag is derived from a secret. */
+static int revocation_take(struct walk *w, const struct rescue_version *v) {
+  return w->r->secrets ? catalog_revoked_add(w->r->stored.catalog, v->key) : 0;
+}
+
 static int bucket_take(struct walk *w, const struct rescue_version *v) {
   char id[ID128_HEX_LEN + 1], pool[CONFIG_NAME_BYTES_MAX + 1];
   const struct slice named = row_attr_find(&v->row, "pool");
@@ -119,6 +125,8 @@ static int records_read(struct records *r, const struct config *keys) {
                {&users_set, RETIRED_PREFIX, document_take},
                {&users_set, CONFIGURED_PREFIX, document_take},
                {&users_set, ACCESS_KEY_PREFIX, document_take},
+               {&users_set, REVOKED_PREFIX, revocation_take},
+               {&users_set, TERM_PREFIX, revocation_take},
                {&quota_set, LIMITS_KEY_PREFIX, document_take},
                {&bucket_system_uuid, "", bucket_take}};
   char root[CONFIG_CANONICAL_ID_LEN + 1];
@@ -153,7 +161,7 @@ static void records_print(const struct catalog_stored *s, bool secrets) {
 
 int records_rescue(struct rescue_reader *reader, struct target *target, const struct config *keys,
                    bool secrets) {
-  struct records r = {reader};
+  struct records r = {reader, .secrets = secrets};
   struct byte_writer text = {.max = SIZE_MAX / 2};
   int err = records_read(&r, keys);
   if (err == 0 && secrets) err = catalog_stored_need_secrets(&r.stored);

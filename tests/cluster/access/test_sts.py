@@ -199,3 +199,14 @@ def test_secret_of_cluster(c):
         assert not any(c.stop())
         c.wait_ready([host.start(new | more) for host in c.hosts])
         expect(t.ask("GET", "/box/a/k"), status)
+
+
+def test_a_catalog_carries_no_temporary_key(c):
+    """Not even with the same secrets, so a catalog needs no list of the revoked ones"""
+    t = assume(c, Key(c, "root"))
+    with running("1 host") as other:
+        other.stop()
+        (other.dir / "secret").write_bytes((c.dir / "secret").read_bytes())
+        keys = kofn(c, "catalog", "export", "--secrets").stdout
+        kofn(other.start(), "catalog", "apply", "-", text=keys)
+        expect(Temporary(other, t.answer).ask("GET", "/"), 400, "InvalidToken")
