@@ -32,6 +32,12 @@ int catalog_revoked_add(json_t *catalog, struct slice key) {
   return json_object_set_new(table, name, kind) < 0 ? -ENOMEM : 0;
 }
 
+int catalog_revoked_add_secret(json_t *catalog, const char *access_key, const char *secret) {
+  char key[USERS_KEY_BYTES_MAX] = REVOKED_PREFIX;
+  tombstone_pair_name(access_key, secret, key + strlen(REVOKED_PREFIX));
+  return catalog_revoked_add(catalog, slice_str(key));
+}
+
 /* The empty secret stands for all. */
 bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret) {
   const json_t *table = json_object_get(catalog, CATALOG_REVOKED);

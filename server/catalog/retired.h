@@ -8,8 +8,8 @@
 
 #include "server/catalog/stored.h"
 
-/* A member that only a backup has. It maps the ACCESS_KEY/TAG of each tombstone under revoked/ to
- * "secret", and of each under term/ to "term". */
+/* A member that only a backup and a rescue have. It maps the ACCESS_KEY/TAG of each tombstone
+ * under revoked/ to "secret", and of each under term/ to "term". */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
 /* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
 #define CATALOG_REVOKED_MAX 20000
@@ -17,6 +17,8 @@
 bool catalog_revoked_name_valid(const char *name);
 /* Takes the key of any document, and ignores all but those tombstones. */
 _must_check_ int catalog_revoked_add(json_t *catalog, struct slice key);
+_must_check_ int catalog_revoked_add_secret(json_t *catalog, const char *access_key,
+                                            const char *secret);
 bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret);
 
 /* Returns whether a user or an access key of the configuration has this name. */

@@ -335,6 +335,8 @@ int catalog_stored_finish(struct catalog_stored *s) {
     const bool his = json_equal(id, json_object_get(entry, "canonical_id"));
     if (!his && err == 0)
       err = catalog_retired_add(s, name, slice_str(catalog_text(entry, "canonical_id")));
+    if (!his && err == 0 && s->for_backup) /* Removing its user has revoked the key. */
+      err = catalog_revoked_add_secret(s->catalog, name, catalog_text(entry, "secret_key"));
     json_object_del(entry, "canonical_id");
     if (!his) put(s->orphans, name, json_true(), &err);
     if (!his) json_object_del(keys, name);

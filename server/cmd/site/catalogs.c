@@ -384,14 +384,43 @@ static bool replicates_to(const json_t *catalog, const char *target) {
   return false;
 }
 
-static _waits_ void predecessor_add(struct search *s, json_t *copy, json_t *catalogs) {
+/* A cluster that began later, such as the spare of a drill, is no predecessor. */
+static bool began_earlier(const struct search *s, const json_t *copies) {
+  const long long began_ms = number_of(json_array_get(copies, 0), "ms");
+  const char *name;
+  json_t *copy;
+  json_object_foreach(s->copies, name, copy) {
+    if (restore_is_own(s->r, copy) && number_of(copy, "ms") < began_ms) return false;
+  }
+  return true;
+}
+
+/* Without a stored access key, the cluster has none that could have been revoked. */
+static void unchecked_report(struct restore *r, const char *why) {
+  const char *name;
+  json_t *key;
+  json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, key) {
+    if (import_key_is_temporary(key)) continue;
+    restore_report(
+        r, "missing", "*",
+        catalog_words("cannot check for access keys that an earlier cluster has revoked: %s", why));
+    return;
+  }
+}
+
+static _waits_ void predecessor_add(struct search *s, const json_t *copies, json_t *catalogs) {
+  json_t *copy = last_of(copies);
   if (restore_is_own(s->r, copy) || flag_of(copy, "replaced") ||
       descends_from(s, copy, text_of(s->r->run.status, "cluster_id")))
     return;
   json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : NULL, *source;
   bool is_read = false;
   size_t i;
-  s->locked += !catalog;
+  if (!catalog && !s->failure[0] && began_earlier(s, copies)) {
+    struct sentence remedy = {"give its catalog_key as --key-file"};
+    if (s->secret.len) sentence_add(&remedy, ", with --catalog %s", text_of(copy, "name"));
+    unchecked_report(s->r, remedy.text);
+  }
   json_array_foreach(s->r->sources, i, source) {
     is_read |= replicates_to(catalog, text_of(source, "target"));
   }
@@ -408,12 +437,8 @@ _waits_ json_t *restore_predecessors_find(struct restore *r) {
   struct search s = {r, r->key, json_object(), json_object()};
   if (place[0]) place_list(&s, place);
   clusters_gather(&s);
-  json_object_foreach(s.clusters, name, copies) predecessor_add(&s, last_of(copies), catalogs);
-  if (s.failure[0] || s.locked)
-    restore_report(
-        r, "note", "*",
-        catalog_words("access keys that an earlier cluster has revoked are not checked: %s",
-                      s.failure[0] ? s.failure : "that needs its catalog_key as --key-file"));
+  json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
+  if (s.failure[0]) unchecked_report(r, s.failure);
   json_decref(s.copies);
   json_decref(s.clusters);
   return catalogs;

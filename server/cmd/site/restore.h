@@ -46,7 +46,8 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
-/* Returns a new array with the catalogs of the other clusters whose objects this run reads. */
+/* Returns a new array with the catalogs of the other clusters whose objects this run reads.
+ * A catalog that cannot be read is a finding. */
 _waits_ json_t *restore_predecessors_find(struct restore *r);
 
 /* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished
@@ -85,7 +86,7 @@ _must_check_ int restore_sources_add(struct restore *r, const char *bucket, cons
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
 void restore_bucket_want(struct restore *r, const char *bucket);
-/* Reports the users and access keys that the backup lists as removed, and refuses a new cluster
+/* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */
 _must_check_ _waits_ int restore_revived_check(struct restore *r);
 /* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */

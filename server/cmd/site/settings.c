@@ -31,19 +31,47 @@ void restore_accounts_want(struct restore *r) {
     }
 }
 
-/* A wanted access key is overwritten. The lost cluster may also have taken a secret back. */
+static bool key_is_disabled(const json_t *catalog, const json_t *key) {
+  const json_t *user = catalog_entry(catalog, CATALOG_USERS, text_of(key, "user"));
+  return json_is_false(json_object_get(key, "enabled")) ||
+         json_is_false(json_object_get(user, "enabled"));
+}
+
+/* Prints what the lost cluster had taken from an access key of this one, and returns false if that
+ * is nothing. A secret that the lost cluster still had is not revoked, despite any tombstone. */
+static bool revoked_key_print(const json_t *cluster, const json_t *lost, const char *name) {
+  const json_t *is = catalog_entry(cluster, CATALOG_KEYS, name);
+  const json_t *was = catalog_entry(lost, CATALOG_KEYS, name);
+  const char *expires = text_of(is, "expires"), *expired = text_of(was, "expires");
+  if (!json_equal(json_object_get(was, "secret_key"), json_object_get(is, "secret_key"))) {
+    if (!catalog_revoked_has(lost, name, text_of(is, "secret_key"))) return false;
+    printf("access key %s: it was revoked; run `kofn key rm %s`\n", name, name);
+    return true;
+  }
+  if (key_is_disabled(cluster, is)) return false;
+  const bool has_old_date =
+      strcmp(expires, expired) > 0 && catalog_revoked_has(lost, name, expires);
+  if (key_is_disabled(lost, was))
+    printf("access key %s: it or its user was disabled; run `kofn key disable %s`\n", name, name);
+  else if (json_object_get(was, "policy") && !json_object_get(is, "policy"))
+    printf("access key %s: it had an inline policy; run `kofn key set %s` with --policy\n", name,
+           name);
+  else if (expired[0] && (!expires[0] || has_old_date))
+    printf("access key %s: its expiry was %s; run `kofn key set %s` with --expires\n", name,
+           expired, name);
+  else
+    return false;
+  return true;
+}
+
+/* A wanted access key is overwritten. */
 static size_t revoked_keys_print(const struct restore *r, const json_t *lost) {
   const char *name;
   json_t *entry;
   size_t count = 0;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, entry) {
-    const json_t *kept = catalog_entry(lost, CATALOG_KEYS, name);
-    if (catalog_entry(r->wanted, CATALOG_KEYS, name) ||
-        json_equal(json_object_get(kept, "secret_key"), json_object_get(entry, "secret_key")) ||
-        !catalog_revoked_has(lost, name, text_of(entry, "secret_key")))
-      continue;
-    printf("access key %s: it was revoked; run `kofn key rm %s`\n", name, name);
-    count++;
+    if (!catalog_entry(r->wanted, CATALOG_KEYS, name))
+      count += revoked_key_print(r->run.cluster, lost, name);
   }
   if (json_object_size(json_object_get(lost, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
     printf(
@@ -85,10 +113,10 @@ _waits_ int restore_revived_check(struct restore *r) {
   if (!r->rebuilds && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
   if (!filled)
     return REFUSE(r,
-                  "this cluster has accounts that were removed before the backup; remove them as "
+                  "this cluster has accounts that were revoked before the backup; revoke them as "
                   "shown above, or restore to empty drives before you set server.catalog_file");
   restore_report(r, keys ? "differs" : "note", "*",
-                 json_string("the accounts above were removed before the backup, but exist here"));
+                 json_string("the accounts above were revoked before the backup, but exist here"));
   return CMD_OK;
 }
 

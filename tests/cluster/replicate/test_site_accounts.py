@@ -9,14 +9,21 @@ import pytest
 
 import madmin
 import scratch as scratches
-from drill import Drill, catalog, copied
+from drill import Drill, catalog, catalog_round, copied
 from policies import allow, policy
 from program import kofn
+from rescue_bed import Rescue
 from user_keys import basic
 from wire import eventually, expect
 
 ACCOUNTS = {"users": {"ida": {}},
             "keys": {name: {"user": "root", "secret_key": "from-the-file"} for name in ("gone", "rotated", "kept")}}
+# How the lost site has restricted further access keys. It has also disabled Jan.
+RESTRICTED = {"off": {"enabled": False}, "reader": {"policy": "readonly"}, "dated": {"expires": "2100-01-01T00:00:00Z"}}
+MORE = {"users": {"ida": {}, "jan": {}},
+        "keys": {name: {"user": name if name in ("ida", "jan") else "root", "secret_key": "from-the-file"}
+                 for name in (*RESTRICTED, "ida", "jan", "kept")}}
+RULE = {"id": "all", "to": "backup/copy", "existing_objects": True}
 
 
 def apply(c, declared, **options):
@@ -36,12 +43,18 @@ def d():
         grant = allow(Principal={"AWS": ["gus", c.key_of("gus")[0], "hal"]}, Resource="arn:aws:s3:::repo/*")
         expect(c.request("PUT", "/repo?policy", policy(grant).encode()), 204)
         apply(c, ACCOUNTS)
+        apply(c, MORE | {"keys": {name: key | RESTRICTED.get(name, {}) for name, key in MORE["keys"].items()}})
+        kofn(c, "user", "disable", "jan")
         apply(c, {"keys": {"rotated": {"user": "root", "secret_key": "another-secret"}}})
         kofn(c, "key", "rm", "gone")
         kofn(c, "user", "rm", "ida")
         kofn(c, "replicate", "add", "repo", "backup/copy")
         copied(c)
         assert " rm " not in d.restore(c, "--bucket", "repo", "--yes")
+        spare = d.cluster()
+        assert not catalog_round(spare)
+        spare.stop()
+        kofn(c, *d.command[:4], "--bucket", "repo", "--yes", env=d.env)  # A later cluster's catalog needs no key.
         c.stop()
         yield d
 
@@ -70,6 +83,22 @@ def test_a_shared_configuration(d):
                       .replace("hosts:\n", other))
     kofn(new, *d.command[:4], "--trial", "--config", shared)
     assert new.get("repo", "k").body == b"data"
+    assert "another-secret" in Rescue(d.lost.hosts[0].drives, "--secrets", "--catalog-only", "--config", shared).catalog
+
+
+def test_a_rescued_catalog_keeps_the_revocations(d):
+    lost, file = d.lost.hosts[0], d.work / "old.yaml"
+    file.write_text("{}")
+    new = d.cluster(connected=False, users=("gus", "hal"), server=f"catalog_file: {file}")
+    assert "x-kofn-revoked" not in Rescue(lost.drives, "--catalog-only").catalog
+    rescued = Rescue(lost.drives, "--secrets", "--catalog-only", "--config", lost.config).catalog
+    kofn(new, "catalog", "apply", "-", text=rescued.partition("\nbuckets:")[0])
+    new.stop()
+    file.write_text(json.dumps(ACCOUNTS | {"buckets": {"marker": {}}}))
+    new.start()
+    eventually("the file is applied", lambda: "marker" in catalog(new))
+    assert [new.request("GET", "/", headers=basic(name, "from-the-file"), auth=False).status
+            for name in ACCOUNTS["keys"]] == [403, 403, 200]
 
 
 def test_too_many_revocations(d):
@@ -95,8 +124,7 @@ def test_one_bucket_revives_nothing(d, has_rule):
         return set(re.findall(r"`kofn (?:key|user) rm (\w+)`", said))
 
     file = d.work / f"{has_rule}.yaml"
-    rule = {"id": "all", "to": "backup/copy", "existing_objects": True}
-    file.write_text(json.dumps(ACCOUNTS | {"buckets": {"repo": {"replication": [rule]} if has_rule else {}}}))
+    file.write_text(json.dumps(ACCOUNTS | {"buckets": {"repo": {"replication": [RULE]} if has_rule else {}}}))
     new = d.cluster(connected=has_rule, server=f"catalog_file: {file}")
     eventually("the file is applied", lambda: ("backup/copy" if has_rule else "repo") in catalog(new))
     words = ["--key-file", d.key_file]
@@ -111,3 +139,20 @@ def test_one_bucket_revives_nothing(d, has_rule):
     for key in "gone", "rotated":
         kofn(new, "key", "rm", key)
     assert restore(ends=0) == {"ida"}
+
+
+def test_one_bucket_reports_restricted_and_unchecked_keys(d):
+    def restore(*words, ends):
+        return kofn(new, *d.command[:4], *words, "--bucket", "repo", "--yes", env=d.env, ends=ends)
+
+    new = d.cluster()
+    apply(new, {"buckets": {"repo": {"replication": [RULE]}}})
+    restore(ends=0)
+    apply(new, MORE)
+    assert "--key-file" in restore(ends=1)
+    config = "--config", new.hosts[0].config
+    named = {name: verb for verb, name in re.findall(r"`kofn key (\w+) (\w+)`", restore(*config, ends=1))}
+    assert named == {"off": "disable", "jan": "disable", "reader": "set", "dated": "set", "ida": "rm"}
+    for name, verb in named.items():
+        kofn(new, "key", verb, name, *(["--policy", "readonly", "--expires", "90d"] if verb == "set" else []))
+    restore(*config, ends=0)
