@@ -3,8 +3,6 @@
  *   open to this caller? -> parse Authorization -> read the body -> find the key -> judge -> run */
 #include "server/admin/request/gate.h"
 
-#include <limits.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "config/base/hex.h"
@@ -241,35 +239,6 @@ static bool comes_from_web_page(const struct http_request *req) {
          !http_header_find(req, "sec-fetch-mode").data;
 }
 
-/* Compares two hostnames, each of which may have a port. */
-static bool is_same_name(struct slice host, const char *address) {
-  const size_t len = address ? strcspn(address, ":") : 0;
-  return len > 0 && (host.len == len || (host.len > len && host.data[len] == ':')) &&
-         strncasecmp((const char *)host.data, address, len) == 0;
-}
-
-static bool is_own_name(const struct config *config, struct slice host) {
-  char machine[HOST_NAME_MAX + 1] = "";
-  for (unsigned i = 0; i < config->host_count; i++)
-    if (is_same_name(host, config->hosts[i].address)) return true;
-  return is_same_name(host, config->server.admin_listen) ||
-         (gethostname(machine, sizeof machine - 1) == 0 && is_same_name(host, machine));
-}
-
-/* A page may replace User-Agent and Accept-Language, but not Accept-Encoding or Sec-Fetch-Mode.
- * Browsers offer these encodings unless they ask for a range. So do some HTTP libraries, which is
- * why this stricter test guards only the secrets. */
-static bool may_give_secrets_to_page(const struct config *config, const struct http_request *req) {
-  const struct slice host = http_header_find(req, "host");
-  char value[8]; /* Any value counts, because the parameter may be repeated. */
-  if (admin_param_text(req, "secrets", value, sizeof value) == ERR_NOT_FOUND) return false;
-  if (req->origin.secure || !is_domain_name(host)) return false;
-  if (config_admin_is_closed(config) || is_own_name(config, host)) return false;
-  if (http_header_find(req, "sec-fetch-mode").data) return false;
-  return http_header_find(req, "range").data ||
-         slice_starts_with(http_header_find(req, "accept-encoding"), SLICE_LIT("gzip, deflate"));
-}
-
 static struct admin_reply ask_for_token(const struct config *config, struct http_request *req) {
   const struct admin_reply reply =
       admin_turn_away(req, 401,
@@ -289,12 +258,6 @@ static struct admin_reply admit(struct admin_call *call) {
   if (manages && comes_from_web_page(req))
     return admin_turn_away(req, 403, "a page in a browser may not manage kofn");
   if (admin_route_is_open(route, call->worker->host->config, req)) {
-    if (manages && may_give_secrets_to_page(call->worker->host->config, req)) {
-      call->serve = serve_with_key;
-      if (http_header_find(req, "authorization").data) return ADMIN_CONTINUE;
-      return admin_turn_away(
-          req, 403, "to read secrets, use localhost or an IP address, or send an access key");
-    }
     const int uid = !only_reads(route) || judges_itself(route) ? http_peer_uid(req) : -1;
     if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
     /* A GET reads no body, and kofn's own user may take its time to send one. */

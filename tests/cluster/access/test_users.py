@@ -1,6 +1,5 @@
 """test_users.py: users and keys at run time: made on one host, used through others, disabled, gone; what keys may do;
 whose buckets are whose; and that secrets stand nowhere but in the drives' own files."""
-import base64
 import contextlib
 import functools
 import http.client
@@ -289,19 +288,11 @@ def secrets(c, bob):
         con.request("GET", "/admin/v1/keys", headers={"Host": f"{name}:9002", **headers})
         assert con.getresponse().status == status, (name, headers)
         con.close()
-    # For secrets, the headers that a page cannot change are enough to need an access key.
-    page = {"Accept-Encoding": "gzip, deflate"}
-    key = "Basic " + base64.b64encode(f"{c.access_key}:{c.secret_key}".encode()).decode()
-    for name, headers, status in (("page.test", page, 403), ("page.test", {"Range": "bytes=0-"}, 403),
-                                  ("127.0.0.1.page.test", page, 403), ("page.test", {}, 200),
-                                  ("page.test", page | {"Authorization": "Basic eDp5"}, 401),
-                                  ("page.test", page | {"Authorization": key}, 200),
-                                  ("localhost", page, 200), (os.uname().nodename, page, 200)):
-        for route in "keys?", "catalog?secrets=false&":
-            con.request("GET", f"/admin/v1/{route}secrets=true", headers={"Host": f"{name}:9002", **headers})
-            got = con.getresponse().status
-            assert got == status or (got, status) == (202, 200), (route, name, headers)
-            con.close()
+    # In Firefox a page can replace User-Agent and empty Accept-Language, but cannot remove it.
+    con.request("GET", "/admin/v1/keys?secrets=true",
+                headers={"Host": "page.test:9002", "User-Agent": "curl/8", "Accept-Language": ""})
+    assert con.getresponse().status == 403
+    con.close()
     if os.geteuid() != 0 or not shutil.which("setpriv"):
         print("\nskipped: the commands of another user: this needs root and setpriv")
         return
