@@ -27,9 +27,8 @@ madmin_handler madmin_key_add, madmin_key_update, madmin_key_remove;
 /* keys_list.c */
 madmin_handler madmin_key_list, madmin_key_list_bulk, madmin_key_info;
 
-/* These stand in repair.c. A repair sets the dialect minio if that is due. */
+/* These stand in repair.c. Each sets the dialect minio if that is due. */
 
-bool madmin_may_attach(const struct madmin_call *call);
 /* `user` is the entry from before the command changed it, or NULL. */
 _waits_ bool madmin_repair_user(struct madmin_call *call, const json_t *user);
 /* `key` is the stored entry with its secret, and `asked` what the caller wanted to create. */

@@ -12,7 +12,7 @@ static _waits_ bool repair(struct madmin_call *call, enum directory_kind kind, c
 
 /* ---- users ---- */
 
-bool madmin_may_attach(const struct madmin_call *call) {
+static bool may_attach(const struct madmin_call *call) {
   const enum policy_verdict verdict = madmin_judge(call, "admin:AttachUserOrGroupPolicy");
   return verdict == POLICY_ALLOW ||
          (verdict == POLICY_NOTHING && madmin_may(call, "admin:UpdatePolicyAssociation"));
@@ -22,7 +22,7 @@ _waits_ bool madmin_repair_user(struct madmin_call *call, const json_t *user) {
   const char *name = madmin_text(user, "name");
   json_auto_t *key = NULL;
   if (!json_is_false(json_object_get(user, "create_buckets")) || madmin_entry_is_minio(user) ||
-      !madmin_may_attach(call))
+      !may_attach(call))
     return true;
   if (!madmin_peek(call, DIRECTORY_KEYS, name, &key)) return false;
   /* A user that mc created has an access key of its own name, and that key has no label. */

@@ -150,23 +150,12 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
   return call->only_own || user ? madmin_ask(call, r, NULL) : madmin_ask_as_root(call, r, NULL);
 }
 
-static bool add_keeps_key(const struct madmin_call *call, const json_t *key) {
-  return is_enabled(key) &&
-         strcmp(madmin_text(key, "secret_key"), madmin_text(call->body, "secretKey")) == 0;
-}
-
-/* Setting a user's secret gains that user's rights. Unlike in MinIO, the caller needs an
- * action that can gain them anyway. */
-static bool may_take_over(const struct madmin_call *call) {
-  return madmin_may(call, "admin:UpdateServiceAccount") ||
-         madmin_may(call, "admin:CreateServiceAccount") || madmin_may_attach(call);
-}
-
-/* The command includes the secret, unless the key has an inline policy. A user of the dialect
+/* admin:CreateUser includes the secret, unless the key has an inline policy. A user of the dialect
  * minio may change its own secret, although it may not change its other keys. */
 static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
   const char *secret = madmin_text(call->body, "secretKey");
-  if (add_keeps_key(call, key)) return true;
+  if (is_enabled(key) && secret[0] && strcmp(madmin_text(key, "secret_key"), secret) == 0)
+    return true;
   const bool included = strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {
@@ -200,10 +189,6 @@ _waits_ bool madmin_user_add(struct madmin_call *call) {
 
   /* `kofn user rm` leaves the keys, and they never work for a later user of that name. */
   const bool orphaned = key && (!user || (!call->only_own && created_of(key) < created_of(user)));
-  if (key && !orphaned && !is_caller(call, name) && !add_keeps_key(call, key) &&
-      !may_take_over(call))
-    return madmin_deny(
-        call, "the user exists, and resetting its access key needs admin:UpdateServiceAccount");
   if (orphaned && !key_remove_as_root(call, name)) return false;
   if (!add_set_user(call, name, user)) return false;
   if (!key || orphaned) return add_create_key(call, name, user) && madmin_answer_empty(call, 200);

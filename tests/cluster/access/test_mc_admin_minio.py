@@ -283,13 +283,3 @@ def test_the_images_mc_does_what_minios_does(work):
                 permissions[line.split()[3]] = line.split()[2]
             of_prefixes = {g for g in public_grants(MinioAsCluster()) if "/" in g[1] or g[2]}
             assert public_grants(c) == of_prefixes | set(bucket_grants(permissions)), story
-
-
-def test_only_minio_lets_create_user_reset_an_administrator(work):
-    def play(store, name, action):
-        user(store, f"{name}-boss", policy({"Effect": "Allow", "Action": ["admin:*"]}).encode())
-        me = user(store, name, policy({"Effect": "Allow", "Action": [action]}).encode())
-        return {"reset": succeeds(me, "PUT", "add-user", sealed={"secretKey": "a chosen one", "status": "enabled"},
-                                  accessKey=f"{name}-boss")}
-
-    assert compare(work, play, {"hirer": "admin:CreateUser", "full": "admin:*"}) == [("hirer", "reset", False)]

@@ -101,17 +101,6 @@ def test_adding_users_gives_no_key_of_an_existing_one(c):
     assert add_user(Admin(c, *operator(c, "smith", "CreateUser", "CreateServiceAccount")), "boss") is None
 
 
-def test_adding_users_takes_over_nobody(c):
-    chief = Admin(c, *old_user(c, "chief", "consoleAdmin"))
-    hirer = Admin(c, *operator(c, "hirer", "CreateUser"))
-    assert add_user(hirer, "chief", "a chosen secret") == "AccessDenied"
-    assert b"admin:UpdateServiceAccount" in hirer.answer.body
-    assert add_user(hirer, "hired") is add_user(hirer, "hired") is add_user(hirer, "hirer", "my new secret") is None
-    assert add_user(chief, "hired", "a new secret") is None
-    for action in "UpdateServiceAccount", "CreateServiceAccount", "AttachUserOrGroupPolicy":
-        assert add_user(Admin(c, *operator(c, action, "CreateUser", action)), "hired", action) is None
-
-
 def test_commands(c):
     kofn(c, "policy", "create", "objects", "-", "--dialect", "minio", text=OBJECTS)
     shown = kofn(c, "policy", "show", "objects")
