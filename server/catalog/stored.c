@@ -319,6 +319,15 @@ static void removed_join(struct catalog_stored *s) {
   if (json_object_size(removed) == 0) json_object_del(s->catalog, CATALOG_REMOVED);
 }
 
+/* Removing a user revokes its keys. A user that is only damaged or lost has no tombstone. */
+static int orphan_revoke(struct catalog_stored *s, const char *name, const json_t *key) {
+  const char *user = catalog_text(key, "user"), *secret = catalog_text(key, "secret_key");
+  const bool is_removed = json_object_get(json_object_get(s->catalog, CATALOG_REMOVED), user) ||
+                          json_object_get(s->ids, user);
+  if (!(s->for_backup || s->revokes_orphans) || !is_removed || !secret[0]) return 0;
+  return catalog_revoked_add_secret(s->catalog, name, secret);
+}
+
 int catalog_stored_finish(struct catalog_stored *s) {
   json_t *keys = catalog_entries(s->catalog, CATALOG_KEYS), *entry;
   json_t *buckets = catalog_entries(s->catalog, CATALOG_BUCKETS);
@@ -335,8 +344,7 @@ int catalog_stored_finish(struct catalog_stored *s) {
     const bool his = json_equal(id, json_object_get(entry, "canonical_id"));
     if (!his && err == 0)
       err = catalog_retired_add(s, name, slice_str(catalog_text(entry, "canonical_id")));
-    if (!his && err == 0 && s->for_backup) /* Removing its user has revoked the key. */
-      err = catalog_revoked_add_secret(s->catalog, name, catalog_text(entry, "secret_key"));
+    if (!his && err == 0) err = orphan_revoke(s, name, entry);
     json_object_del(entry, "canonical_id");
     if (!his) put(s->orphans, name, json_true(), &err);
     if (!his) json_object_del(keys, name);

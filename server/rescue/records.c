@@ -132,6 +132,7 @@ static int records_read(struct records *r, const struct config *keys) {
   char root[CONFIG_CANONICAL_ID_LEN + 1];
   int err = catalog_stored_open(&r->stored);
   r->stored.config = keys;
+  r->stored.revokes_orphans = r->secrets;
   for (size_t i = 0; err == 0 && i < ARRAY_LEN(kinds); i++) {
     struct walk w = {r, kinds[i].take};
     err = set_walk(&w, kinds[i].set, kinds[i].prefix);

@@ -396,13 +396,13 @@ static bool began_earlier(const struct search *s, const json_t *copies) {
 }
 
 /* Without a stored access key, the cluster has none that could have been revoked. */
-static void unchecked_report(struct restore *r, const char *why) {
+static void unchecked_report(struct restore *r, bool fails, const char *why) {
   const char *name;
   json_t *key;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, key) {
     if (import_key_is_temporary(key)) continue;
     restore_report(
-        r, "missing", "*",
+        r, fails ? "missing" : "note", "*",
         catalog_words("cannot check for access keys that an earlier cluster has revoked: %s", why));
     return;
   }
@@ -416,10 +416,11 @@ static _waits_ void predecessor_add(struct search *s, const json_t *copies, json
   json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : NULL, *source;
   bool is_read = false;
   size_t i;
-  if (!catalog && !s->failure[0] && began_earlier(s, copies)) {
+  if (!catalog && began_earlier(s, copies)) {
     struct sentence remedy = {"give its catalog_key as --key-file"};
     if (s->secret.len) sentence_add(&remedy, ", with --catalog %s", text_of(copy, "name"));
-    unchecked_report(s->r, remedy.text);
+    sentence_add(&remedy, ", or --force if that cluster is unrelated");
+    unchecked_report(s->r, !s->r->run.a->force, s->failure[0] ? s->failure : remedy.text);
   }
   json_array_foreach(s->r->sources, i, source) {
     is_read |= replicates_to(catalog, text_of(source, "target"));
@@ -436,9 +437,10 @@ _waits_ json_t *restore_predecessors_find(struct restore *r) {
   json_t *catalogs = alloc_checked(json_array()), *copies;
   struct search s = {r, r->key, json_object(), json_object()};
   if (place[0]) place_list(&s, place);
+  /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
+  if (s.failure[0]) unchecked_report(r, false, s.failure);
   clusters_gather(&s);
   json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
-  if (s.failure[0]) unchecked_report(r, s.failure);
   json_decref(s.copies);
   json_decref(s.clusters);
   return catalogs;

@@ -47,7 +47,7 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
 /* Returns a new array with the catalogs of the other clusters whose objects this run reads.
- * A catalog that cannot be read is a finding. */
+ * An earlier cluster's catalog that cannot be read is a finding. */
 _waits_ json_t *restore_predecessors_find(struct restore *r);
 
 /* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished

@@ -92,6 +92,7 @@ def test_a_rescued_catalog_keeps_the_revocations(d):
     new = d.cluster(connected=False, users=("gus", "hal"), server=f"catalog_file: {file}")
     assert "x-kofn-revoked" not in Rescue(lost.drives, "--catalog-only").catalog
     rescued = Rescue(lost.drives, "--secrets", "--catalog-only", "--config", lost.config).catalog
+    assert "ida/" in rescued  # the revocation of a removed user's access key
     kofn(new, "catalog", "apply", "-", text=rescued.partition("\nbuckets:")[0])
     new.stop()
     file.write_text(json.dumps(ACCOUNTS | {"buckets": {"marker": {}}}))
@@ -150,6 +151,7 @@ def test_one_bucket_reports_restricted_and_unchecked_keys(d):
     restore(ends=0)
     apply(new, MORE)
     assert "--key-file" in restore(ends=1)
+    assert "cannot check" in restore("--force", ends=0)
     config = "--config", new.hosts[0].config
     named = {name: verb for verb, name in re.findall(r"`kofn key (\w+) (\w+)`", restore(*config, ends=1))}
     assert named == {"off": "disable", "jan": "disable", "reader": "set", "dated": "set", "ida": "rm"}
