@@ -21,11 +21,13 @@ export async function readTargets(bucket) {
   return byBucket;
 }
 
-// Adds `publicObjects` to a state, from the ACLs of the bucket's first versions.
+// Adds `publicObjects` to a state, from the ACLs of the bucket's first versions. It stays undefined unless
+// one of them is public, they are all that the bucket has, or the bucket ignores ACLs.
 export async function withObjectAcls(bucket, state) {
   if (!may('InspectData') || !state?.public || state.public.read) return state;
   const found = await admin('GET', `buckets/access${queryOf({ bucket, versions: SAMPLED_VERSIONS })}`).catch(() => {});
-  return { ...state, publicObjects: Boolean(found?.example) };
+  const isKnown = found && (found.example || !(found.truncated || found.unreadable));
+  return isKnown ? { ...state, publicObjects: Boolean(found.example) } : state;
 }
 
 function publicBadge(rights = {}) {
@@ -42,12 +44,14 @@ function replicationBadge(configured, targets) {
 
 export function badges(state = {}, targets) {
   const unknown = Object.keys(say.subjects).filter(name => !(name in state) && !(name === 'replicated' && targets));
+  const isUnchecked = state.public && !state.public.read && state.publicObjects === undefined;
   return [
     publicBadge(state.public),
     state.publicObjects && badge(say.publicObjects, 'warn'),
     state.locked ? badge(words.lock.title, 'good') : state.versioning === 'enabled' && badge(say.versioned),
     state.encrypted && badge(say.encrypted, 'good'),
     replicationBadge(state.replicated, targets),
+    isUnchecked && h('small', { title: say.scan }, say.unchecked),
     unknown.length > 0 && h('small', say.unknown(unknown.map(name => say.subjects[name]))),
   ];
 }

@@ -118,7 +118,7 @@ async function bucketList() {
     refilter();
     for (const { name, cells } of buckets.slice(0, SAMPLED_BUCKETS)) {
       const state = element.isConnected && await withObjectAcls(name, states.get(name));
-      if (!state?.publicObjects) continue;
+      if (state?.publicObjects === undefined) continue;
       fill(cells.badges, badges(state, targets.get(name)));
       refilter();
     }
@@ -129,7 +129,7 @@ async function bucketList() {
     allUse().then(answer => join(answer.buckets, (cells, entry) => fill(cells.held, use(entry)))),
     may('DataUsageInfo') && readDetails().then(entries => join(entries, describe)).then(refilter),
   ]).then(() => { element.ariaBusy = null; });
-  return [element, h('small', words.badges.hint)];
+  return [element, h('small', `${words.badges.hint} ${words.badges.scan}`)];
 }
 
 function capacity() {
