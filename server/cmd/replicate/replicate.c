@@ -339,7 +339,7 @@ static void finding_print(const struct cmd_args *a, const json_t *f) {
 
 /* The kinds of findings that call for different advice. */
 struct causes {
-  bool failed, missing, differs;
+  bool failed, missing, differs, extra;
 };
 
 static void causes_advise(const struct causes *c, const json_t *target) {
@@ -347,12 +347,12 @@ static void causes_advise(const struct causes *c, const json_t *target) {
   struct sentence s = {""};
   if (c->failed)
     sentence_add(&s, "fix what has failed, and run `kofn replicate verify %s` again", bucket);
-  else if (c->missing && number_of(target, "refused"))
+  else if ((c->missing || c->extra) && number_of(target, "refused"))
     sentence_add(&s,
                  "`kofn replicate status %s` says why objects are refused, and once that is fixed, "
                  "`kofn replicate resync %s` copies them",
                  bucket, bucket);
-  else if (c->missing && strcmp(text_of(target, "state"), "current") != 0)
+  else if ((c->missing || c->extra) && strcmp(text_of(target, "state"), "current") != 0)
     sentence_add(&s, "replication is behind, so run `kofn replicate wait %s` and verify again",
                  bucket);
   else if (c->missing)
@@ -362,6 +362,10 @@ static void causes_advise(const struct causes *c, const json_t *target) {
                  "`kofn replicate resync %s` sends tags and locks again, but shortens no lock; if "
                  "an object's bytes or metadata differ, write it again",
                  bucket);
+  else if (c->extra)
+    sentence_add(&s,
+                 "it differs in what is current, so write or delete those keys again, or restore "
+                 "them if this cluster has lost them");
   else
     sentence_add(&s, "copying again will not change that, for the reasons above");
   fflush(stdout);
@@ -383,6 +387,7 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
       finding_print(a, finding);
       causes.missing |= strcmp(text_of(finding, "kind"), "missing") == 0;
       causes.differs |= strcmp(text_of(finding, "kind"), "differs") == 0;
+      causes.extra |= strcmp(text_of(finding, "kind"), "extra") == 0;
     }
     shown += (long long)i;
     fflush(stdout);

@@ -388,6 +388,13 @@ static bool other_owner_hides(const struct plan *p) {
          theirs->replica && theirs->time_ms <= r->reclaimed_ms;
 }
 
+/* An ordinary target may have its own writers, and follows no undelete. A backup must not be ahead,
+ * unless a newer version is on its way, or only a tombstone can hide the copy (deletions.c). */
+static bool may_be_ahead(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  return !r->backup || p->align.reached < p->align.seen || !r->target.versioned || key_is_folder(r);
+}
+
 void plan_summary(struct plan *p) {
   const struct copy_version *theirs = versions_newest(p->target);
   const bool hash_differs =
@@ -407,7 +414,8 @@ void plan_summary(struct plan *p) {
       theirs->marker
           ? "this delete marker is current at the target, and the source does not have it"
           : "this version is current at the target, and the source does not have it";
-  action_add(p, (struct action){ACTION_NOTE, NULL, theirs, words, .if_no_finding = true});
+  action_add(p, (struct action){may_be_ahead(p) ? ACTION_NOTE : ACTION_EXTRA, NULL, theirs, words,
+                                .if_no_finding = true});
 }
 
 /* ---- the whole key ---- */

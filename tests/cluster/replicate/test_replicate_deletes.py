@@ -166,3 +166,21 @@ def test_a_retried_deletion_waits_for_dropped_writes(work):
         eventually("the deletion", lambda: "old" not in far.list_keys(B))
         assert "new" in far.list_keys(B)
         eventually("the rows go", lambda: not target(c)["refused_keys"])
+
+
+def test_a_backup_that_is_ahead_fails_to_verify(work):
+    """This target keeps no history, so a restore would make the erased version current again."""
+    with sites.linked(work, [], catalog_bucket="catalogs", catalog_key="a-key-for-the-catalog") as (c, _, _):
+        kofn(c, "bucket", "create", B, "--versioning")
+        kofn(c, "replicate", "add", "--all", "far", "--force")
+        c.put_whole(B, "rolled", b"good")
+        ids = {key: expect(c.put(B, key, "bad"), 200).headers["x-amz-version-id"] for key in ("rolled", "erased")}
+        kofn(c, "replicate", "wait")
+        for key, version in ids.items():
+            expect(c.request("DELETE", f"/{B}/{key}?versionId={version}"), 204)
+        kofn(c, "replicate", "wait")
+        assert " 2 differences" in kofn(c, "replicate", "verify", ends=1)
+        c.put_whole(B, "rolled", b"good")
+        expect(c.delete(B, "erased"), 204)
+        kofn(c, "replicate", "wait")
+        assert " 0 differences\n" in kofn(c, "replicate", "verify")
