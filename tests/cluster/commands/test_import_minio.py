@@ -425,8 +425,10 @@ def test_hidden_keys_are_no_success(work):
             s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
         minio.add_user("reader", [ALL])
         reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
-        said = " ".join(kofn(c, *importer.verify, "--objects-only", env=reader).split())
-        assert "needs admin:InspectData" in said and "Nothing differs among the keys that MinIO lists." in said
+        for words in (importer.plan, importer.verify):
+            assert "needs admin:InspectData" in kofn(c, *words, "--objects-only", env=reader, ends=1)
+        said = " ".join(kofn(c, *importer.verify, "--objects-only", "--listed-only", env=reader).split())
+        assert "Nothing differs among the keys that MinIO lists." in said
         importer.run(importer.copy)  # the new user
         c.put_whole("docs", "z/1", b"not the same")
         for words in (importer.plan, importer.verify):
