@@ -113,6 +113,8 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_POST, "/admin/v1/catalog/apply", admin_catalog_apply,
      .body_bytes_max = CATALOG_BYTES_MAX},
     {HTTP_M_GET, "/admin/v1/catalog/job", admin_catalog_job},
+    {HTTP_M_POST, "/admin/v1/imports", admin_imports_read},
+    {HTTP_M_PUT, "/admin/v1/imports", admin_imports_write},
     {HTTP_M_GET, "/admin/v1/site/restore", admin_restore_record_get},
     {HTTP_M_POST, "/admin/v1/site/restore", admin_restore_record_set},
     {HTTP_M_POST, "/admin/v1/site/restored", admin_backup_restored},

@@ -69,8 +69,15 @@ static bool equals_base(const struct sides *s, json_t *entry, const char *field)
   return same(keyed, json_object_get(s->base, field));
 }
 
+static const json_t *record_of(const struct sides *s) {
+  return catalog_entry(s->m->recorded, s->section, s->name);
+}
+
 static bool has_base(const struct sides *s, const char *field) {
-  return equals_base(s, s->cluster, field);
+  if (!equals_base(s, s->cluster, field)) return false;
+  if (!record_of(s) || strcmp(field, "secret_key") == 0) return true;
+  _cleanup_(catalog_unrefp) json_t *hash = field_hash_of(s, field, value_of(s->cluster, field));
+  return same(hash, json_object_get(record_of(s), field));
 }
 
 /* Returns true if a migration in place has imported this value before. */
@@ -84,6 +91,18 @@ static void member_set(const struct sides *s, json_t *object, const char *field,
     import_put(s->f, object, field, value);
   else
     json_object_del(object, field);
+}
+
+/* Notes in the base's `entry` and in the record that kofn gets this value, which may be NULL. */
+static void field_remember(const struct sides *s, json_t *entry, const char *field,
+                           const json_t *value) {
+  json_t *records = catalog_entries(s->m->next_recorded, s->section);
+  member_set(s, entry, field, field_hash_of(s, field, value));
+  if (!records) return;
+  if (!json_object_get(records, s->name)) import_put(s->f, records, s->name, json_copy(entry));
+  json_t *record = json_object_get(records, s->name);
+  member_set(s, record, field, json_incref(json_object_get(entry, field)));
+  json_object_del(record, "secret_key");
 }
 
 static bool is_minio(const json_t *entry) {
@@ -158,6 +177,7 @@ static void entry_merge(const struct sides *s) {
   json_t *to = s->cluster ? json_copy(s->cluster) : json_object();
   json_t *next = s->base && s->cluster ? json_copy(s->base) : json_object();
   bool changes = !s->cluster;
+  if (!s->cluster) json_object_del(catalog_entries(s->m->next_recorded, s->section), s->name);
   for (size_t i = 0; fields[s->section][i]; i++) {
     const char *field = fields[s->section][i], *by = held_by(s, field);
     const bool published = strcmp(field, "policy") == 0 && value_of(s->cluster, field);
@@ -168,7 +188,7 @@ static void entry_merge(const struct sides *s) {
     }
     _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
     changes = changes || !same(value, value_of(s->cluster, field));
-    member_set(s, next, field, field_hash_of(s, field, value));
+    field_remember(s, next, field, value);
     if (s->section != CATALOG_POLICIES) {
       member_set(s, to, field, TAKE(value));
     } else {
@@ -200,7 +220,8 @@ static bool stays_removed_quietly(const struct sides *s) {
 static void entry_decide(const struct sides *s) {
   const bool stranger = s->section != CATALOG_BUCKETS && s->cluster && !s->base && entry_differs(s);
   if (stranger && !s->m->force) s->m->lacks_base = true;
-  if (s->m->force || (!stranger && (s->cluster || !s->base)))
+  const bool removed = !s->cluster && (s->base || record_of(s));
+  if (s->m->force || (!stranger && !removed))
     entry_merge(s);
   else if (stays_removed_quietly(s))
     json_object_del(catalog_entries(s->f->catalog, s->section), s->name);
@@ -219,8 +240,7 @@ static void entry_disable(const struct sides *s) {
   json_t *to = json_copy(s->cluster);
   import_put(s->f, to, "enabled", json_false());
   import_put(s->f, catalog_entries(s->m->wanted, s->section), s->name, to);
-  import_put(s->f, catalog_entry(s->m->next, s->section, s->name), "enabled",
-             hash_of(s, json_false()));
+  field_remember(s, catalog_entry(s->m->next, s->section, s->name), "enabled", json_false());
 }
 
 static bool policy_stays_attached(const struct sides *s, enum catalog_section holders) {
@@ -249,6 +269,7 @@ static void entry_delete(const struct sides *s) {
   if (s->cluster)
     import_put(s->f, catalog_entries(s->m->gone, s->section), s->name, json_incref(s->cluster));
   json_object_del(catalog_entries(s->m->next, s->section), s->name);
+  json_object_del(catalog_entries(s->m->next_recorded, s->section), s->name);
 }
 
 static void entry_gone(const struct sides *s) {
@@ -365,7 +386,8 @@ int import_merge(struct import_merge *m, struct import_found *f) {
   m->wanted = catalog_new();
   m->gone = catalog_new();
   m->next = json_deep_copy(m->base);
-  if (!m->wanted || !m->gone || !m->next) return -ENOMEM;
+  m->next_recorded = json_deep_copy(m->recorded);
+  if (!m->wanted || !m->gone || !m->next || (m->recorded && !m->next_recorded)) return -ENOMEM;
   overrides_reset(m, f);
   for (unsigned s = m->stage == IMPORT_AFTER_COPY ? CATALOG_BUCKETS : 0; s < CATALOG_SECTIONS; s++)
     section_merge(m, f, (enum catalog_section)s);
@@ -378,4 +400,5 @@ void import_merge_free(struct import_merge *m) {
   json_decref(TAKE(m->wanted));
   json_decref(TAKE(m->gone));
   json_decref(TAKE(m->next));
+  json_decref(TAKE(m->next_recorded));
 }

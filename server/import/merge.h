@@ -2,7 +2,10 @@
  *
  * It compares three states of each field: the source's, kofn's, and the one that an earlier run has
  * left, which is called the base. A field follows the source while kofn still has the base. Any
- * other value is an operator's; it stays, and is named. The base holds only hashes. */
+ * other value is an operator's; it stays, and is named. The base holds only hashes.
+ *
+ * The base may be missing or outdated, so the cluster records it too, without secret keys. That
+ * record may be another source's, so it never permits a change. It only shows an operator's. */
 #ifndef KOFN_SERVER_IMPORT_MERGE_H
 #define KOFN_SERVER_IMPORT_MERGE_H
 
@@ -18,6 +21,7 @@ enum import_stage {
 
 struct import_merge {
   const json_t *cluster, *base; /* catalogs */
+  const json_t *recorded;       /* a catalog, or NULL */
   enum import_stage stage;
   const json_t *ended;             /* an object with the names of buckets */
   bool knows_users, knows_buckets; /* What the source lacks of these has been deleted there. */
@@ -30,9 +34,10 @@ struct import_merge {
   const char *base_key;
 
   /* The results are catalogs, which import_merge_free frees. */
-  json_t *wanted;  /* the entries to create or change */
-  json_t *gone;    /* the entries to delete */
-  json_t *next;    /* the base once that is done */
+  json_t *wanted;        /* the entries to create or change */
+  json_t *gone;          /* the entries to delete */
+  json_t *next;          /* the base once that is done */
+  json_t *next_recorded; /* NULL without `recorded` */
   bool lacks_base; /* kofn has other rights than the source, and the base does not say from whom. */
   bool has_undeleted; /* `deletes` would put something into `gone`. */
 };

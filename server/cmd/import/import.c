@@ -59,7 +59,7 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
     printf("not checked: MinIO lists no key a/b beside a key a, and %s.\n",
            !import_only_reads(r) ? "only --plan and --verify search for such keys"
            : r->a->listed_only   ? "--listed-only skips the search"
-                                 : "the search needs admin:InspectData");
+                                 : "the search for such keys has failed");
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)
@@ -301,18 +301,9 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   if (status == CMD_OK && import_found_open(&r->found) < 0)
     status = import_report_error(r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(r, steps);
-  json_t *all[] = {r->profile,
-                   r->status,
-                   r->s3,
-                   r->cluster,
-                   r->base,
-                   r->ended,
-                   r->usage,
-                   r->report.buckets,
-                   r->report.changes,
-                   r->offered,
-                   r->needs.variables,
-                   r->late};
+  json_t *all[] = {r->profile,  r->status,          r->s3,    r->cluster,        r->base,
+                   r->recorded, r->ended,           r->usage, r->report.buckets, r->report.changes,
+                   r->offered,  r->needs.variables, r->late};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r->found);
   import_drives_close(r);

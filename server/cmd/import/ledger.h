@@ -2,7 +2,7 @@
  *
  * The cluster forgets a deletion after repair.purge_after. From then on, only this file tells a
  * version that a client has deleted from one that has never been copied. It is a set of hashes
- * that takes no memory. Nothing is synced, because each run adds again what it finds in kofn. */
+ * that takes no memory. Adding syncs nothing, because each run adds again what it finds in kofn. */
 #ifndef KOFN_SERVER_CMD_IMPORT_LEDGER_H
 #define KOFN_SERVER_CMD_IMPORT_LEDGER_H
 
@@ -33,9 +33,10 @@ enum ledger_mark {
   LEDGER_ACCEPTED,   /* The operator has accepted those bytes. */
   LEDGER_TRUE_ETAGS, /* Without a key: some version of the bucket has matched its ETag. */
   LEDGER_COMPLETE,   /* Without a key: the ledger is as old as the first import of the bucket. */
-  LEDGER_LATE,       /* Without a key: the ledger of an earlier import was missing. */
+  LEDGER_LATE,       /* Without a key: the ledger of an earlier import was missing or outdated. */
   LEDGER_UNKNOWN,    /* kofn lacked the version then, so a client may have deleted it. */
   LEDGER_CAUGHT_UP,  /* Without a key: a whole walk has marked all such versions. */
+  LEDGER_STAMP,      /* The key is a stamp of the cluster's record; see record.c. */
 };
 bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
                       const struct copy_candidate *version);

@@ -21,6 +21,7 @@ struct walk {
   struct copy copy;
   const char *bucket;
   struct ledger ledger;
+  struct import_runs runs;
   struct etags {
     bool any_true;
     bool just_checked;       /* The next version to arrive has been written by this run. */
@@ -31,7 +32,7 @@ struct walk {
     bool just_withheld;  /* The next finding is about a version that may have been deleted. */
     uint64_t created_ms; /* of kofn's bucket */
     uint64_t new_after_ms;
-    bool has_new;
+    bool has_guessed;
   } late;
   bool quiet;
   int err;
@@ -139,7 +140,8 @@ static void walk_found(struct copy *copy, const struct copy_finding *found) {
   if (f->kind == COPY_CONFLICT && f->had_arrived && w->late.just_withheld)
     f->words =
         "a client may have deleted or replaced it in kofn, and the state of the earlier import "
-        "is missing; --objects-only --force copies all that kofn lacks, which is safe if this "
+        "is missing or outdated; --objects-only --force copies all that kofn lacks, which is safe "
+        "if this "
         "source's bucket was never imported";
   if (watch && watch->screen && !watch->screen(watch, f)) return;
   import_report_finding(
@@ -187,6 +189,7 @@ static void false_etags_judge(struct walk *w) {
 static void walk_arrived(struct copy *copy, const struct copy_candidate *version) {
   struct walk *w = container_of(copy, struct walk, copy);
   if (copy->mode == COPY_WRITE) ledger_add(&w->ledger, version);
+  w->runs.newest_ms = MAX(w->runs.newest_ms, version->time_ms);
   if (!w->etags.just_checked) false_etag_recall(w, version);
   w->etags.just_checked = false;
 }
@@ -200,7 +203,7 @@ static bool may_have_been_deleted(struct walk *w, const struct copy_candidate *v
   if (ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version)) return is_old;
   if (w->late.has_caught_up) return false;
   if (is_old && version->time_ms > w->late.new_after_ms) {
-    w->late.has_new = true;
+    w->late.has_guessed = !w->runs.is_recorded;
     return false;
   }
   ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
@@ -215,8 +218,9 @@ static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *ver
 }
 
 static bool walk_was_skipped(struct copy *copy, const struct copy_candidate *version) {
-  struct ledger *l = &container_of(copy, struct walk, copy)->ledger;
-  return !ledger_has(l, version) && ledger_is_marked(l, LEDGER_COMPLETE, &whole_bucket);
+  struct walk *w = container_of(copy, struct walk, copy);
+  return !w->late.is_late && !ledger_has(&w->ledger, version) &&
+         ledger_is_marked(&w->ledger, LEDGER_COMPLETE, &whole_bucket);
 }
 
 /* Only a ledger that begins with an empty bucket knows all that has ever been copied. */
@@ -229,8 +233,9 @@ static _waits_ bool bucket_is_empty(const struct walk *w) {
   return !lister_fetch(&l, 1, &page, why) && l.ended && !l.count;
 }
 
-/* A job that keeps no state must still copy new versions: those that are younger than kofn's bucket
- * and all in it. Returns that time, or UINT64_MAX if clients may be using the bucket. */
+/* A job that keeps no state must still copy new versions in its first run after release 0.4.0,
+ * which has left no record: those that are younger than kofn's bucket and all in it. Returns that
+ * time, or UINT64_MAX if clients may be using the bucket. */
 static _waits_ uint64_t new_after_find(const struct walk *w) {
   struct copy_store store = import_target_store(w->r, w->bucket);
   _cleanup_(lister_free) struct lister l = {&store};
@@ -250,24 +255,43 @@ static _waits_ uint64_t new_after_find(const struct walk *w) {
   return newest_ms;
 }
 
-static _waits_ void walk_ledger_open(struct walk *w) {
+/* Finds out whether the ledger knows all that earlier runs have copied. */
+static _waits_ int late_find(struct walk *w) {
+  struct import_run *r = w->r;
+  struct ledger *l = &w->ledger;
+  const uint64_t created_ms = import_bucket_created_ms(r, w->bucket);
+  w->late = (struct late){.created_ms = created_ms};
+  if (!created_ms || l->err == ERR_UNAVAILABLE) {
+    if (!catalog_entry(r->cluster, CATALOG_BUCKETS, w->bucket)) return CMD_OK;
+    return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket,
+                               err_words(ERR_UNAVAILABLE));
+  }
+  if (import_runs_begin(r, w->bucket, created_ms, l, &w->runs) != CMD_OK) return CMD_FAILED;
+  const bool is_behind =
+      json_object_size(w->runs.missed) && !import_is_of_other_sources(r, w->bucket, w->runs.missed);
+  if (is_behind) ledger_mark(l, LEDGER_LATE, &whole_bucket);
+  w->late.is_late = is_behind || json_object_get(r->late, w->bucket) ||
+                    ledger_is_marked(l, LEDGER_LATE, &whole_bucket);
+  w->late.has_caught_up = !is_behind && ledger_is_marked(l, LEDGER_CAUGHT_UP, &whole_bucket);
+  if (w->late.is_late && !w->late.has_caught_up)
+    w->late.new_after_ms = w->runs.is_recorded ? w->runs.newest_ms : new_after_find(w);
+  return CMD_OK;
+}
+
+static _waits_ int walk_ledger_open(struct walk *w) {
   import_ledger_open(w->r, w->bucket, &w->ledger);
   w->copy.arrived = walk_arrived;
   w->copy.etag_checked = walk_etag_checked;
   w->etags = (struct etags){ledger_is_marked(&w->ledger, LEDGER_TRUE_ETAGS, &whole_bucket)};
-  if (w->copy.mode != COPY_WRITE) return;
+  if (w->copy.mode != COPY_WRITE) return CMD_OK;
   w->copy.had_arrived = walk_had_arrived;
   w->copy.was_skipped = walk_was_skipped;
-  w->late = (struct late){json_object_get(w->r->late, w->bucket) ||
-                              ledger_is_marked(&w->ledger, LEDGER_LATE, &whole_bucket),
-                          ledger_is_marked(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket)};
-  if (w->late.is_late) {
-    w->late.created_ms = import_bucket_created_ms(w->r, w->bucket);
-    if (!w->late.has_caught_up) w->late.new_after_ms = new_after_find(w);
-    return;
-  }
+  const int status = late_find(w);
+  if (status != CMD_OK) ledger_close(&w->ledger);
+  if (status != CMD_OK || w->late.is_late) return status;
   ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket); /* An empty file counts as missing. */
   if (bucket_is_empty(w)) ledger_mark(&w->ledger, LEDGER_COMPLETE, &whole_bucket);
+  return CMD_OK;
 }
 
 static void watch_arrived(struct copy *copy, const struct copy_candidate *version) {
@@ -295,20 +319,22 @@ static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
   w->copy.fits_target = true;
 }
 
-static void walk_ledger_close(struct walk *w) {
+static int walk_ledger_close(struct walk *w) {
   false_etags_judge(w);
-  if (w->late.is_late && w->err == 0 && !import_stopped)
-    ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket);
+  const bool has_caught_up = w->late.is_late && w->err == 0 && !import_stopped;
+  if (has_caught_up) ledger_mark(&w->ledger, LEDGER_CAUGHT_UP, &whole_bucket);
+  const int status = import_runs_end(w->r, &w->runs, &w->ledger, has_caught_up);
   ledger_close(&w->ledger);
-  if (w->late.has_new)
+  if (w->late.has_guessed)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
                 "the state of the earlier import is missing, so versions that are newer than all "
                 "in kofn count as new, even if a client has deleted them there");
   if (w->ledger.err < 0 && w->copy.mode == COPY_WRITE)
     import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
-                "objects that clients delete in kofn may be imported again, because the record of "
+                "a later run will hold back older objects that kofn lacks, because the record of "
                 "imported versions cannot be saved: %s",
                 err_words(w->ledger.err));
+  return status;
 }
 
 static _waits_ void walk_copy(void *arg) {
@@ -347,11 +373,10 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                     .found = walk_found,
                     .key_used = walk_key_used};
   if (r->watch) walk_watch_attach(w, r->watch);
-  if (mode != COPY_COUNT && !r->watch) walk_ledger_open(w);
-  const bool lacks_ledger = mode == COPY_WRITE && w->ledger.err == ERR_UNAVAILABLE &&
-                            catalog_entry(r->cluster, CATALOG_BUCKETS, w->bucket);
-  const int err = lacks_ledger ? ERR_UNAVAILABLE : walk_watch(w);
-  if (mode != COPY_COUNT && !r->watch) walk_ledger_close(w);
+  const bool has_ledger = mode != COPY_COUNT && !r->watch;
+  if (has_ledger && walk_ledger_open(w) != CMD_OK) return CMD_FAILED;
+  const int err = walk_watch(w);
+  if (has_ledger && walk_ledger_close(w) != CMD_OK) return CMD_FAILED;
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (err == 0 && !w->quiet && !import_stopped)

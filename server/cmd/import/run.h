@@ -16,6 +16,7 @@
 #include "server/import/needs.h"
 
 #define CALL _cleanup_(remote_call_reset) struct remote_call
+#define IMPORT_SOURCE_ID_BYTES 17
 
 struct import_run {
   const struct cmd_args *a;
@@ -32,10 +33,10 @@ struct import_run {
   struct minio_source *drives;
   bool has_master_key;
 
-  json_t *status, *s3; /* what kofn's admin port says of the cluster, and of its S3 service */
-  json_t *own_key;     /* the key that this run has made for itself, or NULL */
-  json_t *cluster;     /* kofn's catalog when it was last read */
-  json_t *base;        /* see import/merge.h */
+  json_t *status, *s3;     /* what kofn's admin port says of the cluster, and of its S3 service */
+  json_t *own_key;         /* the key that this run has made for itself, or NULL */
+  json_t *cluster;         /* kofn's catalog when it was last read */
+  json_t *base, *recorded; /* see import/merge.h */
   bool has_base_file, discards_base;
 
   struct import_found found;
@@ -148,6 +149,30 @@ uint64_t import_bucket_created_ms(const struct import_run *r, const char *bucket
 /* Gives the ledger's path, and makes only its folder. */
 _must_check_ int import_ledger_path(const struct import_run *r, const char *bucket,
                                     char out[PATH_MAX]);
+/* Gives the hash of the source's address that names its state files. */
+void import_source_id(const struct import_run *r, char out[IMPORT_SOURCE_ID_BYTES]);
+/* Returns whether the ledgers of other addresses have these stamps, and no version of the source.
+ * With NULL, they must have all that was imported into kofn's bucket instead of the stamps. */
+_waits_ bool import_is_of_other_sources(struct import_run *r, const char *bucket, json_t *stamps);
+
+/* record.c: reads r->recorded for the entries of the source and the base. */
+_must_check_ int import_recorded_read(struct import_run *r);
+/* Stores how `next` differs from r->recorded. */
+_must_check_ int import_recorded_write(struct import_run *r, const json_t *next);
+
+/* What the cluster knows of the runs that have copied into one bucket. */
+struct import_runs {
+  char name[128];
+  bool is_recorded;
+  json_t *missed;     /* the stamps that the ledger lacks */
+  uint64_t newest_ms; /* No copied version is newer. The caller raises it. */
+};
+/* These enclose a copy. The second frees `runs`, and does nothing unless the first has succeeded. */
+_must_check_ int import_runs_begin(struct import_run *r, const char *bucket, uint64_t created_ms,
+                                   struct ledger *l, struct import_runs *runs);
+_must_check_ int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledger *l,
+                                 bool has_caught_up);
+bool import_ledger_has_stamp(struct ledger *l, const char *stamp);
 
 /* repair.c: the steps of --repair, for import_run_steps. */
 _waits_ void import_repair_steps(void *r);

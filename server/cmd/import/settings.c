@@ -3,8 +3,9 @@
  *   export kofn's catalog -> merge (import/merge.h) -> plan or apply -> keep the new base
  *
  * The base is a file in the home of the user who runs the command, one for each pair of source and
- * cluster. Without it, a run takes every value that kofn has for an operator's, and adds
- * no rights if it finds the traces of an earlier import. */
+ * cluster. Without it, a run takes every value that kofn has for an operator's, and the cluster's
+ * record (record.c) tells what was removed. Release 0.4.0 and a migration in place leave no record,
+ * so a run without the base also adds no rights if it finds the traces of an earlier import. */
 #include <dirent.h>
 #include <errno.h>
 #include <limits.h>
@@ -31,14 +32,18 @@
 
 /* ---- the base ---- */
 
-static bool state_path(const struct import_run *r, const char *end, char out[PATH_MAX]) {
-  const char *state = import_env("XDG_STATE_HOME"), *home = import_env("HOME");
+void import_source_id(const struct import_run *r, char out[IMPORT_SOURCE_ID_BYTES]) {
   const char *url = text_of(r->profile, "url");
   uint8_t sum[SHA256_LEN];
-  char hex[2 * SHA256_LEN + 1];
   const size_t len = strlen(url) - (url[0] && url[strlen(url) - 1] == '/');
   hmac_sha256(slice_str(text_of(r->status, "cluster_id")), slice_of(url, len), sum);
-  hex_encode(sum, 8, hex);
+  hex_encode(sum, IMPORT_SOURCE_ID_BYTES / 2, out);
+}
+
+static bool state_path(const struct import_run *r, const char *end, char out[PATH_MAX]) {
+  const char *state = import_env("XDG_STATE_HOME"), *home = import_env("HOME");
+  char hex[IMPORT_SOURCE_ID_BYTES];
+  import_source_id(r, hex);
   return (state || home) && snprintf(out, PATH_MAX, "%s%s/kofn/import-%s%s", state ? state : home,
                                      state ? "" : "/.local/state", hex, end) < PATH_MAX - 8;
 }
@@ -183,6 +188,7 @@ static struct import_merge merge_of(const struct import_run *r, enum import_stag
   const bool minds_deletions = !(r->watch && r->a->verify);
   return (struct import_merge){.cluster = r->cluster,
                                .base = r->base,
+                               .recorded = r->recorded,
                                .stage = stage,
                                .ended = r->ended,
                                .knows_users = r->knows_users && minds_deletions,
@@ -267,6 +273,7 @@ static void lost_base_note(struct import_run *r) {
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
 _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
   if (r->a->objects_only) return CMD_OK;
+  if (import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {
     _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
@@ -308,7 +315,8 @@ static bool others_open(const struct import_run *r, const char *bucket, struct o
   bool is_whole = true;
   for (const struct dirent *e; is_whole && (e = readdir(dir));) {
     if (strlen(e->d_name) < start || strcmp(e->d_name + start, own + start) != 0) continue;
-    is_whole = o->count < OTHER_SOURCES_MAX && strcmp(e->d_name, own) != 0;
+    if (strcmp(e->d_name, own) == 0) continue;
+    is_whole = o->count < OTHER_SOURCES_MAX;
     if (!is_whole) break;
     struct ledger *l = &o->ledgers[o->count++];
     snprintf(path, sizeof path, "%s/%s", folder, e->d_name);
@@ -347,10 +355,21 @@ static _waits_ bool others_explain(struct others *o, struct copy_store *store, b
   return true;
 }
 
+static bool others_have_stamps(struct others *o, json_t *stamps) {
+  const char *stamp;
+  json_t *unused;
+  json_object_foreach(stamps, stamp, unused) {
+    size_t i = 0;
+    while (i < o->count && !import_ledger_has_stamp(&o->ledgers[i], stamp)) i++;
+    if (i == o->count) return false;
+  }
+  return true;
+}
+
 /* Another address alone proves nothing, because one source can have several. */
-static _waits_ bool bucket_is_of_other_sources(struct import_run *r, const char *bucket) {
+_waits_ bool import_is_of_other_sources(struct import_run *r, const char *bucket, json_t *stamps) {
   _cleanup_(others_close) struct others o = {0};
-  if (!others_open(r, bucket, &o)) return false;
+  if (!others_open(r, bucket, &o) || !others_have_stamps(&o, stamps)) return false;
   const struct copy_source from =
       r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source);
   struct copy_store source = {from.ops, from.arg, .bucket = slice_str(bucket)};
@@ -359,7 +378,7 @@ static _waits_ bool bucket_is_of_other_sources(struct import_run *r, const char 
   char why[WHY_BYTES];
   if (source.ops->survey(&source, SLICE_LIT(""), &traits, why)) return false;
   source.traits = traits;
-  return others_explain(&o, &source, false) && others_explain(&o, &target, true);
+  return others_explain(&o, &source, false) && (stamps || others_explain(&o, &target, true));
 }
 
 static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, bool *found) {
@@ -393,7 +412,7 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
   json_object_foreach(names, name, unused) {
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
     *found |= has_pair;
-    if (!*found && !bucket_is_of_other_sources(r, name))
+    if (!*found && !import_is_of_other_sources(r, name, NULL))
       status = bucket_has_imports(r, name, found);
   }
   return status;
@@ -415,7 +434,7 @@ static _waits_ int ledgers_check(struct import_run *r, bool lacks_base) {
       return import_report_error(r, CMD_FAILED, "the bucket %s: %s", name, err_words(err));
     if (err == 0 && access(path, R_OK | W_OK) == 0 && stat(path, &st) == 0 && st.st_size > 0)
       continue;
-    if (bucket_is_of_other_sources(r, name)) continue;
+    if (import_is_of_other_sources(r, name, NULL)) continue;
     if (bucket_has_imports(r, name, &is_late) != CMD_OK) return CMD_FAILED;
     if (!is_late) continue;
     json_object_set_new(r->late, name, json_true());
@@ -499,12 +518,14 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
   }
   import_leave(&r->found, section, name, "cannot delete it: %s", text_of(answer, "error"));
   json_object_set(catalog_entries(m->next, section), name, catalog_entry(r->base, section, name));
+  json_object_set(catalog_entries(m->next_recorded, section), name,
+                  catalog_entry(r->recorded, section, name));
   return CMD_OK;
 }
 
 int import_settings_apply(struct import_run *r, enum import_stage stage) {
   if (r->a->objects_only) return CMD_OK;
-  if (import_cluster_read(r) != CMD_OK) return CMD_FAILED;
+  if (import_cluster_read(r) != CMD_OK || import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
   _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
   const json_t *change;
@@ -517,5 +538,6 @@ int import_settings_apply(struct import_run *r, enum import_stage stage) {
   json_array_foreach(deletions, i, change) {
     if (deletion_make(r, &m, change) != CMD_OK) return CMD_FAILED;
   }
-  return base_keep(r, m.next);
+  const int status = base_keep(r, m.next);
+  return status == CMD_OK ? import_recorded_write(r, m.next_recorded) : status;
 }

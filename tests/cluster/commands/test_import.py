@@ -3,6 +3,7 @@ import json
 import os
 import pty
 import re
+import shutil
 import subprocess
 import time
 
@@ -194,12 +195,55 @@ def test_another_home_publishes_nothing_again(c, source, env, run):
     kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", "--verify", env=other)
     assert not list(other["HOME"].rglob("import-*")), "a comparison leaves no state"
     expect(c.request("DELETE", "/site?policy"), 204)
+    forget_imports(c, "site")
     source.make_bucket("fresh")
     for words in [], ["--force"]:  # A run for one bucket says nothing about the others.
         kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "fresh", *words, env=other)
     for words, ends, status in ((["--objects-only"], 0, 404), ([], 1, 404), ([], 1, 404), (["--force"], 0, 200)):
         kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "site", *words, ends=ends, env=other)
         expect(c.request("GET", "/site?policy"), status)
+
+
+def forget_imports(c, *names):
+    """Leaves the buckets as after an import by 0.4.0."""
+    for name in names:
+        created = c.hosts[0].admin_json(f"/admin/v1/buckets?bucket={name}")["buckets"][0]["created"]
+        records = dict.fromkeys((f"buckets/{name}", f"objects/{name}/{created}"))
+        assert c.hosts[0].request_admin("PUT", "/admin/v1/imports", json.dumps(records))[0] == 200
+
+
+@pytest.mark.parametrize("state", ["outdated", "missing", "readdressed"])
+def test_the_cluster_remembers_imports(source, env, work, state):
+    """Clients delete all that was imported, so the bucket itself shows no trace of it."""
+    def run(home, *words, ends=0):
+        return kofn(c, "import", "--from", url, "--bucket", state, *words, env=env | {"HOME": work / home}, ends=ends)
+
+    url, home = source.hosts[0].s3, "first" if state == "readdressed" else state
+    public = policy(allow("s3:GetObject", Resource=f"arn:aws:s3:::{state}/*", Principal="*"))
+    source.make_bucket(state)
+    with running("1 host", repair=QUICK_PURGE) as c:
+        run("first")
+        shutil.copytree(work / "first", work / "outdated")
+        source.put_whole(state, "deleted", b"1")
+        expect(source.request("PUT", f"/{state}?policy", public), 204)
+        run("first")
+        expect(c.request("DELETE", f"/{state}/deleted", headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+        expect(c.request("DELETE", f"/{state}?policy"), 204)
+        source.put_whole(state, "new", b"1")
+        time.sleep(PURGE_S / 2)  # For younger versions, the command relies on the tombstones.
+        if state == "readdressed":
+            url = url.replace("127.0.0.1", "localhost")
+        for _ in range(2):
+            said = run(home, ends=1)
+            assert "missing or outdated" in said and "policy has another value" in said
+            assert c.list_keys(state) == ["new"]
+            expect(c.request("GET", f"/{state}?policy"), 404)
+        run(home, "--objects-only", "--force")
+        run(home, "--force")
+        expect(c.request("GET", f"/{state}/deleted", auth=False), 200)
+        for path in ("/deleted", "/new", ""):
+            expect(c.request("DELETE", f"/{state}{path}"), 204)
+        assert "removed from kofn after an import" in run("last", ends=1)
 
 
 def test_another_home_revives_no_object(source, env):
@@ -219,6 +263,7 @@ def test_another_home_revives_no_object(source, env):
         for path in ("/thinned/k", "/emptied/k"):  # as if the tombstones had been purged
             expect(c.request("DELETE", path, headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
         time.sleep(PURGE_S / 2)  # For younger buckets, the command relies on the tombstones.
+        forget_imports(c, "nightly", "used", "thinned", "emptied")
         assert "count as new" in run("job", "--bucket", "nightly", ends=0)
         assert [c.get("nightly", key).body for key in ("k", "new")] == [b"2", b"2"]
         assert "may have deleted" in run("job", "--bucket", "used", ends=1)

@@ -1,0 +1,92 @@
+/* imports.c: /admin/v1/imports, the records of `kofn import` (cmd/import/record.c).
+ *
+ * A record is a JSON object with a name. The hosts only store it. */
+#include "server/admin/catalog/handlers.h"
+#include "storage/await/await.h"
+
+#define NAME_BYTES_MAX 512
+#define RECORDS_MAX 64
+#define WIDTH 8
+#define WRITE_TRIES 8
+
+static const struct id128 import_docs = {
+    {'k', 'o', 'f', 'n', ' ', 'l', 'a', 's', 't', ' ', 'i', 'm', 'p', 'o', 'r', 't'}};
+
+struct batch {
+  struct object_layer *objects;
+  json_t *asked, *answer;
+  const char *name; /* for the fiber that is about to start */
+  int err;
+};
+
+/* A damaged record counts as empty, since it still shows that there was an import. */
+static _waits_ void record_read(void *arg) {
+  struct batch *b = arg;
+  const char *name = b->name;
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(b->objects, &import_docs, slice_str(name), &doc);
+  if (err == ERR_NO_SUCH_KEY) return;
+  if (err < 0 && err != ERR_CORRUPT) b->err = err;
+  json_t *record = err < 0 ? NULL : json_loadb((const char *)doc.text.data, doc.text.len, 0, NULL);
+  if (json_object_set_new(b->answer, name, record ? record : json_object()) < 0) b->err = -ENOMEM;
+}
+
+static _waits_ int record_replace(struct object_layer *o, const char *name, const json_t *record) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &import_docs, slice_str(name), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  if (json_is_null(record) && err == ERR_NO_SUCH_KEY) return 0;
+  if (json_is_null(record))
+    return await_doc_write(o, &import_docs, slice_str(name), (struct slice){0}, doc.etag);
+  _cleanup_free_ char *text = json_dumps(record, JSON_COMPACT);
+  if (!text) return -ENOMEM;
+  return await_doc_write(o, &import_docs, slice_str(name), slice_str(text), doc.etag);
+}
+
+/* Imports of different buckets may run at once, and each of them records the users. */
+static _waits_ void record_write(void *arg) {
+  struct batch *b = arg;
+  const char *name = b->name;
+  int err = 0;
+  for (unsigned i = 0; i < WRITE_TRIES; i++) {
+    err = record_replace(b->objects, name, json_object_get(b->asked, name));
+    if (err != ERR_PRECONDITION && err != ERR_CONFLICT && err != ERR_NO_SUCH_KEY) break;
+  }
+  if (err < 0) b->err = err;
+}
+
+static bool batch_is_valid(json_t *asked) {
+  const char *name;
+  json_t *record;
+  json_object_foreach(asked, name, record) {
+    if (!name[0] || strlen(name) > NAME_BYTES_MAX) return false;
+    if (!json_is_object(record) && !json_is_null(record)) return false;
+  }
+  return json_is_object(asked) && json_object_size(asked) <= RECORDS_MAX;
+}
+
+static _waits_ struct admin_reply batch_run(struct worker *w, struct http_request *req,
+                                            fiber_fn *fn) {
+  _cleanup_(admin_body_free) struct slice body = {0};
+  json_auto_t *asked = NULL, *answer = json_object();
+  if (admin_body_read(req, ADMIN_BODY_BYTES_MAX, &body) >= 0)
+    asked = json_loadb((const char *)body.data, body.len, 0, NULL);
+  if (!batch_is_valid(asked))
+    return admin_message(400, "the body maps up to 64 names to JSON objects or null, in 16 KiB");
+  struct batch b = {&w->objects, asked, answer};
+  struct fiber_group fibers = {0};
+  json_t *unused;
+  json_object_foreach(asked, b.name, unused) {
+    if (b.err == 0) fiber_spawn(&fibers, WIDTH, fn, &b);
+  }
+  fiber_join(&fibers);
+  return b.err < 0 ? admin_error(503, b.err) : admin_json(200, TAKE(answer));
+}
+
+_waits_ struct admin_reply admin_imports_read(struct worker *w, struct http_request *req) {
+  return batch_run(w, req, record_read);
+}
+
+_waits_ struct admin_reply admin_imports_write(struct worker *w, struct http_request *req) {
+  return batch_run(w, req, record_write);
+}
