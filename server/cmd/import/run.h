@@ -167,7 +167,7 @@ struct import_runs {
   json_t *missed;     /* the stamps that the ledger lacks */
   uint64_t newest_ms; /* No copied version is newer. The caller raises it. */
 };
-/* These enclose a copy. The second frees `runs`, and does nothing unless the first has succeeded. */
+/* These enclose a copy. The second frees `runs`, and does nothing if the first has failed. */
 _must_check_ int import_runs_begin(struct import_run *r, const char *bucket, uint64_t created_ms,
                                    struct ledger *l, struct import_runs *runs);
 _must_check_ int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledger *l,
