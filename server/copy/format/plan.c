@@ -392,6 +392,7 @@ static bool other_owner_hides(const struct plan *p) {
  * unless a newer version is on its way, or only a tombstone can hide the copy (deletions.c). */
 static bool may_be_ahead(const struct plan *p) {
   const struct plan_rules *r = &p->rules;
+  if (r->target.history && versions_newest(p->target)->replica) return true; /* losses.c */
   return !r->backup || p->align.reached < p->align.seen || !r->target.versioned || key_is_folder(r);
 }
 
