@@ -375,7 +375,7 @@ _waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint
   const int works = skips ? 0 : inspect(&s, ".minio.sys", SLICE_LIT("confi?"));
   if (works <= 0) r->skips_hidden = true;
   if (works == ERR_PEER_DOWN) search_fail(&s, err_words(works));
-  if (works <= 0 && !skips)
+  if (works <= 0 && !skips && !r->a->plan)
     search_fail(&s, "it needs admin:InspectData, and a MinIO that supports `mc support inspect`");
   if (works > 0) {
     if (keys > ENTRIES_PER_CALL) bucket_list(&s, PASS_MEASURE);

@@ -59,7 +59,7 @@ static int verdict(struct import_run *r, struct sentence *s, const char *none, c
     printf("not checked: MinIO lists no key a/b beside a key a, and %s.\n",
            !import_only_reads(r) ? "only --plan and --verify search for such keys"
            : r->a->listed_only   ? "--listed-only skips the search"
-                                 : "the search for such keys has failed");
+                                 : "the search needs admin:InspectData");
   if (r->report.findings)
     sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
   else if (r->report.notes)

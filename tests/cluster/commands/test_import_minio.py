@@ -425,11 +425,14 @@ def test_hidden_keys_are_no_success(work):
             s3.put_object(Bucket="docs", Key=key, Body=os.urandom(9 * MIB * key.endswith("large")))
         minio.add_user("reader", [ALL])
         reader = importer.env | {"KOFN_IMPORT_ACCESS_KEY": "reader"}
-        for words in (importer.plan, importer.verify):
-            assert "needs admin:InspectData" in kofn(c, *words, "--objects-only", env=reader, ends=1)
+        for words, ends, hint in (importer.plan, 0, "not checked"), (importer.verify, 1, "--listed-only"):
+            said = kofn(c, *words, "--objects-only", env=reader, ends=ends)
+            assert "needs admin:InspectData" in said and hint in said
         said = " ".join(kofn(c, *importer.verify, "--objects-only", "--listed-only", env=reader).split())
         assert "Nothing differs among the keys that MinIO lists." in said
         importer.run(importer.copy)  # the new user
+        record = str(c.hosts[0].request_admin("POST", "/admin/v1/imports", json.dumps({"keys/reader": None})))
+        assert "user" in record and "secret_key" not in record, "a hash on the drives would confirm a guess"
         c.put_whole("docs", "z/1", b"not the same")
         for words in (importer.plan, importer.verify):
             assert sorted(f[2] for f in importer.findings(words) if f[0] == "left") == hidden
