@@ -26,14 +26,14 @@ export async function badges(person, page) {
     await person.role('cell', `b-${row}`).waitFor();
   }
   await person.audit('badges');
-  await page.getByRole('searchbox').fill('b- public');
-  await person.role('link', 'b-vault').waitFor({ state: 'detached' });
-  assert.equal(await page.locator('tbody tr').count(), 3);
   await s3('PUT', '/b-large');
   for (let i = 10; i <= 30; i++) await s3('PUT', `/b-large/${i}`, 'x', i === 30 ? { 'x-amz-acl': 'public-read' } : {});
   await page.reload();
   await person.role('cell', 'b-vault Object lock Encrypted').waitFor(); // The buckets are sampled in order.
-  await person.role('cell', 'b-large Not fully checked for public objects').waitFor();
+  await person.role('cell', 'b-large Object ACLs not fully checked').waitFor();
+  await page.getByRole('searchbox').fill('b- public');
+  await person.role('link', 'b-vault').waitFor({ state: 'detached' });
+  assert.equal(await page.locator('tbody tr').count(), 3);
   await s3('DELETE', '/b-large/30');
   await page.route(/\/api\/\w+\/buckets$/, route => route.abort());
   await page.reload();

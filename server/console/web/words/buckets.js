@@ -42,7 +42,7 @@ export const bucketsWords = {
     replicationUnknown: 'Replication status unknown',
     subjects: { public: 'public access', locked: 'object lock', encrypted: 'encryption', replicated: 'replication' },
     unknown: subjects => `Unknown: ${subjects.join(', ')}`,
-    unchecked: 'Not fully checked for public objects',
+    unchecked: 'Object ACLs not fully checked',
     scan: 'The console reads only a few object ACLs. “kofn bucket list --scan” reads them all.',
     hint: 'Badges describe the bucket’s settings. '
       + 'A single object can also be public through its own ACL, and default encryption applies only to new objects.',
