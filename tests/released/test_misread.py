@@ -355,6 +355,24 @@ def check_command(work):
         assert all(s3(c.hosts[0].s3_port, "GET", path)[1] == noise(300_000) for path in (wrong, left, tagged))
 
 
+def check_command_with_outdated_state(work):
+    """The outdated state has missed the run that copied a version, which a client has deleted since."""
+    path, host = key("box/deleted"), Swapped(work, FOUR)
+    with host.minio():
+        put("/box")
+    with running("1 host", binary=release.TODAY) as c:
+        import_drives(c, work, work / FOUR, XDG_STATE_HOME=work / "latest")
+        shutil.copytree(work / "latest", work / "outdated")
+        with host.minio():
+            misnumbered(path, noise(5000))
+        import_drives(c, work, work / FOUR, XDG_STATE_HOME=work / "latest")
+        as_if_purged = {"x-kofn-import-time": "2021-03-01T12:00:00Z"}
+        expect(c.request("DELETE", path, headers=as_if_purged), 204)
+        for _ in range(2):
+            said = import_drives(c, work, work / FOUR, "--repair", XDG_STATE_HOME=work / "outdated")
+            assert "added 0, not repaired 1" in said, said
+
+
 def check_offline_host(work):
     """A version can go beneath another only while all drives are online, so the wrong copy has to stay until then."""
     name = key("box/wrong").removeprefix("/box/")
@@ -384,7 +402,7 @@ def main():
     if sys.argv[1:] == ["inside"]:
         for check in (check_offline_host, check_command, check_start, check_no_false_success, check_leftover_variables,
                       check_disputed_hold, check_unmounted_drive, check_outdated_state, check_doubted_state,
-                      check_replaced_drive):
+                      check_replaced_drive, check_command_with_outdated_state):
             with scratch() as work:
                 check(work)
         return 0

@@ -31,7 +31,8 @@ struct repair {
   struct copy copy;
   char ledger_path[PATH_MAX]; /* empty if kofn lacks the bucket */
   struct ledger ledger;       /* Its error is -ENOENT if there is none. */
-  bool knows_history;         /* The ledger is that of this very bucket. */
+  bool knows_history;         /* The ledger is that of this very bucket, and has missed no run. */
+  struct import_runs runs;
   struct minio_walk *walk;
   struct minio_key *key; /* that the walk has found; its fiber takes it */
   struct config_error error;
@@ -148,6 +149,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   if (!copy_is_right && !is_pending && (!is_there || job->unproven))
     ledger_mark(&p->ledger, LEDGER_DOUBTED, &candidate);
   if (is_there) ledger_add(&p->ledger, &candidate);
+  if (is_there) p->runs.newest_ms = MAX(p->runs.newest_ms, candidate.time_ms);
   p->confirmed += is_there && !job->unproven;
   result_report(p, job, result);
 }
@@ -218,10 +220,29 @@ static int ledger_find(struct repair *p) {
   return err;
 }
 
+/* A repair that may add versions counts as a run in the cluster's record. */
+static _waits_ int record_begin(struct repair *p) {
+  struct import_run *r = p->r;
+  if (r->watch || !p->knows_history) return CMD_OK;
+  const uint64_t created_ms = import_bucket_created_ms(r, p->bucket);
+  if (!created_ms)
+    return import_report_error(r, CMD_FAILED, "the bucket %s: %s", p->bucket,
+                               err_words(ERR_UNAVAILABLE));
+  if (import_runs_begin(r, p->bucket, created_ms, &p->ledger, &p->runs) != CMD_OK)
+    return CMD_FAILED;
+  if (json_object_size(p->runs.missed))
+    p->knows_history = import_is_of_other_sources(r, p->bucket, p->runs.missed);
+  return CMD_OK;
+}
+
 static _waits_ int bucket_repair(struct repair *p) {
   struct import_run *r = p->r;
   struct fiber_group keys = {0};
   int more = 1, err = ledger_find(p);
+  if (record_begin(p) != CMD_OK) {
+    ledger_close(&p->ledger);
+    return CMD_FAILED;
+  }
   p->copy = (struct copy){copy_source_minio(r->drives),
                           r->target,
                           slice_str(p->bucket),
@@ -240,7 +261,9 @@ static _waits_ int bucket_repair(struct repair *p) {
   copy_close(&p->copy);
   p->unconfirmed += !minio_walk_is_complete(p->walk);
   minio_walk_freep(&p->walk);
+  const int status = import_runs_end(r, &p->runs, &p->ledger, false);
   ledger_close(&p->ledger);
+  if (status != CMD_OK) return status;
   if (err == 0 && p->ledger.err != -ENOENT) err = p->ledger.err;
   if (err < 0)
     return import_report_error(r, CMD_FAILED, "cannot use the record of the imports into %s: %s",
