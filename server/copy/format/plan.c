@@ -388,12 +388,13 @@ static bool other_owner_hides(const struct plan *p) {
          theirs->replica && theirs->time_ms <= r->reclaimed_ms;
 }
 
-/* An ordinary target may have its own writers, and follows no undelete. A backup must not be ahead,
- * unless a newer version is on its way, or only a tombstone can hide the copy (deletions.c). */
+/* An ordinary target follows no undelete, and any target may have its own writers. Most backups
+ * record what a restore leaves out, which losses.c and deletions.c check. A kofn without history
+ * cannot, so its replica must not be ahead, unless a newer version is on its way. */
 static bool may_be_ahead(const struct plan *p) {
   const struct plan_rules *r = &p->rules;
-  if (r->target.history && versions_newest(p->target)->replica) return true; /* losses.c */
-  return !r->backup || p->align.reached < p->align.seen || !r->target.versioned || key_is_folder(r);
+  return !r->backup || !keeps_ids(r) || r->target.history || !versions_newest(p->target)->replica ||
+         p->align.reached < p->align.seen;
 }
 
 void plan_summary(struct plan *p) {

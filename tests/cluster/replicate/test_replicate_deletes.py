@@ -170,7 +170,7 @@ def test_a_retried_deletion_waits_for_dropped_writes(work):
 
 def test_a_backup_that_is_ahead_fails_to_verify(work):
     """This target keeps no history, so a restore would make the erased version current again."""
-    with sites.linked(work, [], catalog_bucket="catalogs", catalog_key="a-key-for-the-catalog") as (c, _, _):
+    with sites.linked(work, [], catalog_bucket="catalogs", catalog_key="a-key-for-the-catalog") as (c, far, _):
         kofn(c, "bucket", "create", B, "--versioning")
         kofn(c, "replicate", "add", "--all", "far", "--force")
         c.put_whole(B, "rolled", b"good")
@@ -184,3 +184,9 @@ def test_a_backup_that_is_ahead_fails_to_verify(work):
         expect(c.delete(B, "erased"), 204)
         kofn(c, "replicate", "wait")
         assert " 0 differences\n" in kofn(c, "replicate", "verify")
+        kofn(c, "bucket", "create", "plain")
+        c.put_whole("plain", "new", b"x")
+        eventually("its backup", lambda: far.head("plain", "new").status == 200)
+        expect(far.put("plain", "old", "x", headers=OLD_COPY), 200)  # Replication spares this on purpose.
+        kofn(c, "replicate", "wait")
+        assert "note" in kofn(c, "replicate", "verify")
