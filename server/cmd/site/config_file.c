@@ -68,7 +68,8 @@ static bool file_load(struct config_file *f, const char *path, struct config_err
 
 void config_file_try(struct config_file *f) {
   struct config_error e;
-  file_load(f, NULL, &e);
+  if (!file_load(f, NULL, &e) && f->text)
+    fprintf(stderr, "kofn: warning: the configuration is not used: %s\n", e.text);
 }
 
 bool config_file_open(struct config_file *f, const char *path) {
