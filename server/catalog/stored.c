@@ -319,12 +319,13 @@ static void removed_join(struct catalog_stored *s) {
   if (json_object_size(removed) == 0) json_object_del(s->catalog, CATALOG_REMOVED);
 }
 
-/* Removing a user revokes its keys. A user that is only damaged or lost has no tombstone. */
+/* Removing a user revokes its keys, but damage to its record does not. */
 static int orphan_revoke(struct catalog_stored *s, const char *name, const json_t *key) {
-  const char *user = catalog_text(key, "user"), *secret = catalog_text(key, "secret_key");
-  const bool is_removed = json_object_get(json_object_get(s->catalog, CATALOG_REMOVED), user) ||
-                          json_object_get(s->ids, user);
-  if (!(s->for_backup || s->revokes_orphans) || !is_removed || !secret[0]) return 0;
+  const char *secret = catalog_text(key, "secret_key");
+  json_auto_t *user = catalog_words("users.%s", catalog_text(key, "user"));
+  if (!(s->for_backup || s->revokes_orphans) || !secret[0] ||
+      json_object_get(s->damaged, json_string_value(user)))
+    return 0;
   return catalog_revoked_add_secret(s->catalog, name, secret);
 }
 

@@ -437,10 +437,13 @@ _waits_ json_t *restore_predecessors_find(struct restore *r) {
   json_t *catalogs = alloc_checked(json_array()), *copies;
   struct search s = {r, r->key, json_object(), json_object()};
   if (place[0]) place_list(&s, place);
-  /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
-  if (s.failure[0]) unchecked_report(r, false, s.failure);
   clusters_gather(&s);
-  json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
+  /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
+  const bool is_final = strstr(s.failure, "it answers 403") || strstr(s.failure, "NoSuchBucket");
+  if (s.failure[0])
+    unchecked_report(r, !is_final && !r->run.a->force, s.failure);
+  else
+    json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
   json_decref(s.copies);
   json_decref(s.clusters);
   return catalogs;

@@ -39,7 +39,8 @@ static bool key_is_disabled(const json_t *catalog, const json_t *key) {
 
 /* Prints what the lost cluster had taken from an access key of this one, and returns false if that
  * is nothing. A secret that the lost cluster still had is not revoked, despite any tombstone. */
-static bool revoked_key_print(const json_t *cluster, const json_t *lost, const char *name) {
+static bool revoked_key_print(const struct restore *r, const json_t *lost, const char *name) {
+  const json_t *cluster = r->run.cluster;
   const json_t *is = catalog_entry(cluster, CATALOG_KEYS, name);
   const json_t *was = catalog_entry(lost, CATALOG_KEYS, name);
   const char *expires = text_of(is, "expires"), *expired = text_of(was, "expires");
@@ -49,13 +50,15 @@ static bool revoked_key_print(const json_t *cluster, const json_t *lost, const c
     return true;
   }
   if (key_is_disabled(cluster, is)) return false;
+  const json_t *policy = json_object_get(was, "policy");
   const bool has_old_date =
       strcmp(expires, expired) > 0 && catalog_revoked_has(lost, name, expires);
   if (key_is_disabled(lost, was))
     printf("access key %s: it or its user was disabled; run `kofn key disable %s`\n", name, name);
-  else if (json_object_get(was, "policy") && !json_object_get(is, "policy"))
-    printf("access key %s: it had an inline policy; run `kofn key set %s` with --policy\n", name,
-           name);
+  else if (policy && !json_equal(policy, json_object_get(is, "policy")) &&
+           !(r->run.a->force && json_object_get(is, "policy")))
+    printf("access key %s: it had another inline policy; run `kofn key set %s` with --policy%s\n",
+           name, name, json_object_get(is, "policy") ? ", or keep this one with --force" : "");
   else if (expired[0] && (!expires[0] || has_old_date))
     printf("access key %s: its expiry was %s; run `kofn key set %s` with --expires\n", name,
            expired, name);
@@ -70,8 +73,7 @@ static size_t revoked_keys_print(const struct restore *r, const json_t *lost) {
   json_t *entry;
   size_t count = 0;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, entry) {
-    if (!catalog_entry(r->wanted, CATALOG_KEYS, name))
-      count += revoked_key_print(r->run.cluster, lost, name);
+    if (!catalog_entry(r->wanted, CATALOG_KEYS, name)) count += revoked_key_print(r, lost, name);
   }
   if (json_object_size(json_object_get(lost, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
     printf(

@@ -1,4 +1,5 @@
 """test_site_accounts.py: `kofn site restore` into a cluster whose configuration or accounts are not the lost one's."""
+import contextlib
 import hashlib
 import hmac
 import json
@@ -9,6 +10,7 @@ import pytest
 
 import madmin
 import scratch as scratches
+import sites
 from drill import Drill, catalog, catalog_round, copied
 from policies import allow, policy
 from program import kofn
@@ -35,7 +37,8 @@ def d():
     """The lost site has removed Ida, and revoked two secrets. Gus and Hal were in its configuration to the end."""
     with scratches.scratch() as work, Drill(work) as d:
         d.far = d.cluster()
-        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        d.link = d.enter_context(contextlib.closing(sites.Link([d.far.hosts[0].s3_port])))
+        d.connect(d.link.url, d.far.access_key, d.far.secret_key)
         d.lost = c = d.cluster(users=("gus", "hal"))
         eventually("both are recorded", lambda: c.hosts[0].log_text().count("recorded the names") == 2)
         c.make_bucket("repo")
@@ -158,3 +161,11 @@ def test_one_bucket_reports_restricted_and_unchecked_keys(d):
     for name, verb in named.items():
         kofn(new, "key", verb, name, *(["--policy", "readonly", "--expires", "90d"] if verb == "set" else []))
     restore(*config, ends=0)
+    apply(new, {"keys": {"reader": MORE["keys"]["reader"] | {"policy": json.loads(policy(allow()))}}})
+    assert "another inline policy" in restore(*config, ends=1)
+    restore(*config, "--force", ends=0)
+    for request in b"GET /catalogs", b"HEAD /catalogs":
+        d.link.denied = request
+        said = restore(*config, ends=0)
+        d.link.denied = None
+        assert "cannot check" in said
