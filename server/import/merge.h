@@ -21,8 +21,8 @@ enum import_stage {
 
 struct import_merge {
   const json_t *cluster, *base; /* catalogs */
-  const json_t *recorded;       /* a catalog, or NULL */
   enum import_stage stage;
+  const json_t *recorded;          /* a catalog, or NULL */
   const json_t *ended;             /* an object with the names of buckets */
   bool knows_users, knows_buckets; /* What the source lacks of these has been deleted there. */
   bool force;                      /* The source prevails over an operator. */
