@@ -117,7 +117,7 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_PUT, "/admin/v1/imports", admin_imports_write},
     {HTTP_M_GET, "/admin/v1/site/restore", admin_restore_record_get},
     {HTTP_M_POST, "/admin/v1/site/restore", admin_restore_record_set},
-    {HTTP_M_POST, "/admin/v1/site/restored", admin_backup_restored},
+    {HTTP_M_POST, "/admin/v1/replication/restored", admin_backup_restored},
     {HTTP_M_GET, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_POST, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_PUT, "/admin/v1/users", .run_keyed = admin_users},

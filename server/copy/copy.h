@@ -169,7 +169,9 @@ struct copy {
   /* When the backup was last taken back from another cluster, or 0. That cluster's versions stay,
    * unless they would hide one of the source's. */
   uint64_t reclaimed_ms;
-  bool had_older; /* A restore has given the bucket every copy that arrived before it. */
+  /* A restore has given the bucket every copy that had arrived before this time of the target's
+   * clock, which may be 0. */
+  uint64_t restored_ms;
 
   /* Each hook may be NULL, and only the first five may wait.
    * A version for which it returns false is neither copied nor missed. */

@@ -110,7 +110,7 @@ static _waits_ enum outcome deletion_confirm(struct transfer *key, struct origin
                                              bool *ret_deleted) {
   const struct plan_rules *r = key->rules;
   const uint64_t created_ms = key->copy->created_ms;
-  const bool is_ours = o.time_ms >= created_ms || (key->copy->had_older && arrived_ms < created_ms);
+  const bool is_ours = o.time_ms >= created_ms || arrived_ms < key->copy->restored_ms;
   if (!r->source.versioned) {
     const struct copy_candidate marker = {r->key, o.id, env_wall_ms(fiber_env()), true,
                                           .hides = {o.time_ms, true, true, arrived_ms}};

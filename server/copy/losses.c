@@ -38,8 +38,7 @@ static void pass_free(struct pass *p) {
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
   if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
   if (id128_is_zero(&copy->sender)) return false;
-  if (copy->had_older && v->replica && MAX(v->time_ms, v->arrived_ms) < copy->created_ms)
-    return true;
+  if (v->replica && (v->arrived_ms ? v->arrived_ms : v->time_ms) < copy->restored_ms) return true;
   /* A cluster that owned the backup for a while has adopted what it restored. */
   return id128_eq(&v->sender, &copy->sender) ||
          (copy->backup && id128_eq(&v->first_sender, &copy->sender));

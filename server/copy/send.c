@@ -356,7 +356,7 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
                                   .hides = {v->time_ms, t->rules->target.exact, v->imported}};
   enum outcome unknown = proof_read_origin(t, &marker);
-  if (!unknown && copy->had_older && v->time_ms < copy->created_ms)
+  if (!unknown && copy->restored_ms && marker.hides.time_ms < copy->created_ms)
     unknown = losses_read_arrival(t, &marker.hides.arrived_ms);
   if (!unknown) unknown = revival_backdate(t, &marker);
   if (unknown) return unknown;

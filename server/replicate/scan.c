@@ -236,9 +236,9 @@ _waits_ void hand_back_prepare(struct target *t) {
 
 /* Clients may delete restored versions before the first full scan has seen them. */
 static _waits_ void restore_follow(struct target *t) {
-  const int found = restored_copy_find(t->site->o, &t->bucket, t->to.name, t->site->config->url);
-  if (found < 0) t->tracker.closed = true;
-  t->copy.had_older = found > 0;
+  if (restored_copy_find(t->site->o, &t->bucket, t->to.name, t->site->config->url,
+                         &t->copy.restored_ms) < 0)
+    t->tracker.closed = true;
 }
 
 /* A target that was offline may never have seen the other owner's claim. */

@@ -59,8 +59,7 @@ static bool task_skips(struct target *t, struct task *task, const struct copy_ca
 
 static bool was_restored(const struct target *t, const struct copy_candidate *marker) {
   const uint64_t arrived_ms = marker->hides.arrived_ms;
-  return t->copy.had_older && marker->hides.imported && arrived_ms &&
-         arrived_ms < t->bucket.created_ms;
+  return marker->hides.imported && arrived_ms && arrived_ms < t->copy.restored_ms;
 }
 
 static struct plan_checks checks_of(const struct target *t, const struct task *task,

@@ -245,7 +245,8 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
 }
 
 _waits_ struct admin_reply admin_backup_restored(struct worker *w, struct http_request *req) {
-  char name[NAME_BYTES], cluster[ID128_HEX_LEN + 1];
+  char name[NAME_BYTES], cluster[ID128_HEX_LEN + 1], until[24];
+  uint64_t until_ms;
   struct s3_replication_target to;
   struct bucket_info bucket;
   struct admin_reply reply = names_read(req, name, &to);
@@ -253,10 +254,13 @@ _waits_ struct admin_reply admin_backup_restored(struct worker *w, struct http_r
   if (reply.status) return reply;
   struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
   if (!site) return admin_message(400, "the configuration has no remote %s", to.remote);
+  if (admin_param_text(req, "until_ms", until, sizeof until) < 0 ||
+      xml_number(slice_str(until), INT64_MAX, &until_ms) < 0)
+    return admin_message(400, "the parameter until_ms is a number");
   const int given = admin_param_text(req, "taken_from", cluster, sizeof cluster);
   if (given != ERR_NOT_FOUND && (given < 0 || !owner_has_succeeded(site, cluster)))
     return admin_message(409, "the remote %s does not show that take-over", to.remote);
-  const int err = restored_copy_add(&w->objects, &bucket, to.name, site->config->url);
+  const int err = restored_copy_add(&w->objects, &bucket, to.name, site->config->url, until_ms);
   return err < 0 ? admin_error(503, err) : admin_message(200, "stored");
 }
 

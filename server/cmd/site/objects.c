@@ -21,6 +21,7 @@ struct view {
   bool of_kofn, versioned;
   struct copy_restore defaults;
   bool takes_folders; /* including later ones */
+  uint64_t opened_ms; /* a time of the store's clock from before the first list */
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -109,6 +110,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
   const uint64_t cut_ms = uses_point(r, source) ? restore_point_cut(r, source) : 0;
+  v->opened_ms = MAX(store.traits.date_ms, cut_ms);
   if (cut_ms && point_can_cut(&store.traits)) {
     v->history.at_ms = cut_ms;
     v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
@@ -204,7 +206,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
   json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
-  json_object_set(source, "whole", json_boolean(r->run.report.findings == earlier_findings));
+  point_set(source, "whole_ms", r->run.report.findings == earlier_findings ? v.opened_ms : 0);
   if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
@@ -378,11 +380,12 @@ int restore_copies_record(struct restore *r) {
     const json_t *remote = restore_remote_find(r, target);
     const bool has_url = restore_is_source(r, remote);
     if (!remote || !restore_fills(r, source) || !flag_of(source, "complete") ||
-        !flag_of(source, "whole") || text_of(source, "prefix")[0] ||
+        !number_of(source, "whole_ms") || text_of(source, "prefix")[0] ||
         (!has_url && (!may_show_claim || flag_of(source, "rewinds"))))
       continue;
     json_auto_t *path =
-        catalog_words("/admin/v1/site/restored?bucket=%s&to=%s%s%s", bucket, target,
+        catalog_words("/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket,
+                      target, number_of(source, "whole_ms"),
                       has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
     json_auto_t *answer = NULL;
     const int status = cmd_ask(r->run.a->address, "POST", json_string_value(path), NULL, &answer);

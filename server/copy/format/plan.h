@@ -26,6 +26,7 @@ struct store_traits {
   bool rights;   /* It shows and takes FACT_RIGHTS. */
   uint64_t clock_slack_ms; /* by how much a copy there may seem older than its original */
   uint64_t clock_ahead_ms; /* by how much its clock is ahead of ours */
+  uint64_t date_ms;        /* its own time at the survey, rounded down, or 0 */
 };
 
 struct plan_rules {

@@ -84,7 +84,9 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
   traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != NULL;
   traits->rights = remote_call_answer(call, FACT_RIGHTS).data != NULL;
   traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
-  if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = now_ms;
+  if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = 0;
+  traits->date_ms = date_ms;
+  if (!date_ms) date_ms = now_ms;
   traits->clock_slack_ms = CLOCK_SLACK_MS + now_ms - MIN(date_ms, now_ms);
   traits->clock_ahead_ms = date_ms - MIN(date_ms, now_ms);
   return true;

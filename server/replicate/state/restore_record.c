@@ -6,6 +6,7 @@
 #include "server/s3/replication/board.h"
 
 #define KEY SLICE_LIT("restore")
+#define RESTORED_BYTES 16 /* the hash of the url, and the time */
 
 static const struct id128 site_docs = {
     {'k', 'o', 'f', 'n', ' ', 's', 'i', 't', 'e', ' ', 'o', 'r', 'i', 'g', 'i', 'n'}};
@@ -38,18 +39,25 @@ _waits_ int restore_record_write(struct object_layer *o, struct slice text) {
 }
 
 _waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info *bucket,
-                               const char *target, const char *url) {
+                               const char *target, const char *url, uint64_t *ret_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const struct s3_target_key key = s3_target_key_of(bucket, target);
   const int err = await_doc_read(o, &site_docs, slice_str(key.text), &doc);
-  if (err < 0) return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
-  return slice_eq(doc.text, slice_str(url));
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  const bool fits = err == 0 && doc.text.len == RESTORED_BYTES &&
+                    load_be64(doc.text.data) == s3_key_hash(slice_str(url));
+  *ret_ms = fits ? load_be64(doc.text.data + sizeof(uint64_t)) : 0;
+  return 0;
 }
 
 _waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *bucket,
-                              const char *target, const char *url) {
+                              const char *target, const char *url, uint64_t ms) {
   const struct s3_target_key key = s3_target_key_of(bucket, target);
-  const int err = await_doc_write(o, &site_docs, slice_str(key.text), slice_str(url), NULL);
+  uint8_t text[RESTORED_BYTES];
+  store_be64(text, s3_key_hash(slice_str(url)));
+  store_be64(text + sizeof(uint64_t), ms);
+  const int err =
+      await_doc_write(o, &site_docs, slice_str(key.text), slice_of(text, sizeof text), NULL);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 

@@ -16,13 +16,13 @@ _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record);
 /* Returns ERR_INVALID unless `text` is a JSON object. */
 _waits_ int restore_record_write(struct object_layer *o, struct slice text);
 
-/* A restored copy is one that a restore has left equal to its bucket. If the bucket lacks one of
- * those versions later, it has been deleted. That says nothing about a store at another `url`.
- * restored_copy_find returns 1, 0 or an error. */
+/* A restore has given the bucket all that had arrived at the target before a time of the target's
+ * clock. If the bucket lacks such a version later, it has been deleted. The time is 0 without a
+ * restore, or for a store at another `url`. */
 _waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info *bucket,
-                               const char *target, const char *url);
+                               const char *target, const char *url, uint64_t *ret_ms);
 _waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *bucket,
-                              const char *target, const char *url);
+                              const char *target, const char *url, uint64_t ms);
 
 /* The last time that this cluster took a remote's backup over from another one. */
 struct hand_back {

@@ -363,7 +363,7 @@ def test_first_scan_keeps_what_a_restore_has_missed(d):
     d.restore(c := d.cluster(), "--force", ends=1)
     d.link.denied = None
     assert c.list_keys("repo") == ["got"]
-    unproven = f"/admin/v1/site/restored?bucket=repo&to=backup/repo&taken_from={'0' * 32}"
+    unproven = f"/admin/v1/replication/restored?bucket=repo&to=backup/repo&until_ms=1&taken_from={'0' * 32}"
     assert c.hosts[0].request_admin("POST", unproven)[0] == 409
     kofn(c, "replicate", "resync", "repo")
     copied(c)
