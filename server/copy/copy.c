@@ -163,6 +163,8 @@ void transfer_arrived(const struct transfer *t) {
   if (t->copy->replica && t->rules->target.history && (t->stand_in.len || t->result != SENT))
     return;
   if (t->copy->arrived) t->copy->arrived(t->copy, &version);
+  if (t->copy->current_arrived && t->rules->source.versioned && !keeps_ids(t->rules))
+    t->copy->current_arrived(t->copy, version.key, version.marker);
 }
 
 void transfer_wrote(const struct transfer *t, const struct remote_call *call) {

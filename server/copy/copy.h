@@ -198,6 +198,10 @@ struct copy {
   /* Returns whether a version that the target lacks has `arrived` in an earlier run.
    * It is then a conflict, and is not copied again. */
   bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* Optional, for a target that lacks the source's versioning. The first is told whether the key's
+   * current version has arrived as a removal, and the second returns what it was last told. */
+  void (*current_arrived)(struct copy *copy, struct slice key, bool removed);
+  bool (*had_removed)(struct copy *copy, struct slice key);
   /* Returns whether such a version has surely never arrived. It then goes beneath newer ones. */
   bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
   /* Runs now and then in copy_walk, when it has dealt with all keys up to this one. */

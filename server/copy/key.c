@@ -263,11 +263,15 @@ static _waits_ enum step gaps_fill(struct key *k) {
 
 /* ---- the other actions ---- */
 
-/* If only the source has versions, an older one may rightly become the newest again. */
+/* If only the source has versions, an older one may rightly become the newest again. It then
+ * replaces an object, or follows a removal by an earlier run. */
 static bool was_deleted_at_target(const struct transfer *t) {
   const struct copy_candidate version = transfer_candidate(t);
-  return t->copy->had_arrived && (keeps_ids(t->rules) || !t->rules->source.versioned) &&
-         t->copy->had_arrived(t->copy, &version);
+  struct copy *copy = t->copy;
+  if (t->rules->source.versioned && !keeps_ids(t->rules) &&
+      (t->plan->target->count || !copy->had_removed || copy->had_removed(copy, version.key)))
+    return false;
+  return copy->had_arrived && copy->had_arrived(copy, &version);
 }
 
 /* Versions that the source has lost may fill the target's newest window. */

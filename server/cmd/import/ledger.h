@@ -37,6 +37,7 @@ enum ledger_mark {
   LEDGER_UNKNOWN,    /* kofn lacked the version then, so a client may have deleted it. */
   LEDGER_CAUGHT_UP,  /* Without a key: a whole walk has marked all such versions. */
   LEDGER_STAMP,      /* The key is a stamp of the cluster's record; see record.c. */
+  LEDGER_TURN,       /* A key and a count from 0: a run has removed it (even) or put it back. */
 };
 bool ledger_is_marked(struct ledger *l, enum ledger_mark mark,
                       const struct copy_candidate *version);

@@ -141,8 +141,7 @@ static void walk_found(struct copy *copy, const struct copy_finding *found) {
     f->words =
         "a client may have deleted or replaced it in kofn, and the state of the earlier import "
         "is missing or outdated; --objects-only --force copies all that kofn lacks, which is safe "
-        "if this "
-        "source's bucket was never imported";
+        "if this source's bucket was never imported";
   if (watch && watch->screen && !watch->screen(watch, f)) return;
   import_report_finding(
       w->r, copy_finding_name(f->kind),
@@ -217,6 +216,24 @@ static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *ver
   return is_known || w->late.just_withheld;
 }
 
+static struct copy_candidate turn_next(struct walk *w, struct slice key) {
+  struct copy_candidate turn = {key};
+  while (ledger_is_marked(&w->ledger, LEDGER_TURN, &turn)) turn.time_ms++;
+  return turn;
+}
+
+static void walk_current_arrived(struct copy *copy, struct slice key, bool removed) {
+  struct walk *w = container_of(copy, struct walk, copy);
+  const struct copy_candidate turn = turn_next(w, key);
+  if (removed == (turn.time_ms % 2 == 0)) ledger_mark(&w->ledger, LEDGER_TURN, &turn);
+}
+
+/* A run that the ledger has missed may have put the key back. */
+static bool walk_had_removed(struct copy *copy, struct slice key) {
+  struct walk *w = container_of(copy, struct walk, copy);
+  return (!w->late.is_late || w->r->a->force) && turn_next(w, key).time_ms % 2 == 1;
+}
+
 static bool walk_was_skipped(struct copy *copy, const struct copy_candidate *version) {
   struct walk *w = container_of(copy, struct walk, copy);
   return !w->late.is_late && !ledger_has(&w->ledger, version) &&
@@ -285,6 +302,8 @@ static _waits_ int walk_ledger_open(struct walk *w) {
   w->etags = (struct etags){ledger_is_marked(&w->ledger, LEDGER_TRUE_ETAGS, &whole_bucket)};
   if (w->copy.mode != COPY_WRITE) return CMD_OK;
   w->copy.had_arrived = walk_had_arrived;
+  w->copy.current_arrived = walk_current_arrived;
+  w->copy.had_removed = walk_had_removed;
   w->copy.was_skipped = walk_was_skipped;
   const int status = late_find(w);
   if (status != CMD_OK) ledger_close(&w->ledger);

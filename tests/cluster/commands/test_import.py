@@ -246,6 +246,27 @@ def test_the_cluster_remembers_imports(source, env, work, state):
         assert "removed from kofn after an import" in run("last", ends=1)
 
 
+def test_a_bucket_without_the_versions_revives_nothing(c, source, run):
+    def keys_after_run(ends=0):
+        run("--bucket", "newest", "--objects-only", ends=ends)
+        return c.list_keys("newest")
+
+    kofn(source, "bucket", "create", "newest", "--versioning")
+    c.make_bucket("newest")
+    keys = ["rolled", "undeleted"]
+    for key in keys:
+        source.put_whole("newest", key, b"1")
+    assert keys_after_run() == keys
+    changes = source.put("newest", "rolled", b"2"), source.delete("newest", "undeleted")
+    assert keys_after_run() == ["rolled"]
+    for key, change in zip(keys, changes, strict=True):
+        expect(source.request("DELETE", f"/newest/{key}?versionId={change.headers['x-amz-version-id']}"), 204)
+    assert keys_after_run() == keys and c.get("newest", "rolled").body == b"1"
+    for key in keys:  # as if the tombstones had been purged
+        expect(c.request("DELETE", f"/newest/{key}", headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+    assert keys_after_run(ends=1) == []
+
+
 def test_another_home_revives_no_object(source, env):
     def run(home, *words, ends):
         other = env | {"HOME": env["HOME"] / home}
