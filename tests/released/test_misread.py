@@ -285,6 +285,8 @@ def check_outdated_state(work, is_outdated=True):
     with host.minio():
         put("/other/deleted", b"1")
         s3(PORT, "PUT", "/other", {"tagging": ""}, TAGS)
+    # If two drives got all files in the same clock ticks, the returning one would show no change to ask about.
+    os.utime(work / "data1/other/deleted/xl.meta")
     if is_outdated:
         with unmounted(work / "data1"), host.serving(**accepting(host.refusal())):
             s3(PORT, "DELETE", "/other/deleted")
