@@ -37,6 +37,10 @@ static bool key_is_disabled(const json_t *catalog, const json_t *key) {
          json_is_false(json_object_get(user, "enabled"));
 }
 
+static bool lacks_revocations(const json_t *lost) {
+  return json_object_size(json_object_get(lost, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX;
+}
+
 /* Prints what the lost cluster had taken from an access key of this one, and returns false if that
  * is nothing. A secret that the lost cluster still had is not revoked, despite any tombstone. */
 static bool revoked_key_print(const struct restore *r, const json_t *lost, const char *name) {
@@ -44,9 +48,13 @@ static bool revoked_key_print(const struct restore *r, const json_t *lost, const
   const json_t *is = catalog_entry(cluster, CATALOG_KEYS, name);
   const json_t *was = catalog_entry(lost, CATALOG_KEYS, name);
   const char *expires = text_of(is, "expires"), *expired = text_of(was, "expires");
+  /* A cluster in use has access keys of its own. */
+  const bool is_unknown = r->rebuilds && lacks_revocations(lost) && !import_key_is_temporary(is);
   if (!json_equal(json_object_get(was, "secret_key"), json_object_get(is, "secret_key"))) {
-    if (!catalog_revoked_has(lost, name, text_of(is, "secret_key"))) return false;
-    printf("access key %s: it was revoked; run `kofn key rm %s`\n", name, name);
+    const bool is_listed = catalog_revoked_has(lost, name, text_of(is, "secret_key"));
+    if (!is_listed && !is_unknown) return false;
+    printf("access key %s: it %s revoked; run `kofn key rm %s`\n", name,
+           is_listed ? "was" : "may have been", name);
     return true;
   }
   if (key_is_disabled(cluster, is)) return false;
@@ -75,7 +83,7 @@ static size_t revoked_keys_print(const struct restore *r, const json_t *lost) {
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, entry) {
     if (!catalog_entry(r->wanted, CATALOG_KEYS, name)) count += revoked_key_print(r, lost, name);
   }
-  if (json_object_size(json_object_get(lost, CATALOG_REVOKED)) >= CATALOG_REVOKED_MAX)
+  if (lacks_revocations(lost))
     printf(
         "warning: the backup has only %d of the revocations; take revoked access keys out of "
         "server.catalog_file\n",

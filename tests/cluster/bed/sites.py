@@ -52,7 +52,8 @@ class Link:
 
     def __init__(self, ports):
         self.ports, self.is_cut, self.open = ports, False, set()
-        self.denied = None  # A request with these bytes gets 403.
+        self.denied = None  # A request with these bytes gets the status `denial`.
+        self.denial = b"403 Forbidden"
         self.dropped = None  # A request with these bytes ends its connection.
         self.delayed = None  # The next request that begins with these bytes ends its connection, and is kept in `late`.
         self.late = None
@@ -87,7 +88,7 @@ class Link:
                     self.delayed, self.late = None, request_rest(source, data)
                     break
                 if self.denied and self.denied in data:
-                    source.sendall(b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+                    source.sendall(b"HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % self.denial)
                     break
                 sink.sendall(data)
         for end in (source, sink):

@@ -111,13 +111,17 @@ def test_too_many_revocations(d):
     key = hashlib.pbkdf2_hmac("sha256", d.key_file.read_bytes(), salt, 200_000)
     key = hmac.digest(key, salt + struct.pack(">III", 0, 1, 0), "sha256")
     d.far.make_bucket("made")
-    for count in 19_999, 20_000:
+    apply(new, {"keys": {"unlisted": {"user": "root", "secret_key": "from-the-file"}}})
+    for count, ends in (19_999, 0), (20_000, 2):
         text = json.dumps({"x-kofn-revoked-keys": {f"KEY/{i:06x}": "secret" for i in range(count)}}, indent=1).encode()
         sealed = madmin.aead(None, key, bytes(12), struct.pack(">Q", len(text)), text)
         name = "test/2026-03-01T13-30-00.012Z.catalog"
         expect(d.far.put("made", name, b"kofn catalog, encrypted, format 1\n" + salt + sealed), 200)
-        said = d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}")
+        said = d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}", ends=ends)
+        assert ("`kofn key rm unlisted`" in said) == bool(ends)
         assert ("only 20000 of the revocations" in said) == (count == 20_000)
+    kofn(new, "key", "rm", "unlisted")
+    d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}")
 
 
 @pytest.mark.parametrize("has_rule", [False, True])
@@ -166,6 +170,6 @@ def test_one_bucket_reports_restricted_and_unchecked_keys(d):
     restore(*config, "--force", ends=0)
     for request in b"GET /catalogs", b"HEAD /catalogs":
         d.link.denied = request
-        said = restore(*config, ends=0)
+        for d.link.denial, ends in (b"400 Bad Request", 1), (b"403 Forbidden", 0):
+            assert "cannot check" in restore(*config, ends=ends)
         d.link.denied = None
-        assert "cannot check" in said
