@@ -59,7 +59,8 @@ bool catalog_name_is_configured(const struct config *config, const char *name) {
 
 int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text) {
   char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
-  if (!user_name_valid(name) && !access_key_valid(slice_str(name))) return 0;
+  const bool any = s->for_backup && strcmp(name, RETIRED_ANY_NAME) == 0;
+  if (!any && !user_name_valid(name) && !access_key_valid(slice_str(name))) return 0;
   if (!s->for_backup && catalog_name_is_configured(s->config, name)) return 0;
   if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
   json_t *holder = json_string(!text.len || canonical_id_valid(id) ? id : UNKNOWN_ID);

@@ -27,7 +27,7 @@ struct cmd_args {
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;
   const char *dir, *display_name, *drive, *email, *format, *host, *key_file, *level, *objects;
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;
-  const char *dry_run, *lock, *versioning; /* flags */
+  const char *adopt_files, *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
   const char *context, *dialect, *expires, *group, *key_name, *leading_slashes;

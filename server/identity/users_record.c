@@ -118,6 +118,7 @@ int user_record_parse(struct slice text, struct user_record *ret) {
             take_common(doc, &r.enabled, &r.created_ms) && take_dialect(doc, &r.dialect);
   if (ok && json_object_get(doc, "email")) ok = take_text(doc, "email", r.email, sizeof r.email);
   const json_t *creates = json_object_get(doc, "create_buckets");
+  r.old_files_ms = (uint64_t)json_integer_value(json_object_get(doc, "old_files"));
   r.needs_policy = creates && !json_is_true(creates);
   ok = ok && take_links(doc, "policies", &r.policies) && take_links(doc, "groups", &r.groups);
   r.times_disabled = take_times_disabled(doc);
@@ -211,6 +212,7 @@ void user_record_write(const struct user_record *r, struct byte_writer *w) {
                           r->canonical_id, "display_name", r->display_name, "enabled",
                           (int)r->enabled, "created", (json_int_t)r->created_ms);
   if (r->email[0]) add(doc, "email", json_string(r->email), w);
+  if (r->old_files_ms) add(doc, "old_files", json_integer((json_int_t)r->old_files_ms), w);
   if (r->needs_policy) add(doc, "create_buckets", json_false(), w);
   add_links(doc, "policies", &r->policies, w);
   add_links(doc, "groups", &r->groups, w);

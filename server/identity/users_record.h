@@ -9,7 +9,8 @@
  * Older hosts ignore a user's and a key's "times_disabled" and a key's "name". They would also
  * ignore a user's "policies", "groups" and "create_buckets" and a key's "expires", so these are
  * written only from LEVEL_HOLDERS on. From LEVEL_DIALECTS on, a user, key or policy may have
- * "dialect": "minio". From LEVEL_SECRETS on, "sealed_secret" (secret.h) may replace "secret_key".
+ * "dialect": "minio". From LEVEL_SECRETS on, "sealed_secret" (secret.h) may replace "secret_key",
+ * and a user may have "old_files".
  *
  * "policies" and "groups" map names to ids. A group or policy gets a random id when it is made, so
  * one that is made anew does not get the members of a deleted one.
@@ -57,6 +58,7 @@ struct user_record {
   bool enabled;
   uint64_t created_ms;
   uint32_t times_disabled;
+  uint64_t old_files_ms; /* Older files may be a removed user's (directory/old_files.h); or 0. */
   bool needs_policy; /* "create_buckets" is false: it makes buckets only where a policy allows */
   struct users_links policies, groups;
   enum dialect dialect;

@@ -18,6 +18,7 @@
 #include "storage/object/object.h"
 
 #define RETIRED_PREFIX "retired/"
+#define RETIRED_ANY_NAME "*"            /* see directory/old_files.h */
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 #define REVOKED_PREFIX "revoked/"
 #define TERM_PREFIX "term/"

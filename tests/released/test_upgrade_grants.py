@@ -1,8 +1,9 @@
 """test_upgrade_grants.py: a new user does not inherit the grants of one that a release removed without a tombstone."""
 import json
+import re
 
 import release
-from directory import admin, new_key
+from directory import Key, admin, new_key
 from policies import allow, policy
 from program import kofn
 from upgrading import install, start, wait_for_todays_level
@@ -13,26 +14,93 @@ def is_upgraded(state):
     return state["level"] >= 5 and "upgrade_pending" not in state
 
 
+OWN = "${aws:username}"
+WRITER_OWNS = b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>"
+
+
+def share(c, bucket, keys, **more):
+    c.make_bucket(bucket)
+    own = allow("s3:*", Principal="*", Resource=f"arn:aws:s3:::{bucket}/{keys}", **more)
+    expect(c.request("PUT", f"/{bucket}?policy", policy(own).encode()), 204)
+
+
 def leave_folders(c):
-    """Only a folder tells of Eva and Eva0, and only an access key of Max."""
-    for bucket, folder in ("home", "u"), ("wild", "*"):
-        c.make_bucket(bucket)
-        own = allow(Principal="*", Resource=f"arn:aws:s3:::{bucket}/{folder}/${{aws:username}}/*")
-        expect(c.request("PUT", f"/{bucket}?policy", policy(own).encode()), 204)
-    for path in "home/u/ann/k", "home/u/doc", "home/u/eva/a", "home/u/eva/b", "home/u/eva0/k", "wild/x/max/k":
-        expect(c.request("PUT", f"/{path}", b"x"), 200)
-    admin(c, "POST", "users", {"name": "max"})
+    """An access key tells of Max. Only the bucket `acl` stores its writers, and not yet for the first file."""
+    for bucket, keys in ("home", f"u/{OWN}/*"), ("wild", f"*/{OWN}-*"), ("acl", f"{OWN}/*"):
+        share(c, bucket, keys)
+    share(c, "tags", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/owner": OWN}})
+    expect(c.request("PUT", "/tags/k", b"x", {"x-amz-tagging": "owner=tom"}), 200)
+    expect(c.put("acl", "early/k", b"x"), 200)
+    for name in "max", "gone", "boss":
+        admin(c, "POST", "users", {"name": name, "policies": ["readwrite"]})
+    expect(c.request("PUT", "/acl?ownershipControls", WRITER_OWNS), 200)
     new_key(c, "max")
     admin(c, "DELETE", "users?name=max")
+    for writer, folder in ("gone", "gone"), ("boss", "gone/a"), ("boss", "ready"), ("boss", "max"):
+        expect(Key(c, writer).ask("PUT", f"/acl/{folder}/z", b"x"), 200)
+    kofn(c.hosts[0], "user", "rm", "gone")
+    for folder in "home/u/ann", "home/u/eva", "home/u/eva0", "home/u/con", "wild/x/y/wim-1":
+        expect(c.request("PUT", f"/{folder}/k", b"x"), 200)
+    for key in "u/bare/", "u/bare/.keep":
+        expect(c.put("home", key, b""), 200)
+    expect(c.request("POST", "/home/u/ulf/k?uploads"), 200)
 
 
 def check_folders(c):
-    for name in "eva", "eva0", "max":
-        assert "may open the files" in kofn(c.hosts[0], "user", "add", name, ends=1)
+    for name in "eva", "eva0", "max", "wim", "tom", "early", "gone", "ulf":
+        assert f"`kofn user add {name} --adopt-files`" in kofn(c.hosts[0], "user", "add", name, ends=1)
 
 
-def main():
-    release.build()
+def follow_advice(c, *refused):
+    advice = re.findall("`kofn (user .*?)`", kofn(c.hosts[0], *refused, ends=1))
+    kofn(c.hosts[0], *advice[0].split())
+
+
+def check_prepared_folders(c):
+    declared = {"users": {"wim": {}}, "buckets": {"wild": {"policy": c.request("GET", "/wild?policy").body.decode()}}}
+    assert "wim gets wild/*/wim-*" in kofn(c.hosts[0], "catalog", "apply", "-", text=json.dumps(declared))
+    assert "warning" not in kofn(c.hosts[0], "user", "add", "bare")
+    assert "existing users have filled" in kofn(c.hosts[0], "user", "add", "ready")
+    for name, path in ("eva", "/home/u/eva/k"), ("max", "/acl/max/z"):
+        follow_advice(c, "user", "add", name)
+        expect(Key(c, name).ask("GET", path), 200)
+
+
+def wait_for_survey(c):
+    state = c.hosts[0].dir / "state" / "state.json"
+    eventually("the policies are read", lambda: is_upgraded(json.loads(state.read_text())))
+
+
+def named_policies():
+    """No bucket has a policy. Only the user `old` lives through the upgrade."""
+    with running("1 host", binary=release.BINARY) as c:
+        host = c.hosts[0]
+        c.make_bucket("home")
+        admin(c, "PUT", "policies?name=home", json.loads(policy(allow(Resource=f"arn:aws:s3:::home/{OWN}/*"))))
+        admin(c, "PUT", "groups?name=staff", {"policies": ["home"]})
+        for name in "old", "eva":
+            admin(c, "POST", "users", {"name": name})
+            expect(c.put("home", f"{name}/k", b"x"), 200)
+        kofn(host, "user", "rm", "eva")
+        install(c, host, release.TODAY)
+        start(c, host)
+        wait_for_survey(c)
+        expect(c.put("home", "later/k", b"x"), 200)
+        kofn(host, "catalog", "apply", "-", text=json.dumps({"users": {"eva": {"policies": ["home"]}}}), ends=1)
+        for name in "eva", "later":
+            kofn(host, "user", "add", name)
+        assert "warning" not in kofn(host, "group", "add", "staff", "old", "later")
+        kofn(host, "group", "add", "team", "eva")
+        for holder in ("--user", "eva"), ("--group", "team"):
+            assert "home/eva/* may hold files" in kofn(host, "policy", "attach", "home", *holder, ends=1)
+        expect(Key(c, "eva").ask("GET", "/home/eva/k"), 403)
+        follow_advice(c, "group", "add", "staff", "eva")
+        kofn(host, "group", "add", "staff", "eva")
+        key = Key(c, "eva")
+        eventually("eva reads", lambda: key.ask("GET", "/home/eva/k").status == 200)
+
+
+def bucket_policies():
     with running("1 host", binary=release.BINARY, users=["ann"]) as c:
         c.make_bucket("box")
         admin(c, "POST", "users", {"name": "app"})
@@ -49,21 +117,28 @@ def main():
         wait_for_todays_level(c)
         assert "the bucket box grants access" in kofn(c.hosts[0], "user", "add", "app", ends=1)
         check_folders(c)
-        state = c.hosts[0].dir / "state" / "state.json"
-        eventually("the policies are read", lambda: is_upgraded(json.loads(state.read_text())))
+        wait_for_survey(c)
         kofn(c.hosts[0], "user", "add", "app", ends=1)
         check_folders(c)
-        log = c.hosts[0].log_text()
-        assert "folders of the bucket wild" in log and "folders of the bucket home" not in log
+        check_prepared_folders(c)
         expect(c.put("home", "u/later/k", b"x"), 200)
         expect(c.request("DELETE", "/home/u/eva0/k"), 204)
         kofn(c.hosts[0], "user", "add", "eva0")
         expect(c.request("PUT", "/box?policy", grant.replace("/app", "/later").encode()), 204)
+        c.users = ["ann", "con"]
         install(c, c.hosts[0], release.TODAY)
         start(c, c.hosts[0])
         expect(c.request("GET", "/kept/k", None, c.auth("ann"), auth=False), 200)
+        expect(c.request("GET", "/home/u/con/k", user="con"), 403)
+        assert "because home/u/con/* may hold files" in c.hosts[0].log_text()
         kofn(c.hosts[0], "user", "add", "later")
         kofn(c.hosts[0], "user", "add", "app")
+
+
+def main():
+    release.build()
+    bucket_policies()
+    named_policies()
 
 
 if __name__ == "__main__":

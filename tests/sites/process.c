@@ -13,6 +13,7 @@
 #include "server/cmd/line/table.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
+#include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/minio/minio.h"
 #include "storage/cluster/report.h"
@@ -245,6 +246,11 @@ REPLACE(void, worker_follow, struct worker *w) {}
 
 /* No story has a bucket policy for it to find, and its reads would shift the recorded seeds. */
 REPLACE(void, tombstones_survey_root, void *users) {}
+
+/* Likewise, no story has an upgrade. */
+REPLACE(int, old_files_time_read, struct object_layer *o, uint64_t *ret_ms) {
+  return 0;
+}
 
 static _waits_ void thread_run(void *arg) {
   struct process *p = arg;

@@ -133,7 +133,8 @@ static void warnings_pass_on(const struct catalog_apply *a, const json_t *change
   size_t i;
   json_array_foreach(json_object_get(answer, "warnings"), i, warning) {
     const char *text = json_string_value(warning);
-    if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)))
+    if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)) ||
+        slice_starts_with(slice_str(text), SLICE_LIT(OLD_FILES_WARNING)))
       json_array_append_new(a->warnings, json_string(text));
     if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)) ||
         slice_starts_with(slice_str(text), SLICE_LIT(NO_OVERRIDE_WARNING)))

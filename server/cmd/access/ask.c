@@ -38,7 +38,10 @@ static const char *next_step(const struct cmd_args *a, int status, const char *c
        "see `kofn help policy`"},
       {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", NULL}};
   if (status >= 500 || strcmp(code, "NeedsUpgrade") == 0) return ADVICE_STATUS;
-  if (strcmp(code, "NameStillGranted") == 0) return "`kofn bucket info` shows the policy";
+  if (strcmp(code, "NameStillGranted") == 0)
+    return strcmp(a->command, "user") == 0 || strcmp(a->command, "key") == 0
+               ? "`kofn bucket info` shows the policy"
+               : "then repeat this command";
   if (strcmp(code, "PolicyAttached") == 0)
     return "`kofn policy detach` removes it from a user or group";
   if (strcmp(code, "NoOverride") == 0 && strcmp(a->verb, "set") == 0)

@@ -83,6 +83,7 @@ int cmd_user_add(const struct cmd_args *a) {
   if (a->display_name) json_object_set_new(body, "display_name", json_string(a->display_name));
   if (a->email) json_object_set_new(body, "email", json_string(a->email));
   if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
+  if (a->adopt_files) json_object_set_new(body, "adopt_files", json_true());
   json_auto_t *doc = access_ask(a, "POST", "users", NULL, body);
   if (!doc) return CMD_FAILED;
   if (a->json)
@@ -94,7 +95,10 @@ int cmd_user_add(const struct cmd_args *a) {
 }
 
 int cmd_user_set(const struct cmd_args *a) {
-  return access_change_dialect(a, "users?name=");
+  if (!a->adopt_files) return access_change_dialect(a, "users?name=");
+  json_t *body = json_pack("{s:b}", "adopt_files", 1);
+  return access_finish(a, access_ask(a, "PUT", "users?name=", a->words[0], body), a->command,
+                       a->words[0]);
 }
 
 int cmd_user_list(const struct cmd_args *a) {

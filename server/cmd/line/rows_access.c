@@ -5,6 +5,8 @@ static const struct cmd_option account_options[] = {
     {AT(display_name), "--display-name", "TEXT", .repeats = true},
     {AT(email), "--email", "TEXT", .repeats = true},
     {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
+    {AT(adopt_files), "--adopt-files", NULL,
+     "gives the user the files that are already in its ${aws:username} folders"},
     {AT(policy), "--policy", "POLICY",
      "the key's inline policy: readwrite (all of the user's rights; the default), readonly, or a "
      "list of buckets. photos=readwrite,logs=readonly gives access to only these buckets, of any "
@@ -32,11 +34,11 @@ static const struct cmd_option account_options[] = {
 const struct cmd cmd_rows_access[] = {
   {"user", "add, list, disable, enable and remove users",
    FORMS({"add", cmd_user_add, {{"NAME"}},
-          {AT(display_name), AT(email), AT(canonical_id), AT(dialect), AT(json)}},
+          {AT(display_name), AT(email), AT(canonical_id), AT(adopt_files), AT(dialect), AT(json)}},
          {"list", cmd_user_list, .options = {AT(json)}},
          {"info", cmd_user_info, {{"NAME"}}, {AT(json)},
           "shows the user's policies, groups, access keys and buckets."},
-         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
+         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect), AT(adopt_files))},
          {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
           "blocks the user's access keys on every host within about a second."},
          {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},

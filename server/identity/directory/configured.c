@@ -17,6 +17,7 @@
 #include "config/cluster_map.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
+#include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
 #include "storage/await/iter.h"
 
@@ -141,6 +142,23 @@ static _waits_ int grants_check(struct candidate *c, const char *name, bool of_k
   return it.err;
 }
 
+static _waits_ int files_check(struct candidate *c) {
+  unsigned steps = 0;
+  struct old_files s = {c->users, c->user->name, .steps = &steps};
+  if (c->user->canonical_id || users_admission(c->users)->upgrading) return 0;
+  int found = old_files_time_read(users_layer(c->users), &s.before_ms);
+  if (found == 0) found = old_files_search(&s, NULL);
+  if (found == OLD_FILES_PREPARED || found == OLD_FILES_UNSEARCHED)
+    log_warn("server", OLD_FILES_WARNING "%s gets any in %s", s.name, s.folder);
+  if (found != OLD_FILES_FOUND) return MIN(found, 0);
+  snprintf(c->refusal, sizeof c->refusal,
+           "the configured user %s cannot sign in, because %s may hold files of a user that was "
+           "removed before the upgrade. Move them away, or if they are meant for this user, set "
+           "its canonical_id to %.*s",
+           s.name, s.folder, (int)c->id.len, (const char *)c->id.data);
+  return ERR_REFUSED;
+}
+
 static _waits_ int name_check(struct candidate *c) {
   _cleanup_(doc_copy_free) struct doc_copy retired = {0};
   const bool same_id = record_says(&c->record, "id", c->id);
@@ -150,7 +168,8 @@ static _waits_ int name_check(struct candidate *c) {
     return grants_check(c, c->user->name, false, c->removed.text);
   if (same_id) return 0;
   const int err = document_read(c->users, RETIRED_PREFIX, c->user->name, &retired);
-  return err < 0 ? err : grants_check(c, c->user->name, false, retired.text);
+  if (err < 0) return err;
+  return retired.text.len ? grants_check(c, c->user->name, false, retired.text) : files_check(c);
 }
 
 static _waits_ int key_check(struct candidate *c, const char *access_key) {

@@ -3,7 +3,8 @@
  * has the same rules.
  *
  * USERS     CREATE takes name and canonical_id. CREATE and CHANGE take display_name, email,
- *           enabled, create_buckets, policies and groups. An entry adds created and source.
+ *           enabled, create_buckets, policies, groups and adopt_files (old_files.h). An entry
+ *           adds created and source.
  * KEYS      CREATE takes user and access_key. CREATE and CHANGE take secret_key, policy, name,
  *           description, expires and enabled. An entry adds created, source and expired.
  * GROUPS    CHANGE takes enabled and policies, and makes the group if there is none. An entry adds
@@ -80,6 +81,7 @@ const char *directory_error_code(enum directory_error error);
 #define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
 #define REUSED_NAME_WARNING "an earlier user had the name " /* begins a warning */
 #define NO_OVERRIDE_WARNING "with the dialect aws, "        /* likewise */
+#define OLD_FILES_WARNING "files from before the upgrade: " /* likewise */
 
 struct directory_result {
   enum directory_error error;

@@ -1,17 +1,16 @@
 /* folders.c: see folders.h. */
 #include "server/identity/directory/folders.h"
 
-#include "config/base/log.h"
+#include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "storage/await/iter.h"
 
 #define FOLDER_ITEMS_MAX 10000 /* A longer search ends, and the folder counts as not empty. */
-#define ANY_NAME "\x01"        /* marks the place of the name in a folder's pattern */
 
 /* ---- a bucket's policy ---- */
 
-static bool key_matches(const char *folder, const struct bucket_info *b, struct slice key) {
+bool folder_has_key(const char *folder, const struct bucket_info *b, struct slice key) {
   const size_t skip = strlen(b->name) + 1;
   _cleanup_free_ char *path = xcalloc(1, skip + key.len + 1);
   snprintf(path, skip + 1, "%s/", b->name);
@@ -19,18 +18,27 @@ static bool key_matches(const char *folder, const struct bucket_info *b, struct 
   return policy_like(slice_str(folder), slice_of(path, skip + key.len));
 }
 
+bool folder_has_file(const char *folder, const struct bucket_info *b,
+                     const struct object_version_item *v) {
+  return !v->marker && v->size > 0 && folder_has_key(folder, b, v->key);
+}
+
+struct slice folder_prefix(const char *folder) {
+  const size_t plain = strcspn(folder, "*?"), skip = MIN(plain, strcspn(folder, "/") + 1);
+  return slice_of(folder + skip, plain - skip);
+}
+
 static _waits_ int folder_has_data(struct object_layer *o, const struct bucket_info *b,
                                    const char *folder) {
-  const size_t plain = strcspn(folder, "*?"), skip = MIN(plain, strcspn(folder, "/") + 1);
-  const struct slice prefix = slice_of(folder + skip, plain - skip);
+  const struct slice prefix = folder_prefix(folder);
   _cleanup_(iter_free) struct iter versions = {o, b, .prefix = prefix};
   _cleanup_(iter_free) struct iter uploads = {o, b, .prefix = prefix};
   unsigned seen = 0;
   for (const struct object_version_item *v; (v = iter_next_version(&versions));)
-    if (++seen > FOLDER_ITEMS_MAX || (!v->marker && key_matches(folder, b, v->key))) return 1;
+    if (++seen > FOLDER_ITEMS_MAX || folder_has_file(folder, b, v)) return 1;
   if (versions.err < 0) return versions.err;
   for (const struct upload_item *u; (u = iter_next_upload(&uploads));)
-    if (++seen > FOLDER_ITEMS_MAX || key_matches(folder, b, u->key)) return 1;
+    if (++seen > FOLDER_ITEMS_MAX || folder_has_key(folder, b, u->key)) return 1;
   return uploads.err;
 }
 
@@ -43,49 +51,6 @@ _waits_ int folders_have_data(struct object_layer *o, const struct bucket_info *
     if (found == 0) found = folder_has_data(o, b, folder);
   }
   return found;
-}
-
-/* Appends each NAME of the keys PREFIX NAME/..., and returns 1 if there are too many to list. */
-static _waits_ int subfolders_list(struct object_layer *o, const struct bucket_info *b,
-                                   struct slice prefix, json_t *names) {
-  _cleanup_free_ char *after = NULL;
-  _cleanup_(iter_free) struct iter it = {o, b, .prefix = prefix};
-  unsigned steps = 0;
-  for (const struct object_version_item *v; (v = iter_next_version(&it));) {
-    const char *key = (const char *)v->key.data, *name = key + prefix.len;
-    const char *slash = memchr(name, '/', v->key.len - prefix.len);
-    if (++steps > FOLDER_ITEMS_MAX) return 1;
-    if (!slash) continue;
-    json_array_append_new(names, json_stringn(name, (size_t)(slash - name)));
-    const size_t len = (size_t)(slash + 1 - key);
-    free(after);
-    after = xmemdup(key, len);
-    after[len - 1] = '/' + 1; /* The list continues behind this folder. */
-    iter_free(&it);
-    it = (struct iter){o, b, .prefix = prefix, .after = slice_of(after, len)};
-  }
-  return it.err;
-}
-
-_waits_ int folders_find_names(struct object_layer *o, const struct bucket_info *b,
-                               const struct policy *policy, json_t *names) {
-  json_auto_t *folders = alloc_checked(policy_folders(policy, ANY_NAME));
-  const char *folder;
-  bool incomplete = false;
-  NAMES_FOREACH(folder, folders) {
-    const char *slash = strchr(folder, '/'), *key = slash ? slash + 1 : "";
-    const struct slice prefix = slice_of(key, strcspn(key, "*?" ANY_NAME));
-    const bool is_plain = slice_starts_with(slice_str(key + prefix.len), SLICE_LIT(ANY_NAME "/"));
-    const int more = is_plain ? subfolders_list(o, b, prefix, names) : 1;
-    if (more < 0) return more;
-    incomplete |= more > 0;
-  }
-  if (incomplete)
-    log_warn("server",
-             "cannot find all ${aws:username} folders of the bucket %s; empty those of users that "
-             "were removed before the upgrade",
-             b->name);
-  return 0;
 }
 
 /* ---- named policies ---- */
@@ -127,22 +92,46 @@ static _waits_ void policies_warn(struct txn *t, const struct users_links *polic
   }
 }
 
-_waits_ void folders_warn_of_user(struct txn *t, const struct user_record *u, json_t *answer) {
+static bool links_have(const struct users_links *links, const struct users_link *link) {
+  for (unsigned i = 0; links && i < links->count; i++)
+    if (links->items[i].id == link->id && strcmp(links->items[i].name, link->name) == 0)
+      return true;
+  return false;
+}
+
+/* `had` is the policies before the request, or NULL. Only an added one can refuse it. */
+static _waits_ void policies_check(struct txn *t, const struct users_links *policies,
+                                   const struct users_links *had, const struct user_record *u,
+                                   json_t *answer) {
+  if (has_predecessor(t, u)) policies_warn(t, policies, u->name, answer);
+  for (unsigned i = 0; u->old_files_ms && i < policies->count; i++) {
+    if (links_have(had, &policies->items[i])) continue;
+    struct policy *policy = link_policy(t, &policies->items[i]);
+    if (policy) old_files_check(t, u, policy, answer);
+    policy_free(policy);
+  }
+}
+
+_waits_ void folders_check_user(struct txn *t, const struct user_record *u, json_t *answer) {
   const bool policies = txn_has(t, "policies") || txn_has(t, "add_policies");
   const bool groups = txn_has(t, "groups") || txn_has(t, "add_groups");
-  if (!(policies || groups) || !has_predecessor(t, u)) return;
-  if (policies) policies_warn(t, &u->policies, u->name, answer);
+  if (!(policies || groups) || !(u->old_files_ms || has_predecessor(t, u))) return;
+  _cleanup_free_ struct user_record *old = xcalloc(1, sizeof *old);
+  if (t->r.verb == DIRECTORY_CHANGE)
+    (void)!user_record_parse(txn_doc(t, USER_KEY_PREFIX, t->r.name), old);
+  if (policies) policies_check(t, &u->policies, &old->policies, u, answer);
   for (unsigned i = 0; groups && i < u->groups.count; i++) {
+    const bool was_member = links_have(&old->groups, &u->groups.items[i]);
     struct group_record g;
     struct slice text = {0};
     if (txn_read(t, GROUP_KEY_PREFIX, u->groups.items[i].name, &text) && text.data &&
         group_record_parse(text, &g) == 0)
-      policies_warn(t, &g.policies, u->name, answer);
+      policies_check(t, &g.policies, was_member ? &g.policies : NULL, u, answer);
   }
 }
 
 /* All users are read to find the members, so that is done only if a policy has folders. */
-_waits_ void folders_warn_of_group(struct txn *t, const struct group_record *g, json_t *answer) {
+_waits_ void folders_check_group(struct txn *t, const struct group_record *g, json_t *answer) {
   json_auto_t *probe = alloc_checked(json_object());
   policies_warn(t, &g->policies, "", probe);
   json_auto_t *names = json_object_size(probe) ? txn_scan(t, USER_KEY_PREFIX, NULL) : NULL;
@@ -151,12 +140,13 @@ _waits_ void folders_warn_of_group(struct txn *t, const struct group_record *g, 
     txn_want(t, REMOVED_PREFIX, name);
     txn_want(t, RETIRED_PREFIX, name);
   }
-  if (!txn_fetch(t)) return;
+  struct group_record old;
+  if (!txn_fetch(t) || group_record_parse(txn_doc(t, GROUP_KEY_PREFIX, t->r.name), &old) < 0)
+    return;
   NAMES_FOREACH(name, names) {
     struct user_record u;
     if (user_record_parse(txn_doc(t, USER_KEY_PREFIX, name), &u) < 0) continue;
     for (unsigned i = 0; i < u.groups.count; i++)
-      if (u.groups.items[i].id == g->id && has_predecessor(t, &u))
-        policies_warn(t, &g->policies, name, answer);
+      if (u.groups.items[i].id == g->id) policies_check(t, &g->policies, &old.policies, &u, answer);
   }
 }

@@ -89,7 +89,7 @@ _waits_ bool groups_change(struct txn *t) {
   txn_audit_fields(t, text.data ? operation : "CreateGroup", t->r.name);
   json_t *answer = json_pack("{s:s}", "status", status);
   if (policies.adds) txn_warn_of_overrides(t, &g.policies, "a member", answer);
-  if (policies.adds && text.data) folders_warn_of_group(t, &g, answer);
+  if (policies.adds && text.data) folders_check_group(t, &g, answer);
   return txn_write(t, GROUP_KEY_PREFIX, t->r.name, done, answer);
 }
 

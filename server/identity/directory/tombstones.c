@@ -14,6 +14,7 @@
 #include "config/util/backoff.h"
 #include "config/util/format.h"
 #include "server/identity/directory/folders.h"
+#include "server/identity/directory/old_files.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "server/xml/read.h"
 #include "storage/await/iter.h"
@@ -97,6 +98,11 @@ _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
 /* The survey has yet to visit the buckets that were created before this time. 0 means none. */
 static _Atomic uint64_t unsurveyed_before_ms;
 
+_waits_ int tombstone_may_have_name(struct users *users, const char *name) {
+  const int exists = unsurveyed_before_ms ? 1 : tombstone_has_user(users, name);
+  return exists ? exists : tombstone_exists(users, RETIRED_PREFIX, name);
+}
+
 /* Gives a JSON string, or nothing if the bucket lacks that section. */
 static _waits_ int section_read(struct object_layer *o, const struct bucket_info *b,
                                 const char *section, json_t **ret_text) {
@@ -110,9 +116,8 @@ static _waits_ int section_read(struct object_layer *o, const struct bucket_info
   return settings ? 0 : ERR_CORRUPT;
 }
 
-/* Returns no policy in the dialect minio, where it gives users nothing. */
-static _waits_ int policy_read(struct object_layer *o, const struct bucket_info *b,
-                               struct policy **ret_policy) {
+_waits_ int tombstone_policy_read(struct object_layer *o, const struct bucket_info *b,
+                                  struct policy **ret_policy) {
   json_auto_t *text = NULL;
   const char *why;
   if (b->dialect == DIALECT_MINIO) return 0;
@@ -139,7 +144,7 @@ static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info 
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key) {
   struct policy *policy = NULL;
-  int grants = policy_read(o, b, &policy);
+  int grants = tombstone_policy_read(o, b, &policy);
   if (policy_grants_to_name(policy, slice_str(name), of_key)) grants = GRANT_BY_POLICY;
   if (!grants && !of_key) grants = rules_grant(o, b, name);
   if (!grants && !of_key) {
@@ -150,9 +155,18 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
   return grants;
 }
 
+static bool adopts_files(const struct txn *t) {
+  return json_is_true(json_object_get(t->r.in, "adopt_files"));
+}
+
+/* Root restores a user by stating its id. A catalog also sends ids that it has generated. */
+static bool states_id(const struct txn *t) {
+  return json_string_length(json_object_get(t->r.in, "canonical_id")) && !t->r.declared_buckets;
+}
+
 /* `holder` is the canonical id that had the name, or empty. */
 static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, const char *name,
-                                 struct slice holder) {
+                                 struct slice holder, bool with_folders) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
   const int grants = tombstone_bucket_grants(t->o, b, name, of_key);
   t->retryable = grants == ERR_NO_SUCH_KEY; /* The settings have just been replaced. */
@@ -160,14 +174,15 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
     return txn_refuse(t, DIRECTORY_UNAVAILABLE,
                       "cannot check the bucket %s for grants to this name: %s", b->name,
                       err_words(grants));
-  if (!grants) return true;
+  if (!grants || (grants == GRANT_BY_FOLDER && !with_folders)) return true;
   if (grants == GRANT_BY_FOLDER)
     return txn_refuse(
         t, DIRECTORY_NAME_GRANTED,
         "${aws:username} in the policy of the bucket %s may open the files of a removed "
-        "user of this name; move them away, with old versions and uploads%s%.*s",
-        b->name, holder.len ? ", or restore that user with the canonical id " : "", (int)holder.len,
-        holder.len ? (const char *)holder.data : "");
+        "user of this name; move them away, with old versions and uploads, or hand them over with "
+        "`kofn user add %s --adopt-files`%s%.*s",
+        b->name, name, holder.len ? ", or restore that user with the canonical id " : "",
+        (int)holder.len, holder.len ? (const char *)holder.data : "");
   if (grants == GRANT_BY_RULE)
     return txn_refuse(t, DIRECTORY_NAME_GRANTED,
                       "a removed user of this name wrote a replication rule of the bucket %s; "
@@ -198,16 +213,15 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
   const struct slice id = user.data && !(of_key && key.data) ? user : key;
   if (slice_eq(id, slice_str(canonical_id))) return true;
   const bool known = id.len == CONFIG_CANONICAL_ID_LEN;
-  /* Root restores a user by stating its id. A catalog also sends ids that it has generated. */
-  const char *stated = json_string_value(json_object_get(t->r.in, "canonical_id"));
-  if (!known && !of_key && stated && stated[0] && !t->r.declared_buckets) return true;
+  if (!known && !of_key && states_id(t)) return true;
   if (id.data) before_ms = UINT64_MAX;
   if (!before_ms) return true;
   _cleanup_(iter_free) struct iter it = {t->o};
   for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
     if (b->created_ms >= before_ms) continue;
     if (!json_object_get(t->r.declared_buckets, b->name)) {
-      if (!bucket_check(t, b, name, known ? user : (struct slice){0})) return false;
+      if (!bucket_check(t, b, name, known ? user : (struct slice){0}, id.data && !adopts_files(t)))
+        return false;
     } else if (answer && id.data && tombstone_bucket_grants(t->o, b, name, of_key) != 0) {
       txn_warn(
           t, answer,
@@ -216,6 +230,20 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
     }
   }
   return it.err == 0 || txn_fail(t, it.err);
+}
+
+_waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer) {
+  if (!tombstone_check_name(t, u->name, u->canonical_id, answer)) return false;
+  const struct slice id = slice_str(u->canonical_id);
+  if (!tombstones_are_kept(t) || adopts_files(t) || states_id(t) ||
+      strcmp(u->name, S3_ROOT_NAME) == 0 || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
+      slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id))
+    return true;
+  u->old_files_ms = unsurveyed_before_ms;
+  const int err = old_files_time_read(t->o, &u->old_files_ms);
+  if (err < 0) return txn_fail(t, err);
+  old_files_check(t, u, NULL, answer);
+  return !t->result->error;
 }
 
 /* ---- users that an earlier release has removed ---- */
@@ -234,12 +262,38 @@ static _waits_ int survey_name(struct users *users, const char *name) {
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
-static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b) {
+static _waits_ int survey_folders(struct users *users, const struct policy *policy,
+                                  uint64_t before_ms) {
+  json_auto_t *folders = alloc_checked(policy_folders(policy, "name"));
+  return json_array_size(folders) ? old_files_time_write(users_layer(users), before_ms) : 0;
+}
+
+static _waits_ int survey_policies(struct users *users, uint64_t before_ms) {
+  _cleanup_(iter_free) struct iter it = {users_layer(users), .set = &users_set,
+                                         .prefix = SLICE_LIT(POLICY_KEY_PREFIX)};
+  _cleanup_free_ struct policy_record *p = xcalloc(1, sizeof *p);
+  int failure = 0;
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+    struct policy *policy = NULL;
+    const char *why;
+    int err = await_doc_read(it.o, &users_set, item->key, &doc);
+    if (err == 0 && policy_record_parse(doc.text, p) == 0 &&
+        policy_parse_identity(slice_str(p->document), p->dialect, &policy, &why) == 0)
+      err = survey_folders(users, policy, before_ms);
+    policy_free(policy);
+    if (err < 0 && err != ERR_NO_SUCH_KEY) failure = err;
+  }
+  return it.err < 0 ? it.err : failure;
+}
+
+static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b,
+                                 uint64_t before_ms) {
   struct policy *policy = NULL;
   const char *name;
-  int err = policy_read(users_layer(users), b, &policy);
+  int err = tombstone_policy_read(users_layer(users), b, &policy);
   json_auto_t *names = policy_grantees(policy);
-  if (err == 0) err = folders_find_names(users_layer(users), b, policy, names);
+  if (err == 0) err = survey_folders(users, policy, before_ms);
   policy_free(policy);
   NAMES_FOREACH(name, names) {
     if (err == 0) err = survey_name(users, name);
@@ -277,13 +331,16 @@ _waits_ bool tombstones_survey(struct users *users) {
   for (unsigned passes = 0;;) {
     _cleanup_(iter_free) struct iter it = {o};
     json_auto_t *failed = alloc_checked(json_object());
-    bool keys_due = json_object_get(due, ACCESS_KEY_PREFIX);
+    bool accounts_due = json_object_get(due, ACCESS_KEY_PREFIX);
     for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
       if (b->created_ms >= before_ms || (due && !json_object_get(due, b->name))) continue;
-      keys_due |= !due;
-      if (survey_bucket(users, b) < 0) json_object_set(failed, b->name, json_true());
+      accounts_due |= !due;
+      if (survey_bucket(users, b, before_ms) < 0) json_object_set(failed, b->name, json_true());
     }
-    if (keys_due && survey_keys(users) < 0) json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
+    if (accounts_due && survey_keys(users) < 0)
+      json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
+    if (accounts_due && survey_policies(users, before_ms) < 0)
+      json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
     if (it.err == 0) {
       unsurveyed_before_ms = 0;
       if (json_object_size(failed) == 0) return true;

@@ -8,9 +8,15 @@
 struct bucket_info;
 
 _waits_ int tombstone_has_user(struct users *users, const char *name);
+/* Also counts a retired name, and every name until tombstones_survey has made its first pass. */
+_waits_ int tombstone_may_have_name(struct users *users, const char *name);
 _waits_ int tombstone_has_secret(struct users *users, const char *access_key, const char *secret);
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);
+
+/* Reads a bucket's policy. It gives none in the dialect minio, where users get nothing from it. */
+_waits_ int tombstone_policy_read(struct object_layer *o, const struct bucket_info *b,
+                                  struct policy **ret_policy);
 
 enum { GRANT_BY_POLICY = 1, GRANT_BY_RULE, GRANT_BY_FOLDER };
 /* Returns GRANT_BY_POLICY if the bucket's policy grants access to a user's name or an access key,
@@ -20,7 +26,7 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
                                     const char *name, bool of_key);
 
 /* Earlier releases left no tombstones. This waits for LEVEL_SECRETS, and writes one for each name
- * without a user that has an access key, or a grant or a folder from a bucket's policy. It is only
+ * without a user that has an access key, or a grant from a bucket's policy. Folders are left to old_files.h. It is only
  * for the upgrade, because grants may precede their user. Returns false if it is cancelled. */
 _waits_ bool tombstones_survey(struct users *users);
 /* A fiber of each start, which takes a struct users. A policy may have named an access key before

@@ -18,6 +18,7 @@ struct txn {
   struct directory_result *result;
   bool authorized;         /* The caller has passed a check of its rights in this attempt. */
   bool too_full;           /* A removal goes on without the document of txn_write_ahead. */
+  unsigned search_steps;   /* see old_files.h */
   struct byte_writer text; /* the record for txn_write; if it is empty, the document is removed */
 
   /* The rest is private to txn.c. */
@@ -96,6 +97,8 @@ _waits_ bool tombstone_write_user(struct txn *t, struct slice record);
  * If the request declares that policy, `answer` gets a warning instead, unless it is NULL. */
 _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id,
                                   json_t *answer);
+/* Does that for a new user, sets its old_files_ms, and searches the buckets for such files. */
+_waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer);
 
 /* ---- rules.c ---- */
 

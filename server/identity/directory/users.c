@@ -189,6 +189,14 @@ static bool take_dialect(struct txn *t, struct user_record *u) {
                     "create_buckets: a user of the dialect minio needs a policy for that");
 }
 
+static bool take_adoption(struct txn *t, struct user_record *u) {
+  bool adopts = false;
+  if (!txn_take_flag(t, "adopt_files", &adopts)) return false;
+  if (adopts) u->old_files_ms = 0;
+  return !adopts || txn_is_root(t) ||
+         txn_refuse(t, DIRECTORY_DENIED, "only root may let a user adopt files");
+}
+
 _waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *policies,
                                    const char *who, json_t *answer) {
   for (unsigned i = 0; i < policies->count; i++) {
@@ -224,15 +232,15 @@ _waits_ bool users_create(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights, idle;
   if (!user_new(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u))
+      !take_dialect(t, &u) || !take_adoption(t, &u))
     return false;
   INVARIANT(!is_root(u.name) || txn_is_root(t));
-  user_record_write(&u, &t->text);
   json_auto_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
                                   u.canonical_id, "display_name", u.display_name, "email", u.email,
                                   "dialect", dialect_name(u.dialect));
-  if (!tombstone_check_name(t, u.name, u.canonical_id, answer)) return false;
-  folders_warn_of_user(t, &u, answer);
+  if (!tombstone_check_user(t, &u, answer)) return false;
+  folders_check_user(t, &u, answer);
+  user_record_write(&u, &t->text);
   txn_audit_fields(t, "CreateUser", u.name);
   return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, TAKE(answer)));
 }
@@ -241,10 +249,10 @@ _waits_ bool users_change(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights = false, idle = false;
   if (!user_existing(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u))
+      !take_dialect(t, &u) || !take_adoption(t, &u))
     return false;
-  const bool more =
-      rights || txn_has(t, "dialect") || txn_has(t, "display_name") || txn_has(t, "email");
+  const bool more = rights || txn_has(t, "adopt_files") || txn_has(t, "dialect") ||
+                    txn_has(t, "display_name") || txn_has(t, "email");
   if (!more && !txn_has(t, "enabled"))
     return txn_refuse(
         t, DIRECTORY_INVALID,
@@ -255,7 +263,7 @@ _waits_ bool users_change(struct txn *t) {
   const char *done = more ? "changed" : u.enabled ? "enabled" : "disabled";
   json_t *answer = json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
                              txn_has(t, "dialect") ? dialect_name(u.dialect) : NULL);
-  if (!idle) folders_warn_of_user(t, &u, answer);
+  if (!idle) folders_check_user(t, &u, answer);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, done, warn_of_overrides(t, &u, answer));
 }
 

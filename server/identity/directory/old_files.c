@@ -1,0 +1,206 @@
+/* old_files.c: see old_files.h. */
+#include "server/identity/directory/old_files.h"
+
+#include <inttypes.h>
+
+#include "server/identity/directory/folders.h"
+#include "server/identity/directory/tombstones.h"
+#include "server/identity/policy/policy_grantee.h"
+#include "storage/await/iter.h"
+
+#define TIME_KEY SLICE_LIT(RETIRED_PREFIX RETIRED_ANY_NAME)
+#define REQUEST_STEPS_MAX 100000 /* A step is one listed version. */
+#define FOLDER_STEPS_MIN 1000    /* Each folder gets these, even beyond that limit. */
+#define HEAD_STEPS 100
+
+/* The search of one folder in one bucket. */
+struct scan {
+  struct old_files *s;
+  const struct bucket_info *b;
+  const char *folder;
+  bool by_tag; /* The pattern is the same for all names, and a condition selects the objects. */
+  unsigned steps;
+  json_t *living; /* the set of stored users' canonical ids, once it is needed */
+};
+
+/* ---- the time of the upgrade ---- */
+
+_waits_ int old_files_time_write(struct object_layer *o, uint64_t upgrade_ms) {
+  char text[24];
+  snprintf(text, sizeof text, "%" PRIu64, upgrade_ms);
+  const int err = await_doc_write(o, &users_set, TIME_KEY, slice_str(text), NULL);
+  return err == ERR_PRECONDITION ? 0 : err;
+}
+
+/* A site restore brings the document back without the time, after it has created the buckets. */
+_waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &users_set, TIME_KEY, &doc);
+  if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
+  json_auto_t *ms = json_loadb((const char *)doc.text.data, doc.text.len, JSON_DECODE_ANY, NULL);
+  *ret_ms = json_is_integer(ms) ? (uint64_t)json_integer_value(ms) : doc.written_ms + 1;
+  return 0;
+}
+
+/* ---- who wrote a file ---- */
+
+static _waits_ int living_read(struct scan *c) {
+  _cleanup_(iter_free) struct iter it = {users_layer(c->s->users), .set = &users_set,
+                                         .prefix = SLICE_LIT(USER_KEY_PREFIX)};
+  c->living = alloc_checked(json_object());
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+    struct user_record u;
+    const int err = await_doc_read(it.o, &users_set, item->key, &doc);
+    if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
+    if (err == 0 && user_record_parse(doc.text, &u) == 0)
+      json_object_set(c->living, u.canonical_id, json_true());
+  }
+  return it.err;
+}
+
+/* A version without an owner proves nothing. None is stored without ACLs, nor for root, the
+ * bucket's owner, or a user of the dialect minio. */
+static _waits_ int writer_judge(struct scan *c, const struct object_version_item *v,
+                                struct slice owner) {
+  if (!owner.len || v->foreign) return OLD_FILES_FOUND;
+  _cleanup_free_ char *id = xmemdup(owner.data, owner.len);
+  const struct principal *configured = users_configured(c->s->users, id);
+  if (configured) /* A new configured user has the id of any earlier one of its name. */
+    return strcmp(configured->name, c->s->name) == 0 ? OLD_FILES_FOUND : OLD_FILES_PREPARED;
+  const int err = c->living ? 0 : living_read(c);
+  return err < 0 ? err : json_object_get(c->living, id) ? OLD_FILES_PREPARED : OLD_FILES_FOUND;
+}
+
+/* ---- one folder ---- */
+
+static bool steps_take(struct scan *c, unsigned steps) {
+  c->steps += steps;
+  *c->s->steps += steps;
+  return c->steps <= FOLDER_STEPS_MIN || *c->s->steps <= REQUEST_STEPS_MAX;
+}
+
+static bool mentions(struct slice text, const char *name) {
+  return text.len && memmem(text.data, text.len, name, strlen(name));
+}
+
+static _waits_ int version_judge(struct scan *c, const struct object_version_item *v) {
+  _cleanup_(object_head_free) struct object_head head = {0};
+  if (v->mtime_ms >= c->s->before_ms || !folder_has_file(c->folder, c->b, v)) return OLD_FILES_NONE;
+  steps_take(c, HEAD_STEPS);
+  const struct object_version version = {!v->keep, v->op_id};
+  const int err = await_head(users_layer(c->s->users), c->b, v->key, &version, &head);
+  if (err < 0) return err;
+  /* policy_folders also gives "*" in the place of folders that exceed its limits. */
+  const bool by_key = !c->by_tag || (strcmp(c->folder, "*") == 0 && mentions(v->key, c->s->name));
+  if (!by_key && !mentions(row_attr_find(&head.row, ":tags"), c->s->name)) return OLD_FILES_NONE;
+  return writer_judge(c, v, row_attr_find(&head.row, ":owner"));
+}
+
+static _waits_ int folder_scan(struct scan *c) {
+  struct object_layer *o = users_layer(c->s->users);
+  const struct slice prefix = folder_prefix(c->folder);
+  _cleanup_(iter_free) struct iter versions = {o, c->b, .prefix = prefix, .page_items = 1000};
+  _cleanup_(iter_free) struct iter uploads = {o, c->b, .prefix = prefix};
+  int worst = OLD_FILES_NONE;
+  for (const struct object_version_item *v; (v = iter_next_version(&versions));) {
+    if (!steps_take(c, 1)) return worst ? OLD_FILES_FOUND : OLD_FILES_UNSEARCHED;
+    const int found = version_judge(c, v);
+    if (found < 0 || found == OLD_FILES_FOUND) return found;
+    worst = MAX(worst, found);
+  }
+  if (versions.err < 0) return versions.err;
+  for (const struct upload_item *u; !c->by_tag && (u = iter_next_upload(&uploads));) {
+    if (!steps_take(c, 1)) return worst ? OLD_FILES_FOUND : OLD_FILES_UNSEARCHED;
+    if (u->begun_ms < c->s->before_ms && folder_has_key(c->folder, c->b, u->key))
+      return OLD_FILES_FOUND;
+  }
+  return uploads.err < 0 ? uploads.err : worst;
+}
+
+/* ---- all folders ---- */
+
+/* A "*" in the pattern's bucket can reach into the key. */
+static bool folder_may_be_in(const char *folder, const struct bucket_info *b) {
+  const size_t len = strcspn(folder, "*/");
+  return policy_like(slice_of(folder, len + (folder[len] == '*')), slice_str(b->name));
+}
+
+static bool is_final(int result) {
+  return result < 0 || result == OLD_FILES_FOUND;
+}
+
+static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *b,
+                                 const struct policy *policy, int worst) {
+  json_auto_t *folders = alloc_checked(policy_folders(policy, s->name));
+  json_auto_t *of_another_name = alloc_checked(policy_folders(policy, "\x01"));
+  const char *folder, *other;
+  NAMES_FOREACH(folder, folders) {
+    if (is_final(worst) || !folder_may_be_in(folder, b)) continue;
+    struct scan c = {s, b, folder};
+    NAMES_FOREACH(other, of_another_name) c.by_tag |= strcmp(other, folder) == 0;
+    int found = folder_scan(&c);
+    if (found > 0 && json_object_get(s->declared, b->name)) found = OLD_FILES_DECLARED;
+    json_decref(c.living);
+    if (found >= 0 && found <= worst) continue;
+    worst = found;
+    snprintf(s->folder, sizeof s->folder, "%s",
+             strlen(folder) < sizeof s->folder ? folder : b->name);
+  }
+  return worst;
+}
+
+_waits_ int old_files_search(struct old_files *s, const struct policy *named) {
+  _cleanup_(iter_free) struct iter it = {users_layer(s->users)};
+  json_auto_t *folders = alloc_checked(policy_folders(named, s->name));
+  char default_id[CONFIG_CANONICAL_ID_LEN + 1];
+  int worst = OLD_FILES_NONE, had_user = 0;
+  if (!s->before_ms || (named && json_array_size(folders) == 0)) return worst;
+  s3_canonical_id_of(s->name, default_id);
+  for (const struct bucket_info *b; !is_final(worst) && (b = iter_next_bucket(&it));) {
+    struct policy *own = NULL;
+    if (b->created_ms >= s->before_ms) continue;
+    had_user |= strcmp(b->owner, default_id) == 0 || strcmp(b->owner, s->name) == 0;
+    const int err = named ? 0 : tombstone_policy_read(it.o, b, &own);
+    if (err == ERR_CORRUPT || err == ERR_INVALID) continue; /* A damaged policy grants nothing. */
+    if (err < 0) snprintf(s->folder, sizeof s->folder, "%s", b->name);
+    worst = err < 0 ? err : bucket_search(s, b, named ? named : own, worst);
+    policy_free(own);
+  }
+  if (it.err < 0) return it.err;
+  if (worst <= OLD_FILES_DECLARED || is_final(worst)) return worst;
+  if (!had_user) had_user = tombstone_may_have_name(s->users, s->name);
+  return had_user < 0 ? had_user : had_user ? OLD_FILES_FOUND : worst;
+}
+
+_waits_ void old_files_check(struct txn *t, const struct user_record *u, const struct policy *named,
+                             json_t *answer) {
+  struct old_files s = {t->users,
+                        u->name,
+                        u->old_files_ms,
+                        &t->search_steps,
+                        .declared = named ? NULL : t->r.declared_buckets,
+                        .folder = "the buckets"};
+  const char *verb = t->r.verb == DIRECTORY_CREATE ? "add" : "set";
+  const int found = t->result->error ? OLD_FILES_NONE : old_files_search(&s, named);
+  if (found < 0) {
+    t->retryable = found == ERR_NO_SUCH_KEY || found == ERR_NO_SUCH_VERSION; /* just replaced */
+    txn_refuse(t, DIRECTORY_UNAVAILABLE,
+               "cannot search %s for a removed user's files: %s; `kofn user %s %s --adopt-files` "
+               "skips the search",
+               s.folder, err_words(found), verb, u->name);
+  } else if (found == OLD_FILES_FOUND) {
+    txn_refuse(t, DIRECTORY_NAME_GRANTED,
+               "%s may hold files of a user %s that was removed before the upgrade; move them "
+               "away, with old versions and uploads, or if they are meant for the new user, run "
+               "`kofn user %s %s --adopt-files`",
+               s.folder, u->name, verb, u->name);
+  } else if (found) {
+    static const char *const reasons[] = {
+        [OLD_FILES_DECLARED] = "because the catalog declares that policy",
+        [OLD_FILES_PREPARED] = "which existing users have filled",
+        [OLD_FILES_UNSEARCHED] = "which is too large to search for a removed user's files"};
+    txn_warn(t, answer,
+             json_sprintf(OLD_FILES_WARNING "%s gets %s, %s", u->name, s.folder, reasons[found]));
+  }
+}
