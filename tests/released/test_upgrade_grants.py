@@ -3,10 +3,11 @@ import json
 import re
 
 import release
-from directory import Key, admin, new_key
+from directory import admin, new_key
 from policies import allow, policy
 from program import kofn
 from upgrading import install, start, wait_for_todays_level
+from user_keys import Key
 from wire import eventually, expect, running
 
 
@@ -15,7 +16,6 @@ def is_upgraded(state):
 
 
 OWN = "${aws:username}"
-WRITER_OWNS = b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>"
 
 
 def share(c, bucket, keys, **more):
@@ -25,21 +25,15 @@ def share(c, bucket, keys, **more):
 
 
 def leave_folders(c):
-    """An access key tells of Max. Only the bucket `acl` stores its writers, and not yet for the first file."""
-    for bucket, keys in ("home", f"u/{OWN}/*"), ("wild", f"*/{OWN}-*"), ("acl", f"{OWN}/*"):
+    """An access key tells of Max. Only files tell of the others."""
+    for bucket, keys in ("home", f"u/{OWN}/*"), ("wild", f"*/{OWN}-*"):
         share(c, bucket, keys)
     share(c, "tags", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/owner": OWN}})
     expect(c.request("PUT", "/tags/k", b"x", {"x-amz-tagging": "owner=tom"}), 200)
-    expect(c.put("acl", "early/k", b"x"), 200)
-    for name in "max", "gone", "boss":
-        admin(c, "POST", "users", {"name": name, "policies": ["readwrite"]})
-    expect(c.request("PUT", "/acl?ownershipControls", WRITER_OWNS), 200)
+    admin(c, "POST", "users", {"name": "max"})
     new_key(c, "max")
     admin(c, "DELETE", "users?name=max")
-    for writer, folder in ("gone", "gone"), ("boss", "gone/a"), ("boss", "ready"), ("boss", "max"):
-        expect(Key(c, writer).ask("PUT", f"/acl/{folder}/z", b"x"), 200)
-    kofn(c.hosts[0], "user", "rm", "gone")
-    for folder in "home/u/ann", "home/u/eva", "home/u/eva0", "home/u/con", "wild/x/y/wim-1":
+    for folder in "home/u/ann", "home/u/eva", "home/u/eva0", "home/u/con", "home/u/max", "wild/x/y/wim-1":
         expect(c.request("PUT", f"/{folder}/k", b"x"), 200)
     for key in "u/bare/", "u/bare/.keep":
         expect(c.put("home", key, b""), 200)
@@ -47,7 +41,7 @@ def leave_folders(c):
 
 
 def check_folders(c):
-    for name in "eva", "eva0", "max", "wim", "tom", "early", "gone", "ulf":
+    for name in "eva", "eva0", "max", "wim", "tom", "ulf":
         assert f"`kofn user add {name} --adopt-files`" in kofn(c.hosts[0], "user", "add", name, ends=1)
 
 
@@ -59,9 +53,9 @@ def follow_advice(c, *refused):
 def check_prepared_folders(c):
     declared = {"users": {"wim": {}}, "buckets": {"wild": {"policy": c.request("GET", "/wild?policy").body.decode()}}}
     assert "wim gets wild/*/wim-*" in kofn(c.hosts[0], "catalog", "apply", "-", text=json.dumps(declared))
-    assert "warning" not in kofn(c.hosts[0], "user", "add", "bare")
-    assert "existing users have filled" in kofn(c.hosts[0], "user", "add", "ready")
-    for name, path in ("eva", "/home/u/eva/k"), ("max", "/acl/max/z"):
+    for name in "bare", "to", "owner":
+        assert "warning" not in kofn(c.hosts[0], "user", "add", name)
+    for name, path in ("eva", "/home/u/eva/k"), ("max", "/home/u/max/k"):
         follow_advice(c, "user", "add", name)
         expect(Key(c, name).ask("GET", path), 200)
 
@@ -78,15 +72,17 @@ def named_policies():
         c.make_bucket("home")
         admin(c, "PUT", "policies?name=home", json.loads(policy(allow(Resource=f"arn:aws:s3:::home/{OWN}/*"))))
         admin(c, "PUT", "groups?name=staff", {"policies": ["home"]})
-        for name in "old", "eva":
+        for name in "old", "eva", "cat":
             admin(c, "POST", "users", {"name": name})
             expect(c.put("home", f"{name}/k", b"x"), 200)
         kofn(host, "user", "rm", "eva")
+        kofn(host, "user", "rm", "cat")
         install(c, host, release.TODAY)
         start(c, host)
         wait_for_survey(c)
         expect(c.put("home", "later/k", b"x"), 200)
-        kofn(host, "catalog", "apply", "-", text=json.dumps({"users": {"eva": {"policies": ["home"]}}}), ends=1)
+        declared = json.dumps({"users": {"cat": {"policies": ["home"]}}})
+        assert "cat gets home/cat/*" in kofn(host, "catalog", "apply", "-", text=declared)
         for name in "eva", "later":
             kofn(host, "user", "add", name)
         assert "warning" not in kofn(host, "group", "add", "staff", "old", "later")
@@ -132,6 +128,7 @@ def bucket_policies():
         expect(c.request("GET", "/home/u/con/k", user="con"), 403)
         assert "because home/u/con/* may hold files" in c.hosts[0].log_text()
         kofn(c.hosts[0], "user", "add", "later")
+        expect(c.request("DELETE", "/tags/k"), 204)
         kofn(c.hosts[0], "user", "add", "app")
 
 

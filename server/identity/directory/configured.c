@@ -148,7 +148,7 @@ static _waits_ int files_check(struct candidate *c) {
   if (c->user->canonical_id || users_admission(c->users)->upgrading) return 0;
   int found = old_files_time_read(users_layer(c->users), &s.before_ms);
   if (found == 0) found = old_files_search(&s, NULL);
-  if (found == OLD_FILES_PREPARED || found == OLD_FILES_UNSEARCHED)
+  if (found == OLD_FILES_UNSEARCHED)
     log_warn("server", OLD_FILES_WARNING "%s gets any in %s", s.name, s.folder);
   if (found != OLD_FILES_FOUND) return MIN(found, 0);
   snprintf(c->refusal, sizeof c->refusal,

@@ -1,11 +1,14 @@
 /* old_files.c: see old_files.h. */
 #include "server/identity/directory/old_files.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <strings.h>
 
 #include "server/identity/directory/folders.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/identity/policy/policy_grantee.h"
+#include "server/s3/format/tags.h"
 #include "storage/await/iter.h"
 
 #define TIME_KEY SLICE_LIT(RETIRED_PREFIX RETIRED_ANY_NAME)
@@ -20,7 +23,6 @@ struct scan {
   const char *folder;
   bool by_tag; /* The pattern is the same for all names, and a condition selects the objects. */
   unsigned steps;
-  json_t *living; /* the set of stored users' canonical ids, once it is needed */
 };
 
 /* ---- the time of the upgrade ---- */
@@ -42,36 +44,6 @@ _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
   return 0;
 }
 
-/* ---- who wrote a file ---- */
-
-static _waits_ int living_read(struct scan *c) {
-  _cleanup_(iter_free) struct iter it = {users_layer(c->s->users), .set = &users_set,
-                                         .prefix = SLICE_LIT(USER_KEY_PREFIX)};
-  c->living = alloc_checked(json_object());
-  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
-    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-    struct user_record u;
-    const int err = await_doc_read(it.o, &users_set, item->key, &doc);
-    if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
-    if (err == 0 && user_record_parse(doc.text, &u) == 0)
-      json_object_set(c->living, u.canonical_id, json_true());
-  }
-  return it.err;
-}
-
-/* A version without an owner proves nothing. None is stored without ACLs, nor for root, the
- * bucket's owner, or a user of the dialect minio. */
-static _waits_ int writer_judge(struct scan *c, const struct object_version_item *v,
-                                struct slice owner) {
-  if (!owner.len || v->foreign) return OLD_FILES_FOUND;
-  _cleanup_free_ char *id = xmemdup(owner.data, owner.len);
-  const struct principal *configured = users_configured(c->s->users, id);
-  if (configured) /* A new configured user has the id of any earlier one of its name. */
-    return strcmp(configured->name, c->s->name) == 0 ? OLD_FILES_FOUND : OLD_FILES_PREPARED;
-  const int err = c->living ? 0 : living_read(c);
-  return err < 0 ? err : json_object_get(c->living, id) ? OLD_FILES_PREPARED : OLD_FILES_FOUND;
-}
-
 /* ---- one folder ---- */
 
 static bool steps_take(struct scan *c, unsigned steps) {
@@ -80,21 +52,37 @@ static bool steps_take(struct scan *c, unsigned steps) {
   return c->steps <= FOLDER_STEPS_MIN || *c->s->steps <= REQUEST_STEPS_MAX;
 }
 
+/* A condition can put text around the name, and ignore its case. */
 static bool mentions(struct slice text, const char *name) {
-  return text.len && memmem(text.data, text.len, name, strlen(name));
+  for (size_t len = strlen(name), at = 0; at + len <= text.len; at++)
+    if (strncasecmp((const char *)text.data + at, name, len) == 0 &&
+        (at == 0 || !isalnum(text.data[at - 1])) &&
+        (at + len == text.len || !isalnum(text.data[at + len])))
+      return true;
+  return false;
+}
+
+static bool tags_mention(struct slice stored, const char *name) {
+  if (!stored.len) return false;
+  _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
+  tags->max = S3_OBJECT_TAGS_MAX;
+  bool found = s3_tags_decode(tags, stored) < 0;
+  for (unsigned i = 0; !found && i < tags->count; i++) found = mentions(tags->tags[i].value, name);
+  return found;
 }
 
 static _waits_ int version_judge(struct scan *c, const struct object_version_item *v) {
   _cleanup_(object_head_free) struct object_head head = {0};
   if (v->mtime_ms >= c->s->before_ms || !folder_has_file(c->folder, c->b, v)) return OLD_FILES_NONE;
+  /* policy_folders also gives "*" in the place of folders that exceed its limits. */
+  if (!c->by_tag || (strcmp(c->folder, "*") == 0 && mentions(v->key, c->s->name)))
+    return OLD_FILES_FOUND;
   steps_take(c, HEAD_STEPS);
   const struct object_version version = {!v->keep, v->op_id};
   const int err = await_head(users_layer(c->s->users), c->b, v->key, &version, &head);
   if (err < 0) return err;
-  /* policy_folders also gives "*" in the place of folders that exceed its limits. */
-  const bool by_key = !c->by_tag || (strcmp(c->folder, "*") == 0 && mentions(v->key, c->s->name));
-  if (!by_key && !mentions(row_attr_find(&head.row, ":tags"), c->s->name)) return OLD_FILES_NONE;
-  return writer_judge(c, v, row_attr_find(&head.row, ":owner"));
+  return tags_mention(row_attr_find(&head.row, S3_TAGS_ATTR), c->s->name) ? OLD_FILES_FOUND
+                                                                          : OLD_FILES_NONE;
 }
 
 static _waits_ int folder_scan(struct scan *c) {
@@ -102,20 +90,18 @@ static _waits_ int folder_scan(struct scan *c) {
   const struct slice prefix = folder_prefix(c->folder);
   _cleanup_(iter_free) struct iter versions = {o, c->b, .prefix = prefix, .page_items = 1000};
   _cleanup_(iter_free) struct iter uploads = {o, c->b, .prefix = prefix};
-  int worst = OLD_FILES_NONE;
   for (const struct object_version_item *v; (v = iter_next_version(&versions));) {
-    if (!steps_take(c, 1)) return worst ? OLD_FILES_FOUND : OLD_FILES_UNSEARCHED;
+    if (!steps_take(c, 1)) return OLD_FILES_UNSEARCHED;
     const int found = version_judge(c, v);
-    if (found < 0 || found == OLD_FILES_FOUND) return found;
-    worst = MAX(worst, found);
+    if (found) return found;
   }
   if (versions.err < 0) return versions.err;
   for (const struct upload_item *u; !c->by_tag && (u = iter_next_upload(&uploads));) {
-    if (!steps_take(c, 1)) return worst ? OLD_FILES_FOUND : OLD_FILES_UNSEARCHED;
+    if (!steps_take(c, 1)) return OLD_FILES_UNSEARCHED;
     if (u->begun_ms < c->s->before_ms && folder_has_key(c->folder, c->b, u->key))
       return OLD_FILES_FOUND;
   }
-  return uploads.err < 0 ? uploads.err : worst;
+  return uploads.err;
 }
 
 /* ---- all folders ---- */
@@ -124,6 +110,16 @@ static _waits_ int folder_scan(struct scan *c) {
 static bool folder_may_be_in(const char *folder, const struct bucket_info *b) {
   const size_t len = strcspn(folder, "*/");
   return policy_like(slice_of(folder, len + (folder[len] == '*')), slice_str(b->name));
+}
+
+/* Returns what the names of all their buckets begin with. */
+static struct slice buckets_prefix(const json_t *folders) {
+  const char *first = json_string_value(json_array_get(folders, 0)), *folder;
+  size_t len = first ? strcspn(first, "*?/") : 0;
+  NAMES_FOREACH(folder, folders) {
+    while (len && strncmp(folder, first, len) != 0) len--;
+  }
+  return slice_of(first, len);
 }
 
 static bool is_final(int result) {
@@ -140,8 +136,8 @@ static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *
     struct scan c = {s, b, folder};
     NAMES_FOREACH(other, of_another_name) c.by_tag |= strcmp(other, folder) == 0;
     int found = folder_scan(&c);
-    if (found > 0 && json_object_get(s->declared, b->name)) found = OLD_FILES_DECLARED;
-    json_decref(c.living);
+    if (found > 0 && (s->all_declared || json_object_get(s->declared, b->name)))
+      found = OLD_FILES_DECLARED;
     if (found >= 0 && found <= worst) continue;
     worst = found;
     snprintf(s->folder, sizeof s->folder, "%s",
@@ -153,14 +149,12 @@ static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *
 _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
   _cleanup_(iter_free) struct iter it = {users_layer(s->users)};
   json_auto_t *folders = alloc_checked(policy_folders(named, s->name));
-  char default_id[CONFIG_CANONICAL_ID_LEN + 1];
-  int worst = OLD_FILES_NONE, had_user = 0;
+  int worst = OLD_FILES_NONE;
   if (!s->before_ms || (named && json_array_size(folders) == 0)) return worst;
-  s3_canonical_id_of(s->name, default_id);
+  it.prefix = buckets_prefix(folders);
   for (const struct bucket_info *b; !is_final(worst) && (b = iter_next_bucket(&it));) {
     struct policy *own = NULL;
     if (b->created_ms >= s->before_ms) continue;
-    had_user |= strcmp(b->owner, default_id) == 0 || strcmp(b->owner, s->name) == 0;
     const int err = named ? 0 : tombstone_policy_read(it.o, b, &own);
     if (err == ERR_CORRUPT || err == ERR_INVALID) continue; /* A damaged policy grants nothing. */
     if (err < 0) snprintf(s->folder, sizeof s->folder, "%s", b->name);
@@ -168,8 +162,8 @@ _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
     policy_free(own);
   }
   if (it.err < 0) return it.err;
-  if (worst <= OLD_FILES_DECLARED || is_final(worst)) return worst;
-  if (!had_user) had_user = tombstone_may_have_name(s->users, s->name);
+  if (worst != OLD_FILES_UNSEARCHED) return worst;
+  const int had_user = tombstone_may_have_name(s->users, s->name);
   return had_user < 0 ? had_user : had_user ? OLD_FILES_FOUND : worst;
 }
 
@@ -179,7 +173,8 @@ _waits_ void old_files_check(struct txn *t, const struct user_record *u, const s
                         u->name,
                         u->old_files_ms,
                         &t->search_steps,
-                        .declared = named ? NULL : t->r.declared_buckets,
+                        .declared = t->r.declared_buckets,
+                        .all_declared = named && t->r.declared_buckets,
                         .folder = "the buckets"};
   const char *verb = t->r.verb == DIRECTORY_CREATE ? "add" : "set";
   const int found = t->result->error ? OLD_FILES_NONE : old_files_search(&s, named);
@@ -197,8 +192,7 @@ _waits_ void old_files_check(struct txn *t, const struct user_record *u, const s
                s.folder, u->name, verb, u->name);
   } else if (found) {
     static const char *const reasons[] = {
-        [OLD_FILES_DECLARED] = "because the catalog declares that policy",
-        [OLD_FILES_PREPARED] = "which existing users have filled",
+        [OLD_FILES_DECLARED] = "because the catalog declares it",
         [OLD_FILES_UNSEARCHED] = "which is too large to search for a removed user's files"};
     txn_warn(t, answer,
              json_sprintf(OLD_FILES_WARNING "%s gets %s, %s", u->name, s.folder, reasons[found]));

@@ -1,8 +1,8 @@
 /* old_files.h: files in ${aws:username} folders from before the upgrade to LEVEL_SECRETS.
  *
  * Earlier releases did not record removals, so such files may be a removed user's, or may have been
- * prepared for the first user of the name. A later user gets them only if their stored owners prove
- * the latter, or if root agrees. The search runs when the user is created or gets a named policy.
+ * prepared for the first user of the name. Who wrote a file does not tell for whom, so a later user
+ * gets them only if root agrees. The search runs when the user is created or gets a named policy.
  *
  * If the upgrade finds a policy with folders, it stores its time in retired/RETIRED_ANY_NAME. No
  * other cluster searches. */
@@ -16,13 +16,7 @@ _waits_ int old_files_time_write(struct object_layer *o, uint64_t upgrade_ms);
 _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms);
 
 /* Ordered from harmless to refused. */
-enum {
-  OLD_FILES_NONE,
-  OLD_FILES_DECLARED,
-  OLD_FILES_PREPARED,
-  OLD_FILES_UNSEARCHED,
-  OLD_FILES_FOUND
-};
+enum { OLD_FILES_NONE, OLD_FILES_DECLARED, OLD_FILES_UNSEARCHED, OLD_FILES_FOUND };
 
 struct old_files {
   struct users *users;
@@ -30,6 +24,7 @@ struct old_files {
   uint64_t before_ms;
   unsigned *steps;        /* counts the work of all searches of a request */
   const json_t *declared; /* buckets that a catalog hands over; may be NULL */
+  bool all_declared;      /* A catalog attaches the named policy. */
   char folder[128];       /* receives the pattern or bucket that the result is about */
 };
 /* Searches the folders of a named policy, or with NULL those of the buckets' own policies. Returns

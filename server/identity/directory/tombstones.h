@@ -26,8 +26,9 @@ _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_
                                     const char *name, bool of_key);
 
 /* Earlier releases left no tombstones. This waits for LEVEL_SECRETS, and writes one for each name
- * without a user that has an access key, or a grant from a bucket's policy. Folders are left to old_files.h. It is only
- * for the upgrade, because grants may precede their user. Returns false if it is cancelled. */
+ * without a user that has an access key, or a grant from a bucket's policy. Folders are left to
+ * old_files.h. It is only for the upgrade, because grants may precede their user.
+ * Returns false if it is cancelled. */
 _waits_ bool tombstones_survey(struct users *users);
 /* A fiber of each start, which takes a struct users. A policy may have named an access key before
  * root got it (users_root.h). */
