@@ -232,6 +232,7 @@ def test_operators(c):
             ("PUT", f"keys?access_key={roots[0]}", {"secret_key": "now it is mine"}, 404),
             ("DELETE", f"keys?access_key={roots[0]}", None, 404),
             ("PUT", f"keys?access_key={opened[0]}", {"secret_key": "now it is mine"}, 403),
+            ("POST", "users", {"name": "heir", "adopt_files": True}, 403),
             ("POST", "users", {"name": "twin", "canonical_id": root_id}, 403)):
         admin(c, method, route, body, status, key=boss)
     assert admin(c, "GET", f"keys?secrets=true&access_key={roots[0]}", key=roots)["keys"][0]["secret_key"] == roots[1]
