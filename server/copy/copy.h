@@ -173,7 +173,7 @@ struct copy {
    * clock, which may be 0. */
   uint64_t restored_ms;
 
-  /* Each hook may be NULL, and only the first five may wait.
+  /* Each hook may be NULL, and only the first six may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
   /* Returns 0 if an object or a deletion may be sent, or else ERR_REFUSED or a transient error,
@@ -183,6 +183,8 @@ struct copy {
   void (*found)(struct copy *copy, const struct copy_finding *finding);
   /* Returns 1 if the source may have lost a version of that date by damage, 0, or an error. */
   int (*damaged_since)(struct copy *copy, uint64_t time_ms);
+  /* Returns 1 if a restore has not finished filling the source, 0, or an error. */
+  int (*is_being_restored)(struct copy *copy);
   /* Runs just before a key is deleted, hidden or given a tombstone. Returns 1 if the caller will
    * have that done later, 0, or an error. */
   int (*defers_deletion)(struct copy *copy, struct slice key, bool of_walk);

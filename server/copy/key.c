@@ -394,6 +394,8 @@ static _waits_ enum step losses_run(struct key *k) {
   const struct plan_attempt attempt = attempt_of(k);
   const enum plan_losses losses = plan_losses(&k->plan.rules, &attempt);
   TRANSFER t = transfer_of(k, NULL, NULL);
+  if (plan_may_miss_undelete(&k->plan, &attempt))
+    return outcome_handle(k, &t, losses_check_undelete(&t));
   if (losses == LOSSES_SKIP || (losses == LOSSES_RECORD_UNLESS_SETTLED && losses_are_settled(&t)))
     return STEP_NEXT;
   return outcome_handle(k, &t, losses_record(&t, k->only_loss));

@@ -5,7 +5,10 @@
  *
  * A scan takes a version for lost only if this very bucket has sent or held it. So a cluster that
  * is new, or half restored, records nothing about what it has yet to get. Nor is a version recorded
- * that the source may have lost by damage, unless its deletion has been reported. */
+ * that the source may have lost by damage, unless its deletion has been reported.
+ *
+ * The exception is a replicated delete marker above an object that the source has. It holds no
+ * data, and would hide that object in a restore, now or once the newer versions are deleted. */
 #include <inttypes.h>
 
 #include "codec/sum/digest.h"
@@ -28,11 +31,16 @@ struct pass {
   bool has_spared;
   bool above_current; /* After a hand-back: the source has versions, and none has been seen yet. */
   bool only_above;    /* The pass ends with that. */
+  bool spared_marker; /* since the last object that the source has */
+  enum { NULL_NOT_SPARED, NULL_MARKER_SPARED, NULL_OBJECT_SPARED } first_null;
+  struct copy_version *hidden; /* the source's object beneath the lowest spared marker, or NULL */
+  const struct copy_version *uncovers; /* In a second pass: no marker above this one is spared. */
 };
 
 static void pass_free(struct pass *p) {
   free(p->null);
   free(p->postponed);
+  free(p->hidden);
 }
 
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
@@ -153,8 +161,9 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
   const bool sent_here = was_ours(key->copy, v);
   const bool hides = key->copy->reclaimed_ms && v->replica && !sent_here &&
                      (p->above_current || (is_null && p->null));
-  const bool ours = sent_here || hides || (is_null && p->null_lost);
-  const bool certain = (is_null && (p->null_deleted || p->null || p->postponed)) ||
+  const bool covers = p->uncovers && v->replica && v->marker;
+  const bool ours = sent_here || hides || covers || (is_null && p->null_lost);
+  const bool certain = covers || (is_null && (p->null_deleted || p->null || p->postponed)) ||
                        (hides && !id128_is_zero(&v->sender) && id128_is_zero(&v->first_sender));
   bool damaged = false;
   const enum outcome outcome =
@@ -167,6 +176,9 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
                              : "this version was replicated from an earlier bucket, and a restore "
                                "would bring it back");
     p->has_spared |= v->replica;
+    p->spared_marker |= v->replica && v->marker;
+    if (is_null && v->replica && !p->first_null)
+      p->first_null = v->marker ? NULL_MARKER_SPARED : NULL_OBJECT_SPARED;
     return OUTCOME_OK;
   }
   if (!is_null || p->postponed) return record(key, v->id, true);
@@ -184,8 +196,22 @@ static _waits_ enum outcome null_confirm_etag(const struct pass *p) {
   return outcome == OUTCOME_FAILED ? outcome : OUTCOME_OK;
 }
 
+/* Notes what the spared versions above one of the source's objects do to it in a restore. */
+static _waits_ void object_visit(struct pass *p, const struct copy_version *v) {
+  if (!follows_losses(p->key)) return;
+  if (version_copies_null(v) && p->first_null == NULL_OBJECT_SPARED)
+    version_report(p->key, SLICE_LIT("null"), OUTCOME_DIFFERS,
+                   "a later null version from an earlier bucket replaces it at the target; write "
+                   "the key again with versioning, and delete its null version");
+  if (!p->spared_marker) return;
+  free(p->hidden);
+  p->hidden = alloc_checked(version_clone(*v));
+  p->spared_marker = false;
+}
+
 static _waits_ enum outcome version_visit(struct pass *p, const struct copy_version *v) {
   const bool is_null = version_copies_null(v);
+  if (p->uncovers && slice_eq(v->id, p->uncovers->id)) p->uncovers = NULL;
   if (version_is_stand_in(v) || (is_null && p->null_settled)) return OUTCOME_OK;
   enum outcome outcome = is_null && !p->knows_null ? null_find(p) : OUTCOME_OK;
   bool held = is_null && p->null && plan_is_copy(p->key->plan, p->null, v);
@@ -196,6 +222,7 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   if (outcome) return outcome;
   if (!held) return absent_visit(p, v);
   p->above_current = false;
+  if (!v->marker) object_visit(p, v);
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
 }
 
@@ -224,7 +251,8 @@ static bool pass_goes_on(const struct pass *p) {
   return !p->only_above || p->above_current || p->postponed;
 }
 
-static _waits_ enum outcome versions_visit(struct pass start, struct copy_store *target) {
+static _waits_ enum outcome pass_run(struct pass start, struct copy_store *target,
+                                     struct copy_version **ret_hidden) {
   _cleanup_(pass_free) struct pass p = start;
   struct transfer *key = p.key;
   LISTER lister = {target, key->source.key, .one_key = true};
@@ -243,7 +271,27 @@ static _waits_ enum outcome versions_visit(struct pass start, struct copy_store 
       if (!outcome && pass_goes_on(&p)) outcome = version_visit(&p, version_of(it));
     }
   }
+  if (ret_hidden) *ret_hidden = TAKE(p.hidden);
   return outcome || !p.postponed ? outcome : record(key, p.postponed->id, true);
+}
+
+static _waits_ enum outcome versions_visit(struct pass start, struct copy_store *target) {
+  _cleanup_free_ struct copy_version *hidden = NULL;
+  struct transfer *key = start.key;
+  struct copy *copy = key->copy;
+  const enum outcome outcome = pass_run(start, target, &hidden);
+  if (outcome || !hidden) return outcome;
+  /* A restore writes the oldest version first, so the marker may yet come. */
+  const int filling = copy->is_being_restored ? copy->is_being_restored(copy) : 0;
+  if (filling < 0) return explain(OUTCOME_FAILED, key->why, "%s", err_words(filling));
+  if (filling || copy->mode != COPY_WRITE) {
+    version_report(key, hidden->id, OUTCOME_DIFFERS,
+                   filling ? "the unfinished restore has not brought back a delete marker above it"
+                           : "the target has a delete marker above it that the source lacks");
+    return OUTCOME_OK;
+  }
+  start.uncovers = hidden;
+  return pass_run(start, target, NULL);
 }
 
 /* ---- the stand-in ---- */
@@ -306,4 +354,26 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
       outcome = versions_visit((struct pass){key, .only_above = true}, &target);
   }
   return outcome || !key->rules->source.versioned ? outcome : current_follow(key, &target);
+}
+
+/* ---- a backup at a kofn without history ---- */
+
+_waits_ enum outcome losses_check_undelete(struct transfer *key) {
+  VERSIONS theirs, ours;
+  list_init(&theirs);
+  list_init(&ours);
+  enum outcome outcome = newest_list(key, key->source.store, &ours);
+  if (outcome || list_empty(&ours) || version_of(ours.next)->marker) return outcome;
+  outcome = newest_list(key, key->target.store, &theirs);
+  if (outcome || list_empty(&theirs)) return outcome;
+  const struct copy_version *top = version_of(theirs.next), *current = version_of(ours.next);
+  if (!top->marker || !top->replica) return OUTCOME_OK;
+  /* A version that has no copy yet will arrive above the marker. */
+  if (version_is_null(current) && current->time_ms > top->time_ms) return OUTCOME_OK;
+  const struct copy_object copy = {key->target.store, key->target.key, current->id};
+  if (!version_is_null(current)) outcome = copy.store->ops->exists(&copy, key->why);
+  if (outcome) return outcome == OUTCOME_GONE || outcome == OUTCOME_NO_COPY ? OUTCOME_OK : outcome;
+  return explain(OUTCOME_DIFFERS, key->why,
+                 "a removed delete marker still hides it at the target, which keeps no history; "
+                 "write the key again");
 }

@@ -142,6 +142,8 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
 bool losses_are_settled(const struct transfer *key);
 /* Deals with the rules' changed version, or else with all. */
 _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion);
+/* Fails the key if a replicated delete marker hides the copy of its current version. */
+_waits_ enum outcome losses_check_undelete(struct transfer *key);
 /* Asks whether the source may have lost a version of that date by damage. */
 _waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
 _waits_ enum outcome losses_source_has(struct transfer *key, struct slice id, bool *ret_has);

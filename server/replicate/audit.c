@@ -201,6 +201,7 @@ bool audit_summary(struct shipper *s, const json_t *entry) {
   if (!t || !lost) return false;
   const bool is_new = !t->had_losses;
   t->had_losses = json_integer_value(lost) > 0;
+  if (t->had_losses) t->snapshot_ms = 0; /* The next summary must tell whether they remain. */
   return t->had_losses && is_new && copy_refill(t);
 }
 

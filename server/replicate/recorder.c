@@ -114,15 +114,20 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   return err < 0 ? err : ERR_BUSY;
 }
 
-static struct key_filter behind_names(const json_t *point) {
-  struct key_filter names = {0};
+/* A new loss starts a full scan in place of the point, so a point has only those that remain. */
+static void names_record(const json_t *point, struct point_record *record) {
   const char *hex;
   json_t *entry;
+  record->behind_names = record->lacking_names = (struct key_filter){0};
+  record->lacking = 0;
   json_object_foreach(json_object_get(point, "buckets"), hex, entry) {
+    const struct slice name = slice_str(catalog_text(entry, "name"));
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
-      key_filter_add(&names, slice_str(catalog_text(entry, "name")));
+      key_filter_add(&record->behind_names, name);
+    if (!point_get(json_object_get(entry, "summary"), "lost")) continue;
+    key_filter_add(&record->lacking_names, name);
+    record->lacking++;
   }
-  return names;
 }
 
 static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
@@ -145,7 +150,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   record->catalog_ms = point_get(point, "catalog_ms");
   record->etag_hash = etag_hash(&call);
   record->behind = point_get(point, "behind");
-  record->behind_names = behind_names(point);
+  names_record(point, record);
   record->outdated_ms =
       time_earlier(s->site.cut.oldest_ms,
                    record->behind ? MAX(record->outdated_ms, point_get(point, "behind_ms")) : 0);

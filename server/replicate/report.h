@@ -25,6 +25,7 @@ struct target_report {
   uint64_t lag_seconds, refused;
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 */
   bool stuck;          /* The target denies so many keys that it counts as failing. */
+  bool lacks_versions; /* A restore to the last recovery point would find some missing. */
 };
 
 /* A zeroed cursor begins at the first target. Returns false after the last. */

@@ -264,6 +264,7 @@ bool target_is_deposed(const struct target *t) {
 _waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,
                              enum hides needed) {
   struct tracker *tr = &t->tracker;
+  if (was_restored(t, marker)) return tracker_may_hide(tr, marker->key, needed, target_has_gap(t));
   if (tr->record.had_other_owner && needed == HIDES_NEW_COPY) needed = HIDES_OLD_COPY;
   if (!tr->record.owned_ms || marker->hides.time_ms <= tr->record.owned_ms)
     return tracker_may_hide(tr, marker->key, needed, target_has_gap(t));

@@ -11,6 +11,7 @@
 #include "server/replicate/backup.h"
 #include "server/replicate/owner.h"
 #include "server/replicate/state/damage.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/replicate/task.h"
 #include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
@@ -57,11 +58,6 @@ static bool task_skips(struct target *t, struct task *task, const struct copy_ca
   return task->skipped_young;
 }
 
-static bool was_restored(const struct target *t, const struct copy_candidate *marker) {
-  const uint64_t arrived_ms = marker->hides.arrived_ms;
-  return marker->hides.imported && arrived_ms && arrived_ms < t->copy.restored_ms;
-}
-
 static struct plan_checks checks_of(const struct target *t, const struct task *task,
                                     const struct copy_candidate *version) {
   struct plan_offer offer = {.cause = task ? CAUSE_RETRY : CAUSE_SCAN,
@@ -79,6 +75,11 @@ static struct plan_checks checks_of(const struct target *t, const struct task *t
 
 static _waits_ int damaged_since(struct copy *copy, uint64_t time_ms) {
   return damage_since(container_of(copy, struct target, copy)->site->o, time_ms);
+}
+
+static _waits_ int is_being_restored(struct copy *copy) {
+  const struct target *t = container_of(copy, struct target, copy);
+  return restore_is_filling(t->site->o, t->bucket.name);
 }
 
 /* Returns whether a key that a bucket without versions lacks may have been lost by damage. */
@@ -546,6 +547,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.follows_losses = loss_wanted;
   t->copy.follows_current = has_backup_rule;
   t->copy.damaged_since = damaged_since;
+  t->copy.is_being_restored = is_being_restored;
   t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;

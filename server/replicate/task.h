@@ -36,6 +36,12 @@ static inline bool target_has_gap(const struct target *t) {
   return feed_has_gap(t->site->feed, &identity);
 }
 
+/* Returns whether a restore has given the bucket the copy that the marker would hide. */
+static inline bool was_restored(const struct target *t, const struct copy_candidate *marker) {
+  const uint64_t arrived_ms = marker->hides.arrived_ms;
+  return marker->hides.imported && arrived_ms && arrived_ms < t->copy.restored_ms;
+}
+
 static inline bool schedule_is_due(const struct schedule *s, uint64_t now_ms, uint64_t min_ms,
                                    uint64_t max_ms) {
   const uint64_t pause_ms = s->attempts ? backoff_ms(PAUSE_MS, max_ms, s->attempts - 1) : 0;

@@ -350,7 +350,7 @@ static json_t *target_json(const struct target_report *t) {
       !s3_replication_passes_replicas(rules, (unsigned)(t->to - rules->targets));
   return json_pack(
       "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o, s:b, s:b, "
-      "s:I}",
+      "s:I, s:b}",
       "bucket", t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix),
       "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
       (json_int_t)t->through_ms, "horizon_ms", (json_int_t)t->sure_horizon_ms, "refused_ms",
@@ -359,7 +359,7 @@ static json_t *target_json(const struct target_report *t) {
       report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
       t->stuck, "error", admin_text(t->error), "omits_replicas", omits_replicas, "complete",
       strcmp(t->state, "current") == 0 && !omits_replicas, "stripped",
-      (json_int_t)t->record->stripped);
+      (json_int_t)t->record->stripped, "lacks_versions", t->lacks_versions);
 }
 
 /* With a bucket's name, it describes only the point that has this bucket, and counts no other. */

@@ -23,6 +23,7 @@ struct state {
   const char *bucket;        /* the first of which something will not arrive, or NULL */
   const char *hopeless;      /* why some will not arrive, or NULL */
   const char *cause;         /* what a target says that refuses many objects, or NULL */
+  const json_t *lacking;     /* a target that lacks versions of the last recovery point, or NULL */
 };
 
 /* Takes in a target or a catalog. A refusal from before the command may have been fixed since. */
@@ -39,11 +40,18 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   if (!s->bucket && text_of(copy, "to")[0] && !flag_of(copy, "pending") &&
       (refused_ms || number_of(copy, "refused")))
     s->bucket = text_of(copy, "bucket");
+  if (flag_of(copy, "lacks_versions")) s->lacking = copy;
   s->failing |= text_of(copy, "error")[0] != 0;
 }
 
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
+  if (!s->behind && !s->hopeless && s->lacking) {
+    const char *bucket = text_of(s->lacking, "bucket");
+    sentence_add(&next, "run `kofn replicate verify %s`", bucket);
+    advice_print(next.text, "kofn: a restore of %s would lack versions", bucket);
+    return CMD_FAILED;
+  }
   if (!s->behind && !s->hopeless) {
     if (s->failing) puts("All earlier writes are replicated. Later changes may still be pending.");
     return CMD_OK;

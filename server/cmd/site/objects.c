@@ -22,6 +22,7 @@ struct view {
   struct copy_restore defaults;
   bool takes_folders; /* including later ones */
   uint64_t opened_ms; /* a time of the store's clock from before the first list */
+  uint64_t cut_ms;    /* of the recovery point that it shows, or 0 */
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -112,7 +113,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   const uint64_t cut_ms = uses_point(r, source) ? restore_point_cut(r, source) : 0;
   v->opened_ms = MAX(store.traits.date_ms, cut_ms);
   if (cut_ms && point_can_cut(&store.traits)) {
-    v->history.at_ms = cut_ms;
+    v->cut_ms = v->history.at_ms = cut_ms;
     v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
   }
   const char *catalog =
@@ -194,19 +195,23 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   const bool has_later = r->at_ms || flag_of(source, "has_later");
   const bool goes_back = has_later && !v.history.recorded && !copy.repair;
   if (goes_back) v.history.at_ms = 0;
-  int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &r->has_failures);
+  bool failed = false;
+  int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &failed);
   if (status == CMD_OK && goes_back && copy.mode == COPY_WRITE) {
     v.history.at_ms = at_ms;
     back.repair = &(struct copy_repair){UINT64_MAX};
-    status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &r->has_failures);
+    status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &failed);
   }
+  r->has_failures |= failed;
   if (status != CMD_OK) return status;
   /* What clients have deleted during a failover is rightly absent. */
   if (!copy.repair && copy.mode == COPY_WRITE && r->run.report.findings == findings &&
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
   json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
-  point_set(source, "whole_ms", r->run.report.findings == earlier_findings ? v.opened_ms : 0);
+  const bool whole = !failed && r->run.report.findings == earlier_findings;
+  point_set(source, "whole_ms", whole ? v.opened_ms : 0);
+  point_set(source, "whole_cut_ms", whole ? v.cut_ms : 0);
   if (reports) view_report(r, source, &v);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
@@ -370,23 +375,30 @@ _waits_ int restore_backup_rewind(struct restore *r) {
   return status;
 }
 
+/* Returns the time before which the bucket has all that counts in its copy, or 0. What came after
+ * the cut stays valid unless it was rewound, and during a trial the owner goes on writing. */
+static long long whole_until(const struct restore *r, const json_t *source, bool has_url) {
+  const bool keeps_later =
+      r->is_trial || (flag_of(source, "rewinds") && (!has_url || r->has_failures));
+  return number_of(source, keeps_later ? "whole_cut_ms" : "whole_ms");
+}
+
 /* A remote with another url than --from is the same store if it shows this cluster's claim. */
 int restore_copies_record(struct restore *r) {
-  bool may_show_claim = r->has_claim && r->rebuilds;
+  bool may_show_claim = r->has_claim && r->rebuilds && !r->is_trial;
   const json_t *source;
   size_t i;
   json_array_foreach(r->sources, i, source) {
     const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
     const json_t *remote = restore_remote_find(r, target);
     const bool has_url = restore_is_source(r, remote);
-    if (!remote || !restore_fills(r, source) || !flag_of(source, "complete") ||
-        !number_of(source, "whole_ms") || text_of(source, "prefix")[0] ||
-        (!has_url && (!may_show_claim || flag_of(source, "rewinds"))))
+    const long long until_ms = whole_until(r, source, has_url);
+    if (!remote || !restore_fills(r, source) || !flag_of(source, "complete") || !until_ms ||
+        text_of(source, "prefix")[0] || (!has_url && !may_show_claim))
       continue;
-    json_auto_t *path =
-        catalog_words("/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket,
-                      target, number_of(source, "whole_ms"),
-                      has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
+    json_auto_t *path = catalog_words(
+        "/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket, target,
+        until_ms, has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
     json_auto_t *answer = NULL;
     const int status = cmd_ask(r->run.a->address, "POST", json_string_value(path), NULL, &answer);
     may_show_claim &= status != 409;

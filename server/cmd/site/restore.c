@@ -363,7 +363,7 @@ static _waits_ int fill_steps(struct restore *r) {
   if (r->run.a->force) r->has_failures = false;
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
   if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_backup_rewind(r);
-  if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_copies_record(r);
+  if (status == CMD_OK && (!r->has_failures || r->run.a->force)) status = restore_copies_record(r);
   if (status != CMD_OK) return status;
   if (r->has_failures && !r->run.a->force)
     return FAIL(r, "the settings wait for a run without failures, or for --force");

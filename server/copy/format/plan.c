@@ -527,6 +527,15 @@ enum plan_losses plan_losses(const struct plan_rules *r, const struct plan_attem
   return r->stale ? LOSSES_RECORD_UNLESS_SETTLED : LOSSES_RECORD;
 }
 
+bool plan_may_miss_undelete(const struct plan *p, const struct plan_attempt *attempt) {
+  const struct plan_rules *r = &p->rules;
+  const struct copy_version *ours = versions_newest(p->source),
+                            *theirs = versions_newest(p->target);
+  if (!r->backup || r->goal != PLAN_WRITE || !keeps_ids(r) || r->target.history) return false;
+  return attempt->only_loss ||
+         (!attempt->has_sent && ours && !ours->marker && theirs && theirs->marker);
+}
+
 struct plan_checks plan_checks(const struct plan_offer *o) {
   struct plan_checks checks = {HIDDEN_NEW_COPY};
   if (o->hidden_ms < (o->exact ? o->bucket_ms : o->rules_ms)) checks.hidden = HIDDEN_OLD_COPY;

@@ -157,6 +157,8 @@ bool plan_follows_current(const struct plan *p, const struct plan_attempt *attem
 enum plan_losses { LOSSES_SKIP, LOSSES_RECORD, LOSSES_RECORD_UNLESS_SETTLED };
 /* Decides whether the target is told which versions the source has lost. */
 enum plan_losses plan_losses(const struct plan_rules *r, const struct plan_attempt *attempt);
+/* Returns whether a backup that cannot be told so may still have a removed marker on top. */
+bool plan_may_miss_undelete(const struct plan *p, const struct plan_attempt *attempt);
 
 /* A version or a delete marker that replication is about to write. */
 struct plan_offer {

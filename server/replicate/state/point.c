@@ -371,7 +371,12 @@ void snapshot_store(const struct snapshot *copy, const struct tally *source, jso
   point_set(stored, "current", f->current);
   point_set(stored, "all", f->all);
   json_object_set_new(summary, "snapshot", stored);
-  if (!copy->tally.has_client_writes) point_set(summary, "lost", source->lost);
+  /* The filter does not show an object that a delete marker hides. */
+  const json_t *groups = json_object_get(summary, "object_groups");
+  const uint64_t hidden = copy->tally.traits.history
+                              ? groups_missing(copy->tally.object_groups, groups, source->objects)
+                              : 0;
+  if (!copy->tally.has_client_writes) point_set(summary, "lost", MAX(source->lost, hidden));
 }
 
 /* An operator may remove from a copy what the source did not have. At another store, that includes

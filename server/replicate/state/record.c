@@ -283,6 +283,9 @@ struct point_record point_record_decode(struct slice bytes) {
   text_get(&r, p.error, sizeof p.error - 1);
   for (size_t i = 0; p.behind && i < sizeof p.behind_names.bits; i++)
     p.behind_names.bits[i] = get_u8(&r);
+  if (!r.failed && byte_reader_left(&r)) p.lacking = get_u64(&r);
+  for (size_t i = 0; p.lacking && i < sizeof p.lacking_names.bits; i++)
+    p.lacking_names.bits[i] = get_u8(&r);
   return r.failed ? (struct point_record){0} : p;
 }
 
@@ -293,4 +296,7 @@ void point_record_encode(const struct point_record *p, struct byte_writer *w) {
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_str16(w, slice_str(p->error));
   if (p->behind) put_bytes(w, slice_of(p->behind_names.bits, sizeof p->behind_names.bits));
+  if (!p->lacking) return;
+  put_u64(w, p->lacking);
+  put_bytes(w, slice_of(p->lacking_names.bits, sizeof p->lacking_names.bits));
 }

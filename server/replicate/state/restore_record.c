@@ -38,6 +38,16 @@ _waits_ int restore_record_write(struct object_layer *o, struct slice text) {
   return await_doc_write(o, &site_docs, KEY, text, doc.etag);
 }
 
+_waits_ int restore_is_filling(struct object_layer *o, const char *bucket) {
+  json_auto_t *record = NULL;
+  const int err = restore_record_read(o, &record);
+  if (err < 0) return err;
+  const json_t *recreated = json_object_get(json_object_get(record, "deleted"), "buckets");
+  return json_object_get(recreated, bucket) ||
+         (json_is_true(json_object_get(record, "unfinished")) &&
+          !json_object_get(json_object_get(record, "done"), bucket));
+}
+
 _waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info *bucket,
                                const char *target, const char *url, uint64_t *ret_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};

@@ -15,6 +15,8 @@
 _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record);
 /* Returns ERR_INVALID unless `text` is a JSON object. */
 _waits_ int restore_record_write(struct object_layer *o, struct slice text);
+/* Returns 1 if a restore has begun and has yet to finish this bucket, 0, or an error. */
+_waits_ int restore_is_filling(struct object_layer *o, const char *bucket);
 
 /* A restore has given the bucket all that had arrived at the target before a time of the target's
  * clock. If the bucket lacks such a version later, it has been deleted. The time is 0 without a

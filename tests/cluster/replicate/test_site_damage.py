@@ -1,5 +1,6 @@
 """test_site_damage.py: losses at either site. A backup keeps what damage takes, and a restore names what it lacks."""
 import concurrent.futures
+import json
 import random
 import re
 import shutil
@@ -14,6 +15,7 @@ import real_minio
 import sites
 from drill import Drill, contents, copied, current
 from heal_bed import says
+from odd_store import Bucket, odd_store
 from program import kofn
 from stranding import accept, destroy, replace
 from wire import eventually, expect
@@ -121,6 +123,7 @@ def test_write_that_a_trust_undoes(d):
     drives = c.hosts[0].drives
     c.make_bucket("photos")
     sites.client_of(c).put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    expect(c.put("photos", "revived", "x"), 200)
     kofn(c, "replicate", "add", "--all", "backup")
     copied(c)
     c.stop()
@@ -128,6 +131,7 @@ def test_write_that_a_trust_undoes(d):
         shutil.copytree(drive, drive.with_suffix(".copy"))
     c.start()
     expect(c.put("photos", "undone", "x"), 200)
+    expect(c.delete("photos", "revived"), 204)
     copied(c)
     c.stop()
     for drive in drives:
@@ -140,11 +144,13 @@ def test_write_that_a_trust_undoes(d):
         assert "`kofn replicate verify`" in kofn(c, "drive", "check", f"n1/{drive.name}", "--trust", "--yes")
     c.wait_ready()
     expect(c.get("photos", "undone"), 404)
+    copied(c)
+    eventually("a summary has found the hidden object", lambda: "revived" in d.far.list_keys("photos"))
     kofn(c, "replicate", "resync", "photos")
     copied(c)
     new = d.cluster(connected=False)
     d.restore(new)
-    expect(new.get("photos", "undone"), 200)
+    assert new.list_keys("photos") == ["revived", "undone"]
     assert "lost by damage" in kofn(c, "replicate", "verify")
     expect(c.delete("photos", "undone"), 204)
     copied(c)
@@ -310,7 +316,7 @@ def test_a_surplus_hides_no_loss(d):
             assert "not reached" in d.restore(new, "--plan", *words, ends=1)
 
 
-def deletes_before_the_first_scan(d):
+def deletes_before_the_first_scan(d, origin="complete"):
     """A wrong key delays the scan, and the queue overflows. So only that scan can find the deletions."""
     d.remote["queue_max"] = 1
     keys = [f"{n:03}" for n in range(8)]
@@ -321,10 +327,16 @@ def deletes_before_the_first_scan(d):
         s3.put_object(Bucket="photos", Key=key, Body=key)
     for key in keys[::2]:
         s3.delete_object(Bucket="photos", Key=key)
+    s3.put_object(Bucket="photos", Key="missed", Body="x")
     copied(first)
     first.stop()
     d.remote["access_key"], access_key = "held-back", d.remote["access_key"]
-    assert "new buckets are not replicated" in d.restore(c := d.cluster(), "--force", ends=1)
+    if origin != "complete":
+        d.link.denied = b"PUT /main-catalogs/" if origin == "trial" else b"/photos/missed"
+    said = d.restore(c := d.cluster(), "--force", asks=origin == "trial", ends=int(origin != "trial"))
+    assert ("this is a trial" if origin == "trial" else "new buckets are not replicated") in said
+    if origin != "complete":
+        d.link.denied = None
     s3 = sites.client_of(c)
     listed = s3.list_object_versions(Bucket="photos")
     for v in listed["Versions"] + listed["DeleteMarkers"]:
@@ -334,17 +346,20 @@ def deletes_before_the_first_scan(d):
         s3.delete_object(Bucket="repo", Key=key)
     c.stop()
     c.hosts[0].config.write_text(c.hosts[0].config.read_text().replace("held-back", access_key))
-    kofn(c.start(), "replicate", "add", "--all", "backup", "--force")
+    kofn(c.start(), "replicate", "add", "--all", "backup", "--force", *["--take-over"] * (origin == "trial"))
     eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
     copied(c)
-    for bucket in ("photos", "repo"):
-        kofn(c, "replicate", "verify", bucket)
-    d.restore(new := d.cluster(connected=False), "--trial")
-    assert (new.list_keys("photos"), new.list_keys("repo")) == (keys[::2], keys[:1])
+    notes = kofn(c, "replicate", "verify")
+    said = d.restore(new := d.cluster(connected=False), "--trial")
+    doubtful = [*keys[1::2], "missed"] if origin == "incomplete" else []
+    assert (new.list_keys("photos"), new.list_keys("repo")) == (sorted(keys[::2] + doubtful), keys[:1])
+    assert all(re.search(f"note +{key} .*bring it back", notes) for key in doubtful), notes
+    assert not doubtful or re.search("Not known to be complete:.* photos", said)
 
 
-def test_deletions_before_the_first_scan(d):
-    deletes_before_the_first_scan(d)
+@pytest.mark.parametrize("origin", ["complete", "incomplete", "trial"])
+def test_deletions_before_the_first_scan(d, origin):
+    deletes_before_the_first_scan(d, origin)
 
 
 @real_minio.needed
@@ -369,6 +384,89 @@ def test_first_scan_keeps_what_a_restore_has_missed(d):
     copied(c)
     d.restore(new := d.cluster(connected=False), "--trial")
     assert new.list_keys("repo") == ["got", "missed"]
+
+
+def refused(c, bucket):
+    return {k["key"]: k["why"] for k in sites.targets(c.hosts[0], bucket)[0]["refused_keys"]}
+
+
+def test_later_changes_that_a_restore_has_not_rewound(d):
+    """Replicated markers give way once the restore has finished. A client's marker and all data stay."""
+    keys = ["deleted", "failover", "replaced"]
+    first = d.backed_up(*keys, "missed")
+    sites.client_of(first).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Suspended"})
+    copied(first)
+    d.link.denied = b"/clock/"
+    expect(first.delete("repo", "deleted"), 204)
+    expect(first.put("repo", "replaced", "later"), 200)
+    kofn(first, "replicate", "wait", ends=1)
+    first.stop()
+    d.link.denied = b"/repo/missed"
+    d.restore(c := d.cluster(), ends=1)
+    rule = {"id": "kofn-all:backup:", "to": "backup/repo", "delete_markers": True, "existing_objects": True}
+    bucket = {"versioning": "suspended", "replication": [rule]}
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {"repo": bucket}}))
+    eventually("the marker stays", lambda: "unfinished restore" in refused(c, "repo").get("deleted", ""))
+    d.restore(c, "--force", ends=1)
+    d.link.denied = None
+    expect(d.far.delete("repo", "failover"), 204)
+    kofn(c, "replicate", "resync", "repo")
+    kofn(c, "replicate", "wait", ends=1)
+    assert list(refused(c, "repo")) == ["replaced"] and d.far.get("repo", "replaced").body == b"later"
+    sites.client_of(c).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+    expect(c.put("repo", "replaced", "again"), 200)
+    sites.client_of(c).delete_object(Bucket="repo", Key="replaced", VersionId="null")
+    copied(c)
+    d.restore(new := d.cluster(connected=False), "--trial")
+    assert new.list_keys("repo") == ["deleted", "missed", "replaced"]
+
+
+def test_a_loss_that_a_full_scan_leaves(work):
+    def reply(method, target, headers, body):
+        name, _, key = target[1:].partition("?")[0].partition("/")
+        if method == "PUT" and not key:
+            odd.buckets.setdefault(name, Bucket())
+            return 200, {}, b""
+        answer = store_reply(method, target, headers, body)
+        if forgets and key == "two":
+            odd.buckets["repo"].versions[:] = odd.buckets["repo"].of("one")
+        return answer
+
+    with odd_store() as odd, Drill(work) as d:
+        store_reply, odd.reply, forgets = odd.reply, reply, True
+        d.connect(odd.url, "odd", "12345678")
+        kofn(c := d.cluster(keys=()), "catalog", "apply", "-", text="buckets: {repo: {}, other: {}}")
+        expect(c.put("repo", "one", "x"), 200)
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+        expect(c.put("repo", "two", "x"), 200)
+        eventually("the status shows it", lambda: sites.targets(c.hosts[0], "repo")[0].get("lacks_versions"))
+        assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
+        assert "even after a full scan" in kofn(c, "status", ends=None)
+        kofn(c, "replicate", "wait", "other")
+        forgets = False
+        kofn(c, "replicate", "resync", "repo")
+        copied(c)
+
+
+def test_an_undelete_without_history(work):
+    with Drill(work) as d:
+        far = d.cluster()
+        d.connect(far.hosts[0].s3, far.access_key, far.secret_key)
+        s3 = sites.client_of(c := d.backed_up("null"))
+        s3.put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+        expect(c.put("repo", "named", "x"), 200)
+        markers = {key: s3.delete_object(Bucket="repo", Key=key)["VersionId"] for key in ("named", "null")}
+        copied(c)
+        for key, marker in markers.items():
+            s3.delete_object(Bucket="repo", Key=key, VersionId=marker)
+        for _ in range(2):
+            kofn(c, "replicate", "wait", ends=1)
+            assert refused(c, "repo").keys() == markers.keys()
+            kofn(c, "replicate", "resync", "repo")
+        for key in markers:
+            expect(c.put("repo", key, "again"), 200)
+        copied(c)
 
 
 def test_hand_back(d):
