@@ -7,8 +7,8 @@
  * is new, or half restored, records nothing about what it has yet to get. Nor is a version recorded
  * that the source may have lost by damage, unless its deletion has been reported.
  *
- * The exception is a replicated delete marker above an object that the source has. It holds no
- * data, and would hide that object in a restore, now or once the newer versions are deleted. */
+ * The exception is a replicated delete marker directly above one of the source's objects. It has
+ * no data, and would hide that object in a restore, now or once the newer versions are deleted. */
 #include <inttypes.h>
 
 #include "codec/sum/digest.h"
@@ -32,6 +32,8 @@ struct pass {
   bool above_current; /* After a hand-back: the source has versions, and none has been seen yet. */
   bool only_above;    /* The pass ends with that. */
   bool spared_marker; /* since the last object that the source has */
+  bool marker_stays;  /* It has deleted a spared object, which must not come back instead. */
+  enum { TOP_UNSEEN, TOP_SPARED_MARKER, TOP_HIDES_NOTHING } top; /* of what a restore would get */
   enum { NULL_NOT_SPARED, NULL_MARKER_SPARED, NULL_OBJECT_SPARED } first_null;
   struct copy_version *hidden; /* the source's object beneath the lowest spared marker, or NULL */
   const struct copy_version *uncovers; /* In a second pass: no marker above this one is spared. */
@@ -46,7 +48,6 @@ static void pass_free(struct pass *p) {
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
   if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
   if (id128_is_zero(&copy->sender)) return false;
-  if (v->replica && (v->arrived_ms ? v->arrived_ms : v->time_ms) < copy->restored_ms) return true;
   /* A cluster that owned the backup for a while has adopted what it restored. */
   return id128_eq(&v->sender, &copy->sender) ||
          (copy->backup && id128_eq(&v->first_sender, &copy->sender));
@@ -149,6 +150,29 @@ static _waits_ enum outcome null_find(struct pass *p) {
   return outcome;
 }
 
+/* The restore has left out what was marked as deleted at its time, even if that is back now. */
+static _waits_ enum outcome restored_ask(struct transfer *key, const struct copy_version *v,
+                                         bool *ret_restored) {
+  struct copy_store then = *key->target.store;
+  then.at_ms = key->copy->restored_ms;
+  *ret_restored = v->replica && (v->arrived_ms ? v->arrived_ms : v->time_ms) < then.at_ms;
+  if (!*ret_restored) return OUTCOME_OK;
+  REQUEST call = request_for(&(struct copy_object){&then, key->target.key, v->id});
+  remote_call_header(&call, S3_HISTORY_EXISTS, SLICE_LIT("true"));
+  *ret_restored = request_send(&then, REMOTE_HEAD, &call);
+  return *ret_restored || call.status == 404 ? OUTCOME_OK : request_outcome(&then, &call, key->why);
+}
+
+static void spared_note(struct pass *p, const struct copy_version *v) {
+  const bool is_null = version_copies_null(v), is_marker = v->replica && v->marker;
+  p->has_spared |= v->replica;
+  if (is_null && p->first_null) return; /* It has been replaced. */
+  if (is_null && v->replica) p->first_null = v->marker ? NULL_MARKER_SPARED : NULL_OBJECT_SPARED;
+  if (!p->top) p->top = is_marker ? TOP_SPARED_MARKER : TOP_HIDES_NOTHING;
+  p->marker_stays |= p->spared_marker && !v->marker;
+  p->spared_marker |= is_marker;
+}
+
 static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_version *v) {
   struct transfer *key = p->key;
   const bool is_null = version_copies_null(v), compares = key->copy->mode != COPY_WRITE;
@@ -158,7 +182,9 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
     p->null_settled = true;
     return OUTCOME_OK;
   }
-  const bool sent_here = was_ours(key->copy, v);
+  bool sent_here = was_ours(key->copy, v);
+  enum outcome outcome = sent_here ? OUTCOME_OK : restored_ask(key, v, &sent_here);
+  if (outcome) return outcome;
   const bool hides = key->copy->reclaimed_ms && v->replica && !sent_here &&
                      (p->above_current || (is_null && p->null));
   const bool covers = p->uncovers && v->replica && v->marker;
@@ -166,8 +192,7 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
   const bool certain = covers || (is_null && (p->null_deleted || p->null || p->postponed)) ||
                        (hides && !id128_is_zero(&v->sender) && id128_is_zero(&v->first_sender));
   bool damaged = false;
-  const enum outcome outcome =
-      ours && !certain ? damage_ask(key, v->time_ms, &damaged) : OUTCOME_OK;
+  if (ours && !certain) outcome = damage_ask(key, v->time_ms, &damaged);
   if (outcome) return outcome;
   if (!ours || damaged) {
     if (compares && v->replica && !p->has_spared)
@@ -175,10 +200,7 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
                      damaged ? "it may have been lost by damage, so a restore would bring it back"
                              : "this version was replicated from an earlier bucket, and a restore "
                                "would bring it back");
-    p->has_spared |= v->replica;
-    p->spared_marker |= v->replica && v->marker;
-    if (is_null && v->replica && !p->first_null)
-      p->first_null = v->marker ? NULL_MARKER_SPARED : NULL_OBJECT_SPARED;
+    spared_note(p, v);
     return OUTCOME_OK;
   }
   if (!is_null || p->postponed) return record(key, v->id, true);
@@ -203,7 +225,11 @@ static _waits_ void object_visit(struct pass *p, const struct copy_version *v) {
     version_report(p->key, SLICE_LIT("null"), OUTCOME_DIFFERS,
                    "a later null version from an earlier bucket replaces it at the target; write "
                    "the key again with versioning, and delete its null version");
-  if (!p->spared_marker) return;
+  if (p->marker_stays && p->top == TOP_SPARED_MARKER)
+    version_report(p->key, v->id, OUTCOME_DIFFERS,
+                   "the target has a newer version and a delete marker that the source lacks; "
+                   "restore them, or write or delete the key again");
+  if (!p->spared_marker || p->marker_stays) return;
   free(p->hidden);
   p->hidden = alloc_checked(version_clone(*v));
   p->spared_marker = false;
@@ -223,6 +249,7 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   if (!held) return absent_visit(p, v);
   p->above_current = false;
   if (!v->marker) object_visit(p, v);
+  p->top = TOP_HIDES_NOTHING;
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
 }
 

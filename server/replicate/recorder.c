@@ -115,7 +115,8 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
 }
 
 /* A new loss starts a full scan in place of the point, so a point has only those that remain. */
-static void names_record(const json_t *point, struct point_record *record) {
+static void names_record(const json_t *point, const json_t *counts, struct point_record *record) {
+  const struct key_filter lacked = record->lacking_names;
   const char *hex;
   json_t *entry;
   record->behind_names = record->lacking_names = (struct key_filter){0};
@@ -124,7 +125,10 @@ static void names_record(const json_t *point, struct point_record *record) {
     const struct slice name = slice_str(catalog_text(entry, "name"));
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
       key_filter_add(&record->behind_names, name);
-    if (!point_get(json_object_get(entry, "summary"), "lost")) continue;
+    const json_t *summary = json_object_get(entry, "summary");
+    const bool is_being_listed = !summary && json_object_get(counts, hex);
+    if (is_being_listed ? !key_filter_may_have(&lacked, name) : !point_get(summary, "lost"))
+      continue;
     key_filter_add(&record->lacking_names, name);
     record->lacking++;
   }
@@ -150,7 +154,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   record->catalog_ms = point_get(point, "catalog_ms");
   record->etag_hash = etag_hash(&call);
   record->behind = point_get(point, "behind");
-  names_record(point, record);
+  names_record(point, s->recorder.counts, record);
   record->outdated_ms =
       time_earlier(s->site.cut.oldest_ms,
                    record->behind ? MAX(record->outdated_ms, point_get(point, "behind_ms")) : 0);
@@ -288,6 +292,12 @@ static int key_derive(void *arg) {
                             &s->recorder.key);
 }
 
+/* After a loss, a request waits for the list that shows whether the full scan has helped. */
+static bool is_asked(struct shipper *s, uint64_t ticket, uint64_t now_ms) {
+  const struct recorder *r = &s->recorder;
+  return ticket > r->record.answered && now_ms >= r->ask_ms && !audit_recounts_losses(s, false);
+}
+
 static _waits_ void round_run(void *arg) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct shipper *s = arg;
@@ -299,13 +309,14 @@ static _waits_ void round_run(void *arg) {
   if (!r->has_key) r->has_key = await_work(key_derive, s, POINT_BYTES_MAX) == 0;
   if (!r->has_key || record_read(&s->site, &doc, record) < 0) return;
   const uint64_t ticket = record->asked;
-  const bool asked = ticket > record->answered && began_ms >= r->ask_ms;
+  const bool asked = is_asked(s, ticket, began_ms);
   const int err = round_steps(s, asked, why);
   if (fiber_cancelled()) return;
   if (err == ERR_REFUSED && !record->error[0])
     log_warn("replicate", "remote %s gets no recovery point: %s", s->site.config->name, why);
   if (err == 0 || err == ERR_REFUSED) {
-    if (asked) record->answered = ticket;
+    /* A list that has ended too late for this point has made another one due. */
+    if (asked && (err < 0 || !audit_recounts_losses(s, !r->recount_ms))) record->answered = ticket;
     error_copy(record->error, err < 0 ? why : "");
   }
   const bool stored = record_store(&s->site, record, false) == 0;
@@ -350,7 +361,7 @@ void recorder_tick(struct shipper *s) {
     (void)!fiber_start(env, &r->poll, "replicate owner", poll_run, s);
   if (r->round.count) return;
   const uint64_t ticket = watch_record(r->watch, recorder_key(s->site.config))->point.asked;
-  const bool asked = ticket > r->record.answered && now_ms >= r->ask_ms;
+  const bool asked = is_asked(s, ticket, now_ms);
   if (asked && ticket != r->ticket) { /* The operator may have fixed the cause of a pause. */
     r->ticket = ticket;
     r->retry_ms = r->failures = 0;

@@ -9,8 +9,9 @@
 
 #define DENIED_KEYS_MAX 20 /* More point to a quota or a right, and not to the keys. */
 #define NO_SUCH_REMOTE "this host's configuration has no remote of that name"
-#define LACKS_VERSIONS                                                                             \
-  "the backup lacks versions even after a full scan; run `kofn replicate verify`, fix the cause, " \
+#define LACKS_VERSIONS                                                                          \
+  "the backup lacks versions that no full scan has put back; run `kofn replicate verify`, fix " \
+  "the cause, "                                                                                 \
   "and run `kofn replicate resync`"
 #define TEXT_BYTES_MAX 16384
 
@@ -92,7 +93,9 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
              MIN(failed->denied, watched_failure_count(watched)) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;
   const struct point_record *point =
-      remote && t->to->backup ? report_point(r, (unsigned)(remote - r->s3->config->remotes)) : NULL;
+      remote && t->to->backup && t->to->enabled
+          ? report_point(r, (unsigned)(remote - r->s3->config->remotes))
+          : NULL;
   t->lacks_versions =
       point && key_filter_may_have(&point->lacking_names, slice_str(t->of->bucket.name));
   if (t->lacks_versions && !t->error[0]) t->error = LACKS_VERSIONS;

@@ -48,7 +48,7 @@ static int standing_tell(const struct state *s) {
   struct sentence next = {""};
   if (!s->behind && !s->hopeless && s->lacking) {
     const char *bucket = text_of(s->lacking, "bucket");
-    sentence_add(&next, "run `kofn replicate verify %s`", bucket);
+    sentence_add(&next, "once the cause is fixed, run `kofn replicate resync %s`", bucket);
     advice_print(next.text, "kofn: a restore of %s would lack versions", bucket);
     return CMD_FAILED;
   }

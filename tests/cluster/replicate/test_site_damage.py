@@ -351,8 +351,9 @@ def deletes_before_the_first_scan(d, origin="complete"):
     copied(c)
     notes = kofn(c, "replicate", "verify")
     said = d.restore(new := d.cluster(connected=False), "--trial")
-    doubtful = [*keys[1::2], "missed"] if origin == "incomplete" else []
+    doubtful = [key for key in new.list_keys("photos") if key not in keys[::2]]
     assert (new.list_keys("photos"), new.list_keys("repo")) == (sorted(keys[::2] + doubtful), keys[:1])
+    assert "missed" in doubtful if origin == "incomplete" else not doubtful
     assert all(re.search(f"note +{key} .*bring it back", notes) for key in doubtful), notes
     assert not doubtful or re.search("Not known to be complete:.* photos", said)
 
@@ -421,11 +422,48 @@ def test_later_changes_that_a_restore_has_not_rewound(d):
     assert new.list_keys("repo") == ["deleted", "missed", "replaced"]
 
 
+def test_a_marker_stays_above_a_version_that_is_not_restored(d):
+    s3 = sites.client_of(first := d.backed_up("k"))
+    s3.put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+    missed = s3.put_object(Bucket="repo", Key="k", Body="missed")["VersionId"]
+    s3.delete_object(Bucket="repo", Key="k")
+    copied(first)
+    first.stop()
+    d.link.denied = f"versionId={missed}".encode()
+    d.restore(c := d.cluster(), "--force", ends=1)
+    d.link.denied = None
+    assert "a newer version and a delete marker" in kofn(c, "replicate", "wait", ends=1)
+    assert (c.list_keys("repo"), d.far.list_keys("repo")) == (["k"], [])
+    expect(c.delete("repo", "k"), 204)
+    copied(c)
+
+
+def test_a_trial_spares_what_the_owner_has_put_back(d):
+    s3 = sites.client_of(first := d.backed_up())
+    s3.put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+    version = s3.put_object(Bucket="repo", Key="k", Body="x")["VersionId"]
+    then = copied(first)
+    s3.delete_object(Bucket="repo", Key="k", VersionId=version)
+    copied(first)
+    first.stop()
+    d.link.denied = b"PUT /main-catalogs/"
+    assert "this is a trial" in d.restore(c := d.cluster(), asks=True)
+    d.link.denied = None
+    d.restore(first.start(), "--bucket", "repo", "--at", then, "--yes")
+    copied(first)
+    first.stop()
+    kofn(c, "replicate", "add", "--all", "backup", "--take-over")
+    eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
+    copied(c)
+    d.restore(new := d.cluster(connected=False), "--trial")
+    assert (c.list_keys("repo"), new.list_keys("repo")) == ([], ["k"])
+
+
 def test_a_loss_that_a_full_scan_leaves(work):
     def reply(method, target, headers, body):
         name, _, key = target[1:].partition("?")[0].partition("/")
         if method == "PUT" and not key:
-            odd.buckets.setdefault(name, Bucket())
+            odd.buckets.setdefault(name, Bucket(versioned=name != "catalogs"))
             return 200, {}, b""
         answer = store_reply(method, target, headers, body)
         if forgets and key == "two":
@@ -442,7 +480,7 @@ def test_a_loss_that_a_full_scan_leaves(work):
         expect(c.put("repo", "two", "x"), 200)
         eventually("the status shows it", lambda: sites.targets(c.hosts[0], "repo")[0].get("lacks_versions"))
         assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
-        assert "even after a full scan" in kofn(c, "status", ends=None)
+        assert "the backup lacks versions" in kofn(c, "status", ends=None)
         kofn(c, "replicate", "wait", "other")
         forgets = False
         kofn(c, "replicate", "resync", "repo")
