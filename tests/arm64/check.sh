@@ -24,6 +24,6 @@ qemu-aarch64-static "$dir/xor_neon"
 aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/crc64_pmull.c codec/sum/crc64.c -o "$dir/crc64_pmull"
 qemu-aarch64-static "$dir/crc64_pmull"
 aarch64-linux-gnu-gcc "${flags[@]}" -D_FORTIFY_SOURCE=2 -DWITHOUT_JANSSON -static tests/unit/storage/fiber/*.c \
-  tests/unit/storage/object/fake_env.c storage/fiber/*.c -o "$dir/fibers"
+  tests/unit/storage/object/fake_env.c storage/fiber/*.c storage/object/origin.c -o "$dir/fibers"
 qemu-aarch64-static "$dir/fibers"
 echo "$count files compile for arm64; its XOR and CRC64 kernels and its fibers are right"
