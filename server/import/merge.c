@@ -69,8 +69,9 @@ static bool equals_base(const struct sides *s, json_t *entry, const char *field)
   return same(keyed, json_object_get(s->base, field));
 }
 
+/* A migration in place only writes the record, because its base is part of the host's state. */
 static const json_t *record_of(const struct sides *s) {
-  return catalog_entry(s->m->recorded, s->section, s->name);
+  return s->m->in_place ? NULL : catalog_entry(s->m->recorded, s->section, s->name);
 }
 
 static bool has_base(const struct sides *s, const char *field) {

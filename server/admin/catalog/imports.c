@@ -1,13 +1,14 @@
 /* imports.c: /admin/v1/imports, the records of `kofn import` (cmd/import/record.c).
  *
- * A record is a JSON object with a name. The hosts only store it. */
+ * A record is a JSON object with a name. Imports may run at once, so a write changes only the
+ * members that it names: null removes one, and an integer never decreases. */
 #include "server/admin/catalog/handlers.h"
 #include "storage/await/await.h"
 
 #define NAME_BYTES_MAX 512
 #define RECORDS_MAX 64
 #define WIDTH 8
-#define WRITE_TRIES 8
+#define WRITE_TRIES 32
 
 static const struct id128 import_docs = {
     {'k', 'o', 'f', 'n', ' ', 'l', 'a', 's', 't', ' ', 'i', 'm', 'p', 'o', 'r', 't'}};
@@ -31,25 +32,41 @@ static _waits_ void record_read(void *arg) {
   if (json_object_set_new(b->answer, name, record ? record : json_object()) < 0) b->err = -ENOMEM;
 }
 
-static _waits_ int record_replace(struct object_layer *o, const char *name, const json_t *record) {
+/* Returns the new text, which the caller frees, or NULL. */
+static char *record_merge(struct slice old, json_t *changes) {
+  json_auto_t *record = json_loadb((const char *)old.data, old.len, 0, NULL);
+  const char *member;
+  json_t *value;
+  if (!record) record = json_object();
+  json_object_foreach(changes, member, value) {
+    const json_int_t was = json_integer_value(json_object_get(record, member));
+    if (json_is_integer(value) && json_integer_value(value) < was) continue;
+    if (json_is_null(value))
+      json_object_del(record, member);
+    else if (json_object_set(record, member, value) < 0)
+      return NULL;
+  }
+  return json_dumps(record, JSON_COMPACT);
+}
+
+static _waits_ int record_update(struct object_layer *o, const char *name, json_t *record) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &import_docs, slice_str(name), &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   if (json_is_null(record) && err == ERR_NO_SUCH_KEY) return 0;
   if (json_is_null(record))
     return await_doc_write(o, &import_docs, slice_str(name), (struct slice){0}, doc.etag);
-  _cleanup_free_ char *text = json_dumps(record, JSON_COMPACT);
+  _cleanup_free_ char *text = record_merge(doc.text, record);
   if (!text) return -ENOMEM;
   return await_doc_write(o, &import_docs, slice_str(name), slice_str(text), doc.etag);
 }
 
-/* Imports of different buckets may run at once, and each of them records the users. */
 static _waits_ void record_write(void *arg) {
   struct batch *b = arg;
   const char *name = b->name;
   int err = 0;
   for (unsigned i = 0; i < WRITE_TRIES; i++) {
-    err = record_replace(b->objects, name, json_object_get(b->asked, name));
+    err = record_update(b->objects, name, json_object_get(b->asked, name));
     if (err != ERR_PRECONDITION && err != ERR_CONFLICT && err != ERR_NO_SUCH_KEY) break;
   }
   if (err < 0) b->err = err;

@@ -198,6 +198,7 @@ static bool may_have_been_deleted(struct walk *w, const struct copy_candidate *v
   if (!w->late.is_late || (w->r->a->force && w->r->a->objects_only)) return false;
   const uint64_t remembered_ms = (uint64_t)number_of(w->r->s3, "purge_after_ms") / 2;
   const bool is_old =
+      version->time_ms < w->runs.restored_ms ||
       MAX(version->time_ms, w->late.created_ms) + remembered_ms <= env_wall_ms(fiber_env());
   if (ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version)) return is_old;
   if (w->late.has_caught_up) return false;
@@ -372,6 +373,7 @@ static _waits_ int walk_watch(struct walk *w) {
     if (import_stopped) fiber_group_cancel(&copier);
     rates_update(w, now_ms);
     progress_show(w, now_ms);
+    import_runs_renew(w->r, &w->runs, &w->ledger);
     if (fiber_cond_wait(&copier.member_ended, TICK_MS - now_ms % TICK_MS) != ERR_TIMEOUT) break;
   }
   fiber_join(&copier);
@@ -392,6 +394,10 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                     .found = walk_found,
                     .key_used = walk_key_used};
   if (r->watch) walk_watch_attach(w, r->watch);
+  /* MinIO is stopped during a migration in place, so no version is newer than this moment. */
+  if (r->watch && r->watch->scope == IMPORT_ALL && mode == COPY_WRITE &&
+      import_runs_add(r, w->bucket, env_wall_ms(fiber_env()), false) != CMD_OK)
+    return CMD_FAILED;
   const bool has_ledger = mode != COPY_COUNT && !r->watch;
   if (has_ledger && walk_ledger_open(w) != CMD_OK) return CMD_FAILED;
   const int err = walk_watch(w);

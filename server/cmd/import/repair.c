@@ -225,9 +225,6 @@ static _waits_ int record_begin(struct repair *p) {
   struct import_run *r = p->r;
   if (r->watch || !p->knows_history) return CMD_OK;
   const uint64_t created_ms = import_bucket_created_ms(r, p->bucket);
-  if (!created_ms)
-    return import_report_error(r, CMD_FAILED, "the bucket %s: %s", p->bucket,
-                               err_words(ERR_UNAVAILABLE));
   if (import_runs_begin(r, p->bucket, created_ms, &p->ledger, &p->runs) != CMD_OK)
     return CMD_FAILED;
   if (json_object_size(p->runs.missed))
@@ -253,6 +250,7 @@ static _waits_ int bucket_repair(struct repair *p) {
   p->walk = minio_walk_new(r->volume, slice_str(p->bucket), "");
   copy_open(&p->copy);
   while (err == 0 && more > 0 && !import_stopped) {
+    import_runs_renew(r, &p->runs, &p->ledger);
     more = await_work(walk_step, p, ON_A_THREAD);
     progress_show(p);
     if (p->key) fiber_spawn(&keys, KEYS_AT_ONCE, key_repair, p);

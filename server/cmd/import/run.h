@@ -17,6 +17,7 @@
 
 #define CALL _cleanup_(remote_call_reset) struct remote_call
 #define IMPORT_SOURCE_ID_BYTES 17
+#define IMPORT_STAMP_BYTES 40
 
 struct import_run {
   const struct cmd_args *a;
@@ -162,16 +163,25 @@ _must_check_ int import_recorded_write(struct import_run *r, const json_t *next)
 
 /* What the cluster knows of the runs that have copied into one bucket. */
 struct import_runs {
-  char name[128];
+  char name[128], stamp[IMPORT_STAMP_BYTES];
+  uint64_t began_ms, renewed_ms;
   bool is_recorded;
-  json_t *missed;     /* the stamps that the ledger lacks */
-  uint64_t newest_ms; /* No copied version is newer. The caller raises it. */
+  json_t *missed;       /* the stamps that the ledger lacks */
+  uint64_t newest_ms;   /* No copied version is newer. The caller raises it. */
+  uint64_t restored_ms; /* The bucket came from a backup then, without tombstones; or 0. */
 };
 /* These enclose a copy. The second frees `runs`, and does nothing if the first has failed. */
 _must_check_ int import_runs_begin(struct import_run *r, const char *bucket, uint64_t created_ms,
                                    struct ledger *l, struct import_runs *runs);
 _must_check_ int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledger *l,
                                  bool has_caught_up);
+/* Renews the run's lease when that is due. It does nothing outside those two calls. */
+void import_runs_renew(struct import_run *r, struct import_runs *runs, struct ledger *l);
+/* Records a copy that no ledger knows: a migration in place, or whatever preceded a restore. */
+_must_check_ int import_runs_add(struct import_run *r, const char *bucket, uint64_t newest_ms,
+                                 bool is_restore);
+_must_check_ int import_bucket_was_restored(struct import_run *r, const char *bucket,
+                                            bool *ret_restored);
 bool import_ledger_has_stamp(struct ledger *l, const char *stamp);
 
 /* repair.c: the steps of --repair, for import_run_steps. */

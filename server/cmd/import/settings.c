@@ -4,7 +4,7 @@
  *
  * The base is a file in the home of the user who runs the command, one for each pair of source and
  * cluster. Without it, a run takes every value that kofn has for an operator's, and the cluster's
- * record (record.c) tells what was removed. Release 0.4.0 and a migration in place leave no record,
+ * record (record.c) tells what was removed. Release 0.4.0 has left none, and a backup has none,
  * so a run without the base also adds no rights if it finds the traces of an earlier import. */
 #include <dirent.h>
 #include <errno.h>
@@ -265,15 +265,16 @@ static void lost_base_note(struct import_run *r) {
       &r->found, CATALOG_USERS, "*",
       "the state file (%s) is missing or does not explain all differences in kofn. If an earlier "
       "import created these users and settings, run this one as the same user on the same machine, "
-      "with the same --from. If that file is gone, --plan --force lists what would change, and "
-      "--force imports the source's users and settings; it overwrites no object",
+      "with the same --from. If that file is gone or predates a site restore, --plan --force lists "
+      "what would change, and --force imports the source's users and settings; it overwrites no "
+      "object",
       state_path(r, ".json", path) ? path : "HOME is not set");
 }
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
 _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
   if (r->a->objects_only) return CMD_OK;
-  if (import_recorded_read(r) != CMD_OK) return CMD_FAILED;
+  if (!r->watch && import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {
     _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
@@ -398,6 +399,22 @@ static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, 
   return CMD_OK;
 }
 
+/* Finds out whether a restored cluster has, or has removed, one of the source's users. */
+static int restored_users_find(struct import_run *r, bool *found) {
+  const json_t *removed = json_object_get(r->cluster, CATALOG_REMOVED);
+  const char *name;
+  json_t *unused;
+  bool any = false;
+  json_object_foreach(catalog_entries(r->offered, CATALOG_USERS), name, unused) {
+    if (strcmp(name, S3_ROOT_NAME) != 0)
+      any |= json_object_get(removed, name) || catalog_entry(r->cluster, CATALOG_USERS, name);
+  }
+  if (!any) return CMD_OK;
+  json_auto_t *restore = cmd_ask_ok(r->a->address, "GET", "/admin/v1/site/restore");
+  *found |= json_object_get(restore, "copy") != NULL;
+  return restore ? CMD_OK : CMD_FAILED;
+}
+
 /* The key pair of the source's root is no trace by itself, because two sources may share it. */
 static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *found) {
   const json_t *key = catalog_entry(r->cluster, CATALOG_KEYS, text_of(r->profile, "access_key"));
@@ -405,14 +422,15 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
   json_auto_t *names = json_object();
   const char *name;
   json_t *unused;
-  int status = CMD_OK;
+  int status = restored_users_find(r, found);
   json_object_update(names, catalog_entries(r->found.catalog, CATALOG_BUCKETS));
-  if (r->a->bucket && everywhere)
+  if (status == CMD_OK && r->a->bucket && everywhere)
     status = r->volume ? import_drives_buckets_list(r, names) : import_buckets_list(r, names);
   json_object_foreach(names, name, unused) {
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
     *found |= has_pair;
-    if (!*found && !import_is_of_other_sources(r, name, NULL))
+    if (!*found) status = import_bucket_was_restored(r, name, found);
+    if (status == CMD_OK && !*found && !import_is_of_other_sources(r, name, NULL))
       status = bucket_has_imports(r, name, found);
   }
   return status;
@@ -456,6 +474,27 @@ static bool may_grant_or_expire(const json_t *change) {
   return catalog_change_section(change) != CATALOG_BUCKETS;
 }
 
+/* A base says nothing about a bucket that was restored after it was written. */
+static int restored_buckets_check(struct import_run *r, const json_t *changes) {
+  const json_t *change;
+  size_t i;
+  json_array_foreach(changes, i, change) {
+    const char *name = text_of(change, "name");
+    bool restored = false;
+    if (catalog_change_section(change) != CATALOG_BUCKETS || !may_grant_or_expire(change) ||
+        catalog_change_is(change, "create") || catalog_entry(r->base, CATALOG_BUCKETS, name))
+      continue;
+    if (import_bucket_was_restored(r, name, &restored) != CMD_OK) return CMD_FAILED;
+    if (restored)
+      return import_report_error(
+          r, CMD_FAILED,
+          "nothing is changed, because the settings of the restored bucket %s may have been "
+          "restricted on purpose; use --objects-only or --force",
+          name);
+  }
+  return CMD_OK;
+}
+
 _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
   const uint64_t findings = r->report.findings;
   const json_t *change;
@@ -465,7 +504,8 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
   if (r->watch) return CMD_OK;
   if (!r->has_base_file && traces_find(r, true, &has_traces) != CMD_OK) return CMD_FAILED;
   if (ledgers_check(r, has_traces) != CMD_OK) return CMD_FAILED;
-  if (r->has_base_file || (r->a->force && !r->a->bucket)) return CMD_OK;
+  if (r->has_base_file) return r->a->force ? CMD_OK : restored_buckets_check(r, changes);
+  if (r->a->force && !r->a->bucket) return CMD_OK;
   const bool has_path = state_path(r, ".json", path);
   if (!has_traces) {
     /* The file lets a killed first run resume. base_keep reports if it cannot be written. */

@@ -357,8 +357,20 @@ static _waits_ int fill_plan(struct restore *r) {
   return FAIL(r, "the backup is larger than the free space");
 }
 
+/* The backup does not tell what was imported, so `kofn import` must assume that anything was. */
+static int imports_record(struct restore *r) {
+  const char *name;
+  json_t *unused;
+  json_object_foreach(buckets_of(r->wanted), name, unused) {
+    if (import_stopped) return FAIL(r, "interrupted");
+    if (import_runs_add(&r->run, name, r->began_ms, true) != CMD_OK) return CMD_FAILED;
+  }
+  return CMD_OK;
+}
+
 static _waits_ int fill_steps(struct restore *r) {
   int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
+  if (status == CMD_OK) status = imports_record(r);
   /* The forced repair of another bucket must not prevent the rewind. */
   if (r->run.a->force) r->has_failures = false;
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);

@@ -1,20 +1,28 @@
 """test_import.py: `kofn import` from one kofn to another, and its command line. test_import_minio.py has the rest."""
+import concurrent.futures
+import contextlib
 import json
 import os
 import pty
 import re
 import shutil
+import signal
 import subprocess
+import threading
 import time
+import types
 
 import pytest
 
+import minio_files
 from cluster import BINARY
+from drill import Drill, copied
 from heal_bed import PURGE_S, QUICK_PURGE
 from policies import allow, policy
 from program import kofn
 from scratch import scratch
-from wire import expect, running
+from sites import Link
+from wire import eventually, expect, running
 
 CATALOG = f"""
 buckets:
@@ -244,6 +252,103 @@ def test_the_cluster_remembers_imports(source, env, work, state):
         for path in ("/deleted", "/new", ""):
             expect(c.request("DELETE", f"/{state}{path}"), 204)
         assert "removed from kofn after an import" in run("last", ends=1)
+
+
+def test_simultaneous_records_are_merged(c):
+    def send(method, record):
+        answer = c.hosts[0].request_admin(method, "/admin/v1/imports", json.dumps({"objects/raced/1": record}))
+        assert answer[0] == 200, answer
+        return json.loads(answer[-1])
+
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda n: send("PUT", {f"s{n}": "a", "newest_ms": n}), range(8)))
+    send("PUT", {"s0": None, "newest_ms": 1})
+    assert send("POST", None)["objects/raced/1"] == {f"s{n}": "a" for n in range(1, 8)} | {"newest_ms": 7}
+
+
+class GatedLink(Link):
+    """Holds the first request that has the bytes `held` until `released` is set."""
+
+    def __init__(self, ports):
+        self.held, self.released = None, threading.Event()
+        super().__init__(ports)
+
+    def carry(self, source, sink):
+        def recv(size):
+            data = source.recv(size)
+            if self.held and self.held in data:
+                self.held = None
+                self.released.wait(300)
+            return data
+
+        super().carry(types.SimpleNamespace(recv=recv, shutdown=source.shutdown), sink)
+
+
+def test_simultaneous_imports(source, env, work):
+    """The slow run copies an object after the quick one has ended, and is then killed."""
+    source.make_bucket("raced")
+    with running("1 host", repair=QUICK_PURGE, cipher_keys=["one"]) as c, \
+            contextlib.closing(GatedLink([source.hosts[0].s3_port])) as link:
+        words, quick = ("import", "--from", link.url, "--bucket", "raced"), env | {"HOME": work / "quick"}
+        link.held, link.dropped = b"versions", b"/raced/stuck"
+        with subprocess.Popen([BINARY, *words, c.hosts[0].admin], env=env | {"HOME": work / "slow"},
+                              stderr=subprocess.DEVNULL) as slow:
+            try:
+                eventually("the slow run lists", lambda: not link.held)
+                slow.send_signal(signal.SIGSTOP)
+                kofn(c, *words, env=quick)
+                for key in ("deleted", "stuck"):
+                    source.put_whole("raced", key, b"1")
+                link.released.set()
+                slow.send_signal(signal.SIGCONT)
+                eventually("it copies", lambda: c.list_keys("raced"))
+            finally:
+                slow.kill()
+        expect(source.delete("raced", "stuck"), 204)
+        expect(c.request("DELETE", "/raced/deleted", headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+        time.sleep(PURGE_S / 2)
+        assert "may have deleted" in kofn(c, *words, env=quick, ends=1)
+        assert c.list_keys("raced") == []
+
+
+def test_a_site_restore_revives_nothing(source, env, work):
+    def run(c, *words, ends=0):
+        return kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "restored", *words, env=env, ends=ends)
+
+    public = policy(allow("s3:GetObject", Resource="arn:aws:s3:::restored/*", Principal="*"))
+    source.make_bucket("restored")
+    source.put_whole("restored", "deleted", b"1")
+    expect(source.request("PUT", "/restored?policy", public), 204)
+    with Drill(work) as d:
+        d.prepare()
+        lost = d.cluster()
+        run(lost)
+        drives = minio_files.write(work / "minio", {
+            ".minio.sys/format.json": {"format": "fs", "id": "fs"},
+            ".minio.sys/config/iam/users/anna/identity.json": {"credentials": {"secretKey": "a long secret"}}})
+        kofn(lost, "import", "--from-drives", drives, env=env)
+        kofn(lost, "user", "rm", "anna")
+        for path in ("/restored/deleted", "/restored?policy"):
+            expect(lost.request("DELETE", path), 204)
+        kofn(lost, "replicate", "add", "--all", "backup")
+        copied(lost)
+        lost.hosts[0].kill()
+        c = d.cluster()
+        d.restore(c)
+        assert "left: user anna" in kofn(c, "import", "--from-drives", drives, env=env, ends=1)
+        source.put_whole("restored", "new", b"1")
+        for _ in range(2):
+            assert "removed or restricted in kofn" in run(c, ends=1)
+            assert "may have deleted" in run(c, "--objects-only", ends=1)
+            assert c.list_keys("restored") == ["new"]
+            expect(c.request("GET", "/restored?policy"), 404)
+        base = re.search(r"/\S*import-\w+\.json", run(c, ends=1))[0]
+        with open(base, "w") as file:  # as if other buckets had been imported before the restore
+            json.dump({section: {} for section in ("policies", "groups", "users", "keys", "buckets")}, file)
+        assert "the restored bucket" in run(c, ends=1)
+        run(c, "--objects-only", "--force")
+        run(c, "--force")
+        expect(c.request("GET", "/restored/deleted", auth=False), 200)
 
 
 def test_a_bucket_without_the_versions_revives_nothing(c, source, run):

@@ -3,6 +3,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -80,6 +81,22 @@ def test_removal_spares_what_was_not_copied(work):
         assert (volume / ".minio.sys/config").exists() and not (volume / "box").exists()
         host.run("minio", "remove", "--force")
         assert os.listdir(volume / ".minio.sys") == ["format.json"]
+
+
+def test_an_import_after_the_migration_revives_nothing(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work, KOFN_REPAIR_PURGE_AFTER="1s")
+    volume = minio_files.write(work / "data", {
+        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/deleted": b"1",
+        ".minio.sys/config/iam/users/anna/identity.json": {"credentials": {"secretKey": real_minio.SECRET}}})
+    with host.serving():
+        # as if the tombstone had been purged
+        s3(PORT, "DELETE", "/box/deleted", headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"})
+        host.run("key", "rm", "anna")
+        time.sleep(0.5)  # For younger buckets, the command relies on the tombstones.
+        said = host.run("import", "--from-drives", volume, ends=1)
+        assert "anna: it was removed from kofn" in said and "may have deleted" in said
+        assert contents() == {} and "anna" not in host.run("key", "list")
 
 
 def test_a_new_file_under_a_removed_name_stays(work):
