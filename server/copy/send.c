@@ -145,6 +145,21 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   return explain(OUTCOME_BAD_DIGEST, why, "its bytes do not match the source's ETag or checksum");
 }
 
+bool copy_is_lasting(const struct store_traits *target, const struct copy_version *v) {
+  return !v->marker && !copy_id_is_stand_in(v->id) &&
+         (target->history || (v->key.len && v->key.data[v->key.len - 1] != '/'));
+}
+
+/* Stores may date an upload by its start, and a key with a finding may be hidden from lists. */
+static void addition_report(const struct transfer *t, const struct remote_call *call) {
+  const struct slice id = remote_call_answer(call, "x-amz-version-id");
+  if (!t->copy->added || t->result != SENT || t->is_resumed) return;
+  if (!id.len || slice_eq(id, SLICE_LIT("null")) || t->report->has_finding) return;
+  const struct copy_candidate version = transfer_candidate(t);
+  const struct copy_version copy = {.key = version.key, .id = id, .marker = version.marker};
+  if (copy_is_lasting(&t->rules->target, &copy)) t->copy->added(t->copy, &version);
+}
+
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   t->has_no_place = t->beneath.len && code_is(call, "ImportConflict");
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
@@ -167,7 +182,9 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   const enum outcome unrecorded = records_add_rights(t);
   if (unrecorded) return unrecorded;
   transfer_arrived(t);
-  return hidden_check(t);
+  const enum outcome outcome = hidden_check(t);
+  if (!outcome) addition_report(t, call);
+  return outcome;
 }
 
 /* ---- versions ---- */

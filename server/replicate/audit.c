@@ -237,14 +237,17 @@ static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const j
   char why[WHY_BYTES];
   const struct point_place place = site_point_place(&s->site);
   struct tally t = {0};
+  struct receipts sent;
   bool versioned, lacks;
   struct target *target = target_find(s, bucket);
   if (!summary || SITE_MUTANT(copies_not_audited)) return 0;
   if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
+  receipts_load(json_object_get(entry, "sent"), point_get(summary, "cut_ms"), &sent);
   if (site_probe(&s->site, &call, bucket, NULL, &versioned))
-    lacks = tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &t, why) &&
-            snapshot_check(&place, slice_str(bucket), summary, &t, why) &&
-            tally_missing(&t, summary);
+    lacks =
+        tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &sent, &t, why) &&
+        snapshot_check(&place, slice_str(bucket), summary, &t, why) &&
+        (tally_missing(&t, summary) || (point_can_cut(&t.traits) && receipts_missing(&sent, 0)));
   else
     lacks = call.status == 404;
   /* A store that shows only its present state rightly lacks what has been deleted since. */

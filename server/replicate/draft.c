@@ -5,7 +5,7 @@
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
-#include "server/replicate/target.h"
+#include "server/replicate/task.h"
 #include "storage/protocol/instance.h"
 
 #define CLOCK_MARGIN_MS 50 /* The clocks of the remote's hosts may differ by so much. */
@@ -95,6 +95,61 @@ json_t *draft_buckets_ready(struct shipper *s) {
   return all;
 }
 
+/* ---- receipts (state/receipts.h) ----
+ *
+ * A version counts only if its task began after one cut had passed at the remote, and its answer
+ * came before the remote's clock was read for the next. */
+
+/* A full scan may replace losses, so it voids what was counted before it. */
+static void scan_follow(struct target *t) {
+  if (id128_eq(&t->sent.scan_id, &t->tracker.record.scan_id)) return;
+  t->sent.scan_id = t->tracker.record.scan_id;
+  t->sent.open = t->sent.at_cut = (struct receipt_span){0};
+  json_array_clear(t->sent.spans);
+}
+
+/* Any change of a key also replaces the lost copies of its earlier versions. */
+static bool may_be_resent(const struct task *task, const struct copy_candidate *version) {
+  const struct feed_change *c = task->change;
+  if (task->rechecks) return true;
+  if (c && c->kind == FEED_KILLED && !task->failed_before) return false; /* an undelete */
+  /* Imported versions are older than their changes. */
+  if (c && c->kind == FEED_CREATED && c->row && version->time_ms >= c->row->mtime_ms) return false;
+  return version->time_ms + TARGET_RACE_MS / 2 < task->pending_ms;
+}
+
+void sent_count(struct copy *copy, const struct copy_candidate *version) {
+  struct target *t = container_of(copy, struct target, copy);
+  const struct task *task = task_find(t, version->key);
+  struct receipt_span *open = &t->sent.open;
+  scan_follow(t);
+  open->resent += task && may_be_resent(task, version);
+  open->date_ms = time_earlier(open->date_ms, date_of(t));
+  if (!task || !task->precedes_cut) receipt_sum_add(&open->sent, version->key);
+}
+
+/* Adds the receipts to `entry`. `old` is the target's entry in the last point, or NULL. */
+static void sent_end_cut(struct target *t, const json_t *old, uint64_t cut_ms, json_t *entry) {
+  const bool has_same_scan = point_get(old, "scan") == point_get(entry, "scan");
+  const json_t *inherited = has_same_scan ? json_object_get(old, "sent") : NULL;
+  struct receipts receipts;
+  scan_follow(t);
+  receipts_load(t->sent.spans ? t->sent.spans : inherited,
+                point_get(json_object_get(old, "summary"), "cut_ms"), &receipts);
+  t->sent.at_cut.after_ms = t->sent.spans ? t->sent.cut_ms : point_get(old, "cut_ms");
+  t->sent.at_cut.until_ms = t->sent.cut_ms = cut_ms;
+  t->sent.at_cut.resent = t->sent.open.resent;
+  t->sent.at_cut.date_ms = t->sent.open.date_ms;
+  receipts_append(&receipts, t->sent.at_cut);
+  /* Such a bucket gets no summary, so its spans would never end. */
+  if (!t->copy.passes_replicas) receipts.count = 0;
+  json_decref(t->sent.spans);
+  t->sent.spans = receipts_json(&receipts);
+  if (receipts.count) json_object_set_new(entry, "sent", receipts_json(&receipts));
+  t->sent.open = t->sent.at_cut = (struct receipt_span){0};
+  list_foreach(it, &t->copying) container_of(it, struct task, link)->precedes_cut = true;
+}
+
 /* ---- the cut ---- */
 
 /* Finds a time of the remote's clock after all earlier writes, and waits until that has passed. */
@@ -123,6 +178,22 @@ static _waits_ int remote_clock_read(struct draft *d) {
   return SITE_MUTANT(clock_not_awaited) ? 0 : fiber_sleep(tick_ms + CLOCK_MARGIN_MS);
 }
 
+/* Returns the bucket's entry in the last point, if that has the same target. */
+static json_t *entry_before(const struct draft *d, const char *hex, const char *target) {
+  json_t *old = json_object_get(json_object_get(d->last, "buckets"), hex);
+  return strcmp(catalog_text(old, "target"), target) == 0 ? old : NULL;
+}
+
+static void receipts_add(struct draft *d, json_t *ready) {
+  list_foreach(it, &d->s->targets) {
+    struct target *t = container_of(it, struct target, link);
+    const struct identity id = identity_of(&t->bucket);
+    json_t *entry = json_object_get(ready, id.hex);
+    if (entry && t->copy.backup && target_is_ready(t))
+      sent_end_cut(t, entry_before(d, id.hex, t->to.bucket), point_get(d->point, "cut_ms"), entry);
+  }
+}
+
 /* Fills `ready` with the buckets whose copies were at the cut while the clock was read. */
 static _waits_ int cut_describe(struct draft *d, json_t *ready) {
   _cleanup_(cut_view_free) struct cut_view view = {0};
@@ -138,6 +209,10 @@ static _waits_ int cut_describe(struct draft *d, json_t *ready) {
     cut_changes_add(entry, "since", json_object_get(changes, hex));
   }
   point_set(d->point, "time_ms", view.time_ms);
+  list_foreach(it, &d->s->targets) {
+    struct target *t = container_of(it, struct target, link);
+    t->sent.at_cut = t->sent.open;
+  }
   err = remote_clock_read(d);
   if (err == 0 && !feed_serves(site->feed)) err = ERR_CANCELLED;
 
@@ -149,6 +224,7 @@ static _waits_ int cut_describe(struct draft *d, json_t *ready) {
     json_object_update(entry, waiting);
     json_object_set(ready, hex, entry);
   }
+  if (err == 0) receipts_add(d, ready);
   return err;
 }
 
@@ -356,8 +432,7 @@ static _waits_ int summaries_add(struct draft *d, const json_t *ready) {
 
 /* A bucket that is not ready keeps the cut that it had, so that it holds up no other bucket. */
 static void entry_fill(struct draft *d, const char *hex, json_t *entry, json_t *ready) {
-  json_t *old = json_object_get(json_object_get(d->last, "buckets"), hex);
-  if (strcmp(catalog_text(old, "target"), catalog_text(entry, "target")) != 0) old = NULL;
+  json_t *old = entry_before(d, hex, catalog_text(entry, "target"));
   if (!ready) {
     json_object_update(entry, old);
     point_set(d->point, "behind", point_get(d->point, "behind") + 1);

@@ -370,6 +370,7 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
+  task->pending_ms = time_earlier(c ? c->time_ms : 0, row.failure.time_ms);
   task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
   /* A failed key has its retries, whose pauses a recheck must not shorten. */
   const bool left_to_retry = row.found && change_is_recheck(c);
@@ -551,6 +552,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
+  t->copy.added = sent_count;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
@@ -575,6 +577,7 @@ void target_free(struct target *t) {
   s3_settings_unref(t->settings);
   free(t->ahead.hashes);
   json_decref(t->witness);
+  json_decref(t->sent.spans);
   s3_identity_unref(t->author.identity);
   free(t);
 }

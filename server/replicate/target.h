@@ -12,6 +12,7 @@
 #define KOFN_SERVER_REPLICATE_TARGET_H
 
 #include "server/replicate/site.h"
+#include "server/replicate/state/receipts.h"
 #include "server/replicate/state/tracker.h"
 #include "server/s3/authorize/replication.h"
 #include "storage/object/feed/feed.h"
@@ -43,6 +44,14 @@ struct target {
   json_t *witness;   /* an old object that the copy has had, or NULL */
   bool seemed_empty; /* If a scan does not change that, no further one will. */
   bool had_losses;   /* The same, for those that a summary has found. */
+
+  /* This belongs to draft.c. */
+  struct {
+    struct id128 scan_id;
+    struct receipt_span open, at_cut; /* what has been sent since `cut_ms`, and by the next cut */
+    uint64_t cut_ms;
+    json_t *spans; /* up to `cut_ms`, or NULL before this target's first cut */
+  } sent;
 
   struct copy copy;
   struct s3_rule_reader author;

@@ -16,8 +16,9 @@ struct task {
   const struct feed_change *change; /* NULL: it retries a failed key */
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
-  bool failed, failed_before, precedes_scan;
-  bool rechecks;  /* It only undoes a late write, and replaces no object of a client. */
+  bool failed, failed_before, precedes_scan, precedes_cut;
+  uint64_t pending_ms; /* the date of the oldest change that it stands for */
+  bool rechecks;       /* It only undoes a late write, and replaces no object of a client. */
   bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
@@ -61,6 +62,9 @@ static inline void schedule_end(struct schedule *s) {
 struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
+
+/* draft.c: the copier's hook `added` */
+void sent_count(struct copy *copy, const struct copy_candidate *version);
 
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */

@@ -50,6 +50,7 @@ endforeach()
 add_test(NAME sim.sites COMMAND kofn-sites --seeds 4)
 add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 20 --from 5)
 add_test(NAME sim.sites_fire COMMAND kofn-sites --seeds 8 --bias fire)
+add_test(NAME sim.sites_large COMMAND kofn-sites --seeds 4 --bias "fire large")
 add_test(NAME sim.sites_audit COMMAND kofn-sites --seeds 1 --bias "fire calm audit")
 add_test(NAME sim.sites_prune COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning overflow prune")
 add_test(NAME sim.sites_resync COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning prune")
@@ -60,6 +61,6 @@ add_test(NAME sim.sites_mutant_death COMMAND sh -c "ulimit -c 0; ulimit -f 0; \"
   $<TARGET_FILE:kofn-sites> --mutants --mutant extras_unseen --seeds 1)
 set_tests_properties(sim.sites_mutant_death PROPERTIES PASS_REGULAR_EXPRESSION "DIED.*exit 1\n")
 set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death sim.sites_fire
-                     sim.sites_audit sim.sites_prune sim.sites_resync
+                     sim.sites_large sim.sites_audit sim.sites_prune sim.sites_resync
                      PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 set_property(TEST sim.sites_more APPEND PROPERTY LABELS slow)

@@ -89,6 +89,7 @@ static const struct mutant {
     {"point_ignores_scan", "fire overflow", "the restore fails"},
     {"point_ignores_gap", "fire calm narrow long_upload", "at the reported time"},
     {"summary_unchecked", "fire calm damage", "at the reported time"},
+    {"receipts_unchecked", "fire calm damage large", "at the reported time"},
     {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
     {"scan_deletes_first", "fire calm no_versioning overflow prune", "a scan has deleted"},
     {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},
@@ -114,9 +115,9 @@ static int file_remove(const char *path, const struct stat *stat, int kind, stru
 }
 
 /* The child has a directory for the files of commands, and none of the caller's environment. */
-static struct outcome seed_run(uint64_t seed, const char *bias, const struct mutant *mutant) {
+static struct seed_outcome seed_run(uint64_t seed, const char *bias, const struct mutant *mutant) {
   struct text directory = text("%s/kofn-sites-XXXXXX", getenv("TMPDIR") ?: "/tmp");
-  struct outcome *shared =
+  struct seed_outcome *shared =
       mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   int status;
   SIM_CHECK(shared != MAP_FAILED && mkdtemp(directory.s));
@@ -130,7 +131,7 @@ static struct outcome seed_run(uint64_t seed, const char *bias, const struct mut
   }
   SIM_CHECK(pid > 0 && waitpid(pid, &status, 0) == pid);
   nftw(directory.s, file_remove, 4, FTW_DEPTH | FTW_PHYS);
-  struct outcome o = *shared;
+  struct seed_outcome o = *shared;
   o.passed &= status == 0;
   o.died = !o.passed && !o.why[0];
   if (o.died)
@@ -156,7 +157,7 @@ static bool campaign_run(void) {
   struct counts sum = {0};
   bool passed = true;
   for (uint64_t seed = opts.from; seed - opts.from < opts.seeds; seed++) {
-    const struct outcome o = seed_run(seed, bias_of(opts.mutant), opts.mutant);
+    const struct seed_outcome o = seed_run(seed, bias_of(opts.mutant), opts.mutant);
     const bool same =
         !opts.twice || seed_run(seed, bias_of(opts.mutant), opts.mutant).hash == o.hash;
 #define COUNT_ADD(name, story, words) sum.name += o.counts.name;
@@ -176,7 +177,7 @@ enum trial { TRIAL_MISSED, TRIAL_CAUGHT, TRIAL_FAILED };
 
 /* A seed has caught a mutant only if its check fails with it, and the seed passes without it. */
 static enum trial mutant_try(const struct mutant *m, uint64_t seed) {
-  const struct outcome o = seed_run(seed, bias_of(m), m);
+  const struct seed_outcome o = seed_run(seed, bias_of(m), m);
   if (!o.died && (o.passed || !strstr(o.why, m->finding))) return TRIAL_MISSED;
   const bool caught = !o.died && seed_run(seed, bias_of(m), NULL).passed;
   const char *fault = o.died ? " DIED" : " FAILS WITHOUT IT TOO";

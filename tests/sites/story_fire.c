@@ -34,10 +34,11 @@ static _waits_ bool change_make(struct bucket *b, const char *key, size_t size) 
 static _waits_ void backup_damage(void) {
   const struct bucket copy = {far, buckets[0].name, .versioned = true};
   LISTING(l);
-  if (request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200) return;
+  const char *key = biased("large") ? "recent" : "old";
+  if (request_repeat(&(struct request){far, "GET", text("/plain/%s", key).s}, NULL) != 200) return;
   listing_read(&copy, "versions", l);
   FOR_ENTRIES(e, l) {
-    if (strcmp(e->key, "old") == 0)
+    if (strcmp(e->key, key) == 0)
       request_must(far, "DELETE", object_target(&copy, e->key, e->id).s, "");
   }
   damaged = true;
@@ -101,6 +102,7 @@ static _waits_ void fire_prepare(void) {
   if (biased("audit") && !has_no_history()) audit_check();
   if (biased("prune") && has_no_history()) prune_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
+  if (biased("large")) SIM_CHECK(change_make(&buckets[0], "recent", 9));
   began_ms = now_ms();
   fire_ms = began_ms + below(70 * SECOND_MS);
 }
@@ -257,6 +259,7 @@ static _waits_ bool result_check(struct bucket *b, uint64_t point_ms) {
   const bool lacks = said(text("/%s lacks at least", b->name).s);
   if (said_of(b, "its first copy was unfinished") || said_of(b, "it has no replica")) return true;
   if (has_no_history() && b->versioned && !has_refusals) order_check();
+  if (said_of(b, "versions after its last summary")) COUNT(older_summaries);
   if (is_damaged && (lacks || said_of(b, "it was changing") || said_of(b, "it has no summary")))
     return lacks;
   if (lacks && !(has_no_history() && b->versioned))

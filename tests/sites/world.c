@@ -100,7 +100,7 @@ static void world_step(void) {
     if (world.sites[i].failed) run_fail("%s: %s", site_names[i], world.sites[i].why);
 }
 
-void world_run(uint64_t seed, const char *bias, bool trace, struct outcome *outcome) {
+void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome *outcome) {
   static const uint64_t skews_ms[] = {0, 0, 400, 2000, 2000, 20000};
   static struct fiber_group main_fiber;
   world.bias = bias;

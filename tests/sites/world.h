@@ -45,6 +45,7 @@ extern const char *const site_names[SITES];
   X(copies, "replicate", "copies found at their target")     \
   X(late_writes, "delayed", "late writes undone or refused") \
   X(restores, "history", "restores compared")                \
+  X(older_summaries, "fire", "older summaries, if large")    \
   X(exact_restores, "fire", "buckets restored exactly")      \
   X(expiries, "lifecycle", "expired objects justified")      \
   X(noncurrent, "lifecycle", "noncurrent ones justified")    \
@@ -60,7 +61,7 @@ struct counts {
 };
 
 /* The parent process reads this also after a crash. */
-struct outcome {
+struct seed_outcome {
   bool passed;
   bool died; /* The process has ended without the finding of a check. */
   uint64_t hash;
@@ -86,7 +87,7 @@ struct world {
   bool faulty;           /* Faults may come. */
   uint64_t skew_max_ms;  /* how wrong a clock can be that its cluster believes */
   struct process *story; /* runs the stories */
-  struct outcome *outcome;
+  struct seed_outcome *outcome;
   char said[8192]; /* the output of commands since the last one began */
 };
 extern struct world world;
@@ -96,7 +97,7 @@ extern struct world world;
 
 /* ---- world.c ---- */
 
-void world_run(uint64_t seed, const char *bias, bool trace, struct outcome *outcome);
+void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome *outcome);
 _Noreturn void run_fail(const char *format, ...) _printf_(1, 2);
 bool biased(const char *word);
 /* Returns whether the bias names this story, or none at all. */

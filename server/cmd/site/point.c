@@ -7,9 +7,11 @@
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/owner.h"
+#include "server/s3/format/lifecycle.h"
 #include "server/s3/replication/rules.h"
 
 #define PAGE_VERSIONS 1000
+#define EXPIRY_SLACK_MS 3600000    /* for the clocks of the sites, and for slow uploads */
 #define SILENT_VERSIONS_MAX 100000 /* A longer list is announced. */
 
 struct point_place restore_point_place(const struct restore *r, const char *cluster) {
@@ -291,6 +293,76 @@ static bool summary_report(struct restore *r, const json_t *source, const json_t
   return !missing;
 }
 
+/* Returns a date since which no replaced or deleted version can have expired in a copy. Rules that
+ * cannot be read may have the shortest period. */
+static _waits_ uint64_t expiry_horizon(const struct restore *r, const char *target,
+                                       const struct tally *copy) {
+  REQUEST call = {.bucket = slice_str(strchr(target, '/') + 1)};
+  struct s3_lifecycle *rules;
+  const char *why;
+  uint64_t days = 1;
+  remote_call_param(&call, "lifecycle", SLICE_LIT(""));
+  if (await_remote_read(r->run.source, &call) &&
+      s3_lifecycle_parse(slice_of(call.answer.data, call.answer.len), &rules, &why) == 0) {
+    days = UINT32_MAX;
+    for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
+      const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
+      if (rule->enabled && (rule->noncurrent_days || rule->noncurrent_keep))
+        days = MIN(days, rule->noncurrent_days);
+    }
+    s3_lifecycle_free(rules);
+  }
+  const uint64_t now_ms = MAX(copy->traits.date_ms, env_wall_ms(fiber_env())) + EXPIRY_SLACK_MS;
+  if (code_is(&call, "NoSuchLifecycleConfiguration") || call.status == 501) return 0;
+  return now_ms - MIN(now_ms, days * DAY_MS);
+}
+
+/* Checks what was sent after the summary, which may be NULL. Returns false after a loss. */
+static _waits_ bool receipts_report(struct restore *r, const json_t *source, const json_t *summary,
+                                    const struct receipts *sent, const struct tally *now) {
+  const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
+  const struct receipt_span all = receipts_total(sent);
+  const bool is_short = receipts_missing(sent, 0) && !SITE_MUTANT(receipts_unchecked);
+  const unsigned long long missing =
+      is_short ? receipts_missing(sent, expiry_horizon(r, target, now)) : 0;
+  struct sentence s = {""};
+  if (missing) {
+    restore_report(r, "missing", bucket,
+                   catalog_words("%s lacks at least %llu of the versions that were sent since %s",
+                                 target, missing, moment_utc((int64_t)all.date_ms).text));
+    deletions_block(r, source);
+    return false;
+  }
+  if (summary)
+    sentence_add(&s, "versions after its last summary, of %s, are only counted",
+                 moment_utc(number_of(summary, "time_ms")).text);
+  else
+    sentence_add(&s, "it has no summary, so only its latest versions are counted");
+  sentence_add(&s, ": %llu acknowledged, %llu found", (unsigned long long)all.sent.count,
+               (unsigned long long)all.found.count);
+  const bool in_doubt = is_short || all.sent.count > all.found.count;
+  if (in_doubt)
+    sentence_add(&s, "; the others are lost, unless they were %s",
+                 is_short ? "deleted and have expired" : "sent again");
+  restore_report(r, "note", bucket, json_string(s.text));
+  if (in_doubt) deletions_block(r, source);
+  return true;
+}
+
+/* Has the filled bucket compared with its copy. The numbers are lower bounds, and prove no match.
+ * The tally of another store includes the versions that tombstones delete. */
+static void result_expect_copy(const struct restore *r, json_t *source, const struct tally *copy) {
+  const json_t *bucket = catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
+  const bool versioned = json_object_get(bucket, "versioning") != NULL;
+  if (copy->has_tombstones || text_of(source, "prefix")[0]) return;
+  json_t *expected = alloc_checked(json_object());
+  point_set(expected, "listed", copy->listed);
+  point_set(expected, "objects", copy->objects);
+  if (versioned && copy->traits.history) point_set(expected, "versions", copy->versions);
+  tally_groups_store(copy, expected);
+  json_object_set_new(source, "summary", expected);
+}
+
 _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   const json_t *entry = entry_find(r, source);
   if (r->lacks_point || (entry && !point_get(entry, "cut_ms")) || point_get(entry, "refused"))
@@ -303,6 +375,8 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   const bool is_older = summary && point_get(summary, "cut_ms") != point_get(entry, "cut_ms");
   char why[WHY_BYTES];
   struct tally now, then;
+  struct receipts sent;
+  receipts_load(json_object_get(entry, "sent"), point_get(summary, "cut_ms"), &sent);
   if (entry ? !point_get(entry, "cut_ms") : catalog_order(r) == 0 && restore_fills(r, source)) {
     unfinished_report(r, bucket, "its first copy was unfinished");
     return true;
@@ -314,8 +388,8 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
             "it is not in the recovery point, so whatever had arrived comes back, unchecked"));
     return true;
   }
-  if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &now, why) ||
-      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), &then, why)) ||
+  if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &sent, &now, why) ||
+      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), NULL, &then, why)) ||
       !snapshot_check(&place, target, summary, is_older ? &then : &now, why)) {
     restore_report(r, "failed", bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));
@@ -324,10 +398,13 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   entry_report(r, entry, &now);
   later_report(r, source, &now);
   json_object_set(source, "has_later", json_boolean(now.later));
-  if (!summary || (is_older && !point_can_cut(&now.traits))) {
+  if ((!summary || is_older) && !point_can_cut(&now.traits)) {
     restore_report(r, "note", bucket, json_string("it has no summary to be checked against"));
     return true;
   }
+  if ((!summary || is_older) && receipts_report(r, source, summary, &sent, &now))
+    result_expect_copy(r, source, &now);
+  if (!summary) return true;
   if (tally_folders_take(is_older ? &then : &now, summary)) {
     json_object_set(source, "takes_folders", json_true());
     restore_report(
@@ -338,10 +415,6 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   if (summary_report(r, source, summary, is_older ? &then : &now) && !is_older &&
       (point_can_cut(&now.traits) || !r->at_ms))
     json_object_set(source, "summary", summary);
-  if (is_older)
-    restore_report(r, "note", bucket,
-                   catalog_words("what was written after its last summary, of %s, is not checked",
-                                 moment_utc(number_of(summary, "time_ms")).text));
   return true;
 }
 

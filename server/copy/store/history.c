@@ -38,6 +38,7 @@ static _waits_ enum outcome view_survey(struct copy_store *s, struct slice prefi
 
 static bool is_shown(struct copy_history *h, const struct copy_version *v, enum above *above) {
   const uint64_t arrived_ms = v->arrived_ms ? v->arrived_ms : v->time_ms;
+  if (h->listed) h->listed(h->arg, v);
   if (version_is_stand_in(v) || v->lost) return false;
   if (h->at_ms && arrived_ms > (v->replica ? h->at_ms : MAX(h->at_ms, h->clients_ms))) {
     h->later_replicas += v->replica;

@@ -8,6 +8,8 @@
 
 #include "config/base/base.h"
 
+struct copy_version;
+
 struct copy_history {
   struct remote *remote;
   uint64_t at_ms; /* What has arrived later, by the second site's clock, is left out. 0: now */
@@ -21,6 +23,9 @@ struct copy_history {
 
   /* The caller may set it, to get what the second site's clients wrote up to a later time. */
   uint64_t clients_ms;
+  /* It may be NULL, and runs for each version of a list, including those that are left out. */
+  void (*listed)(void *arg, const struct copy_version *v);
+  void *arg;
 };
 
 #endif

@@ -168,6 +168,7 @@ struct deletions {
   struct list *next; /* for the fiber that is being spawned */
   enum outcome outcome;
   char *why;
+  struct receipts *sent; /* may be NULL */
 };
 
 static _waits_ void deletion_find(void *arg) {
@@ -216,6 +217,8 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
       const struct copy_version *v = version_of(it);
       const bool first = !slice_eq(v->key, slice_str(last.key)), later = v->time_ms > until_ms;
       t->listed++;
+      if (deletions && deletions->sent && copy_is_lasting(&t->traits, v))
+        receipts_note_found(deletions->sent, v->key, v->time_ms);
       if (deletions && v->lost) continue;
       t->later += later;
       if (later && point_may_have_folder(&t->traits, v))
@@ -244,8 +247,9 @@ _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct t
 }
 
 static _waits_ bool tally_without_history(struct copy_store *store, struct slice catalog_bucket,
-                                          uint64_t cut_ms, struct tally *ret, char *why) {
-  struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why};
+                                          uint64_t cut_ms, struct receipts *sent, struct tally *ret,
+                                          char *why) {
+  struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why, .sent = sent};
   const bool ok =
       (store->traits.kofn || !tombstones_load(&d.tombstones, store, why)) &&
       tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, NULL, ret, why);
@@ -255,9 +259,14 @@ static _waits_ bool tally_without_history(struct copy_store *store, struct slice
   return ok;
 }
 
+static void replica_found(void *sent, const struct copy_version *v) {
+  if (sent && v->replica && copy_is_lasting(&(struct store_traits){.history = true}, v))
+    receipts_note_found(sent, v->key, v->arrived_ms);
+}
+
 static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, struct snapshot *copy,
-                                  struct tally *ret, char *why) {
-  struct copy_history history = {store.arg, cut_ms};
+                                  struct receipts *sent, struct tally *ret, char *why) {
+  struct copy_history history = {store.arg, cut_ms, .listed = replica_found, .arg = sent};
   store.ops = &copy_store_history;
   store.arg = &history;
   const bool ok = tally_list(&store, UINT64_MAX, NULL, copy, ret, why);
@@ -266,12 +275,13 @@ static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, stru
 }
 
 _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
-                        struct tally *ret, char *why) {
+                        struct receipts *sent, struct tally *ret, char *why) {
   struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket,
                              .marks_imports = true};
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
-  if (!store.traits.history) return tally_without_history(&store, place->bucket, cut_ms, ret, why);
-  return tally_history(store, cut_ms, NULL, ret, why);
+  if (!store.traits.history)
+    return tally_without_history(&store, place->bucket, cut_ms, sent, ret, why);
+  return tally_history(store, cut_ms, NULL, sent, ret, why);
 }
 
 static json_t *groups_json(const uint64_t *groups) {
@@ -357,7 +367,7 @@ _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct st
   if (!traits.versioned && store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return;
   if (!point_can_cut(&store.traits)) return;
   ret->filter = xcalloc(FILTER_BITS / 8, 1);
-  const bool ok = store.traits.history ? tally_history(store, cut_ms, ret, &ret->tally, why)
+  const bool ok = store.traits.history ? tally_history(store, cut_ms, ret, NULL, &ret->tally, why)
                                        : tally_list(&store, cut_ms, NULL, ret, &ret->tally, why);
   if (!ok) snapshot_free(ret);
 }
@@ -402,7 +412,8 @@ _waits_ bool snapshot_check(const struct point_place *place, struct slice bucket
   struct tally then = *copy;
   copy->lost = point_get(summary, "lost");
   if (!snapshot_differs(copy, summary)) return true;
-  if (cut_ms != point_get(summary, "cut_ms") && !tally_copy(place, bucket, cut_ms, &then, why))
+  if (cut_ms != point_get(summary, "cut_ms") &&
+      !tally_copy(place, bucket, cut_ms, NULL, &then, why))
     return false;
   copy->lost += snapshot_differs(&then, summary);
   return true;

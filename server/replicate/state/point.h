@@ -9,6 +9,7 @@
 
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/store/store.h"
+#include "server/replicate/state/receipts.h"
 #include "server/s3/history/points.h"
 
 struct s3;
@@ -99,9 +100,10 @@ _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms,
 /* Counts all versions in a bucket of the restored cluster. */
 _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
                             char *why);
-/* Counts what had arrived in a copy by `cut_ms`, or all of it if the store cannot tell. */
+/* Counts what had arrived in a copy by `cut_ms`, or all of it if the store cannot tell. It also
+ * notes in `sent`, which may be NULL, what it has found. */
 _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
-                        struct tally *ret, char *why);
+                        struct receipts *sent, struct tally *ret, char *why);
 void tally_groups_store(const struct tally *source, json_t *summary);
 /* Returns a lower bound of how many of a summary's versions a copy lacks. Without a history, only
  * current versions count, because a full scan cannot put others back. */

@@ -229,16 +229,48 @@ def burn_while_busy(c, buckets):
         burnt.set()
 
 
-@pytest.mark.parametrize("store", [
+at_both_stores = pytest.mark.parametrize("store", [
     "kofn", pytest.param("minio", marks=[real_minio.needed, pytest.mark.unshare("--net")])])
+
+
+def second_site(d, work, store):
+    if store == "kofn":
+        d.prepare()
+        return sites.client_of(d.far)
+    d.connect(url := d.enter_context(real_minio.started(work)).url, *real_minio.ROOT)
+    return sites.client(url, *real_minio.ROOT)
+
+
+@at_both_stores
+def test_a_loss_after_the_last_summary(work, store):
+    """The summary serves for 20 s. On a stalled machine a newer one gives the same results."""
+    with Drill(work) as d:
+        far, c = second_site(d, work, store), d.cluster(keys=[])
+        c.make_bucket("big")
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda n: expect(c.put("big", f"k{n}", "x"), 200), range(1001)))
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+        for key in "recent", "k1", "folder/", "gone":
+            expect(c.put("big", key, ""), 200)
+        copied(c)
+        c.stop()
+        c.start()
+        expect(c.delete("big", "gone"), 204)
+        for key in "k1", "folder/":
+            expect(c.put("big", key, ""), 200)
+        copied(c)
+        c.stop()
+        d.restore(new := d.cluster(connected=False), "--plan")
+        place = {"Bucket": "big", "Key": "recent"}
+        far.delete_object(**place, VersionId=far.head_object(**place)["VersionId"])
+        assert "/big lacks at least 1 " in d.restore(new, "--plan", ends=1)
+
+
+@at_both_stores
 def test_a_loss_in_a_busy_bucket(work, store):
     with Drill(work) as d:
-        if store == "kofn":
-            d.prepare()
-            far = sites.client_of(d.far)
-        else:
-            d.connect(url := d.enter_context(real_minio.started(work)).url, *real_minio.ROOT)
-            far = sites.client(url, *real_minio.ROOT)
+        far = second_site(d, work, store)
         c, buckets = d.cluster(keys=[]), {"plain": {}, "photos": {"versioning": "enabled"}}
         kofn(c, "catalog", "apply", "-", text=f"buckets: {buckets}")
         kofn(c, "replicate", "add", "--all", "backup", "--force")
@@ -255,7 +287,7 @@ def test_a_loss_in_a_busy_bucket(work, store):
             lost = copies[random.choice(sites.client_of(new).list_objects_v2(Bucket=bucket)["Contents"])["ETag"]]
             far.delete_object(Bucket=bucket, Key=lost["Key"], VersionId=lost["VersionId"])
         # On a stalled machine, a list can be too late for its point.
-        checked = [b for b in buckets if not re.search(f"{b}: (what was written after|it has no summary)", healthy)]
+        checked = [b for b in buckets if not re.search(f"{b}: (versions after its last|it has no summary)", healthy)]
         said = d.restore(d.cluster(connected=False), "--trial", ends=1 if checked else None)
         assert all(f"/{bucket} lacks at least" in said for bucket in checked), said
 
