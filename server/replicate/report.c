@@ -11,8 +11,7 @@
 #define NO_SUCH_REMOTE "this host's configuration has no remote of that name"
 #define LACKS_VERSIONS                                                                          \
   "the backup lacks versions that no full scan has put back; run `kofn replicate verify`, fix " \
-  "the cause, "                                                                                 \
-  "and run `kofn replicate resync`"
+  "the cause, and run `kofn replicate resync`"
 #define TEXT_BYTES_MAX 16384
 
 const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote) {
