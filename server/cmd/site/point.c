@@ -294,26 +294,24 @@ static bool summary_report(struct restore *r, const json_t *source, const json_t
 }
 
 /* Returns a date since which no replaced or deleted version can have expired in a copy. Rules that
- * cannot be read may have the shortest period. */
+ * cannot be read excuse no loss. */
 static _waits_ uint64_t expiry_horizon(const struct restore *r, const char *target,
                                        const struct tally *copy) {
   REQUEST call = {.bucket = slice_str(strchr(target, '/') + 1)};
   struct s3_lifecycle *rules;
   const char *why;
-  uint64_t days = 1;
+  uint64_t days = UINT32_MAX;
   remote_call_param(&call, "lifecycle", SLICE_LIT(""));
-  if (await_remote_read(r->run.source, &call) &&
-      s3_lifecycle_parse(slice_of(call.answer.data, call.answer.len), &rules, &why) == 0) {
-    days = UINT32_MAX;
-    for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
-      const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
-      if (rule->enabled && (rule->noncurrent_days || rule->noncurrent_keep))
-        days = MIN(days, rule->noncurrent_days);
-    }
-    s3_lifecycle_free(rules);
+  if (!await_remote_read(r->run.source, &call) ||
+      s3_lifecycle_parse(slice_of(call.answer.data, call.answer.len), &rules, &why) != 0)
+    return 0;
+  for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
+    const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
+    if (rule->enabled && (rule->noncurrent_days || rule->noncurrent_keep))
+      days = MIN(days, rule->noncurrent_days);
   }
+  s3_lifecycle_free(rules);
   const uint64_t now_ms = MAX(copy->traits.date_ms, env_wall_ms(fiber_env())) + EXPIRY_SLACK_MS;
-  if (code_is(&call, "NoSuchLifecycleConfiguration") || call.status == 501) return 0;
   return now_ms - MIN(now_ms, days * DAY_MS);
 }
 
