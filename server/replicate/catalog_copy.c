@@ -10,6 +10,7 @@
 #include "server/replicate/owner.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/watch.h"
+#include "storage/await/iter.h"
 
 #define RETRY_MS 10000
 
@@ -116,10 +117,18 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   json_auto_t *restore = NULL;
   json_auto_t *report = content_export(c, record, &restore);
   if (!report) return;
+  _cleanup_(iter_free) struct iter imports = {c->site->o, .set = &import_docs, .page_items = 1};
+  const bool has_imports = iter_next_object(&imports) != NULL;
+  if (imports.err < 0) {
+    error_copy(record->error, err_words(imports.err));
+    return;
+  }
+  if (has_imports) remote_call_header(&metadata, CATALOG_COPY_IMPORTS, SLICE_LIT("true"));
   metadata_add(c->site, record->copied_ms, catalog_text(restore, "copy"), &metadata);
   struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
+  content.hash += has_imports;
   if (content.hash == record->content_hash && !c->must_upload &&
       (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms)))
     return;

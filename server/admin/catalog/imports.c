@@ -3,15 +3,13 @@
  * A record is a JSON object with a name. Imports may run at once, so a write changes only the
  * members that it names: null removes one, and an integer never decreases. */
 #include "server/admin/catalog/handlers.h"
+#include "server/catalog/cluster/sealed.h"
 #include "storage/await/await.h"
 
 #define NAME_BYTES_MAX 512
 #define RECORDS_MAX 64
 #define WIDTH 8
 #define WRITE_TRIES 32
-
-static const struct id128 import_docs = {
-    {'k', 'o', 'f', 'n', ' ', 'l', 'a', 's', 't', ' ', 'i', 'm', 'p', 'o', 'r', 't'}};
 
 struct batch {
   struct object_layer *objects;

@@ -18,6 +18,10 @@
 #define CATALOG_COPY_RESTORED "x-amz-meta-kofn-restored"
 /* Present if a backup of the cluster must have recovery points. */
 #define CATALOG_COPY_POINTS "x-amz-meta-kofn-points"
+/* Present if `import_docs` has a record of `kofn import`. The records themselves are not copied. */
+#define CATALOG_COPY_IMPORTS "x-amz-meta-kofn-imports"
+static const struct id128 import_docs = {
+    {'k', 'o', 'f', 'n', ' ', 'l', 'a', 's', 't', ' ', 'i', 'm', 'p', 'o', 'r', 't'}};
 
 bool catalog_is_sealed(struct slice file);
 /* Appends the sealed text. `salt` is random. The errors are -ENOMEM and ERR_INVALID. */

@@ -411,7 +411,7 @@ static int restored_users_find(struct import_run *r, bool *found) {
   }
   if (!any) return CMD_OK;
   json_auto_t *restore = cmd_ask_ok(r->a->address, "GET", "/admin/v1/site/restore");
-  *found |= json_object_get(restore, "copy") != NULL;
+  *found |= flag_of(restore, "imports");
   return restore ? CMD_OK : CMD_FAILED;
 }
 

@@ -20,7 +20,7 @@
 #define UNNAMED_CHECKED 10 /* how many copies without a cluster id are checked for a mix-up */
 
 /* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
- * "restored", "points"}. */
+ * "restored", "points", "imports"}. */
 struct search {
   struct restore *r;
   struct slice secret;
@@ -120,11 +120,10 @@ static _waits_ bool copy_read(struct search *s, const json_t *copy, struct remot
 }
 
 static _waits_ void copy_describe(void *arg) {
-  static const char *const members[][2] = {{"cluster", CATALOG_COPY_CLUSTER},
-                                           {"remote", CATALOG_COPY_REMOTE},
-                                           {"previous", CATALOG_COPY_PREVIOUS},
-                                           {"restored", CATALOG_COPY_RESTORED},
-                                           {"points", CATALOG_COPY_POINTS}};
+  static const char *const members[][2] = {
+      {"cluster", CATALOG_COPY_CLUSTER},   {"remote", CATALOG_COPY_REMOTE},
+      {"previous", CATALOG_COPY_PREVIOUS}, {"restored", CATALOG_COPY_RESTORED},
+      {"points", CATALOG_COPY_POINTS},     {"imports", CATALOG_COPY_IMPORTS}};
   struct search *s = arg;
   json_t *copy = s->next;
   CALL call = {.head_only = true};

@@ -73,6 +73,7 @@ static int record_begin(struct restore *r) {
     json_object_set_new(choice, "began_ms", json_integer((json_int_t)r->began_ms));
   if (r->rebuilds) {
     json_object_update(r->record, choice);
+    if (text_of(r->copy, "imports")[0]) json_object_set(r->record, "imports", json_true());
     json_object_set(r->record, "unfinished", json_true());
     if (a->new_secrets) json_object_set(r->record, "new_secrets", json_true());
   } else {
@@ -357,10 +358,11 @@ static _waits_ int fill_plan(struct restore *r) {
   return FAIL(r, "the backup is larger than the free space");
 }
 
-/* The backup does not tell what was imported, so `kofn import` must assume that anything was. */
+/* The backup tells only that something was imported, so `kofn import` must assume all was. */
 static int imports_record(struct restore *r) {
   const char *name;
   json_t *unused;
+  if (!text_of(r->copy, "imports")[0]) return CMD_OK;
   json_object_foreach(buckets_of(r->wanted), name, unused) {
     if (import_stopped) return FAIL(r, "interrupted");
     if (import_runs_add(&r->run, name, r->began_ms, true) != CMD_OK) return CMD_FAILED;

@@ -351,6 +351,21 @@ def test_a_site_restore_revives_nothing(source, env, work):
         expect(c.request("GET", "/restored/deleted", auth=False), 200)
 
 
+def test_a_first_import_after_a_site_restore(source, env, work):
+    source.make_bucket("first")
+    source.put_whole("first", "older", b"1")
+    with Drill(work) as d:
+        d.prepare()
+        lost = d.cluster()
+        lost.make_bucket("first")
+        kofn(lost, "replicate", "add", "--all", "backup")
+        copied(lost)
+        lost.hosts[0].kill()
+        d.restore(c := d.cluster())
+        kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", "first", env=env)
+        assert c.list_keys("first") == ["older"]
+
+
 def test_a_bucket_without_the_versions_revives_nothing(c, source, run):
     def keys_after_run(ends=0):
         run("--bucket", "newest", "--objects-only", ends=ends)
