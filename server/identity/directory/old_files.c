@@ -34,7 +34,7 @@ _waits_ int old_files_time_write(struct object_layer *o, uint64_t upgrade_ms) {
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
-/* A site restore brings the document back without the time, after it has created the buckets. */
+/* A site restore brings the document back without the time. The restored files are older. */
 _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &users_set, TIME_KEY, &doc);
@@ -146,6 +146,7 @@ static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *
   return worst;
 }
 
+/* A restore puts old files into new buckets, so a bucket's age does not count. */
 _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
   _cleanup_(iter_free) struct iter it = {users_layer(s->users)};
   json_auto_t *folders = alloc_checked(policy_folders(named, s->name));
@@ -154,7 +155,6 @@ _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
   it.prefix = buckets_prefix(folders);
   for (const struct bucket_info *b; !is_final(worst) && (b = iter_next_bucket(&it));) {
     struct policy *own = NULL;
-    if (b->created_ms >= s->before_ms) continue;
     const int err = named ? 0 : tombstone_policy_read(it.o, b, &own);
     if (err == ERR_CORRUPT || err == ERR_INVALID) continue; /* A damaged policy grants nothing. */
     if (err < 0) snprintf(s->folder, sizeof s->folder, "%s", b->name);

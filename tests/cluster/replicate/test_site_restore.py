@@ -64,7 +64,7 @@ def test_partial_and_missing_copies(d):
 
 def test_files_from_before_an_upgrade_stay_protected(d):
     """The retired name * is what an upgrade leaves. tests/released has the upgrade itself."""
-    c = site_with(d, "open")
+    c = site_with(d, "open", "urgent")
     own = allow(Principal="*", Resource="arn:aws:s3:::open/${aws:username}/*")
     expect(c.request("PUT", "/open?policy", policy(own).encode()), 204)
     expect(c.put("open", "eve/t", "x"), 200)
@@ -74,6 +74,7 @@ def test_files_from_before_an_upgrade_stay_protected(d):
     copied(c)
     c.stop()
     new = d.cluster()
+    d.restore(new, "--bucket", "urgent")
     d.restore(new)
     assert "open/eve/* may hold files" in kofn(new, "user", "add", "eve", ends=1)
 
