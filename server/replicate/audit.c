@@ -182,12 +182,17 @@ _waits_ bool audit_sample(struct shipper *s, bool all) {
 
 /* ---- snapshots ---- */
 
+/* Unlike `had_losses`, this outlives a restart. */
+static bool lacked_versions(const struct shipper *s, const struct target *t) {
+  return key_filter_may_have(&s->recorder.record.lacking_names, slice_str(t->bucket.name));
+}
+
 /* A copy at another store keeps all overwritten versions, so its lists have their own pace. */
 _waits_ void audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
   const char *bucket = catalog_text(entry, "target");
   const uint64_t began_ms = env_now_ms(fiber_env());
   struct target *t = target_find(s, bucket);
-  if (!t || !t->versioned || began_ms < t->snapshot_ms) return;
+  if (!t || !t->versioned || (began_ms < t->snapshot_ms && !lacked_versions(s, t))) return;
   snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy),
                 point_get(entry, "cut_ms"), ret);
   t = target_find(s, bucket);
@@ -211,7 +216,7 @@ bool audit_recounts_losses(struct shipper *s, bool until_used) {
   json_object_foreach(s->recorder.counts, hex, count) {
     if (point_get(count, until_used ? "point" : "done")) continue;
     const struct target *t = target_find(s, catalog_text(count, "target"));
-    if (t && t->had_losses) return true;
+    if (t && (t->had_losses || lacked_versions(s, t))) return true;
   }
   return false;
 }

@@ -126,9 +126,11 @@ static void names_record(const json_t *point, const json_t *counts, struct point
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
       key_filter_add(&record->behind_names, name);
     const json_t *summary = json_object_get(entry, "summary");
-    const bool is_being_listed = !summary && json_object_get(counts, hex);
-    if (is_being_listed ? !key_filter_may_have(&lacked, name) : !point_get(summary, "lost"))
-      continue;
+    /* The bucket is being listed, or has changed so that its summary cannot tell. */
+    const bool is_unknown =
+        summary ? !json_object_get(summary, "lost") && !json_object_get(summary, "sizes")
+                : json_object_get(counts, hex) != NULL;
+    if (is_unknown ? !key_filter_may_have(&lacked, name) : !point_get(summary, "lost")) continue;
     key_filter_add(&record->lacking_names, name);
     record->lacking++;
   }

@@ -14,6 +14,8 @@
 #include "server/replicate/state/point.h"
 #include "server/s3/format/lifecycle.h"
 
+#define DATE_TICK_MS 1050 /* The header Date counts whole seconds. */
+
 /* One copy at the second site. It must not move while it is read. */
 struct view {
   struct copy_stamped stamped; /* for another store */
@@ -336,13 +338,33 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   return status == CMD_OK && r->has_history && !r->run.a->bucket ? strays_report(r) : status;
 }
 
+/* The rewind has revived versions, so only the history after it shows what a bucket has got. */
+static _waits_ int rewind_date(struct restore *r, const json_t *rewound) {
+  char why[WHY_BYTES];
+  json_t *source;
+  size_t i;
+  if (!r->has_history || !json_array_size(rewound)) return CMD_OK;
+  struct copy_store store = {&copy_store_s3, r->run.source,
+                             .bucket = bucket_of(json_array_get(rewound, 0))};
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  fiber_sleep(DATE_TICK_MS);
+  if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why))
+    return FAIL(r, "cannot read the backup's time: %s", why);
+  json_array_foreach(rewound, i, source) {
+    if (number_of(source, "whole_ms"))
+      point_set(source, "whole_ms", MAX(point_get(source, "whole_ms"), store.traits.date_ms));
+  }
+  return CMD_OK;
+}
+
 /* Without this, a later restore would bring back what came after --at. */
 _waits_ int restore_backup_rewind(struct restore *r) {
   const struct remote_config config = import_source_config(&r->run);
   struct remote_writable *backup;
   struct copy_progress sum = {0};
   char words[REMOTE_WORDS_BYTES];
-  const json_t *source;
+  json_auto_t *rewound = alloc_checked(json_array());
+  json_t *source;
   size_t i;
   int status = CMD_OK;
   if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
@@ -370,9 +392,10 @@ _waits_ int restore_backup_rewind(struct restore *r) {
                         .complete = true,
                         .catalog_bucket = catalog[0] ? catalog : NULL};
     status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
+    json_array_append(rewound, source);
   }
   remote_close(remote_of(backup));
-  return status;
+  return status == CMD_OK && !r->has_failures ? rewind_date(r, rewound) : status;
 }
 
 /* Returns the time before which the bucket has all that counts in its copy, or 0. What came after

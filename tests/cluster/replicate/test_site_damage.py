@@ -359,15 +359,20 @@ def deletes_before_the_first_scan(d, origin="complete"):
         s3.put_object(Bucket="photos", Key=key, Body=key)
     for key in keys[::2]:
         s3.delete_object(Bucket="photos", Key=key)
-    s3.put_object(Bucket="photos", Key="missed", Body="x")
-    copied(first)
+    missed = s3.put_object(Bucket="photos", Key="missed", Body="x")
+    then, is_denied = copied(first), origin in ("incomplete", "trial")
+    if origin == "rewound":
+        s3.delete_object(Bucket="photos", Key="missed", VersionId=missed["VersionId"])
+        copied(first)
+        time.sleep(1)  # The restore reads the backup's clock in whole seconds.
     first.stop()
     d.remote["access_key"], access_key = "held-back", d.remote["access_key"]
-    if origin != "complete":
+    if is_denied:
         d.link.denied = b"PUT /main-catalogs/" if origin == "trial" else b"/photos/missed"
-    said = d.restore(c := d.cluster(), "--force", asks=origin == "trial", ends=int(origin != "trial"))
+    said = d.restore(c := d.cluster(), "--force", *["--at", then] * (origin == "rewound"),
+                     asks=origin == "trial", ends=int(origin != "trial"))
     assert ("this is a trial" if origin == "trial" else "new buckets are not replicated") in said
-    if origin != "complete":
+    if is_denied:
         d.link.denied = None
     s3 = sites.client_of(c)
     listed = s3.list_object_versions(Bucket="photos")
@@ -390,7 +395,7 @@ def deletes_before_the_first_scan(d, origin="complete"):
     assert not doubtful or re.search("Not known to be complete:.* photos", said)
 
 
-@pytest.mark.parametrize("origin", ["complete", "incomplete", "trial"])
+@pytest.mark.parametrize("origin", ["complete", "incomplete", "trial", "rewound"])
 def test_deletions_before_the_first_scan(d, origin):
     deletes_before_the_first_scan(d, origin)
 
@@ -497,16 +502,18 @@ def test_a_loss_that_a_full_scan_leaves(work):
         if method == "PUT" and not key:
             odd.buckets.setdefault(name, Bucket(versioned=name != "catalogs"))
             return 200, {}, b""
+        if doomed and name == "repo" and "versions" in target and not re.search("prefix=[^&]", target):
+            expect(c.request("DELETE", f"/repo/one?versionId={doomed.pop()}"), 204)
         answer = store_reply(method, target, headers, body)
         if forgets and key == "two":
             odd.buckets["repo"].versions[:] = odd.buckets["repo"].of("one")
         return answer
 
     with odd_store() as odd, Drill(work) as d:
-        store_reply, odd.reply, forgets = odd.reply, reply, True
+        store_reply, odd.reply, forgets, doomed = odd.reply, reply, True, []
         d.connect(odd.url, "odd", "12345678")
-        kofn(c := d.cluster(keys=()), "catalog", "apply", "-", text="buckets: {repo: {}, other: {}}")
-        expect(c.put("repo", "one", "x"), 200)
+        kofn(c := d.cluster(keys=()), "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
+        ids = [sites.client_of(c).put_object(Bucket="repo", Key="one")["VersionId"] for _ in range(8)]
         kofn(c, "replicate", "add", "--all", "backup", "--force")
         copied(c)
         expect(c.put("repo", "two", "x"), 200)
@@ -514,6 +521,9 @@ def test_a_loss_that_a_full_scan_leaves(work):
         assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
         assert "the backup lacks versions" in kofn(c, "status", ends=None)
         kofn(c, "replicate", "wait", "other")
+        doomed += ids[:-1]  # A deletion during each summary could explain the loss.
+        expect(c.put("repo", "one", "x"), 200)
+        assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
         forgets = False
         kofn(c, "replicate", "resync", "repo")
         copied(c)
