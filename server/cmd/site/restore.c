@@ -423,7 +423,11 @@ static int finished_report(struct restore *r) {
   puts(
       "This restore has already finished, so nothing is compared or changed. --bucket repairs a "
       "bucket.");
-  return findings ? FAIL(r, "things that it could not restore: %lld", findings) : CMD_OK;
+  return findings ? FAIL(r,
+                         "things that it could not restore: %lld; `kofn site restore --bucket "
+                         "NAME` tries again",
+                         findings)
+                  : CMD_OK;
 }
 
 static _waits_ int restore_run(struct restore *r) {

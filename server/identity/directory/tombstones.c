@@ -233,10 +233,11 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
 }
 
 _waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer) {
+  const bool is_root = strcmp(u->name, S3_ROOT_NAME) == 0;
   if (!tombstone_check_name(t, u->name, u->canonical_id, answer)) return false;
   const struct slice id = slice_str(u->canonical_id);
-  if (!tombstones_are_kept(t) || adopts_files(t) || states_id(t) ||
-      strcmp(u->name, S3_ROOT_NAME) == 0 || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
+  if (!tombstones_are_kept(t) || adopts_files(t) || states_id(t) || is_root ||
+      slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
       slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id))
     return true;
   u->old_files_ms = unsurveyed_before_ms;
