@@ -45,7 +45,7 @@ def check_repair(minio, has_state):
             assert "deleted policy readonly-minio" in minio.import_into(c)
         else:
             for _ in range(2):
-                assert "If that file is gone, --plan --force" in minio.import_into(c, ends=1)
+                assert "--plan --force lists what would change" in minio.import_into(c, ends=1)
             minio.import_into(c, "--force")
         for path in ("/drop", "/box/upload"):
             expect(c.request("GET", path, auth=False), 403)
