@@ -273,6 +273,24 @@ static _waits_ void repair_check(const struct byte_writer *wanted, uint64_t at_m
   state_demand(&second, &first, "a second repair changes the bucket to");
 }
 
+static _waits_ bool backup_hides_an_object(void) {
+  LISTING(l);
+  STATE served = state_read(&source, true);
+  listing_read(&backup, "versions", l);
+  FOR_ENTRIES(e, l) {
+    if (e->latest && e->marker && strstr((const char *)served.data, text("\n%s ", e->key).s))
+      return true;
+  }
+  return false;
+}
+
+/* Until a restore has ended, the thief's delete markers may remain, and `wait` then has to fail. */
+static _waits_ void unfinished_restore_wait(void) {
+  const struct text line = text("replicate wait %s", source.name);
+  for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, line.s) != 0 && !backup_hides_an_object();)
+    retry_pause(&waited_ms, line.s);
+}
+
 static _waits_ void theft_play(void) {
   STATE current = state_read(&source, true);
   STATE wanted = state_read(&source, false);
@@ -292,7 +310,7 @@ static _waits_ void theft_play(void) {
 
   STATE restored = restore(&source, at_ms);
   state_demand(&restored, &wanted, "a restore to before the theft gives");
-  replicate_must("wait", "");
+  unfinished_restore_wait();
   if (!copy_run(&source, NEVER, NULL)) run_fail("the end of the restore fails");
   replicate_must("resync", "");
   replicate_must("wait", "");
