@@ -52,7 +52,7 @@ set_property(TEST ${slow} manual.follow PROPERTY TIMEOUT 1800) # In CI they shar
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.minio_swap cluster.remedies cluster.site_drill cluster.site_restore cluster.import_minio
   cluster.store_habits cluster.replicate_faults cluster.backup_cases PROPERTIES COST 250)
-set_tests_properties(cluster.real_stores cluster.replicate_late PROPERTIES COST 250 TIMEOUT 3600)
+set_tests_properties(cluster.real_stores cluster.replicate_late cluster.site_damage PROPERTIES COST 250 TIMEOUT 3600)
 set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth PROPERTIES COST 90)
 set_tests_properties(cluster.clock_leap cluster.clones cluster.damaged_log cluster.descriptors cluster.mc_admin_minio
   cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
