@@ -1,7 +1,7 @@
 # kofn has one library for each top folder: server -> storage -> codec -> config.
 # tests/layers checks the arrows between the rooms inside these folders.
 cmake_minimum_required(VERSION 3.25)
-project(kofn VERSION 0.4.0 LANGUAGES C)
+project(kofn VERSION 0.5.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
