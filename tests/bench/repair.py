@@ -87,12 +87,15 @@ def copy_bytes_s(subject: Kofn) -> float:
 
 def large(bench: "Bench", layout: str) -> Rows:
     keys = 16 if bench.args.quick else 256
-    subject = start(bench, layout, "heal")
-    miss(bench, subject, "large", LARGE, keys)
-    uncached(subject)
-    rate = keys * LARGE / heal_seconds(subject)[0]
-    copied, k = copy_bytes_s(subject), status(subject)["pools"][-1]["k"]
-    remove(subject)
+    rounds = []
+    for _ in range(bench.rounds):
+        subject = start(bench, layout, "heal")
+        miss(bench, subject, "large", LARGE, keys)
+        uncached(subject)
+        rounds.append((keys * LARGE / heal_seconds(subject)[0], copy_bytes_s(subject)))
+        k = status(subject)["pools"][-1]["k"]
+        remove(subject)
+    rate, copied = map(statistics.median, zip(*rounds, strict=True))
     return [[f"{subject.pool}, {keys} objects of 8 MiB: GB/s of object data", f"{rate / 1e9:.2f}"],
             [f"{subject.pool}: GB/s that the disk copies", f"{copied / 1e9:.2f}"],
             [f"{subject.pool}: object data, and chunks written, beside the copy",
@@ -106,15 +109,20 @@ def idle_percent(subject: Kofn, seconds: int) -> float:
     return 100 * (subjects.cpu_s(subject.pids()) - before) / seconds / len(subject.pids())
 
 
-def small(bench: "Bench") -> Rows:
-    keys = 5000 if bench.args.quick else 200_000
+def small_round(bench: "Bench", keys: int) -> tuple[float, ...]:
     subject = start(bench, "three", "heal-small")
     miss(bench, subject, "few", SMALL, MISSED)
-    few, few_memory = heal_seconds(subject)
+    few = heal_seconds(subject)
     miss(bench, subject, "many", SMALL, keys)
-    many, many_memory = heal_seconds(subject)
-    idle = idle_percent(subject, 2 * bench.seconds)
+    figures = (*few, *heal_seconds(subject), idle_percent(subject, 2 * bench.seconds))
     remove(subject)
+    return figures
+
+
+def small(bench: "Bench") -> Rows:
+    keys = 5000 if bench.args.quick else 200_000
+    rounds = [small_round(bench, keys) for _ in range(bench.rounds)]
+    few, few_memory, many, many_memory, idle = map(statistics.median, zip(*rounds, strict=True))
     return [[f"seconds from a host's start until {MISSED:,} missed objects are whole", f"{few:.1f}"],
             [f"objects of 4 KiB healed in a second, of {keys:,}", f"{keys / many:,.0f}"],
             [f"MiB of a host, buffers included, with a queue of {MISSED:,} and of {keys:,}",
