@@ -524,6 +524,8 @@ def test_a_loss_that_a_full_scan_leaves(work):
         doomed += ids[:-1]  # A deletion during each summary could explain the loss.
         expect(c.put("repo", "one", "x"), 200)
         assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
+        c.stop()
+        assert "a restore of repo would lack" in kofn(c.start(), "replicate", "wait", ends=1)
         forgets = False
         kofn(c, "replicate", "resync", "repo")
         copied(c)
