@@ -102,11 +102,13 @@ static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
 
 /* ---- versions that the target lacks ---- */
 
+/* Returns the time of each version by its id. */
 static json_t *ids_of(const struct key_versions *side) {
   json_t *ids = alloc_checked(json_object());
   list_foreach(it, &side->newest) {
     const struct slice id = version_of(it)->id;
-    if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, json_true()) < 0)
+    json_t *time = json_integer((json_int_t)version_of(it)->time_ms);
+    if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, time) < 0)
       alloc_checked(NULL);
   }
   return ids;
@@ -119,15 +121,27 @@ static bool ids_have(const json_t *ids, const struct copy_version *v) {
          json_object_getn(ids, (const char *)other.data, other.len);
 }
 
-/* Both sides are walked from the oldest version up. A missing version goes beneath the first one of
- * the target that is younger. */
+/* The time tells two "null" versions apart. */
+static bool is_shared(const json_t *other_ids, const struct copy_version *v) {
+  const json_t *time = json_object_getn(other_ids, (const char *)v->id.data, v->id.len);
+  return time && (uint64_t)json_integer_value(time) == v->time_ms;
+}
+
+/* Both sides are walked from the oldest version up. A missing version keeps its place among those
+ * that both have. Hosts' clocks differ, so times only order it among the target's own. */
 static _waits_ void versions_put_back(struct repair *r) {
-  json_auto_t *ids = ids_of(r->target);
+  json_auto_t *ids = ids_of(r->target), *source_ids = ids_of(r->source);
   const struct list *top = &r->target->newest, *above = top->prev;
+  size_t to_pass = 0;
   for (const struct list *it = r->source->newest.prev; it != &r->source->newest; it = it->prev) {
     const struct copy_version *v = version_of(it);
+    to_pass += is_shared(ids, v);
     if (ids_have(ids, v)) continue;
-    while (above != top && version_of(above)->time_ms <= v->time_ms) above = above->prev;
+    for (; above != top; above = above->prev) {
+      const bool shared = is_shared(source_ids, version_of(above));
+      if (!to_pass && (shared || version_of(above)->time_ms > v->time_ms)) break;
+      to_pass -= shared;
+    }
     TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : NULL);
     if (above == top && current_stays(r, &t)) return;
     if (above != top) t.beneath = version_of(above)->id;

@@ -187,6 +187,26 @@ def test_a_repair_puts_versions_back_as_they_were(work):
         kofn(c, "replicate", "verify", "docs")
 
 
+def test_a_repair_keeps_the_order_of_versions_whose_times_disagree(work):
+    def versions():
+        return [(v["Key"], v["VersionId"]) for v in s3.list_object_versions(Bucket="docs")["Versions"]]
+
+    with Drill(work) as d:
+        d.prepare()
+        s3 = sites.client_of(c := d.cluster())
+        kofn(c, "catalog", "apply", "-", text="buckets: {docs: {versioning: enabled}}")
+        kofn(c, "replicate", "add", "--all", "backup")
+        for key, seconds in {"slow": "213", "fast": "132", "last": "21"}.items():
+            for number, second in enumerate(seconds):
+                expect(c.request("PUT", f"/docs/{key}", second, {"x-kofn-import-version-id": f"v{number}",
+                                 "x-kofn-import-time": f"2020-01-01T00:00:0{second}Z"}), 200)
+        then, before = copied(c), versions()
+        for key in c.list_keys("docs"):
+            s3.delete_object(Bucket="docs", Key=key, VersionId="v1")
+        d.restore(c, "--bucket", "docs", "--at", then, "--yes")
+        assert versions() == before
+
+
 @real_minio.needed
 @pytest.mark.unshare("--net")
 def test_rights_and_tags_at_another_store(work):
