@@ -273,22 +273,19 @@ static _waits_ void repair_check(const struct byte_writer *wanted, uint64_t at_m
   state_demand(&second, &first, "a second repair changes the bucket to");
 }
 
-static _waits_ bool backup_hides_an_object(void) {
+static _waits_ bool restore_lacks_an_object(void) {
+  struct bucket probe = {SITE_MAIN, "probe", source.versioned, source.locks};
   LISTING(l);
-  STATE served = state_read(&source, true);
-  listing_read(&backup, "versions", l);
+  bucket_make(&probe);
+  STATE all = restore(&probe, 0);
+  STATE served = state_read(&probe, true);
+  listing_read(&source, "versions", l);
   FOR_ENTRIES(e, l) {
-    if (e->latest && e->marker && strstr((const char *)served.data, text("\n%s ", e->key).s))
-      return true;
+    if (e->marker) continue;
+    if (!strstr((const char *)all.data, text("\n%s %.9s", e->key, e->etag).s)) return true;
+    if (e->latest && !strstr((const char *)served.data, text("\n%s ", e->key).s)) return true;
   }
   return false;
-}
-
-/* Until a restore has ended, the thief's delete markers may remain, and `wait` then has to fail. */
-static _waits_ void unfinished_restore_wait(void) {
-  const struct text line = text("replicate wait %s", source.name);
-  for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, line.s) != 0 && !backup_hides_an_object();)
-    retry_pause(&waited_ms, line.s);
 }
 
 static _waits_ void theft_play(void) {
@@ -310,7 +307,10 @@ static _waits_ void theft_play(void) {
 
   STATE restored = restore(&source, at_ms);
   state_demand(&restored, &wanted, "a restore to before the theft gives");
-  unfinished_restore_wait();
+  /* Until the restore has ended, the thief's versions may hide objects, and `wait` then fails. */
+  if (command_run(PROGRESS_MS, text("replicate wait %s", source.name).s) != 0 &&
+      !restore_lacks_an_object())
+    replicate_must("wait", "");
   if (!copy_run(&source, NEVER, NULL)) run_fail("the end of the restore fails");
   replicate_must("resync", "");
   replicate_must("wait", "");

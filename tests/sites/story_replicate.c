@@ -72,6 +72,29 @@ static _waits_ void folded_key_remove(struct mirror *m, const char *wait) {
   }
 }
 
+static bool is_of_failed_write(struct bucket *b, const struct entry *e) {
+  bool key_has_failed = false;
+  FOR_WRITES(w, b) {
+    if (strcmp(w->id, e->id) == 0) return false;
+    key_has_failed |= strcmp(w->key, e->key) == 0 && w->timing.acked_ms == NEVER;
+  }
+  return key_has_failed;
+}
+
+/* A write that got no 200 may yet appear beneath a newer version, where another store cannot insert
+ * it. The command then has to fail until that version is deleted. */
+static _waits_ void command_settle(struct mirror *m, const char *line) {
+  _cleanup_free_ struct listing *source = xcalloc(1, sizeof *source);
+  if (mirror_command(m, PROGRESS_MS, line)) return;
+  listing_read(&m->source, "versions", source);
+  FOR_ENTRIES(e, source) {
+    if (m->target.site != SITE_OUTSIDE || e->latest || !is_of_failed_write(&m->source, e)) continue;
+    request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, NULL);
+    command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
+  }
+  mirror_command_must(m, line);
+}
+
 /* Denied keys are retried just when the dates that a fast clock gave them have come. */
 static _waits_ void late_dates_play(struct mirror *m, const char *wait) {
   foreign_denials++;
@@ -101,8 +124,8 @@ static _waits_ int pair_play(void *arg, size_t i) {
   fiber_join(&writers);
   if (m->target.site == SITE_OUTSIDE && foreign_habits[HABIT_FOLDS_SLASHES])
     folded_key_remove(m, wait.s);
-  mirror_command_must(m, wait.s);
-  mirror_command_must(m, text("%s --deep", verify.s).s);
+  command_settle(m, wait.s);
+  command_settle(m, text("%s --deep", verify.s).s);
   if (m->target.site == SITE_OUTSIDE && biased("skew")) late_dates_play(m, wait.s);
   if (m->target.site == SITE_OUTSIDE) damage_play(m, wait.s, verify.s);
   return 0;
