@@ -102,29 +102,34 @@ static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
 
 /* ---- versions that the target lacks ---- */
 
-/* Returns the time of each version by its id. */
+/* Tells two "null" versions apart, and is the same after one has been renamed. */
+static struct slice lasting_id(const struct copy_version *v, char room[PLAN_ID_BYTES]) {
+  return version_is_null(v) ? null_renamed(*v, room).id : v->id;
+}
+
+static void ids_add(json_t *ids, struct slice id) {
+  if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, json_true()) < 0)
+    alloc_checked(NULL);
+}
+
 static json_t *ids_of(const struct key_versions *side) {
   json_t *ids = alloc_checked(json_object());
+  char room[PLAN_ID_BYTES];
   list_foreach(it, &side->newest) {
-    const struct slice id = version_of(it)->id;
-    json_t *time = json_integer((json_int_t)version_of(it)->time_ms);
-    if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, time) < 0)
-      alloc_checked(NULL);
+    ids_add(ids, version_of(it)->id);
+    ids_add(ids, lasting_id(version_of(it), room));
   }
   return ids;
 }
 
-static bool ids_have(const json_t *ids, const struct copy_version *v) {
-  char id[PLAN_ID_BYTES];
-  const struct slice other = version_is_null(v) ? null_renamed(*v, id).id : v->id;
-  return json_object_getn(ids, (const char *)v->id.data, v->id.len) ||
-         json_object_getn(ids, (const char *)other.data, other.len);
+static bool is_shared(const json_t *other_ids, const struct copy_version *v) {
+  char room[PLAN_ID_BYTES];
+  const struct slice id = lasting_id(v, room);
+  return json_object_getn(other_ids, (const char *)id.data, id.len) != NULL;
 }
 
-/* The time tells two "null" versions apart. */
-static bool is_shared(const json_t *other_ids, const struct copy_version *v) {
-  const json_t *time = json_object_getn(other_ids, (const char *)v->id.data, v->id.len);
-  return time && (uint64_t)json_integer_value(time) == v->time_ms;
+static bool ids_have(const json_t *ids, const struct copy_version *v) {
+  return json_object_getn(ids, (const char *)v->id.data, v->id.len) || is_shared(ids, v);
 }
 
 /* Both sides are walked from the oldest version up. A missing version keeps its place among those

@@ -288,6 +288,19 @@ static _waits_ bool restore_lacks_an_object(void) {
   return false;
 }
 
+/* Until a restore has ended, the thief's versions may hide objects, and `wait` then says so. */
+static _waits_ void unfinished_restore_wait(void) {
+  const struct text line = text("replicate wait %s", source.name);
+  for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, line.s) != 0;) {
+    if (strstr(world.said, "a newer version and a delete marker") ||
+        strstr(world.said, "a later null version")) {
+      if (!restore_lacks_an_object()) replicate_must("wait", "");
+      return;
+    }
+    retry_pause(&waited_ms, line.s);
+  }
+}
+
 static _waits_ void theft_play(void) {
   STATE current = state_read(&source, true);
   STATE wanted = state_read(&source, false);
@@ -307,10 +320,7 @@ static _waits_ void theft_play(void) {
 
   STATE restored = restore(&source, at_ms);
   state_demand(&restored, &wanted, "a restore to before the theft gives");
-  /* Until the restore has ended, the thief's versions may hide objects, and `wait` then fails. */
-  if (command_run(PROGRESS_MS, text("replicate wait %s", source.name).s) != 0 &&
-      !restore_lacks_an_object())
-    replicate_must("wait", "");
+  unfinished_restore_wait();
   if (!copy_run(&source, NEVER, NULL)) run_fail("the end of the restore fails");
   replicate_must("resync", "");
   replicate_must("wait", "");

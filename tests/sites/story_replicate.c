@@ -82,17 +82,27 @@ static bool is_of_failed_write(struct bucket *b, const struct entry *e) {
 }
 
 /* A write that got no 200 may yet appear beneath a newer version, where another store cannot insert
- * it. The command then has to fail until that version is deleted. */
-static _waits_ void command_settle(struct mirror *m, const char *line) {
+ * it. The commands report that until the version is deleted. */
+static _waits_ void late_versions_remove(struct mirror *m) {
   _cleanup_free_ struct listing *source = xcalloc(1, sizeof *source);
-  if (mirror_command(m, PROGRESS_MS, line)) return;
+  _cleanup_free_ char *said = xmemdup(world.said, sizeof world.said);
   listing_read(&m->source, "versions", source);
   FOR_ENTRIES(e, source) {
-    if (m->target.site != SITE_OUTSIDE || e->latest || !is_of_failed_write(&m->source, e)) continue;
+    const bool is_named = strstr(said, text(" %s: the target lacks it but", e->key).s) ||
+                          strstr(said, text("%s): the target lacks it", e->id).s);
+    if (!is_named || e->latest || !is_of_failed_write(&m->source, e)) continue;
     request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, NULL);
     command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
   }
-  mirror_command_must(m, line);
+}
+
+static _waits_ void command_settle(struct mirror *m, const char *line) {
+  for (const uint64_t began_ms = now_ms(); !mirror_command(m, PROGRESS_MS, line);) {
+    if (m->target.site == SITE_OUTSIDE && strstr(world.said, "the target lacks it"))
+      late_versions_remove(m);
+    uint64_t waited_ms = now_ms() - began_ms;
+    retry_pause(&waited_ms, line);
+  }
 }
 
 /* Denied keys are retried just when the dates that a fast clock gave them have come. */
