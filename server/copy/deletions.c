@@ -99,6 +99,8 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
   const struct copy_version *newest = versions_newest(&h.versions);
   if (!has_one_copy(key->rules))
     *ret = has_null_marker(&h.versions) ? BEHIND_MARKER : REPLACED;
+  else if (newest && !key_is_folder(key->rules))
+    *ret = REPLACED; /* It was written after the plan's lists, and gets its own turn. */
   else
     *ret = !newest ? ABSENT : newest->marker && !v->size ? BEHIND_MARKER : PRESENT;
   return outcome;

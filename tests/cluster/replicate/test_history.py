@@ -10,6 +10,7 @@ import real_minio
 import sites
 from backup_bed import connect, wait
 from drill import Drill, copied
+from odd_store import Bucket, odd_store
 from program import kofn
 from wire import eventually, expect, running
 
@@ -205,6 +206,39 @@ def test_a_repair_keeps_the_order_of_versions_whose_times_disagree(work):
             s3.delete_object(Bucket="docs", Key=key, VersionId="v1")
         d.restore(c, "--bucket", "docs", "--at", then, "--yes")
         assert versions() == before
+
+
+def test_a_new_object_does_not_revive_a_deleted_one(work):
+    """The key is written while a scan looks at its old copy, and the site is lost before the new one arrives."""
+    def reply(method, target, headers, body):
+        name, _, key = target[1:].partition("?")[0].partition("/")
+        if method == "PUT" and not key:
+            odd.buckets.setdefault(name, Bucket(versioned=False))
+            return 200, {}, b""
+        if steps and (method, key) == ("PUT", "k"):
+            steps.append("refused")
+            return 403, {}, b""
+        if steps == ["scan"] and (method, key) == ("HEAD", "k"):
+            steps.append("written")
+            expect(c.put("repo", "k", "new"), 200)
+        return store_reply(method, target, headers, body)
+
+    with odd_store() as odd, Drill(work) as d:
+        store_reply, odd.reply, steps = odd.reply, reply, []
+        d.connect(odd.url, "odd", "12345678")
+        (c := d.cluster(keys=())).make_bucket("repo")
+        for key in "k", "kept":
+            expect(c.put("repo", key, "deleted"), 200)
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+        expect(c.delete("repo", "k"), 204)
+        copied(c)
+        steps.append("scan")
+        kofn(c, "replicate", "resync", "repo")
+        eventually("the new object's turn", lambda: "refused" in steps)
+        c.stop()
+        d.restore(new := d.cluster(keys=(), connected=False), "--trial", ends=None)
+        assert new.list_keys("repo") == ["kept"]
 
 
 @real_minio.needed
