@@ -15,7 +15,8 @@ if(MOLD)
   check_linker_flag(C -fuse-ld=mold MOLD_WORKS)
 endif()
 if(MOLD_WORKS)
-  add_link_options(-fuse-ld=mold LINKER:--no-fork,--no-threads)
+  # mold 1.10 can begin the RELRO segment in an unmapped page, and the program then fails to load.
+  add_link_options(-fuse-ld=mold LINKER:--no-fork,--no-threads,-z,norelro)
 endif()
 
 # tests/unit mirrors the rooms. The file unit/server/xml/read_test.c is the Criterion program server.xml.read_test
