@@ -93,7 +93,8 @@ _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const cha
   t->report->unreachable |= outcome == OUTCOME_UNREACHABLE;
   finding_report(t->copy, (struct copy_finding){kind, t->source.key, t->source.id, words,
                                                 outcome == OUTCOME_DENIED, transfer_had_arrived(t),
-                                                t->target.listed != NULL, t->bytes_differ});
+                                                t->target.listed != NULL, t->bytes_differ,
+                                                t->source.listed ? t->source.listed->time_ms : 0});
 }
 
 /* ---- the survey ---- */

@@ -53,6 +53,7 @@ struct copy_finding {
   bool had_arrived;        /* The hook of that name knows the version, or the key's newest. */
   bool has_copy;           /* The target lists the version. */
   bool bytes_differ;       /* COPY_DIFFERS: The two have the same ETag, and other bytes. */
+  uint64_t time_ms;        /* of the source's version, or 0 */
 };
 
 /* A version of the source, for a filter. */
@@ -207,7 +208,8 @@ struct copy {
    * current version has arrived as a removal, and the second returns what it was last told. */
   void (*current_arrived)(struct copy *copy, struct slice key, bool removed);
   bool (*had_removed)(struct copy *copy, struct slice key);
-  /* Returns whether such a version has surely never arrived. It then goes beneath newer ones. */
+  /* Returns whether a version that the target lacks has surely never arrived. It then goes beneath
+   * newer ones at a kofn, and is reported as missing at another store. */
   bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
   /* Runs now and then in copy_walk, when it has dealt with all keys up to this one. */
   void (*passed)(struct copy *copy, struct slice key);

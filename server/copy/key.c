@@ -208,7 +208,7 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
 /* An import must not put back what was deleted at the target. */
 static bool was_skipped(const struct transfer *t) {
   const struct copy_candidate version = transfer_candidate(t);
-  return t->copy->was_skipped && keeps_ids(t->rules) && t->copy->was_skipped(t->copy, &version);
+  return t->copy->was_skipped && t->copy->was_skipped(t->copy, &version);
 }
 
 /* Returns OUTCOME_OK with the id of the version's copy, if there is one in the end. */
@@ -286,7 +286,8 @@ static _waits_ enum outcome action_run(struct transfer *t, struct action *a) {
       [ACTION_EXTRA] = OUTCOME_EXTRA,     [ACTION_NOTE] = OUTCOME_NOTE};
   enum outcome outcome = a->may_be_unlisted ? check_unlisted(t) : OUTCOME_OK;
   if (outcome || (a->if_no_finding && t->report->has_finding)) return outcome;
-  if (a->kind == ACTION_MISSING && was_skipped(t))
+  if (a->if_skipped && !was_skipped(t)) return OUTCOME_OK;
+  if (a->kind == ACTION_MISSING && keeps_ids(t->rules) && was_skipped(t))
     *a = (struct action){ACTION_FILL_GAPS, a->source};
   switch (a->kind) {
     case ACTION_SEND:

@@ -200,27 +200,42 @@ static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
     recheck_add(t->site, &t->bucket, key);
 }
 
-/* Only a kofn takes a version beneath a newer one, so no retry can help here. Other changes may
- * concern a version that has expired at the target, unless new tags select it. */
-static _waits_ void version_missed(struct target *t, const struct feed_change *change,
-                                   const struct copy_finding *f) {
-  const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
-  if (!adds_version(change) && !(change && change->kind == FEED_TAGS && wants_tags)) return;
-  log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
-           t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
-           (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
-  struct failure failure = {change->time_ms, FAILURE_PERMANENT,
-                            .missed_after_scan = t->tracker.record.scan_id};
-  error_copy(failure.why, f->words);
-  tracker_add_failure(&t->tracker, f->key, failure);
-}
-
 /* Of several failures, the most transient counts. */
 static void task_fail(struct task *task, enum failure_kind kind, const char *why) {
   if (task->failed && task->failure.kind <= kind) return;
   task->failed = true;
   task->failure.kind = kind;
   error_copy(task->failure.why, why);
+}
+
+/* Other changes may concern a version that has expired at the target, unless new tags select it. */
+static bool task_brings(const struct target *t, const struct task *task, struct slice version_id) {
+  const struct feed_change *c = task->change;
+  const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
+  return (adds_version(c) || (c && c->kind == FEED_TAGS && wants_tags)) &&
+         slice_eq(slice_str(task->version_id), version_id);
+}
+
+static bool version_was_skipped(struct copy *copy, const struct copy_candidate *version) {
+  struct target *t = container_of(copy, struct target, copy);
+  const struct task *task = task_find(t, version->key);
+  return task && (task_brings(t, task, version->version_id) ||
+                  date_range_has(task->unsent, version->time_ms));
+}
+
+/* Only a kofn takes a version beneath a newer one, so the key fails for as long as it has that. */
+static _waits_ void version_missed(struct target *t, struct task *task,
+                                   const struct copy_finding *f) {
+  if (date_range_has(task->unsent, f->time_ms)) task_fail(task, FAILURE_PERMANENT, f->words);
+  if (!task_brings(t, task, f->version_id)) return;
+  log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
+           t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
+           (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
+  struct failure failure = {task->change->time_ms, FAILURE_PERMANENT,
+                            .missed_after_scan = t->tracker.record.scan_id,
+                            .unsent = {f->time_ms, f->time_ms}};
+  error_copy(failure.why, f->words);
+  tracker_add_failure(&t->tracker, f->key, failure);
 }
 
 static bool only_rechecks_run(struct target *t) {
@@ -243,12 +258,14 @@ static _waits_ void finding_record(struct copy *copy, const struct copy_finding 
     if (needs_scan) tracker_add_scan(tr, date_of(t), false);
     tracker_set_error(tr, f->words);
   } else if (task && f->kind == COPY_MISSING) {
-    version_missed(t, task->change, f);
+    version_missed(t, task, f);
   } else {
     struct failure failure = {tr->record.scan.due_ms, FAILURE_PERMANENT};
     if (f->kind == COPY_FAILED) failure.kind = f->denied ? FAILURE_DENIED : FAILURE_TRANSIENT;
     error_copy(failure.why, f->words);
+    if (!f->has_copy) date_range_add(&failure.unsent, f->time_ms);
     if (task) task_fail(task, failure.kind, f->words);
+    if (task) date_range_add(&task->failure.unsent, failure.unsent.last_ms);
     /* The finding may be the scan's, even if a task waits for the same key. */
     if (!task || tr->scan.running) tracker_add_failure(tr, f->key, failure);
   }
@@ -370,6 +387,7 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
+  task->unsent = row.failure.unsent;
   task->pending_ms = time_earlier(c ? c->time_ms : 0, row.failure.time_ms);
   task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
   /* A failed key has its retries, whose pauses a recheck must not shorten. */
@@ -393,6 +411,8 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   if (t->health == TARGET_BROKEN) return c && change_leave_to_scan(t, c);
   if (c && task->failure.kind != FAILURE_PERMANENT && c->failures < TRIES_IN_FEED) return false;
   task->failure.time_ms = c ? c->time_ms : date_of(t);
+  if (c && c->kind == FEED_CREATED && c->row && task->failure.kind != FAILURE_PERMANENT)
+    date_range_add(&task->failure.unsent, c->row->mtime_ms); /* It may not have been reached. */
   task->failure.hides = change_is_recheck(c) ? HIDES_OLD_COPY : c ? HIDES_ANYTHING : HIDES_NOTHING;
   if (!SITE_MUTANT(failure_forgotten)) tracker_add_failure(tr, task->key, task->failure);
   return true;
@@ -552,6 +572,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
+  t->copy.was_skipped = version_was_skipped;
   t->copy.added = sent_count;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;

@@ -21,6 +21,7 @@ struct task {
   bool rechecks;       /* It only undoes a late write, and replaces no object of a client. */
   bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
+  struct date_range unsent;        /* as in its row */
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
 };
 

@@ -223,12 +223,11 @@ struct action plan_missing(const struct plan *p, const struct copy_version *v) {
   if (SITE_MUTANT(missing_unreported)) return (struct action){ACTION_NONE, v};
   if (r->goal != PLAN_WRITE)
     return (struct action){ACTION_MISSING, v, .words = "the target lacks it"};
+  const char *words =
+      "the target lacks it but has newer versions, and an older one cannot be inserted before them";
   /* Another store may have let its old versions expire. */
-  if (r->replica && !r->changed_id.len) return (struct action){ACTION_NONE, v};
-  return (struct action){ACTION_MISSING, v,
-                         .words =
-                             "the target lacks it but has newer versions, and an older one cannot "
-                             "be inserted before them"};
+  return (struct action){ACTION_MISSING, v, .words = words,
+                         .if_skipped = r->replica && !r->changed_id.len};
 }
 
 /* The target has this version or a newer one. `copy` is NULL unless the alignment has found it. */

@@ -75,6 +75,7 @@ struct action {
   bool may_be_unlisted; /* The target may have the key although its list is empty. */
   bool if_no_finding;   /* Skip the action if the key has a finding already. */
   bool if_sent_before;  /* Skip the action unless an earlier one has sent a version. */
+  bool if_skipped;      /* Skip the action unless the version has surely never arrived. */
 };
 
 struct plan {

@@ -71,6 +71,10 @@ struct failure failure_decode(struct slice bytes) {
   f.hides = hides_get(&r);
   f.missed_after_scan = get_id(&r);
   f.only_recheck = byte_reader_left(&r) && get_u8(&r);
+  if (byte_reader_left(&r)) {
+    f.unsent.first_ms = get_u64(&r);
+    f.unsent.last_ms = get_u64(&r);
+  }
   return r.failed ? (struct failure){0} : f;
 }
 
@@ -79,6 +83,8 @@ void failure_encode(const struct failure *f, struct byte_writer *w) {
   put_u8(w, (uint8_t)f->hides);
   put_id(w, &f->missed_after_scan);
   put_u8(w, f->only_recheck);
+  put_u64(w, f->unsent.first_ms);
+  put_u64(w, f->unsent.last_ms);
 }
 
 void failure_totals_add(struct failure_totals *totals, const struct failure *f) {

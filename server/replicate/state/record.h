@@ -29,6 +29,11 @@ enum hides {
   HIDES_ANYTHING, /* The feed has delivered a change of the key. */
 };
 
+/* The dates of the oldest and the newest of some versions. All zero is empty. */
+struct date_range {
+  uint64_t first_ms, last_ms;
+};
+
 /* The row of a failed key. */
 struct failure {
   uint64_t time_ms; /* of its oldest change that is not copied */
@@ -36,6 +41,9 @@ struct failure {
   enum hides hides;
   /* The record's scan_id when a version came too late to be copied in order, or zero. */
   struct id128 missed_after_scan;
+  /* The versions that have failed. If another store lacks one of these beneath a newer one, that is
+   * not because it has expired there. */
+  struct date_range unsent;
   bool only_recheck; /* Nothing but a recheck has failed, so the retry is one too. */
   char why[RECORD_ERROR_BYTES];
 };
@@ -138,6 +146,15 @@ struct point_record {
 /* Returns the earlier of two times, of which 0 means none. */
 static inline uint64_t time_earlier(uint64_t a_ms, uint64_t b_ms) {
   return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
+}
+
+static inline bool date_range_has(struct date_range r, uint64_t time_ms) {
+  return time_ms && time_ms >= r.first_ms && time_ms <= r.last_ms;
+}
+
+/* A time of 0 adds nothing. */
+static inline void date_range_add(struct date_range *r, uint64_t time_ms) {
+  *r = (struct date_range){time_earlier(r->first_ms, time_ms), MAX(r->last_ms, time_ms)};
 }
 
 /* The error is ERR_CORRUPT. The caller frees ret_legacy->named. */

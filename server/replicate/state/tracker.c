@@ -260,11 +260,14 @@ static _waits_ int row_replace(struct tracker *tr, struct slice key, const struc
 static bool failure_merge(struct failure *f, const struct failure *old) {
   const bool missed = !id128_is_zero(&f->missed_after_scan), from_feed = f->hides == HIDES_ANYTHING;
   if (!missed) f->missed_after_scan = old->missed_after_scan;
+  date_range_add(&f->unsent, old->unsent.first_ms);
+  date_range_add(&f->unsent, old->unsent.last_ms);
   f->time_ms = time_earlier(f->time_ms, old->time_ms);
   f->hides = MAX(f->hides, old->hides);
   f->only_recheck &= old->only_recheck;
   return missed || from_feed || f->only_recheck != old->only_recheck || f->kind != old->kind ||
-         f->hides != old->hides || f->time_ms != old->time_ms;
+         f->hides != old->hides || f->time_ms != old->time_ms ||
+         memcmp(&f->unsent, &old->unsent, sizeof f->unsent) != 0;
 }
 
 _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct failure failure) {
@@ -308,7 +311,7 @@ _waits_ void tracker_recount(struct tracker *tr) {
 _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
                                    const struct failure_row *row) {
   INVARIANT(row->found);
-  /* A success says nothing about a version that came too late. It counts until the next scan. */
+  /* A retry cannot always see a version that came too late. It counts at least until a scan. */
   if (id128_eq(&row->failure.missed_after_scan, &tr->record.scan_id)) return;
   const int err = row_replace(tr, key, NULL, row->etag);
   if (!lost_race(err)) close_on_error(tr, err);

@@ -78,7 +78,7 @@ class Pair:
                               tag("VersioningConfiguration", tag("Status", "Enabled"))), 200)
 
     def put(self, key, body, headers=None):
-        expect(self.c.put(self.name, key, body, headers=headers), 200)
+        return expect(self.c.put(self.name, key, body, headers=headers), 200).headers.get("x-amz-version-id")
 
     def run(self, *steps, ends=0):
         """`ends` is for `wait` and `verify`."""
@@ -374,6 +374,45 @@ def test_refused_keys_take_turns(p):
     p.habit = lambda r: None
     p.put("denied00", b"y")
     eventually("one accepted key brings all others", lambda: p.refused().keys() == {"secret"})
+
+
+@pytest.mark.parametrize("existing", [False, True], ids=["feed", "scan"])
+def test_a_refused_version_counts_beneath_a_newer_one(p, existing):
+    p.use_versions()
+    p.habit = lambda r: r.method == "PUT" and r.body == b"refused" and error(400, "MetadataTooLarge")
+    if not existing:
+        p.run("add", "wait")
+    refused = p.put("k", b"refused")
+    p.put("k", b"current")
+    if existing:
+        p.run("add")
+    p.run("wait", "resync", "wait", ends=1)
+    assert p.copies() == [("k", b"current")] and p.refused().keys() == {"k"}
+    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={refused}"), 204)
+    p.run("resync", "wait", "verify")
+
+
+def test_versions_that_come_too_late_count_after_a_scan(p):
+    """New tags select two versions beneath a copied one. The copy of a still older one has expired, which is no fault."""
+    selects = tag("Tag", tag("Key", "a") + tag("Value", "b"))
+    p.use_versions()
+    expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}").replace("<Prefix></Prefix>", selects)), 200)
+    p.put("k", b"expired", TAGS)
+    late = [p.put("k", b"late"), p.put("k", b"later")]
+    p.put("k", b"current", TAGS)
+    p.run("wait")
+    p.far.versions[:] = [v for v in p.far.versions if v.body != b"expired"]
+    p.run("resync", "wait")
+    for version in late:
+        body = tag("Tagging", tag("TagSet", selects))
+        expect(p.c.request("PUT", f"/{p.name}/k?tagging&versionId={version}", body), 200)
+        p.run("wait", ends=1)
+    p.put("k", b"next", TAGS)
+    for version in late:
+        assert "an older one cannot be inserted" in p.run("resync", "wait", ends=1)
+        expect(p.c.request("DELETE", f"/{p.name}/k?versionId={version}"), 204)
+    p.run("resync", "wait")
+    assert {body for _, body in p.copies()} == {b"current", b"next"}
 
 
 def put_in_parts(p, key, first=b"a"):

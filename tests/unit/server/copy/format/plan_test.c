@@ -93,7 +93,7 @@ static struct plan planned(struct plan_rules rules, struct side *source, struct 
 }
 
 /* Histories are written oldest first. A letter is an object, a digit a delete marker, and a capital
- * an object that a client has written at the target. */
+ * an object that a client has written at the target. A question mark stands for `if_skipped`. */
 Test(copy_plan, table) {
   static const char *const verbs[] = {"none",    "leave",    "count",  "send",    "check",
                                       "fill",    "delete",   "relist", "missing", "unsupported",
@@ -129,7 +129,7 @@ Test(copy_plan, table) {
       {STALE, "a", "a", "check "},
       {STALE | FLAT_SOURCE, "", "a", "relist "},
       {UNSTAMPED, "a12b", "a1b", "check none check check "},
-      {UNSTAMPED, "ab", "b", "none check "},
+      {UNSTAMPED, "ab", "b", "missing? check "},
       {UNSTAMPED, "ab", "b", "missing none ", 'a'},
       {FOLDER, "ab1", "", "unsupported send unsupported "},
       {FOLDER | FLAT_SOURCE, "", "a", ""},
@@ -157,7 +157,8 @@ Test(copy_plan, table) {
     if (cases[i].changed) rules.changed_id = name_of(cases[i].changed);
     _cleanup_(plan_free) struct plan p = planned(rules, &source, &target);
     for (size_t n = 0, len = 0; n < p.count; n++)
-      len += (size_t)snprintf(got + len, sizeof got - len, "%s ", verbs[p.actions[n].kind]);
+      len += (size_t)snprintf(got + len, sizeof got - len, "%s%s ", verbs[p.actions[n].kind],
+                              p.actions[n].if_skipped ? "?" : "");
     cr_expect_str_eq(got, cases[i].actions, "case %zu gives %s", i, got);
   }
 }
