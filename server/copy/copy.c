@@ -91,10 +91,11 @@ _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const cha
   t->report->has_finding |= kind != COPY_NOTE;
   t->report->failed |= kind == COPY_FAILED;
   t->report->unreachable |= outcome == OUTCOME_UNREACHABLE;
+  const bool is_unsent = t->source.listed && !t->target.listed && t->result == NOT_SENT;
   finding_report(t->copy, (struct copy_finding){kind, t->source.key, t->source.id, words,
                                                 outcome == OUTCOME_DENIED, transfer_had_arrived(t),
                                                 t->target.listed != NULL, t->bytes_differ,
-                                                t->source.listed ? t->source.listed->time_ms : 0});
+                                                is_unsent ? t->source.listed->time_ms : 0});
 }
 
 /* ---- the survey ---- */

@@ -53,7 +53,7 @@ struct copy_finding {
   bool had_arrived;        /* The hook of that name knows the version, or the key's newest. */
   bool has_copy;           /* The target lists the version. */
   bool bytes_differ;       /* COPY_DIFFERS: The two have the same ETag, and other bytes. */
-  uint64_t time_ms;        /* of the source's version, or 0 */
+  uint64_t unsent_ms;      /* the date of the source's version if it has no copy, or 0 */
 };
 
 /* A version of the source, for a filter. */
@@ -211,6 +211,8 @@ struct copy {
   /* Returns whether a version that the target lacks has surely never arrived. It then goes beneath
    * newer ones at a kofn, and is reported as missing at another store. */
   bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
+  /* The same for a version whose copy at another store would lie too deep to be found. */
+  bool (*was_refused)(struct copy *copy, const struct copy_candidate *version);
   /* Runs now and then in copy_walk, when it has dealt with all keys up to this one. */
   void (*passed)(struct copy *copy, struct slice key);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */

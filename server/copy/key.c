@@ -274,6 +274,11 @@ static bool was_deleted_at_target(const struct transfer *t) {
   return copy->had_arrived && copy->had_arrived(copy, &version);
 }
 
+static bool was_refused(const struct transfer *t) {
+  const struct copy_candidate version = transfer_candidate(t);
+  return t->copy->was_refused && t->copy->was_refused(t->copy, &version);
+}
+
 /* Versions that the source has lost may fill the target's newest window. */
 static bool may_lie_deeper(const struct transfer *t) {
   return t->rules->target.history && t->plan->target->has_older && !t->plan->align.reached;
@@ -287,6 +292,7 @@ static _waits_ enum outcome action_run(struct transfer *t, struct action *a) {
   enum outcome outcome = a->may_be_unlisted ? check_unlisted(t) : OUTCOME_OK;
   if (outcome || (a->if_no_finding && t->report->has_finding)) return outcome;
   if (a->if_skipped && !was_skipped(t)) return OUTCOME_OK;
+  if (a->kind == ACTION_LEAVE_OUT && was_refused(t)) *a = plan_missing(t->plan, a->source);
   if (a->kind == ACTION_MISSING && keeps_ids(t->rules) && was_skipped(t))
     *a = (struct action){ACTION_FILL_GAPS, a->source};
   switch (a->kind) {

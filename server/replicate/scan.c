@@ -19,11 +19,13 @@ struct retries {
 };
 
 /* Requests cost money at many stores, so a key that the target has refused waits for its turn. */
-static _waits_ bool retry_skips(struct target *t, struct slice key, bool has_turn) {
+static _waits_ bool retry_skips(struct target *t, struct slice key, uint64_t place,
+                                uint64_t stride) {
   const struct failure_row row = tracker_find(&t->tracker, key);
   if (!row.found || row.failure.kind == FAILURE_TRANSIENT) return false;
-  if (has_turn && (row.failure.kind == FAILURE_DENIED || !copy_key_is_unreadable(&t->copy, key)))
-    return false;
+  const bool is_denied = row.failure.kind == FAILURE_DENIED;
+  if (!is_denied && !id128_is_zero(&row.failure.missed_after_scan)) stride = RETRY_STRIDE_MAX;
+  if (place % stride == 0 && (is_denied || !copy_key_is_unreadable(&t->copy, key))) return false;
   failure_totals_add(&t->tracker.retried, &row.failure);
   return true;
 }
@@ -32,7 +34,7 @@ static _waits_ void key_retry(void *arg) {
   struct retries *r = arg;
   _cleanup_free_ void *name = xmemdup(r->next_key.data, r->next_key.len);
   const struct slice key = slice_of(name, r->next_key.len);
-  if (r->stride && retry_skips(r->target, key, r->place++ % r->stride == 0)) return;
+  if (r->stride && retry_skips(r->target, key, r->place++, r->stride)) return;
   if (!task_run(r->target, &(struct task){key})) r->aborted = true;
 }
 

@@ -104,8 +104,9 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   const struct plan_checks checks = checks_of(t, task, version);
   if (checks.refused || (task && checks.age && task_skips(t, task, version))) return false;
   /* An imported version may be of any age, and is new all the same. */
-  const bool is_new = change && change->kind <= FEED_MARKER &&
-                      slice_eq(slice_str(task->version_id), version->version_id);
+  const bool is_new = task && (date_set_has(&task->unsent, version->time_ms) ||
+                               (change && change->kind <= FEED_MARKER &&
+                                slice_eq(slice_str(task->version_id), version->version_id)));
   if (checks.pending_delete && !target_may_hide(t, version, needed[checks.hidden])) return false;
   if (checks.damage && may_be_damage(t, version)) return false;
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
@@ -209,32 +210,36 @@ static void task_fail(struct task *task, enum failure_kind kind, const char *why
 }
 
 /* Other changes may concern a version that has expired at the target, unless new tags select it. */
-static bool task_brings(const struct target *t, const struct task *task, struct slice version_id) {
-  const struct feed_change *c = task->change;
+static bool brings_version(const struct target *t, const struct feed_change *c) {
   const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
-  return (adds_version(c) || (c && c->kind == FEED_TAGS && wants_tags)) &&
-         slice_eq(slice_str(task->version_id), version_id);
+  return adds_version(c) || (c && c->kind == FEED_TAGS && wants_tags);
 }
 
 static bool version_was_skipped(struct copy *copy, const struct copy_candidate *version) {
-  struct target *t = container_of(copy, struct target, copy);
-  const struct task *task = task_find(t, version->key);
-  return task && (task_brings(t, task, version->version_id) ||
-                  date_range_has(task->unsent, version->time_ms));
+  const struct task *task = task_find(container_of(copy, struct target, copy), version->key);
+  return task && date_set_has(&task->unsent, version->time_ms);
+}
+
+/* A version that has only failed for a while may have arrived since. */
+static bool version_was_refused(struct copy *copy, const struct copy_candidate *version) {
+  const struct task *task = task_find(container_of(copy, struct target, copy), version->key);
+  return task && task->refused_before && date_set_has(&task->unsent, version->time_ms);
 }
 
 /* Only a kofn takes a version beneath a newer one, so the key fails for as long as it has that. */
-static _waits_ void version_missed(struct target *t, struct task *task,
+static _waits_ void version_missed(struct target *t, const struct task *task,
                                    const struct copy_finding *f) {
-  if (date_range_has(task->unsent, f->time_ms)) task_fail(task, FAILURE_PERMANENT, f->words);
-  if (!task_brings(t, task, f->version_id)) return;
-  log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
-           t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
-           (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
-  struct failure failure = {task->change->time_ms, FAILURE_PERMANENT,
+  const bool is_known = date_set_has(&task->unsent, f->unsent_ms);
+  if (!is_known && !brings_version(t, task->change)) return;
+  if (!is_known)
+    log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
+             t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
+             (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
+  struct failure failure = {task->pending_ms, FAILURE_PERMANENT,
                             .missed_after_scan = t->tracker.record.scan_id,
-                            .unsent = {f->time_ms, f->time_ms}};
-  error_copy(failure.why, f->words);
+                            .unsent = {{f->unsent_ms}}};
+  snprintf(failure.why, sizeof failure.why, "%s (version %.*s)", f->words, (int)f->version_id.len,
+           (const char *)f->version_id.data);
   tracker_add_failure(&t->tracker, f->key, failure);
 }
 
@@ -263,9 +268,9 @@ static _waits_ void finding_record(struct copy *copy, const struct copy_finding 
     struct failure failure = {tr->record.scan.due_ms, FAILURE_PERMANENT};
     if (f->kind == COPY_FAILED) failure.kind = f->denied ? FAILURE_DENIED : FAILURE_TRANSIENT;
     error_copy(failure.why, f->words);
-    if (!f->has_copy) date_range_add(&failure.unsent, f->time_ms);
+    if (f->kind == COPY_UNSUPPORTED) date_set_add(&failure.unsent, f->unsent_ms);
     if (task) task_fail(task, failure.kind, f->words);
-    if (task) date_range_add(&task->failure.unsent, failure.unsent.last_ms);
+    if (task) date_set_merge(&task->failure.unsent, &failure.unsent);
     /* The finding may be the scan's, even if a task waits for the same key. */
     if (!task || tr->scan.running) tracker_add_failure(tr, f->key, failure);
   }
@@ -354,6 +359,11 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
     if (err < 0 || !task->failed_before) return err;
   }
   if (task->rechecks) return copy_recheck(&t->copy, task->key);
+  /* Only the version's id shows that it has come too late. */
+  if (task->refused_before && !copy_target_traits(&t->copy)->exact && brings_version(t, c)) {
+    const int err = copy_key(&t->copy, c->key, id);
+    if (err < 0) return err;
+  }
   if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures || is_of_replica(c) ||
       t->tracker.record.scan.due_ms)
@@ -387,6 +397,8 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
+  task->refused_before =
+      row.failure.kind == FAILURE_PERMANENT || !id128_is_zero(&row.failure.missed_after_scan);
   task->unsent = row.failure.unsent;
   task->pending_ms = time_earlier(c ? c->time_ms : 0, row.failure.time_ms);
   task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
@@ -411,8 +423,9 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   if (t->health == TARGET_BROKEN) return c && change_leave_to_scan(t, c);
   if (c && task->failure.kind != FAILURE_PERMANENT && c->failures < TRIES_IN_FEED) return false;
   task->failure.time_ms = c ? c->time_ms : date_of(t);
-  if (c && c->kind == FEED_CREATED && c->row && task->failure.kind != FAILURE_PERMANENT)
-    date_range_add(&task->failure.unsent, c->row->mtime_ms); /* It may not have been reached. */
+  /* A lasting row must not collect the dates of versions that the next retry will copy. */
+  if (adds_version(c) && c->row && task->failure.kind != FAILURE_PERMANENT && !task->refused_before)
+    date_set_add(&task->failure.unsent, c->row->mtime_ms);
   task->failure.hides = change_is_recheck(c) ? HIDES_OLD_COPY : c ? HIDES_ANYTHING : HIDES_NOTHING;
   if (!SITE_MUTANT(failure_forgotten)) tracker_add_failure(tr, task->key, task->failure);
   return true;
@@ -573,6 +586,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   t->copy.was_skipped = version_was_skipped;
+  t->copy.was_refused = version_was_refused;
   t->copy.added = sent_count;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;

@@ -16,12 +16,12 @@ struct task {
   const struct feed_change *change; /* NULL: it retries a failed key */
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
-  bool failed, failed_before, precedes_scan, precedes_cut;
+  bool failed, failed_before, refused_before, precedes_scan, precedes_cut;
   uint64_t pending_ms; /* the date of the oldest change that it stands for */
   bool rechecks;       /* It only undoes a late write, and replaces no object of a client. */
   bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
-  struct date_range unsent;        /* as in its row */
+  struct date_set unsent;          /* as in its row */
   bool skipped_young, skipped_own; /* It has left young versions for later, and its own too. */
 };
 

@@ -46,6 +46,32 @@ bool key_filter_may_have(const struct key_filter *f, struct slice key) {
 
 /* ---- failed keys ---- */
 
+bool date_set_has(const struct date_set *s, uint64_t time_ms) {
+  bool has = time_ms >= s->first_ms && time_ms <= s->last_ms;
+  for (size_t i = 0; i < ARRAY_LEN(s->dates_ms); i++) has |= s->dates_ms[i] == time_ms;
+  return has && time_ms;
+}
+
+static void date_set_widen(struct date_set *s, uint64_t first_ms, uint64_t last_ms) {
+  s->first_ms = time_earlier(s->first_ms, first_ms);
+  s->last_ms = MAX(s->last_ms, last_ms);
+}
+
+void date_set_add(struct date_set *s, uint64_t time_ms) {
+  size_t i = 0;
+  if (date_set_has(s, time_ms)) return;
+  while (i < ARRAY_LEN(s->dates_ms) && s->dates_ms[i]) i++;
+  if (i < ARRAY_LEN(s->dates_ms))
+    s->dates_ms[i] = time_ms;
+  else
+    date_set_widen(s, time_ms, time_ms);
+}
+
+void date_set_merge(struct date_set *s, const struct date_set *other) {
+  date_set_widen(s, other->first_ms, other->last_ms);
+  for (size_t i = 0; i < ARRAY_LEN(other->dates_ms); i++) date_set_add(s, other->dates_ms[i]);
+}
+
 static void cause_get(struct byte_reader *r, struct failure *f) {
   f->time_ms = get_u64(r);
   const uint8_t kind = get_u8(r);
@@ -72,6 +98,7 @@ struct failure failure_decode(struct slice bytes) {
   f.missed_after_scan = get_id(&r);
   f.only_recheck = byte_reader_left(&r) && get_u8(&r);
   if (byte_reader_left(&r)) {
+    for (size_t i = 0; i < ARRAY_LEN(f.unsent.dates_ms); i++) f.unsent.dates_ms[i] = get_u64(&r);
     f.unsent.first_ms = get_u64(&r);
     f.unsent.last_ms = get_u64(&r);
   }
@@ -83,6 +110,7 @@ void failure_encode(const struct failure *f, struct byte_writer *w) {
   put_u8(w, (uint8_t)f->hides);
   put_id(w, &f->missed_after_scan);
   put_u8(w, f->only_recheck);
+  for (size_t i = 0; i < ARRAY_LEN(f->unsent.dates_ms); i++) put_u64(w, f->unsent.dates_ms[i]);
   put_u64(w, f->unsent.first_ms);
   put_u64(w, f->unsent.last_ms);
 }

@@ -29,8 +29,9 @@ enum hides {
   HIDES_ANYTHING, /* The feed has delivered a change of the key. */
 };
 
-/* The dates of the oldest and the newest of some versions. All zero is empty. */
-struct date_range {
+/* The dates of some versions. If they are too many, it also has all dates between the rest. */
+struct date_set {
+  uint64_t dates_ms[8]; /* 0: free */
   uint64_t first_ms, last_ms;
 };
 
@@ -43,7 +44,7 @@ struct failure {
   struct id128 missed_after_scan;
   /* The versions that have failed. If another store lacks one of these beneath a newer one, that is
    * not because it has expired there. */
-  struct date_range unsent;
+  struct date_set unsent;
   bool only_recheck; /* Nothing but a recheck has failed, so the retry is one too. */
   char why[RECORD_ERROR_BYTES];
 };
@@ -148,14 +149,10 @@ static inline uint64_t time_earlier(uint64_t a_ms, uint64_t b_ms) {
   return a_ms && b_ms ? MIN(a_ms, b_ms) : a_ms | b_ms;
 }
 
-static inline bool date_range_has(struct date_range r, uint64_t time_ms) {
-  return time_ms && time_ms >= r.first_ms && time_ms <= r.last_ms;
-}
-
-/* A time of 0 adds nothing. */
-static inline void date_range_add(struct date_range *r, uint64_t time_ms) {
-  *r = (struct date_range){time_earlier(r->first_ms, time_ms), MAX(r->last_ms, time_ms)};
-}
+/* No set has the date 0. */
+bool date_set_has(const struct date_set *s, uint64_t time_ms);
+void date_set_add(struct date_set *s, uint64_t time_ms);
+void date_set_merge(struct date_set *s, const struct date_set *other);
 
 /* The error is ERR_CORRUPT. The caller frees ret_legacy->named. */
 int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy);

@@ -260,8 +260,9 @@ static _waits_ int row_replace(struct tracker *tr, struct slice key, const struc
 static bool failure_merge(struct failure *f, const struct failure *old) {
   const bool missed = !id128_is_zero(&f->missed_after_scan), from_feed = f->hides == HIDES_ANYTHING;
   if (!missed) f->missed_after_scan = old->missed_after_scan;
-  date_range_add(&f->unsent, old->unsent.first_ms);
-  date_range_add(&f->unsent, old->unsent.last_ms);
+  const struct date_set added = f->unsent;
+  f->unsent = old->unsent;
+  date_set_merge(&f->unsent, &added);
   f->time_ms = time_earlier(f->time_ms, old->time_ms);
   f->hides = MAX(f->hides, old->hides);
   f->only_recheck &= old->only_recheck;

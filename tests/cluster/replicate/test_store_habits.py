@@ -376,29 +376,45 @@ def test_refused_keys_take_turns(p):
     eventually("one accepted key brings all others", lambda: p.refused().keys() == {"secret"})
 
 
-@pytest.mark.parametrize("existing", [False, True], ids=["feed", "scan"])
-def test_a_refused_version_counts_beneath_a_newer_one(p, existing):
+@pytest.mark.parametrize("existing, newer", [(False, 1), (True, 1), (True, 210)], ids=["feed", "scan", "long history"])
+def test_a_refused_version_counts_beneath_newer_ones(p, existing, newer):
     p.use_versions()
+    p.far.page_sizes = itertools.repeat(1000)
     p.habit = lambda r: r.method == "PUT" and r.body == b"refused" and error(400, "MetadataTooLarge")
     if not existing:
         p.run("add", "wait")
     refused = p.put("k", b"refused")
-    p.put("k", b"current")
+    for n in range(newer):
+        p.put("k", b"%d" % n)
     if existing:
         p.run("add")
     p.run("wait", "resync", "wait", ends=1)
-    assert p.copies() == [("k", b"current")] and p.refused().keys() == {"k"}
+    assert len(p.copies()) == newer and refused in p.refused()["k"]
     expect(p.c.request("DELETE", f"/{p.name}/k?versionId={refused}"), 204)
     p.run("resync", "wait", "verify")
 
 
+def test_an_imported_version_that_has_failed_is_no_existing_object(p):
+    """The rule leaves existing objects out, and the version is dated before the rule."""
+    p.habit = lambda r: r.method == "PUT" and error(403, "AccessDenied")
+    expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}")), 200)
+    p.run("wait")
+    p.put("k", b"x", {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"})
+    eventually("the denial", p.refused)
+    p.habit = lambda r: None
+    p.run("resync")
+    eventually("the retry", lambda: not p.refused())
+    assert p.copies() == [("k", b"x")]
+
+
 def test_versions_that_come_too_late_count_after_a_scan(p):
-    """New tags select two versions beneath a copied one. The copy of a still older one has expired, which is no fault."""
+    """New tags select two versions beneath a copied one. A copy between them has expired, which is no fault."""
     selects = tag("Tag", tag("Key", "a") + tag("Value", "b"))
     p.use_versions()
     expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}").replace("<Prefix></Prefix>", selects)), 200)
+    late = [p.put("k", b"late")]
     p.put("k", b"expired", TAGS)
-    late = [p.put("k", b"late"), p.put("k", b"later")]
+    late.append(p.put("k", b"later"))
     p.put("k", b"current", TAGS)
     p.run("wait")
     p.far.versions[:] = [v for v in p.far.versions if v.body != b"expired"]
@@ -409,7 +425,7 @@ def test_versions_that_come_too_late_count_after_a_scan(p):
         p.run("wait", ends=1)
     p.put("k", b"next", TAGS)
     for version in late:
-        assert "an older one cannot be inserted" in p.run("resync", "wait", ends=1)
+        assert "an older one cannot be inserted before them (version " in p.run("resync", "wait", ends=1)
         expect(p.c.request("DELETE", f"/{p.name}/k?versionId={version}"), 204)
     p.run("resync", "wait")
     assert {body for _, body in p.copies()} == {b"current", b"next"}

@@ -41,6 +41,19 @@ Test(record, an_old_record_may_end_before_the_hashes) {
   cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes - 1), &r, &legacy), ERR_CORRUPT);
 }
 
+Test(record, a_row_keeps_its_unsent_versions_and_may_lack_them) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  struct failure f = {5, FAILURE_PERMANENT};
+  for (uint64_t time_ms = 10; time_ms <= 100; time_ms += 10) date_set_add(&f.unsent, time_ms);
+  failure_encode(&f, &w);
+  f = failure_decode(slice_of(w.data, w.len));
+  for (uint64_t time_ms = 0; time_ms < 110; time_ms++)
+    cr_assert_eq(date_set_has(&f.unsent, time_ms),
+                 time_ms > 0 && time_ms <= 100 && (time_ms % 10 == 0 || time_ms > 90));
+  f = failure_decode(slice_of(w.data, w.len - sizeof f.unsent));
+  cr_assert(f.time_ms == 5 && f.kind == FAILURE_PERMANENT && !date_set_has(&f.unsent, 10));
+}
+
 Test(record, a_catalogs_record_has_the_old_layout) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   struct legacy_failures legacy;
