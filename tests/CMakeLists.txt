@@ -8,17 +8,6 @@ set(PYCACHE PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONDONTWRITEBYTEC
 # Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
 add_compile_options(-O0)
 
-# mold links the test programs in less than half of the time of GNU ld.
-include(CheckLinkerFlag)
-find_program(MOLD mold)
-if(MOLD)
-  check_linker_flag(C -fuse-ld=mold MOLD_WORKS)
-endif()
-if(MOLD_WORKS)
-  # mold 1.10 can begin the RELRO segment in an unmapped page, and the program then fails to load.
-  add_link_options(-fuse-ld=mold LINKER:--no-fork,--no-threads,-z,norelro)
-endif()
-
 # tests/unit mirrors the rooms. The file unit/server/xml/read_test.c is the Criterion program server.xml.read_test
 # and the test unit.server.xml.read_test. A file named *_main_test.c has a main of its own, so that it also runs
 # under TSan, where Criterion does not start. The other C files of a folder are its test bed, and a test is linked with
