@@ -48,7 +48,7 @@ const struct cmd cmd_rows_cluster[] = {
    FORMS({"", cmd_init, {{"HOST|DRIVE", WORD_OPTIONAL | WORD_MANY,
           "A HOST is the name or address at which the other hosts reach it, as [ID=]NAME[:PORT]. A "
           "DRIVE is an absolute path that is used on every host. HOST:/PATH gives a host drives of "
-          "its own instead. Both may have a range such as {1..4}."}},
+          "its own instead, as in n1=10.0.0.1:/srv/d1. Both may have a range such as {1..4}."}},
           {AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force), AT(dry_run)}}),
    OPTIONS({AT(hosts), "--hosts", "LIST", "hosts, separated by commas; this machine unless given",
             true},
