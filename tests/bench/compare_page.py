@@ -204,7 +204,8 @@ def other_conditions(run: Figures) -> Table:
 
 
 def manual_section(result: Figures) -> Section:
-    run = result["stores"]
+    run = result["stores"] | {"skipped": {}}  # A store without a column needs no note.
     title, heads, rows = machine_limits(run)
-    return list(notes(result)), [*(comparison(run, layout) for layout in COMPARED if layout in run["layouts"]),
-                                 other_conditions(run), (title, heads[:2], [row[:2] for row in rows])]
+    return list(notes(result | {"stores": run})), [
+        *(comparison(run, layout) for layout in COMPARED if layout in run["layouts"]),
+        other_conditions(run), (title, heads[:2], [row[:2] for row in rows])]

@@ -73,7 +73,7 @@ def test_the_manual_gets_figures_and_no_goals(work):
     for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "## Many keys",
                   "| GET | 96.9 MB/s (96 %) | 50 MB/s (50 %) | 100 MB/s | 1.94 |"):
         assert words in text, (words, text)
-    assert "goal" not in text.lower() and "MISSED" not in text, text
+    assert "goal" not in text.lower() and "MISSED" not in text and "was skipped" not in text, text
 
 
 @pytest.mark.parametrize(("words", "variables", "cause"), [
