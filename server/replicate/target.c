@@ -360,7 +360,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
   }
   if (task->rechecks) return copy_recheck(&t->copy, task->key);
   /* Only the version's id shows that it has come too late. */
-  if (task->refused_before && !copy_target_traits(&t->copy)->exact && brings_version(t, c)) {
+  if (c && task->refused_before && !copy_target_traits(&t->copy)->exact && brings_version(t, c)) {
     const int err = copy_key(&t->copy, c->key, id);
     if (err < 0) return err;
   }
