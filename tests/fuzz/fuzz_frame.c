@@ -67,7 +67,8 @@ static void request(struct slice in) {
     FUZZ_CHECK(!w.failed && frame_get_request(slice_of(w.data, w.len), &drive, &back) == 0);
     frame_put_request(&again, drive, &back);
     FUZZ_CHECK(slice_eq(slice_of(w.data, w.len), slice_of(again.data, again.len)));
-    FUZZ_CHECK(back.verb == meta[0] && back.epoch == req.epoch && slice_eq(back.key, req.key));
+    FUZZ_CHECK(req.verb == meta[0] || (req.verb == PEER_LATCH && meta[0] == PEER_READ));
+    FUZZ_CHECK(back.verb == req.verb && back.epoch == req.epoch && slice_eq(back.key, req.key));
     byte_writer_free(&w);
     byte_writer_free(&again);
     if (frame_request_check(&req, &why) == 0)
