@@ -8,7 +8,7 @@ set(slow
   s3_auth s3_policy_keys user_dialects
   # commands
   bench_cmd bench_goals bucket_access bucket_restore config_errors import import_access import_drive_formats
-  import_drives import_minio import_prefetch odd_store remedies saved_input
+  catalog_revoked import_drives import_minio import_prefetch odd_store remedies saved_input
   # drives
   damaged_log direct_writes drive_faults drive_files drive_return full_drives hung_read index_log index_path segments
   start_cost syscall_order

@@ -79,12 +79,17 @@ static void retired_plan(struct planner *p) {
         catalog_words("the file adds %zu retired name%s", count, count == 1 ? "" : "s"));
 }
 
-static void revoked_plan(struct planner *p) {
+/* An access key that gets a random secret follows its tombstones. Otherwise the next plan after an
+ * interruption would take that secret for a revoked one. */
+static void revoked_plan(struct planner *p, bool early) {
   const char *name;
   json_t *kind;
-  json_object_foreach(json_object_get(p->c.wanted, CATALOG_REVOKED), name, kind) {
+  json_object_foreach(json_object_get(p->c.revoked, CATALOG_REVOKED), name, kind) {
+    const json_t *entry =
+        json_object_getn(catalog_entries(p->c.wanted, CATALOG_KEYS), name, strcspn(name, "/"));
     const bool is_term = strcmp(json_string_value(kind), "term") == 0;
-    tombstone_plan(p, is_term ? TERM_PREFIX : REVOKED_PREFIX, name, "{}");
+    if (early == (entry && !json_object_get(entry, "secret_key")))
+      tombstone_plan(p, is_term ? TERM_PREFIX : REVOKED_PREFIX, name, "{}");
   }
 }
 
@@ -97,7 +102,7 @@ static void removed_plan(struct planner *p) {
     if (!json_object_get(known, name) && !json_equal(id, json_object_get(plan->ids, name)))
       tombstone_plan(p, REMOVED_PREFIX, name, json_string_value(id));
   }
-  const size_t count = json_array_size(plan->removed);
+  const size_t count = json_array_size(plan->removed) - plan->removed_early;
   if (count)
     put(p, plan->notes, NULL,
         catalog_words("the file adds %zu name%s to the list of removed users", count,
@@ -314,6 +319,26 @@ static void section_plan(struct planner *p) {
   free(names);
 }
 
+/* server.catalog_file may have created an access key before the cluster knew of its revocation. */
+static void revived_keys_disable(struct planner *p) {
+  struct catalog_case *c = &p->c;
+  const bool root_keys_go = has_root_key(c->wanted);
+  const size_t count = json_object_size(json_object_get(c->revoked, CATALOG_REVOKED));
+  json_t *is;
+  if (!count) return;
+  put(p, c->plan->notes, NULL,
+      catalog_words("the file adds %zu revocation%s of access keys", count, count == 1 ? "" : "s"));
+  json_object_foreach(catalog_entries(c->ground->stored->catalog, CATALOG_KEYS), c->name, is) {
+    if (catalog_entry(c->wanted, CATALOG_KEYS, c->name) ||
+        (c->prune && !why_kept(c, is, root_keys_go)) ||
+        !catalog_revoked_has(c->revoked, c->name, catalog_text(is, "secret_key")))
+      continue;
+    json_auto_t *disabled = json_copy(is);
+    put(p, disabled, "enabled", json_false());
+    entry_plan(p, c->name, disabled);
+  }
+}
+
 int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground, bool prune,
                       struct catalog_plan *ret) {
   struct planner p = {{wanted, ground, prune, ret, S3_ROOT_NAME}};
@@ -324,12 +349,17 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
     return -ENOMEM;
   if (ground->config->server.anonymous) s3_canonical_id_of("anonymous", p.c.usual_owner);
   ids_give(&p);
+  json_auto_t *revoked = catalog_revoked_missing(wanted, ground->stored->catalog);
+  p.c.revoked = revoked;
+  revoked_plan(&p, true);
+  ret->removed_early = json_array_size(ret->removed);
   removed_plan(&p);
   retired_plan(&p);
-  revoked_plan(&p);
+  revoked_plan(&p, false);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
     p.c.section = (enum catalog_section)s;
     section_plan(&p);
+    if (s == CATALOG_KEYS) revived_keys_disable(&p);
   }
   for (unsigned s = CATALOG_SECTIONS; prune && s-- > 0;) {
     p.c.section = (enum catalog_section)s;

@@ -30,6 +30,7 @@ struct catalog_plan {
   json_t *problems; /* see catalog_problem_add; with any, nothing may be done */
   bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
   json_t *removed;  /* the {"prefix", "name", "text"} of each tombstone that the cluster lacks */
+  size_t removed_early; /* how many of them, at the front, precede the changes */
 };
 
 /* Fills `ret`, which the caller frees also after -ENOMEM. */

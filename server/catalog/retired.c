@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 
 #include "config/base/alloc.h"
@@ -19,23 +20,36 @@ bool catalog_revoked_name_valid(const char *name) {
          strspn(slash + 1, "0123456789abcdef") == TAG_LEN && !slash[1 + TAG_LEN];
 }
 
-int catalog_revoked_add(json_t *catalog, struct slice key) {
+/* Returns how many secrets an entry stands for. "secret" counts as all. */
+static unsigned long kind_count(const char *kind) {
+  return strcmp(kind, "secret") == 0 ? ULONG_MAX : strtoul(kind, NULL, 10);
+}
+
+bool catalog_revoked_kind_valid(const char *kind) {
+  const char *noun = kind + strspn(kind, "0123456789");
+  if (noun == kind) return strcmp(kind, "secret") == 0 || strcmp(kind, "term") == 0;
+  return strcmp(noun, " secret") == 0 || strcmp(noun, " secrets") == 0;
+}
+
+int catalog_revoked_add(struct catalog_stored *s, struct slice key) {
   const bool is_term = slice_starts_with(key, SLICE_LIT(TERM_PREFIX));
   if (!is_term && !slice_starts_with(key, SLICE_LIT(REVOKED_PREFIX))) return 0;
   _cleanup_free_ char *text = xmemdup(key.data, key.len);
   const char *name = text + strlen(is_term ? TERM_PREFIX : REVOKED_PREFIX);
-  json_t *table = json_object_get(catalog, CATALOG_REVOKED);
-  if (!catalog_revoked_name_valid(name) || json_object_size(table) == CATALOG_REVOKED_MAX) return 0;
-  if (!table && json_object_set_new(catalog, CATALOG_REVOKED, table = json_object()) < 0)
+  json_t *table = json_object_get(s->catalog, CATALOG_REVOKED);
+  if (!catalog_revoked_name_valid(name)) return 0;
+  if (s->for_backup && json_object_size(table) == CATALOG_REVOKED_MAX) return 0;
+  if (!table && json_object_set_new(s->catalog, CATALOG_REVOKED, table = json_object()) < 0)
     return -ENOMEM;
   json_t *kind = json_string(is_term ? "term" : "secret");
   return json_object_set_new(table, name, kind) < 0 ? -ENOMEM : 0;
 }
 
-int catalog_revoked_add_secret(json_t *catalog, const char *access_key, const char *secret) {
+int catalog_revoked_add_secret(struct catalog_stored *s, const char *access_key,
+                               const char *secret) {
   char key[USERS_KEY_BYTES_MAX] = REVOKED_PREFIX;
   tombstone_pair_name(access_key, secret, key + strlen(REVOKED_PREFIX));
-  return catalog_revoked_add(catalog, slice_str(key));
+  return catalog_revoked_add(s, slice_str(key));
 }
 
 /* The empty secret stands for all. */
@@ -45,6 +59,38 @@ bool catalog_revoked_has(const json_t *catalog, const char *access_key, const ch
   tombstone_pair_name(access_key, secret, one);
   tombstone_pair_name(access_key, "", all);
   return json_object_get(table, one) || json_object_get(table, all);
+}
+
+json_t *catalog_revoked_mask(const json_t *catalog) {
+  json_t *table = json_object_get(catalog, CATALOG_REVOKED), *kind;
+  json_t *masked = alloc_checked(json_object());
+  const char *name;
+  json_object_foreach(table, name, kind) {
+    _cleanup_free_ char *access_key = xmemdup(name, strcspn(name, "/"));
+    char all[PAIR_NAME_BYTES];
+    tombstone_pair_name(access_key, "", all);
+    if (strcmp(json_string_value(kind), "term") == 0 || strcmp(name, all) == 0) {
+      json_object_set(masked, name, kind);
+    } else if (!json_object_get(table, all)) {
+      const unsigned long count = kind_count(catalog_text(masked, all)) + 1;
+      json_object_set_new(masked, all, json_sprintf("%lu secret%s", count, count == 1 ? "" : "s"));
+    }
+  }
+  return masked;
+}
+
+/* A cluster's own export must not revoke the secrets that server.catalog_file gives later. */
+json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored) {
+  json_auto_t *masked = catalog_revoked_mask(stored);
+  json_t *missing = json_object(), *kind;
+  const char *name;
+  json_object_foreach(json_object_get(wanted, CATALOG_REVOKED), name, kind) {
+    const unsigned long known = kind_count(catalog_text(masked, name));
+    if (!json_object_get(json_object_get(stored, CATALOG_REVOKED), name) &&
+        (!known || known < kind_count(json_string_value(kind))))
+      json_object_set(missing, name, kind);
+  }
+  return alloc_checked(json_pack("{s:o}", CATALOG_REVOKED, missing));
 }
 
 bool catalog_name_is_configured(const struct config *config, const char *name) {

@@ -8,18 +8,24 @@
 
 #include "server/catalog/stored.h"
 
-/* A member that only a backup and a rescue have. It maps the ACCESS_KEY/TAG of each tombstone
- * under revoked/ to "secret", and of each under term/ to "term". */
+/* Maps the ACCESS_KEY/TAG of each tombstone under revoked/ to "secret", and of each under term/ to
+ * "term". A tag would confirm a guessed secret. So a catalog without secrets has only the tag that
+ * stands for all secrets of the access key, with a count such as "2 secrets". */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
 /* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
 #define CATALOG_REVOKED_MAX 20000
 
 bool catalog_revoked_name_valid(const char *name);
+bool catalog_revoked_kind_valid(const char *kind);
 /* Takes the key of any document, and ignores all but those tombstones. */
-_must_check_ int catalog_revoked_add(json_t *catalog, struct slice key);
-_must_check_ int catalog_revoked_add_secret(json_t *catalog, const char *access_key,
+_must_check_ int catalog_revoked_add(struct catalog_stored *s, struct slice key);
+_must_check_ int catalog_revoked_add_secret(struct catalog_stored *s, const char *access_key,
                                             const char *secret);
 bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret);
+/* Returns a new table for CATALOG_REVOKED in which no tag depends on a secret. */
+json_t *catalog_revoked_mask(const json_t *catalog);
+/* Returns a new catalog with only those revocations of `wanted` that `stored` lacks. */
+json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored);
 
 /* Returns whether a user or an access key of the configuration has this name. */
 bool catalog_name_is_configured(const struct config *config, const char *name);

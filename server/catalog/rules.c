@@ -7,6 +7,7 @@
 #include "config/config.h"
 #include "config/trim.h"
 #include "server/catalog/entry.h"
+#include "server/catalog/retired.h"
 #include "server/catalog/settings.h"
 #include "server/identity/builtin.h"
 #include "server/identity/policy/policy_flaw.h"
@@ -227,6 +228,13 @@ static void key_check(const struct catalog_case *c) {
   else
     reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
   policy_field_check(c);
+  const json_t *entry = catalog_entry(c->wanted, CATALOG_KEYS, c->name);
+  if (c->from && entry && !json_object_get(entry, "secret_key") &&
+      catalog_revoked_has(c->revoked, c->name, catalog_text(c->from, "secret_key")))
+    refuse(c, NULL,
+           "its secret in this cluster may be a revoked one; give the entry a secret_key, or first "
+           "run `kofn key rm %s`",
+           c->name);
   if (catalog_is_variable(catalog_text(c->to, "secret_key")))
     warning(c, "secret_key", "kofn does not expand variables, so this very text is the secret");
   const struct slice secret = slice_str(catalog_text(c->to, "secret_key"));

@@ -12,6 +12,7 @@ struct catalog_case {
   bool prune;
   struct catalog_plan *plan;                     /* gets the problems */
   char usual_owner[CONFIG_CANONICAL_ID_LEN + 1]; /* of a new bucket that names none */
+  const json_t *revoked;                         /* see catalog_revoked_missing */
 
   /* The entry that is being planned. */
   enum catalog_section section;

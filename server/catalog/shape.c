@@ -37,10 +37,6 @@ static bool is_removed_id(const char *text) {
   return canonical_id_valid(text) || strcmp(text, UNKNOWN_ID) == 0;
 }
 
-static bool is_revoked_kind(const char *text) {
-  return strcmp(text, "secret") == 0 || strcmp(text, "term") == 0;
-}
-
 static bool is_secret(const char *text) {
   return strlen(text) >= SECRET_BYTES_MIN && display_text_valid(text, CONFIG_SECRET_BYTES_MAX);
 }
@@ -214,7 +210,8 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
   {"buckets", BUCKET_NAME, TABLE(CATALOG_RECORD, .of = bucket_fields, .keeps_empty = true)},
   {CATALOG_REMOVED, USER_NAME, TABLE(CATALOG_TEXT, REMOVED_ID)},
   {CATALOG_REVOKED, .valid = catalog_revoked_name_valid, .wants = "ACCESS_KEY/TAG",
-   TABLE(CATALOG_TEXT, .valid = is_revoked_kind, .wants = "`secret` or `term`")},
+   TABLE(CATALOG_TEXT, .valid = catalog_revoked_kind_valid,
+         .wants = "`secret`, `term`, or a count such as `2 secrets`")},
   {CATALOG_RETIRED, .valid = is_retired_name, .wants = "a user's name or an access key",
    ENTRIES({"id", .required = true, REMOVED_ID},
            {"access_key", .valid = is_access_key, .wants = "an access key"},

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/catalog/document.h"
 #include "server/catalog/retired.h"
@@ -321,12 +322,9 @@ static void removed_join(struct catalog_stored *s) {
 
 /* Removing a user revokes its keys, but damage to its record does not. */
 static int orphan_revoke(struct catalog_stored *s, const char *name, const json_t *key) {
-  const char *secret = catalog_text(key, "secret_key");
   json_auto_t *user = catalog_words("users.%s", catalog_text(key, "user"));
-  if (!(s->for_backup || s->revokes_orphans) || !secret[0] ||
-      json_object_get(s->damaged, json_string_value(user)))
-    return 0;
-  return catalog_revoked_add_secret(s->catalog, name, secret);
+  if (json_object_get(s->damaged, json_string_value(user))) return 0;
+  return catalog_revoked_add_secret(s, name, catalog_text(key, "secret_key"));
 }
 
 int catalog_stored_finish(struct catalog_stored *s) {
@@ -388,5 +386,9 @@ int catalog_stored_write(const struct catalog_stored *s, bool secrets, struct by
   }
   free(damaged);
   put_u8(w, '\n');
-  return catalog_write(s->catalog, secrets, w);
+  json_auto_t *catalog = alloc_checked(json_copy(s->catalog));
+  int err = 0;
+  if (!secrets && json_object_get(catalog, CATALOG_REVOKED))
+    put(catalog, CATALOG_REVOKED, catalog_revoked_mask(catalog), &err);
+  return err < 0 ? err : catalog_write(catalog, secrets, w);
 }

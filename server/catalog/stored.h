@@ -27,7 +27,6 @@ struct catalog_stored {
   json_t *filled;     /* the set of buckets that hold objects; the caller fills it */
   const struct config *config; /* has the keys that decrypt secrets; the caller sets it */
   bool for_backup;             /* Configured names count as retired; the caller sets it. */
-  bool revokes_orphans;        /* Removed users' keys count as revoked, as in a backup. */
 
   /* The rest is private to stored.c. */
   json_t *link_ids, *bucket_ids, *undecrypted;

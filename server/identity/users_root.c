@@ -166,6 +166,11 @@ _waits_ int root_keys_reserve(struct users *users) {
   return err;
 }
 
+bool key_is_of_import(const char *user, const char *name) {
+  return strcmp(user, S3_ROOT_NAME) == 0 &&
+         slice_starts_with(slice_str(name), SLICE_LIT(IMPORT_KEY_NAME));
+}
+
 /* The tag tells one key's secrets apart, but is too short to recover a secret from. */
 void tombstone_pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]) {
   uint8_t mac[SHA256_LEN];

@@ -27,6 +27,11 @@
 /* Writes the ACCESS_KEY/TAG that follows the last two prefixes (directory/tombstones.c). */
 void tombstone_pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]);
 
+/* Each run of an import or restore makes root an access key with such a name, and removes it. No
+ * start creates one from server.catalog_file, so its secret needs no tombstone. */
+#define IMPORT_KEY_NAME "kofn import on "
+bool key_is_of_import(const char *user, const char *name);
+
 struct users;
 
 /* Starts a fiber that retries until the cluster has a user, or the loop stops. */

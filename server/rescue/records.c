@@ -22,7 +22,6 @@
 struct records {
   struct rescue_reader *reader;
   struct catalog_stored stored;
-  bool secrets;
   int former_count; /* of the records that only an index.damaged lists */
 };
 
@@ -76,9 +75,8 @@ static int document_take(struct walk *w, const struct rescue_version *v) {
   return err == 0 && is_key ? configured_note(&w->r->stored, text) : err;
 }
 
-/* A tombstone's tag is derived from a secret. */
 static int revocation_take(struct walk *w, const struct rescue_version *v) {
-  return w->r->secrets ? catalog_revoked_add(w->r->stored.catalog, v->key) : 0;
+  return catalog_revoked_add(&w->r->stored, v->key);
 }
 
 static int bucket_take(struct walk *w, const struct rescue_version *v) {
@@ -132,7 +130,6 @@ static int records_read(struct records *r, const struct config *keys) {
   char root[CONFIG_CANONICAL_ID_LEN + 1];
   int err = catalog_stored_open(&r->stored);
   r->stored.config = keys;
-  r->stored.revokes_orphans = r->secrets;
   for (size_t i = 0; err == 0 && i < ARRAY_LEN(kinds); i++) {
     struct walk w = {r, kinds[i].take};
     err = set_walk(&w, kinds[i].set, kinds[i].prefix);
@@ -162,7 +159,7 @@ static void records_print(const struct catalog_stored *s, bool secrets) {
 
 int records_rescue(struct rescue_reader *reader, struct target *target, const struct config *keys,
                    bool secrets) {
-  struct records r = {reader, .secrets = secrets};
+  struct records r = {reader};
   struct byte_writer text = {.max = SIZE_MAX / 2};
   int err = records_read(&r, keys);
   if (err == 0 && secrets) err = catalog_stored_need_secrets(&r.stored);

@@ -198,10 +198,10 @@ static _waits_ int removed_write(const void *arg, size_t index) {
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
-/* This follows the users, because a start does not create a user whose name has a tombstone. */
-static _waits_ int removed_apply(const struct catalog_apply *a) {
-  const size_t count = json_array_size(a->plan->removed);
-  return count ? stage_run((struct stage){removed_write, a, 0, count}, ACCOUNTS_AT_ONCE) : 0;
+/* Most follow the users, because a start does not create a user whose name has a tombstone. */
+static _waits_ int removed_apply(const struct catalog_apply *a, size_t first, size_t end) {
+  if (first == end) return 0;
+  return stage_run((struct stage){removed_write, a, first, end - first}, ACCOUNTS_AT_ONCE);
 }
 
 /* ---- buckets ---- */
@@ -506,8 +506,9 @@ static _waits_ int stages_apply(const struct catalog_apply *a, bool deletions) {
 _waits_ int catalog_apply(const struct catalog_apply *a) {
   INVARIANT(json_array_size(a->plan->problems) == 0);
   int err = root_keys_protect(a);
+  if (err == 0) err = removed_apply(a, 0, a->plan->removed_early);
   if (err == 0) err = stages_apply(a, false);
-  if (err == 0) err = removed_apply(a);
+  if (err == 0) err = removed_apply(a, a->plan->removed_early, json_array_size(a->plan->removed));
   if (err == 0) err = quotas_apply(a);
   return err < 0 ? err : stages_apply(a, true);
 }

@@ -109,7 +109,7 @@ static _waits_ int range_read(struct reader *r, struct iter *it, const char *las
       past = memcmp(item->key.data, last, MIN(item->key.len, strlen(last))) > 0;
       if (past) break;
       if (retired_note(r, item) < 0) return -ENOMEM;
-      if (catalog_revoked_add(r->into->catalog, item->key) < 0) return -ENOMEM;
+      if (catalog_revoked_add(r->into, item->key) < 0) return -ENOMEM;
       if (!it->prefix.len && !slice_starts_with(item->key, SLICE_LIT(POLICY_KEY_PREFIX)) &&
           !slice_starts_with(item->key, SLICE_LIT(REMOVED_PREFIX)))
         continue;
@@ -132,7 +132,7 @@ static _waits_ int documents_read(struct reader *r, const struct id128 *set, con
 static _waits_ int policies_and_tombstones_read(struct reader *r) {
   _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
                                          .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
-  return range_read(r, &it, r->into->for_backup ? TERM_PREFIX : RETIRED_PREFIX);
+  return range_read(r, &it, TERM_PREFIX);
 }
 
 static _waits_ int retired_read(struct reader *r) {

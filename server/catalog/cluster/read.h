@@ -14,7 +14,7 @@
 /* Opens and fills `into`, which the caller finishes and closes. If `kept` is not NULL, this also
  * finds out which of the buckets that are not in that catalog hold objects. `for_backup` shows a
  * bucket that keeps leading slashes for its keys as if the operator had chosen that, and adds
- * CATALOG_REVOKED and the configured names (retired.h). */
+ * the configured names (retired.h). */
 _waits_ int catalog_read(struct s3 *s3, const json_t *kept, bool for_backup,
                          struct catalog_stored *into);
 

@@ -44,6 +44,10 @@ static _waits_ int creation_trim(const struct trim *t, const json_t *change, con
     note(t->plan, change, "is not created, because its user was removed");
     return 0;
   }
+  if (key_is_of_import(catalog_text(target, "user"), catalog_text(target, "name"))) {
+    note(t->plan, change, "is not created, because it belonged to an import");
+    return 0;
+  }
   const int revoked = section == CATALOG_USERS ? tombstone_has_user(t->users, name)
                                                : secret_is_revoked(t, change, target);
   if (revoked <= 0) return revoked < 0 ? revoked : 1;

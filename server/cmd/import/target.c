@@ -12,10 +12,10 @@
 #include "server/cmd/import/run.h"
 #include "server/copy/store/store.h"
 #include "server/identity/principal.h"
+#include "server/identity/users_root.h"
 
 #define KEYS "/admin/v1/keys"
-#define KEY_NAME_START "kofn import on "
-#define KEY_NAME KEY_NAME_START "%.64s, process "
+#define KEY_NAME IMPORT_KEY_NAME "%.64s, process "
 #define PATIENCE_PROBE_MS 3000
 
 int import_target_ask(struct import_run *r) {
@@ -63,8 +63,7 @@ _waits_ bool import_target_knows_pair(struct import_run *r) {
 /* ---- the run's own key ---- */
 
 bool import_key_is_temporary(const json_t *key) {
-  return strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0 &&
-         slice_starts_with(slice_str(text_of(key, "name")), SLICE_LIT(KEY_NAME_START));
+  return key_is_of_import(text_of(key, "user"), text_of(key, "name"));
 }
 
 static void key_remove(const struct import_run *r, const char *access_key) {

@@ -53,7 +53,7 @@ static _waits_ int pair_exists(struct users *users, const char *prefix, const ch
 
 _waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k) {
   const char *id = k->canonical_id[0] ? k->canonical_id : UNKNOWN_ID;
-  return pair_write(t, REVOKED_PREFIX, k->secret_key) &&
+  return (key_is_of_import(k->user, k->name) || pair_write(t, REVOKED_PREFIX, k->secret_key)) &&
          (!tombstones_are_kept(t) || txn_write_ahead(t, RETIRED_PREFIX, t->r.name, slice_str(id)));
 }
 

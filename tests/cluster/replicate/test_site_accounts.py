@@ -93,7 +93,6 @@ def test_a_rescued_catalog_keeps_the_revocations(d):
     lost, file = d.lost.hosts[0], d.work / "old.yaml"
     file.write_text("{}")
     new = d.cluster(connected=False, users=("gus", "hal"), server=f"catalog_file: {file}")
-    assert "x-kofn-revoked" not in Rescue(lost.drives, "--catalog-only").catalog
     rescued = Rescue(lost.drives, "--secrets", "--catalog-only", "--config", lost.config).catalog
     assert "ida/" in rescued  # the revocation of a removed user's access key
     kofn(new, "catalog", "apply", "-", text=rescued.partition("\nbuckets:")[0])

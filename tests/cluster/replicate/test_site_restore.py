@@ -130,7 +130,7 @@ def test_retired_names_are_remembered(d):
     grant = allow(Principal={"AWS": ["named", former, "hal"]}, Resource="arn:aws:s3:::repo/*")
     expect(c.request("PUT", "/repo?policy", policy(grant).encode()), 204)
     kofn(c, "key", "rm", "unnamed")
-    assert "x-kofn" not in catalog(c)
+    assert "x-kofn-retired" not in catalog(c)
     kofn(c, "key", "rm", "named")
     c.access_key = "SECONDROOTKEY"
     restart(c, rf"{former}(.*\n)(  - .name: (gus|hal),.*\n)+", rf"{c.access_key}\1")
@@ -173,7 +173,6 @@ def test_a_catalog_file_revives_nothing(d):
     kofn(c, "key", "rm", "gone")
     kofn(c, "user", "rm", "ida")
     copied(c)
-    assert "x-kofn-revoked" not in catalog(c)
     c.stop()
 
     file.write_text("{}")

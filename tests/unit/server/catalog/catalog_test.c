@@ -145,8 +145,9 @@ Test(catalog, what_has_no_effect_is_left_out_and_damage_is_named) {
   cr_assert_eq(catalog_stored_write(&s, true, &w), 0);
   put_u8(&w, 0);
   _cleanup_(catalog_unrefp) json_t *is = catalog_of((const char *)w.data);
-  _cleanup_(catalog_unrefp) json_t *wanted =
-      catalog_of("{groups: {g: }, users: {a: {canonical_id: " ID("a") "}}}");
+  _cleanup_(catalog_unrefp) json_t *wanted = catalog_of(
+      "{groups: {g: }, x-kofn-revoked-keys: {abc/f81437: secret}, "
+      "users: {a: {canonical_id: " ID("a") "}}}");
   cr_expect(json_equal(is, wanted), "%s", w.data);
   cr_expect(strstr((const char *)w.data, "# INCOMPLETE: a record cannot be read: users.b\n"));
 }
