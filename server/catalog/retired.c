@@ -9,6 +9,7 @@
 #include "config/base/alloc.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_grantee.h"
+#include "server/identity/principal.h"
 #include "server/identity/users_record.h"
 #include "server/identity/users_root.h"
 
@@ -103,10 +104,21 @@ bool catalog_name_is_configured(const struct config *config, const char *name) {
   return false;
 }
 
+const char *catalog_retired_unadopted(const char *name) {
+  const size_t len = strlen(UNADOPTED_PREFIX);
+  return strncmp(name, UNADOPTED_PREFIX, len) == 0 ? name + len : "";
+}
+
+bool catalog_retired_name_valid(const char *name) {
+  return user_name_valid(name) || access_key_valid(slice_str(name)) ||
+         strcmp(name, RETIRED_ANY_NAME) == 0 || user_name_valid(catalog_retired_unadopted(name));
+}
+
 int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text) {
   char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
-  const bool any = s->for_backup && strcmp(name, RETIRED_ANY_NAME) == 0;
-  if (!any && !user_name_valid(name) && !access_key_valid(slice_str(name))) return 0;
+  if (!catalog_retired_name_valid(name)) return 0;
+  /* The record of an existing user decides, and has been added before. */
+  if (json_object_get(s->ids, catalog_retired_unadopted(name))) return 0;
   if (!s->for_backup && catalog_name_is_configured(s->config, name)) return 0;
   if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
   json_t *holder = json_string(!text.len || canonical_id_valid(id) ? id : UNKNOWN_ID);
@@ -130,35 +142,64 @@ static const char *folded(const char *name, char out[USERS_KEY_BYTES_MAX]) {
   return out;
 }
 
+/* Returns a new array of the names that the bucket's policy grants to, or NULL. */
+static json_t *grantees_of(const json_t *bucket) {
+  const json_t *document = json_object_get(bucket, "policy");
+  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return NULL;
+  _cleanup_free_ char *dumped = json_dumps(document, JSON_COMPACT);
+  const char *text = dumped ? dumped : catalog_text(bucket, "policy"), *why;
+  struct policy *policy = NULL;
+  if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return NULL;
+  json_t *names = alloc_checked(policy_grantees(policy));
+  policy_free(policy);
+  return names;
+}
+
 static void grantees_add(json_t *set, const json_t *bucket) {
-  const json_t *document = json_object_get(bucket, "policy"), *item;
+  json_auto_t *names = grantees_of(bucket);
+  const json_t *item;
   char name[USERS_KEY_BYTES_MAX];
   size_t i;
   json_array_foreach(json_object_get(bucket, "replication"), i, item) {
     json_object_set(set, folded(catalog_text(item, "author"), name), json_true());
   }
-  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return;
-  _cleanup_free_ char *dumped = json_dumps(document, JSON_COMPACT);
-  const char *text = dumped ? dumped : catalog_text(bucket, "policy"), *why;
-  struct policy *policy = NULL;
-  if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return;
-  json_auto_t *names = alloc_checked(policy_grantees(policy));
-  policy_free(policy);
   json_array_foreach(names, i, item) {
     json_object_set(set, folded(json_string_value(item), name), json_true());
   }
 }
 
-static bool has_folders(const struct catalog_stored *s, enum catalog_section section) {
-  _cleanup_free_ char *text = json_dumps(catalog_entries(s->catalog, section), JSON_COMPACT);
+static bool has_folders(const json_t *catalog) {
+  json_auto_t *sections = json_pack("[O, O]", catalog_entries(catalog, CATALOG_POLICIES),
+                                    catalog_entries(catalog, CATALOG_BUCKETS));
+  _cleanup_free_ char *text = json_dumps(sections, JSON_COMPACT);
   return !text || strcasestr(text, "${aws:user") || strcasestr(text, "${ldap:username");
+}
+
+json_t *catalog_retired_survey(const json_t *catalog) {
+  json_t *table = alloc_checked(json_object()), *entry, *grantee;
+  json_auto_t *unknown = alloc_checked(json_pack("{s:s}", "id", UNKNOWN_ID));
+  const char *bucket;
+  size_t i;
+  if (has_folders(catalog)) json_object_set(table, RETIRED_ANY_NAME, unknown);
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), bucket, entry) {
+    json_auto_t *names = grantees_of(entry);
+    json_array_foreach(names, i, grantee) {
+      const char *name = json_string_value(grantee);
+      if ((user_name_valid(name) || access_key_valid(slice_str(name))) &&
+          !canonical_id_valid(name) && strcmp(name, S3_ROOT_NAME) != 0 &&
+          !catalog_entry(catalog, CATALOG_USERS, name) &&
+          !catalog_entry(catalog, CATALOG_KEYS, name))
+        json_object_set(table, name, unknown);
+    }
+  }
+  return table;
 }
 
 json_t *catalog_retired_select(const struct catalog_stored *s) {
   json_t *table = alloc_checked(json_object()), *value;
   if (json_object_size(s->retired) == 0) return table;
   json_auto_t *granted = alloc_checked(json_object());
-  const bool folders = has_folders(s, CATALOG_POLICIES) || has_folders(s, CATALOG_BUCKETS);
+  const bool folders = has_folders(s->catalog);
   char lower[USERS_KEY_BYTES_MAX];
   const char *name;
   json_object_foreach(catalog_entries(s->catalog, CATALOG_BUCKETS), name, value) {

@@ -30,6 +30,10 @@ json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored);
 /* Returns whether a user or an access key of the configuration has this name. */
 bool catalog_name_is_configured(const struct config *config, const char *name);
 
+bool catalog_retired_name_valid(const char *name);
+/* Returns the user's name after UNADOPTED_PREFIX, or "" for another retired name. */
+const char *catalog_retired_unadopted(const char *name);
+
 /* These take the text of retired/NAME, which is empty if it is not read, and of configured/NAME. */
 _must_check_ int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text);
 _must_check_ int catalog_retired_add_admission(struct catalog_stored *s, const char *name,
@@ -37,5 +41,7 @@ _must_check_ int catalog_retired_add_admission(struct catalog_stored *s, const c
 
 /* Returns a new table for CATALOG_RETIRED from what has been added. */
 json_t *catalog_retired_select(const struct catalog_stored *s);
+/* Returns one for the catalog of a release without tombstones, as tombstones_survey would. */
+json_t *catalog_retired_survey(const json_t *catalog);
 
 #endif

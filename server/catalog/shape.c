@@ -8,7 +8,7 @@
 #include "config/schema.h"
 #include "config/util/format.h"
 #include "server/catalog/retired.h"
-#include "server/identity/users_root.h"
+#include "server/identity/users_record.h"
 #include "server/s3/replication/rules.h"
 #include "server/s3/request/params.h"
 #include "server/xml/read.h"
@@ -27,10 +27,6 @@ static bool is_target(const char *text) {
 
 static bool is_access_key(const char *text) {
   return access_key_valid(slice_str(text));
-}
-
-static bool is_retired_name(const char *text) {
-  return user_name_valid(text) || is_access_key(text) || strcmp(text, RETIRED_ANY_NAME) == 0;
 }
 
 static bool is_removed_id(const char *text) {
@@ -212,7 +208,7 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
   {CATALOG_REVOKED, .valid = catalog_revoked_name_valid, .wants = "ACCESS_KEY/TAG",
    TABLE(CATALOG_TEXT, .valid = catalog_revoked_kind_valid,
          .wants = "`secret`, `term`, or a count such as `2 secrets`")},
-  {CATALOG_RETIRED, .valid = is_retired_name, .wants = "a user's name or an access key",
+  {CATALOG_RETIRED, .valid = catalog_retired_name_valid, .wants = "a user's name or an access key",
    ENTRIES({"id", .required = true, REMOVED_ID},
            {"access_key", .valid = is_access_key, .wants = "an access key"},
            {"predecessor", REMOVED_ID})})};

@@ -19,6 +19,7 @@
 
 #define RETIRED_PREFIX "retired/"
 #define RETIRED_ANY_NAME "*"            /* see directory/old_files.h */
+#define UNADOPTED_PREFIX "*/"           /* likewise */
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 #define REVOKED_PREFIX "revoked/"
 #define TERM_PREFIX "term/"

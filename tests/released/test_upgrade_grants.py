@@ -4,8 +4,10 @@ import re
 
 import release
 from directory import admin, new_key
+from drill import Drill, copied
 from policies import allow, policy
 from program import kofn
+from scratch import scratch
 from upgrading import install, start, wait_for_todays_level
 from user_keys import Key
 from wire import eventually, expect, running
@@ -132,8 +134,33 @@ def bucket_policies():
         kofn(c.hosts[0], "user", "add", "app")
 
 
+def restored_backup():
+    """The release has made the backup, so no upgrade has looked at its policies."""
+    with scratch() as work, Drill(work) as d:
+        d.prepare()
+        c = d.cluster(binary=release.BINARY)
+        leave_folders(c)
+        for name in "app", "ann":
+            kofn(c, "user", "add", name)
+        c.make_bucket("box")
+        grant = allow(Principal={"AWS": ["app", "ann"]}, Resource="arn:aws:s3:::box/*")
+        expect(c.request("PUT", "/box?policy", policy(grant).encode()), 204)
+        kofn(c, "user", "rm", "app")
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+        c.stop()
+        new = d.cluster()
+        d.restore(new)
+        for name in "eva", "max", "wim", "tom":
+            assert "--adopt-files" in kofn(new, "user", "add", name, ends=1)
+        assert "the bucket box grants access" in kofn(new, "user", "add", "app", ends=1)
+        kofn(new, "user", "add", "bare")
+        expect(Key(new, "ann").ask("GET", "/home/u/ann/k"), 200)
+
+
 def main():
     release.build()
+    restored_backup()
     bucket_policies()
     named_policies()
 

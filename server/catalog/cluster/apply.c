@@ -154,6 +154,8 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
   INVARIANT(section < ARRAY_LEN(kinds));
   json_auto_t *in = verb == DIRECTORY_REMOVE ? NULL : body_of(a, change);
   if (!in && verb != DIRECTORY_REMOVE) return change_report(a, change, -ENOMEM, NULL);
+  char unadopted[USERS_KEY_BYTES_MAX];
+  users_key(UNADOPTED_PREFIX, catalog_text(change, "name"), unadopted);
   const struct directory_request request = {
       .kind = kinds[section],
       .verb = verb,
@@ -162,6 +164,7 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
       .flaws_checked = true,
       .at_start = a->at_start,
       .declared_buckets = a->declared_buckets,
+      .unadopted = json_object_get(a->retired, unadopted) != NULL,
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);

@@ -228,9 +228,10 @@ static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   if (request->file) err = catalog_plan_keep_revoked(job->s3->users, &a->stored, &a->plan);
   if (err < 0) return err;
   json_auto_t *declared = buckets_declared(a);
+  const json_t *retired = json_object_get(job->parsed.catalog, CATALOG_RETIRED);
   return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job,
                                                a->failure, request->file != NULL, declared,
-                                               warnings});
+                                               warnings, retired});
 }
 
 /* A file is retried after every transient error, but a request only after a lost race. */

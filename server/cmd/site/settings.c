@@ -19,10 +19,13 @@
 void restore_accounts_want(struct restore *r) {
   const char *name;
   json_t *entry, *removed = json_object_get(r->catalog, CATALOG_REMOVED);
-  json_t *retired = json_object_get(r->catalog, CATALOG_RETIRED);
+  /* Recovery points and tombstones begin at the same level. */
+  json_auto_t *retired =
+      text_of(r->copy, "points")[0] ? json_object() : catalog_retired_survey(r->catalog);
+  json_object_update(retired, json_object_get(r->catalog, CATALOG_RETIRED));
   json_t *revoked = json_object_get(r->catalog, CATALOG_REVOKED);
   if (revoked) json_object_set(r->wanted, CATALOG_REVOKED, revoked);
-  if (retired) json_object_set(r->wanted, CATALOG_RETIRED, retired);
+  if (json_object_size(retired)) json_object_set(r->wanted, CATALOG_RETIRED, retired);
   if (removed) json_object_set(r->wanted, CATALOG_REMOVED, removed);
   for (enum catalog_section s = 0; s < CATALOG_BUCKETS; s++)
     json_object_foreach(catalog_entries(r->catalog, s), name, entry) {

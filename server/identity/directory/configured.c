@@ -148,14 +148,12 @@ static _waits_ int files_check(struct candidate *c) {
   if (c->user->canonical_id || users_admission(c->users)->upgrading) return 0;
   int found = old_files_time_read(users_layer(c->users), &s.before_ms);
   if (found == 0) found = old_files_search(&s, NULL);
-  if (found == OLD_FILES_UNSEARCHED)
-    log_warn("server", OLD_FILES_WARNING "%s gets any in %s", s.name, s.folder);
-  if (found != OLD_FILES_FOUND) return MIN(found, 0);
+  if (found <= 0) return found;
   snprintf(c->refusal, sizeof c->refusal,
-           "the configured user %s cannot sign in, because %s may hold files of a user that was "
-           "removed before the upgrade. Move them away, or if they are meant for this user, set "
+           "the configured user %s cannot sign in, because %s %s files of a user that was "
+           "removed before the upgrade. Move any away, or to give this user what is there, set "
            "its canonical_id to %.*s",
-           s.name, s.folder, (int)c->id.len, (const char *)c->id.data);
+           s.name, s.folder, old_files_words(found), (int)c->id.len, (const char *)c->id.data);
   return ERR_REFUSED;
 }
 

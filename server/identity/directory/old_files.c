@@ -22,6 +22,7 @@ struct scan {
   const struct bucket_info *b;
   const char *folder;
   bool by_tag; /* The pattern is the same for all names, and a condition selects the objects. */
+  bool is_own; /* The listing covers no other user's folder, so it gets the whole limit. */
   unsigned steps;
 };
 
@@ -49,7 +50,8 @@ _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
 static bool steps_take(struct scan *c, unsigned steps) {
   c->steps += steps;
   *c->s->steps += steps;
-  return c->steps <= FOLDER_STEPS_MIN || *c->s->steps <= REQUEST_STEPS_MAX;
+  return c->steps <= (c->is_own ? REQUEST_STEPS_MAX : FOLDER_STEPS_MIN) ||
+         *c->s->steps <= REQUEST_STEPS_MAX;
 }
 
 /* A condition can put text around the name, and ignore its case. */
@@ -123,7 +125,7 @@ static struct slice buckets_prefix(const json_t *folders) {
 }
 
 static bool is_final(int result) {
-  return result < 0 || result == OLD_FILES_FOUND;
+  return result < 0 || result > OLD_FILES_DECLARED;
 }
 
 static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *b,
@@ -135,6 +137,7 @@ static _waits_ int bucket_search(struct old_files *s, const struct bucket_info *
     if (is_final(worst) || !folder_may_be_in(folder, b)) continue;
     struct scan c = {s, b, folder};
     NAMES_FOREACH(other, of_another_name) c.by_tag |= strcmp(other, folder) == 0;
+    c.is_own = mentions(slice_of(folder, strcspn(folder, "*?")), s->name);
     int found = folder_scan(&c);
     if (found > 0 && (s->all_declared || json_object_get(s->declared, b->name)))
       found = OLD_FILES_DECLARED;
@@ -161,10 +164,11 @@ _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
     worst = err < 0 ? err : bucket_search(s, b, named ? named : own, worst);
     policy_free(own);
   }
-  if (it.err < 0) return it.err;
-  if (worst != OLD_FILES_UNSEARCHED) return worst;
-  const int had_user = tombstone_may_have_name(s->users, s->name);
-  return had_user < 0 ? had_user : had_user ? OLD_FILES_FOUND : worst;
+  return it.err < 0 ? it.err : worst;
+}
+
+const char *old_files_words(int found) {
+  return found == OLD_FILES_UNSEARCHED ? "is too large to search for" : "may hold";
 }
 
 _waits_ void old_files_check(struct txn *t, const struct user_record *u, const struct policy *named,
@@ -184,17 +188,15 @@ _waits_ void old_files_check(struct txn *t, const struct user_record *u, const s
                "cannot search %s for a removed user's files: %s; `kofn user %s %s --adopt-files` "
                "skips the search",
                s.folder, err_words(found), verb, u->name);
-  } else if (found == OLD_FILES_FOUND) {
-    txn_refuse(t, DIRECTORY_NAME_GRANTED,
-               "%s may hold files of a user %s that was removed before the upgrade; move them "
-               "away, with old versions and uploads, or if they are meant for the new user, run "
-               "`kofn user %s %s --adopt-files`",
-               s.folder, u->name, verb, u->name);
-  } else if (found) {
-    static const char *const reasons[] = {
-        [OLD_FILES_DECLARED] = "because the catalog declares it",
-        [OLD_FILES_UNSEARCHED] = "which is too large to search for a removed user's files"};
+  } else if (found == OLD_FILES_DECLARED) {
     txn_warn(t, answer,
-             json_sprintf(OLD_FILES_WARNING "%s gets %s, %s", u->name, s.folder, reasons[found]));
+             json_sprintf(OLD_FILES_WARNING "%s gets %s, because the catalog declares it", u->name,
+                          s.folder));
+  } else if (found) {
+    txn_refuse(t, DIRECTORY_NAME_GRANTED,
+               "%s %s files of a user %s that was removed before the upgrade; move any away, "
+               "with old versions and uploads, or hand them over with "
+               "`kofn user %s %s --adopt-files`",
+               s.folder, old_files_words(found), u->name, verb, u->name);
   }
 }

@@ -89,7 +89,11 @@ _waits_ int tombstone_has_user(struct users *users, const char *name) {
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
   struct user_record u;
   if (!tombstones_are_kept(t)) return true;
-  const char *id = user_record_parse(record, &u) == 0 ? u.canonical_id : UNKNOWN_ID;
+  const bool parsed = user_record_parse(record, &u) == 0;
+  const char *id = parsed ? u.canonical_id : UNKNOWN_ID;
+  if (parsed && u.old_files_ms &&
+      !txn_write_ahead(t, RETIRED_PREFIX UNADOPTED_PREFIX, t->r.name, SLICE_LIT(UNKNOWN_ID)))
+    return false;
   return txn_write_ahead(t, REMOVED_PREFIX, t->r.name, slice_str(id));
 }
 
@@ -97,11 +101,6 @@ _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
 
 /* The survey has yet to visit the buckets that were created before this time. 0 means none. */
 static _Atomic uint64_t unsurveyed_before_ms;
-
-_waits_ int tombstone_may_have_name(struct users *users, const char *name) {
-  const int exists = unsurveyed_before_ms ? 1 : tombstone_has_user(users, name);
-  return exists ? exists : tombstone_exists(users, RETIRED_PREFIX, name);
-}
 
 /* Gives a JSON string, or nothing if the bucket lacks that section. */
 static _waits_ int section_read(struct object_layer *o, const struct bucket_info *b,
@@ -235,15 +234,20 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
 _waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer) {
   const bool is_root = strcmp(u->name, S3_ROOT_NAME) == 0;
   if (!tombstone_check_name(t, u->name, u->canonical_id, answer)) return false;
-  const struct slice id = slice_str(u->canonical_id);
-  if (!tombstones_are_kept(t) || adopts_files(t) || states_id(t) || is_root ||
-      slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
-      slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id))
-    return true;
-  u->old_files_ms = unsurveyed_before_ms;
+  if (!tombstones_are_kept(t) || adopts_files(t) || is_root) return true;
+  u->old_files_ms = t->r.unadopted ? env_wall_ms(t->o->env) : unsurveyed_before_ms;
   const int err = old_files_time_read(t->o, &u->old_files_ms);
   if (err < 0) return txn_fail(t, err);
-  old_files_check(t, u, NULL, answer);
+  const struct slice id = slice_str(u->canonical_id);
+  const bool returns = states_id(t) || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
+                       slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id);
+  if (!returns) {
+    old_files_check(t, u, NULL, answer);
+  } else if (u->old_files_ms && !t->r.unadopted) {
+    struct slice unadopted = {0};
+    if (!txn_read(t, RETIRED_PREFIX UNADOPTED_PREFIX, u->name, &unadopted)) return false;
+    if (!unadopted.data) u->old_files_ms = 0;
+  }
   return !t->result->error;
 }
 

@@ -8,8 +8,6 @@
 struct bucket_info;
 
 _waits_ int tombstone_has_user(struct users *users, const char *name);
-/* Also counts a retired name, and every name until tombstones_survey has made its first pass. */
-_waits_ int tombstone_may_have_name(struct users *users, const char *name);
 _waits_ int tombstone_has_secret(struct users *users, const char *access_key, const char *secret);
 /* `term` is an expiry in the form of time_iso, or the inline policy "readwrite". */
 _waits_ int tombstone_has_term(struct users *users, const char *access_key, const char *term);

@@ -68,8 +68,10 @@ def test_files_from_before_an_upgrade_stay_protected(d):
     own = allow(Principal="*", Resource="arn:aws:s3:::open/${aws:username}/*")
     expect(c.request("PUT", "/open?policy", policy(own).encode()), 204)
     expect(c.put("open", "eve/t", "x"), 200)
+    expect(c.put("urgent", "finn/t", "x"), 200)
+    home = policy(allow(Resource="arn:aws:s3:::urgent/${aws:username}/*"))
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"policies": {"home": home}}))
     kofn(c, "catalog", "apply", "-", text=json.dumps({"x-kofn-retired-names": {"*": {"id": "unknown"}}}))
-    assert "retired" not in catalog(c)
     kofn(c, "user", "add", "finn")
     copied(c)
     c.stop()
@@ -77,6 +79,7 @@ def test_files_from_before_an_upgrade_stay_protected(d):
     d.restore(new, "--bucket", "urgent")
     d.restore(new)
     assert "open/eve/* may hold files" in kofn(new, "user", "add", "eve", ends=1)
+    assert "urgent/finn/* may hold files" in kofn(new, "policy", "attach", "home", "--user", "finn", ends=1)
 
 
 def test_removed_users_are_remembered(d):
