@@ -1,5 +1,6 @@
 /* copy.c: what all keys of a copy share: the survey of the two stores, and the caller's hooks. */
 #include "server/copy/transfer.h"
+#include "server/s3/format/lifecycle.h"
 
 #define SURVEY_GOOD_MS 60000
 #define SURVEY_IN_DOUBT_MS 2000
@@ -42,6 +43,7 @@ const struct store_traits *copy_target_traits(const struct copy *copy) {
 
 void copy_close(struct copy *copy) {
   INVARIANT(!copy->state || list_empty(&copy->state->keys));
+  if (copy->state) s3_lifecycle_free(copy->state->lifecycle.rules);
   free(TAKE(copy->state));
 }
 

@@ -209,10 +209,10 @@ struct copy {
   void (*current_arrived)(struct copy *copy, struct slice key, bool removed);
   bool (*had_removed)(struct copy *copy, struct slice key);
   /* Returns whether a version that the target lacks has surely never arrived. It then goes beneath
-   * newer ones at a kofn, and is reported as missing at another store. */
+   * newer ones at a kofn, and cannot have expired at another store. */
   bool (*was_skipped)(struct copy *copy, const struct copy_candidate *version);
-  /* The same for a version whose copy at another store would lie too deep to be found. */
-  bool (*was_refused)(struct copy *copy, const struct copy_candidate *version);
+  /* Returns whether its change may have made an old version `wanted`. */
+  bool (*is_newly_wanted)(struct copy *copy, const struct copy_candidate *version);
   /* Runs now and then in copy_walk, when it has dealt with all keys up to this one. */
   void (*passed)(struct copy *copy, struct slice key);
   /* Runs for each encrypted version of the source. Only SSE-KMS gives a name. */

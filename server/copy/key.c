@@ -39,6 +39,7 @@ struct key {
 
   /* The current attempt. */
   struct plan plan;
+  struct gap_search gaps;
   bool sends_blind, filled_gaps, has_sent;
   bool change_is_new; /* The changed version has just become the target's newest. */
   struct amount done, compared;
@@ -274,25 +275,20 @@ static bool was_deleted_at_target(const struct transfer *t) {
   return copy->had_arrived && copy->had_arrived(copy, &version);
 }
 
-static bool was_refused(const struct transfer *t) {
-  const struct copy_candidate version = transfer_candidate(t);
-  return t->copy->was_refused && t->copy->was_refused(t->copy, &version);
-}
-
 /* Versions that the source has lost may fill the target's newest window. */
 static bool may_lie_deeper(const struct transfer *t) {
   return t->rules->target.history && t->plan->target->has_older && !t->plan->align.reached;
 }
 
-static _waits_ enum outcome action_run(struct transfer *t, struct action *a) {
+static _waits_ enum outcome action_run(struct key *k, struct transfer *t, struct action *a) {
   static const enum outcome reported[] = {
       [ACTION_MISSING] = OUTCOME_MISSING, [ACTION_UNSUPPORTED] = OUTCOME_UNSUPPORTED,
       [ACTION_DIFFERS] = OUTCOME_DIFFERS, [ACTION_CONFLICT] = OUTCOME_CLIENT_CHANGE,
       [ACTION_EXTRA] = OUTCOME_EXTRA,     [ACTION_NOTE] = OUTCOME_NOTE};
   enum outcome outcome = a->may_be_unlisted ? check_unlisted(t) : OUTCOME_OK;
   if (outcome || (a->if_no_finding && t->report->has_finding)) return outcome;
-  if (a->if_skipped && !was_skipped(t)) return OUTCOME_OK;
-  if (a->kind == ACTION_LEAVE_OUT && was_refused(t)) *a = plan_missing(t->plan, a->source);
+  if (a->may_be_gap && (outcome = gap_check(t, a, &k->gaps))) return outcome;
+  if (a->may_be_gap && a->kind == ACTION_MISSING) return OUTCOME_OK;
   if (a->kind == ACTION_MISSING && keeps_ids(t->rules) && was_skipped(t))
     *a = (struct action){ACTION_FILL_GAPS, a->source};
   switch (a->kind) {
@@ -328,12 +324,12 @@ static _waits_ enum step actions_run(struct key *k) {
     if (a.kind == ACTION_RELIST) return STEP_RESTART;
     if (a.if_sent_before && !k->has_sent) a.kind = ACTION_NONE;
     TRANSFER t = transfer_of(k, a.source, a.target);
-    enum outcome outcome = action_run(&t, &a);
+    enum outcome outcome = action_run(k, &t, &a);
     k->has_sent |= t.result == SENT;
     k->change_is_new |= t.result == SENT && slice_eq(t.source.id, k->changed_id);
     if (a.kind == ACTION_CHECK && outcome == OUTCOME_MISSING) {
       a = plan_missing(&k->plan, a.source);
-      outcome = action_run(&t, &a);
+      outcome = action_run(k, &t, &a);
     }
     step = a.kind == ACTION_FILL_GAPS && !k->filled_gaps ? gaps_fill(k)
                                                          : outcome_handle(k, &t, outcome);
@@ -475,6 +471,7 @@ static _waits_ enum step key_attempt(struct key *k) {
   char why[WHY_BYTES];
   plan_free(&k->plan);
   k->plan = (struct plan){.source = &k->source.versions, .target = &k->target.versions};
+  k->gaps = (struct gap_search){&k->target};
   k->done = k->compared = (struct amount){0};
   k->filled_gaps = k->has_sent = k->change_is_new = false;
   k->copy->state->source.traits.versioned |= k->only_loss; /* The survey may be older. */

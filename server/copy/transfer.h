@@ -20,6 +20,12 @@ struct quirks {
   unsigned refused_conditions; /* a mask; see condition.c */
 };
 
+struct target_lifecycle {
+  struct s3_lifecycle *rules; /* may be NULL */
+  uint64_t valid_ms;          /* when to read them again */
+  bool denied;
+};
+
 struct copy_state {
   struct copy_store source, target;
   struct {
@@ -29,6 +35,7 @@ struct copy_state {
     struct fiber_cond ended;
   } survey;
   struct quirks quirks;
+  struct target_lifecycle lifecycle;
   struct tombstones tombstones; /* loaded during a walk */
   struct tombstones records;    /* likewise */
   bool overwrites;              /* The last changed key had an object at the target. */
@@ -194,6 +201,18 @@ void original_retain(struct transfer *t);
   "bring it back"
 /* For a version that has a copy: reports its key if MinIO hides it, and the keys that it hides. */
 _waits_ enum outcome hidden_check(struct transfer *t);
+
+/* ---- gaps.c ---- */
+
+/* For each plan, the caller sets `target` and zeroes the rest. */
+struct gap_search {
+  struct key_history *target;
+  size_t loads;
+  const struct list *window, *at;
+  bool has_gap;
+};
+/* Runs an action with `may_be_gap`. Returns OUTCOME_MISSING for a gap that is not intended. */
+_waits_ enum outcome gap_check(struct transfer *t, const struct action *a, struct gap_search *s);
 
 /* ---- proof.c ---- */
 

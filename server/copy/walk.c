@@ -130,6 +130,7 @@ _waits_ int copy_walk(struct copy *copy) {
   s->survey.in_doubt |= copy->replica; /* The target may have begun to keep history. */
   if (!copy_survey(copy)) return fiber_cancelled() ? ERR_CANCELLED : ERR_UNAVAILABLE;
   quirks_forget(s);
+  s->lifecycle.valid_ms = 0;
   const enum outcome unlisted = records_load(copy, w.source.why);
   if (unlisted && copy->restore) {
     tombstones_unload(&s->records);

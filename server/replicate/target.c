@@ -40,6 +40,10 @@ static bool adds_version(const struct feed_change *c) {
   return c && (c->kind == FEED_CREATED || c->kind == FEED_MARKER);
 }
 
+static bool is_added_by(const struct task *task, struct slice version_id) {
+  return adds_version(task->change) && slice_eq(slice_str(task->version_id), version_id);
+}
+
 static bool is_of_replica(const struct feed_change *c) {
   struct foreign foreign;
   return c && c->row && c->kind != FEED_KILLED && row_foreign(c->row, &foreign) && foreign.replica;
@@ -209,38 +213,16 @@ static void task_fail(struct task *task, enum failure_kind kind, const char *why
   error_copy(task->failure.why, why);
 }
 
-/* Other changes may concern a version that has expired at the target, unless new tags select it. */
-static bool brings_version(const struct target *t, const struct feed_change *c) {
-  const bool wants_tags = t->settings->replication->targets[t->index].wants_tags;
-  return adds_version(c) || (c && c->kind == FEED_TAGS && wants_tags);
-}
-
 static bool version_was_skipped(struct copy *copy, const struct copy_candidate *version) {
   const struct task *task = task_find(container_of(copy, struct target, copy), version->key);
   return task && date_set_has(&task->unsent, version->time_ms);
 }
 
-/* A version that has only failed for a while may have arrived since. */
-static bool version_was_refused(struct copy *copy, const struct copy_candidate *version) {
-  const struct task *task = task_find(container_of(copy, struct target, copy), version->key);
-  return task && task->refused_before && date_set_has(&task->unsent, version->time_ms);
-}
-
-/* Only a kofn takes a version beneath a newer one, so the key fails for as long as it has that. */
-static _waits_ void version_missed(struct target *t, const struct task *task,
-                                   const struct copy_finding *f) {
-  const bool is_known = date_set_has(&task->unsent, f->unsent_ms);
-  if (!is_known && !brings_version(t, task->change)) return;
-  if (!is_known)
-    log_warn("replicate", "bucket %s: version %.*s of %.*s is not replicated to %s: %s",
-             t->bucket.name, (int)f->version_id.len, (const char *)f->version_id.data,
-             (int)f->key.len, (const char *)f->key.data, t->to.name, f->words);
-  struct failure failure = {task->pending_ms, FAILURE_PERMANENT,
-                            .missed_after_scan = t->tracker.record.scan_id,
-                            .unsent = {{f->unsent_ms}}};
-  snprintf(failure.why, sizeof failure.why, "%s (version %.*s)", f->words, (int)f->version_id.len,
-           (const char *)f->version_id.data);
-  tracker_add_failure(&t->tracker, f->key, failure);
+static bool version_is_newly_wanted(struct copy *copy, const struct copy_candidate *version) {
+  struct target *t = container_of(copy, struct target, copy);
+  const struct task *task = task_find(t, version->key);
+  return task && task->change && task->change->kind == FEED_TAGS &&
+         t->settings->replication->targets[t->index].wants_tags;
 }
 
 static bool only_rechecks_run(struct target *t) {
@@ -262,15 +244,23 @@ static _waits_ void finding_record(struct copy *copy, const struct copy_finding 
     t->scan.denied |= needs_scan;
     if (needs_scan) tracker_add_scan(tr, date_of(t), false);
     tracker_set_error(tr, f->words);
-  } else if (task && f->kind == COPY_MISSING) {
-    version_missed(t, task, f);
   } else {
     struct failure failure = {tr->record.scan.due_ms, FAILURE_PERMANENT};
     if (f->kind == COPY_FAILED) failure.kind = f->denied ? FAILURE_DENIED : FAILURE_TRANSIENT;
     error_copy(failure.why, f->words);
     if (f->kind == COPY_UNSUPPORTED) date_set_add(&failure.unsent, f->unsent_ms);
-    if (task) task_fail(task, failure.kind, f->words);
-    if (task) date_set_merge(&task->failure.unsent, &failure.unsent);
+    failure.has_gap = f->kind == COPY_MISSING;
+    if (failure.has_gap)
+      snprintf(failure.why, sizeof failure.why, "%s (version %.*s)", f->words,
+               (int)f->version_id.len, (const char *)f->version_id.data);
+    /* An imported version may be older than the rules, and retries must still want it. */
+    if (failure.has_gap && task && is_added_by(task, f->version_id))
+      date_set_add(&failure.unsent, f->unsent_ms);
+    if (task) {
+      task_fail(task, failure.kind, failure.why);
+      task->failure.has_gap |= failure.has_gap;
+      date_set_merge(&task->failure.unsent, &failure.unsent);
+    }
     /* The finding may be the scan's, even if a task waits for the same key. */
     if (!task || tr->scan.running) tracker_add_failure(tr, f->key, failure);
   }
@@ -359,11 +349,6 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
     if (err < 0 || !task->failed_before) return err;
   }
   if (task->rechecks) return copy_recheck(&t->copy, task->key);
-  /* Only the version's id shows that it has come too late. */
-  if (c && task->refused_before && !copy_target_traits(&t->copy)->exact && brings_version(t, c)) {
-    const int err = copy_key(&t->copy, c->key, id);
-    if (err < 0) return err;
-  }
   if (!c || task->failed_before) return copy_key(&t->copy, task->key, SLICE_LIT(""));
   if (c->kind != FEED_CREATED || !c->row || c->followed || c->failures || is_of_replica(c) ||
       t->tracker.record.scan.due_ms)
@@ -397,8 +382,7 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   list_push_back(&t->copying, &task->link);
   const struct failure_row row = tracker_find(tr, task->key);
   task->failed_before = row.found;
-  task->refused_before =
-      row.failure.kind == FAILURE_PERMANENT || !id128_is_zero(&row.failure.missed_after_scan);
+  task->refused_before = row.failure.kind == FAILURE_PERMANENT || row.failure.has_gap;
   task->unsent = row.failure.unsent;
   task->pending_ms = time_earlier(c ? c->time_ms : 0, row.failure.time_ms);
   task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
@@ -586,7 +570,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.found = finding_record;
   t->copy.arrived = version_arrived;
   t->copy.was_skipped = version_was_skipped;
-  t->copy.was_refused = version_was_refused;
+  t->copy.is_newly_wanted = version_is_newly_wanted;
   t->copy.added = sent_count;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;

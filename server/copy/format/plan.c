@@ -223,11 +223,7 @@ struct action plan_missing(const struct plan *p, const struct copy_version *v) {
   if (SITE_MUTANT(missing_unreported)) return (struct action){ACTION_NONE, v};
   if (r->goal != PLAN_WRITE)
     return (struct action){ACTION_MISSING, v, .words = "the target lacks it"};
-  const char *words =
-      "the target lacks it but has newer versions, and an older one cannot be inserted before them";
-  /* Another store may have let its old versions expire. */
-  return (struct action){ACTION_MISSING, v, .words = words,
-                         .if_skipped = r->replica && !r->changed_id.len};
+  return (struct action){ACTION_MISSING, v, .words = WHY_GAP, .may_be_gap = r->replica};
 }
 
 /* The target has this version or a newer one. `copy` is NULL unless the alignment has found it. */
@@ -246,7 +242,8 @@ static struct action old_version_action(const struct plan *p, const struct copy_
   if (copy && SITE_MUTANT(copies_unchecked)) return (struct action){ACTION_NONE, v};
   if (copy || (keeps_ids(r) && target_is_long)) return (struct action){ACTION_CHECK, v, copy};
   if (!keeps_ids(r) && (target_is_long || p->source->has_older))
-    return (struct action){ACTION_LEAVE_OUT, v};
+    return (struct action){ACTION_LEAVE_OUT, v,
+                           .may_be_gap = r->replica && r->goal == PLAN_WRITE && !v->marker};
   /* MinIO drops a marker that hides nothing. */
   return v->marker && !r->target.exact ? (struct action){ACTION_NONE, v} : plan_missing(p, v);
 }
@@ -325,6 +322,15 @@ static uint64_t unproven_count(const struct plan *p, const struct copy_version *
   return p->align.target_count > p->align.count ? 0 : count; /* The copies may lie deeper. */
 }
 
+/* At the target, a version that the source has deleted since may have replaced this one sooner. */
+static void replacement_find(const struct plan *p, struct action *a) {
+  list_foreach(it, &p->target->newest) {
+    const struct copy_version *v = version_of(it);
+    if (v->time_ms > a->source->time_ms && v->time_ms < a->replaced_ms && !originals_count(p, v))
+      a->replaced_ms = v->time_ms;
+  }
+}
+
 void plan_versions(struct plan *p, const struct list *source_window) {
   size_t left = 0;
   list_foreach(it, source_window) left++;
@@ -339,8 +345,12 @@ void plan_versions(struct plan *p, const struct list *source_window) {
         plan_is_copy(p, versions_newest(p->source), theirs))
       copies[0] = theirs;
   }
-  for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev)
-    action_add(p, version_action(p, version_of(it), copies[--left]));
+  for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev) {
+    struct action action = version_action(p, version_of(it), copies[--left]);
+    action.replaced_ms = version_of(left ? it->prev : it)->time_ms;
+    if (action.may_be_gap) replacement_find(p, &action);
+    action_add(p, action);
+  }
 }
 
 /* ---- what only the target has ---- */

@@ -13,6 +13,9 @@
 #define PLAN_WINDOW 200   /* How many versions of a key are listed into memory at a time. */
 #define PLAN_ID_BYTES 256 /* A kofn's version ids are shorter. */
 
+#define WHY_GAP \
+  "the target lacks it but has newer versions, and an older one cannot be inserted before them"
+
 enum list_form { LIST_WITH_FACTS, LIST_VERSIONS, LIST_OBJECTS };
 
 /* What a store and its bucket can do. */
@@ -75,7 +78,8 @@ struct action {
   bool may_be_unlisted; /* The target may have the key although its list is empty. */
   bool if_no_finding;   /* Skip the action if the key has a finding already. */
   bool if_sent_before;  /* Skip the action unless an earlier one has sent a version. */
-  bool if_skipped;      /* Skip the action unless the version has surely never arrived. */
+  bool may_be_gap;      /* Another store lacks it, or may lack it, beneath newer versions. */
+  uint64_t replaced_ms; /* Its copy would have been current at least until then. */
 };
 
 struct plan {

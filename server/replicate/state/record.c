@@ -95,7 +95,8 @@ struct failure failure_decode(struct slice bytes) {
   struct failure f = {0};
   cause_get(&r, &f);
   f.hides = hides_get(&r);
-  f.missed_after_scan = get_id(&r);
+  const struct id128 gap = get_id(&r);
+  f.has_gap = !id128_is_zero(&gap);
   f.only_recheck = byte_reader_left(&r) && get_u8(&r);
   if (byte_reader_left(&r)) {
     for (size_t i = 0; i < ARRAY_LEN(f.unsent.dates_ms); i++) f.unsent.dates_ms[i] = get_u64(&r);
@@ -108,7 +109,7 @@ struct failure failure_decode(struct slice bytes) {
 void failure_encode(const struct failure *f, struct byte_writer *w) {
   cause_put(w, f);
   put_u8(w, (uint8_t)f->hides);
-  put_id(w, &f->missed_after_scan);
+  put_id(w, &(struct id128){{f->has_gap}});
   put_u8(w, f->only_recheck);
   for (size_t i = 0; i < ARRAY_LEN(f->unsent.dates_ms); i++) put_u64(w, f->unsent.dates_ms[i]);
   put_u64(w, f->unsent.first_ms);

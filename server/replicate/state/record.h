@@ -40,8 +40,7 @@ struct failure {
   uint64_t time_ms; /* of its oldest change that is not copied */
   enum failure_kind kind;
   enum hides hides;
-  /* The record's scan_id when a version came too late to be copied in order, or zero. */
-  struct id128 missed_after_scan;
+  bool has_gap; /* Another store lacks a version beneath newer ones. It is stored as an id. */
   /* The versions that have failed. If another store lacks one of these beneath a newer one, that is
    * not because it has expired there. */
   struct date_set unsent;

@@ -258,8 +258,8 @@ static _waits_ int row_replace(struct tracker *tr, struct slice key, const struc
 /* Keeps what the old row knew. Returns whether the row must be written. That is so after every
  * change from the feed, because a retry that began before it must not remove the row. */
 static bool failure_merge(struct failure *f, const struct failure *old) {
-  const bool missed = !id128_is_zero(&f->missed_after_scan), from_feed = f->hides == HIDES_ANYTHING;
-  if (!missed) f->missed_after_scan = old->missed_after_scan;
+  const bool missed = f->has_gap, from_feed = f->hides == HIDES_ANYTHING;
+  f->has_gap |= old->has_gap;
   const struct date_set added = f->unsent;
   f->unsent = old->unsent;
   date_set_merge(&f->unsent, &added);
@@ -282,7 +282,7 @@ _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct fa
   }
   close_on_error(tr, err);
   if (err < 0) return;
-  if (!old.found && id128_is_zero(&failure.missed_after_scan))
+  if (!old.found)
     log_warn("replicate", "bucket %s: %.*s is not replicated to %s: %s", tr->bucket->name,
              (int)key.len, (const char *)key.data, tr->target, failure.why);
   if (tr->record.failed.count == 0) tr->retry.ended_ms = env_now_ms(tr->o->env);
@@ -312,8 +312,6 @@ _waits_ void tracker_recount(struct tracker *tr) {
 _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
                                    const struct failure_row *row) {
   INVARIANT(row->found);
-  /* A retry cannot always see a version that came too late. It counts at least until a scan. */
-  if (id128_eq(&row->failure.missed_after_scan, &tr->record.scan_id)) return;
   const int err = row_replace(tr, key, NULL, row->etag);
   if (!lost_race(err)) close_on_error(tr, err);
   tr->retry.attempts = 0;

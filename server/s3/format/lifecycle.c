@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
@@ -233,6 +234,26 @@ int s3_lifecycle_load(struct slice xml, struct s3_lifecycle **ret_lifecycle) {
   return lifecycle_read(xml, true, ret_lifecycle, &why);
 }
 
+struct s3_lifecycle *s3_lifecycle_parse_foreign(struct slice xml) {
+  struct s3_lifecycle *l = xcalloc(1, sizeof *l);
+  if (xml_read(xml, S3_LIFECYCLE_ELEMENTS_MAX, &l->doc) < 0) {
+    s3_lifecycle_free(l);
+    return NULL;
+  }
+  for (const struct xml_node *n = xml_child(l->doc.root, "Rule");
+       n && l->count < S3_LIFECYCLE_RULES_MAX; n = xml_next(n, "Rule")) {
+    struct s3_lifecycle_rule rule = {0};
+    struct rule_reader r = {&rule};
+    bool status, has_known_filter = true;
+    for (const struct xml_node *m = xml_child(n, NULL); m; m = xml_next(m, NULL))
+      if (!read_field(&r, m, &status) && xml_is(m, "Filter")) has_known_filter = false;
+    if (!has_known_filter) continue;
+    l->rules = alloc_checked(reallocarray(l->rules, l->count + 1, sizeof rule));
+    l->rules[l->count++] = rule;
+  }
+  return l;
+}
+
 void s3_lifecycle_free(struct s3_lifecycle *l) {
   if (!l) return;
   xml_doc_free(&l->doc);
@@ -424,7 +445,9 @@ uint64_t s3_lifecycle_noncurrent_ms(const struct s3_lifecycle *l,
   uint64_t first = UINT64_MAX;
   for (unsigned i = 0; i < l->count; i++) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
-    if (rule->noncurrent_days && newer >= rule->noncurrent_keep && s3_lifecycle_fits(rule, o))
+    /* MinIO also has rules with a number of versions and no days. */
+    if (!rule->noncurrent_days && !rule->noncurrent_keep) continue;
+    if (newer >= rule->noncurrent_keep && s3_lifecycle_fits(rule, o))
       first = MIN(first, days_after(since_ms, rule->noncurrent_days, day_ms));
   }
   return first;

@@ -44,6 +44,9 @@ _must_check_ int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_
                                     const char **ret_why);
 /* Parses rules that have been stored. */
 _must_check_ int s3_lifecycle_load(struct slice xml, struct s3_lifecycle **ret_lifecycle);
+/* Parses another store's rules. It skips the actions that kofn lacks, and the rules whose filter it
+ * cannot read. Returns NULL unless the text is XML. */
+struct s3_lifecycle *s3_lifecycle_parse_foreign(struct slice xml);
 void s3_lifecycle_free(struct s3_lifecycle *l); /* NULL is allowed */
 unsigned s3_lifecycle_count(const struct s3_lifecycle *l);
 const struct s3_lifecycle_rule *s3_lifecycle_rule(const struct s3_lifecycle *l, unsigned i);

@@ -26,6 +26,8 @@ from wire import eventually, expect
 
 PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
 TAGS = {"x-amz-tagging": "a=b"}
+SELECTS = tag("Tag", tag("Key", "a") + tag("Value", "b"))
+EXISTING = tag("ExistingObjectReplication", tag("Status", "Enabled"))
 serials = itertools.count()
 
 
@@ -407,21 +409,95 @@ def test_an_imported_version_that_has_failed_is_no_existing_object(p):
     assert p.copies() == [("k", b"x")]
 
 
+def select_by_tag(p):
+    p.use_versions()
+    p.far.page_sizes = itertools.repeat(1000)
+    rule = sites.rule(f"odd/{p.name}", more=EXISTING)
+    expect(sites.set_rules(p.c, p.name, rule.replace("<Prefix></Prefix>", SELECTS)), 200)
+
+
+def retag(p, version):
+    expect(p.c.request("PUT", f"/{p.name}/k?tagging&versionId={version}", tag("Tagging", tag("TagSet", SELECTS))), 200)
+
+
+def expire_noncurrent(p, days, selects=""):
+    """The store's rule also has a transition, which kofn itself would refuse."""
+    p.habit = lambda r: "lifecycle" in r.query and document("LifecycleConfiguration", tag(
+        "Rule", tag("Status", "Enabled"), tag("Filter", selects), tag("Transition", tag("Days", 1)),
+        tag("NoncurrentVersionExpiration", tag("NoncurrentDays", days))))
+
+
+def days_ago(days):
+    return {"x-kofn-import-time": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() - days * 86400))}
+
+
+@pytest.mark.parametrize("newer, widens", [(1, True), (210, True), (210, False)], ids=["short", "long", "retagged"])
+def test_a_gap_is_no_expiry(p, newer, widens):
+    """The version is old, but was current until now. The store also keeps a version that the source has deleted."""
+    select_by_tag(p)
+    expire_noncurrent(p, 5)
+    gap, deleted = p.put("k", b"gap", days_ago(9)), p.put("k", b"old", TAGS)
+    for n in range(newer):
+        p.put("k", b"%03d" % n, TAGS)
+    p.run("wait")
+    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={deleted}"), 204)
+    p.far.versions[1].etag = "0" * 32  # Only its stamp shows that this is a copy.
+    if widens:
+        expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}", more=EXISTING)), 200)
+    else:
+        retag(p, gap)
+    p.run("wait", ends=1)
+    assert sites.targets(p.c.hosts[0], p.name)[0]["state"] == "incomplete" and gap in p.refused()["k"]
+    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={gap}"), 204)
+    p.run("resync", "wait")
+    assert len(p.copies()) == newer + 1
+
+
+@pytest.mark.parametrize("newer", [0, 210], ids=["short", "long"])
+def test_only_a_lifecycle_rule_explains_a_gap(p, newer):
+    select_by_tag(p)
+    expire_noncurrent(p, 5, SELECTS)
+    expired = p.put("k", b"expired", TAGS | days_ago(9))
+    p.put("k", b"next", TAGS | days_ago(6))
+    for n in range(newer):
+        p.put("k", b"%d" % n, TAGS)
+    p.run("wait")
+    del p.far.versions[0]
+    retag(p, expired)
+    p.run("wait")
+    expire_noncurrent(p, 5, tag("Prefix", "other"))
+    p.run("resync", "wait", ends=1)
+    expire_noncurrent(p, 5)
+    p.run("resync", "wait")
+    p.habit = lambda r: "lifecycle" in r.query and error(403, "AccessDenied")
+    p.run("resync", "wait", ends=1)
+    assert "s3:GetLifecycleConfiguration" in p.refused()["k"] and len(p.copies()) == newer + 1
+
+
+def test_a_version_expires_beneath_one_that_the_source_has_deleted(p):
+    select_by_tag(p)
+    expire_noncurrent(p, 5)
+    versions = [p.put("k", b"%d" % days, TAGS | days_ago(days)) for days in (9, 6, 1)]
+    p.run("wait")
+    del p.far.versions[0]
+    p.far.versions[0].time -= 6 * 86400
+    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={versions[1]}"), 204)
+    p.run("resync", "wait")
+
+
 def test_versions_that_come_too_late_count_after_a_scan(p):
     """New tags select two versions beneath a copied one. A copy between them has expired, which is no fault."""
-    selects = tag("Tag", tag("Key", "a") + tag("Value", "b"))
-    p.use_versions()
-    expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}").replace("<Prefix></Prefix>", selects)), 200)
-    late = [p.put("k", b"late")]
-    p.put("k", b"expired", TAGS)
-    late.append(p.put("k", b"later"))
-    p.put("k", b"current", TAGS)
+    select_by_tag(p)
+    expire_noncurrent(p, 5, tag("ObjectSizeGreaterThan", len("later")))
+    late = [p.put("k", b"late", days_ago(9))]
+    p.put("k", b"expired", TAGS | days_ago(8))
+    late.append(p.put("k", b"later", days_ago(7)))
+    p.put("k", b"current", TAGS | days_ago(6))
     p.run("wait")
     p.far.versions[:] = [v for v in p.far.versions if v.body != b"expired"]
     p.run("resync", "wait")
     for version in late:
-        body = tag("Tagging", tag("TagSet", selects))
-        expect(p.c.request("PUT", f"/{p.name}/k?tagging&versionId={version}", body), 200)
+        retag(p, version)
         p.run("wait", ends=1)
     p.put("k", b"next", TAGS)
     for version in late:

@@ -89,18 +89,6 @@ static _waits_ void an_earlier_success_clears_no_later_failure(void *c) {
   FAKE_CHECK(tr.record.failed.count == 1 && merged.hides == HIDES_ANYTHING && merged.time_ms == 5);
 }
 
-static _waits_ void a_missed_version_counts_until_a_scan(void *c) {
-  struct tracker tr;
-  take_over(c, &tr);
-  tracker_add_failure(&tr, A, (struct failure){.missed_after_scan = tr.record.scan_id});
-  tracker_add_failure(&tr, A, denied);
-  copied(&tr, A);
-  FAKE_CHECK(tr.record.failed.count == 1);
-  scan_begin(&tr, SLICE_LIT(""));
-  copied(&tr, A);
-  FAKE_CHECK(tr.record.failed.count == 0);
-}
-
 static _waits_ void only_spared_keys_are_spared(void *c) {
   const struct slice spared = SLICE_LIT("a spared key");
   struct tracker tr;
@@ -151,11 +139,8 @@ static _waits_ void only_garbage_is_collected(void *c) {
 }
 
 int main(void) {
-  fiber_fn *const tests[] = {rows_outlive_their_host,
-                             an_earlier_success_clears_no_later_failure,
-                             a_missed_version_counts_until_a_scan,
-                             only_spared_keys_are_spared,
-                             only_garbage_is_collected,
+  fiber_fn *const tests[] = {rows_outlive_their_host, an_earlier_success_clears_no_later_failure,
+                             only_spared_keys_are_spared, only_garbage_is_collected,
                              a_copied_key_does_not_count_in_an_older_record};
   for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
     struct fake_bed bed;

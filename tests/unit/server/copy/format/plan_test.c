@@ -93,7 +93,7 @@ static struct plan planned(struct plan_rules rules, struct side *source, struct 
 }
 
 /* Histories are written oldest first. A letter is an object, a digit a delete marker, and a capital
- * an object that a client has written at the target. A question mark stands for `if_skipped`. */
+ * an object that a client has written at the target. A question mark stands for `may_be_gap`. */
 Test(copy_plan, table) {
   static const char *const verbs[] = {"none",    "leave",    "count",  "send",    "check",
                                       "fill",    "delete",   "relist", "missing", "unsupported",
@@ -130,7 +130,7 @@ Test(copy_plan, table) {
       {STALE | FLAT_SOURCE, "", "a", "relist "},
       {UNSTAMPED, "a12b", "a1b", "check none check check "},
       {UNSTAMPED, "ab", "b", "missing? check "},
-      {UNSTAMPED, "ab", "b", "missing none ", 'a'},
+      {UNSTAMPED, "ab", "b", "missing? none ", 'a'},
       {FOLDER, "ab1", "", "unsupported send unsupported "},
       {FOLDER | FLAT_SOURCE, "", "a", ""},
       {OPAQUE | FLAT_TARGET, "ab", "a", "send "},
@@ -158,7 +158,7 @@ Test(copy_plan, table) {
     _cleanup_(plan_free) struct plan p = planned(rules, &source, &target);
     for (size_t n = 0, len = 0; n < p.count; n++)
       len += (size_t)snprintf(got + len, sizeof got - len, "%s%s ", verbs[p.actions[n].kind],
-                              p.actions[n].if_skipped ? "?" : "");
+                              p.actions[n].may_be_gap ? "?" : "");
     cr_expect_str_eq(got, cases[i].actions, "case %zu gives %s", i, got);
   }
 }

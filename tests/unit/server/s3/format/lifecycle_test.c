@@ -139,3 +139,16 @@ Test(s3_lifecycle, minimum_is_stored_beside_the_rules) {
   enum s3_lifecycle_minimum minimum;
   cr_assert_eq(s3_lifecycle_minimum_read(SLICE_LIT("none"), &minimum), ERR_INVALID);
 }
+
+Test(lifecycle, another_stores_rules_are_read_as_far_as_they_are_known) {
+  const struct s3_lifecycle_object o = {SLICE_LIT("key")};
+  struct s3_lifecycle *l = s3_lifecycle_parse_foreign(
+      slice_str("<LifecycleConfiguration><ExpiryUpdatedAt/>" RULE("<Not/>", NONCURRENT("")) RULE(
+          "",
+          "<Transition/><NoncurrentVersionExpiration><NewerNoncurrentVersions>3"
+          "</NewerNoncurrentVersions></NoncurrentVersionExpiration>") "</LifecycleConfiguration>"));
+  cr_assert_eq(s3_lifecycle_noncurrent_ms(l, &o, 7, 2, DAY), NEVER);
+  cr_assert_eq(s3_lifecycle_noncurrent_ms(l, &o, 7, 3, DAY), 7);
+  s3_lifecycle_free(l);
+  cr_assert_null(s3_lifecycle_parse_foreign(SLICE_LIT("{}")));
+}
