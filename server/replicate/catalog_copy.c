@@ -89,7 +89,7 @@ static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_rec
   if (err < 0)
     error_copy(record->error, err_words(err));
   else if (unfinished || json_object_get(before, "unfinished"))
-    error_copy(record->error, "`kofn site restore` is unfinished");
+    error_copy(record->error, RESTORE_UNFINISHED);
   else if (strcmp(catalog_text(report, "state"), "done") != 0)
     error_copy(record->error, catalog_text(report, "error"));
   else

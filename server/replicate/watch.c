@@ -7,6 +7,7 @@
 #include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
 #include "server/replicate/backup.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
@@ -115,6 +116,17 @@ uint64_t watched_failure_count(const struct watched_record *r) {
   return f->legacy || f->first.more ? r->record.failed.count : f->first.count;
 }
 
+/* The stored record names an unfinished restore until the catalog's next round. */
+static _waits_ void catalog_load(struct object_layer *o, struct watched_record *r,
+                                 struct slice text) {
+  json_auto_t *restore = NULL;
+  r->catalog = catalog_record_decode(text);
+  r->follows_restore = strcmp(r->catalog.error, RESTORE_UNFINISHED) == 0;
+  if (r->follows_restore && restore_record_read(o, &restore) == 0 &&
+      !json_object_get(restore, "unfinished"))
+    r->catalog = (struct catalog_record){r->catalog.content_hash, r->catalog.copied_ms};
+}
+
 /* A record that is gone or damaged stays zero. `old` is its earlier state, or NULL. */
 static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
                                const struct watched_record *old) {
@@ -124,7 +136,7 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
   const int err = await_doc_read(o, &record_docs, key, &doc);
   memcpy(r->etag, doc.etag, sizeof r->etag);
   if (err == 0 && slice_starts_with(key, SLICE_LIT(CATALOG_RECORD_PREFIX)))
-    r->catalog = catalog_record_decode(doc.text);
+    catalog_load(o, r, doc.text);
   else if (err == 0 && slice_starts_with(key, SLICE_LIT(POINT_RECORD_PREFIX)))
     r->point = point_record_decode(doc.text);
   else if (err == 0)
@@ -150,7 +162,7 @@ static _waits_ int records_read(struct watch *w, struct watched_records *list) {
   _cleanup_(iter_free) struct iter it = {w->s3->objects, .set = &record_docs, .page_items = PAGE};
   for (const struct object_list_item *item; (item = iter_next_object(&it));) {
     struct watched_record *old = record_find(w, item->key);
-    if (old && slice_eq(item->etag, slice_str(old->etag))) {
+    if (old && !old->follows_restore && slice_eq(item->etag, slice_str(old->etag))) {
       records_add(list, old);
       continue;
     }

@@ -51,6 +51,7 @@ struct watched_record {
   char etag[ETAG_BYTES_MAX + 1];
   struct catalog_record catalog; /* A catalog's record has only this. */
   struct point_record point;     /* and a recovery point's only this */
+  bool follows_restore;          /* The catalog's error holds only while a restore is unfinished. */
   struct record record;
   struct watched_failures *failures;
 };

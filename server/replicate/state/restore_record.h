@@ -11,6 +11,9 @@
 
 #include "storage/await/await.h"
 
+/* The error in a catalog's record while "unfinished" stops its copies. */
+#define RESTORE_UNFINISHED "`kofn site restore` is unfinished"
+
 /* The caller owns the result, which is an empty object if there has been no restore. */
 _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record);
 /* Returns ERR_INVALID unless `text` is a JSON object. */
