@@ -36,7 +36,7 @@ void print_advice(const json_t *advice);
 void print_uncopied(const json_t *names);
 struct sentence;
 /* Describes the last recovery point of a backup. */
-void sentence_add_point(struct sentence *s, const json_t *point);
+void sentence_add_point(struct sentence *s, const json_t *point, bool is_cached);
 /* Prints what `kofn status --verbose` adds to the verdict. */
 void print_status_detail(const json_t *status);
 /* Returns whether two of the status' hosts were last seen with the same release. */

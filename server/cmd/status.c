@@ -379,13 +379,13 @@ void print_uncopied(const json_t *names) {
   }
 }
 
-void sentence_add_point(struct sentence *s, const json_t *point) {
+void sentence_add_point(struct sentence *s, const json_t *point, bool is_cached) {
   const long long age = number_of(point, "age_seconds");
   if (!number_of(point, "time_ms"))
     sentence_add(s, "no recovery point yet");
   else if (!age)
     sentence_add(s, "the recovery point is %s",
-                 text_of(point, "error")[0] ? "unconfirmed" : "up to date");
+                 is_cached || text_of(point, "error")[0] ? "unconfirmed" : "up to date");
   else
     sentence_add(s, "the recovery point is %lld %s old", age < 120 ? age : age / 60,
                  age < 120 ? "s" : "min");
@@ -414,6 +414,8 @@ static void print_copies(const json_t *replication) {
   else if (json_array_size(json_object_get(replication, "warnings")) ||
            number_of(replication, "unfinished"))
     sentence_add(&s, ", not everything is replicated");
+  else if (flag_of(replication, "cached"))
+    sentence_add(&s, ", unconfirmed: `kofn replicate status` checks the latest writes");
   else
     sentence_add(&s, ", up to date");
   print_labelled("copies", &s);
@@ -422,7 +424,7 @@ static void print_copies(const json_t *replication) {
   for (size_t i = 0; i < json_array_size(points); i++) {
     s = (struct sentence){""};
     sentence_add(&s, "at %s, ", text_of(json_array_get(points, i), "remote"));
-    sentence_add_point(&s, json_array_get(points, i));
+    sentence_add_point(&s, json_array_get(points, i), flag_of(replication, "cached"));
     print_labelled("backup", &s);
   }
   if (text_of(replication, "note")[0]) print_plain("note", text_of(replication, "note"));

@@ -20,7 +20,7 @@ const struct catalog_record *report_catalog(const struct replicator *r, unsigned
 
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
   const uint64_t now_ms = env_date_ms(r->s3->objects->env);
-  return wall_ms && wall_ms < now_ms ? (now_ms - wall_ms) / 1000 : 0;
+  return wall_ms ? MAX((now_ms - MIN(wall_ms, now_ms)) / 1000, 1) : 0;
 }
 
 const struct point_record *report_point(const struct replicator *r, unsigned remote) {
@@ -30,7 +30,16 @@ const struct point_record *report_point(const struct replicator *r, unsigned rem
 
 uint64_t report_point_age(const struct replicator *r, unsigned remote) {
   const struct point_record *p = report_point(r, remote);
-  return p ? report_age(r, time_earlier(p->outdated_ms, r->watch.feeds[remote].oldest_ms)) : 0;
+  struct report_cursor at = {0};
+  if (!p) return 0;
+  const uint64_t oldest_ms = time_earlier(p->outdated_ms, r->watch.feeds[remote].oldest_ms);
+  if (oldest_ms || p->error[0]) return report_age(r, oldest_ms);
+  /* The first writes to a new bucket are not in the feed. A full scan copies them. */
+  uint64_t age_seconds = 0;
+  for (struct target_report t; report_next(r, &at, &t);)
+    if (t.to->backup && strcmp(t.to->remote, r->remotes[remote].site.config->name) == 0)
+      age_seconds = MAX(age_seconds, t.lag_seconds);
+  return age_seconds;
 }
 
 json_t *report_point_json(const struct replicator *r, unsigned remote) {

@@ -14,6 +14,7 @@
 #define WEBHOOK_LAG_S 300
 #define WARNINGS_MAX 5
 #define REFRESH_MS 3000
+#define REFRESH_DEGRADED_MS 500
 #define REFRESH_POLL_MS 5
 
 struct remedy {
@@ -61,14 +62,15 @@ static void degrade_unknown(json_t *summary, const char *what, const char *name,
 
 /* ---- replication ---- */
 
-/* A bucket that was created a moment ago must be named too. A reload may replace the replicator
- * during each sleep. */
-static _waits_ void copies_refresh(struct worker *w) {
-  const uint64_t until_ms = env_now_ms(fiber_env()) + REFRESH_MS;
-  const uint64_t round = w->replicator ? watch_hurry(&w->replicator->watch) : 0;
-  while (w->replicator && w->replicator->watch.rounds_ended < round &&
-         env_now_ms(fiber_env()) < until_ms)
-    if (fiber_sleep(REFRESH_POLL_MS) < 0) return;
+/* Returns whether the watch has seen all earlier writes and buckets. A reload may replace the
+ * replicator during each sleep. */
+static _waits_ bool copies_refresh(struct worker *w, uint64_t patience_ms) {
+  if (!w->replicator || watch_is_unused(&w->replicator->watch)) return true;
+  const uint64_t until_ms = env_now_ms(fiber_env()) + patience_ms;
+  const uint64_t round = watch_hurry(&w->replicator->watch);
+  while (w->replicator && w->replicator->watch.rounds_ended < round)
+    if (env_now_ms(fiber_env()) >= until_ms || fiber_sleep(REFRESH_POLL_MS) < 0) return false;
+  return true;
 }
 
 static json_t *target_warning(const struct target_report *t) {
@@ -212,7 +214,7 @@ static _waits_ json_t *webhooks_json(struct worker *w, json_t *summary) {
 _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t *status) {
   json_t *summary = json_object_get(status, "summary"), *webhook;
   size_t i;
-  /* A status about drives in trouble must not wait for them. */
+  /* A status about drives in trouble must not wait long for them. */
   const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
                     object_layer_level(&w->objects) >= LEVEL_HOLDERS;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
@@ -222,9 +224,9 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));
   if (asks) restore_judge(w, summary);
-  if (refresh && asks && w->replicator && !watch_is_unused(&w->replicator->watch))
-    copies_refresh(w);
+  const bool fresh = refresh && copies_refresh(w, asks ? REFRESH_MS : REFRESH_DEGRADED_MS);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
+  json_object_set_new(json_object_get(status, "replication"), "cached", json_boolean(!fresh));
   json_object_set_new(status, "webhooks", asks ? webhooks_json(w, summary) : json_null());
   json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {
     json_t *warning = json_object_get(webhook, "warning");

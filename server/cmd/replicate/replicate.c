@@ -294,7 +294,7 @@ void replicate_remote_print(const json_t *remote, const json_t *targets) {
   printf("  catalog: %s\n", s.text);
   if (!json_object_get(remote, "point")) return;
   s = (struct sentence){""};
-  sentence_add_point(&s, json_object_get(remote, "point"));
+  sentence_add_point(&s, json_object_get(remote, "point"), false);
   printf("  %s\n", s.text);
 }
 

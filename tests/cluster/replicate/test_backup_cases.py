@@ -14,7 +14,8 @@ import real_stores
 import sites
 from backup_bed import backups, connect, connected, reload, wait
 from cluster import LONG, free_ports
-from drill import Drill, copied
+from directory import admin
+from drill import Drill, catalog_round, copied
 from heal_bed import metric
 from policies import allow, deny
 from program import kofn
@@ -43,6 +44,48 @@ def test_a_point_that_cannot_be_checked_is_not_up_to_date():
         wait(c, ends=1)
         eventually("the error", lambda: c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["point"]["error"])
         assert "point is up to date" not in " ".join(kofn(c, "replicate", "status", ends=None).split())
+
+
+@pytest.mark.parametrize("case", ["healthy", "a host is down", "a new bucket"])
+def test_a_status_after_a_write_is_not_up_to_date(case):
+    with connected("3 hosts") as (c, _, link, _):
+        fill(c, "box")
+        kofn(c, "replicate", "add", "--all", "far")
+        wait(c)
+        if case == "a host is down":
+            c.hosts[2].kill()
+            c.wait_sight(c.hosts[0], c.hosts[2:], up=False)
+        eventually("all is copied", lambda: kofn(c, "status", ends=None).count("up to date") == 2)
+        link.dropped = b"/unsent"
+        if case == "a new bucket":
+            fill(c, "new", key="unsent")
+        else:
+            expect(c.put("box", "unsent", "x", host=0), 200)
+        assert "up to date" not in kofn(c, "status", ends=None) + kofn(c, "replicate", "status", ends=None)
+
+
+def test_a_point_is_outdated_from_a_write_until_the_next_point():
+    def point():
+        return c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["point"]
+
+    with connected() as (c, _, _, _):
+        fill(c, "box")
+        kofn(c, "replicate", "add", "--all", "far")
+        for _ in range(3):
+            wait(c)
+            old = point()
+            expect(c.put("box", "key", "x"), 200)
+            while (now := point())["time_ms"] == old["time_ms"]:
+                assert now["age_seconds"]
+        eventually("the point is up to date", lambda: not point()["age_seconds"])
+
+
+def test_a_finished_restore_is_not_called_unfinished():
+    with connected() as (c, _, _, _):
+        admin(c, "POST", "site/restore", {"unfinished": True})
+        assert "unfinished" in catalog_round(c)
+        admin(c, "POST", "site/restore", {"findings": 0})
+        assert "unfinished" not in kofn(c, "status", ends=None) + kofn(c, "replicate", "status", ends=None)
 
 
 def test_names_and_earlier_rules():
