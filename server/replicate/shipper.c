@@ -99,8 +99,8 @@ static _waits_ int point_mark_outdated(struct shipper *s, uint64_t since_ms) {
                          doc.etag);
 }
 
-/* A status calls the recovery point up to date unless the feed or the point's record shows a change.
- * So the first change after a cut is recorded before it can leave the feed. */
+/* A status calls the recovery point up to date unless the feed or its record shows a change. So the
+ * first change after a cut is recorded before it can leave the feed. */
 static _waits_ const struct feed_change *change_take(struct shipper *s) {
   struct cut *cut = &s->site.cut;
   if (!cut->oldest_ms) s->point_marked = false;

@@ -246,6 +246,7 @@ def test_status_waits_for_slow_drives(remotes, work):
             c.wait_sight(first, [dead], up=False)
             asked = pool.submit(kofn, c, "replicate", "status")
             eventually("a scan waits for it, or the command ends", lambda: asked.done() or scan_waits())
+            assert first.admin_json("/admin/v1/status")["replication"]["cached"], "this one does not wait"
         finally:
             slow.kill(signal.SIGCONT)
             clock.run_for(3600)

@@ -10,7 +10,6 @@ import posixpath
 import re
 import threading
 import time
-import types
 import unicodedata
 import urllib.parse
 
@@ -18,17 +17,14 @@ import pytest
 
 import sites
 from cluster import Cluster
-from odd_store import PROBE, Bucket, OddStore, Version, document, error, odd_store, tag
+from odd_pair import PAIR, Pair
+from odd_store import PROBE, Bucket, Version, document, error, odd_store, tag
 from program import kofn
 from scratch import scratch
 from uploads import PART, Upload
 from wire import eventually, expect
 
-PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
 TAGS = {"x-amz-tagging": "a=b"}
-SELECTS = tag("Tag", tag("Key", "a") + tag("Value", "b"))
-EXISTING = tag("ExistingObjectReplication", tag("Status", "Enabled"))
-serials = itertools.count()
 
 
 @pytest.fixture(scope="module")
@@ -42,63 +38,6 @@ def c(odd):
     with scratch() as directory, Cluster(directory, hosts=1, drives_per_host=3) as c:
         sites.add_remotes(c, {"name": "odd", "url": odd.url, "access_key": "odd", "secret_key": "12345678"})
         yield c.start()
-
-
-class Pair:
-    """A bucket of one name on both sides. `habit(request)` may change a request, or answer it in the store's place."""
-
-    def __init__(self, c, odd):
-        self.c, self.odd, self.name, self.habit = c, odd, f"box{next(serials)}", lambda r: None
-        self.far, self.requests = Bucket(versioned=False), []
-        odd.buckets, odd.reply = {self.name: self.far}, self.reply
-        kofn(c, "bucket", "create", self.name)
-
-    def reply(self, method, target, headers, body):
-        path, _, query = target.partition("?")
-        bucket, _, key = urllib.parse.unquote(path[1:]).partition("/")
-        r = types.SimpleNamespace(method=method, bucket=bucket, key=key, headers=headers, body=body,
-                                  query=dict(urllib.parse.parse_qsl(query, keep_blank_values=True)))
-        self.requests.append(r)
-        return ("authorization" in headers and self.habit(r)) or self.answer(r)
-
-    def answer(self, r):
-        target = f"/{r.bucket}/{urllib.parse.quote(r.key)}?{urllib.parse.urlencode(r.query)}"
-        return OddStore.reply(self.odd, r.method, target, r.headers, r.body)
-
-    def imports(self, *words, ends=0):
-        """Imports twice and verifies. Returns what the first run has printed."""
-        (home := self.c.dir / self.name).mkdir(exist_ok=True)
-        env = PAIR | {"HOME": home}
-        said = [kofn(self.c, "import", "--from", self.odd.url, *words, *more, env=env, ends=ends)
-                for more in ([], [], ["--verify=bytes"])]
-        assert all(self.c.get(self.name, v.key).body == v.body for v in self.far.versions)
-        return said[0]
-
-    def use_versions(self):
-        self.far.versioned = True
-        expect(self.c.request("PUT", f"/{self.name}?versioning",
-                              tag("VersioningConfiguration", tag("Status", "Enabled"))), 200)
-
-    def put(self, key, body, headers=None):
-        return expect(self.c.put(self.name, key, body, headers=headers), 200).headers.get("x-amz-version-id")
-
-    def run(self, *steps, ends=0):
-        """`ends` is for `wait` and `verify`."""
-        more = {"add": ["odd"], "wait": ["--timeout", "200s"], "verify": ["--deep"], "resync": []}
-        return [kofn(self.c, "replicate", step, self.name, *more[step], ends=ends * (step in ("wait", "verify")))
-                for step in steps][-1]
-
-    def copies(self):
-        return sorted(((v.key, v.body) for v in self.far.versions), key=lambda copy: copy[0])
-
-    def refused(self):
-        return {k["key"]: k["why"] for k in sites.targets(self.c.hosts[0], self.name)[0]["refused_keys"]}
-
-    def logged(self, words):
-        return len(re.findall(f"odd/{self.name}: .*{words}", self.c.hosts[0].log_text()))
-
-    def writes(self, key):
-        return sum(r.method == "PUT" and r.key == key for r in self.requests)
 
 
 @pytest.fixture
@@ -378,24 +317,6 @@ def test_refused_keys_take_turns(p):
     eventually("one accepted key brings all others", lambda: p.refused().keys() == {"secret"})
 
 
-@pytest.mark.parametrize("existing, newer", [(False, 1), (True, 1), (True, 210)], ids=["feed", "scan", "long history"])
-def test_a_refused_version_counts_beneath_newer_ones(p, existing, newer):
-    p.use_versions()
-    p.far.page_sizes = itertools.repeat(1000)
-    p.habit = lambda r: r.method == "PUT" and r.body == b"refused" and error(400, "MetadataTooLarge")
-    if not existing:
-        p.run("add", "wait")
-    refused = p.put("k", b"refused")
-    for n in range(newer):
-        p.put("k", b"%d" % n)
-    if existing:
-        p.run("add")
-    p.run("wait", "resync", "wait", ends=1)
-    assert len(p.copies()) == newer and refused in p.refused()["k"]
-    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={refused}"), 204)
-    p.run("resync", "wait", "verify")
-
-
 def test_an_imported_version_that_has_failed_is_no_existing_object(p):
     """The rule leaves existing objects out, and the version is dated before the rule."""
     p.habit = lambda r: r.method == "PUT" and error(403, "AccessDenied")
@@ -407,104 +328,6 @@ def test_an_imported_version_that_has_failed_is_no_existing_object(p):
     p.run("resync")
     eventually("the retry", lambda: not p.refused())
     assert p.copies() == [("k", b"x")]
-
-
-def select_by_tag(p):
-    p.use_versions()
-    p.far.page_sizes = itertools.repeat(1000)
-    rule = sites.rule(f"odd/{p.name}", more=EXISTING)
-    expect(sites.set_rules(p.c, p.name, rule.replace("<Prefix></Prefix>", SELECTS)), 200)
-
-
-def retag(p, version):
-    expect(p.c.request("PUT", f"/{p.name}/k?tagging&versionId={version}", tag("Tagging", tag("TagSet", SELECTS))), 200)
-
-
-def expire_noncurrent(p, days, selects=""):
-    """The store's rule also has a transition, which kofn itself would refuse."""
-    p.habit = lambda r: "lifecycle" in r.query and document("LifecycleConfiguration", tag(
-        "Rule", tag("Status", "Enabled"), tag("Filter", selects), tag("Transition", tag("Days", 1)),
-        tag("NoncurrentVersionExpiration", tag("NoncurrentDays", days))))
-
-
-def days_ago(days):
-    return {"x-kofn-import-time": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() - days * 86400))}
-
-
-@pytest.mark.parametrize("newer, widens", [(1, True), (210, True), (210, False)], ids=["short", "long", "retagged"])
-def test_a_gap_is_no_expiry(p, newer, widens):
-    """The version is old, but was current until now. The store also keeps a version that the source has deleted."""
-    select_by_tag(p)
-    expire_noncurrent(p, 5)
-    gap, deleted = p.put("k", b"gap", days_ago(9)), p.put("k", b"old", TAGS)
-    for n in range(newer):
-        p.put("k", b"%03d" % n, TAGS)
-    p.run("wait")
-    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={deleted}"), 204)
-    p.far.versions[1].etag = "0" * 32  # Only its stamp shows that this is a copy.
-    if widens:
-        expect(sites.set_rules(p.c, p.name, sites.rule(f"odd/{p.name}", more=EXISTING)), 200)
-    else:
-        retag(p, gap)
-    p.run("wait", ends=1)
-    assert sites.targets(p.c.hosts[0], p.name)[0]["state"] == "incomplete" and gap in p.refused()["k"]
-    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={gap}"), 204)
-    p.run("resync", "wait")
-    assert len(p.copies()) == newer + 1
-
-
-@pytest.mark.parametrize("newer", [0, 210], ids=["short", "long"])
-def test_only_a_lifecycle_rule_explains_a_gap(p, newer):
-    select_by_tag(p)
-    expire_noncurrent(p, 5, SELECTS)
-    expired = p.put("k", b"expired", TAGS | days_ago(9))
-    p.put("k", b"next", TAGS | days_ago(6))
-    for n in range(newer):
-        p.put("k", b"%d" % n, TAGS)
-    p.run("wait")
-    del p.far.versions[0]
-    retag(p, expired)
-    p.run("wait")
-    expire_noncurrent(p, 5, tag("Prefix", "other"))
-    p.run("resync", "wait", ends=1)
-    expire_noncurrent(p, 5)
-    p.run("resync", "wait")
-    p.habit = lambda r: "lifecycle" in r.query and error(403, "AccessDenied")
-    p.run("resync", "wait", ends=1)
-    assert "s3:GetLifecycleConfiguration" in p.refused()["k"] and len(p.copies()) == newer + 1
-
-
-def test_a_version_expires_beneath_one_that_the_source_has_deleted(p):
-    select_by_tag(p)
-    expire_noncurrent(p, 5)
-    versions = [p.put("k", b"%d" % days, TAGS | days_ago(days)) for days in (9, 6, 1)]
-    p.run("wait")
-    del p.far.versions[0]
-    p.far.versions[0].time -= 6 * 86400
-    expect(p.c.request("DELETE", f"/{p.name}/k?versionId={versions[1]}"), 204)
-    p.run("resync", "wait")
-
-
-def test_versions_that_come_too_late_count_after_a_scan(p):
-    """New tags select two versions beneath a copied one. A copy between them has expired, which is no fault."""
-    select_by_tag(p)
-    expire_noncurrent(p, 5, tag("ObjectSizeGreaterThan", len("later")))
-    late = [p.put("k", b"late", days_ago(9))]
-    p.put("k", b"expired", TAGS | days_ago(8))
-    late.append(p.put("k", b"later", days_ago(7)))
-    p.put("k", b"current", TAGS | days_ago(6))
-    p.run("wait")
-    p.far.versions[:] = [v for v in p.far.versions if v.body != b"expired"]
-    p.run("resync", "wait")
-    for version in late:
-        retag(p, version)
-        p.run("wait", ends=1)
-    p.put("k", b"next", TAGS)
-    for version in late:
-        assert "an older one cannot be inserted before them (version " in p.run("resync", "wait", ends=1)
-        expect(p.c.request("DELETE", f"/{p.name}/k?versionId={version}"), 204)
-    p.run("resync", "wait")
-    assert {body for _, body in p.copies()} == {b"current", b"next"}
 
 
 def put_in_parts(p, key, first=b"a"):
