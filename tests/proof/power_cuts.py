@@ -490,7 +490,7 @@ def format_cuts(base, library, images, kinds, calls):
                     raise Broken(f"{kind}, call {n} of a first start: ended by itself:\n{host.log_text()[-2000:]}")
                 for again in range(2):
                     host.kill()
-                    if again or over:
+                    if not disk.is_cut():  # The armed cut may also have come after the host was ready.
                         disk.cut()
                     disk.unmount()
                     disk.mount()
