@@ -146,18 +146,21 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
 }
 
 bool copy_is_lasting(const struct store_traits *target, const struct copy_version *v) {
-  return !v->marker && !copy_id_is_stand_in(v->id) &&
+  return !copy_id_is_stand_in(v->id) &&
          (target->history || (v->key.len && v->key.data[v->key.len - 1] != '/'));
 }
 
-/* Stores may date an upload by its start, and a key with a finding may be hidden from lists. */
-static void addition_report(const struct transfer *t, const struct remote_call *call) {
+static void addition_report(const struct transfer *t, struct copy_candidate version,
+                            const struct remote_call *call, bool in_doubt) {
   const struct slice id = remote_call_answer(call, "x-amz-version-id");
-  if (!t->copy->added || t->result != SENT || t->is_resumed) return;
-  if (!id.len || slice_eq(id, SLICE_LIT("null")) || t->report->has_finding) return;
-  const struct copy_candidate version = transfer_candidate(t);
-  const struct copy_version copy = {.key = version.key, .id = id, .marker = version.marker};
-  if (copy_is_lasting(&t->rules->target, &copy)) t->copy->added(t->copy, &version);
+  const struct copy_version copy = {.key = version.key, .id = id};
+  if (!t->copy->added) return;
+  /* Stores may date an upload by its start, and a key with a finding may be hidden from lists. */
+  if (!in_doubt && !t->is_resumed && !t->report->has_finding && id.len &&
+      !slice_eq(id, SLICE_LIT("null")) && copy_is_lasting(&t->rules->target, &copy))
+    t->copy->added(t->copy, &version);
+  else if (!version.marker && !t->stand_in.len)
+    t->copy->may_have_added(t->copy);
 }
 
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
@@ -179,11 +182,12 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))
     transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");
   quirks_learn_from_copy(t, call);
-  const enum outcome unrecorded = records_add_rights(t);
-  if (unrecorded) return unrecorded;
-  transfer_arrived(t);
-  const enum outcome outcome = hidden_check(t);
-  if (!outcome) addition_report(t, call);
+  enum outcome outcome = records_add_rights(t);
+  if (!outcome) {
+    transfer_arrived(t);
+    outcome = hidden_check(t);
+  }
+  if (t->result == SENT) addition_report(t, transfer_candidate(t), call, outcome != OUTCOME_OK);
   return outcome;
 }
 
@@ -329,6 +333,8 @@ static _waits_ enum outcome deletion_send(struct transfer *t) {
   if (deleted) {
     condition_advance(t, &call);
     copy->progress.deleted++;
+    addition_report(t, (struct copy_candidate){call.key, .marker = true}, &call,
+                    import_result_is(&call, "present"));
     return OUTCOME_OK;
   }
   /* An import may leave a locked version. A replica's DELETE stays pending until it arrives. */

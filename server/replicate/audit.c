@@ -13,8 +13,6 @@
 #define AUDIT_EVERY_CHECKS 60 /* times catalog_every, which makes an hour by default */
 #define AUDIT_MS_MAX 3600000
 #define AUDIT_MS_PER_VERSION 20
-#define SNAPSHOT_VERSIONS_FREE 1000
-#define SNAPSHOT_MS_PER_VERSION 10
 #define STORE_POLL_MS 50
 #define SAMPLE_BUCKETS 10 /* at each check */
 #define SAMPLE_KEYS 1000  /* The witnesses are the oldest of a bucket's first objects. */
@@ -187,17 +185,17 @@ static bool lacked_versions(const struct shipper *s, const struct target *t) {
   return key_filter_may_have(&s->recorder.record.lacking_names, slice_str(t->bucket.name));
 }
 
-/* A copy at another store keeps all overwritten versions, so its lists have their own pace. */
-_waits_ void audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
+_waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
   const char *bucket = catalog_text(entry, "target");
-  const uint64_t began_ms = env_now_ms(fiber_env());
   struct target *t = target_find(s, bucket);
-  if (!t || !t->versioned || (began_ms < t->snapshot_ms && !lacked_versions(s, t))) return;
-  snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy),
-                point_get(entry, "cut_ms"), ret);
-  t = target_find(s, bucket);
-  if (t && ret->tally.listed > SNAPSHOT_VERSIONS_FREE)
-    t->snapshot_ms = began_ms + SNAPSHOT_MS_PER_VERSION * ret->tally.listed;
+  if (!t) return true;
+  ret->last = json_object_get(entry, "last");
+  receipts_load(json_object_get(entry, "sent"), point_get(ret->last, "cut_ms"), &ret->sent);
+  snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy), entry,
+                ret);
+  if (!snapshot_shows_loss(ret)) return true;
+  copy_refill(target_find(s, bucket));
+  return false;
 }
 
 bool audit_summary(struct shipper *s, const json_t *entry) {
@@ -206,7 +204,6 @@ bool audit_summary(struct shipper *s, const json_t *entry) {
   if (!t || !lost) return false;
   const bool is_new = !t->had_losses;
   t->had_losses = json_integer_value(lost) > 0;
-  if (t->had_losses) t->snapshot_ms = 0; /* The next summary must tell whether they remain. */
   return t->had_losses && is_new && copy_refill(t);
 }
 

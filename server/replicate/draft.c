@@ -16,6 +16,7 @@
 #define RECOUNT_VERSIONS_FREE 1000
 #define RECOUNT_MS_PER_VERSION 20
 #define RECOUNT_MS_MAX 43200000
+#define RECOUNT_HURRY 20 /* times as fast while a restore could not check the bucket */
 #define BEHIND_RETRY_MS 600000
 #define LISTS_AT_ONCE 8
 #define LIST_BATCHES_MAX 4
@@ -26,8 +27,9 @@ struct draft {
   struct shipper *s;
   const json_t *last;
   json_t *point, *buckets;
-  /* A count is a copy of a bucket's entry at the cut that its list describes. It gains "since" with
-   * the later changes, "done" and "summary" from the list, and the "point" that has used it. */
+  /* A count is a copy of a bucket's entry at the cut that its list describes, with the "last"
+   * summary. It gains "since" with the later changes, "done" and "summary" or "loss" from the list,
+   * and the "point" that has used it. */
   json_t *counts;
   json_t *recounts; /* an array of those that this draft begins */
   bool refills;
@@ -98,7 +100,7 @@ json_t *draft_buckets_ready(struct shipper *s) {
 /* ---- receipts (state/receipts.h) ----
  *
  * A version counts only if its task began after one cut had passed at the remote, and its answer
- * came before the remote's clock was read for the next. */
+ * came before the remote's clock was read for the next. Any other leaves a gap. */
 
 /* A full scan may replace losses, so it voids what was counted before it. */
 static void scan_follow(struct target *t) {
@@ -123,9 +125,27 @@ void sent_count(struct copy *copy, const struct copy_candidate *version) {
   const struct task *task = task_find(t, version->key);
   struct receipt_span *open = &t->sent.open;
   scan_follow(t);
-  open->resent += task && may_be_resent(task, version);
+  open->resent += task && !version->marker && may_be_resent(task, version);
   open->date_ms = time_earlier(open->date_ms, date_of(t));
-  if (!task || !task->precedes_cut) receipt_sum_add(&open->sent, version->key);
+  if (task && task->precedes_cut)
+    t->sent.has_gap = true;
+  else
+    receipt_sum_add(&open->sent, version->key, version->marker);
+}
+
+void sent_note_gap(struct copy *copy) {
+  container_of(copy, struct target, copy)->sent.has_gap = true;
+}
+
+/* Nobody has counted what an earlier host sent after its last point. */
+static void gap_record(struct target *t, json_t *entry) {
+  const struct receipt_span *span = &t->sent.at_cut;
+  const bool overlaps = t->sent.open.sent.count != span->sent.count;
+  if (t->sent.has_gap || !t->sent.spans || overlaps || span->resent ||
+      span->until_ms <= span->after_ms)
+    t->sent.gap_ms = MAX(span->until_ms, span->after_ms + 1);
+  t->sent.has_gap = overlaps;
+  if (!SITE_MUTANT(receipts_hide_gap)) point_set(entry, "gap_ms", t->sent.gap_ms);
 }
 
 /* Adds the receipts to `entry`. `old` is the target's entry in the last point, or NULL. */
@@ -141,8 +161,7 @@ static void sent_end_cut(struct target *t, const json_t *old, uint64_t cut_ms, j
   t->sent.at_cut.resent = t->sent.open.resent;
   t->sent.at_cut.date_ms = t->sent.open.date_ms;
   receipts_append(&receipts, t->sent.at_cut);
-  /* Such a bucket gets no summary, so its spans would never end. */
-  if (!t->copy.passes_replicas) receipts.count = 0;
+  gap_record(t, entry);
   json_decref(t->sent.spans);
   t->sent.spans = receipts_json(&receipts);
   if (receipts.count) json_object_set_new(entry, "sent", receipts_json(&receipts));
@@ -274,9 +293,12 @@ static void summary_advance(json_t *entry) {
   point_set(json_object_get(entry, "summary"), "time_ms", point_get(entry, "time_ms"));
 }
 
-/* Returns how long an outdated summary must still serve. */
-static uint64_t summary_pause(const json_t *summary) {
-  const uint64_t count = point_get(summary, "listed"), now_ms = env_date_ms(fiber_env());
+/* Returns how long an outdated summary must still serve. A copy at another store keeps all
+ * overwritten versions, so its list may be the longer one. */
+static uint64_t summary_pause(const json_t *summary, bool hurries) {
+  const uint64_t of_copy = point_get(json_object_get(summary, "snapshot"), "listed") / 2;
+  const uint64_t count = MAX(point_get(summary, "listed"), of_copy) / (hurries ? RECOUNT_HURRY : 1);
+  const uint64_t now_ms = env_date_ms(fiber_env());
   const uint64_t age_ms = now_ms - MIN(now_ms, point_get(summary, "listed_ms"));
   const uint64_t pause_ms = MIN(count * RECOUNT_MS_PER_VERSION, RECOUNT_MS_MAX);
   return count > RECOUNT_VERSIONS_FREE ? pause_ms - MIN(age_ms, pause_ms) : 0;
@@ -284,7 +306,8 @@ static uint64_t summary_pause(const json_t *summary) {
 
 /* A full scan may have replaced losses, which the copy as of an earlier cut still lacks. */
 static bool is_same_copy(const json_t *a, const json_t *b) {
-  return a && point_get(a, "scan") == point_get(b, "scan") &&
+  return a && point_omits_replicas(a) == point_omits_replicas(b) &&
+         point_get(a, "scan") == point_get(b, "scan") &&
          strcmp(catalog_text(a, "target"), catalog_text(b, "target")) == 0;
 }
 
@@ -294,12 +317,16 @@ static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const
   const json_t *changed = d->s->recorder.changed, *summary = json_object_get(old, "summary");
   if (!summary || !is_same_copy(old, entry)) return false;
   json_object_set_new(entry, "summary", json_deep_copy(summary));
-  if (changed && !json_object_get(changed, hex) &&
+  if (changed && !json_object_get(changed, hex) && !point_omits_replicas(entry) &&
       point_get(summary, "cut_ms") == point_get(d->last, "cut_ms")) {
     summary_advance(entry);
     return true;
   }
-  const uint64_t pause_ms = summary_pause(summary);
+  /* Where receipts never suffice, every point would cause a list. */
+  const bool unsure = !point_entry_is_conclusive(entry) && !point_get(entry, "refused");
+  const bool hurries = unsure && (d->s->recorder.asked || point_has_receipts(entry));
+  const uint64_t pause_ms = summary_pause(summary, hurries);
+  d->s->recorder.is_unsure |= unsure && !hurries && pause_ms;
   if (pause_ms) recount_schedule(d, pause_ms);
   return pause_ms > 0;
 }
@@ -311,6 +338,7 @@ static void count_add(struct draft *d, const char *hex, json_t *entry) {
     return;
   }
   json_auto_t *count = alloc_checked(json_copy(entry));
+  json_object_set(count, "last", json_object_get(entry, "summary"));
   json_object_del(count, "summary");
   json_object_set(d->counts, hex, count);
   json_array_append(d->recounts, count);
@@ -325,7 +353,7 @@ static void counts_prune(struct draft *d) {
     const uint64_t used = point_get(count, "point");
     if (!json_object_get(d->buckets, hex) ||
         (used && (used <= point_get(d->last, "number") ||
-                  !summary_pause(json_object_get(count, "summary")))))
+                  !summary_pause(json_object_get(count, "summary"), false))))
       json_object_del(d->counts, hex);
   }
 }
@@ -343,9 +371,12 @@ static _waits_ int summary_count(void *arg, size_t i) {
   char why[WHY_BYTES];
   struct tally t;
   _cleanup_(snapshot_free) struct snapshot copy = {0};
-  audit_snapshot(b->s, entry, &copy);
-  const bool ok = tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &copy, &t, why);
+  const bool has_loss = !audit_snapshot(b->s, entry, &copy);
+  /* Without a snapshot, the new summary would forget what the last one knows of the copy. */
+  const bool ok = !has_loss && (copy.filter || !summary_can_cut(json_object_get(entry, "last"))) &&
+                  tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &copy, &t, why);
   point_set(entry, "done", 1);
+  point_set(entry, "loss", has_loss);
   if (!ok) return 0;
   if (point_get(entry, "late")) b->s->recorder.recount_ms = 0;
   json_t *summary = alloc_checked(json_object());
@@ -353,13 +384,15 @@ static _waits_ int summary_count(void *arg, size_t i) {
   point_set(summary, "cut_ms", point_get(entry, "cut_ms"));
   point_set(summary, "listed", t.listed);
   point_set(summary, "listed_ms", env_date_ms(fiber_env()));
+  json_object_set_new(entry, "summary", summary);
+  /* The copy need not have them, so this summary only sets the pace. */
+  if (t.has_replicas && point_omits_replicas(entry)) return 0;
   point_set(summary, "objects", t.objects);
   point_set(summary, "versions", t.versions);
   if (!t.later) point_set(summary, "sizes", t.sizes);
   point_set(summary, "dates", t.dates);
   tally_groups_store(&t, summary);
-  snapshot_store(&copy, &t, summary);
-  json_object_set_new(entry, "summary", summary);
+  snapshot_store(&copy, &t, point_get(entry, "gap_ms"), summary);
   return 0;
 }
 
@@ -394,13 +427,23 @@ static void count_use(struct draft *d, json_t *entry, json_t *count, const json_
   cut_changes_add(result, "since", changes);
   summary_weaken(result, json_object_get(result, "since"));
   json_t *summary = json_object_get(result, "summary");
-  if (!summary || !is_same_copy(count, entry)) return;
+  if (!is_same_copy(count, entry)) return;
+  d->refills |= point_get(count, "loss") != 0;
+  d->s->recorder.is_unsure |= !summary;
+  if (!summary) {
+    recount_schedule(d, BEHIND_RETRY_MS);
+    return;
+  }
   json_object_set(entry, "summary", summary);
   d->refills |= audit_summary(d->s, entry);
   if (json_object_get(count, "since"))
-    recount_schedule(d, summary_pause(summary));
+    recount_schedule(d, summary_pause(summary, false));
   else
     summary_advance(entry);
+  const uint64_t from_ms = point_get(json_object_get(summary, "snapshot"), "from_ms");
+  d->s->recorder.needs_second |= !point_entry_is_conclusive(entry) &&
+                                 summary_lacks_nothing(summary) &&
+                                 from_ms == point_get(summary, "listed_ms");
 }
 
 static _waits_ int summaries_add(struct draft *d, const json_t *ready) {
@@ -444,8 +487,7 @@ static void entry_fill(struct draft *d, const char *hex, json_t *entry, json_t *
   json_object_update(entry, ready);
   point_set(entry, "time_ms", point_get(d->point, "time_ms"));
   point_set(entry, "cut_ms", point_get(d->point, "cut_ms"));
-  if (!json_is_true(json_object_get(entry, "omits_replicas")) && !summary_reuse(d, hex, entry, old))
-    count_add(d, hex, entry);
+  if (!summary_reuse(d, hex, entry, old)) count_add(d, hex, entry);
 }
 
 static void deleted_add(struct draft *d, json_t *candidates) {
@@ -479,6 +521,7 @@ _waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, j
   d.buckets = entries_new(s);
   json_object_set_new(point, "buckets", d.buckets);
   s->recorder.recount_ms = UINT64_MAX;
+  s->recorder.is_unsure = s->recorder.needs_second = false;
   counts_prune(&d);
   json_object_foreach(d.buckets, hex, entry)
       entry_fill(&d, hex, entry, json_object_get(ready, hex));

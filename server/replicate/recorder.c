@@ -70,6 +70,30 @@ _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket) {
   return err;
 }
 
+/* Writes even an unchanged record, so that a concurrent record_store has to start over. */
+static _waits_ int record_mark(struct shipper *s, uint64_t since_ms) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const struct s3_target_key key = recorder_key(s->site.config);
+  struct recorder *r = &s->recorder;
+  r->outdated_ms = time_earlier(r->outdated_ms, env_now_ms(fiber_env()));
+  r->record.outdated_ms = time_earlier(r->record.outdated_ms, since_ms);
+  const int err = await_doc_read(s->site.o, &record_docs, slice_str(key.text), &doc);
+  if (err < 0) return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
+  struct point_record stored = point_record_decode(doc.text);
+  stored.outdated_ms = time_earlier(stored.outdated_ms, since_ms);
+  point_record_encode(&stored, &w);
+  if (w.failed || !feed_serves(s->site.feed)) return ERR_CANCELLED;
+  return await_doc_write(s->site.o, &record_docs, slice_str(key.text), written(&w), doc.etag);
+}
+
+_waits_ int recorder_mark_outdated(struct shipper *s, uint64_t since_ms) {
+  int err = ERR_CONFLICT;
+  for (unsigned i = 0; i < RECORD_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++)
+    err = record_mark(s, since_ms);
+  return err;
+}
+
 /* ---- the remote ---- */
 
 static int call_error(const struct remote_call *call, char *why) {
@@ -240,7 +264,10 @@ static _waits_ int remote_visit(struct shipper *s, bool asked, bool due, char *w
     err = last_point_check(s, why);
     return err < 0 ? err : ERR_BUSY;
   }
+  r->asked = asked;
   if (err == 0 && due) err = point_write(s, why);
+  if (err == 0 && due && r->needs_second && !s->site.cut.stalled_ms)
+    err = fiber_sleep(QUIET_MS) < 0 ? ERR_CANCELLED : point_write(s, why);
   if (err < 0) return err;
   if (checks)
     r->check_ms = env_now_ms(fiber_env()) + MIN(s->site.config->catalog_every_ms, CHECK_MS_MAX);
@@ -254,7 +281,8 @@ static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
   /* Another host may just have copied the catalog. */
   if (asked && !is_outdated(s) && watch_refresh(r->watch) < 0) return ERR_BUSY;
   const uint64_t now_ms = env_now_ms(fiber_env());
-  const bool due = asked ? is_outdated(s) || r->record.behind : point_is_due(s, now_ms);
+  const bool due =
+      asked ? is_outdated(s) || r->record.behind || r->is_unsure : point_is_due(s, now_ms);
   if ((due || r->outdated_ms) && !r->record.outdated_ms)
     r->record.outdated_ms = time_earlier(s->site.cut.oldest_ms, env_date_ms(fiber_env()));
   if (asked) s->site.owner.valid_ms = s->site.owner.write_ms = 0;

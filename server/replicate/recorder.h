@@ -31,6 +31,9 @@ struct recorder {
   uint64_t ask_ms, asks_spent_ms;  /* when the next one is heeded, and the limit of their rate */
   uint64_t rest_ms;                /* Until then, a backlog is not read for another cut. */
   unsigned failures;               /* of rounds that have cost requests, in a row */
+  bool asked;                      /* The running round answers a request. */
+  bool is_unsure;    /* A new summary would let a restore check more of the last point. */
+  bool needs_second; /* The next point can be checked where the last one cannot. */
   uint64_t refills;
   uint32_t audit_turn, sample_turn;
   json_t *closed;  /* buckets whose targets have gone, and which may be in no point */
@@ -43,6 +46,8 @@ _waits_ void recorder_stop(struct shipper *s);
 /* Asks for a point with all that has been copied so far. Any host may call it. The request is done
  * when the record's `answered` has reached *ret_ticket. */
 _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket);
+/* Records that the last point lacks a change of that date. */
+_waits_ int recorder_mark_outdated(struct shipper *s, uint64_t since_ms);
 _waits_ int recorder_read(struct site *site, struct point_record *ret);
 struct s3_target_key recorder_key(const struct config_remote *remote);
 
@@ -65,8 +70,9 @@ _waits_ bool audit_refill(struct shipper *s);
 /* Looks for an old object in the next few copies, or in all, and has those filled again that seem
  * to have been emptied. Returns whether there was one. */
 _waits_ bool audit_sample(struct shipper *s, bool all);
-/* Lists the copy of a point's bucket as of its cut, unless that has cost too much lately. */
-_waits_ void audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret);
+/* Lists the copy of a point's bucket as of its cut. If it has lost something since the entry's
+ * "last" summary, this has it filled again and returns false. */
+_waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret);
 /* Has a copy filled again if its new summary shows a loss. Returns whether it has done so. */
 bool audit_summary(struct shipper *s, const json_t *entry);
 /* Returns whether such a copy is being listed again. That may count `until_used` by a point. */

@@ -14,7 +14,6 @@
 #define PACED_AGE_MS (2 * TARGET_RACE_MS)
 #define PACE_DIVISOR 64
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host cannot reach the remote. */
-#define MARK_TRIES 4
 #define PROBE_EVERY_MS 5000
 #define PROBED_TARGETS_MAX 10 /* More targets of a silent remote take turns, one a second. */
 
@@ -81,24 +80,6 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
   return settled;
 }
 
-/* Writes even an unchanged record, so that a concurrent write of the recorder has to start over. */
-static _waits_ int point_mark_outdated(struct shipper *s, uint64_t since_ms) {
-  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const struct s3_target_key key = recorder_key(s->site.config);
-  struct recorder *r = &s->recorder;
-  r->outdated_ms = time_earlier(r->outdated_ms, env_now_ms(fiber_env()));
-  r->record.outdated_ms = time_earlier(r->record.outdated_ms, since_ms);
-  const int err = await_doc_read(s->site.o, &record_docs, slice_str(key.text), &doc);
-  if (err < 0) return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
-  struct point_record stored = point_record_decode(doc.text);
-  stored.outdated_ms = time_earlier(stored.outdated_ms, since_ms);
-  point_record_encode(&stored, &w);
-  if (w.failed || !feed_serves(s->site.feed)) return ERR_CANCELLED;
-  return await_doc_write(s->site.o, &record_docs, slice_str(key.text), slice_of(w.data, w.len),
-                         doc.etag);
-}
-
 /* A status calls the recovery point up to date unless the feed or its record shows a change. So the
  * first change after a cut is recorded before it can leave the feed. */
 static _waits_ const struct feed_change *change_take(struct shipper *s) {
@@ -107,11 +88,8 @@ static _waits_ const struct feed_change *change_take(struct shipper *s) {
   const struct feed_change *c = cut_take(&s->site);
   if (!c || !s->site.has_points || s->point_marked) return c;
   const uint64_t since_ms = cut->oldest_ms = time_earlier(cut->oldest_ms, env_date_ms(fiber_env()));
-  int err = ERR_CONFLICT;
-  for (unsigned i = 0; i < MARK_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++)
-    err = point_mark_outdated(s, since_ms);
-  s->point_marked = err == 0;
-  if (err == 0) return c;
+  s->point_marked = recorder_mark_outdated(s, since_ms) == 0;
+  if (s->point_marked) return c;
   feed_retry(s->site.feed, c, RETRY_MS);
   cut_change_ended(&s->site);
   return NULL;

@@ -572,6 +572,7 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.was_skipped = version_was_skipped;
   t->copy.is_newly_wanted = version_is_newly_wanted;
   t->copy.added = sent_count;
+  t->copy.may_have_added = sent_note_gap;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);

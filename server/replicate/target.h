@@ -40,7 +40,7 @@ struct target {
   uint64_t released_ms;  /* the date of the newest deletion that may have left the feed */
 
   /* These belong to audit.c. */
-  uint64_t refills, refill_store, audit_ms, snapshot_ms;
+  uint64_t refills, refill_store, audit_ms;
   json_t *witness;   /* an old object that the copy has had, or NULL */
   bool seemed_empty; /* If a scan does not change that, no further one will. */
   bool had_losses;   /* The same, for those that a summary has found. */
@@ -50,7 +50,9 @@ struct target {
     struct id128 scan_id;
     struct receipt_span open, at_cut; /* what has been sent since `cut_ms`, and by the next cut */
     uint64_t cut_ms;
-    json_t *spans; /* up to `cut_ms`, or NULL before this target's first cut */
+    bool has_gap;    /* `open` may lack a version. */
+    uint64_t gap_ms; /* the end of the last span for which that held */
+    json_t *spans;   /* up to `cut_ms`, or NULL before this target's first cut */
   } sent;
 
   struct copy copy;

@@ -64,8 +64,9 @@ struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
 
-/* draft.c: the copier's hook `added` */
+/* draft.c: the copier's hooks `added` and `may_have_added` */
 void sent_count(struct copy *copy, const struct copy_candidate *version);
+void sent_note_gap(struct copy *copy);
 
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */

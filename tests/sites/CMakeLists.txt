@@ -1,7 +1,7 @@
 # kofn-sites links the product's libraries as they are. Only the files that have a SITE_MUTANT are compiled again, and
 # the linker takes them in the place of the libraries' own.
 set(mutated
-  cmd/site/point.c
+  cmd/site/check.c
   copy/check.c
   copy/condition.c
   copy/deletions.c
@@ -25,6 +25,7 @@ set(mutated
   replicate/report.c
   replicate/scan.c
   replicate/shipper.c
+  replicate/state/point.c
   replicate/target.c
   replicate/verify.c
   replicate/watch.c

@@ -16,7 +16,8 @@
 static struct bucket buckets[] = {{SITE_MAIN, "plain"}, {SITE_MAIN, "kept", .versioned = true}};
 static enum site far;
 static uint64_t began_ms, fire_ms;
-static bool narrow, damaged;
+static bool narrow;
+static const struct bucket *damaged;
 
 static bool has_no_history(void) {
   return far == SITE_OUTSIDE && foreign_habits[HABIT_NO_VERSIONING];
@@ -41,7 +42,23 @@ static _waits_ void backup_damage(void) {
     if (strcmp(e->key, key) == 0)
       request_must(far, "DELETE", object_target(&copy, e->key, e->id).s, "");
   }
-  damaged = true;
+  damaged = &buckets[0];
+}
+
+/* The bias "any_loss" takes a current version from a copy, before or after the fire. */
+static _waits_ void loss_plant(void *arg) {
+  const struct bucket *b = &buckets[below(ARRAY_LEN(buckets))];
+  const struct bucket copy = {far, b->name, .versioned = !has_no_history()};
+  const struct entry *chosen = NULL;
+  unsigned count = 0;
+  LISTING(l);
+  fiber_sleep(below(fire_ms - began_ms + 5 * SECOND_MS));
+  listing_read(&copy, "versions", l);
+  FOR_ENTRIES(e, l) if (e->latest && !e->marker && below(++count) == 0) chosen = e;
+  if (!chosen) return;
+  TRACE("the backup loses %s/%s, version %s", b->name, chosen->key, chosen->id);
+  damaged = b;
+  request_must(far, "DELETE", object_target(&copy, chosen->key, chosen->id).s, "");
 }
 
 static _waits_ void audit_check(void) {
@@ -51,7 +68,7 @@ static _waits_ void audit_check(void) {
   for (uint64_t waited_ms = 0;
        request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200;)
     retry_pause(&waited_ms, "the repair of a single loss");
-  damaged = false;
+  damaged = NULL;
 }
 
 static _waits_ bool backup_has(const char *path) {
@@ -103,6 +120,10 @@ static _waits_ void fire_prepare(void) {
   if (biased("prune") && has_no_history()) prune_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
   if (biased("large")) SIM_CHECK(change_make(&buckets[0], "recent", 9));
+  if (biased("restart")) { /* No point has counted that version yet. */
+    fiber_sleep(SECOND_MS);
+    for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++) host_interrupt(i, true, 500);
+  }
   began_ms = now_ms();
   fire_ms = began_ms + below(70 * SECOND_MS);
 }
@@ -141,6 +162,7 @@ static _waits_ void fire_play(void *arg) {
   for (size_t i = 0; i < ARRAY_LEN(buckets); i++)
     fiber_spawn(&writers, ARRAY_LEN(buckets), changes_make, &buckets[i]);
   if (chance(0.6)) fiber_spawn(&writers, ARRAY_LEN(buckets) + 1, points_ask, NULL);
+  if (biased("any_loss")) fiber_spawn(&writers, ARRAY_LEN(buckets) + 2, loss_plant, NULL);
   fiber_sleep(fire_ms - MIN(fire_ms, now_ms()));
   TRACE("the fire cuts the main site off");
   world.lines[far].cuts++;
@@ -254,18 +276,18 @@ static _waits_ int site_rebuild(const char *options) {
 
 /* Returns whether the restore has given a credible reason why the bucket is incomplete. */
 static _waits_ bool result_check(struct bucket *b, uint64_t point_ms) {
-  const bool is_damaged = damaged && b == &buckets[0];
+  const bool in_doubt = said_of(b, "it is not known to be complete");
   const bool has_refusals = said_of(b, "keys that could not be replicated");
-  const bool lacks = said(text("/%s lacks at least", b->name).s);
+  const bool lacks = said(text("/%s lacks at least", b->name).s) ||
+                     said_of(b, "versions of the recovery point that have not come back");
   if (said_of(b, "its first copy was unfinished") || said_of(b, "it has no replica")) return true;
-  if (has_no_history() && b->versioned && !has_refusals) order_check();
-  if (said_of(b, "versions after its last summary")) COUNT(older_summaries);
-  if (is_damaged && (lacks || said_of(b, "it was changing") || said_of(b, "it has no summary")))
-    return lacks;
+  if (has_no_history() && b->versioned && !has_refusals && b != damaged) order_check();
+  if (b == damaged && (lacks || in_doubt)) return true;
+  if (in_doubt && !has_no_history()) COUNT(doubts);
   if (lacks && !(has_no_history() && b->versioned))
     run_fail("the restore fails: %.1500s", world.said);
   keys_check(b, point_ms);
-  return has_refusals || lacks;
+  return has_refusals || lacks || in_doubt;
 }
 
 /* What the first restore has left out must not come back with the next one. */
@@ -298,7 +320,8 @@ static _waits_ void fire_finish(void) {
     incomplete |= result_check(&buckets[i], point_ms ?: wanted_ms);
   if (status == 0 && incomplete) run_fail("an incomplete backup restores with exit 0");
   if (status != 0 && !incomplete) run_fail("the restore fails: %.1500s", world.said);
-  if (status == 0 && point_ms && !biased("damage") && chance(0.25)) second_fire_check(point_ms);
+  if (status == 0 && point_ms && !damaged && !biased("damage") && chance(0.25))
+    second_fire_check(point_ms);
 }
 
 const struct story story_fire = {"fire", fire_prepare, fire_play, fire_finish};

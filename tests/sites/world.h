@@ -45,7 +45,7 @@ extern const char *const site_names[SITES];
   X(copies, "replicate", "copies found at their target")     \
   X(late_writes, "delayed", "late writes undone or refused") \
   X(restores, "history", "restores compared")                \
-  X(older_summaries, "fire", "older summaries, if large")    \
+  X(doubts, "fire", "doubts, at stores with history")        \
   X(exact_restores, "fire", "buckets restored exactly")      \
   X(expiries, "lifecycle", "expired objects justified")      \
   X(noncurrent, "lifecycle", "noncurrent ones justified")    \

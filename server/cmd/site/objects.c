@@ -215,6 +215,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   point_set(source, "whole_ms", whole ? v.opened_ms : 0);
   point_set(source, "whole_cut_ms", whole ? v.cut_ms : 0);
   if (reports) view_report(r, source, &v);
+  if (reports) restore_doubt_report(r, source, !whole);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */
@@ -231,17 +232,16 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
 static _waits_ uint32_t kept_days(struct restore *r, const json_t *source) {
   REQUEST call = {.bucket = bucket_of(source)};
   const struct slice prefix = slice_str(text_of(source, "prefix"));
-  struct s3_lifecycle *rules;
-  const char *why = call.words;
   uint32_t days = UINT32_MAX;
   remote_call_param(&call, "lifecycle", SLICE_LIT(""));
-  if (!await_remote_read(r->run.source, &call) ||
-      s3_lifecycle_parse(slice_of(call.answer.data, call.answer.len), &rules, &why) < 0) {
+  const bool found = await_remote_read(r->run.source, &call);
+  struct s3_lifecycle *rules = found ? s3_lifecycle_parse_foreign(written(&call.answer)) : NULL;
+  if (!rules) {
     if (!code_is(&call, "NoSuchLifecycleConfiguration"))
       restore_report(
           r, "note", text_of(source, "bucket"),
           catalog_words("cannot tell whether versions of that time have expired in %s: %s",
-                        text_of(source, "target"), why));
+                        text_of(source, "target"), found ? "its rules are not XML" : call.words));
     return days;
   }
   for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {

@@ -12,6 +12,7 @@
  *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
+ *   doubts                         how many buckets are not known to be complete
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
  *                                  are being created again */
 #include "server/cmd/site/restore.h"
@@ -91,6 +92,8 @@ static size_t buckets_left(const struct restore *r) {
 static int record_end(struct restore *r) {
   const size_t left = r->rebuilds ? buckets_left(r) : 0;
   const long long earlier = number_of(r->record, "done_findings");
+  const long long doubts = number_of(r->record, "doubts") + r->doubts;
+  if (r->rebuilds) json_object_set_new(r->record, "doubts", json_integer(doubts));
   if (!r->rebuilds) {
     json_object_del(r->record, "deleted");
   } else if (left && !(r->run.a->force && r->run.a->yes)) {
@@ -108,6 +111,7 @@ static int record_end(struct restore *r) {
     if (earlier)
       restore_report(r, "missing", "*",
                      catalog_words("things that earlier runs could not restore: %lld", earlier));
+    r->doubts = doubts;
     json_object_del(r->record, "done_findings");
     json_object_del(r->record, "unfinished");
     json_object_del(r->record, "done");
@@ -407,6 +411,15 @@ static _waits_ int fill_run(struct restore *r) {
   return CMD_OK;
 }
 
+static int doubts_print(long long count) {
+  if (!count) return CMD_OK;
+  printf(
+      "Buckets that are not known to be complete: %lld. No loss was found in them, but one\n"
+      "cannot be ruled out, so check them with their applications.\n",
+      count);
+  return CMD_FAILED;
+}
+
 /* Clients may have used the cluster since, so the same command changes nothing. */
 static int finished_report(struct restore *r) {
   const long long findings = number_of(r->record, "findings");
@@ -427,7 +440,7 @@ static int finished_report(struct restore *r) {
                          "things that it could not restore: %lld; `kofn site restore --bucket "
                          "NAME` tries again",
                          findings)
-                  : CMD_OK;
+                  : doubts_print(number_of(r->record, "doubts"));
 }
 
 static _waits_ int restore_run(struct restore *r) {
@@ -454,7 +467,9 @@ static _waits_ int restore_run(struct restore *r) {
       !set_has_all(buckets_of(r->wanted), names))
     status = buckets_repair(r);
   if (status == CMD_OK && fills) status = a->plan ? fill_plan(r) : fill_run(r);
-  if (status != CMD_OK || !r->run.report.findings) return status;
+  if (status != CMD_OK) return status;
+  status = doubts_print(r->doubts);
+  if (!r->run.report.findings) return status;
   printf("Things that %s restored: %llu; see above.\n", a->plan ? "cannot be" : "are not",
          (unsigned long long)r->run.report.findings);
   return CMD_FAILED;

@@ -38,6 +38,7 @@ struct restore {
   struct copy_progress sum;
   bool has_history;  /* Some copy is in a bucket of `kofn site prepare`. */
   bool has_failures; /* that another run may not have */
+  long long doubts;  /* how many copies are not known to be complete */
 };
 
 /* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
@@ -56,15 +57,23 @@ _must_check_ _waits_ int restore_point_find(struct restore *r, const json_t *cho
                                             struct slice secret);
 struct point_place restore_point_place(const struct restore *r, const char *cluster);
 void restore_point_print(struct restore *r);
-/* Returns when a copy was at the point, by its store's clock, or 0. */
+/* Returns the order in time of the chosen catalog and the point's own, like strcmp. */
+int restore_catalog_order(const struct restore *r);
+/* Reports that a bucket, or "*", had no point yet. */
+void restore_unfinished_report(struct restore *r, const char *bucket, const char *cause);
+
+/* check.c: returns when a copy was at the point, by its store's clock, or 0. */
 uint64_t restore_point_cut(const struct restore *r, const json_t *source);
 /* Returns whether the point shows that only the backup's rule wrote to a copy. */
 bool restore_point_is_exclusive(const struct restore *r, const json_t *source);
 /* Reports how a copy differs from the point, and sets its "has_later". It also sets its "summary"
- * if the restored bucket can be checked against that. False is a failure. */
+ * if the restored bucket can be checked against that, and its "doubt" if a loss could go
+ * unnoticed. False is a failure. */
 _waits_ bool restore_point_check(struct restore *r, json_t *source);
-/* Lists a filled bucket, reports what it lacks of that summary, and sets the source's "matches". */
+/* Lists a filled bucket, reports what it lacks of that summary, and may clear the doubt. */
 _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent);
+/* Gives the verdict on a copy after both checks. */
+void restore_doubt_report(struct restore *r, json_t *source, bool has_findings);
 void restore_result_print(const struct restore *r);
 
 /* owner.c: returns whether --trial holds, from this run or from the one that built the cluster. */

@@ -1,6 +1,7 @@
 /* point.c: see point.h. */
 #include "server/replicate/state/point.h"
 
+#include "config/util/site_mutant.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/copy.h"
 #include "server/copy/history.h"
@@ -128,6 +129,7 @@ static void tally_add(struct tally *t, const struct copy_version *v, bool curren
   const uint64_t hash = s3_key_hash(v->key) | 1, group = group_of(hash);
   const bool counts = is_folder(v) ? current && (!v->marker || by_client) : !v->marker;
   t->versions += counts;
+  t->has_replicas |= v->replica;
   t->version_groups[group] += counts;
   if (!current || (v->marker && !by_client)) return;
   t->object_groups[group]++;
@@ -139,9 +141,9 @@ static void tally_add(struct tally *t, const struct copy_version *v, bool curren
 
 /* Clients may delete their own versions, and another store may replace a folder. */
 static void fingerprint_add(struct tally *t, const struct copy_version *v, bool current) {
-  if (v->marker || (t->traits.history ? !v->replica : is_folder(v))) return;
-  const uint64_t hash =
-      (s3_key_hash(v->key) | 1) * (t->traits.history ? v->time_ms : s3_key_hash(v->id));
+  if (v->marker || (t->traits.exact ? !v->replica : is_folder(v))) return;
+  const bool by_date = t->traits.exact || !t->traits.versioned;
+  const uint64_t hash = (s3_key_hash(v->key) | 1) * (by_date ? v->time_ms : s3_key_hash(v->id));
   t->fingerprint.all += hash;
   t->fingerprint.current += current ? hash : 0;
   t->fingerprint.objects += current;
@@ -150,9 +152,9 @@ static void fingerprint_add(struct tally *t, const struct copy_version *v, bool 
 /* Adds a version of the copy to the filter, or returns whether that lacks one of the source. */
 static bool filter_visit(struct snapshot *copy, const struct copy_version *v, bool of_copy,
                          bool current) {
-  const bool history = copy->tally.traits.history;
-  if (v->marker || (!history && (is_folder(v) || !(of_copy || current)))) return false;
-  const uint64_t facts[] = {s3_key_hash(v->key), v->size, history ? v->time_ms : 0};
+  const bool exact = copy->tally.traits.exact && copy->tally.traits.versioned;
+  if (v->marker || (!exact && (is_folder(v) || !(of_copy || current)))) return false;
+  const uint64_t facts[] = {s3_key_hash(v->key), v->size, exact ? v->time_ms : 0};
   uint64_t hash = s3_key_hash(slice_of(facts, sizeof facts));
   for (unsigned i = 0; i < 2; i++, hash /= FILTER_BITS) {
     uint8_t *byte = &copy->filter[hash % FILTER_BITS / 8];
@@ -199,13 +201,28 @@ static _waits_ bool deletions_mark(struct deletions *d, struct list *page, struc
   return !d->outcome;
 }
 
+static const json_t *last_snapshot(const struct snapshot *copy) {
+  return json_object_get(copy->last, "snapshot");
+}
+
+/* A list at another store shows all cuts at once. `last` is the last key that had a version then. */
+static void earlier_visit(struct snapshot *copy, const struct copy_version *v, struct place *last) {
+  copy->earlier.traits = copy->tally.traits;
+  if (copy_is_lasting(&copy->tally.traits, v))
+    receipts_note_found(&copy->sent, v->key, v->marker, v->time_ms);
+  if (v->time_ms > point_get(last_snapshot(copy), "cut_ms")) return;
+  const bool first = !slice_eq(v->key, slice_str(last->key));
+  fingerprint_add(&copy->earlier, v, first);
+  if (first) place_set(last, v->key, SLICE_LIT(""));
+}
+
 /* At the source, a later version may have replaced the one that was current. So the one beneath it
  * counts as current only in a copy. */
 static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
                                struct deletions *deletions, struct snapshot *copy, struct tally *t,
                                char *why) {
   _cleanup_(lister_free) struct lister l = {store, SLICE_LIT("")};
-  _cleanup_(place_free) struct place last = {0};
+  _cleanup_(place_free) struct place last = {0}, earlier = {0};
   const bool of_copy = store->ops != &copy_store_local;
   *t = (struct tally){.traits = store->traits};
   while (!l.ended) {
@@ -218,7 +235,8 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
       const bool first = !slice_eq(v->key, slice_str(last.key)), later = v->time_ms > until_ms;
       t->listed++;
       if (deletions && deletions->sent && copy_is_lasting(&t->traits, v))
-        receipts_note_found(deletions->sent, v->key, v->time_ms);
+        receipts_note_found(deletions->sent, v->key, v->marker, v->time_ms);
+      if (copy && of_copy && !t->traits.history) earlier_visit(copy, v, &earlier);
       if (deletions && v->lost) continue;
       t->later += later;
       if (later && point_may_have_folder(&t->traits, v))
@@ -261,7 +279,7 @@ static _waits_ bool tally_without_history(struct copy_store *store, struct slice
 
 static void replica_found(void *sent, const struct copy_version *v) {
   if (sent && v->replica && copy_is_lasting(&(struct store_traits){.history = true}, v))
-    receipts_note_found(sent, v->key, v->arrived_ms);
+    receipts_note_found(sent, v->key, v->marker, v->arrived_ms);
 }
 
 static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, struct snapshot *copy,
@@ -359,34 +377,88 @@ void snapshot_free(struct snapshot *copy) {
   free(TAKE(copy->filter));
 }
 
+/* A kofn without a history lists the source's dates, and not those of arrival. */
 _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
-                           uint64_t cut_ms, struct snapshot *ret) {
+                           const json_t *at, struct snapshot *copy) {
   struct copy_store store = {&copy_store_s3, remote, .bucket = bucket, .marks_imports = true,
                              .traits = traits};
+  const uint64_t cut_ms = point_get(at, "cut_ms");
+  const uint64_t earlier_ms = point_get(last_snapshot(copy), "cut_ms");
   char why[WHY_BYTES];
+  bool ok;
   if (!traits.versioned && store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return;
-  if (!point_can_cut(&store.traits)) return;
-  ret->filter = xcalloc(FILTER_BITS / 8, 1);
-  const bool ok = store.traits.history ? tally_history(store, cut_ms, ret, NULL, &ret->tally, why)
-                                       : tally_list(&store, cut_ms, NULL, ret, &ret->tally, why);
-  if (!ok) snapshot_free(ret);
+  copy->filter = xcalloc(FILTER_BITS / 8, 1);
+  /* In this order, the second list notices a loss between the two. */
+  if (store.traits.history)
+    ok = tally_history(store, cut_ms, copy, NULL, &copy->tally, why) &&
+         (!earlier_ms || tally_history(store, earlier_ms, NULL, &copy->sent, &copy->earlier, why));
+  else
+    ok = tally_list(&store, store.traits.exact ? point_get(at, "time_ms") : cut_ms, NULL, copy,
+                    &copy->tally, why);
+  if (!ok) snapshot_free(copy);
 }
 
-void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary) {
-  const struct tally_fingerprint *f = &copy->tally.fingerprint;
+static bool follows_last(const struct snapshot *copy) {
+  return copy->filter && last_snapshot(copy) && point_can_cut(&copy->tally.traits);
+}
+
+static bool has_all_of_last(const struct snapshot *copy) {
+  return copy->earlier.fingerprint.all == point_get(last_snapshot(copy), "all");
+}
+
+/* Another store may expire noncurrent versions, which a full scan could not put back. */
+bool snapshot_shows_loss(const struct snapshot *copy) {
+  const struct receipt_span total = receipts_total(&copy->sent);
+  if (!follows_last(copy) || SITE_MUTANT(summary_forgets_loss)) return false;
+  return copy->earlier.fingerprint.current != point_get(last_snapshot(copy), "current") ||
+         (copy->tally.traits.history && !has_all_of_last(copy)) ||
+         receipts_missing(&copy->sent, 0) || total.found.markers < total.sent.markers;
+}
+
+/* The list of the source misses what clients replace while it runs. Only the last summary and
+ * complete receipts show that the copy has those versions, which points before its end need. */
+static uint64_t conclusive_from(const struct snapshot *copy, uint64_t gap_ms, uint64_t listed_ms) {
+  if (!follows_last(copy) || gap_ms > point_get(copy->last, "cut_ms") ||
+      !receipts_match(&copy->sent) || !summary_lacks_nothing(copy->last))
+    return listed_ms;
+  return json_object_get(copy->last, "sizes") ? 0 : point_get(last_snapshot(copy), "from_ms");
+}
+
+void snapshot_store(const struct snapshot *copy, const struct tally *source, uint64_t gap_ms,
+                    json_t *summary) {
+  const struct tally *t = &copy->tally;
   if (!copy->filter) return;
   json_t *stored = alloc_checked(json_object());
   point_set(stored, "cut_ms", point_get(summary, "cut_ms"));
-  point_set(stored, "objects", f->objects);
-  point_set(stored, "current", f->current);
-  point_set(stored, "all", f->all);
+  point_set(stored, "time_ms", point_get(summary, "time_ms"));
+  point_set(stored, "listed", t->listed);
+  point_set(stored, "objects", t->fingerprint.objects);
+  point_set(stored, "current", t->fingerprint.current);
+  point_set(stored, "all", t->fingerprint.all);
+  if (point_can_cut(&t->traits))
+    point_set(stored, "from_ms", conclusive_from(copy, gap_ms, point_get(summary, "listed_ms")));
+  if (follows_last(copy) && (point_get(last_snapshot(copy), "pruned") || !has_all_of_last(copy)))
+    point_set(stored, "pruned", 1);
   json_object_set_new(summary, "snapshot", stored);
   /* The filter does not show an object that a delete marker hides. */
   const json_t *groups = json_object_get(summary, "object_groups");
-  const uint64_t hidden = copy->tally.traits.history
-                              ? groups_missing(copy->tally.object_groups, groups, source->objects)
-                              : 0;
-  if (!copy->tally.has_client_writes) point_set(summary, "lost", MAX(source->lost, hidden));
+  const uint64_t hidden =
+      t->traits.exact ? groups_missing(t->object_groups, groups, source->objects) : 0;
+  const uint64_t lost = MAX(source->lost, hidden);
+  if (!lost || (!t->has_client_writes && point_can_cut(&t->traits)))
+    point_set(summary, "lost", lost);
+}
+
+bool point_entry_is_conclusive(const json_t *entry) {
+  const json_t *summary = json_object_get(entry, "summary");
+  const json_t *snapshot = json_object_get(summary, "snapshot");
+  const uint64_t cut_ms = point_get(summary, "cut_ms");
+  if (cut_ms != point_get(entry, "cut_ms") &&
+      (!point_has_receipts(entry) || point_get(entry, "gap_ms") > cut_ms))
+    return false;
+  return json_object_get(summary, "sizes") ||
+         (summary_can_cut(summary) && summary_lacks_nothing(summary) &&
+          point_get(entry, "time_ms") >= point_get(snapshot, "from_ms"));
 }
 
 /* An operator may remove from a copy what the source did not have. At another store, that includes

@@ -71,7 +71,7 @@ struct tally {
   uint64_t object_groups[TALLY_GROUPS], version_groups[TALLY_GROUPS];
   uint64_t folder_groups[TALLY_GROUPS]; /* later ones; see point_may_have_folder */
   bool has_client_writes;               /* at a copy, where they hide replicas */
-  bool has_tombstones;
+  bool has_tombstones, has_replicas;
   uint64_t lost; /* versions that a snapshot shows to be missing from the copy */
   /* What no later write can change in a copy: its objects, their hash, and that of all versions. */
   struct tally_fingerprint {
@@ -82,14 +82,41 @@ struct tally {
 
 /* A list of a copy as of a cut. Unlike that of the source, it is exact while clients write. */
 struct snapshot {
+  /* The caller may set these, to learn what the copy has lost since the last summary. */
+  const json_t *last;
+  struct receipts sent;
+
   struct tally tally;
-  uint8_t *filter; /* a Bloom filter of its versions, or NULL if there is no such list */
+  struct tally earlier; /* Only its fingerprint counts, which is as of the last snapshot. */
+  uint8_t *filter;      /* a Bloom filter of its versions, or NULL if there is no such list */
 };
-/* `ret` is zeroed. `traits` saves requests, and may be all zero. */
+/* `at` has the cut's "cut_ms" and "time_ms". `traits` saves requests, and may be all zero. */
 _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
-                           uint64_t cut_ms, struct snapshot *ret);
+                           const json_t *at, struct snapshot *copy);
 void snapshot_free(struct snapshot *copy);
-void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary);
+/* Returns whether the copy lacks something that the last summary or the receipts show it had. */
+bool snapshot_shows_loss(const struct snapshot *copy);
+/* `gap_ms` is that of the bucket's entry. */
+void snapshot_store(const struct snapshot *copy, const struct tally *source, uint64_t gap_ms,
+                    json_t *summary);
+/* Returns whether the summary has found all the versions that it lists in the copy too. */
+static inline bool summary_lacks_nothing(const json_t *summary) {
+  return json_object_get(summary, "lost") && !point_get(summary, "lost");
+}
+/* Returns whether point_can_cut held for the summary's copy. */
+static inline bool summary_can_cut(const json_t *summary) {
+  return json_object_get(json_object_get(summary, "snapshot"), "from_ms");
+}
+/* The feed then does not report the replicas that the bucket receives. Only a list shows them. */
+static inline bool point_omits_replicas(const json_t *entry) {
+  return json_is_true(json_object_get(entry, "omits_replicas"));
+}
+/* Returns whether receipts can cover the time since the entry's summary. */
+static inline bool point_has_receipts(const json_t *entry) {
+  return summary_can_cut(json_object_get(entry, "summary")) && !point_omits_replicas(entry);
+}
+/* Returns whether a copy that is as the entry describes it has all of the source at that point. */
+bool point_entry_is_conclusive(const json_t *entry);
 /* Sets `lost` in the tally of a copy at the summary's cut. Returns false if the remote fails. */
 _waits_ bool snapshot_check(const struct point_place *place, struct slice bucket,
                             const json_t *summary, struct tally *copy, char *why);

@@ -4,24 +4,27 @@
 #include "config/base/alloc.h"
 #include "server/s3/replication/board.h"
 
-void receipt_sum_add(struct receipt_sum *sum, struct slice key) {
+void receipt_sum_add(struct receipt_sum *sum, struct slice key, bool marker) {
+  sum->markers += marker;
+  if (marker) return;
   sum->count++;
   sum->hash += s3_key_hash(key);
 }
 
+static struct receipt_sum sums_merge(struct receipt_sum a, struct receipt_sum b) {
+  return (struct receipt_sum){a.count + b.count, a.hash + b.hash, a.markers + b.markers};
+}
+
 static struct receipt_span spans_merge(struct receipt_span a, struct receipt_span b) {
-  return (struct receipt_span){MIN(a.after_ms, b.after_ms),
-                               MAX(a.until_ms, b.until_ms),
-                               MIN(a.date_ms, b.date_ms),
-                               a.resent + b.resent,
-                               {a.sent.count + b.sent.count, a.sent.hash + b.sent.hash},
-                               {a.found.count + b.found.count, a.found.hash + b.found.hash}};
+  return (struct receipt_span){MIN(a.after_ms, b.after_ms), MAX(a.until_ms, b.until_ms),
+                               MIN(a.date_ms, b.date_ms),   a.resent + b.resent,
+                               sums_merge(a.sent, b.sent),  sums_merge(a.found, b.found)};
 }
 
 void receipts_append(struct receipts *r, struct receipt_span span) {
   struct receipt_span *least = r->spans;
   /* The remote's clock may have been set back. */
-  if ((span.sent.count || span.resent) && span.after_ms < span.until_ms)
+  if ((span.sent.count || span.sent.markers || span.resent) && span.after_ms < span.until_ms)
     r->spans[r->count++] = span;
   if (r->count <= RECEIPT_SPANS_MAX) return;
   const struct receipt_span *last = &r->spans[--r->count];
@@ -36,10 +39,10 @@ void receipts_load(const json_t *stored, uint64_t after_ms, struct receipts *ret
   size_t i;
   ret->count = 0;
   json_array_foreach(stored, i, item) {
-    uint64_t n[6];
+    uint64_t n[7];
     for (size_t k = 0; k < ARRAY_LEN(n); k++)
       n[k] = (uint64_t)json_integer_value(json_array_get(item, k));
-    const struct receipt_span span = {n[0], n[1], n[2], n[3], {n[4], n[5]}};
+    const struct receipt_span span = {n[0], n[1], n[2], n[3], {n[4], n[5], n[6]}};
     if (span.until_ms > after_ms) receipts_append(ret, span);
   }
 }
@@ -48,15 +51,16 @@ json_t *receipts_json(const struct receipts *r) {
   json_t *stored = alloc_checked(json_array());
   for (const struct receipt_span *s = r->spans; s < r->spans + r->count; s++)
     json_array_append_new(
-        stored, json_pack("[IIIIII]", (json_int_t)s->after_ms, (json_int_t)s->until_ms,
+        stored, json_pack("[IIIIIII]", (json_int_t)s->after_ms, (json_int_t)s->until_ms,
                           (json_int_t)s->date_ms, (json_int_t)s->resent, (json_int_t)s->sent.count,
-                          (json_int_t)s->sent.hash));
+                          (json_int_t)s->sent.hash, (json_int_t)s->sent.markers));
   return stored;
 }
 
-void receipts_note_found(struct receipts *r, struct slice key, uint64_t arrived_ms) {
+void receipts_note_found(struct receipts *r, struct slice key, bool marker, uint64_t arrived_ms) {
   for (struct receipt_span *s = r->spans; s < r->spans + r->count; s++)
-    if (arrived_ms > s->after_ms && arrived_ms <= s->until_ms) receipt_sum_add(&s->found, key);
+    if (arrived_ms > s->after_ms && arrived_ms <= s->until_ms)
+      receipt_sum_add(&s->found, key, marker);
 }
 
 struct receipt_span receipts_total(const struct receipts *r) {
@@ -80,4 +84,10 @@ uint64_t receipts_missing(const struct receipts *r, uint64_t date_ms) {
     missing -= MIN(missing, s->resent);
   }
   return missing;
+}
+
+bool receipts_match(const struct receipts *r) {
+  const struct receipt_span total = receipts_total(r);
+  return total.found.count == total.sent.count && total.found.hash == total.sent.hash &&
+         total.found.markers >= total.sent.markers;
 }

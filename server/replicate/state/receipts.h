@@ -1,8 +1,8 @@
 /* receipts.h: the versions that a copy has acknowledged since its summary, by spans between cuts.
  * See docs/internals/points.md. It does no I/O.
  *
- * Each span is a lower bound on its own. The sender leaves out whatever is in doubt, and such a
- * version can hide a loss only within its span. */
+ * Each span is a lower bound on its own. The sender leaves out whatever is in doubt, and the point
+ * then records a gap. */
 #ifndef KOFN_SERVER_REPLICATE_RECEIPTS_H
 #define KOFN_SERVER_REPLICATE_RECEIPTS_H
 
@@ -13,9 +13,10 @@
 #define RECEIPT_SPANS_MAX 16
 
 struct receipt_sum {
-  uint64_t count, hash; /* of versions, and of their keys */
+  uint64_t count, hash; /* of versions other than delete markers, and of their keys */
+  uint64_t markers;
 };
-void receipt_sum_add(struct receipt_sum *sum, struct slice key);
+void receipt_sum_add(struct receipt_sum *sum, struct slice key, bool marker);
 
 struct receipt_span {
   uint64_t after_ms, until_ms; /* two cuts, by the remote's clock */
@@ -36,9 +37,11 @@ json_t *receipts_json(const struct receipts *r);
 /* Ignores an empty span. With too many, it merges the two smallest neighbours. */
 void receipts_append(struct receipts *r, struct receipt_span span);
 /* Counts a version that the copy lists. */
-void receipts_note_found(struct receipts *r, struct slice key, uint64_t arrived_ms);
+void receipts_note_found(struct receipts *r, struct slice key, bool marker, uint64_t arrived_ms);
 struct receipt_span receipts_total(const struct receipts *r);
 /* Returns a lower bound of the versions that the copy lacks, in the spans from that date on. */
 uint64_t receipts_missing(const struct receipts *r, uint64_t date_ms);
+/* Returns whether the copy has exactly the versions that were sent, and all of the markers. */
+bool receipts_match(const struct receipts *r);
 
 #endif

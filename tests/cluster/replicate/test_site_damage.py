@@ -241,16 +241,21 @@ def second_site(d, work, store):
     return sites.client(url, *real_minio.ROOT)
 
 
+def site_with_a_big_bucket(d):
+    """Its summary serves for 20 s. On a stalled machine a newer one gives the same results."""
+    c = d.cluster(keys=[])
+    c.make_bucket("big")
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda n: expect(c.put("big", f"k{n}", "x"), 200), range(1001)))
+    kofn(c, "replicate", "add", "--all", "backup", "--force")
+    copied(c)
+    return c
+
+
 @at_both_stores
 def test_a_loss_after_the_last_summary(work, store):
-    """The summary serves for 20 s. On a stalled machine a newer one gives the same results."""
     with Drill(work) as d:
-        far, c = second_site(d, work, store), d.cluster(keys=[])
-        c.make_bucket("big")
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            list(pool.map(lambda n: expect(c.put("big", f"k{n}", "x"), 200), range(1001)))
-        kofn(c, "replicate", "add", "--all", "backup", "--force")
-        copied(c)
+        far, c = second_site(d, work, store), site_with_a_big_bucket(d)
         for key in "recent", "k1", "folder/", "gone":
             expect(c.put("big", key, ""), 200)
         copied(c)
@@ -268,6 +273,56 @@ def test_a_loss_after_the_last_summary(work, store):
 
 
 @at_both_stores
+def test_a_lost_delete_marker_after_the_last_summary(work, store):
+    with Drill(work) as d:
+        far, c = second_site(d, work, store), site_with_a_big_bucket(d)
+        expect(c.put("big", "recent", "x"), 200)
+        expect(c.delete("big", "k7"), 204)
+        copied(c)
+        c.stop()
+        d.restore(new := d.cluster(connected=False), "--plan")
+        marker, = far.list_object_versions(Bucket="big", Prefix="k7")["DeleteMarkers"]
+        far.delete_object(Bucket="big", Key="k7", VersionId=marker["VersionId"])
+        assert re.search("not those that were sent|lacks at least", d.restore(new, "--plan", ends=1))
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_an_older_version_of_the_same_size_hides_no_loss(work):
+    with Drill(work) as d:
+        far = second_site(d, work, "minio")
+        copied(c := d.backed_up("oldest", "key", keys=[]))
+        expect(c.put("repo", "key", "KEY"), 200)
+        copied(c)
+        far.delete_object(Bucket="repo", Key="key", VersionId=far.head_object(Bucket="repo", Key="key")["VersionId"])
+        expect(c.put("repo", "other", "x"), 200)
+        copied(c)
+        d.restore(new := d.cluster(connected=False), "--trial")
+        assert new.get("repo", "key").body == b"KEY"
+
+
+def test_a_bucket_that_cannot_be_checked_is_no_success(d):
+    c = d.cluster()
+    kofn(c, "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
+    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    kofn(c, "replicate", "add", "repo", "backup/repo")
+    expect(c.put("repo", "kept", "x"), 200)
+    copied(c)
+    d.restore(new := d.cluster(connected=False), "--plan")
+    replica = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z", "x-kofn-import-replica": "true"}
+    expect(c.put("repo", "omitted", "x", headers=replica | {"x-kofn-import-version-id": "received"}), 200)
+    expect(c.put("other", "key", "x"), 200)
+    then = copied(c)
+    assert "nothing is changed" in d.restore(c, "--bucket", "repo", "--at", then, "--delete", "--yes", ends=1)
+    assert c.list_keys("repo") == ["kept", "omitted"]
+    c.stop()
+    for words in ["--plan"], ["--bucket", "repo"], [], []:  # The last run finds the restore finished.
+        assert "not known to be complete: 1" in d.restore(new, *words, ends=1)
+    assert new.list_keys("repo") == ["kept"]
+
+
+@at_both_stores
 def test_a_loss_in_a_busy_bucket(work, store):
     with Drill(work) as d:
         far = second_site(d, work, store)
@@ -280,16 +335,14 @@ def test_a_loss_in_a_busy_bucket(work, store):
         copied(c)
         burn_while_busy(c, buckets)
         healthy = d.restore(new := d.cluster(connected=False), "--trial")
-        assert re.match("Not known to be complete|Buckets whose", healthy.stdout.splitlines()[-1])
+        assert "everything of the recovery point: 2 of 2" in healthy
 
         for bucket in buckets:
             copies = {v["ETag"]: v for v in far.list_object_versions(Bucket=bucket)["Versions"]}
             lost = copies[random.choice(sites.client_of(new).list_objects_v2(Bucket=bucket)["Contents"])["ETag"]]
             far.delete_object(Bucket=bucket, Key=lost["Key"], VersionId=lost["VersionId"])
-        # On a stalled machine, a list can be too late for its point.
-        checked = [b for b in buckets if not re.search(f"{b}: (versions after its last|it has no summary)", healthy)]
-        said = d.restore(d.cluster(connected=False), "--trial", ends=1 if checked else None)
-        assert all(f"/{bucket} lacks at least" in said for bucket in checked), said
+        said = d.restore(d.cluster(connected=False), "--trial", ends=1)
+        assert all(f"/{bucket} lacks at least" in said for bucket in buckets), said
 
 
 def test_a_repair_keeps_what_the_backup_refused(d):
@@ -330,8 +383,8 @@ def test_a_surplus_hides_no_loss(d):
         expect(d.far.put("repo", key, "x"), 200)
     expect(c.put("repo", "three", "x"), 200)
     then = copied(c)
-    assert "may go unnoticed" in d.restore(new, "--plan")
-    assert "0 of 1.\nNot known to be complete: repo" in d.restore(d.cluster(connected=False)).stdout
+    assert "has versions that the bucket did not have" in d.restore(new, "--plan")
+    assert "1 of 1" in d.restore(d.cluster(connected=False))
     erase(d.far, "repo", "two", 1)  # An older version of the same size takes its place.
     assert "lacks at least 1" in d.restore(new, "--plan", "--at", exact, ends=1)
     erase(d.far, "repo", "one")
@@ -392,7 +445,7 @@ def deletes_before_the_first_scan(d, origin="complete"):
     assert (new.list_keys("photos"), new.list_keys("repo")) == (sorted(keys[::2] + doubtful), keys[:1])
     assert "missed" in doubtful if origin == "incomplete" else not doubtful
     assert all(re.search(f"note +{key} .*bring it back", notes) for key in doubtful), notes
-    assert not doubtful or re.search("Not known to be complete:.* photos", said)
+    assert not doubtful or "/photos has versions that the bucket did not have" in said
 
 
 @pytest.mark.parametrize("origin", ["complete", "incomplete", "trial", "rewound"])

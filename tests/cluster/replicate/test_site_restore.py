@@ -577,7 +577,7 @@ def test_deletions_at_a_store_without_versions(work):
         assert "lacks at least 1" in d.restore(c, "--plan", ends=1)
         plain.versions.append(dropped)
         said = d.restore(c)
-        assert "deleted objects are left out" in said and "may go unnoticed" not in said and "2 of 2" in said
+        assert "deleted objects are left out" in said and "did not have then" not in said and "2 of 2" in said
         assert (c.list_keys("plain"), c.list_keys("photos")) == (["other", "same"], [])
         assert identities(c) == last
         assert odd.buckets["plain"].of("gone"), "the only copy is not destroyed"

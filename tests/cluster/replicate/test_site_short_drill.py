@@ -50,7 +50,7 @@ def test_the_way_back(d):
     said = d.restore(new)
     assert (contents(new), catalog(new)) == lost
     assert "plain: replicas have no object ACLs" in said and "gone: it is at the second site" in said
-    assert said.stdout.count("note") == 2 and "by name and size: 2 of 2" in said
+    assert said.stdout.count("note") == 2 and "of the recovery point: 2 of 2" in said
 
 
 def test_a_deletion_overtakes_a_write(d):

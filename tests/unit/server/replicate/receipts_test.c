@@ -8,7 +8,7 @@ static uint64_t missing(const char *sent, const char *found, uint64_t date_ms) {
   struct receipts r = {0};
   for (struct receipt_span s = {0, 1}; *sent; sent++) {
     s.resent += *sent != ' ' && *sent < 'a';
-    if (*sent != ' ') receipt_sum_add(&s.sent, slice_of(&(char){(char)(*sent | ' ')}, 1));
+    if (*sent != ' ') receipt_sum_add(&s.sent, slice_of(&(char){(char)(*sent | ' ')}, 1), false);
     if (*sent != ' ' && sent[1]) continue;
     receipts_append(&r, s);
     s = (struct receipt_span){s.until_ms, s.until_ms + 1, s.until_ms};
@@ -16,7 +16,7 @@ static uint64_t missing(const char *sent, const char *found, uint64_t date_ms) {
   json_auto_t *stored = receipts_json(&r);
   receipts_load(stored, 0, &r);
   for (uint64_t ms = 1; *found; ms += *found++ == ' ')
-    if (*found != ' ') receipts_note_found(&r, slice_of(found, 1), ms);
+    if (*found != ' ') receipts_note_found(&r, slice_of(found, 1), false, ms);
   return receipts_missing(&r, date_ms);
 }
 
@@ -39,4 +39,18 @@ Test(receipts, merged_spans) {
   const char *sent = "aa b c dd e f g h i j k l m n o p q r s t u v";
   cr_assert_eq(missing(sent, "aa b c dd e f g h i j k l m n o p q r s t u vx", 0), 0);
   cr_assert_eq(missing(sent, "", 0), 24);
+}
+
+Test(receipts, a_match_needs_every_marker_and_no_surplus) {
+  struct receipts r = {0};
+  struct receipt_span s = {0, 1};
+  receipt_sum_add(&s.sent, SLICE_LIT("a"), true);
+  receipts_append(&r, s);
+  json_auto_t *stored = receipts_json(&r);
+  receipts_load(stored, 0, &r);
+  cr_assert(!receipts_match(&r));
+  receipts_note_found(&r, SLICE_LIT("a"), true, 1);
+  cr_assert(receipts_match(&r));
+  receipts_note_found(&r, SLICE_LIT("b"), false, 1);
+  cr_assert(!receipts_match(&r));
 }
