@@ -190,6 +190,7 @@ _waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snaps
   struct target *t = target_find(s, bucket);
   if (!t) return true;
   ret->last = json_object_get(entry, "last");
+  ret->gap_ms = point_get(entry, "gap_ms");
   receipts_load(json_object_get(entry, "sent"), point_get(ret->last, "cut_ms"), &ret->sent);
   snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy), entry,
                 ret);

@@ -137,7 +137,7 @@ void sent_note_gap(struct copy *copy) {
   container_of(copy, struct target, copy)->sent.has_gap = true;
 }
 
-/* Nobody has counted what an earlier host sent after its last point. */
+/* The first span lacks whatever the previous host sent after its last point. */
 static void gap_record(struct target *t, json_t *entry) {
   const struct receipt_span *span = &t->sent.at_cut;
   const bool overlaps = t->sent.open.sent.count != span->sent.count;
@@ -392,7 +392,7 @@ static _waits_ int summary_count(void *arg, size_t i) {
   if (!t.later) point_set(summary, "sizes", t.sizes);
   point_set(summary, "dates", t.dates);
   tally_groups_store(&t, summary);
-  snapshot_store(&copy, &t, point_get(entry, "gap_ms"), summary);
+  snapshot_store(&copy, &t, summary);
   return 0;
 }
 

@@ -45,20 +45,39 @@ static _waits_ void backup_damage(void) {
   damaged = &buckets[0];
 }
 
-/* The bias "any_loss" takes a current version from a copy, before or after the fire. */
-static _waits_ void loss_plant(void *arg) {
-  const struct bucket *b = &buckets[below(ARRAY_LEN(buckets))];
+static _waits_ bool backup_has(const char *path) {
+  return request_repeat(&(struct request){far, "HEAD", path}, NULL) == 200;
+}
+
+/* Takes the current version of a random key with this prefix from a copy. */
+static _waits_ void version_lose(const struct bucket *b, const char *prefix) {
   const struct bucket copy = {far, b->name, .versioned = !has_no_history()};
   const struct entry *chosen = NULL;
   unsigned count = 0;
   LISTING(l);
-  fiber_sleep(below(fire_ms - began_ms + 5 * SECOND_MS));
+  if (!backup_has(text("/%s", b->name).s)) return;
   listing_read(&copy, "versions", l);
-  FOR_ENTRIES(e, l) if (e->latest && !e->marker && below(++count) == 0) chosen = e;
+  FOR_ENTRIES(e, l) {
+    if (e->latest && !e->marker && strstr(e->key, prefix) == e->key && below(++count) == 0)
+      chosen = e;
+  }
   if (!chosen) return;
   TRACE("the backup loses %s/%s, version %s", b->name, chosen->key, chosen->id);
   damaged = b;
   request_must(far, "DELETE", object_target(&copy, chosen->key, chosen->id).s, "");
+}
+
+static _waits_ void loss_plant(void *arg) {
+  fiber_sleep(below(fire_ms - began_ms + 5 * SECOND_MS));
+  version_lose(&buckets[below(ARRAY_LEN(buckets))], "");
+}
+
+/* An older version of the same size takes the place of the lost one. */
+static _waits_ void same_size_plant(void) {
+  for (unsigned i = 0; i < 2; i++)
+    SIM_CHECK(change_make(&buckets[0], "twice", 9) &&
+              command_run(PROGRESS_MS, "replicate wait") == 0);
+  version_lose(&buckets[0], "twice");
 }
 
 static _waits_ void audit_check(void) {
@@ -69,10 +88,6 @@ static _waits_ void audit_check(void) {
        request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200;)
     retry_pause(&waited_ms, "the repair of a single loss");
   damaged = NULL;
-}
-
-static _waits_ bool backup_has(const char *path) {
-  return request_repeat(&(struct request){far, "HEAD", path}, NULL) == 200;
 }
 
 /* A scan meets a deleted key, and its host may die. With the bias "overflow", the feed has dropped
@@ -120,6 +135,7 @@ static _waits_ void fire_prepare(void) {
   if (biased("prune") && has_no_history()) prune_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
   if (biased("large")) SIM_CHECK(change_make(&buckets[0], "recent", 9));
+  if (biased("same_size")) same_size_plant();
   if (biased("restart")) { /* No point has counted that version yet. */
     fiber_sleep(SECOND_MS);
     for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++) host_interrupt(i, true, 500);

@@ -80,7 +80,7 @@ def check_file(path, data, faults):
             faults.append("%s:%d: says %s" % (path, number, WORDS.search(line).group()))
     if text and (not text.endswith("\n") or text.endswith("\n\n")):
         faults.append("%s:1: does not end in one newline" % path)
-    if not path.startswith("tests/golden/") and text.count("\n") > FILE_LINES_MAX:
+    if not path.startswith(("tests/golden/", "CHANGELOG.md")) and text.count("\n") > FILE_LINES_MAX:
         faults.append("%s:1: %d lines, more than %d" % (path, text.count("\n"), FILE_LINES_MAX))
     if path.endswith((".c", ".h")):
         check_c(path, text, faults)

@@ -165,22 +165,29 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
                                          const struct tally *t) {
   const json_t *summary = json_object_get(entry, "summary");
   const json_t *stored = json_object_get(summary, "snapshot");
+  const struct slice target = slice_str(text_of(entry, "target"));
   const bool needs_all = t->traits.versioned && json_object_get(summary, "version_groups");
   if (tally_matches(t, summary) && (t->traits.history || !needs_all)) return NULL;
+  if (needs_all && t->has_tombstones) {
+    const struct point_place place = restore_point_place(r, "");
+    struct tally kept = *t;
+    char why[WHY_BYTES];
+    if (!tally_undeleted(&place, target, point_get(summary, "cut_ms"), &kept, why))
+      return "its copy cannot be listed a second time";
+    if (tally_versions_missing(&kept, summary)) return "its copy has too few noncurrent versions";
+    if (tally_matches(t, summary) && kept.versions == point_get(summary, "versions")) return NULL;
+  }
   _cleanup_(snapshot_free) struct snapshot then = {.tally = *t};
   const struct tally_fingerprint *f = &then.tally.fingerprint;
   if (stored &&
       (f->all != point_get(stored, "all") || f->current != point_get(stored, "current"))) {
-    snapshot_take(r->run.source, slice_str(text_of(entry, "target")), t->traits, stored, &then);
+    snapshot_take(r->run.source, target, t->traits, stored, &then);
     if (!then.filter) return "its copy cannot be listed a second time";
   }
   if (!summary_lacks_nothing(summary) || f->current != point_get(stored, "current"))
     return "some of its objects have been replaced in its copy, or are lost";
   if (needs_all && (f->all != point_get(stored, "all") || point_get(stored, "pruned")))
     return "noncurrent versions have been removed from its copy";
-  /* A full scan accepts the gaps that such a rule has left, and forgets that there were any. */
-  if (needs_all && t->has_tombstones && expiry_horizon(r, text_of(entry, "target"), t))
-    return "noncurrent versions may have expired in its copy";
   return NULL;
 }
 

@@ -413,10 +413,8 @@ static _waits_ int fill_run(struct restore *r) {
 
 static int doubts_print(long long count) {
   if (!count) return CMD_OK;
-  printf(
-      "Buckets that are not known to be complete: %lld. No loss was found in them, but one\n"
-      "cannot be ruled out, so check them with their applications.\n",
-      count);
+  printf("Buckets that are not known to be complete: %lld; check them with their applications.\n",
+         count);
   return CMD_FAILED;
 }
 

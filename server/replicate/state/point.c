@@ -149,19 +149,44 @@ static void fingerprint_add(struct tally *t, const struct copy_version *v, bool 
   t->fingerprint.objects += current;
 }
 
-/* Adds a version of the copy to the filter, or returns whether that lacks one of the source. */
-static bool filter_visit(struct snapshot *copy, const struct copy_version *v, bool of_copy,
-                         bool current) {
-  const bool exact = copy->tally.traits.exact && copy->tally.traits.versioned;
-  if (v->marker || (!exact && (is_folder(v) || !(of_copy || current)))) return false;
-  const uint64_t facts[] = {s3_key_hash(v->key), v->size, exact ? v->time_ms : 0};
+/* Returns whether the filter has a version with this key, size and `detail`, and may add it. */
+static bool filter_has(struct snapshot *copy, const struct copy_version *v, uint64_t detail,
+                       bool adds) {
+  const uint64_t facts[] = {s3_key_hash(v->key), v->size, detail};
   uint64_t hash = s3_key_hash(slice_of(facts, sizeof facts));
   for (unsigned i = 0; i < 2; i++, hash /= FILTER_BITS) {
     uint8_t *byte = &copy->filter[hash % FILTER_BITS / 8];
-    if (of_copy) *byte |= (uint8_t)(1u << hash % 8);
-    if (!(*byte & 1u << hash % 8)) return true;
+    if (adds) *byte |= (uint8_t)(1u << hash % 8);
+    if (!(*byte & 1u << hash % 8)) return false;
   }
-  return false;
+  return true;
+}
+
+/* An older version of the same size may have taken the place of a lost one. */
+static _waits_ void stamp_check(void *arg) {
+  struct snapshot *copy = arg;
+  const struct copy_version *v = copy->next;
+  REQUEST call = {copy->bucket, v->key, .head_only = true, .timeout_ms = POINT_REQUEST_MS};
+  if (!await_remote_read(copy->remote, &call)) {
+    copy->has_failed |= call.err < 0 || remote_call_may_pass(&call);
+    return;
+  }
+  const struct original o = original_parse(stamp_bare(remote_call_answer(&call, FACT_STAMP)));
+  copy->lost += o.time_ms && o.time_ms < v->time_ms && !SITE_MUTANT(stamps_unchecked);
+}
+
+/* Adds a version of the copy to the filter, or looks for one of the source. */
+static _waits_ void filter_visit(struct snapshot *copy, const struct copy_version *v, bool of_copy,
+                                 bool current, struct fiber_group *heads) {
+  const bool exact = copy->tally.traits.exact && copy->tally.traits.versioned;
+  if (v->marker || (!exact && (is_folder(v) || !(of_copy || current)))) return;
+  if (!filter_has(copy, v, exact ? v->time_ms : 0, of_copy)) {
+    copy->lost++;
+  } else if (!exact && current && !filter_has(copy, v, s3_key_hash(v->etag), of_copy) &&
+             v->time_ms > copy->known_ms && !copy->has_failed) {
+    copy->next = v;
+    fiber_spawn(heads, HEADS_AT_ONCE, stamp_check, copy);
+  }
 }
 
 struct deletions {
@@ -171,6 +196,7 @@ struct deletions {
   enum outcome outcome;
   char *why;
   struct receipts *sent; /* may be NULL */
+  bool marks_all;
 };
 
 static _waits_ void deletion_find(void *arg) {
@@ -193,7 +219,7 @@ static _waits_ bool deletions_mark(struct deletions *d, struct list *page, struc
   if (!d->tombstones.filter) return true;
   for (d->next = page->next; d->next != page && !d->outcome; d->next = d->next->next) {
     const struct copy_version *v = version_of(d->next);
-    if (v->marker || (d->store->traits.versioned && !is_folder(v))) continue;
+    if (v->marker || (d->store->traits.versioned && !is_folder(v) && !d->marks_all)) continue;
     t->heads++;
     fiber_spawn(&heads, HEADS_AT_ONCE, deletion_find, d);
   }
@@ -205,7 +231,7 @@ static const json_t *last_snapshot(const struct snapshot *copy) {
   return json_object_get(copy->last, "snapshot");
 }
 
-/* A list at another store shows all cuts at once. `last` is the last key that had a version then. */
+/* A list at another store shows all cuts at once. `last` is the last key of the earlier one. */
 static void earlier_visit(struct snapshot *copy, const struct copy_version *v, struct place *last) {
   copy->earlier.traits = copy->tally.traits;
   if (copy_is_lasting(&copy->tally.traits, v))
@@ -224,6 +250,7 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
   _cleanup_(lister_free) struct lister l = {store, SLICE_LIT("")};
   _cleanup_(place_free) struct place last = {0}, earlier = {0};
   const bool of_copy = store->ops != &copy_store_local;
+  struct fiber_group heads = {0};
   *t = (struct tally){.traits = store->traits};
   while (!l.ended) {
     VERSIONS page;
@@ -243,11 +270,12 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
         t->folder_groups[group_of(s3_key_hash(v->key))]++;
       if (!later) tally_add(t, v, first, of_copy && store->traits.exact && !v->replica);
       if (!later && of_copy) fingerprint_add(t, v, first);
-      if (!later && copy && copy->filter) t->lost += filter_visit(copy, v, of_copy, first);
+      if (!later && copy && copy->filter) filter_visit(copy, v, of_copy, first, &heads);
       if (first && !(later && of_copy)) place_set(&last, v->key, SLICE_LIT(""));
     }
+    fiber_join(&heads);
   }
-  return true;
+  return !copy || !copy->has_failed;
 }
 
 _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms,
@@ -264,10 +292,10 @@ _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct t
   return tally_list(&store, UINT64_MAX, NULL, NULL, ret, why);
 }
 
-static _waits_ bool tally_without_history(struct copy_store *store, struct slice catalog_bucket,
-                                          uint64_t cut_ms, struct receipts *sent, struct tally *ret,
-                                          char *why) {
-  struct deletions d = {store, {catalog_bucket, .cut_ms = cut_ms}, .why = why, .sent = sent};
+static _waits_ bool tally_without_history(struct deletions d, struct tally *ret, char *why) {
+  struct copy_store *store = d.store;
+  const uint64_t cut_ms = d.tombstones.cut_ms;
+  d.why = why;
   const bool ok =
       (store->traits.kofn || !tombstones_load(&d.tombstones, store, why)) &&
       tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, NULL, ret, why);
@@ -275,6 +303,13 @@ static _waits_ bool tally_without_history(struct copy_store *store, struct slice
   ret->later_tombstones = d.tombstones.later;
   tombstones_unload(&d.tombstones);
   return ok;
+}
+
+_waits_ bool tally_undeleted(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
+                             struct tally *t, char *why) {
+  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket, .traits = t->traits};
+  return tally_without_history(
+      (struct deletions){&store, {place->bucket, .cut_ms = cut_ms}, .marks_all = true}, t, why);
 }
 
 static void replica_found(void *sent, const struct copy_version *v) {
@@ -298,7 +333,8 @@ _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, ui
                              .marks_imports = true};
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history)
-    return tally_without_history(&store, place->bucket, cut_ms, sent, ret, why);
+    return tally_without_history(
+        (struct deletions){&store, {place->bucket, .cut_ms = cut_ms}, .sent = sent}, ret, why);
   return tally_history(store, cut_ms, NULL, sent, ret, why);
 }
 
@@ -377,6 +413,16 @@ void snapshot_free(struct snapshot *copy) {
   free(TAKE(copy->filter));
 }
 
+static bool follows_last(const struct snapshot *copy) {
+  return copy->filter && last_snapshot(copy) && point_can_cut(&copy->tally.traits);
+}
+
+/* Returns whether the last summary and the receipts account for all that the copy must have. */
+static bool is_accounted_for(const struct snapshot *copy) {
+  return follows_last(copy) && summary_lacks_nothing(copy->last) &&
+         copy->gap_ms <= point_get(copy->last, "cut_ms") && receipts_match(&copy->sent);
+}
+
 /* A kofn without a history lists the source's dates, and not those of arrival. */
 _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
                            const json_t *at, struct snapshot *copy) {
@@ -396,10 +442,12 @@ _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct st
     ok = tally_list(&store, store.traits.exact ? point_get(at, "time_ms") : cut_ms, NULL, copy,
                     &copy->tally, why);
   if (!ok) snapshot_free(copy);
-}
-
-static bool follows_last(const struct snapshot *copy) {
-  return copy->filter && last_snapshot(copy) && point_can_cut(&copy->tally.traits);
+  copy->remote = remote;
+  copy->bucket = bucket;
+  if (is_accounted_for(copy) || !store.traits.versioned)
+    copy->known_ms = UINT64_MAX;
+  else if (follows_last(copy) && summary_lacks_nothing(copy->last))
+    copy->known_ms = point_get(copy->last, "time_ms");
 }
 
 static bool has_all_of_last(const struct snapshot *copy) {
@@ -417,15 +465,12 @@ bool snapshot_shows_loss(const struct snapshot *copy) {
 
 /* The list of the source misses what clients replace while it runs. Only the last summary and
  * complete receipts show that the copy has those versions, which points before its end need. */
-static uint64_t conclusive_from(const struct snapshot *copy, uint64_t gap_ms, uint64_t listed_ms) {
-  if (!follows_last(copy) || gap_ms > point_get(copy->last, "cut_ms") ||
-      !receipts_match(&copy->sent) || !summary_lacks_nothing(copy->last))
-    return listed_ms;
+static uint64_t conclusive_from(const struct snapshot *copy, uint64_t listed_ms) {
+  if (!is_accounted_for(copy)) return listed_ms;
   return json_object_get(copy->last, "sizes") ? 0 : point_get(last_snapshot(copy), "from_ms");
 }
 
-void snapshot_store(const struct snapshot *copy, const struct tally *source, uint64_t gap_ms,
-                    json_t *summary) {
+void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary) {
   const struct tally *t = &copy->tally;
   if (!copy->filter) return;
   json_t *stored = alloc_checked(json_object());
@@ -436,7 +481,7 @@ void snapshot_store(const struct snapshot *copy, const struct tally *source, uin
   point_set(stored, "current", t->fingerprint.current);
   point_set(stored, "all", t->fingerprint.all);
   if (point_can_cut(&t->traits))
-    point_set(stored, "from_ms", conclusive_from(copy, gap_ms, point_get(summary, "listed_ms")));
+    point_set(stored, "from_ms", conclusive_from(copy, point_get(summary, "listed_ms")));
   if (follows_last(copy) && (point_get(last_snapshot(copy), "pruned") || !has_all_of_last(copy)))
     point_set(stored, "pruned", 1);
   json_object_set_new(summary, "snapshot", stored);
@@ -444,7 +489,7 @@ void snapshot_store(const struct snapshot *copy, const struct tally *source, uin
   const json_t *groups = json_object_get(summary, "object_groups");
   const uint64_t hidden =
       t->traits.exact ? groups_missing(t->object_groups, groups, source->objects) : 0;
-  const uint64_t lost = MAX(source->lost, hidden);
+  const uint64_t lost = MAX(copy->lost, hidden);
   if (!lost || (!t->has_client_writes && point_can_cut(&t->traits)))
     point_set(summary, "lost", lost);
 }

@@ -85,10 +85,19 @@ struct snapshot {
   /* The caller may set these, to learn what the copy has lost since the last summary. */
   const json_t *last;
   struct receipts sent;
+  uint64_t gap_ms;
 
   struct tally tally;
   struct tally earlier; /* Only its fingerprint counts, which is as of the last snapshot. */
   uint8_t *filter;      /* a Bloom filter of its versions, or NULL if there is no such list */
+
+  /* For tally_source. */
+  struct remote *remote;
+  struct slice bucket;
+  uint64_t known_ms;               /* A later object needs a copy with its ETag or its stamp. */
+  const struct copy_version *next; /* for the fiber that is being spawned */
+  uint64_t lost;
+  bool has_failed;
 };
 /* `at` has the cut's "cut_ms" and "time_ms". `traits` saves requests, and may be all zero. */
 _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
@@ -96,9 +105,7 @@ _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct st
 void snapshot_free(struct snapshot *copy);
 /* Returns whether the copy lacks something that the last summary or the receipts show it had. */
 bool snapshot_shows_loss(const struct snapshot *copy);
-/* `gap_ms` is that of the bucket's entry. */
-void snapshot_store(const struct snapshot *copy, const struct tally *source, uint64_t gap_ms,
-                    json_t *summary);
+void snapshot_store(const struct snapshot *copy, const struct tally *source, json_t *summary);
 /* Returns whether the summary has found all the versions that it lists in the copy too. */
 static inline bool summary_lacks_nothing(const json_t *summary) {
   return json_object_get(summary, "lost") && !point_get(summary, "lost");
@@ -131,6 +138,10 @@ _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct t
  * notes in `sent`, which may be NULL, what it has found. */
 _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                         struct receipts *sent, struct tally *ret, char *why);
+/* Counts a copy at another store again, without any version that has a tombstone. That costs a HEAD
+ * for each. */
+_waits_ bool tally_undeleted(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
+                             struct tally *t, char *why);
 void tally_groups_store(const struct tally *source, json_t *summary);
 /* Returns a lower bound of how many of a summary's versions a copy lacks. Without a history, only
  * current versions count, because a full scan cannot put others back. */

@@ -115,7 +115,8 @@ def test_the_replica_of_a_deleted_version_hides_no_loss(work):
         c.stop()
         oldest = re.findall(b"<VersionId>(.*?)<", minio.ask("GET", "/repo?versions"))[-1]
         minio.ask("DELETE", f"/repo/k?versionId={oldest.decode()}")
-        assert "have not come back: at least 1" in d.restore(d.cluster(connected=False), ends=1)
+        assert "too few noncurrent" in d.restore(new := d.cluster(connected=False), "--plan", ends=1)
+        assert "have not come back: at least 1" in d.restore(new, ends=1)
 
 
 def test_write_that_a_trust_undoes(d):
@@ -306,11 +307,12 @@ def test_a_bucket_that_cannot_be_checked_is_no_success(d):
     kofn(c, "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
     kofn(c, "replicate", "add", "--all", "backup")
     copied(c)
-    kofn(c, "replicate", "add", "repo", "backup/repo")
-    expect(c.put("repo", "kept", "x"), 200)
+    expect(sites.set_rules(c, "repo", sites.rule("backup/repo")), 200)
+    expect(c.put("repo", "kept", "x", headers={"x-kofn-import-time": "2024-05-01T12:00:00.123Z"}), 200)
     copied(c)
     d.restore(new := d.cluster(connected=False), "--plan")
-    replica = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z", "x-kofn-import-replica": "true"}
+    now = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime())  # The sample asks only for the oldest object.
+    replica = {"x-kofn-import-time": now, "x-kofn-import-replica": "true"}
     expect(c.put("repo", "omitted", "x", headers=replica | {"x-kofn-import-version-id": "received"}), 200)
     expect(c.put("other", "key", "x"), 200)
     then = copied(c)
