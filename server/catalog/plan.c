@@ -101,6 +101,13 @@ static void removed_plan(struct planner *p) {
   const char *name;
   json_t *id;
   json_object_foreach(json_object_get(p->c.wanted, CATALOG_REMOVED), name, id) {
+    if (!json_equal(json_object_get(known, name), id) && !p->c.prune &&
+        catalog_entry(p->c.ground->stored->catalog, CATALOG_USERS, name) &&
+        !catalog_entry(p->c.wanted, CATALOG_USERS, name))
+      put(p, plan->notes, NULL,
+          catalog_words("the file lists %s as removed, but the user of that name here keeps its "
+                        "grants and folders; `kofn user rm` or --prune removes it",
+                        name));
     if (!json_object_get(known, name) && !json_equal(id, json_object_get(plan->ids, name)))
       tombstone_plan(p, REMOVED_PREFIX, name, json_string_value(id));
   }
@@ -327,14 +334,23 @@ static void revived_keys_disable(struct planner *p) {
   const bool root_keys_go = has_root_key(c->wanted);
   const size_t count = json_object_size(json_object_get(c->revoked, CATALOG_REVOKED));
   json_t *is;
-  if (!count) return;
-  put(p, c->plan->notes, NULL,
-      catalog_words("the file adds %zu revocation%s of access keys", count, count == 1 ? "" : "s"));
+  if (count)
+    put(p, c->plan->notes, NULL,
+        catalog_words("the file adds %zu revocation%s of access keys", count,
+                      count == 1 ? "" : "s"));
   json_object_foreach(catalog_entries(c->ground->stored->catalog, CATALOG_KEYS), c->name, is) {
     if (catalog_entry(c->wanted, CATALOG_KEYS, c->name) ||
         (c->prune && !why_kept(c, is, root_keys_go)) ||
-        !catalog_revoked_has(c->revoked, c->name, catalog_text(is, "secret_key")))
+        !catalog_revoked_has(c->wanted, c->name, catalog_text(is, "secret_key")))
       continue;
+    if (!catalog_revoked_has(c->revoked, c->name, catalog_text(is, "secret_key"))) {
+      if (!json_is_false(json_object_get(is, "enabled")))
+        put(p, c->plan->notes, NULL,
+            catalog_words("the file revokes the access key %s, which stays enabled because it was "
+                          "set again after a revocation here; `kofn key rm` removes it",
+                          c->name));
+      continue;
+    }
     json_auto_t *disabled = json_copy(is);
     put(p, disabled, "enabled", json_false());
     entry_plan(p, c->name, disabled);

@@ -76,7 +76,7 @@ def test_the_file_comes_before_the_export(d, kind, options):
     if kind == "plain":
         assert "`kofn key rm rotated`" in apply(new, d.exports[kind], ends=2)
         kofn(new, "key", "rm", "rotated")
-    apply(new, d.exports[kind], *options)
+    assert ("lists ida as removed" in apply(new, d.exports[kind], *options)) == (not options)
     assert working(start(d, OLD, new)) == ["limited", "kept"]
 
 
@@ -101,6 +101,15 @@ def test_a_cluster_that_knows_only_one_of_two_revocations(d):
         kofn(site, "key", "rm", "gone")
     apply(new, export(c))
     assert "gone" not in working(start(d, OLD, new))
+
+
+def test_a_key_that_was_set_again_is_named(d):
+    c = d.cluster()
+    apply(c, OLD)
+    kofn(c, "key", "rm", "gone")
+    earlier = export(c)
+    apply(c, OLD)
+    assert "access key gone, which stays enabled" in apply(c, earlier)
 
 
 def test_the_key_of_an_import_leaves_no_trace(d):
