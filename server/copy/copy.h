@@ -197,7 +197,7 @@ struct copy {
    * an arrival during this run of its key. See also copy_is_lasting. */
   void (*added)(struct copy *copy, const struct copy_candidate *version);
   /* Runs if the target may have gained a version for which `added` does not run. */
-  void (*may_have_added)(struct copy *copy);
+  void (*may_have_added)(struct copy *copy, bool is_empty_folder);
   /* Runs for each written or checked version whose tags or user metadata the target drops. */
   void (*stripped)(struct copy *copy);
   /* Runs after each request that changes a key at the target, also in a cancelled fiber. One that

@@ -145,9 +145,12 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   return explain(OUTCOME_BAD_DIGEST, why, "its bytes do not match the source's ETag or checksum");
 }
 
+static bool is_folder(struct slice key) {
+  return key.len && key.data[key.len - 1] == '/';
+}
+
 bool copy_is_lasting(const struct store_traits *target, const struct copy_version *v) {
-  return !copy_id_is_stand_in(v->id) &&
-         (target->history || (v->key.len && v->key.data[v->key.len - 1] != '/'));
+  return !copy_id_is_stand_in(v->id) && (!(target->minio || target->seaweed) || !is_folder(v->key));
 }
 
 static void addition_report(const struct transfer *t, struct copy_candidate version,
@@ -160,13 +163,16 @@ static void addition_report(const struct transfer *t, struct copy_candidate vers
       !slice_eq(id, SLICE_LIT("null")) && copy_is_lasting(&t->rules->target, &copy))
     t->copy->added(t->copy, &version);
   else if (!version.marker && !t->stand_in.len)
-    t->copy->may_have_added(t->copy);
+    t->copy->may_have_added(t->copy, !t->source.size && is_folder(version.key));
 }
 
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   t->has_no_place = t->beneath.len && code_is(call, "ImportConflict");
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
+  /* MinIO acknowledges a delete marker above another one, but does not store it. */
+  const bool may_be_dropped = call->method == REMOTE_DELETE && !t->rules->target.exact &&
+                              t->condition && t->condition->now.kind != EXPECT_OBJECT;
   if (t->result == SENT) {
     condition_advance(t, call); /* A version that was present may lie beneath others. */
     t->copy->progress.versions_copied++;
@@ -187,7 +193,7 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
     transfer_arrived(t);
     outcome = hidden_check(t);
   }
-  if (t->result == SENT) addition_report(t, transfer_candidate(t), call, outcome != OUTCOME_OK);
+  if (t->result == SENT) addition_report(t, transfer_candidate(t), call, outcome || may_be_dropped);
   return outcome;
 }
 

@@ -208,13 +208,13 @@ bool audit_summary(struct shipper *s, const json_t *entry) {
   return t->had_losses && is_new && copy_refill(t);
 }
 
-bool audit_recounts_losses(struct shipper *s, bool until_used) {
+bool audit_awaits_list(struct shipper *s, bool until_used) {
   const char *hex;
   json_t *count;
   json_object_foreach(s->recorder.counts, hex, count) {
     if (point_get(count, until_used ? "point" : "done")) continue;
     const struct target *t = target_find(s, catalog_text(count, "target"));
-    if (t && (t->had_losses || lacked_versions(s, t))) return true;
+    if (t && (point_get(count, "needed") || t->had_losses || lacked_versions(s, t))) return true;
   }
   return false;
 }

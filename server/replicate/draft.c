@@ -133,8 +133,10 @@ void sent_count(struct copy *copy, const struct copy_candidate *version) {
     receipt_sum_add(&open->sent, version->key, version->marker);
 }
 
-void sent_note_gap(struct copy *copy) {
-  container_of(copy, struct target, copy)->sent.has_gap = true;
+void sent_note_gap(struct copy *copy, bool is_empty_folder) {
+  struct target *t = container_of(copy, struct target, copy);
+  t->sent.has_folder |= is_empty_folder;
+  t->sent.has_gap |= !is_empty_folder;
 }
 
 /* The first span lacks whatever the previous host sent after its last point. */
@@ -144,7 +146,10 @@ static void gap_record(struct target *t, json_t *entry) {
   if (t->sent.has_gap || !t->sent.spans || overlaps || span->resent ||
       span->until_ms <= span->after_ms)
     t->sent.gap_ms = MAX(span->until_ms, span->after_ms + 1);
+  if (t->sent.has_folder) t->sent.folder_ms = span->until_ms;
   t->sent.has_gap = overlaps;
+  t->sent.has_folder = false;
+  point_set(entry, "folder_ms", t->sent.folder_ms);
   if (!SITE_MUTANT(receipts_hide_gap)) point_set(entry, "gap_ms", t->sent.gap_ms);
 }
 
@@ -317,14 +322,14 @@ static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const
   const json_t *changed = d->s->recorder.changed, *summary = json_object_get(old, "summary");
   if (!summary || !is_same_copy(old, entry)) return false;
   json_object_set_new(entry, "summary", json_deep_copy(summary));
-  if (changed && !json_object_get(changed, hex) && !point_omits_replicas(entry) &&
+  if (changed && !json_object_get(changed, hex) &&
       point_get(summary, "cut_ms") == point_get(d->last, "cut_ms")) {
     summary_advance(entry);
     return true;
   }
   /* Where receipts never suffice, every point would cause a list. */
   const bool unsure = !point_entry_is_conclusive(entry) && !point_get(entry, "refused");
-  const bool hurries = unsure && (d->s->recorder.asked || point_has_receipts(entry));
+  const bool hurries = unsure && (d->s->recorder.asked || summary_can_cut(summary));
   const uint64_t pause_ms = summary_pause(summary, hurries);
   d->s->recorder.is_unsure |= unsure && !hurries && pause_ms;
   if (pause_ms) recount_schedule(d, pause_ms);
@@ -339,6 +344,7 @@ static void count_add(struct draft *d, const char *hex, json_t *entry) {
   }
   json_auto_t *count = alloc_checked(json_copy(entry));
   json_object_set(count, "last", json_object_get(entry, "summary"));
+  point_set(count, "needed", !point_entry_is_conclusive(entry));
   json_object_del(count, "summary");
   json_object_set(d->counts, hex, count);
   json_array_append(d->recounts, count);

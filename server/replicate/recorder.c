@@ -4,6 +4,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
+#include "config/util/site_mutant.h"
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/store/request.h"
@@ -209,7 +210,9 @@ static bool point_is_due(const struct shipper *s, uint64_t now_ms) {
   const struct recorder *r = &s->recorder;
   const struct cut *cut = &s->site.cut;
   const bool quiet = !cut->running && now_ms >= cut->active_ms + QUIET_MS;
-  return r->outdated_ms && (!r->record.time_ms || now_ms >= r->outdated_ms + EVERY_MS ||
+  /* The previous host's changes may have waited for a long time. */
+  const bool is_first = !r->record.time_ms || (!r->changed && !SITE_MUTANT(restart_delays_point));
+  return r->outdated_ms && (is_first || now_ms >= r->outdated_ms + EVERY_MS ||
                             (quiet && !burst_is_spent(r->spent_ms, now_ms)));
 }
 
@@ -322,10 +325,10 @@ static int key_derive(void *arg) {
                             &s->recorder.key);
 }
 
-/* After a loss, a request waits for the list that shows whether the full scan has helped. */
+/* A request waits for a list that a restore needs, or that shows whether a loss is repaired. */
 static bool is_asked(struct shipper *s, uint64_t ticket, uint64_t now_ms) {
   const struct recorder *r = &s->recorder;
-  return ticket > r->record.answered && now_ms >= r->ask_ms && !audit_recounts_losses(s, false);
+  return ticket > r->record.answered && now_ms >= r->ask_ms && !audit_awaits_list(s, false);
 }
 
 static _waits_ void round_run(void *arg) {
@@ -346,7 +349,7 @@ static _waits_ void round_run(void *arg) {
     log_warn("replicate", "remote %s gets no recovery point: %s", s->site.config->name, why);
   if (err == 0 || err == ERR_REFUSED) {
     /* A list that has ended too late for this point has made another one due. */
-    if (asked && (err < 0 || !audit_recounts_losses(s, !r->recount_ms))) record->answered = ticket;
+    if (asked && (err < 0 || !audit_awaits_list(s, !r->recount_ms))) record->answered = ticket;
     error_copy(record->error, err < 0 ? why : "");
   }
   const bool stored = record_store(&s->site, record, false) == 0;

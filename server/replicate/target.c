@@ -418,6 +418,7 @@ _waits_ bool task_run(struct target *t, struct task *task) {
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
   if (is_of_replica(c) && !is_backup(t)) return true;
+  if (is_of_replica(c) && !t->copy.passes_replicas) sent_note_gap(&t->copy, false);
   if (t->health == TARGET_UNKNOWN) fiber_cond_wait(&t->probed, PROBE_PAUSE_MS_MAX);
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);

@@ -52,7 +52,9 @@ struct target {
     uint64_t cut_ms;
     bool has_gap;    /* `open` may lack a version. */
     uint64_t gap_ms; /* the end of the last span for which that held */
-    json_t *spans;   /* up to `cut_ms`, or NULL before this target's first cut */
+    bool has_folder; /* The same for an empty folder, which the next summary is enough for. */
+    uint64_t folder_ms;
+    json_t *spans; /* up to `cut_ms`, or NULL before this target's first cut */
   } sent;
 
   struct copy copy;

@@ -66,7 +66,7 @@ _waits_ void target_probe(void *arg);
 
 /* draft.c: the copier's hooks `added` and `may_have_added` */
 void sent_count(struct copy *copy, const struct copy_candidate *version);
-void sent_note_gap(struct copy *copy);
+void sent_note_gap(struct copy *copy, bool is_empty_folder);
 
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */

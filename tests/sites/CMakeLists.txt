@@ -22,6 +22,7 @@ set(mutated
   replicate/cut.c
   replicate/draft.c
   replicate/recheck.c
+  replicate/recorder.c
   replicate/report.c
   replicate/scan.c
   replicate/shipper.c

@@ -72,12 +72,43 @@ static _waits_ void loss_plant(void *arg) {
   version_lose(&buckets[below(ARRAY_LEN(buckets))], "");
 }
 
+/* The last write has then been sent, but no point has counted it. */
+static _waits_ void restart_before_point(void) {
+  fiber_sleep(SECOND_MS);
+  for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++) host_interrupt(i, true, 500);
+}
+
 /* An older version of the same size takes the place of the lost one. */
 static _waits_ void same_size_plant(void) {
-  for (unsigned i = 0; i < 2; i++)
-    SIM_CHECK(change_make(&buckets[0], "twice", 9) &&
-              command_run(PROGRESS_MS, "replicate wait") == 0);
+  SIM_CHECK(change_make(&buckets[0], "twice", 9) &&
+            command_run(PROGRESS_MS, "replicate wait") == 0);
+  SIM_CHECK(change_make(&buckets[0], "twice", 9));
+  if (biased("restart"))
+    restart_before_point();
+  else
+    SIM_CHECK(command_run(PROGRESS_MS, "replicate wait") == 0);
   version_lose(&buckets[0], "twice");
+}
+
+static _waits_ unsigned points_count(void) {
+  LISTING(l);
+  listing_read(&(struct bucket){far, "catalogs", .versioned = true}, "versions&prefix=.points", l);
+  unsigned count = 0;
+  FOR_ENTRIES(e, l) count += strstr(e->key, "/points/") != NULL;
+  return count;
+}
+
+/* The writes never pause, so only time can make a point due. */
+static _waits_ void steady_check(void) {
+  SIM_CHECK(command_run(PROGRESS_MS, "replicate wait") == 0);
+  const unsigned before = points_count();
+  for (unsigned n = 1; n < 240; n++) {
+    change_make(&buckets[0], text("steady%u", n % 20).s, 9);
+    for (unsigned i = 0; n % 80 == 0 && i < world.sites[SITE_MAIN].host_count; i++)
+      host_interrupt(i, true, 500);
+    fiber_sleep(400);
+  }
+  if (points_count() == before) run_fail("no recovery point is made between restarts");
 }
 
 static _waits_ void audit_check(void) {
@@ -135,11 +166,9 @@ static _waits_ void fire_prepare(void) {
   if (biased("prune") && has_no_history()) prune_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
   if (biased("large")) SIM_CHECK(change_make(&buckets[0], "recent", 9));
+  if (biased("steady") && !has_no_history()) steady_check();
   if (biased("same_size")) same_size_plant();
-  if (biased("restart")) { /* No point has counted that version yet. */
-    fiber_sleep(SECOND_MS);
-    for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++) host_interrupt(i, true, 500);
-  }
+  if (biased("large") && biased("restart")) restart_before_point();
   began_ms = now_ms();
   fire_ms = began_ms + below(70 * SECOND_MS);
 }
@@ -243,11 +272,11 @@ static bool has_versions(struct bucket *b, const char *key, const struct listing
 
 /* Only as many keys may be later, or wrong, as the restore has admitted. A key that it reports as
  * not replicated may be either, since its retry can succeed during the cut. */
-static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
+static _waits_ void keys_check(struct bucket *b, uint64_t point_ms, bool is_complete) {
   const uint64_t time_ms = time_said(text("%s: it was behind", b->name).s) ?: point_ms;
   const unsigned ahead = count_said(b, "keys that kept changing may have a later state: at most");
   const unsigned refused = count_said(b, "keys that could not be replicated:");
-  unsigned later = 0, wrong = 0;
+  unsigned later = 0, replaced = 0, wrong = 0;
   bool has_pack = false;
   LISTING(l);
   listing_read(b, "versions", l);
@@ -260,9 +289,12 @@ static _waits_ void keys_check(struct bucket *b, uint64_t point_ms) {
     has_pack |= a.status == 200 && w->key[0] == 'p';
     if (!state_fits(b, w->key, &a, time_ms, NEVER) || !has_versions(b, w->key, l, time_ms))
       wrong++;
-    else if (!state_fits(b, w->key, &a, time_ms, time_ms))
+    else if (!state_fits(b, w->key, &a, time_ms, time_ms)) {
       later++;
-    if (wrong > refused || (later + wrong > ahead + refused && !has_no_history()))
+      replaced += !state_fits(b, w->key, &(struct answer){404}, time_ms, time_ms);
+    }
+    if (wrong > refused || (is_complete && replaced > ahead) ||
+        (later + wrong > ahead + refused && !has_no_history()))
       run_fail("%s/%s %s, and is not as it was at the reported time, %llu ms", b->name, w->key,
                a.status == 200 ? "exists" : "is missing",
                (unsigned long long)(time_ms - SIM_WALL_START_MS));
@@ -302,7 +334,7 @@ static _waits_ bool result_check(struct bucket *b, uint64_t point_ms) {
   if (in_doubt && !has_no_history()) COUNT(doubts);
   if (lacks && !(has_no_history() && b->versioned))
     run_fail("the restore fails: %.1500s", world.said);
-  keys_check(b, point_ms);
+  keys_check(b, point_ms, !has_refusals && !lacks && !in_doubt);
   return has_refusals || lacks || in_doubt;
 }
 
@@ -313,7 +345,7 @@ static _waits_ void second_fire_check(uint64_t point_ms) {
     retry_pause(&waited_ms, "the backup of the restored site");
   if (site_rebuild("") != 0) run_fail("the second restore fails: %.1500s", world.said);
   memcpy(world.said, first, sizeof world.said);
-  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms);
+  for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms, true);
 }
 
 static _waits_ void fire_finish(void) {

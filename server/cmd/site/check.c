@@ -153,7 +153,8 @@ static _waits_ bool receipts_report(struct restore *r, const json_t *source,
 static const char *entry_doubt(const json_t *entry, const struct tally *t) {
   if (!json_object_get(entry, "summary")) return "it had not been listed yet";
   if (point_entry_is_conclusive(entry)) return NULL;
-  if (point_omits_replicas(entry)) return "it may have received replicas, which its backup omits";
+  if (point_omits_replicas(entry) && !json_object_get(json_object_get(entry, "summary"), "objects"))
+    return "it has received replicas, which its backup omits";
   return point_can_cut(&t->traits)
              ? "it was changing, and not all that was sent since its last list could be counted"
              : "it was changing, and its copy keeps no history";
@@ -167,7 +168,9 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
   const json_t *stored = json_object_get(summary, "snapshot");
   const struct slice target = slice_str(text_of(entry, "target"));
   const bool needs_all = t->traits.versioned && json_object_get(summary, "version_groups");
-  if (tally_matches(t, summary) && (t->traits.history || !needs_all)) return NULL;
+  /* Where the list includes later changes, an overwrite may have kept the size. */
+  if (tally_matches(t, summary) && point_can_cut(&t->traits) && (t->traits.history || !needs_all))
+    return NULL;
   if (needs_all && t->has_tombstones) {
     const struct point_place place = restore_point_place(r, "");
     struct tally kept = *t;
@@ -288,9 +291,6 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
         r, "missing", bucket,
         catalog_words("versions of the recovery point that have not come back: at least %llu",
                       (unsigned long long)missing));
-  /* Unlike the copy, the result has no deleted versions that could hide a loss. */
-  if (with_noncurrent && tally_matches(&t, summary) && t.versions == point_get(summary, "versions"))
-    json_object_del(source, "doubt");
 }
 
 void restore_doubt_report(struct restore *r, json_t *source, bool has_findings) {

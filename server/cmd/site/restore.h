@@ -70,7 +70,7 @@ bool restore_point_is_exclusive(const struct restore *r, const json_t *source);
  * if the restored bucket can be checked against that, and its "doubt" if a loss could go
  * unnoticed. False is a failure. */
 _waits_ bool restore_point_check(struct restore *r, json_t *source);
-/* Lists a filled bucket, reports what it lacks of that summary, and may clear the doubt. */
+/* Lists a filled bucket, and reports what it lacks of that summary. */
 _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent);
 /* Gives the verdict on a copy after both checks. */
 void restore_doubt_report(struct restore *r, json_t *source, bool has_findings);

@@ -313,7 +313,7 @@ _waits_ bool tally_undeleted(const struct point_place *place, struct slice bucke
 }
 
 static void replica_found(void *sent, const struct copy_version *v) {
-  if (sent && v->replica && copy_is_lasting(&(struct store_traits){.history = true}, v))
+  if (sent && v->replica && !version_is_stand_in(v))
     receipts_note_found(sent, v->key, v->marker, v->arrived_ms);
 }
 
@@ -499,7 +499,8 @@ bool point_entry_is_conclusive(const json_t *entry) {
   const json_t *snapshot = json_object_get(summary, "snapshot");
   const uint64_t cut_ms = point_get(summary, "cut_ms");
   if (cut_ms != point_get(entry, "cut_ms") &&
-      (!point_has_receipts(entry) || point_get(entry, "gap_ms") > cut_ms))
+      (!summary_can_cut(summary) || point_get(entry, "gap_ms") > cut_ms ||
+       point_get(entry, "folder_ms") > cut_ms))
     return false;
   return json_object_get(summary, "sizes") ||
          (summary_can_cut(summary) && summary_lacks_nothing(summary) &&

@@ -114,13 +114,8 @@ static inline bool summary_lacks_nothing(const json_t *summary) {
 static inline bool summary_can_cut(const json_t *summary) {
   return json_object_get(json_object_get(summary, "snapshot"), "from_ms");
 }
-/* The feed then does not report the replicas that the bucket receives. Only a list shows them. */
 static inline bool point_omits_replicas(const json_t *entry) {
   return json_is_true(json_object_get(entry, "omits_replicas"));
-}
-/* Returns whether receipts can cover the time since the entry's summary. */
-static inline bool point_has_receipts(const json_t *entry) {
-  return summary_can_cut(json_object_get(entry, "summary")) && !point_omits_replicas(entry);
 }
 /* Returns whether a copy that is as the entry describes it has all of the source at that point. */
 bool point_entry_is_conclusive(const json_t *entry);

@@ -83,7 +83,9 @@ static void want_copies(const struct s3_change *c, enum feed_kind kind, struct b
   const bool replica = c->op && c->op->import.version.replica;
   if (!r || (replica && object_layer_level(c->s3->objects) < LEVEL_SECRETS)) return;
   for (unsigned i = 0; i < r->target_count; i++) {
-    if (replica && !s3_replication_passes_replicas(r, i)) continue;
+    /* A backup that omits replicas must count them. */
+    const bool counts = r->targets[i].backup && kind == FEED_CREATED;
+    if (replica && !counts && !s3_replication_passes_replicas(r, i)) continue;
     const char *remote = r->targets[i].remote;
     bool is_new = s3_replication_follows(r, i, kind, c->key);
     for (unsigned j = 0; j < count; j++) is_new = is_new && strcmp(wanted[j], remote) != 0;

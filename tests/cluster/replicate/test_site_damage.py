@@ -215,10 +215,11 @@ def test_a_new_point_finds_a_single_loss(d):
 def burn_while_busy(c, buckets):
     """Writes, overwrites and deletes until a recovery point has been made meanwhile, and then kills the site."""
     def write():
-        for _ in range(400):  # A larger bucket may keep an earlier summary.
+        for n in range(400):  # A larger bucket may keep an earlier summary.
             for bucket in buckets:
                 key = f"k{random.randrange(40)}"
                 c.delete(bucket, key) if random.random() < 0.2 else c.put(bucket, key, random.randbytes(8))
+            c.put("plain", f"folder{n % 50}/", b"")
             if burnt.wait(0.1):
                 return
 
@@ -302,6 +303,20 @@ def test_an_older_version_of_the_same_size_hides_no_loss(work):
         assert new.get("repo", "key").body == b"KEY"
 
 
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_a_marker_that_minio_drops_is_no_loss(work):
+    with Drill(work) as d:
+        second_site(d, work, "minio")
+        c = d.backed_up("oldest", "key", keys=[])
+        sites.client_of(c).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+        for _ in range(3):
+            copied(c)
+            expect(c.delete("repo", "key"), 204)
+        copied(c)
+        assert "lacks objects" not in c.hosts[0].log_text()
+
+
 def test_a_bucket_that_cannot_be_checked_is_no_success(d):
     c = d.cluster()
     kofn(c, "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
@@ -314,14 +329,15 @@ def test_a_bucket_that_cannot_be_checked_is_no_success(d):
     now = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime())  # The sample asks only for the oldest object.
     replica = {"x-kofn-import-time": now, "x-kofn-import-replica": "true"}
     expect(c.put("repo", "omitted", "x", headers=replica | {"x-kofn-import-version-id": "received"}), 200)
-    expect(c.put("other", "key", "x"), 200)
+    assert "omitted: it is a received replica" in kofn(c, "replicate", "wait", ends=1)
+    expect(c.put("repo", "omitted", "y"), 200)  # The replica is now a noncurrent version.
     then = copied(c)
     assert "nothing is changed" in d.restore(c, "--bucket", "repo", "--at", then, "--delete", "--yes", ends=1)
     assert c.list_keys("repo") == ["kept", "omitted"]
     c.stop()
     for words in ["--plan"], ["--bucket", "repo"], [], []:  # The last run finds the restore finished.
         assert "not known to be complete: 1" in d.restore(new, *words, ends=1)
-    assert new.list_keys("repo") == ["kept"]
+    assert new.get("repo", "omitted").body == b"y"
 
 
 @at_both_stores
@@ -341,7 +357,8 @@ def test_a_loss_in_a_busy_bucket(work, store):
 
         for bucket in buckets:
             copies = {v["ETag"]: v for v in far.list_object_versions(Bucket=bucket)["Versions"]}
-            lost = copies[random.choice(sites.client_of(new).list_objects_v2(Bucket=bucket)["Contents"])["ETag"]]
+            objects = sites.client_of(new).list_objects_v2(Bucket=bucket, Prefix="k")["Contents"]
+            lost = copies[random.choice(objects)["ETag"]]
             far.delete_object(Bucket=bucket, Key=lost["Key"], VersionId=lost["VersionId"])
         said = d.restore(d.cluster(connected=False), "--trial", ends=1)
         assert all(f"/{bucket} lacks at least" in said for bucket in buckets), said
