@@ -75,7 +75,8 @@ _waits_ bool audit_sample(struct shipper *s, bool all);
 _waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret);
 /* Has a copy filled again if its new summary shows a loss. Returns whether it has done so. */
 bool audit_summary(struct shipper *s, const json_t *entry);
-/* Returns whether such a copy is being listed, or one that a restore could not check. That may count `until_used` by a point. */
+/* Returns whether such a copy is being listed, or one that a restore could not check. That may
+ * count `until_used` by a point. */
 bool audit_awaits_list(struct shipper *s, bool until_used);
 /* In the background, lets the copies of the point's deleted buckets expire, and compares one copy
  * with its summary if that is due. */
