@@ -322,7 +322,7 @@ static bool summary_reuse(struct draft *d, const char *hex, json_t *entry, const
   const json_t *changed = d->s->recorder.changed, *summary = json_object_get(old, "summary");
   if (!summary || !is_same_copy(old, entry)) return false;
   json_object_set_new(entry, "summary", json_deep_copy(summary));
-  if (changed && !json_object_get(changed, hex) &&
+  if (changed && !json_object_get(changed, hex) && !point_get(summary, "later") &&
       point_get(summary, "cut_ms") == point_get(d->last, "cut_ms")) {
     summary_advance(entry);
     return true;
@@ -395,7 +395,10 @@ static _waits_ int summary_count(void *arg, size_t i) {
   if (t.has_replicas && point_omits_replicas(entry)) return 0;
   point_set(summary, "objects", t.objects);
   point_set(summary, "versions", t.versions);
-  if (!t.later) point_set(summary, "sizes", t.sizes);
+  if (t.later)
+    point_set(summary, "later", t.later);
+  else
+    point_set(summary, "sizes", t.sizes);
   point_set(summary, "dates", t.dates);
   tally_groups_store(&t, summary);
   snapshot_store(&copy, &t, summary);
@@ -446,6 +449,8 @@ static void count_use(struct draft *d, json_t *entry, json_t *count, const json_
     recount_schedule(d, summary_pause(summary, false));
   else
     summary_advance(entry);
+  /* Such versions may have come from a fast clock, so that no change is going to follow. */
+  if (point_get(summary, "later")) recount_schedule(d, BEHIND_RETRY_MS);
   const uint64_t from_ms = point_get(json_object_get(summary, "snapshot"), "from_ms");
   d->s->recorder.needs_second |= !point_entry_is_conclusive(entry) &&
                                  summary_lacks_nothing(summary) &&

@@ -84,6 +84,7 @@ static void page_listed(void *wait, const struct object_versions_result *r) {
                                             .size = item->marker ? 0 : item->size,
                                             .time_ms = item->mtime_ms,
                                             .marker = item->marker,
+                                            .imported = item->foreign,
                                             .replica = item->replica}));
     list_push_back(&page->versions, &v->link);
     if (!r->truncated || i + 1 < r->count) continue;

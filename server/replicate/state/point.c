@@ -259,7 +259,10 @@ static _waits_ bool tally_list(struct copy_store *store, uint64_t until_ms,
     if (deletions && !deletions_mark(deletions, &page, t)) return false;
     list_foreach(it, &page) {
       const struct copy_version *v = version_of(it);
-      const bool first = !slice_eq(v->key, slice_str(last.key)), later = v->time_ms > until_ms;
+      const bool first = !slice_eq(v->key, slice_str(last.key));
+      /* A restore from a store with a fast clock leaves dates that say nothing about the cut. */
+      const bool later = v->time_ms > until_ms &&
+                         (of_copy || !v->imported || v->time_ms <= env_date_ms(fiber_env()));
       t->listed++;
       if (deletions && deletions->sent && copy_is_lasting(&t->traits, v))
         receipts_note_found(deletions->sent, v->key, v->marker, v->time_ms);
