@@ -81,17 +81,22 @@ static void retired_plan(struct planner *p) {
         catalog_words("the file adds %zu retired name%s", count, count == 1 ? "" : "s"));
 }
 
-/* An access key that gets a random secret follows its tombstones. Otherwise the next plan after an
- * interruption would take that secret for a revoked one. */
-static void revoked_plan(struct planner *p, bool early) {
+enum revoked_turn { REVOKED_EARLY, REVOKED_LATE, REVOKED_IDS };
+
+/* The order lets the next plan finish an interrupted one. An access key that gets a random secret
+ * follows its tombstones, or that secret would pass for a revoked one. An id says that the cluster
+ * has the revocation, so it comes last. */
+static void revoked_plan(struct planner *p, enum revoked_turn turn) {
   const char *name;
   json_t *kind;
   json_object_foreach(json_object_get(p->c.revoked, CATALOG_REVOKED), name, kind) {
     const json_t *entry =
         json_object_getn(catalog_entries(p->c.wanted, CATALOG_KEYS), name, strcspn(name, "/"));
-    const bool is_term = strcmp(json_string_value(kind), "term") == 0;
-    if (early == (entry && !json_object_get(entry, "secret_key")))
-      tombstone_plan(p, is_term ? TERM_PREFIX : REVOKED_PREFIX, name, "{}");
+    const char *prefix = catalog_revoked_prefix(json_string_value(kind));
+    const bool is_early = entry && !json_object_get(entry, "secret_key");
+    if (strcmp(prefix, REVOCATION_PREFIX) == 0 ? turn == REVOKED_IDS
+                                               : turn == (is_early ? REVOKED_EARLY : REVOKED_LATE))
+      tombstone_plan(p, prefix, name, "{}");
   }
 }
 
@@ -332,12 +337,9 @@ static void section_plan(struct planner *p) {
 static void revived_keys_disable(struct planner *p) {
   struct catalog_case *c = &p->c;
   const bool root_keys_go = has_root_key(c->wanted);
-  const size_t count = json_object_size(json_object_get(c->revoked, CATALOG_REVOKED));
   json_t *is;
-  if (count)
-    put(p, c->plan->notes, NULL,
-        catalog_words("the file adds %zu revocation%s of access keys", count,
-                      count == 1 ? "" : "s"));
+  if (json_object_size(json_object_get(c->revoked, CATALOG_REVOKED)))
+    put(p, c->plan->notes, NULL, json_string("the file adds revocations of access keys"));
   json_object_foreach(catalog_entries(c->ground->stored->catalog, CATALOG_KEYS), c->name, is) {
     if (catalog_entry(c->wanted, CATALOG_KEYS, c->name) ||
         (c->prune && !why_kept(c, is, root_keys_go)) ||
@@ -369,11 +371,13 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
   ids_give(&p);
   json_auto_t *revoked = catalog_revoked_missing(wanted, ground->stored->catalog);
   p.c.revoked = revoked;
-  revoked_plan(&p, true);
+  revoked_plan(&p, REVOKED_EARLY);
   ret->removed_early = json_array_size(ret->removed);
   removed_plan(&p);
   retired_plan(&p);
-  revoked_plan(&p, false);
+  revoked_plan(&p, REVOKED_LATE);
+  ret->removed_late = json_array_size(ret->removed);
+  revoked_plan(&p, REVOKED_IDS);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
     p.c.section = (enum catalog_section)s;
     section_plan(&p);

@@ -31,6 +31,7 @@ struct catalog_plan {
   bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
   json_t *removed;  /* the {"prefix", "name", "text"} of each tombstone that the cluster lacks */
   size_t removed_early; /* how many of them, at the front, precede the changes */
+  size_t removed_late;  /* Those from this index on follow all others. */
 };
 
 /* Fills `ret`, which the caller frees also after -ENOMEM. */

@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 
 #include "config/base/alloc.h"
@@ -15,42 +14,52 @@
 
 #define TAG_LEN 6
 
+static const struct {
+  const char *name, *prefix;
+} kinds[] = {{"secret", REVOKED_PREFIX}, {"id", REVOCATION_PREFIX}, {"term", TERM_PREFIX}};
+
 bool catalog_revoked_name_valid(const char *name) {
   const char *slash = strchr(name, '/');
   return slash && access_key_valid(slice_of(name, (size_t)(slash - name))) &&
          strspn(slash + 1, "0123456789abcdef") == TAG_LEN && !slash[1 + TAG_LEN];
 }
 
-/* Returns how many secrets an entry stands for. "secret" counts as all. */
-static unsigned long kind_count(const char *kind) {
-  return strcmp(kind, "secret") == 0 ? ULONG_MAX : strtoul(kind, NULL, 10);
+const char *catalog_revoked_prefix(const char *kind) {
+  for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+    if (strcmp(kinds[i].name, kind) == 0) return kinds[i].prefix;
+  return NULL;
 }
 
 bool catalog_revoked_kind_valid(const char *kind) {
-  const char *noun = kind + strspn(kind, "0123456789");
-  if (noun == kind) return strcmp(kind, "secret") == 0 || strcmp(kind, "term") == 0;
-  return strcmp(noun, " secret") == 0 || strcmp(noun, " secrets") == 0;
+  return catalog_revoked_prefix(kind) != NULL;
 }
 
-int catalog_revoked_add(struct catalog_stored *s, struct slice key) {
-  const bool is_term = slice_starts_with(key, SLICE_LIT(TERM_PREFIX));
-  if (!is_term && !slice_starts_with(key, SLICE_LIT(REVOKED_PREFIX))) return 0;
-  _cleanup_free_ char *text = xmemdup(key.data, key.len);
-  const char *name = text + strlen(is_term ? TERM_PREFIX : REVOKED_PREFIX);
+static int entry_add(struct catalog_stored *s, const char *name, const char *kind) {
   json_t *table = json_object_get(s->catalog, CATALOG_REVOKED);
   if (!catalog_revoked_name_valid(name)) return 0;
   if (s->for_backup && json_object_size(table) == CATALOG_REVOKED_MAX) return 0;
   if (!table && json_object_set_new(s->catalog, CATALOG_REVOKED, table = json_object()) < 0)
     return -ENOMEM;
-  json_t *kind = json_string(is_term ? "term" : "secret");
-  return json_object_set_new(table, name, kind) < 0 ? -ENOMEM : 0;
+  return json_object_set_new(table, name, json_string(kind)) < 0 ? -ENOMEM : 0;
 }
 
-int catalog_revoked_add_secret(struct catalog_stored *s, const char *access_key,
-                               const char *secret) {
-  char key[USERS_KEY_BYTES_MAX] = REVOKED_PREFIX;
-  tombstone_pair_name(access_key, secret, key + strlen(REVOKED_PREFIX));
-  return catalog_revoked_add(s, slice_str(key));
+int catalog_revoked_add(struct catalog_stored *s, struct slice key) {
+  for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+    if (!slice_starts_with(key, slice_str(kinds[i].prefix))) continue;
+    _cleanup_free_ char *text = xmemdup(key.data, key.len);
+    return entry_add(s, text + strlen(kinds[i].prefix), kinds[i].name);
+  }
+  return 0;
+}
+
+/* No tombstone has been written, so the id is made from the user's. */
+int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
+                               const json_t *key) {
+  char name[PAIR_NAME_BYTES], id[PAIR_NAME_BYTES];
+  tombstone_pair_name(access_key, catalog_text(key, "secret_key"), name);
+  tombstone_pair_name(access_key, catalog_text(key, "canonical_id"), id);
+  const int err = entry_add(s, id, "id");
+  return err < 0 ? err : entry_add(s, name, "secret");
 }
 
 /* The empty secret stands for all. */
@@ -62,33 +71,41 @@ bool catalog_revoked_has(const json_t *catalog, const char *access_key, const ch
   return json_object_get(table, one) || json_object_get(table, all);
 }
 
+static bool kind_is(const json_t *kind, const char *name) {
+  return strcmp(json_string_value(kind), name) == 0;
+}
+
+/* Writes the name that stands for all secrets of the access key in `name`. */
+static const char *all_secrets_name(const char *name, char out[PAIR_NAME_BYTES]) {
+  _cleanup_free_ char *access_key = xmemdup(name, strcspn(name, "/"));
+  tombstone_pair_name(access_key, "", out);
+  return out;
+}
+
 json_t *catalog_revoked_mask(const json_t *catalog) {
-  json_t *table = json_object_get(catalog, CATALOG_REVOKED), *kind;
-  json_t *masked = alloc_checked(json_object());
+  json_t *masked = alloc_checked(json_object()), *kind;
+  char all[PAIR_NAME_BYTES];
   const char *name;
-  json_object_foreach(table, name, kind) {
-    _cleanup_free_ char *access_key = xmemdup(name, strcspn(name, "/"));
-    char all[PAIR_NAME_BYTES];
-    tombstone_pair_name(access_key, "", all);
-    if (strcmp(json_string_value(kind), "term") == 0 || strcmp(name, all) == 0) {
-      json_object_set(masked, name, kind);
-    } else if (!json_object_get(table, all)) {
-      const unsigned long count = kind_count(catalog_text(masked, all)) + 1;
-      json_object_set_new(masked, all, json_sprintf("%lu secret%s", count, count == 1 ? "" : "s"));
-    }
+  json_object_foreach(json_object_get(catalog, CATALOG_REVOKED), name, kind) {
+    json_object_set(masked, kind_is(kind, "secret") ? all_secrets_name(name, all) : name, kind);
   }
   return masked;
 }
 
-/* A cluster's own export must not revoke the secrets that server.catalog_file gives later. */
+/* A cluster that has all ids of a key knows which secrets they mean. The entry for all secrets
+ * would also revoke those that server.catalog_file gives later. */
 json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored) {
-  json_auto_t *masked = catalog_revoked_mask(stored);
-  json_t *missing = json_object(), *kind;
+  const json_t *has = json_object_get(stored, CATALOG_REVOKED);
+  json_t *table = json_object_get(wanted, CATALOG_REVOKED), *missing = json_object(), *kind;
+  json_auto_t *known = alloc_checked(json_object());
+  char all[PAIR_NAME_BYTES];
   const char *name;
-  json_object_foreach(json_object_get(wanted, CATALOG_REVOKED), name, kind) {
-    const unsigned long known = kind_count(catalog_text(masked, name));
-    if (!json_object_get(json_object_get(stored, CATALOG_REVOKED), name) &&
-        (!known || known < kind_count(json_string_value(kind))))
+  json_object_foreach(table, name, kind) {
+    if (kind_is(kind, "id") && !json_is_false(json_object_get(known, all_secrets_name(name, all))))
+      json_object_set(known, all, json_boolean(json_object_get(has, name)));
+  }
+  json_object_foreach(table, name, kind) {
+    if (!json_object_get(has, name) && !json_is_true(json_object_get(known, name)))
       json_object_set(missing, name, kind);
   }
   return alloc_checked(json_pack("{s:o}", CATALOG_REVOKED, missing));
@@ -175,8 +192,9 @@ static bool has_folders(const json_t *catalog) {
   return !text || strcasestr(text, "${aws:user") || strcasestr(text, "${ldap:username");
 }
 
-json_t *catalog_retired_survey(const json_t *catalog) {
-  json_t *table = alloc_checked(json_object()), *entry, *grantee;
+void catalog_retired_survey(const json_t *catalog, json_t *into) {
+  json_auto_t *table = alloc_checked(json_object());
+  json_t *entry, *grantee;
   json_auto_t *unknown = alloc_checked(json_pack("{s:s}", "id", UNKNOWN_ID));
   const char *bucket;
   size_t i;
@@ -192,7 +210,8 @@ json_t *catalog_retired_survey(const json_t *catalog) {
         json_object_set(table, name, unknown);
     }
   }
-  return table;
+  json_object_update(table, json_object_get(catalog, CATALOG_RETIRED));
+  if (json_object_size(table)) json_object_set(into, CATALOG_RETIRED, table);
 }
 
 json_t *catalog_retired_select(const struct catalog_stored *s) {

@@ -8,19 +8,21 @@
 
 #include "server/catalog/stored.h"
 
-/* Maps the ACCESS_KEY/TAG of each tombstone under revoked/ to "secret", and of each under term/ to
- * "term". A tag would confirm a guessed secret. So a catalog without secrets has only the tag that
- * stands for all secrets of the access key, with a count such as "2 secrets". */
+/* Maps the ACCESS_KEY/TAG of each tombstone under revoked/, revocation/ and term/ to "secret", "id"
+ * and "term". A secret's tag would confirm a guess. So a catalog without secrets has only the tag
+ * that stands for all secrets of the access key. The ids show whether a cluster needs that. */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
 /* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
-#define CATALOG_REVOKED_MAX 20000
+#define CATALOG_REVOKED_MAX 40000
 
 bool catalog_revoked_name_valid(const char *name);
 bool catalog_revoked_kind_valid(const char *kind);
+const char *catalog_revoked_prefix(const char *kind);
 /* Takes the key of any document, and ignores all but those tombstones. */
 _must_check_ int catalog_revoked_add(struct catalog_stored *s, struct slice key);
-_must_check_ int catalog_revoked_add_secret(struct catalog_stored *s, const char *access_key,
-                                            const char *secret);
+/* Takes an entry of `keys` whose user was removed. */
+_must_check_ int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
+                                            const json_t *key);
 bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret);
 /* Returns a new table for CATALOG_REVOKED in which no tag depends on a secret. */
 json_t *catalog_revoked_mask(const json_t *catalog);
@@ -41,7 +43,7 @@ _must_check_ int catalog_retired_add_admission(struct catalog_stored *s, const c
 
 /* Returns a new table for CATALOG_RETIRED from what has been added. */
 json_t *catalog_retired_select(const struct catalog_stored *s);
-/* Returns one for the catalog of a release without tombstones, as tombstones_survey would. */
-json_t *catalog_retired_survey(const json_t *catalog);
+/* Gives `into` the retired names of `catalog`, and those that tombstones_survey would add. */
+void catalog_retired_survey(const json_t *catalog, json_t *into);
 
 #endif

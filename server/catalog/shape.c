@@ -207,7 +207,7 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
   {CATALOG_REMOVED, USER_NAME, TABLE(CATALOG_TEXT, REMOVED_ID)},
   {CATALOG_REVOKED, .valid = catalog_revoked_name_valid, .wants = "ACCESS_KEY/TAG",
    TABLE(CATALOG_TEXT, .valid = catalog_revoked_kind_valid,
-         .wants = "`secret`, `term`, or a count such as `2 secrets`")},
+         .wants = "`secret`, `id` or `term`")},
   {CATALOG_RETIRED, .valid = catalog_retired_name_valid, .wants = "a user's name or an access key",
    ENTRIES({"id", .required = true, REMOVED_ID},
            {"access_key", .valid = is_access_key, .wants = "an access key"},

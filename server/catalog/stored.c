@@ -327,7 +327,7 @@ static void removed_join(struct catalog_stored *s) {
 static int orphan_revoke(struct catalog_stored *s, const char *name, const json_t *key) {
   json_auto_t *user = catalog_words("users.%s", catalog_text(key, "user"));
   if (json_object_get(s->damaged, json_string_value(user))) return 0;
-  return catalog_revoked_add_secret(s, name, catalog_text(key, "secret_key"));
+  return catalog_revoked_add_orphan(s, name, key);
 }
 
 int catalog_stored_finish(struct catalog_stored *s) {

@@ -22,10 +22,11 @@
 #define UNADOPTED_PREFIX "*/"           /* likewise */
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 #define REVOKED_PREFIX "revoked/"
+#define REVOCATION_PREFIX "revocation/"
 #define TERM_PREFIX "term/"
 #define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
 
-/* Writes the ACCESS_KEY/TAG that follows the last two prefixes (directory/tombstones.c). */
+/* Writes the ACCESS_KEY/TAG that follows the last three prefixes (directory/tombstones.c). */
 void tombstone_pair_name(const char *access_key, const char *secret, char out[PAIR_NAME_BYTES]);
 
 /* Each run of an import or restore makes root an access key with such a name, and removes it. No

@@ -57,13 +57,17 @@ static int set_walk(struct walk *w, const struct id128 *set, const char *prefix)
   return rescue_versions_walk(w->r->reader->drives, set, slice_str(prefix), version_found, w);
 }
 
-/* The drives do not know the configuration, but the canonical ids that it makes from names. */
+/* The drives do not know the configuration, but the canonical ids that it makes from names, and
+ * those that a host has recorded. */
 static int configured_note(struct catalog_stored *stored, struct slice key_text) {
   struct key_record key;
   char id[CONFIG_CANONICAL_ID_LEN + 1];
   if (!key_text.len || key_record_parse(key_text, &key) < 0) return 0;
   explicit_bzero(key.secret_key, sizeof key.secret_key);
+  const json_t *admission = json_object_get(stored->admissions, key.user);
   s3_canonical_id_of(key.user, id);
+  if (json_object_get(admission, "host"))
+    snprintf(id, sizeof id, "%s", catalog_text(admission, "id"));
   if (strcmp(id, key.canonical_id) != 0 || json_object_get(stored->ids, key.user)) return 0;
   return catalog_stored_add_configured(stored, key.user, id);
 }
@@ -124,6 +128,7 @@ static int records_read(struct records *r, const struct config *keys) {
                {&users_set, CONFIGURED_PREFIX, document_take},
                {&users_set, ACCESS_KEY_PREFIX, document_take},
                {&users_set, REVOKED_PREFIX, revocation_take},
+               {&users_set, REVOCATION_PREFIX, revocation_take},
                {&users_set, TERM_PREFIX, revocation_take},
                {&quota_set, LIMITS_KEY_PREFIX, document_take},
                {&bucket_system_uuid, "", bucket_take}};
@@ -141,7 +146,10 @@ static int records_read(struct records *r, const struct config *keys) {
   s3_canonical_id_of(S3_ROOT_NAME, root);
   if (err == 0 && !json_object_get(r->stored.ids, S3_ROOT_NAME))
     err = catalog_stored_add_configured(&r->stored, S3_ROOT_NAME, root);
-  return err < 0 ? err : catalog_stored_finish(&r->stored);
+  if (err == 0) err = catalog_stored_finish(&r->stored);
+  if (err == 0 && rescue_drives_format(r->reader->drives) < LEVEL_SECRETS)
+    catalog_retired_survey(r->stored.catalog, r->stored.catalog);
+  return err;
 }
 
 static void records_print(const struct catalog_stored *s, bool secrets) {

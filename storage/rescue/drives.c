@@ -15,6 +15,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "storage/drive/index/index.h"
 
 #define ID_FILE_BYTES_MAX 4096
 #define ID_CLUSTER "\ncluster "
@@ -117,6 +118,20 @@ int rescue_drives_open(struct rescue_drives *drives, const char *const *paths, u
     }
   }
   return 0;
+}
+
+unsigned rescue_drives_format(const struct rescue_drives *drives) {
+  uint8_t identity[ID_FILE_BYTES_MAX];
+  unsigned format = 0;
+  for (struct rescue_drive *d = drives->all; d < drives->all + drives->count; d++) {
+    _cleanup_(index_cursor_close) struct index_cursor c = {0};
+    struct index_entry e;
+    index_seek(&c, &d->index, INDEX_SYS, SLICE_LIT(SYS_IDENTITY));
+    if (index_next(&c, &e) && slice_eq(e.key, SLICE_LIT(SYS_IDENTITY)) && e.value_len &&
+        index_value(&d->index, &e, identity, sizeof identity))
+      format = MAX(format, identity[0]);
+  }
+  return format;
 }
 
 void rescue_drives_close(struct rescue_drives *drives) {

@@ -34,6 +34,8 @@ struct rescue_drives {
 _must_check_ int rescue_drives_open(struct rescue_drives *drives, const char *const *paths,
                                     unsigned count, struct drive_error *ret_error);
 void rescue_drives_close(struct rescue_drives *drives);
+/* Returns the highest format that an index states, or 0. */
+unsigned rescue_drives_format(const struct rescue_drives *drives);
 /* Returns the drive that is the directory `path` or lies above it, or NULL. */
 const struct rescue_drive *rescue_drive_above(const struct rescue_drives *drives, const char *path);
 

@@ -7,6 +7,7 @@ from directory import admin, new_key
 from drill import Drill, copied
 from policies import allow, policy
 from program import kofn
+from rescue_bed import Rescue
 from scratch import scratch
 from upgrading import install, start, wait_for_todays_level
 from user_keys import Key
@@ -135,7 +136,7 @@ def bucket_policies():
 
 
 def restored_backup():
-    """The release has made the backup, so no upgrade has looked at its policies."""
+    """The release has made the backup and the drives, so no upgrade has looked at their policies."""
     with scratch() as work, Drill(work) as d:
         d.prepare()
         c = d.cluster(binary=release.BINARY)
@@ -156,6 +157,11 @@ def restored_backup():
         assert "the bucket box grants access" in kofn(new, "user", "add", "app", ends=1)
         kofn(new, "user", "add", "bare")
         expect(Key(new, "ann").ask("GET", "/home/u/ann/k"), 200)
+        rescued = d.cluster()
+        kofn(rescued, "catalog", "apply", "-", text=Rescue(c.hosts[0].drives, "--catalog-only").catalog)
+        expect(rescued.put("home", "u/eva/k", b"x"), 200)
+        assert "--adopt-files" in kofn(rescued, "user", "add", "eva", ends=1)
+        assert "the bucket box grants access" in kofn(rescued, "user", "add", "app", ends=1)
 
 
 def main():

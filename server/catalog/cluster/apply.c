@@ -511,7 +511,8 @@ _waits_ int catalog_apply(const struct catalog_apply *a) {
   int err = root_keys_protect(a);
   if (err == 0) err = removed_apply(a, 0, a->plan->removed_early);
   if (err == 0) err = stages_apply(a, false);
-  if (err == 0) err = removed_apply(a, a->plan->removed_early, json_array_size(a->plan->removed));
+  if (err == 0) err = removed_apply(a, a->plan->removed_early, a->plan->removed_late);
+  if (err == 0) err = removed_apply(a, a->plan->removed_late, json_array_size(a->plan->removed));
   if (err == 0) err = quotas_apply(a);
   return err < 0 ? err : stages_apply(a, true);
 }

@@ -271,6 +271,7 @@ static int work_choose(struct restore *r, const json_t *names) {
     restore_report(r, "missing", "*",
                    json_string("the catalog lacks records that the lost cluster could not read"));
   for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
+  if (!r->rebuilds) restore_names_want(r);
   return status;
 }
 

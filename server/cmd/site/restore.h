@@ -94,6 +94,8 @@ _must_check_ int restore_sources_add(struct restore *r, const char *bucket, cons
 
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
+/* A cluster in use gets no accounts, but must reserve the names in the wanted buckets' policies. */
+void restore_names_want(struct restore *r);
 void restore_bucket_want(struct restore *r, const char *bucket);
 /* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */

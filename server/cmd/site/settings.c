@@ -16,16 +16,25 @@
 #include "server/s3/format/sse.h"
 #include "server/s3/replication/rules.h"
 
+/* Recovery points and tombstones begin at the same level. */
+static bool has_tombstones(const struct restore *r) {
+  return text_of(r->copy, "points")[0];
+}
+
+void restore_names_want(struct restore *r) {
+  if (json_object_size(catalog_entries(r->wanted, CATALOG_BUCKETS)) &&
+      !(has_tombstones(r) && restore_is_own(r, r->copy)))
+    catalog_retired_survey(r->catalog, r->wanted);
+}
+
 void restore_accounts_want(struct restore *r) {
   const char *name;
   json_t *entry, *removed = json_object_get(r->catalog, CATALOG_REMOVED);
-  /* Recovery points and tombstones begin at the same level. */
-  json_auto_t *retired =
-      text_of(r->copy, "points")[0] ? json_object() : catalog_retired_survey(r->catalog);
-  json_object_update(retired, json_object_get(r->catalog, CATALOG_RETIRED));
+  json_t *retired = json_object_get(r->catalog, CATALOG_RETIRED);
   json_t *revoked = json_object_get(r->catalog, CATALOG_REVOKED);
   if (revoked) json_object_set(r->wanted, CATALOG_REVOKED, revoked);
-  if (json_object_size(retired)) json_object_set(r->wanted, CATALOG_RETIRED, retired);
+  if (retired) json_object_set(r->wanted, CATALOG_RETIRED, retired);
+  if (!has_tombstones(r)) catalog_retired_survey(r->catalog, r->wanted);
   if (removed) json_object_set(r->wanted, CATALOG_REMOVED, removed);
   for (enum catalog_section s = 0; s < CATALOG_BUCKETS; s++)
     json_object_foreach(catalog_entries(r->catalog, s), name, entry) {
@@ -87,10 +96,9 @@ static size_t revoked_keys_print(const struct restore *r, const json_t *lost) {
     if (!catalog_entry(r->wanted, CATALOG_KEYS, name)) count += revoked_key_print(r, lost, name);
   }
   if (lacks_revocations(lost))
-    printf(
-        "warning: the backup has only %d of the revocations; take revoked access keys out of "
-        "server.catalog_file\n",
-        CATALOG_REVOKED_MAX);
+    puts(
+        "warning: the backup lacks some revocations, because there were too many; take revoked "
+        "access keys out of server.catalog_file");
   return count;
 }
 

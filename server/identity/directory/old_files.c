@@ -35,13 +35,13 @@ _waits_ int old_files_time_write(struct object_layer *o, uint64_t upgrade_ms) {
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
-/* A site restore brings the document back without the time. The restored files are older. */
+/* A catalog brings the document without the time, and its files may come at any later time. */
 _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &users_set, TIME_KEY, &doc);
   if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
   json_auto_t *ms = json_loadb((const char *)doc.text.data, doc.text.len, JSON_DECODE_ANY, NULL);
-  *ret_ms = json_is_integer(ms) ? (uint64_t)json_integer_value(ms) : doc.written_ms + 1;
+  *ret_ms = json_is_integer(ms) ? (uint64_t)json_integer_value(ms) : env_wall_ms(o->env) + 1;
   return 0;
 }
 

@@ -3,6 +3,7 @@
  *   removed/NAME             the canonical id of the last removed user of that name
  *   retired/NAME             that of the holder of this access key or configured name, or "unknown"
  *   revoked/ACCESS_KEY/TAG   exists once that secret of the access key was removed or replaced
+ *   revocation/ACCESS_KEY/ID comes with each of those, and tells nothing of the secret
  *   term/ACCESS_KEY/TAG      exists once that expiry, or the inline policy readwrite, was replaced
  *
  * A tombstone is written before the change that it records, and is never deleted. If the change
@@ -21,7 +22,7 @@
 
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
-_Static_assert(sizeof REVOKED_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
+_Static_assert(sizeof REVOCATION_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
 
 bool tombstones_are_kept(const struct txn *t) {
   return object_layer_level(t->o) >= LEVEL_SECRETS && !t->too_full;
@@ -51,16 +52,23 @@ static _waits_ int pair_exists(struct users *users, const char *prefix, const ch
   return tombstone_exists(users, prefix, name);
 }
 
+static _waits_ bool secret_revoke(struct txn *t, const char *secret) {
+  struct id128 id;
+  char hex[ID128_HEX_LEN + 1];
+  env_random(t->o->env, &id, sizeof id);
+  id128_hex(&id, hex);
+  return pair_write(t, REVOKED_PREFIX, secret) && pair_write(t, REVOCATION_PREFIX, hex);
+}
+
 _waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k) {
   const char *id = k->canonical_id[0] ? k->canonical_id : UNKNOWN_ID;
-  return (key_is_of_import(k->user, k->name) || pair_write(t, REVOKED_PREFIX, k->secret_key)) &&
+  return (key_is_of_import(k->user, k->name) || secret_revoke(t, k->secret_key)) &&
          (!tombstones_are_kept(t) || txn_write_ahead(t, RETIRED_PREFIX, t->r.name, slice_str(id)));
 }
 
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
                                     const struct key_record *k) {
-  if (strcmp(old->secret_key, k->secret_key) != 0 &&
-      !pair_write(t, REVOKED_PREFIX, old->secret_key))
+  if (strcmp(old->secret_key, k->secret_key) != 0 && !secret_revoke(t, old->secret_key))
     return false;
   if (old->expires_ms && old->expires_ms != k->expires_ms &&
       !pair_write(t, TERM_PREFIX, time_iso(old->expires_ms).text))
@@ -235,8 +243,9 @@ _waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *
   const bool is_root = strcmp(u->name, S3_ROOT_NAME) == 0;
   if (!tombstone_check_name(t, u->name, u->canonical_id, answer)) return false;
   if (!tombstones_are_kept(t) || adopts_files(t) || is_root) return true;
-  u->old_files_ms = t->r.unadopted ? env_wall_ms(t->o->env) : unsurveyed_before_ms;
-  const int err = old_files_time_read(t->o, &u->old_files_ms);
+  /* A catalog's users may precede their files, which an upload then gives new dates. */
+  u->old_files_ms = t->r.unadopted ? INT64_MAX : unsurveyed_before_ms;
+  const int err = t->r.unadopted ? 0 : old_files_time_read(t->o, &u->old_files_ms);
   if (err < 0) return txn_fail(t, err);
   const struct slice id = slice_str(u->canonical_id);
   const bool returns = states_id(t) || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||

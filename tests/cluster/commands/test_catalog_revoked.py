@@ -103,6 +103,50 @@ def test_a_cluster_that_knows_only_one_of_two_revocations(d):
     assert "gone" not in working(start(d, OLD, new))
 
 
+def test_a_cluster_that_has_revoked_another_secret(d):
+    new = start(d, {"keys": {"rotated": {"user": "root", "secret_key": "a-temporary-secret"}}})
+    assert "`kofn key rm rotated`" in apply(new, d.exports["plain"], ends=2)
+    kofn(new, "key", "rm", "rotated")
+    apply(new, d.exports["plain"])
+    assert working(start(d, OLD, new)) == ["limited", "kept"]
+
+
+def test_an_export_returns_to_its_first_cluster(d):
+    c, new = d.cluster(), d.cluster()
+    for secret in "the-first-secret", SECRET:
+        apply(c, {"keys": {"rotated": {"user": "root", "secret_key": secret}}})
+    apply(new, export(c))
+    assert apply(c, export(new)) == "Nothing to change.\n"
+
+
+def test_a_rescue_keeps_the_keys_of_a_configured_id(d):
+    c = d.cluster(users=("con",))
+    host = c.hosts[0]
+    c.stop()
+    host.config.write_text(host.config.read_text().replace("{name: con,", f"{{name: con, canonical_id: {'c' * 64},"))
+    host.log.unlink()
+    c.start()
+    eventually("the id is recorded", lambda: "recorded the names" in host.log_text())
+    apply(c, {"keys": {"hers": {"user": "con", "secret_key": SECRET}}})
+    c.stop()
+    rescued = Rescue(host.drives, "--catalog-only", "--secrets", "--config", host.config).catalog
+    assert SECRET in rescued and "x-kofn-revoked-keys" not in rescued
+
+
+def test_files_that_arrive_after_the_catalog(d):
+    """That is the order after a rescue, which gives the files new dates. Only Old has lived through the upgrade."""
+    c = d.cluster()
+    retired = UPGRADE["x-kofn-retired-names"] | {"*/ann": {"id": "unknown"}}
+    apply(c, HOME | {"users": {"old": {}, "ann": {}}, "x-kofn-retired-names": retired})
+    kofn(c, "user", "add", "new")
+    statuses = {"old": 0, "ann": 1, "eva": 1, "new": 0}
+    for name in statuses:
+        expect(c.put("home", f"{name}/k", b"x"), 200)
+    kofn(c, "user", "add", "eva")
+    for name, status in statuses.items():
+        assert ("--adopt-files" in kofn(c, "policy", "attach", "home", "--user", name, ends=status)) == status
+
+
 def test_a_key_that_was_set_again_is_named(d):
     c = d.cluster()
     apply(c, OLD)

@@ -79,6 +79,14 @@ def test_omitted_users_stay_reserved(d):
         assert (reads(key, new.secret_key), reads(*new.key_of("hal"))) == (status, 200)
 
 
+def test_one_bucket_brings_its_reserved_names(d):
+    new = d.cluster(connected=False)
+    new.make_bucket("in-use")
+    expect(new.put("in-use", "k", "data"), 200)
+    d.restore(new, "--bucket", "repo", "--yes")
+    assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
+
+
 def test_a_shared_configuration(d):
     new, shared = d.cluster(connected=False), d.work / "shared.yaml"
     other = "hosts:\n  - {id: n2, address: '127.0.0.1:1', drives: [/absent]}\n"
@@ -111,14 +119,14 @@ def test_too_many_revocations(d):
     key = hmac.digest(key, salt + struct.pack(">III", 0, 1, 0), "sha256")
     d.far.make_bucket("made")
     apply(new, {"keys": {"unlisted": {"user": "root", "secret_key": "from-the-file"}}})
-    for count, ends in (19_999, 0), (20_000, 2):
+    for count, ends in (39_999, 0), (40_000, 2):
         text = json.dumps({"x-kofn-revoked-keys": {f"KEY/{i:06x}": "secret" for i in range(count)}}, indent=1).encode()
         sealed = madmin.aead(None, key, bytes(12), struct.pack(">Q", len(text)), text)
         name = "test/2026-03-01T13-30-00.012Z.catalog"
         expect(d.far.put("made", name, b"kofn catalog, encrypted, format 1\n" + salt + sealed), 200)
         said = d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}", ends=ends)
         assert ("`kofn key rm unlisted`" in said) == bool(ends)
-        assert ("only 20000 of the revocations" in said) == (count == 20_000)
+        assert ("lacks some revocations" in said) == bool(ends)
     kofn(new, "key", "rm", "unlisted")
     d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}")
 
