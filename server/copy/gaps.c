@@ -24,18 +24,19 @@ static _waits_ enum outcome rules_read(struct transfer *t) {
   return OUTCOME_OK;
 }
 
-static bool may_have_expired(const struct transfer *t, uint64_t replaced_ms) {
+static bool may_have_expired(const struct transfer *t, const struct action *a) {
   const struct s3_lifecycle *rules = t->copy->state->lifecycle.rules;
   const struct copy_version *v = t->source.listed;
   const uint64_t day_ms = DAY_MS - 1; /* Not every store waits for midnight, as whole days do. */
-  const unsigned noncurrent = (unsigned)(MAX(t->plan->target->count, 1) - 1);
+  const unsigned noncurrent = (unsigned)(MAX(a->newer, 1) - 1);
   const struct s3_lifecycle_rule *unused;
   if (!rules) return false;
   _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
   tags->max = S3_OBJECT_TAGS_MAX;
   struct s3_lifecycle_object o = {t->source.key, v->size, v->time_ms};
   if (s3_tags_from_query(tags, fact(&t->source, FACT_TAGS)) == 0) o.tags = tags;
-  const uint64_t since_ms = MIN(replaced_ms, s3_lifecycle_expires_ms(rules, &o, day_ms, &unused));
+  const uint64_t since_ms =
+      MIN(a->replaced_ms, s3_lifecycle_expires_ms(rules, &o, day_ms, &unused));
   return s3_lifecycle_noncurrent_ms(rules, &o, since_ms, noncurrent, day_ms) <=
          env_date_ms(fiber_env()) + CLOCKS_APART_MS;
 }
@@ -88,7 +89,7 @@ _waits_ enum outcome gap_check(struct transfer *t, const struct action *a, struc
     return OUTCOME_OK;
   enum outcome outcome = transfer_select(t, DESCRIBE_TAGS);
   if (!outcome && !has_failed) outcome = rules_read(t);
-  if (outcome || (!has_failed && may_have_expired(t, a->replaced_ms))) return outcome;
+  if (outcome || (!has_failed && may_have_expired(t, a))) return outcome;
   if (is_deep && (outcome = copy_search(t, s, has_failed)) != OUTCOME_MISSING) return outcome;
   s->has_gap = true;
   return explain(OUTCOME_MISSING, t->why, "%s%s", WHY_GAP,

@@ -378,8 +378,8 @@ static _waits_ int summary_count(void *arg, size_t i) {
   struct tally t;
   _cleanup_(snapshot_free) struct snapshot copy = {0};
   const bool has_loss = !audit_snapshot(b->s, entry, &copy);
-  /* Without a snapshot, the new summary would forget what the last one knows of the copy. */
-  const bool ok = !has_loss && (copy.filter || !summary_can_cut(json_object_get(entry, "last"))) &&
+  /* Without a snapshot, an older version of the same size could hide a loss from the summary. */
+  const bool ok = !has_loss && copy.filter &&
                   tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &copy, &t, why);
   point_set(entry, "done", 1);
   point_set(entry, "loss", has_loss);

@@ -4,11 +4,8 @@
  * every bucket is complete. See docs/internals/points.md. */
 #include "config/util/site_mutant.h"
 #include "server/cmd/site/restore.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/state/point.h"
-#include "server/s3/format/lifecycle.h"
 
-#define EXPIRY_SLACK_MS 3600000    /* for the clocks of the sites, and for slow uploads */
 #define SILENT_VERSIONS_MAX 100000 /* A longer list is announced. */
 
 /* ---- the copy ---- */
@@ -113,33 +110,13 @@ static bool summary_report(struct restore *r, const json_t *source, const json_t
   return !missing;
 }
 
-/* Returns a date since which no replaced or deleted version can have expired in a copy. Rules that
- * cannot be read excuse no loss. */
-static _waits_ uint64_t expiry_horizon(const struct restore *r, const char *target,
-                                       const struct tally *copy) {
-  REQUEST call = {.bucket = slice_str(target)};
-  uint64_t days = UINT32_MAX;
-  remote_call_param(&call, "lifecycle", SLICE_LIT(""));
-  if (!await_remote_read(r->run.source, &call)) return 0;
-  struct s3_lifecycle *rules = s3_lifecycle_parse_foreign(written(&call.answer));
-  if (!rules) return 0;
-  for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
-    const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
-    if (rule->enabled && (rule->noncurrent_days || rule->noncurrent_keep))
-      days = MIN(days, rule->noncurrent_days);
-  }
-  s3_lifecycle_free(rules);
-  const uint64_t now_ms = MAX(copy->traits.date_ms, env_wall_ms(fiber_env())) + EXPIRY_SLACK_MS;
-  return now_ms - MIN(now_ms, days * DAY_MS);
-}
-
 /* Checks what was sent after the summary. Returns false after a loss. */
 static _waits_ bool receipts_report(struct restore *r, const json_t *source,
                                     const struct receipts *sent, const struct tally *now) {
   const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
   if (!receipts_missing(sent, 0) || SITE_MUTANT(receipts_unchecked)) return true;
-  const unsigned long long missing =
-      receipts_missing(sent, expiry_horizon(r, strchr(target, '/') + 1, now));
+  const unsigned long long missing = receipts_missing(
+      sent, point_expiry_horizon(r->run.source, slice_str(strchr(target, '/') + 1), &now->traits));
   if (!missing) return true;
   restore_report(
       r, "missing", bucket,
@@ -247,7 +224,10 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   later_report(r, source, &now);
   json_object_set(source, "has_later", json_boolean(now.later));
   doubt_set(source, entry_doubt(entry, &now));
-  if ((!summary || is_older) && !point_can_cut(&now.traits)) return true;
+  if ((!summary || is_older) && !point_can_cut(&now.traits)) {
+    doubt_set(source, "its copy no longer keeps history");
+    return true;
+  }
   if ((!summary || is_older) && receipts_report(r, source, &sent, &now))
     result_expect_copy(r, source, &now);
   if (is_older && !receipts_match(&sent) && !SITE_MUTANT(receipts_unchecked))

@@ -322,10 +322,15 @@ static uint64_t unproven_count(const struct plan *p, const struct copy_version *
   return p->align.target_count > p->align.count ? 0 : count; /* The copies may lie deeper. */
 }
 
-/* At the target, a version that the source has deleted since may have replaced this one sooner. */
-static void replacement_find(const struct plan *p, struct action *a) {
+/* At the target, a version that the source has deleted since may have replaced this one sooner.
+ * `below` is the copy of an older version, or NULL. */
+static void gap_locate(const struct plan *p, const struct copy_version *below, struct action *a) {
+  uint64_t above = 0;
+  a->newer = p->target->count;
   list_foreach(it, &p->target->newest) {
     const struct copy_version *v = version_of(it);
+    if (v == below) a->newer = above;
+    above++;
     if (v->time_ms > a->source->time_ms && v->time_ms < a->replaced_ms && !originals_count(p, v))
       a->replaced_ms = v->time_ms;
   }
@@ -345,10 +350,12 @@ void plan_versions(struct plan *p, const struct list *source_window) {
         plan_is_copy(p, versions_newest(p->source), theirs))
       copies[0] = theirs;
   }
+  const struct copy_version *below = NULL;
   for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev) {
     struct action action = version_action(p, version_of(it), copies[--left]);
     action.replaced_ms = version_of(left ? it->prev : it)->time_ms;
-    if (action.may_be_gap) replacement_find(p, &action);
+    if (action.may_be_gap) gap_locate(p, below, &action);
+    if (copies[left]) below = copies[left];
     action_add(p, action);
   }
 }

@@ -80,6 +80,7 @@ struct action {
   bool if_sent_before;  /* Skip the action unless an earlier one has sent a version. */
   bool may_be_gap;      /* Another store lacks it, or may lack it, beneath newer versions. */
   uint64_t replaced_ms; /* Its copy would have been current at least until then. */
+  uint64_t newer;       /* At most so many of the target's versions would lie above that copy. */
 };
 
 struct plan {

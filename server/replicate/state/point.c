@@ -7,6 +7,7 @@
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 #include "server/copy/tombstone.h"
+#include "server/s3/format/lifecycle.h"
 #include "server/s3/replication/board.h"
 
 #define POINTS_PER_KEY 100 /* MinIO limits the versions of a key. */
@@ -14,6 +15,7 @@
 #define PAGE_VERSIONS 1000
 #define HEADS_AT_ONCE 32
 #define FILTER_BITS (1u << 23)
+#define EXPIRY_SLACK_MS 3600000 /* for the clocks of the sites, and for slow uploads */
 #define VERSIONS _cleanup_(versions_free) struct list
 
 /* ---- finding a point ---- */
@@ -410,6 +412,24 @@ uint64_t tally_missing(const struct tally *copy, const json_t *summary) {
   return !tally_matches(copy, summary);
 }
 
+_waits_ uint64_t point_expiry_horizon(struct remote *remote, struct slice bucket,
+                                      const struct store_traits *traits) {
+  REQUEST call = {.bucket = bucket};
+  uint64_t days = UINT32_MAX;
+  remote_call_param(&call, "lifecycle", SLICE_LIT(""));
+  if (!await_remote_read(remote, &call)) return 0;
+  struct s3_lifecycle *rules = s3_lifecycle_parse_foreign(written(&call.answer));
+  if (!rules) return 0;
+  for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
+    const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
+    if (rule->enabled && (rule->noncurrent_days || rule->noncurrent_keep))
+      days = MIN(days, rule->noncurrent_days);
+  }
+  s3_lifecycle_free(rules);
+  const uint64_t now_ms = MAX(traits->date_ms, env_wall_ms(fiber_env())) + EXPIRY_SLACK_MS;
+  return now_ms - MIN(now_ms, days * DAY_MS);
+}
+
 /* ---- snapshots ---- */
 
 void snapshot_free(struct snapshot *copy) {
@@ -417,7 +437,8 @@ void snapshot_free(struct snapshot *copy) {
 }
 
 static bool follows_last(const struct snapshot *copy) {
-  return copy->filter && last_snapshot(copy) && point_can_cut(&copy->tally.traits);
+  return copy->filter && last_snapshot(copy) && point_can_cut(&copy->tally.traits) &&
+         !copy->may_have_expired;
 }
 
 /* Returns whether the last summary and the receipts account for all that the copy must have. */
@@ -447,6 +468,10 @@ _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct st
   if (!ok) snapshot_free(copy);
   copy->remote = remote;
   copy->bucket = bucket;
+  /* A rule that keeps a number of versions expires the last summary's, and even later ones. */
+  if (!store.traits.history && snapshot_shows_loss(copy))
+    copy->may_have_expired =
+        point_expiry_horizon(remote, bucket, &store.traits) > point_get(copy->last, "time_ms");
   if (is_accounted_for(copy) || !store.traits.versioned)
     copy->known_ms = UINT64_MAX;
   else if (follows_last(copy) && summary_lacks_nothing(copy->last))
@@ -485,7 +510,8 @@ void snapshot_store(const struct snapshot *copy, const struct tally *source, jso
   point_set(stored, "all", t->fingerprint.all);
   if (point_can_cut(&t->traits))
     point_set(stored, "from_ms", conclusive_from(copy, point_get(summary, "listed_ms")));
-  if (follows_last(copy) && (point_get(last_snapshot(copy), "pruned") || !has_all_of_last(copy)))
+  if (copy->may_have_expired ||
+      (follows_last(copy) && (point_get(last_snapshot(copy), "pruned") || !has_all_of_last(copy))))
     point_set(stored, "pruned", 1);
   json_object_set_new(summary, "snapshot", stored);
   /* The filter does not show an object that a delete marker hides. */

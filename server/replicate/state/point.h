@@ -88,8 +88,9 @@ struct snapshot {
   uint64_t gap_ms;
 
   struct tally tally;
-  struct tally earlier; /* Only its fingerprint counts, which is as of the last snapshot. */
-  uint8_t *filter;      /* a Bloom filter of its versions, or NULL if there is no such list */
+  struct tally earlier;  /* Only its fingerprint counts, which is as of the last snapshot. */
+  uint8_t *filter;       /* a Bloom filter of its versions, or NULL if there is no such list */
+  bool may_have_expired; /* It lacks versions, but only the source's list can show a loss. */
 
   /* For tally_source. */
   struct remote *remote;
@@ -137,6 +138,10 @@ _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, ui
  * for each. */
 _waits_ bool tally_undeleted(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                              struct tally *t, char *why);
+/* Returns a date since which no replaced or deleted version can have expired in a copy. Rules that
+ * cannot be read excuse no loss. */
+_waits_ uint64_t point_expiry_horizon(struct remote *remote, struct slice bucket,
+                                      const struct store_traits *traits);
 void tally_groups_store(const struct tally *source, json_t *summary);
 /* Returns a lower bound of how many of a summary's versions a copy lacks. Without a history, only
  * current versions count, because a full scan cannot put others back. */

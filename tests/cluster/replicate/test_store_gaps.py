@@ -64,11 +64,11 @@ def retag(p, version):
     expect(p.c.request("PUT", f"/{p.name}/k?tagging&versionId={version}", tag("Tagging", tag("TagSet", SELECTS))), 200)
 
 
-def expire_noncurrent(p, days, selects=""):
+def expire_noncurrent(p, days, selects="", by="NoncurrentDays"):
     """The store's rule also has a transition, which kofn itself would refuse."""
     p.habit = lambda r: "lifecycle" in r.query and document("LifecycleConfiguration", tag(
         "Rule", tag("Status", "Enabled"), tag("Filter", selects), tag("Transition", tag("Days", 1)),
-        tag("NoncurrentVersionExpiration", tag("NoncurrentDays", days))))
+        tag("NoncurrentVersionExpiration", tag(by, days))))
 
 
 def days_ago(days):
@@ -116,6 +116,17 @@ def test_only_a_lifecycle_rule_explains_a_gap(p, newer):
     p.habit = lambda r: "lifecycle" in r.query and error(403, "AccessDenied")
     p.run("resync", "wait", ends=1)
     assert "s3:GetLifecycleConfiguration" in p.refused()["k"] and len(p.copies()) == newer + 1
+
+
+@pytest.mark.parametrize("gone, ends", [(0, 0), (3, 1)], ids=["expired", "lost"])
+def test_only_newer_versions_push_one_out(p, gone, ends):
+    select_by_tag(p)
+    expire_noncurrent(p, 3, by="NewerNoncurrentVersions")
+    for n in range(5):
+        p.put("k", b"%d" % n, TAGS)
+    p.run("wait")
+    del p.far.versions[gone]
+    p.run("resync", "wait", ends=ends)
 
 
 def test_a_version_expires_beneath_one_that_the_source_has_deleted(p):
