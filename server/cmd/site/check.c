@@ -148,6 +148,9 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
   /* Where the list includes later changes, an overwrite may have kept the size. */
   if (tally_matches(t, summary) && point_can_cut(&t->traits) && (t->traits.history || !needs_all))
     return NULL;
+  /* The lists may have taken a lost delete marker for an expired version. */
+  if (point_get(stored, "excused") && t->objects > point_get(summary, "objects"))
+    return "its copy expires versions early, and may have lost deletions";
   if (needs_all && t->has_tombstones) {
     const struct point_place place = restore_point_place(r, "");
     struct tally kept = *t;

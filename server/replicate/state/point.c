@@ -510,6 +510,8 @@ void snapshot_store(const struct snapshot *copy, const struct tally *source, jso
   point_set(stored, "all", t->fingerprint.all);
   if (point_can_cut(&t->traits))
     point_set(stored, "from_ms", conclusive_from(copy, point_get(summary, "listed_ms")));
+  if (copy->may_have_expired || point_get(last_snapshot(copy), "excused"))
+    point_set(stored, "excused", 1);
   if (copy->may_have_expired ||
       (follows_last(copy) && (point_get(last_snapshot(copy), "pruned") || !has_all_of_last(copy))))
     point_set(stored, "pruned", 1);

@@ -68,13 +68,30 @@ def test_a_failed_list_leaves_no_weak_summary(d):
     assert "not known to be complete" in d.restore(d.cluster(connected=False), "--plan", ends=1)
 
 
-def test_an_expiry_by_count_starts_no_full_scan(d):
+def expire_by_count(d):
     def expire(target):
         d.far.versions[:] = {v.key: v for v in d.far.versions}.values()
         return "lifecycle" in target and document("LifecycleConfiguration", tag(
             "Rule", tag("Status", "Enabled"), tag("NoncurrentVersionExpiration", tag("NewerNoncurrentVersions", 1))))
 
     d.habit = expire
+
+
+def test_an_expiry_by_count_hides_no_lost_deletion(d):
+    back_up(d, "oldest", "busy", "deleted")
+    revived, = d.far.of("deleted")
+    expire_by_count(d)
+    expect(d.site.delete("repo", "deleted"), 204)
+    copied(d.site)
+    d.far.versions.append(revived)
+    for n in range(2):
+        expect(d.site.put("repo", "busy", b"%d" % n), 200)
+        copied(d.site)
+    assert "may have lost deletions" in d.restore(d.cluster(connected=False), "--plan", ends=1)
+
+
+def test_an_expiry_by_count_starts_no_full_scan(d):
+    expire_by_count(d)
     back_up(d, "oldest", "busy")
     for n in range(2):
         expect(d.site.put("repo", "busy", b"%d" % n), 200)
