@@ -52,14 +52,17 @@ int catalog_revoked_add(struct catalog_stored *s, struct slice key) {
   return 0;
 }
 
-/* No tombstone has been written, so the id is made from the user's. */
+/* No tombstone has been written, so the id is made from the key's record. */
 int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
                                const json_t *key) {
   char name[PAIR_NAME_BYTES], id[PAIR_NAME_BYTES];
   tombstone_pair_name(access_key, catalog_text(key, "secret_key"), name);
-  tombstone_pair_name(access_key, catalog_text(key, "canonical_id"), id);
-  const int err = entry_add(s, id, "id");
-  return err < 0 ? err : entry_add(s, name, "secret");
+  json_auto_t *origin = catalog_words("%s %lld", catalog_text(key, "canonical_id"),
+                                      json_integer_value(json_object_get(key, "created")));
+  if (!origin) return -ENOMEM;
+  tombstone_pair_name(access_key, json_string_value(origin), id);
+  const int err = entry_add(s, name, "secret");
+  return err < 0 ? err : entry_add(s, id, "id");
 }
 
 /* The empty secret stands for all. */
@@ -212,6 +215,27 @@ void catalog_retired_survey(const json_t *catalog, json_t *into) {
   }
   json_object_update(table, json_object_get(catalog, CATALOG_RETIRED));
   if (json_object_size(table)) json_object_set(into, CATALOG_RETIRED, table);
+}
+
+static void absent_names_add(json_t *table, json_t *names, const json_t *cluster) {
+  const char *name;
+  json_t *unused;
+  json_object_foreach(names, name, unused) {
+    if (strcmp(name, S3_ROOT_NAME) != 0 && !catalog_entry(cluster, CATALOG_USERS, name))
+      json_object_set_new(table, name, json_pack("{s:s}", "id", UNKNOWN_ID));
+  }
+}
+
+void catalog_retired_survey_buckets(const json_t *lost, const json_t *cluster, json_t *into) {
+  json_auto_t *joined = alloc_checked(json_copy((json_t *)cluster));
+  json_object_set(joined, "buckets", catalog_entries(into, CATALOG_BUCKETS));
+  json_object_del(joined, CATALOG_RETIRED);
+  catalog_retired_survey(joined, into);
+  json_t *table = json_object_get(into, CATALOG_RETIRED);
+  if (!json_object_get(table, RETIRED_ANY_NAME)) return;
+  absent_names_add(table, catalog_entries(lost, CATALOG_USERS), cluster);
+  absent_names_add(table, json_object_get(lost, CATALOG_REMOVED), cluster);
+  json_object_update(table, json_object_get(lost, CATALOG_RETIRED));
 }
 
 json_t *catalog_retired_select(const struct catalog_stored *s) {

@@ -8,8 +8,8 @@
 
 #include "server/catalog/stored.h"
 
-/* Maps the ACCESS_KEY/TAG of each tombstone under revoked/, revocation/ and term/ to "secret", "id"
- * and "term". A secret's tag would confirm a guess. So a catalog without secrets has only the tag
+/* Maps the ACCESS_KEY/TAG of each tombstone under revoked/, term/ and tombstone-id/ to "secret",
+ * "term" and "id". A secret's tag would confirm a guess. So a catalog without secrets has only the tag
  * that stands for all secrets of the access key. The ids show whether a cluster needs that. */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
 /* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
@@ -20,7 +20,7 @@ bool catalog_revoked_kind_valid(const char *kind);
 const char *catalog_revoked_prefix(const char *kind);
 /* Takes the key of any document, and ignores all but those tombstones. */
 _must_check_ int catalog_revoked_add(struct catalog_stored *s, struct slice key);
-/* Takes an entry of `keys` whose user was removed. */
+/* Takes an entry of `keys` whose user was removed, with its "canonical_id" and "created". */
 _must_check_ int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
                                             const json_t *key);
 bool catalog_revoked_has(const json_t *catalog, const char *access_key, const char *secret);
@@ -45,5 +45,7 @@ _must_check_ int catalog_retired_add_admission(struct catalog_stored *s, const c
 json_t *catalog_retired_select(const struct catalog_stored *s);
 /* Gives `into` the retired names of `catalog`, and those that tombstones_survey would add. */
 void catalog_retired_survey(const json_t *catalog, json_t *into);
+/* The same for buckets that `into` takes from `lost` to a `cluster` that has other users. */
+void catalog_retired_survey_buckets(const json_t *lost, const json_t *cluster, json_t *into);
 
 #endif

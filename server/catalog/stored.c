@@ -155,6 +155,7 @@ static int key_add(struct catalog_stored *s, const char *name, struct slice text
   put_text(entry, "name", r.name, "", &err);
   put_text(entry, "description", r.description, "", &err);
   if (!r.enabled) put(entry, "enabled", json_false(), &err);
+  put(entry, "created", json_integer((json_int_t)r.created_ms), &err);
   if (r.expires_ms) put(entry, "expires", catalog_time_of(r.expires_ms), &err);
   explicit_bzero(r.secret_key, sizeof r.secret_key);
   return entry_add(s, CATALOG_KEYS, name, entry, err);
@@ -348,6 +349,7 @@ int catalog_stored_finish(struct catalog_stored *s) {
       err = catalog_retired_add(s, name, slice_str(catalog_text(entry, "canonical_id")));
     if (!his && err == 0) err = orphan_revoke(s, name, entry);
     json_object_del(entry, "canonical_id");
+    json_object_del(entry, "created");
     if (!his) put(s->orphans, name, json_true(), &err);
     if (!his) json_object_del(keys, name);
   }

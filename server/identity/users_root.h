@@ -22,8 +22,8 @@
 #define UNADOPTED_PREFIX "*/"           /* likewise */
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 #define REVOKED_PREFIX "revoked/"
-#define REVOCATION_PREFIX "revocation/"
 #define TERM_PREFIX "term/"
+#define REVOCATION_PREFIX "tombstone-id/" /* It sorts last, so a full catalog drops these first. */
 #define PAIR_NAME_BYTES (CONFIG_ACCESS_KEY_BYTES_MAX + sizeof "/123456")
 
 /* Writes the ACCESS_KEY/TAG that follows the last three prefixes (directory/tombstones.c). */

@@ -132,7 +132,7 @@ static _waits_ int documents_read(struct reader *r, const struct id128 *set, con
 static _waits_ int policies_and_tombstones_read(struct reader *r) {
   _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
                                          .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
-  return range_read(r, &it, TERM_PREFIX);
+  return range_read(r, &it, REVOCATION_PREFIX);
 }
 
 static _waits_ int retired_read(struct reader *r) {

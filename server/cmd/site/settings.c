@@ -24,7 +24,7 @@ static bool has_tombstones(const struct restore *r) {
 void restore_names_want(struct restore *r) {
   if (json_object_size(catalog_entries(r->wanted, CATALOG_BUCKETS)) &&
       !(has_tombstones(r) && restore_is_own(r, r->copy)))
-    catalog_retired_survey(r->catalog, r->wanted);
+    catalog_retired_survey_buckets(r->catalog, r->run.cluster, r->wanted);
 }
 
 void restore_accounts_want(struct restore *r) {

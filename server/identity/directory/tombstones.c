@@ -3,8 +3,8 @@
  *   removed/NAME             the canonical id of the last removed user of that name
  *   retired/NAME             that of the holder of this access key or configured name, or "unknown"
  *   revoked/ACCESS_KEY/TAG   exists once that secret of the access key was removed or replaced
- *   revocation/ACCESS_KEY/ID comes with each of those, and tells nothing of the secret
  *   term/ACCESS_KEY/TAG      exists once that expiry, or the inline policy readwrite, was replaced
+ *   tombstone-id/ACCESS_KEY/ID   a random name for each under revoked/, which exports can show
  *
  * A tombstone is written before the change that it records, and is never deleted. If the change
  * then fails, the tombstone has no effect, because it is read only to bring something back. */

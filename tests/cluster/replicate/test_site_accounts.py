@@ -87,6 +87,25 @@ def test_one_bucket_brings_its_reserved_names(d):
     assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
 
 
+def test_one_bucket_reserves_the_names_of_users_that_stay_behind(work):
+    grants = policy(allow(Principal={"AWS": "ann"}, Resource="arn:aws:s3:::home/shared/*"),
+                    allow(Principal="*", Resource="arn:aws:s3:::home/${aws:username}/*"))
+    with Drill(work) as d:
+        d.prepare()
+        c, new = d.cluster(), d.cluster(connected=False)
+        apply(c, {"users": {"ann": {}, "eva": {}, "max": {}}, "buckets": {"home": {"policy": json.loads(grants)}}})
+        new.make_bucket("in-use")
+        for site, bucket, key in (c, "home", "eva/k"), (c, "home", "max/k"), (new, "in-use", "k"):
+            expect(site.put(bucket, key, "data"), 200)
+        kofn(c, "user", "rm", "eva")
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+        d.restore(new, "--bucket", "home", "--yes")
+        assert "grants access" in kofn(new, "user", "add", "ann", ends=1)
+        for name in "eva", "max":
+            assert "of a removed user" in kofn(new, "user", "add", name, ends=1)
+
+
 def test_a_shared_configuration(d):
     new, shared = d.cluster(connected=False), d.work / "shared.yaml"
     other = "hosts:\n  - {id: n2, address: '127.0.0.1:1', drives: [/absent]}\n"
