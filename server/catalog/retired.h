@@ -9,8 +9,8 @@
 #include "server/catalog/stored.h"
 
 /* Maps the ACCESS_KEY/TAG of each tombstone under revoked/, term/ and tombstone-id/ to "secret",
- * "term" and "id". A secret's tag would confirm a guess. So a catalog without secrets has only the tag
- * that stands for all secrets of the access key. The ids show whether a cluster needs that. */
+ * "term" and "id". A secret's tag would confirm a guess. So a catalog without secrets has only the
+ * tag that stands for all secrets of the access key. The ids show whether a cluster needs that. */
 #define CATALOG_REVOKED "x-kofn-revoked-keys"
 /* Tombstones are never deleted, and must not make a backup's catalog too large to restore. */
 #define CATALOG_REVOKED_MAX 40000

@@ -15,7 +15,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/store/store.h"
 
 #define ID_FILE_BYTES_MAX 4096
 #define ID_CLUSTER "\ncluster "

@@ -73,8 +73,7 @@ _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 
 /* ---- sys.c ---- */
 
-/* Names in STORE_SYS. */
-#define SYS_IDENTITY "identity"
+/* Names in STORE_SYS, besides SYS_IDENTITY. */
 #define SYS_CANONICAL "canonical"
 #define SYS_TABLE "table"
 #define SYS_BOOT "boot"

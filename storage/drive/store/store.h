@@ -16,6 +16,9 @@
 
 #include "config/base/err.h"
 
+/* The record of STORE_SYS that begins with the number of the drive's format. */
+#define SYS_IDENTITY "identity"
+
 enum store_table {
   STORE_SYS,       /* name -> record: identity, counters, membership */
   STORE_CTX,       /* bucket uuid -> ctx of its keys; "next" -> the next free ctx */

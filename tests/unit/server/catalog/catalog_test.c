@@ -146,7 +146,7 @@ Test(catalog, what_has_no_effect_is_left_out_and_damage_is_named) {
   put_u8(&w, 0);
   _cleanup_(catalog_unrefp) json_t *is = catalog_of((const char *)w.data);
   _cleanup_(catalog_unrefp) json_t *wanted = catalog_of(
-      "{groups: {g: }, x-kofn-revoked-keys: {abc/f81437: secret}, "
+      "{groups: {g: }, x-kofn-revoked-keys: {abc/f81437: secret, abc/75d40f: id}, "
       "users: {a: {canonical_id: " ID("a") "}}}");
   cr_expect(json_equal(is, wanted), "%s", w.data);
   cr_expect(strstr((const char *)w.data, "# INCOMPLETE: a record cannot be read: users.b\n"));
