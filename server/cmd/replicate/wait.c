@@ -12,6 +12,7 @@
 #define POINT_WAIT_MS 900000    /* without --timeout; later writes can delay a point for ever */
 #define POINT_WAIT_MS_MIN 10000 /* An idle backup must pass `--timeout 1s`, as it did in 0.4.0. */
 #define HOPELESS_WAIT_MS 30000  /* for a point, if the command fails anyway */
+#define ANSWER_MS_MIN 30000
 #define LINE_EVERY_MS 10000
 #define RECHECK_GRACE_MS 10000 /* A short --timeout must not fail because of its own rechecks. */
 
@@ -80,7 +81,6 @@ static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
   path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
   cmd_set_timeout(CHECK_MS);
   const int result = replicate_ask(a, "GET", &p, &doc);
-  cmd_set_timeout(0);
   *ret_count = number_of(doc, "rechecked");
   return result;
 }
@@ -150,6 +150,12 @@ static int point_tell(const json_t *point) {
   return CMD_FAILED;
 }
 
+/* Each answer reads the state of all buckets, which can take a busy host minutes. */
+static void answer_timeout_set(uint64_t ms, uint64_t timeout_ms) {
+  const uint64_t left_ms = timeout_ms - MIN(ms, timeout_ms);
+  cmd_set_timeout(left_ms > ANSWER_MS_MIN ? MIN(left_ms, CHECK_MS) : ANSWER_MS_MIN);
+}
+
 int cmd_replicate_wait(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const uint64_t began_ns = uv_hrtime();
@@ -160,6 +166,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
                        a->timeout);
   for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
+    answer_timeout_set((uv_hrtime() - began_ns) / 1000000, timeout_ms);
     const int result = replicate_targets_ask(a, catalog_ms, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;

@@ -376,6 +376,18 @@ def test_a_scrape_does_not_reread_the_rules():
         eventually("few reads", lambda: reads_between_scrapes(c.hosts[0]) < unreplicated + 60)
 
 
+def test_wait_outlasts_a_slow_answer():
+    """A busy host with a thousand buckets can need more than the 30 s that other commands give it."""
+    with running("1 host") as c, running("1 host") as far, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        connect(c, far)
+        fill(c, "photos")
+        kofn(c, "replicate", "add", "--all", "far")
+        with c.paused():
+            waiting = pool.submit(wait, c)
+            time.sleep(33)
+        waiting.result()
+
+
 def test_many_buckets():
     names = [f"bucket-{n}" for n in range(1000 if LONG else 70)]
     with running("1 host") as c, running("1 host") as far, concurrent.futures.ThreadPoolExecutor(16) as pool:
