@@ -327,6 +327,9 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
   json_object_set_new(doc, "certificates", status_certificates(w));
   json_object_set_new(doc, "configuration", admin_configuration(w, health));
+  const struct clock_spread spread = clock_spread_of(&clocks, map);
+  json_object_set_new(doc, "clocks_ahead_ms", json_integer((json_int_t)spread.ahead_ms));
+  json_object_set_new(doc, "clocks_behind_ms", json_integer((json_int_t)spread.behind_ms));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));

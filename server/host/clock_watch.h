@@ -33,6 +33,12 @@ struct clock_words {
 /* Finds how far a host's clock is ahead of the date of writes. Returns false if it is unknown. */
 bool clock_offset(const struct clocks *c, const struct cluster_map *map, unsigned host,
                   int64_t *ret_offset_ms);
+/* How far the dates that other hosts give to writes are ahead of this host's, and behind it. After
+ * the sum of both, every host's date has passed the latest one of now. */
+struct clock_spread {
+  uint64_t ahead_ms, behind_ms;
+};
+struct clock_spread clock_spread_of(const struct clocks *c, const struct cluster_map *map);
 /* Each of these returns a sentence for the operator, or "" if all is well. */
 struct clock_words clock_offset_words(const char *host_id, int64_t offset_ms);
 struct clock_words clock_doubt_words(const struct clocks_verdict *v);

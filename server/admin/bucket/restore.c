@@ -10,6 +10,7 @@
 #include "config/schema.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/admin/bucket/restore_key.h"
+#include "server/host/clock_watch.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/params.h"
@@ -25,6 +26,7 @@
 struct restore {
   struct restore_scope scope;
   uint64_t at_ms;
+  uint64_t wait_ms; /* until every host dates its writes after `began` */
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1], from_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice prefix, from;
 
@@ -164,6 +166,7 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
 
 static _waits_ void page_main(void *arg) {
   struct restore *r = arg;
+  if (r->wait_ms && !r->scope.dry_run) fiber_sleep(r->wait_ms);
   r->reply = r->client_gone ? admin_error(503, ERR_CLIENT_GONE) : page_restore(r);
 }
 
@@ -231,13 +234,20 @@ static bool optional(int err) {
   return err >= 0 || err == ERR_NOT_FOUND;
 }
 
+/* What this restore writes is later than `began`, so a restore to that time undoes it. */
+static void beginning_set(struct restore *r, const struct cluster_map *map) {
+  struct clocks clocks;
+  wall_clock_get(&clocks);
+  const struct clock_spread spread = clock_spread_of(&clocks, map);
+  r->scope.began_ms = env_date_ms(fiber_env()) + spread.ahead_ms - 1;
+  r->wait_ms = spread.ahead_ms + spread.behind_ms;
+}
+
 /* Reads all parameters but the bucket. */
 static bool params_read(struct restore *r, const struct http_request *req) {
   char hex[2 * OBJECT_KEY_BYTES_MAX + 1], dry[8] = "false";
   size_t hex_len = 0, len = 0;
   r->prefix.data = r->prefix_bytes;
-  /* What this restore writes is later than `began`, so a restore to that time undoes it. */
-  r->scope.began_ms = env_date_ms(fiber_env()) - 1;
   const bool fine = param_number(req, "at", &r->at_ms) == 0 &&
                     optional(param_number(req, "began", &r->scope.began_ms)) &&
                     optional(admin_param(req, "prefix", r->prefix_bytes, sizeof r->prefix_bytes,
@@ -261,6 +271,7 @@ _waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_re
         "the parameters are bucket and at, in milliseconds since 1970, and optionally prefix, "
         "dry_run, and from and began from the previous response");
   if (err < 0) return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
+  if (!r.scope.began_ms) beginning_set(&r, w->objects.map);
   req->user = &r;
   req->gone = client_gone;
   err = await_bucket_lookup(&w->objects, slice_of(name, len), !r.scope.dry_run, &r.scope.bucket);

@@ -485,7 +485,7 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   int status = CMD_OK;
   json_t *source;
   size_t i;
-  *repair = (struct copy_repair){r->began_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
+  *repair = (struct copy_repair){r->repair_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
   /* A --force that gets past a failure is no consent to discard objects. */
   if (!r->at_ms && (!r->run.a->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {

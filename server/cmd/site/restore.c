@@ -310,9 +310,25 @@ _waits_ int restore_confirm(struct restore *r) {
   return import_target_open(&r->run);
 }
 
+/* A repair tells new writes from the damage by their dates, which come from different hosts. So it
+ * waits until the slowest clock has passed the fastest one's time. */
+static _waits_ void clocks_await(struct restore *r) {
+  const long long ahead_ms = number_of(r->run.status, "clocks_ahead_ms");
+  const long long apart_ms = ahead_ms + number_of(r->run.status, "clocks_behind_ms");
+  r->repair_ms = r->began_ms + (uint64_t)ahead_ms;
+  if (!apart_ms || r->run.a->plan) return;
+  if (apart_ms >= 2000)
+    printf("Waiting %lld s, because the hosts' clocks differ by that much.\n", apart_ms / 1000);
+  fflush(stdout);
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  for (long long left_ms = apart_ms; left_ms > 0 && !import_stopped; left_ms -= 500)
+    fiber_sleep((uint64_t)MIN(left_ms, 500));
+}
+
 static _waits_ int buckets_repair(struct restore *r) {
   const struct cmd_args *a = r->run.a;
   struct copy_repair repair;
+  clocks_await(r);
   int status = restore_repair(r, COPY_COMPARE, &repair);
   if (status != CMD_OK) return status;
   if (r->has_failures && !a->force)

@@ -8,7 +8,9 @@ import time
 
 import pytest
 
+import clock_fault
 from cluster import Cluster
+from directory import admin
 from program import kofn
 from scratch import scratch
 from sse import KMS, S3, client_key
@@ -131,6 +133,25 @@ def test_refusals_and_failures(c):
     assert "needs quotes" in kofn(c, "bucket", "restore", b, "--at", "2", "hours", "ago", ends=2)
     for query in ("", f"bucket={b}", f"bucket={b}&at=x", f"bucket={b}&at=1&from=zz", f"bucket={b}&at=1&dry_run=maybe"):
         assert c.hosts[0].request_admin("POST", f"/admin/v1/buckets/restore?{query}")[0] == 400
+
+
+@pytest.mark.parametrize("skew_ms", [-3000, 3000])
+def test_a_skewed_clock_neither_hides_nor_invents_a_race(work, skew_ms):
+    clock = clock_fault.ClockFault(work / "clock")
+    with Cluster(work / "skewed") as c:
+        writer = c.start().hosts[-1]
+        kofn(c, "bucket", "create", "skewed", "--versioning")
+        at = int(float(moment()[1:]) * 1000)
+        clock.set(skew_ms)
+        writer.kill()
+        c.wait_ready([writer.start(clock.env)])
+        time.sleep(max(-skew_ms, 0) / 1000)  # until that clock has passed `at`
+        expect(c.put("skewed", "damage", "x", host=writer), 200)
+        route = f"buckets/restore?bucket=skewed&at={at}"
+        first = admin(c, "POST", route)
+        expect(c.put("skewed", "meanwhile", "x", host=writer), 200)
+        later = admin(c, "POST", f"{route}&began={first['began']}")
+        assert [key["outcome"] for key in first["keys"] + later["keys"]] == ["deleted", "raced"]
 
 
 def test_pages_and_races(c):

@@ -4,12 +4,14 @@ import random
 import re
 import signal
 import subprocess
+import time
 
 import boto3
 import botocore.config
 import botocore.exceptions
 import pytest
 
+import clock_fault
 import sites
 from drill import Drill, catalog, catalog_round, contents, copied, current
 from program import kofn
@@ -260,15 +262,23 @@ def test_buckets_of_a_living_cluster(d):
     assert contents(other) == contents(c)
 
 
-def test_a_write_during_the_question_stays(d):
-    c, s3 = first_site(d)
+@pytest.mark.parametrize("skew_ms", [0, -4000, 4000])
+def test_a_write_during_the_question_stays(d, skew_ms):
+    """The writes after the backup go through a host whose clock is off."""
+    c, s3 = first_site(d, shape="3 hosts" if skew_ms else "1 host")
     put(s3, "plain", "k")
     then = copied(c)
-    put(s3, "plain", "k")
+    writer, clock = c.hosts[-1], clock_fault.ClockFault(d.work / "clock")
+    if skew_ms:
+        clock.set(skew_ms)
+        writer.kill()
+        c.wait_ready([writer.start(clock.env)])
+        time.sleep(max(-skew_ms, 0) / 1000)  # until that clock has passed `then`
+    expect(c.put("plain", "k", "damage", host=writer), 200)
     command = [c.binary, *d.command[:4], "--bucket", "plain", "--at", then, c.hosts[0].admin.removeprefix("http://")]
     with subprocess.Popen(command, env=d.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as run:
         assert any(line.startswith("The plan: 1 overwritten") for line in run.stdout)
-        expect(c.put("plain", "k", "meanwhile"), 200)
+        expect(c.put("plain", "k", "meanwhile", host=writer), 200)
         assert "that write stays" in run.communicate("yes\n")[0] and run.returncode == 1
     assert c.get("plain", "k").body == b"meanwhile"
 
