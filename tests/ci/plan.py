@@ -21,7 +21,7 @@ LANDED = "4455992e"
 class Suite(NamedTuple):
     name: str
     paths: str = ""  # A change touches the suite if a changed path starts with one. Without paths, only --all runs it.
-    guard: bool = True  # It guards data or rights.
+    guard: bool = True  # It guards data or rights, and does not just repeat such a suite with a sanitizer.
 
 
 BED = "tests/cluster/bed/"
@@ -32,6 +32,9 @@ PRODUCT = "config/ codec/ storage/ server/"
 PAGES = "tests/manual/blocks.py"
 OBJECTS = "storage/object/ storage/protocol/"
 COPIES = "server/copy/ server/replicate/ server/fetch/"
+SIMULATOR = f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"
+SITES = (f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ server/cmd/import/ "
+         "server/cmd/replicate/ server/cmd/site/ server/s3/ storage/object/ storage/fiber/ storage/await/")
 
 
 def slow(folder, paths):
@@ -85,16 +88,17 @@ SUITES = (
     Suite("console", f"tests/console/ {BED} server/console/ server/admin/"),
     Suite("long", f"tests/cluster/ {PYTEST} {COPIES} storage/"),
     Suite("threads", "storage/loop/ storage/net/ storage/drive/lanes storage/drive/store/ server/host/ tests/unit/ "
-          "tests/cluster/faults/test_chaos.py tests/proof/tsan_close.c CMakeLists.txt"),
+          "tests/cluster/faults/test_chaos.py tests/proof/tsan_close.c CMakeLists.txt", guard=False),
     Suite("packages", f"tests/package/ tests/proof/netns {PAGES} config/package/ CMakeLists.txt run server/cmd/setup/ "
           "docs/start/install.md docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md",
           guard=False),
     Suite("helm", "docker/helm/ tests/docker/ tests/proof/netns docs/deploy/kubernetes.md", guard=False),
-    Suite("sites", f"tests/sites/ tests/sim {COPIES} server/lifecycle/ server/identity/ server/import/ "
-          "server/cmd/import/ server/cmd/replicate/ server/s3/ storage/object/ storage/fiber/ storage/await/"),
+    Suite("sites", SITES),
+    Suite("asan-sites", SITES, guard=False),
     Suite("compilers", "tests/arm64/ codec/ storage/fiber/stack CMakeLists.txt", guard=False),
-    Suite("asan-units", f"tests/unit/ {PRODUCT} CMakeLists.txt"),
-    Suite("simulator", f"tests/sim {OBJECTS} storage/drive/ storage/maintain/ storage/fiber/ storage/await/"),
+    Suite("asan-units", f"tests/unit/ {PRODUCT} CMakeLists.txt", guard=False),
+    Suite("simulator", SIMULATOR),
+    Suite("asan-simulator", SIMULATOR, guard=False),
     Suite("fresh", f"tests/fresh/ run CMakeLists.txt {CTEST} tests/sim.cmake server/console/embed.cmake "
           "config/package/package.cmake tests/ci/report.py", guard=False),
     Suite("fuzz", guard=False),

@@ -127,7 +127,10 @@ def test_an_unknown_base(clone):
         clone.git("tag", name)
     clone.commit("docker/helm/values.yaml")
     clone.commit("LICENSE")
-    assert clone.touched() == HEAVY - {"containers", "packages", "compilers", "fresh"}
+    others = {"containers", "packages", "compilers", "fresh", "threads", "asan-units", "asan-simulator", "asan-sites"}
+    assert clone.touched() == HEAVY - others
+    clone.commit("storage/fiber/stack.c")
+    assert clone.touched() >= {"asan-units", "asan-simulator", "asan-sites"}
     assert "the base of the change is unknown" in clone.ci()
     assert f"run lint --since {release} --new-since {release}\n" in clone.calls.read_text()
 
