@@ -25,13 +25,18 @@ struct point_key claim_key(const struct point_place *place) {
   return key;
 }
 
+static struct point_key doubt_key(const struct point_place *place) {
+  struct point_key key;
+  snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/doubt", place->cluster);
+  return key;
+}
+
 static bool names_successor(const struct claim *claim) {
   return strspn(claim->text, "0123456789abcdef") == ID128_HEX_LEN;
 }
 
-static _waits_ bool claim_get(const struct point_place *place, uint64_t timeout_ms,
-                              struct remote_call *call, struct claim *ret) {
-  const struct point_key key = claim_key(place);
+static _waits_ bool word_get(const struct point_place *place, struct point_key key,
+                             uint64_t timeout_ms, struct remote_call *call, struct claim *ret) {
   remote_call_reset(call);
   *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool found = await_remote_read(place->remote, call);
@@ -42,10 +47,9 @@ static _waits_ bool claim_get(const struct point_place *place, uint64_t timeout_
   return found || call->status == 404;
 }
 
-static _waits_ bool claim_put(const struct point_place *place, uint64_t timeout_ms,
-                              struct remote_writable *remote, struct remote_call *call,
-                              const char *text) {
-  const struct point_key key = claim_key(place);
+static _waits_ bool word_put(const struct point_place *place, struct point_key key,
+                             uint64_t timeout_ms, struct remote_writable *remote,
+                             struct remote_call *call, const char *text) {
   remote_call_reset(call);
   *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool ok = remote_put_checked(remote, call, slice_str(text));
@@ -55,12 +59,29 @@ static _waits_ bool claim_put(const struct point_place *place, uint64_t timeout_
 
 _waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
                         struct claim *ret) {
-  return claim_get(place, POINT_REQUEST_MS, call, ret);
+  return word_get(place, claim_key(place), POINT_REQUEST_MS, call, ret);
 }
 
 _waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
                          struct remote_call *call, const char *text) {
-  return claim_put(place, POINT_REQUEST_MS, remote, call, text);
+  return word_put(place, claim_key(place), POINT_REQUEST_MS, remote, call, text);
+}
+
+_waits_ bool doubt_read(const struct point_place *place, struct remote_call *call,
+                        struct claim *ret) {
+  return word_get(place, doubt_key(place), POINT_REQUEST_MS, call, ret);
+}
+
+_waits_ bool doubt_write(const struct point_place *place, struct remote_writable *remote,
+                         struct remote_call *call, const char *text) {
+  return word_put(place, doubt_key(place), POINT_REQUEST_MS, remote, call, text);
+}
+
+_waits_ bool doubt_settle(const struct point_place *place, struct remote_writable *remote,
+                          struct remote_call *call) {
+  struct claim doubt;
+  if (!doubt_read(place, call, &doubt)) return false;
+  return !doubt.text[0] || doubt_write(place, remote, call, DOUBT_SETTLED);
 }
 
 _waits_ bool owner_find(struct point_place *place, struct remote_call *call) {
@@ -132,7 +153,7 @@ static _waits_ bool claim_renew(struct site *site, uint64_t timeout_ms, struct r
   const uint64_t now_ms = env_now_ms(site->o->env);
   if (strcmp(claim->text, CLAIM_ALIVE) == 0 || (!claim->text[0] && now_ms < site->owner.write_ms))
     return true;
-  if (claim_put(&place, timeout_ms, site->remote, call, CLAIM_ALIVE)) {
+  if (word_put(&place, claim_key(&place), timeout_ms, site->remote, call, CLAIM_ALIVE)) {
     site->owner.refusals = 0;
     return true;
   }
@@ -152,7 +173,7 @@ static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
   if (!has_backup && !trial_read(site, call, &trial)) return false;
   if (!has_backup && !trial.text[0] && !site->owner.other[0]) return true;
   /* A refusal of the catalog's bucket must not stop the buckets' own replication. */
-  const bool known = claim_get(&place, timeout_ms, call, &claim);
+  const bool known = word_get(&place, claim_key(&place), timeout_ms, call, &claim);
   if (!known && is_silent(call)) return false;
   if (!known) memcpy(claim.text, site->owner.other, sizeof claim.text);
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
@@ -172,11 +193,26 @@ static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
   return true;
 }
 
+/* Shows that this cluster is alive, if its successor has only assumed that it is lost. A trial has
+ * no claim, and so no successor. */
+static _waits_ bool take_over_dispute(struct site *site, struct remote_call *call) {
+  const struct point_place own = site_point_place(site);
+  struct point_place other = own;
+  struct claim doubt;
+  if (!owner_find(&other, call)) return false;
+  if (strcmp(other.cluster, own.cluster) == 0) return true;
+  if (!doubt_read(&other, call, &doubt)) return false;
+  return strcmp(doubt.text, DOUBT_OPEN) != 0 ||
+         doubt_write(&other, site->remote, call, own.cluster);
+}
+
 _waits_ void owner_poll(struct site *site) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   const unsigned misses = site->owner.misses++;
   site->owner.poll_ms = env_now_ms(site->o->env) + backoff_ms(MISS_PAUSE_MS, OWNER_POLL_MS, misses);
   owner_refresh(site, (misses + 1) % QUICK_TRIES ? QUICK_MS : POINT_REQUEST_MS, &call);
+  site->owner.has_disputed =
+      site->owner.other[0] && (site->owner.has_disputed || take_over_dispute(site, &call));
 }
 
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
@@ -208,6 +244,13 @@ _waits_ bool owner_has_succeeded(struct site *site, const char *cluster) {
          strcmp(other.cluster, own.cluster) == 0;
 }
 
+_waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool *ret_is_trial) {
+  struct claim owner;
+  const bool known = trial_read(site, call, &owner);
+  *ret_is_trial = owner.text[0] != 0;
+  return known;
+}
+
 static _waits_ int hand_back_record(struct site *site) {
   struct point_record point = {0};
   const int err = recorder_read(site, &point);
@@ -229,6 +272,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
+  if (!doubt_settle(&own, site->remote, call)) return false;
   const int err = trial_end(site);
   site->owner.valid_ms = 0;
   return call_set_result(call, err);

@@ -2,7 +2,11 @@
  *
  * Each cluster has a small object beside its recovery points, its claim. A restore writes a
  * question there, which a living cluster answers within seconds. A cluster whose claim names a
- * successor writes nothing to that remote. */
+ * successor writes nothing to that remote.
+ *
+ * A restore that takes the backup over without an operator's word also leaves a doubt. If the
+ * previous owner turns out to be alive, it writes its id there, and later restores must be told
+ * which of the two to take. */
 #ifndef KOFN_SERVER_REPLICATE_OWNER_H
 #define KOFN_SERVER_REPLICATE_OWNER_H
 
@@ -13,6 +17,8 @@
 #define OWNER_DEPOSED "the backup belongs to the cluster " /* owner_confirm's error begins so */
 #define CLAIM_ALIVE "alive"
 #define CLAIM_ASKED "asked"
+#define DOUBT_OPEN "unconfirmed"
+#define DOUBT_SETTLED "confirmed"
 
 struct site;
 
@@ -26,6 +32,14 @@ _waits_ bool claim_read(const struct point_place *place, struct remote_call *cal
                         struct claim *ret);
 _waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
                          struct remote_call *call, const char *text);
+/* A doubt is one of its two words, the id of the previous owner, or "". */
+_waits_ bool doubt_read(const struct point_place *place, struct remote_call *call,
+                        struct claim *ret);
+_waits_ bool doubt_write(const struct point_place *place, struct remote_writable *remote,
+                         struct remote_call *call, const char *text);
+/* Settles the cluster's doubt, if it has one. */
+_waits_ bool doubt_settle(const struct point_place *place, struct remote_writable *remote,
+                          struct remote_call *call);
 /* Moves place->cluster along the successors, to the cluster that owns the backup now. */
 _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 
@@ -35,6 +49,8 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
 _waits_ void owner_poll(struct site *site);
 /* Returns whether the remote's claims lead from that other cluster to this one. */
 _waits_ bool owner_has_succeeded(struct site *site, const char *cluster);
+/* Sets *ret_is_trial if this cluster has only been restored from the backup, and never owned it. */
+_waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool *ret_is_trial);
 /* Sets *ret_taken if the backup has had another owner. */
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken);
 

@@ -35,7 +35,7 @@ struct site {
     unsigned misses, refusals;            /* in a row: of polls, and of writes of the claim */
     /* The date of the newest version sent under a valid claim: now, and when the claim was lost. */
     uint64_t sent_ms, owned_ms;
-    bool reading, failing;
+    bool reading, failing, has_disputed;
     struct fiber_cond read;
   } owner;
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */

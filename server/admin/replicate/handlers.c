@@ -179,6 +179,19 @@ static _waits_ void hosts_check(struct worker *w, const char *remote, json_t *pr
                             map->hosts[host].id, remote, map->hosts[map->self].id));
 }
 
+static _waits_ struct admin_reply trial_check(struct site *site, json_t *problems) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  bool is_trial;
+  if (!owner_trial_check(site, &call, &is_trial))
+    return admin_message(502, "remote %s: %s", site->config->name, call.words);
+  if (is_trial)
+    json_array_append_new(
+        problems, json_string("this cluster is a trial, and what was deleted or changed here while "
+                              "testing would be deleted or changed in the backup too; to avoid "
+                              "that, restore onto empty drives with --take-over"));
+  return ADMIN_CONTINUE;
+}
+
 static _waits_ struct admin_reply owner_check(struct site *site, bool take_over, json_t *notes) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   bool taken = false;
@@ -219,6 +232,8 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   struct backup_findings found = {prefix, problems, notes};
   int err = backup_check(site, &found);
   if (err == 0) hosts_check(w, to.remote, problems);
+  if (err == 0 && take_over && !found.fatal) reply = trial_check(site, problems);
+  if (reply.status) return reply;
   const bool refused = found.fatal || (json_array_size(problems) && !force);
   if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over, notes);
   if (reply.status) return reply;

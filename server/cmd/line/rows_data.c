@@ -226,7 +226,7 @@ const struct cmd cmd_rows_data[] = {
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
            {AT(take_over), "--take-over", NULL, "takes the backup from the cluster that owns it."},
-           {AT(force), "--force", NULL, "accepts a remote without encryption or object lock."},
+           {AT(force), "--force", NULL, "accepts the problems that the check finds."},
            {AT(dry_run), "--dry-run", NULL, "only checks the remote."},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
            {AT(new_only), "--new-only", NULL, "does not replicate existing objects."},

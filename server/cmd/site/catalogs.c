@@ -310,6 +310,31 @@ static _waits_ void candidates_find(struct search *s, json_t *candidates) {
   }
 }
 
+/* The only candidate may be a drill that has taken the backup over while the site was cut off. */
+static _waits_ void doubt_check(struct search *s, json_t *candidates) {
+  json_t *copy = json_array_get(candidates, 0), *copies;
+  const char *name = text_of(copy, "name");
+  struct point_place place = {s->r->run.source, slice_of(name, strcspn(name, "/"))};
+  struct claim doubt;
+  CALL call = {0};
+  if (!text_of(copy, "restored")[0] || restore_is_own(s->r, copy)) return;
+  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
+  if (!doubt_read(&place, &call, &doubt) && call.status != 403)
+    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
+  if (!doubt.text[0] || strcmp(doubt.text, DOUBT_SETTLED) == 0) return;
+  puts("The last restore took the backup over without a confirmation.");
+  json_object_foreach(s->clusters, name, copies) {
+    if (strcmp(text_of(last_of(copies), "cluster"), doubt.text) != 0) continue;
+    puts("The original cluster has run since, so that restore may have been only a test.");
+    copy_open_sealed(s, last_of(copies));
+    json_object_set_new(copy, "role", json_string("the restored cluster; "));
+    json_object_set_new(last_of(copies), "role", json_string("the original cluster; "));
+    json_array_append(candidates, last_of(copies));
+    return;
+  }
+  puts("If it was only a test, give --at a time before it.");
+}
+
 static int candidates_refuse(struct search *s, const json_t *candidates) {
   const char *name;
   json_t *copy, *entry;
@@ -317,6 +342,7 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
   json_array_foreach(candidates, i, copy) {
     const json_t *catalog = json_object_get(copy, "catalog");
     struct sentence line = {""};
+    sentence_add(&line, "%s", text_of(copy, "role"));
     sentence_add(&line, catalog ? "buckets:" : "It is damaged, or encrypted with another key.");
     json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
       sentence_add(&line, " %s", name);
@@ -351,6 +377,7 @@ static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret
     json_array_append(candidates, named);
   else
     s->locked++;
+  if (!named && json_array_size(candidates) == 1) doubt_check(s, candidates);
   if (s->failure[0]) return FAIL(s->r, "%s", s->failure);
   if (json_array_size(candidates) != 1) return candidates_refuse(s, candidates);
   if (s->locked) puts("Copies of the catalog that the key does not decrypt are left out.");

@@ -2,7 +2,8 @@
  *
  * With --trial it never may, and with --take-over it does at once. Otherwise the restore asks the
  * owner. Silence does not prove a loss, so an operator at a terminal must then confirm. An
- * unattended run takes over, because scripts for 0.4.0 rely on replication resuming. */
+ * unattended run takes over, because scripts for 0.4.0 rely on replication resuming. It leaves a
+ * doubt, which the owner can dispute. */
 #include "server/replicate/owner.h"
 
 #include <unistd.h>
@@ -71,8 +72,12 @@ static _waits_ bool owner_ask(const struct point_place *place, struct remote_wri
   return true;
 }
 
+static bool is_unattended(void) {
+  return !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO);
+}
+
 static _waits_ int take_over_confirm(struct restore *r) {
-  if (r->run.a->take_over || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) return CMD_OK;
+  if (r->run.a->take_over || is_unattended()) return CMD_OK;
   puts(
       "The original cluster may still be running. Go on only if this one replaces it, because\n"
       "this takes its backup over. To test the restore, give --trial instead.");
@@ -84,6 +89,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
                                  struct remote_call *call, int *ret_status) {
   const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
   struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
+  const struct point_place own_place = restore_point_place(r, own);
   bool alive = known[0] && !r->run.a->take_over;
   if (!owner_find(&place, call)) return false;
   if (strcmp(place.cluster, own) != 0) {
@@ -95,6 +101,9 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     if (alive || import_stopped) return true;
     *ret_status = take_over_confirm(r);
     if (*ret_status != CMD_OK) return true;
+    if (!r->run.a->take_over && is_unattended() &&
+        !doubt_write(&own_place, backup, call, DOUBT_OPEN))
+      return false;
     if (!claim_write(&place, backup, call, own)) return false;
     printf(
         "%s has taken the backup over from the cluster %s.\n"
@@ -105,6 +114,8 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
         r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", place.cluster,
         text_of(r->copy, "remote"));
     fflush(stdout);
+  } else if (r->run.a->take_over && !doubt_settle(&own_place, backup, call)) {
+    return false;
   }
   r->is_trial = false;
   if (r->rebuilds) json_object_del(r->record, "owner");

@@ -561,7 +561,7 @@ def test_a_trial_spares_what_the_owner_has_put_back(d):
     d.restore(first.start(), "--bucket", "repo", "--at", then, "--yes")
     copied(first)
     first.stop()
-    kofn(c, "replicate", "add", "--all", "backup", "--take-over")
+    kofn(c, "replicate", "add", "--all", "backup", "--take-over", "--force")
     eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
     copied(c)
     d.restore(new := d.cluster(connected=False), "--trial")

@@ -95,8 +95,11 @@ def test_a_trial_and_a_hand_over(d):
     assert "belongs to" in kofn(trial, "replicate", "add", "--all", "backup", ends=2)
     assert d.far.list_keys("repo") == ["new", "old"]
 
-    kofn(trial, "replicate", "add", "--all", "backup", "--take-over")
+    assert "while testing" in kofn(trial, "replicate", "add", "--all", "backup", "--take-over", ends=2)
+    copied(c)
+    kofn(trial, "replicate", "add", "--all", "backup", "--take-over", "--force")
     copied(trial)
+    kofn(trial, "replicate", "add", "--all", "backup", "--take-over")
     assert "belongs to" in kofn(c, "replicate", "wait", ends=1)
     expect(c.put("repo", "too late", "x"), 200)
     kofn(c, "replicate", "wait", ends=1)
@@ -194,6 +197,32 @@ def test_a_take_over_is_undone(d):
     theirs = third.head("vault", "theirs").headers["x-amz-version-id"]
     expect(third.request("DELETE", f"/vault/theirs?versionId={theirs}"), 204)
     assert contents(third) == contents(c)
+
+
+@pytest.mark.parametrize("winner", ["original", "spare"])
+def test_a_drill_while_the_site_is_cut_off(d, winner):
+    """The drill takes the backup over unasked. Once both clusters have run, no restore guesses which is in use."""
+    c, spare, new = d.backed_up("old"), d.cluster(), d.cluster(connected=False)
+    then = copied(c)
+    expect(c.put("repo", "new", "x"), 200)
+    copied(c)
+    c.stop()
+    assert "no answer" in d.restore(spare, "--at", then, asks=True)
+    copied(spare)
+    assert "without a confirmation" in d.restore(new, "--plan")
+    assert "belongs to" in kofn(c.start(), "replicate", "wait", ends=1)
+    said = eventually("a refusal", lambda: (s := d.restore(new, "--plan", ends=None)).returncode == 2 and s)
+    original = re.search(r"--catalog (\S+)\n.*the original", said.stdout)[1]
+    assert said.stdout.count("--catalog ") == 2
+    d.restore(tested := d.cluster(connected=False), "--trial", "--catalog", original)
+    assert tested.list_keys("repo") == ["new", "old"]
+
+    owner = c if winner == "original" else spare
+    kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
+    copied(owner)
+    c.stop()
+    kofn(c.start(), "replicate", "wait", ends=int(owner is spare))
+    assert "confirmation" not in d.restore(new) and new.list_keys("repo") == owner.list_keys("repo")
 
 
 def test_a_deleted_bucket_and_a_missing_key_and_pool(d):
