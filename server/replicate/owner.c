@@ -193,17 +193,26 @@ static _waits_ bool owner_refresh(struct site *site, uint64_t timeout_ms,
   return true;
 }
 
-/* Shows that this cluster is alive, if its successor has only assumed that it is lost. A trial has
- * no claim, and so no successor. */
+/* Shows that this cluster is alive to the successors that have only assumed that it is lost. It
+ * takes precedence over those among them that dispute a later one. */
 static _waits_ bool take_over_dispute(struct site *site, struct remote_call *call) {
   const struct point_place own = site_point_place(site);
-  struct point_place other = own;
-  struct claim doubt;
-  if (!owner_find(&other, call)) return false;
-  if (strcmp(other.cluster, own.cluster) == 0) return true;
-  if (!doubt_read(&other, call, &doubt)) return false;
-  return strcmp(doubt.text, DOUBT_OPEN) != 0 ||
-         doubt_write(&other, site->remote, call, own.cluster);
+  struct point_place place = own;
+  json_auto_t *passed = json_object();
+  while (json_object_size(passed) < SUCCESSORS_MAX) {
+    struct claim claim, doubt;
+    if (!claim_read(&place, call, &claim)) return false;
+    if (!names_successor(&claim) || json_object_get(passed, claim.text)) break;
+    memcpy(place.cluster, claim.text, sizeof place.cluster);
+    if (!doubt_read(&place, call, &doubt)) return false;
+    if (strcmp(doubt.text, DOUBT_OPEN) == 0 || json_object_get(passed, doubt.text)) {
+      if (!doubt_write(&place, site->remote, call, own.cluster)) return false;
+    } else if (!names_successor(&doubt)) {
+      break; /* An operator has chosen that cluster. */
+    }
+    json_object_set_new(passed, claim.text, json_true());
+  }
+  return true;
 }
 
 _waits_ void owner_poll(struct site *site) {
@@ -211,8 +220,9 @@ _waits_ void owner_poll(struct site *site) {
   const unsigned misses = site->owner.misses++;
   site->owner.poll_ms = env_now_ms(site->o->env) + backoff_ms(MISS_PAUSE_MS, OWNER_POLL_MS, misses);
   owner_refresh(site, (misses + 1) % QUICK_TRIES ? QUICK_MS : POINT_REQUEST_MS, &call);
-  site->owner.has_disputed =
-      site->owner.other[0] && (site->owner.has_disputed || take_over_dispute(site, &call));
+  const uint64_t now_ms = env_now_ms(site->o->env);
+  if (site->owner.other[0] && now_ms >= site->owner.dispute_ms && take_over_dispute(site, &call))
+    site->owner.dispute_ms = now_ms + OWNER_ANSWER_MS;
 }
 
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
@@ -261,7 +271,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
   const struct point_place own = site_point_place(site);
   struct point_place other = own;
   struct claim claim;
-  if (!claim_read(&own, call, &claim)) return false;
+  if (!claim_read(&own, call, &claim) || !doubt_settle(&own, site->remote, call)) return false;
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
   if (names_successor(&claim)) {
     memcpy(other.cluster, claim.text, sizeof other.cluster);
@@ -272,7 +282,6 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
-  if (!doubt_settle(&own, site->remote, call)) return false;
   const int err = trial_end(site);
   site->owner.valid_ms = 0;
   return call_set_result(call, err);

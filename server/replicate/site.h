@@ -30,12 +30,12 @@ struct site {
   bool has_backup; /* Some bucket has or has had a backup rule for it. */
   bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
   struct {
-    char other[ID128_HEX_LEN + 1];        /* the cluster that owns the backup, or "" for this one */
-    uint64_t valid_ms, poll_ms, write_ms; /* by the loop's clock */
-    unsigned misses, refusals;            /* in a row: of polls, and of writes of the claim */
+    char other[ID128_HEX_LEN + 1]; /* the cluster that owns the backup, or "" for this one */
+    uint64_t valid_ms, poll_ms, write_ms, dispute_ms; /* by the loop's clock */
+    unsigned misses, refusals; /* in a row: of polls, and of writes of the claim */
     /* The date of the newest version sent under a valid claim: now, and when the claim was lost. */
     uint64_t sent_ms, owned_ms;
-    bool reading, failing, has_disputed;
+    bool reading, failing;
     struct fiber_cond read;
   } owner;
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */

@@ -188,7 +188,7 @@ static _waits_ struct admin_reply trial_check(struct site *site, json_t *problem
     json_array_append_new(
         problems, json_string("this cluster is a trial, and what was deleted or changed here while "
                               "testing would be deleted or changed in the backup too; to avoid "
-                              "that, restore onto empty drives with --take-over"));
+                              "that, restore onto empty drives with this remote and --take-over"));
   return ADMIN_CONTINUE;
 }
 

@@ -101,7 +101,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     if (alive || import_stopped) return true;
     *ret_status = take_over_confirm(r);
     if (*ret_status != CMD_OK) return true;
-    if (!r->run.a->take_over && is_unattended() &&
+    if (!r->run.a->take_over && (is_unattended() || r->run.a->yes) &&
         !doubt_write(&own_place, backup, call, DOUBT_OPEN))
       return false;
     if (!claim_write(&place, backup, call, own)) return false;
@@ -153,8 +153,8 @@ _waits_ int restore_owner_settle(struct restore *r) {
   if (r->rebuilds)
     printf(
         "%s, so this is a trial, and replicates nothing.\n"
-        "`kofn replicate add --all %s --take-over` stops the owner's backup, and starts this "
-        "one's.\n",
+        "`kofn replicate add --all %s --take-over --force` stops the owner's backup, and starts "
+        "this one's.\n",
         ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
   return CMD_OK;
 }

@@ -199,9 +199,14 @@ def test_a_take_over_is_undone(d):
     assert contents(third) == contents(c)
 
 
-@pytest.mark.parametrize("winner", ["original", "spare"])
+@pytest.mark.parametrize("winner", ["original", "a second spare"])
 def test_a_drill_while_the_site_is_cut_off(d, winner):
     """The drill takes the backup over unasked. Once both clusters have run, no restore guesses which is in use."""
+    def original_catalog():
+        said = eventually("a refusal", lambda: (s := d.restore(new, "--plan", ends=None)).returncode == 2 and s)
+        assert said.stdout.count("--catalog ") == 2
+        return re.search(r"--catalog (\S+)\n.*the original", said.stdout)[1]
+
     c, spare, new = d.backed_up("old"), d.cluster(), d.cluster(connected=False)
     then = copied(c)
     expect(c.put("repo", "new", "x"), 200)
@@ -211,11 +216,13 @@ def test_a_drill_while_the_site_is_cut_off(d, winner):
     copied(spare)
     assert "without a confirmation" in d.restore(new, "--plan")
     assert "belongs to" in kofn(c.start(), "replicate", "wait", ends=1)
-    said = eventually("a refusal", lambda: (s := d.restore(new, "--plan", ends=None)).returncode == 2 and s)
-    original = re.search(r"--catalog (\S+)\n.*the original", said.stdout)[1]
-    assert said.stdout.count("--catalog ") == 2
-    d.restore(tested := d.cluster(connected=False), "--trial", "--catalog", original)
+    d.restore(tested := d.cluster(connected=False), "--trial", "--catalog", original_catalog())
     assert tested.list_keys("repo") == ["new", "old"]
+    if winner == "a second spare":
+        spare.stop()
+        assert "no answer" in d.restore(spare := d.cluster(), "--catalog", original_catalog(), asks=True)
+        copied(spare)
+        original_catalog()
 
     owner = c if winner == "original" else spare
     kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
