@@ -200,6 +200,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       }
       s.behind = rechecks < 0;
     }
+    answer_timeout_set(ms, timeout_ms);
     if (points_follow(a, doc, ms, &points, &s) != CMD_OK) return CMD_FAILED;
     const bool over = wait_is_over(&s, &points, ms, timeout_ms);
     if (!over && ms < line_ms) continue;
