@@ -328,7 +328,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
   json_object_set_new(doc, "certificates", status_certificates(w));
   json_object_set_new(doc, "configuration", admin_configuration(w, health));
   const struct clock_spread spread = clock_spread_of(&clocks, map);
-  json_object_set_new(doc, "clocks_ahead_ms", json_integer((json_int_t)spread.ahead_ms));
+  json_object_set_new(doc, "clocks_apart_ms", json_integer((json_int_t)spread.apart_ms));
   json_object_set_new(doc, "clocks_behind_ms", json_integer((json_int_t)spread.behind_ms));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));

@@ -53,14 +53,14 @@ bool clock_offset(const struct clocks *c, const struct cluster_map *map, unsigne
 
 /* A host that does not trust its clock uses the median, which lies between the others. */
 struct clock_spread clock_spread_of(const struct clocks *c, const struct cluster_map *map) {
-  struct clock_spread spread = {0};
+  int64_t ahead_ms = 0, behind_ms = 0;
   for (unsigned host = 0; host < map->host_count; host++) {
     int64_t ms;
     if (!clock_offset(c, map, host, &ms) || llabs(ms) > 2LL * CLOCKS_TRUST_MS) continue;
-    uint64_t *side = ms > 0 ? &spread.ahead_ms : &spread.behind_ms;
-    *side = MAX(*side, (uint64_t)llabs(ms));
+    ahead_ms = MAX(ahead_ms, ms);
+    behind_ms = MAX(behind_ms, -ms);
   }
-  return spread;
+  return (struct clock_spread){(uint64_t)(ahead_ms + behind_ms), (uint64_t)behind_ms};
 }
 
 struct clock_words clock_offset_words(const char *host_id, int64_t offset_ms) {

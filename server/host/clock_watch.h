@@ -33,11 +33,16 @@ struct clock_words {
 /* Finds how far a host's clock is ahead of the date of writes. Returns false if it is unknown. */
 bool clock_offset(const struct clocks *c, const struct cluster_map *map, unsigned host,
                   int64_t *ret_offset_ms);
-/* How far the dates that other hosts give to writes are ahead of this host's, and behind it. After
- * the sum of both, every host's date has passed the latest one of now. */
+/* The dates that the hosts give to writes are `apart_ms` apart, and the earliest is `behind_ms`
+ * behind this host's. */
 struct clock_spread {
-  uint64_t ahead_ms, behind_ms;
+  uint64_t apart_ms, behind_ms;
 };
+/* A repair tells new writes from the damage by their dates. It begins after this wait, at the time
+ * of the slowest clock. If the clocks differ by more, it takes the latest damage for new writes. */
+static inline uint64_t clock_spread_wait_ms(struct clock_spread spread) {
+  return MIN(spread.apart_ms, 500);
+}
 struct clock_spread clock_spread_of(const struct clocks *c, const struct cluster_map *map);
 /* Each of these returns a sentence for the operator, or "" if all is well. */
 struct clock_words clock_offset_words(const char *host_id, int64_t offset_ms);

@@ -166,7 +166,7 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
 
 static _waits_ void page_main(void *arg) {
   struct restore *r = arg;
-  if (r->wait_ms && !r->scope.dry_run) fiber_sleep(r->wait_ms);
+  if (r->wait_ms) fiber_sleep(r->wait_ms);
   r->reply = r->client_gone ? admin_error(503, ERR_CLIENT_GONE) : page_restore(r);
 }
 
@@ -219,7 +219,7 @@ static const char *obstacle_of(const struct restore *r) {
   if (r->scope.bucket.versioning == VERSIONING_SUSPENDED)
     return "the bucket's versioning is suspended, so a restore could not be undone; enable it "
            "first";
-  if (r->at_ms > r->scope.began_ms + CLOCK_SLACK_MS) return "that time is in the future";
+  if (r->at_ms > env_date_ms(fiber_env()) + CLOCK_SLACK_MS) return "that time is in the future";
   return NULL;
 }
 
@@ -239,8 +239,8 @@ static void beginning_set(struct restore *r, const struct cluster_map *map) {
   struct clocks clocks;
   wall_clock_get(&clocks);
   const struct clock_spread spread = clock_spread_of(&clocks, map);
-  r->scope.began_ms = env_date_ms(fiber_env()) + spread.ahead_ms - 1;
-  r->wait_ms = spread.ahead_ms + spread.behind_ms;
+  r->wait_ms = clock_spread_wait_ms(spread);
+  r->scope.began_ms = env_date_ms(fiber_env()) + r->wait_ms - spread.behind_ms - 1;
 }
 
 /* Reads all parameters but the bucket. */

@@ -22,6 +22,7 @@
 #include "config/util/clock.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
+#include "server/host/clock_watch.h"
 #include "server/identity/principal.h"
 #include "server/s3/request/params.h"
 
@@ -45,6 +46,8 @@ static int cluster_ask(struct restore *r) {
   json_auto_t *replication = cmd_ask_ok(address, "GET", "/admin/v1/replication");
   r->remotes = json_incref(json_object_get(replication, "remotes"));
   r->began_ms = (uint64_t)number_of(replication, "asked_ms");
+  /* That may be the date of a waiting change from a fast clock. */
+  r->repair_ms = MIN(r->began_ms, (uint64_t)number_of(replication, "answered_ms"));
   return replication ? CMD_OK : CMD_FAILED;
 }
 
@@ -310,25 +313,20 @@ _waits_ int restore_confirm(struct restore *r) {
   return import_target_open(&r->run);
 }
 
-/* A repair tells new writes from the damage by their dates, which come from different hosts. So it
- * waits until the slowest clock has passed the fastest one's time. */
-static _waits_ void clocks_await(struct restore *r) {
-  const long long ahead_ms = number_of(r->run.status, "clocks_ahead_ms");
-  const long long apart_ms = ahead_ms + number_of(r->run.status, "clocks_behind_ms");
-  r->repair_ms = r->began_ms + (uint64_t)ahead_ms;
-  if (!apart_ms || r->run.a->plan) return;
-  if (apart_ms >= 2000)
-    printf("Waiting %lld s, because the hosts' clocks differ by that much.\n", apart_ms / 1000);
-  fflush(stdout);
+static _waits_ void repair_begin(struct restore *r) {
+  const struct clock_spread spread = {(uint64_t)number_of(r->run.status, "clocks_apart_ms"),
+                                      (uint64_t)number_of(r->run.status, "clocks_behind_ms")};
+  const uint64_t wait_ms = clock_spread_wait_ms(spread);
+  r->repair_ms = r->repair_ms + wait_ms - spread.behind_ms;
+  if (!wait_ms) return;
   fiber_sleep(0); /* The loop's clock has stood still. */
-  for (long long left_ms = apart_ms; left_ms > 0 && !import_stopped; left_ms -= 500)
-    fiber_sleep((uint64_t)MIN(left_ms, 500));
+  fiber_sleep(wait_ms);
 }
 
 static _waits_ int buckets_repair(struct restore *r) {
   const struct cmd_args *a = r->run.a;
   struct copy_repair repair;
-  clocks_await(r);
+  repair_begin(r);
   int status = restore_repair(r, COPY_COMPARE, &repair);
   if (status != CMD_OK) return status;
   if (r->has_failures && !a->force)

@@ -18,7 +18,7 @@ struct restore {
   struct import_run run; /* the two stores, the cluster's catalog and the report */
   uint64_t at_ms;        /* 0: the latest state */
   uint64_t began_ms;     /* by the host's clock */
-  uint64_t repair_ms;    /* Every host dates later writes after this, and earlier ones before. */
+  uint64_t repair_ms;    /* A repair keeps the keys that have a later date. */
   json_t *remotes;       /* of the cluster's configuration, as the admin port lists them */
   json_t *record;        /* see restore.c */
   struct slice key;      /* the catalog_key, or empty */

@@ -135,17 +135,16 @@ def test_refusals_and_failures(c):
         assert c.hosts[0].request_admin("POST", f"/admin/v1/buckets/restore?{query}")[0] == 400
 
 
-@pytest.mark.parametrize("skew_ms", [-3000, 3000])
-def test_a_skewed_clock_neither_hides_nor_invents_a_race(work, skew_ms):
+def test_a_slow_clock_hides_no_race(work):
     clock = clock_fault.ClockFault(work / "clock")
     with Cluster(work / "skewed") as c:
         writer = c.start().hosts[-1]
         kofn(c, "bucket", "create", "skewed", "--versioning")
         at = int(float(moment()[1:]) * 1000)
-        clock.set(skew_ms)
+        clock.set(-3000)
         writer.kill()
         c.wait_ready([writer.start(clock.env)])
-        time.sleep(max(-skew_ms, 0) / 1000)  # until that clock has passed `at`
+        time.sleep(3)  # until that clock has passed `at`
         expect(c.put("skewed", "damage", "x", host=writer), 200)
         route = f"buckets/restore?bucket=skewed&at={at}"
         first = admin(c, "POST", route)

@@ -262,19 +262,23 @@ def test_buckets_of_a_living_cluster(d):
     assert contents(other) == contents(c)
 
 
-@pytest.mark.parametrize("skew_ms", [0, -4000, 4000])
+@pytest.mark.parametrize("skew_ms", [0, -4000, 20000])
 def test_a_write_during_the_question_stays(d, skew_ms):
-    """The writes after the backup go through a host whose clock is off."""
+    """A slow clock dates that write before the start, and a fast one has a change of a later date waiting."""
     c, s3 = first_site(d, shape="3 hosts" if skew_ms else "1 host")
     put(s3, "plain", "k")
     then = copied(c)
-    writer, clock = c.hosts[-1], clock_fault.ClockFault(d.work / "clock")
+    skewed, clock = c.hosts[-1], clock_fault.ClockFault(d.work / "clock")
     if skew_ms:
         clock.set(skew_ms)
-        writer.kill()
-        c.wait_ready([writer.start(clock.env)])
-        time.sleep(max(-skew_ms, 0) / 1000)  # until that clock has passed `then`
+        skewed.kill()
+        c.wait_ready([skewed.start(clock.env)])
+    writer = skewed if skew_ms < 0 else c.hosts[0]
+    time.sleep(max(-skew_ms, 0) / 1000)  # until that clock has passed `then`
     expect(c.put("plain", "k", "damage", host=writer), 200)
+    if skew_ms > 0:
+        d.link.dropped = b"/photos/waiting"
+        expect(c.put("photos", "waiting", "x", host=skewed), 200)
     command = [c.binary, *d.command[:4], "--bucket", "plain", "--at", then, c.hosts[0].admin.removeprefix("http://")]
     with subprocess.Popen(command, env=d.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as run:
         assert any(line.startswith("The plan: 1 overwritten") for line in run.stdout)
