@@ -26,7 +26,7 @@
 struct restore {
   struct restore_scope scope;
   uint64_t at_ms;
-  uint64_t wait_ms; /* until every host dates its writes after `began` */
+  uint64_t undo_ms; /* `began` by this host's clock, on the first page */
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1], from_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice prefix, from;
 
@@ -159,14 +159,13 @@ static _waits_ struct admin_reply page_restore(struct restore *r) {
   char next[2 * OBJECT_KEY_BYTES_MAX + 1] = "";
   if (handled && (page.truncated || handled < page.count))
     hex_encode(page.keys[handled - 1].key.data, page.keys[handled - 1].key.len, next);
-  return admin_json(
-      200, json_pack("{s:O, s:i, s:I, s:s}", "keys", changes, "unchanged", (int)r->unchanged,
-                     "began", (json_int_t)r->scope.began_ms, "next", next));
+  return admin_json(200, json_pack("{s:O, s:i, s:I, s:I, s:s}", "keys", changes, "unchanged",
+                                   (int)r->unchanged, "began", (json_int_t)r->scope.began_ms,
+                                   "undo", (json_int_t)r->undo_ms, "next", next));
 }
 
 static _waits_ void page_main(void *arg) {
   struct restore *r = arg;
-  if (r->wait_ms) fiber_sleep(r->wait_ms);
   r->reply = r->client_gone ? admin_error(503, ERR_CLIENT_GONE) : page_restore(r);
 }
 
@@ -234,13 +233,14 @@ static bool optional(int err) {
   return err >= 0 || err == ERR_NOT_FOUND;
 }
 
-/* What this restore writes is later than `began`, so a restore to that time undoes it. */
-static void beginning_set(struct restore *r, const struct cluster_map *map) {
+/* What this restore writes is later than `undo`, so a restore to that time undoes it. */
+static _waits_ void restore_begin(struct restore *r, const struct cluster_map *map) {
   struct clocks clocks;
   wall_clock_get(&clocks);
   const struct clock_spread spread = clock_spread_of(&clocks, map);
-  r->wait_ms = clock_spread_wait_ms(spread);
-  r->scope.began_ms = env_date_ms(fiber_env()) + r->wait_ms - spread.behind_ms - 1;
+  if (spread.apart_ms) fiber_sleep(clock_spread_wait_ms(spread));
+  r->undo_ms = env_date_ms(fiber_env()) - 1;
+  r->scope.began_ms = r->undo_ms - spread.behind_ms;
 }
 
 /* Reads all parameters but the bucket. */
@@ -271,9 +271,9 @@ _waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_re
         "the parameters are bucket and at, in milliseconds since 1970, and optionally prefix, "
         "dry_run, and from and began from the previous response");
   if (err < 0) return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
-  if (!r.scope.began_ms) beginning_set(&r, w->objects.map);
   req->user = &r;
   req->gone = client_gone;
+  if (!r.scope.began_ms) restore_begin(&r, w->objects.map);
   err = await_bucket_lookup(&w->objects, slice_of(name, len), !r.scope.dry_run, &r.scope.bucket);
   if (err == 0) err = deny_check_listing(&r.scope.deny, r.prefix);
   const struct admin_reply reply = err == ERR_REFUSED ? admin_message(403, DENY_LISTING_WORDS)

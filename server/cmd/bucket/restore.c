@@ -10,7 +10,7 @@
 struct restore {
   const struct cmd_args *a;
   FILE *notes; /* With --json, standard output has the keys alone. */
-  int64_t at_ms, began_ms;
+  int64_t at_ms, began_ms, undo_ms;
   long long restored, deleted, unchanged, raced, failed, bytes;
 };
 
@@ -51,6 +51,7 @@ static int restore_pages(struct restore *r) {
     const int result = bucket_request(a, "POST", route, &page);
     if (result != CMD_OK) return result;
     r->began_ms = number_of(page, "began");
+    if (!r->undo_ms) r->undo_ms = MAX(r->began_ms, number_of(page, "undo"));
     r->unchanged += number_of(page, "unchanged");
     json_array_foreach(json_object_get(page, "keys"), i, key) print_key(r, key);
     fflush(stdout);
@@ -61,7 +62,7 @@ static int restore_pages(struct restore *r) {
 
 static void print_undo(const struct restore *r) {
   fprintf(r->notes, "To undo it: kofn bucket restore %s --at %s", r->a->words[0],
-          moment_utc(r->began_ms).text);
+          moment_utc(r->undo_ms).text);
   if (r->a->prefix) fputs(" --prefix ", r->notes);
   if (r->a->prefix) print_shell_word(r->notes, r->a->prefix);
   if (strcmp(r->a->address, CMD_ADMIN_LOCAL) != 0) {

@@ -148,6 +148,8 @@ def test_a_slow_clock_hides_no_race(work):
         expect(c.put("skewed", "damage", "x", host=writer), 200)
         route = f"buckets/restore?bucket=skewed&at={at}"
         first = admin(c, "POST", route)
+        assert first["undo"] > first["began"] + 2500, "an undo must keep what other hosts have just written"
+        time.sleep(0.05)  # Hosts know each other's clocks to about 20 ms.
         expect(c.put("skewed", "meanwhile", "x", host=writer), 200)
         later = admin(c, "POST", f"{route}&began={first['began']}")
         assert [key["outcome"] for key in first["keys"] + later["keys"]] == ["deleted", "raced"]
