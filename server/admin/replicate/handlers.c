@@ -186,9 +186,11 @@ static _waits_ struct admin_reply trial_check(struct site *site, json_t *problem
     return admin_message(502, "remote %s: %s", site->config->name, call.words);
   if (is_trial)
     json_array_append_new(
-        problems, json_string("this cluster is a trial, and what was deleted or changed here while "
-                              "testing would be deleted or changed in the backup too; to avoid "
-                              "that, restore onto empty drives with this remote and --take-over"));
+        problems,
+        json_string("this cluster is a trial, and what was deleted or changed here while "
+                    "testing would be deleted or changed in the backup too; to avoid that, "
+                    "keep `remotes` configured, empty the drives, and run `kofn site restore` with "
+                    "--take-over"));
   return ADMIN_CONTINUE;
 }
 
@@ -202,7 +204,7 @@ static _waits_ struct admin_reply owner_check(struct site *site, bool take_over,
                           json_string("this fetches none of the previous owner's objects, and a "
                                       "later restore may or may not have them. Copy those that you "
                                       "need. To leave all out, restore onto empty drives with "
-                                      "`kofn site restore --at TIME --take-over`"));
+                                      "`kofn site restore --from URL --at TIME --take-over`"));
   if (ok) return ADMIN_CONTINUE;
   return admin_message(call.status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
                        call.words);

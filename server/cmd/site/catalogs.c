@@ -323,16 +323,27 @@ static _waits_ void doubt_check(struct search *s, json_t *candidates) {
     snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
   if (!doubt.text[0] || strcmp(doubt.text, DOUBT_SETTLED) == 0) return;
   puts("The last restore took the backup over without a confirmation.");
-  json_object_foreach(s->clusters, name, copies) {
-    if (strcmp(text_of(last_of(copies), "cluster"), doubt.text) != 0) continue;
-    puts("The original cluster has run since, so that restore may have been only a test.");
-    copy_open_sealed(s, last_of(copies));
-    json_object_set_new(copy, "role", json_string("the restored cluster; "));
-    json_object_set_new(last_of(copies), "role", json_string("the original cluster; "));
-    json_array_append(candidates, last_of(copies));
-    return;
+  json_object_set_new(copy, "role", json_string("the last restored cluster; "));
+  /* Any of the owners since the original one may be the cluster in use. */
+  for (size_t i = 0; i < json_object_size(s->clusters) && strlen(doubt.text) == ID128_HEX_LEN;
+       i++) {
+    memcpy(place.cluster, doubt.text, sizeof place.cluster);
+    json_object_foreach(s->clusters, name, copies) {
+      json_t *last = last_of(copies);
+      if (strcmp(text_of(last, "cluster"), place.cluster) != 0 || text_of(last, "role")[0])
+        continue;
+      copy_open_sealed(s, last);
+      json_object_set_new(last, "role",
+                          json_string(i ? "a restored cluster; " : "the original cluster; "));
+      json_array_append(candidates, last);
+    }
+    if (!claim_read(&place, &call, &doubt)) break;
   }
-  puts("If it was only a test, give --at a time before it.");
+  puts(json_array_size(candidates) > 1 ? "The original cluster has run since, so that restore may "
+                                         "have been only a test. If the\n"
+                                         "right cluster still runs, `kofn replicate add --all "
+                                         "REMOTE --take-over` there settles it."
+                                       : "If it was only a test, give --at a time before it.");
 }
 
 static int candidates_refuse(struct search *s, const json_t *candidates) {

@@ -314,6 +314,12 @@ static _waits_ int strays_report(struct restore *r) {
     }
   }
   json_object_foreach(strays, name, entry) {
+    if (json_object_get(catalog_entry(r->catalog, CATALOG_BUCKETS, name), "replication")) {
+      restore_report(r, "note", name,
+                     json_string("the second site's bucket of that name is not its present copy, "
+                                 "and is not restored"));
+      continue;
+    }
     restore_report(r, "note", name,
                    json_string("it is at the second site but not in the catalog, so it is not "
                                "restored. If it was deleted or lost, use --bucket with an earlier "

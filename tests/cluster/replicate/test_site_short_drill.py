@@ -202,9 +202,9 @@ def test_a_take_over_is_undone(d):
 @pytest.mark.parametrize("winner", ["original", "a second spare"])
 def test_a_drill_while_the_site_is_cut_off(d, winner):
     """The drill takes the backup over unasked. Once both clusters have run, no restore guesses which is in use."""
-    def original_catalog():
+    def original_catalog(choices=2):
         said = eventually("a refusal", lambda: (s := d.restore(new, "--plan", ends=None)).returncode == 2 and s)
-        assert said.stdout.count("--catalog ") == 2
+        assert said.stdout.count("--catalog ") == choices
         return re.search(r"--catalog (\S+)\n.*the original", said.stdout)[1]
 
     c, spare, new = d.backed_up("old"), d.cluster(), d.cluster(connected=False)
@@ -222,7 +222,7 @@ def test_a_drill_while_the_site_is_cut_off(d, winner):
         spare.stop()
         assert "no answer" in d.restore(spare := d.cluster(), "--catalog", original_catalog(), asks=True)
         copied(spare)
-        original_catalog()
+        original_catalog(choices=3)
 
     owner = c if winner == "original" else spare
     kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
