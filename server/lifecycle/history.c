@@ -84,6 +84,8 @@ static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
   struct s3_lock lock = stored->lock;
   char text[S3_LOCK_TEXT_BYTES];
   if (!lock.deleted) {
+    if (stored->entry.arrived_ms <= s->hold.placed_ms || since_ms > s->hold.read_ms) return false;
+    since_ms = MAX(since_ms, s->hold.released_ms);
     if (!is_due(k, v, since_ms) || !scan_refresh(s) || !is_due(k, v, since_ms) ||
         s3_lock_keeps(&lock, wall_clock_sure_ms(), false))
       return false;

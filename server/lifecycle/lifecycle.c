@@ -259,7 +259,8 @@ struct tag_passes {
 };
 
 static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
-                                struct tag_passes *tags, struct scan_outcome *outcome) {
+                                struct tag_passes *tags, struct holds *holds,
+                                struct scan_outcome *outcome) {
   struct scan s = {s3, s3->config->server.lifecycle_day_ms, *bucket, .outcome = outcome};
   if (!bucket_is_ours(s3->objects, bucket) ||
       scan_note_read(&s, await_settings(s3, bucket, &s.settings)) < 0)
@@ -271,7 +272,9 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
   outcome->skips_tags = tags->done.len && memmem(tags->done.data, tags->done.len, ids, sizeof ids);
   outcome->has_rules = s.settings->lifecycle;
   if (s3_keeps_history(s3->objects, bucket, s.settings)) {
-    prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);
+    if (outcome->has_rules &&
+        scan_note_read(&s, hold_find(holds, s3->objects, bucket->owner, &s.hold)) == 0)
+      prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);
   } else {
     prefixes_visit(&s, S3_LIFECYCLE_OBJECTS, objects_expire);
     if (bucket->versioning != VERSIONING_OFF)
@@ -299,11 +302,12 @@ static _waits_ bool rules_may_exist(struct s3 *s3) {
 
 static _waits_ void lifecycle_round(struct lifecycle *l, struct tag_passes *tags) {
   _cleanup_(iter_free) struct iter it = {l->s3->objects};
+  _cleanup_(holds_free) struct holds holds = {0};
   bool failed = false, has_rules = false;
   if (!sure_now_ms()) l->has_rules = rules_may_exist(l->s3);
   for (const struct bucket_info *bucket; clocks_await() && (bucket = iter_next_bucket(&it));) {
     struct scan_outcome outcome = {0};
-    bucket_scan(l->s3, bucket, tags, &outcome);
+    bucket_scan(l->s3, bucket, tags, &holds, &outcome);
     has_rules |= outcome.has_rules;
     if (outcome.err == 0 || outcome.deleted) continue;
     failed = true;

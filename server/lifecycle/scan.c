@@ -35,8 +35,8 @@ _waits_ bool scan_refresh(struct scan *s) {
 
 static _waits_ void job_run(void *arg) {
   const struct job job = *(struct job *)arg;
-  struct scan own = {job.scan->s3, job.scan->day_ms, job.scan->bucket, job.scan->settings,
-                     job.scan->outcome};
+  struct scan own = {job.scan->s3,       job.scan->day_ms,  job.scan->bucket,
+                     job.scan->settings, job.scan->outcome, job.scan->hold};
   _cleanup_free_ void *own_arg = xmemdup(job.arg.data, job.arg.len);
   own.settings->refs++;
   if (!fiber_cancelled()) job.run(&own, own_arg);

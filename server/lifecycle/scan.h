@@ -2,6 +2,7 @@
 #ifndef KOFN_SERVER_LIFECYCLE_SCAN_H
 #define KOFN_SERVER_LIFECYCLE_SCAN_H
 
+#include "server/lifecycle/holds.h"
 #include "server/s3/meta/changes.h"
 #include "storage/fiber/fiber.h"
 
@@ -20,6 +21,7 @@ struct scan {
   struct bucket_info bucket;
   struct s3_settings *settings;
   struct scan_outcome *outcome; /* shared with the jobs */
+  struct hold hold;             /* of a bucket that keeps history */
   struct fiber_group jobs;
   uint64_t jobs_started;
   uint8_t *registers; /* a filter that history.c allocates when it first needs it */

@@ -19,6 +19,8 @@
   "%s, so this one has no backup. `kofn replicate add --all %.63s --take-over` " \
   "stops that cluster's backup, and a restore may then mix the objects of both"
 
+static const struct point_key hold_key = {POINTS_HOLD};
+
 struct point_key claim_key(const struct point_place *place) {
   struct point_key key;
   snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/claim", place->cluster);
@@ -72,16 +74,24 @@ _waits_ bool doubt_read(const struct point_place *place, struct remote_call *cal
   return word_get(place, doubt_key(place), POINT_REQUEST_MS, call, ret);
 }
 
-_waits_ bool doubt_write(const struct point_place *place, struct remote_writable *remote,
-                         struct remote_call *call, const char *text) {
+static _waits_ bool doubt_write(const struct point_place *place, struct remote_writable *remote,
+                                struct remote_call *call, const char *text) {
   return word_put(place, doubt_key(place), POINT_REQUEST_MS, remote, call, text);
+}
+
+_waits_ bool doubt_open(const struct point_place *place, struct remote_writable *remote,
+                        struct remote_call *call) {
+  return word_put(place, hold_key, POINT_REQUEST_MS, remote, call, DOUBT_OPEN) &&
+         doubt_write(place, remote, call, DOUBT_OPEN);
 }
 
 _waits_ bool doubt_settle(const struct point_place *place, struct remote_writable *remote,
                           struct remote_call *call) {
-  struct claim doubt;
-  if (!doubt_read(place, call, &doubt)) return false;
-  return !doubt.text[0] || doubt_write(place, remote, call, DOUBT_SETTLED);
+  struct claim doubt, hold;
+  return doubt_read(place, call, &doubt) &&
+         (!doubt.text[0] || doubt_write(place, remote, call, DOUBT_SETTLED)) &&
+         word_get(place, hold_key, POINT_REQUEST_MS, call, &hold) &&
+         (!hold.text[0] || word_put(place, hold_key, POINT_REQUEST_MS, remote, call, ""));
 }
 
 _waits_ bool owner_find(struct point_place *place, struct remote_call *call) {

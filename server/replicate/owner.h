@@ -6,7 +6,8 @@
  *
  * A restore that takes the backup over without an operator's word also leaves a doubt. If the
  * previous owner turns out to be alive, it writes its id there, and later restores must be told
- * which of the two to take. */
+ * which of the two to take. It also places a hold, so that a prepared kofn keeps all that it had
+ * until an operator has chosen. */
 #ifndef KOFN_SERVER_REPLICATE_OWNER_H
 #define KOFN_SERVER_REPLICATE_OWNER_H
 
@@ -35,9 +36,10 @@ _waits_ bool claim_write(const struct point_place *place, struct remote_writable
 /* A doubt is one of its two words, the id of the previous owner, or "". */
 _waits_ bool doubt_read(const struct point_place *place, struct remote_call *call,
                         struct claim *ret);
-_waits_ bool doubt_write(const struct point_place *place, struct remote_writable *remote,
-                         struct remote_call *call, const char *text);
-/* Settles the cluster's doubt, if it has one. */
+/* Opens the cluster's doubt, and places the hold. */
+_waits_ bool doubt_open(const struct point_place *place, struct remote_writable *remote,
+                        struct remote_call *call);
+/* Settles the cluster's doubt and releases the hold, if they exist. */
 _waits_ bool doubt_settle(const struct point_place *place, struct remote_writable *remote,
                           struct remote_call *call);
 /* Moves place->cluster along the successors, to the cluster that owns the backup now. */

@@ -207,14 +207,19 @@ static bool descends_from(const struct search *s, const json_t *copy, const char
   return false;
 }
 
-/* Returns whether a cluster that this one was restored from has taken the backup back. */
-static _waits_ bool is_undone(struct search *s, const json_t *copy) {
+static struct point_place place_of(const struct search *s, const json_t *copy) {
   const char *name = text_of(copy, "name");
   struct point_place place = {s->r->run.source, slice_of(name, strcspn(name, "/"))};
+  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
+  return place;
+}
+
+/* Returns whether a cluster that this one was restored from has taken the backup back. */
+static _waits_ bool is_undone(struct search *s, const json_t *copy) {
+  struct point_place place = place_of(s, copy);
   struct claim claim;
   CALL call = {0};
   if (!text_of(copy, "restored")[0]) return false;
-  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
   for (size_t i = 0; i < json_object_size(s->clusters); i++) {
     if (!claim_read(&place, &call, &claim) && call.status != 403)
       snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
@@ -310,43 +315,7 @@ static _waits_ void candidates_find(struct search *s, json_t *candidates) {
   }
 }
 
-/* The only candidate may be a drill that has taken the backup over while the site was cut off. */
-static _waits_ void doubt_check(struct search *s, json_t *candidates) {
-  json_t *copy = json_array_get(candidates, 0), *copies;
-  const char *name = text_of(copy, "name");
-  struct point_place place = {s->r->run.source, slice_of(name, strcspn(name, "/"))};
-  struct claim doubt;
-  CALL call = {0};
-  if (!text_of(copy, "restored")[0] || restore_is_own(s->r, copy)) return;
-  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
-  if (!doubt_read(&place, &call, &doubt) && call.status != 403)
-    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
-  if (!doubt.text[0] || strcmp(doubt.text, DOUBT_SETTLED) == 0) return;
-  puts("The last restore took the backup over without a confirmation.");
-  json_object_set_new(copy, "role", json_string("the last restored cluster; "));
-  /* Any of the owners since the original one may be the cluster in use. */
-  for (size_t i = 0; i < json_object_size(s->clusters) && strlen(doubt.text) == ID128_HEX_LEN;
-       i++) {
-    memcpy(place.cluster, doubt.text, sizeof place.cluster);
-    json_object_foreach(s->clusters, name, copies) {
-      json_t *last = last_of(copies);
-      if (strcmp(text_of(last, "cluster"), place.cluster) != 0 || text_of(last, "role")[0])
-        continue;
-      copy_open_sealed(s, last);
-      json_object_set_new(last, "role",
-                          json_string(i ? "a restored cluster; " : "the original cluster; "));
-      json_array_append(candidates, last);
-    }
-    if (!claim_read(&place, &call, &doubt)) break;
-  }
-  puts(json_array_size(candidates) > 1 ? "The original cluster has run since, so that restore may "
-                                         "have been only a test. If the\n"
-                                         "right cluster still runs, `kofn replicate add --all "
-                                         "REMOTE --take-over` there settles it."
-                                       : "If it was only a test, give --at a time before it.");
-}
-
-static int candidates_refuse(struct search *s, const json_t *candidates) {
+static void candidates_print(const json_t *candidates) {
   const char *name;
   json_t *copy, *entry;
   size_t i;
@@ -363,6 +332,77 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
     print_text(text_of(copy, "name"));
     printf("\n    %s\n", line.text);
   }
+}
+
+/* Returns whether the copy's cluster has taken the backup over without a confirmation. */
+static _waits_ bool is_doubted(struct search *s, const json_t *copy, struct claim *ret_doubt) {
+  const struct point_place place = place_of(s, copy);
+  CALL call = {0};
+  if (!text_of(copy, "restored")[0]) return false;
+  if (!doubt_read(&place, &call, ret_doubt) && call.status != 403)
+    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
+  return ret_doubt->text[0] && strcmp(ret_doubt->text, DOUBT_SETTLED) != 0;
+}
+
+/* Follows unconfirmed restores back, and returns a copy of the cluster before them, or NULL. */
+static _waits_ const json_t *original_find(struct search *s, const json_t *copy) {
+  struct claim doubt;
+  for (size_t i = 0; i < json_object_size(s->clusters) && is_doubted(s, copy, &doubt); i++)
+    copy = json_object_get(s->copies, text_of(copy, "restored"));
+  return copy;
+}
+
+/* Adds the last copy of that cluster, and of each owner since, unless it has a role already. */
+static _waits_ void owners_add(struct search *s, struct point_place place, struct claim owner,
+                               json_t *list) {
+  const char *name;
+  json_t *copies;
+  CALL call = {0};
+  for (size_t i = 0; i < json_object_size(s->clusters) && strlen(owner.text) == ID128_HEX_LEN;
+       i++) {
+    memcpy(place.cluster, owner.text, sizeof place.cluster);
+    json_object_foreach(s->clusters, name, copies) {
+      json_t *last = last_of(copies);
+      if (strcmp(text_of(last, "cluster"), place.cluster) != 0 || text_of(last, "role")[0])
+        continue;
+      copy_open_sealed(s, last);
+      json_object_set_new(last, "role",
+                          json_string(i ? "a restored cluster; " : "the original cluster; "));
+      json_array_append(list, last);
+    }
+    if (!claim_read(&place, &call, &owner)) break;
+  }
+}
+
+/* The only candidate may be a drill that has taken the backup over while the site was cut off.
+ * Scripts for 0.4.0 expect the last restored cluster, so they get it unless that is disputed. */
+static _waits_ void doubt_check(struct search *s, json_t *candidates) {
+  json_t *copy = json_array_get(candidates, 0);
+  json_auto_t *earlier = alloc_checked(json_array());
+  struct claim owner;
+  if (restore_is_own(s->r, copy) || !is_doubted(s, copy, &owner)) return;
+  const bool disputed = strlen(owner.text) == ID128_HEX_LEN;
+  if (!disputed)
+    snprintf(owner.text, sizeof owner.text, "%.32s", text_of(original_find(s, copy), "cluster"));
+  json_object_set_new(copy, "role", json_string("the last restored cluster; "));
+  owners_add(s, place_of(s, copy), owner, earlier);
+  puts("The last restore took the backup over without a confirmation.");
+  if (!json_array_size(earlier)) {
+    puts("If it was only a test, give --at a time before it.");
+  } else if (!disputed && restore_is_unconfirmed(s->r)) {
+    puts("This run follows it. If it was only a test, restore onto empty drives with:");
+    candidates_print(earlier);
+  } else {
+    printf(
+        "%s may have been only a test. If the right cluster still runs,\n"
+        "`kofn replicate add --all REMOTE --take-over` there settles it.\n",
+        disputed ? "The original cluster has run since.\nThat restore" : "It");
+    json_array_extend(candidates, earlier);
+  }
+}
+
+static int candidates_refuse(struct search *s, const json_t *candidates) {
+  candidates_print(candidates);
   if (json_array_size(candidates))
     return REFUSE(s->r, "more than one copy of the catalog could be meant; choose one as above");
   if (s->locked)

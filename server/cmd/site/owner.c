@@ -3,7 +3,8 @@
  * With --trial it never may, and with --take-over it does at once. Otherwise the restore asks the
  * owner. Silence does not prove a loss, so an operator at a terminal must then confirm. An
  * unattended run takes over, because scripts for 0.4.0 rely on replication resuming. It leaves a
- * doubt, which the owner can dispute. */
+ * doubt, which the owner can dispute. Where the store cannot keep the owner's versions until that
+ * is settled, it is a trial instead. */
 #include "server/replicate/owner.h"
 
 #include <unistd.h>
@@ -55,8 +56,9 @@ void restore_owner_print(const struct restore *r) {
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
         "still in use, stop this one, and test with --trial instead.");
   else if (connected && r->rebuilds && r->run.a->plan)
-    printf("This cluster will take the backup over%s. --trial only tests the restore.\n",
-           r->run.a->take_over ? "" : " unless its owner answers");
+    printf("This cluster %s. --trial only tests the restore.\n",
+           r->run.a->take_over ? "will take the backup over"
+                               : "may take the backup over if its owner is silent");
 }
 
 static _waits_ bool owner_ask(const struct point_place *place, struct remote_writable *backup,
@@ -76,6 +78,11 @@ static bool is_unattended(void) {
   return !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO);
 }
 
+bool restore_is_unconfirmed(const struct restore *r) {
+  const struct cmd_args *a = r->run.a;
+  return !a->take_over && !a->trial && (is_unattended() || a->yes);
+}
+
 static _waits_ int take_over_confirm(struct restore *r) {
   if (r->run.a->take_over || is_unattended()) return CMD_OK;
   puts(
@@ -84,39 +91,49 @@ static _waits_ int take_over_confirm(struct restore *r) {
   return restore_confirm(r);
 }
 
+static void take_over_print(const struct restore *r, const char *previous) {
+  const char *remote = text_of(r->copy, "remote");
+  printf(
+      "%s has taken the backup over from the cluster %s.\n"
+      "To undo that, stop this cluster. On the other one, run\n"
+      "`kofn replicate add --all %s --take-over`.\n"
+      "That copies none of this cluster's writes there, but a later restore may bring them back.\n",
+      r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", previous,
+      remote);
+  if (restore_is_unconfirmed(r))
+    printf(
+        "If this cluster replaces the other, run that command here after the restore.\n"
+        "Until then, nothing that %s has now expires there.\n",
+        remote);
+  fflush(stdout);
+}
+
 /* Returns false if `call` has failed. *ret_status is that of the operator's confirmation. */
 static _waits_ bool owner_settle(struct restore *r, struct remote_writable *backup,
                                  struct remote_call *call, int *ret_status) {
   const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
   struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
   const struct point_place own_place = restore_point_place(r, own);
-  bool alive = known[0] && !r->run.a->take_over;
+  bool alive = known[0] && !r->run.a->take_over, confirms = r->run.a->take_over != NULL;
   if (!owner_find(&place, call)) return false;
   if (strcmp(place.cluster, own) != 0) {
     r->is_trial = true;
     if (!r->rebuilds) return true;
     json_object_set_new(r->record, "owner", json_string(place.cluster));
     if (!restore_remote_find(r, text_of(r->copy, "remote"))) return true;
+    bool is_safe = true;
+    if (!alive && restore_is_unconfirmed(r)) *ret_status = restore_keeping_check(r, &is_safe);
+    if (*ret_status != CMD_OK || !is_safe) return true;
     if (!alive && !r->run.a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
     if (alive || import_stopped) return true;
     *ret_status = take_over_confirm(r);
     if (*ret_status != CMD_OK) return true;
-    if (!r->run.a->take_over && (is_unattended() || r->run.a->yes) &&
-        !doubt_write(&own_place, backup, call, DOUBT_OPEN))
-      return false;
+    if (restore_is_unconfirmed(r) && !doubt_open(&own_place, backup, call)) return false;
     if (!claim_write(&place, backup, call, own)) return false;
-    printf(
-        "%s has taken the backup over from the cluster %s.\n"
-        "To undo that, stop this cluster. On the other one, run\n"
-        "`kofn replicate add --all %s --take-over`.\n"
-        "That copies none of this cluster's writes there, but a later restore may bring them "
-        "back.\n",
-        r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", place.cluster,
-        text_of(r->copy, "remote"));
-    fflush(stdout);
-  } else if (r->run.a->take_over && !doubt_settle(&own_place, backup, call)) {
-    return false;
+    take_over_print(r, place.cluster);
+    confirms = !restore_is_unconfirmed(r);
   }
+  if (confirms && r->rebuilds) json_object_set(r->record, "confirmed", json_true());
   r->is_trial = false;
   if (r->rebuilds) json_object_del(r->record, "owner");
   return true;
@@ -157,4 +174,18 @@ _waits_ int restore_owner_settle(struct restore *r) {
         "this one's.\n",
         ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
   return CMD_OK;
+}
+
+_waits_ int restore_owner_confirm(struct restore *r) {
+  const struct remote_config config = import_source_config(&r->run);
+  struct remote_writable *backup;
+  CALL call = {0};
+  if (!flag_of(r->record, "confirmed")) return CMD_OK;
+  if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
+    return FAIL(r, "%s", call.words);
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  const struct point_place own = restore_point_place(r, text_of(r->run.status, "cluster_id"));
+  const bool ok = doubt_settle(&own, backup, &call);
+  remote_close(remote_of(backup));
+  return ok ? CMD_OK : FAIL(r, "cannot confirm the take-over: %s", call.words);
 }

@@ -10,6 +10,7 @@
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
  *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
+ *   confirmed                      An operator has agreed to the take-over.
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   doubts                         how many buckets are not known to be complete
@@ -92,7 +93,7 @@ static size_t buckets_left(const struct restore *r) {
          json_object_size(json_object_get(r->record, "done"));
 }
 
-static int record_end(struct restore *r) {
+static _waits_ int record_end(struct restore *r) {
   const size_t left = r->rebuilds ? buckets_left(r) : 0;
   const long long earlier = number_of(r->record, "done_findings");
   const long long doubts = number_of(r->record, "doubts") + r->doubts;
@@ -108,7 +109,8 @@ static int record_end(struct restore *r) {
         "and new buckets are not replicated to the second site.\n",
         left);
   } else {
-    if (!r->is_trial && restore_backup_resume(r) != CMD_OK) return CMD_FAILED;
+    if (!r->is_trial && (restore_owner_confirm(r) != CMD_OK || restore_backup_resume(r) != CMD_OK))
+      return CMD_FAILED;
     if (left)
       restore_report(r, "missing", "*", catalog_words("buckets that are given up: %zu", left));
     if (earlier)

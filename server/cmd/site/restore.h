@@ -79,12 +79,17 @@ void restore_result_print(const struct restore *r);
 
 /* owner.c: returns whether --trial holds, from this run or from the one that built the cluster. */
 bool restore_only_reads(const struct restore *r);
+/* Returns whether the run would take the backup over without an operator's word. */
+bool restore_is_unconfirmed(const struct restore *r);
 /* Refuses a --trial or --take-over that this cluster cannot honour. */
 _must_check_ int restore_owner_check(struct restore *r);
 /* Says beforehand whether the cluster will write to the backup. */
 void restore_owner_print(const struct restore *r);
 /* Takes the backup over unless this is a trial. It sets r->is_trial, and changes r->record. */
 _must_check_ _waits_ int restore_owner_settle(struct restore *r);
+/* Ends the hold of an earlier take-over, if an operator has chosen this cluster. The restore must be
+ * complete, because what it reads may then expire. */
+_must_check_ _waits_ int restore_owner_confirm(struct restore *r);
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */
 bool restore_is_source(const struct restore *r, const json_t *remote);
@@ -92,6 +97,8 @@ bool restore_is_source(const struct restore *r, const json_t *remote);
 const struct config_remote *restore_remote_configured(const struct config *config, const char *url);
 /* Adds a bucket's copies to r->sources, and reports what its rules leave out. */
 _must_check_ int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry);
+/* Sets *ret_keeps if every copy of the backup keeps what a new owner deletes or replaces. */
+_must_check_ _waits_ int restore_keeping_check(struct restore *r, bool *ret_keeps);
 
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);

@@ -1,6 +1,7 @@
 /* sources.c: follows a bucket's rules of replication to its copies at the second site. */
 #include "config/config.h"
 #include "server/cmd/site/restore.h"
+#include "server/copy/store/request.h"
 #include "server/s3/replication/rules.h"
 
 static struct slice url_bare(const char *url) {
@@ -161,4 +162,34 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     restore_report(r, "missing", bucket,
                    catalog_words("only the keys that begin with %s have a replica", prefixes.text));
   return CMD_OK;
+}
+
+/* A prepared kofn of 0.4.0 knows no hold. It records no rights either, which shows its age. */
+_waits_ int restore_keeping_check(struct restore *r, bool *ret_keeps) {
+  const char *name;
+  json_t *entry, *rule;
+  size_t i;
+  *ret_keeps = false;
+  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry){json_array_foreach(
+      json_object_get(entry, "replication"), i, rule){const char *to = text_of(rule, "to");
+  struct copy_store store = {&copy_store_s3, r->run.source,
+                             .bucket = slice_str(strchr(to, '/') + 1), .is_target = true,
+                             .marks_imports = true};
+  char why[WHY_BYTES];
+  if (!is_backup(rule) || target_is_there(r, to) <= 0) continue;
+  if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) {
+    if (strstr(why, "NoSuchBucket")) continue;
+    return FAIL(r, "cannot tell whether %s keeps versions: %s; give --take-over or --trial", to,
+                why);
+  }
+  if (store.traits.versioned && (!store.traits.history || store.traits.rights)) continue;
+  printf(
+      "%s cannot keep what this cluster deletes or replaces, so only --take-over\n"
+      "takes the backup over.\n",
+      to);
+  return CMD_OK;
+}
+}
+*ret_keeps = true;
+return CMD_OK;
 }

@@ -4,5 +4,7 @@
 
 #define POINTS_FOLDER ".points/"
 #define POINTS_FOLDER_END ".points0" /* sorts after its keys */
+/* While this object is not empty, a take-over of the backup waits for its confirmation. */
+#define POINTS_HOLD POINTS_FOLDER "hold"
 
 #endif

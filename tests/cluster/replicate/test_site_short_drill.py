@@ -147,7 +147,7 @@ def test_a_trial_writes_nothing(d, what):
     assert "needs empty drives" in d.restore(c, "--trial", "--bucket", "repo", ends=2)
     c.stop()
     assert "not both" in d.restore(trial, "--trial", "--take-over", ends=2)
-    assert ("names no owner" if what == "repo" else "will take the backup") in d.restore(trial, "--plan", asks=True)
+    assert ("names no owner" if what == "repo" else "may take the backup") in d.restore(trial, "--plan", asks=True)
     assert "nothing was changed" in restore_at_a_terminal(d, trial, b"no\n").stderr
     assert not catalog_round(trial)
     before = contents(d.far)
@@ -214,8 +214,11 @@ def test_a_drill_while_the_site_is_cut_off(d, winner):
     c.stop()
     assert "no answer" in d.restore(spare, "--at", then, asks=True)
     copied(spare)
-    assert "without a confirmation" in d.restore(new, "--plan")
+    named = original_catalog()
+    said = d.restore(new, "--plan", asks=True)  # as a script for 0.4.0 does
+    assert "without a confirmation" in said and f"--catalog {named}" in said
     assert "belongs to" in kofn(c.start(), "replicate", "wait", ends=1)
+    eventually("the dispute", lambda: d.restore(new, "--plan", asks=True, ends=None).returncode == 2)
     d.restore(tested := d.cluster(connected=False), "--trial", "--catalog", original_catalog())
     assert tested.list_keys("repo") == ["new", "old"]
     if winner == "a second spare":
@@ -230,6 +233,58 @@ def test_a_drill_while_the_site_is_cut_off(d, winner):
     c.stop()
     kofn(c.start(), "replicate", "wait", ends=int(owner is spare))
     assert "confirmation" not in d.restore(new) and new.list_keys("repo") == owner.list_keys("repo")
+
+
+@pytest.mark.parametrize("choice", ["the original", "the drill"])
+def test_a_fire_after_a_drill_that_took_the_backup(work, choice):
+    """The site never runs again. What it had outlasts the expiry, until an operator chooses."""
+    def stored(key):
+        return len(sites.client_of(d.far).list_object_versions(Bucket="repo", Prefix=key).get("Versions", []))
+
+    def expire_a_new_object():
+        expect(owner.put("repo", "passing", "x"), 200)
+        copied(owner)
+        expect(owner.delete("repo", "passing"), 204)
+        copied(owner)
+        eventually("the expiry passes", lambda: not stored("passing"))
+
+    with Drill(work) as d:
+        d.prepare("--keep", "2d", server="lifecycle_day: 1s")
+        c, owner, new = d.backed_up("deleted", "replaced"), d.cluster(), d.cluster()
+        copied(c)
+        lost = contents(c)
+        c.stop()
+        assert "no answer" in d.restore(owner, asks=True)
+        expect(owner.delete("repo", "deleted"), 204)
+        expect(owner.put("repo", "replaced", "by the drill"), 200)
+        expire_a_new_object()
+        assert (stored("deleted"), stored("replaced")) == (1, 2)
+        if choice == "the drill":
+            kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
+        else:
+            owner.stop()
+            d.restore(new, "--catalog", re.search(r"--catalog (\S+)\n.*the original", d.restore(new, ends=2).stdout)[1])
+            assert contents(new) == lost
+            expect(new.delete("repo", "deleted"), 204)
+            copied(new)
+        eventually("the expiry resumes", lambda: (stored("deleted"), stored("replaced")) == (0, 1))
+
+
+def test_a_drill_at_a_store_without_versions(d):
+    """Nothing there could keep what the drill deletes."""
+    d.link.denied, d.link.denial = b"PUT /repo?versioning", b"200 OK"
+    d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+    c, spare = d.backed_up("k"), d.cluster()
+    copied(c)
+    c.stop()
+    said = d.restore(spare, asks=True)
+    assert "cannot keep" in said and "this is a trial" in said and spare.list_keys("repo") == ["k"]
+    expect(spare.put("repo", "k", "of the drill"), 200)
+    kofn(spare, "replicate", "wait", ends=1)
+    assert d.far.get("repo", "k").body == b"k"
+    kofn(spare, "replicate", "add", "--all", "backup", "--take-over", "--force")
+    copied(spare)
+    assert d.far.get("repo", "k").body == b"of the drill"
 
 
 def test_a_deleted_bucket_and_a_missing_key_and_pool(d):
