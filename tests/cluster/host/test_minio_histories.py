@@ -205,6 +205,13 @@ class Judge:
         if [one for one in ours["versions"] if one in alike] != alike or current != ours["current"]:
             yield f"{path}, the lists\n  MinIO {theirs}\n  kofn  {ours}"
 
+    def explains(self, asked):
+        """Returns whether kofn has asked only about locks of versions on which the drives really disagree."""
+        ids = {one for _, one in self.disputed}
+        locks = [re.search(r"(hold|retention .*) of version (\S+) of locked/", line)
+                 for line in asked if " left: " in line]
+        return bool(locks) and all(lock and lock[2] in ids for lock in locks)
+
     def differences(self, settings, lists, reads):
         their_settings, their_lists = listed(self.minio, self.deleted)
         for name in self.deleted & their_settings.keys():
@@ -249,7 +256,8 @@ def start(host):
 
 
 def play(history, work, kept, rules):
-    """Returns what kofn has asked, and the differences. If there is either, the volume is copied to `kept`."""
+    """Returns what kofn has asked, whether the drives explain that, and the differences. If there is a question or a
+    difference, the volume is copied to `kept`."""
     history.play(work)
     (work / "copy").mkdir()
     subprocess.run(["cp", "-a", *work.glob("data?"), work / "copy"], check=True)
@@ -261,7 +269,7 @@ def play(history, work, kept, rules):
         asked = start(host)
         if not host.alive():
             shutil.copytree(work / "copy", kept)
-            return asked, []
+            return asked, False, []
         before = served(Connection(host.s3_port))
         assert before[2], "the history has left no version"
         with history.minio(work / "copy"):
@@ -274,7 +282,7 @@ def play(history, work, kept, rules):
             found.append(f"nothing was removed: {removal}")
         if served(Connection(host.s3_port)) != before:
             found.append("the removal has changed what kofn serves")
-        return asked, found
+        return asked, judge.explains(asked), found
     finally:
         host.kill()
 
@@ -283,16 +291,18 @@ def test_histories(work):
     first, _, last = os.environ.get("KOFN_HISTORY_SEEDS", "1-3").partition("-")
     seeds = range(int(first), int(last or first) + 1)
     programs = (os.environ.get("KOFN_HISTORY_MINIOS") or shutil.which("minio")).split(":")
-    asking, differing, rules = [], [], collections.Counter()
+    asking, unexplained, differing, rules = [], [], [], collections.Counter()
     for seed in seeds:
         history = History(seed, programs)
         print(f"seed {seed}: {history.program} on {history.volumes}", file=sys.stderr)
         with in_memory(work / "volume") as volume:
-            asked, found = play(history, volume, work / f"seed-{seed}", rules)
+            asked, explained, found = play(history, volume, work / f"seed-{seed}", rules)
         asking += [seed] * bool(asked)
+        unexplained += [seed] * bool(asked and not explained)
         differing += [seed] * bool(found)
         print("  " + "; ".join(history.story), *asked, *found, sep="\n", file=sys.stderr)
     print(f"{len(seeds)} seeds: {len(seeds) - len(asking)} started without a confirmation code, and {len(differing)} "
           f"differ. Rules: {dict(rules)}", file=sys.stderr)
     # A seed does not fix where a kill lands, so any seed may leave something to ask about.
-    assert not differing and len(asking) <= math.ceil(len(seeds) / 20), (differing, asking)
+    assert not differing and len(unexplained) <= math.ceil(len(seeds) / 20), (differing, unexplained)
+    assert len(seeds) < 100 or len(asking) <= len(seeds) / 20, asking  # Fewer seeds cannot show that rate.
