@@ -4,6 +4,7 @@
 #include "server/lifecycle/holds.h"
 
 #include "config/base/alloc.h"
+#include "config/base/log.h"
 #include "server/s3/history/points.h"
 #include "storage/await/iter.h"
 #include "storage/loop/wall_clock.h"
@@ -23,6 +24,11 @@ static _waits_ void bucket_read(struct holds *holds, struct object_layer *o,
   if (it.err < 0 && it.err != ERR_NO_SUCH_BUCKET)
     json_object_set_new(entry, "err", alloc_checked(json_integer(it.err)));
   if (!v || v->replica || !slice_eq(v->key, it.prefix)) return;
+  if (v->size)
+    log_info("lifecycle",
+             "older versions do not expire in the backup whose catalog is in %s, until `kofn "
+             "replicate add --all REMOTE --take-over` at the first site confirms its restore",
+             bucket->name);
   const char *name = v->size ? "placed_ms" : "released_ms";
   const json_int_t ms = MAX(member_of(entry, name), (json_int_t)v->mtime_ms);
   json_object_set_new(entry, name, alloc_checked(json_integer(ms)));

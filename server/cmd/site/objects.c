@@ -228,8 +228,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   return CMD_OK;
 }
 
-/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a known limit. */
-static _waits_ uint32_t kept_days(struct restore *r, const json_t *source) {
+_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source) {
   REQUEST call = {.bucket = bucket_of(source)};
   const struct slice prefix = slice_str(text_of(source, "prefix"));
   uint32_t days = UINT32_MAX;
@@ -240,7 +239,7 @@ static _waits_ uint32_t kept_days(struct restore *r, const json_t *source) {
     if (!code_is(&call, "NoSuchLifecycleConfiguration"))
       restore_report(
           r, "note", text_of(source, "bucket"),
-          catalog_words("cannot tell whether versions of that time have expired in %s: %s",
+          catalog_words("cannot tell whether old versions expire in %s: %s",
                         text_of(source, "target"), found ? "its rules are not XML" : call.words));
     return days;
   }
@@ -260,7 +259,7 @@ _waits_ int restore_expiry_check(struct restore *r) {
   const json_t *source;
   size_t i;
   json_array_foreach(age_days ? r->sources : NULL, i, source) {
-    const uint32_t days = kept_days(r, source);
+    const uint32_t days = restore_kept_days(r, source);
     if (age_days < days) continue;
     expired = true;
     restore_report(r, "missing", text_of(source, "bucket"),

@@ -29,6 +29,8 @@ int restore_owner_check(struct restore *r) {
   const bool connected = json_array_size(r->remotes);
   if (a->take_over && (restore_only_reads(r) || (was_trial(r) && connected && !r->rebuilds)))
     return REFUSE(r, "this cluster is a trial; --take-over needs empty drives");
+  if (a->take_over && !r->rebuilds && json_is_false(json_object_get(r->record, "confirmed")))
+    puts("This confirms no earlier take-over; `kofn replicate add --all REMOTE --take-over` does.");
   if (!a->trial || !connected || was_trial(r)) return CMD_OK;
   if (!r->rebuilds || flag_of(r->record, "unfinished"))
     return REFUSE(r, "this cluster may already write to the backup; --trial needs empty drives");
@@ -114,7 +116,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
   const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
   struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
   const struct point_place own_place = restore_point_place(r, own);
-  bool alive = known[0] && !r->run.a->take_over, confirms = r->run.a->take_over != NULL;
+  bool alive = known[0] && !r->run.a->take_over;
   if (!owner_find(&place, call)) return false;
   if (strcmp(place.cluster, own) != 0) {
     r->is_trial = true;
@@ -131,9 +133,10 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     if (restore_is_unconfirmed(r) && !doubt_open(&own_place, backup, call)) return false;
     if (!claim_write(&place, backup, call, own)) return false;
     take_over_print(r, place.cluster);
-    confirms = !restore_is_unconfirmed(r);
+    json_object_set(r->record, "confirmed", json_boolean(!restore_is_unconfirmed(r)));
+  } else if (r->run.a->take_over && r->rebuilds) {
+    json_object_set(r->record, "confirmed", json_true());
   }
-  if (confirms && r->rebuilds) json_object_set(r->record, "confirmed", json_true());
   r->is_trial = false;
   if (r->rebuilds) json_object_del(r->record, "owner");
   return true;
@@ -185,7 +188,10 @@ _waits_ int restore_owner_confirm(struct restore *r) {
     return FAIL(r, "%s", call.words);
   fiber_sleep(0); /* The loop's clock has stood still. */
   const struct point_place own = restore_point_place(r, text_of(r->run.status, "cluster_id"));
-  const bool ok = doubt_settle(&own, backup, &call);
+  struct point_place owner = own;
+  bool ok = owner_find(&owner, &call);
+  /* Otherwise the hold is that of a later take-over. */
+  if (ok && strcmp(owner.cluster, own.cluster) == 0) ok = doubt_settle(&own, backup, &call);
   remote_close(remote_of(backup));
   return ok ? CMD_OK : FAIL(r, "cannot confirm the take-over: %s", call.words);
 }

@@ -10,7 +10,7 @@
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
  *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
- *   confirmed                      An operator has agreed to the take-over.
+ *   confirmed                      after a take-over, whether an operator has agreed to it
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   doubts                         how many buckets are not known to be complete

@@ -87,8 +87,8 @@ _must_check_ int restore_owner_check(struct restore *r);
 void restore_owner_print(const struct restore *r);
 /* Takes the backup over unless this is a trial. It sets r->is_trial, and changes r->record. */
 _must_check_ _waits_ int restore_owner_settle(struct restore *r);
-/* Ends the hold of an earlier take-over, if an operator has chosen this cluster. The restore must be
- * complete, because what it reads may then expire. */
+/* Ends the hold of an earlier take-over, if an operator has chosen this cluster. It comes last,
+ * because what the restore reads may then expire. */
 _must_check_ _waits_ int restore_owner_confirm(struct restore *r);
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */
@@ -119,6 +119,8 @@ _must_check_ int restore_backup_resume(struct restore *r);
 
 /* objects.c: gives a bucket of this cluster that has objects, if there is one. */
 _must_check_ _waits_ int restore_filled_find(struct restore *r, const char **ret_bucket);
+/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a known limit. */
+_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source);
 /* Refuses an --at whose versions may have expired. With --force that is only a finding. */
 _must_check_ _waits_ int restore_expiry_check(struct restore *r);
 /* Counts or copies the versions of the wanted buckets into r->sum. */

@@ -249,7 +249,7 @@ def test_a_fire_after_a_drill_that_took_the_backup(work, choice):
         eventually("the expiry passes", lambda: not stored("passing"))
 
     with Drill(work) as d:
-        d.prepare("--keep", "2d", server="lifecycle_day: 1s")
+        d.prepare("--keep", "4d", server="lifecycle_day: 1s")
         c, owner, new = d.backed_up("deleted", "replaced"), d.cluster(), d.cluster()
         copied(c)
         lost = contents(c)
@@ -259,6 +259,9 @@ def test_a_fire_after_a_drill_that_took_the_backup(work, choice):
         expect(owner.put("repo", "replaced", "by the drill"), 200)
         expire_a_new_object()
         assert (stored("deleted"), stored("replaced")) == (1, 2)
+        assert "older versions do not expire" in d.far.hosts[0].log_text()
+        assert "confirms no earlier take-over" in d.restore(owner)
+        began = time.time()
         if choice == "the drill":
             kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
         else:
@@ -268,13 +271,21 @@ def test_a_fire_after_a_drill_that_took_the_backup(work, choice):
             expect(new.delete("repo", "deleted"), 204)
             copied(new)
         eventually("the expiry resumes", lambda: (stored("deleted"), stored("replaced")) == (0, 1))
+        assert time.time() - began > 3.5, "the rule's days begin anew"
 
 
-def test_a_drill_at_a_store_without_versions(d):
-    """Nothing there could keep what the drill deletes."""
-    d.link.denied, d.link.denial = b"PUT /repo?versioning", b"200 OK"
-    d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+@pytest.mark.parametrize("store", ["without versions", "unprepared", "one of two"])
+def test_a_drill_at_a_store_that_cannot_go_back(d, store):
+    if store == "without versions":
+        d.link.denied, d.link.denial = b"PUT /repo?versioning", b"200 OK"
+    if store == "one of two":
+        d.other_remotes = [sites.remote("other", d.cluster(connected=False), catalog_bucket="catalogs",
+                                        catalog_key_file=d.key_file)]
+    else:
+        d.connect(d.link.url, d.far.access_key, d.far.secret_key)
     c, spare = d.backed_up("k"), d.cluster()
+    if store == "one of two":
+        kofn(c, "replicate", "add", "--all", "other")
     copied(c)
     c.stop()
     said = d.restore(spare, asks=True)
@@ -282,7 +293,8 @@ def test_a_drill_at_a_store_without_versions(d):
     expect(spare.put("repo", "k", "of the drill"), 200)
     kofn(spare, "replicate", "wait", ends=1)
     assert d.far.get("repo", "k").body == b"k"
-    kofn(spare, "replicate", "add", "--all", "backup", "--take-over", "--force")
+    for remote in d.remote, *d.other_remotes:
+        kofn(spare, "replicate", "add", "--all", remote["name"], "--take-over", "--force")
     copied(spare)
     assert d.far.get("repo", "k").body == b"of the drill"
 
