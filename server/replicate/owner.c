@@ -271,13 +271,25 @@ _waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool
   return known;
 }
 
+/* Returns 1 if the restore had taken the backup over unattended, 0, or an error. */
+static _waits_ int confirmation_record(struct site *site) {
+  json_auto_t *record = NULL;
+  int err = restore_record_read(site->o, &record);
+  if (err < 0 || !json_is_false(json_object_get(record, "confirmed"))) return err;
+  json_object_del(record, "confirmed");
+  _cleanup_free_ char *text = alloc_checked(json_dumps(record, JSON_COMPACT));
+  err = restore_record_write(site->o, slice_str(text));
+  return err < 0 ? err : 1;
+}
+
 static _waits_ int hand_back_record(struct site *site) {
   struct point_record point = {0};
   const int err = recorder_read(site, &point);
   return err < 0 ? err : hand_back_write(site->o, site->config->name, point.time_ms);
 }
 
-_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken) {
+_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
+                             bool *ret_confirmed) {
   const struct point_place own = site_point_place(site);
   struct point_place other = own;
   struct claim claim;
@@ -292,7 +304,9 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
-  const int err = trial_end(site);
+  int err = trial_end(site);
   site->owner.valid_ms = 0;
-  return call_set_result(call, err);
+  if (err == 0) err = confirmation_record(site);
+  *ret_confirmed = err > 0;
+  return call_set_result(call, MIN(err, 0));
 }

@@ -53,8 +53,10 @@ _waits_ void owner_poll(struct site *site);
 _waits_ bool owner_has_succeeded(struct site *site, const char *cluster);
 /* Sets *ret_is_trial if this cluster has only been restored from the backup, and never owned it. */
 _waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool *ret_is_trial);
-/* Sets *ret_taken if the backup has had another owner. */
-_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken);
+/* Sets *ret_taken if the backup has had another owner, and *ret_confirmed if this confirms the
+ * take-over of an unattended restore. */
+_waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
+                             bool *ret_confirmed);
 
 /* The remote must have a catalog_bucket. */
 struct point_place site_point_place(const struct site *site);

@@ -196,9 +196,12 @@ static _waits_ struct admin_reply trial_check(struct site *site, json_t *problem
 
 static _waits_ struct admin_reply owner_check(struct site *site, bool take_over, json_t *notes) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
-  bool taken = false;
-  const bool ok =
-      (!take_over || owner_take_over(site, &call, &taken)) && owner_confirm(site, &call);
+  bool taken = false, confirmed = false;
+  const bool ok = (!take_over || owner_take_over(site, &call, &taken, &confirmed)) &&
+                  owner_confirm(site, &call);
+  if (confirmed)
+    json_array_append_new(notes, json_string("the take-over is confirmed, so what only the "
+                                             "previous owner had will expire in the backup"));
   if (taken)
     json_array_append_new(notes,
                           json_string("this fetches none of the previous owner's objects, and a "

@@ -174,14 +174,17 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
                    points_json(r, summary, warnings), "note", authors_note(r));
 }
 
-static _waits_ void restore_judge(struct worker *w, json_t *summary) {
+/* Returns whether a take-over waits for its confirmation. */
+static _waits_ bool restore_judge(struct worker *w, json_t *summary) {
   json_auto_t *record = NULL;
   const int err = restore_record_read(&w->objects, &record);
   if (err < 0) degrade_unknown(summary, "site restores", "", err);
-  if (!json_is_true(json_object_get(record, "unfinished"))) return;
+  if (!json_is_true(json_object_get(record, "unfinished")))
+    return json_is_false(json_object_get(record, "confirmed"));
   json_decref(
       degrade(summary, &restore_unfinished,
               json_string("a restore has not finished, so objects and settings may be missing")));
+  return false;
 }
 
 /* ---- webhooks ---- */
@@ -223,10 +226,15 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
   if (json_is_true(json_object_get(json_object_get(status, "minio_files"), "changed")))
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));
-  if (asks) restore_judge(w, summary);
+  const bool unconfirmed = asks && restore_judge(w, summary);
   const bool fresh = refresh && copies_refresh(w, asks ? REFRESH_MS : REFRESH_DEGRADED_MS);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(json_object_get(status, "replication"), "cached", json_boolean(!fresh));
+  if (unconfirmed)
+    json_object_set_new(json_object_get(status, "replication"), "note",
+                        json_string("the take-over of the backup is not confirmed, so older "
+                                    "versions do not expire there; unless this cluster is only a "
+                                    "test, run `kofn replicate add --all REMOTE --take-over`"));
   json_object_set_new(status, "webhooks", asks ? webhooks_json(w, summary) : json_null());
   json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {
     json_t *warning = json_object_get(webhook, "warning");

@@ -225,7 +225,7 @@ const struct cmd cmd_rows_data[] = {
    OPTIONS({AT(all), "--all", NULL, "the whole site in place of one bucket"},
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
-           {AT(take_over), "--take-over", NULL, "takes the backup from the cluster that owns it."},
+           {AT(take_over), "--take-over", NULL, "takes the backup over, or confirms a take-over."},
            {AT(force), "--force", NULL, "accepts the problems that the check finds."},
            {AT(dry_run), "--dry-run", NULL, "only checks the remote."},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},

@@ -397,6 +397,8 @@ static _waits_ void doubt_check(struct search *s, json_t *candidates) {
         "%s may have been only a test. If the right cluster still runs,\n"
         "`kofn replicate add --all REMOTE --take-over` there settles it.\n",
         disputed ? "The original cluster has run since.\nThat restore" : "It");
+    json_array_append(earlier, copy);
+    json_array_clear(candidates);
     json_array_extend(candidates, earlier);
   }
 }

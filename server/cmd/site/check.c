@@ -75,6 +75,7 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   struct sentence s = {""};
   if (!count) return;
   sentence_add(&s, "writes and deletions after the recovery point that are left out: %llu", count);
+  if (r->has_successor) sentence_add(&s, ", including those of a later owner of the backup");
   if (r->run.a->plan || !restore_fills(r, source))
     sentence_add(&s, "; --latest takes %s", which);
   else if (r->is_trial)

@@ -104,9 +104,8 @@ static void take_over_print(const struct restore *r, const char *previous) {
       remote);
   if (restore_is_unconfirmed(r))
     printf(
-        "If this cluster replaces the other, run that command here after the restore.\n"
-        "Until then, nothing that %s has now expires there.\n",
-        remote);
+        "A drill should give --trial. If this cluster does replace the other, confirm that:\n"
+        "run the same command here after the restore. Until then, older versions do not expire.\n");
   fflush(stdout);
 }
 
@@ -118,6 +117,8 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
   const struct point_place own_place = restore_point_place(r, own);
   bool alive = known[0] && !r->run.a->take_over;
   if (!owner_find(&place, call)) return false;
+  r->has_successor =
+      strcmp(place.cluster, text_of(r->copy, "cluster")) != 0 && strcmp(place.cluster, own) != 0;
   if (strcmp(place.cluster, own) != 0) {
     r->is_trial = true;
     if (!r->rebuilds) return true;

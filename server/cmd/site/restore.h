@@ -24,15 +24,16 @@ struct restore {
   struct slice key;      /* the catalog_key, or empty */
   uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
 
-  json_t *copy;     /* the chosen copy of the catalog, or NULL; see catalogs.c */
-  json_t *catalog;  /* borrowed from `copy` */
-  json_t *point;    /* the recovery point, or NULL */
-  bool has_claim;   /* The lost cluster has written recovery points, or was about to. */
-  bool lacks_point; /* It had begun to by --at, but had not reached one. */
-  bool lacks_key;   /* A repair has no catalog_key, so it cannot read the points. */
-  bool is_trial;    /* Another cluster owns the backup. */
-  bool rebuilds;    /* The cluster is new, and takes the place of the lost one. */
-  json_t *wanted;   /* a catalog of the entries that this run brings back */
+  json_t *copy;       /* the chosen copy of the catalog, or NULL; see catalogs.c */
+  json_t *catalog;    /* borrowed from `copy` */
+  json_t *point;      /* the recovery point, or NULL */
+  bool has_claim;     /* The lost cluster has written recovery points, or was about to. */
+  bool lacks_point;   /* It had begun to by --at, but had not reached one. */
+  bool lacks_key;     /* A repair has no catalog_key, so it cannot read the points. */
+  bool is_trial;      /* Another cluster owns the backup. */
+  bool has_successor; /* Another cluster has taken the backup from the one that is restored. */
+  bool rebuilds;      /* The cluster is new, and takes the place of the lost one. */
+  json_t *wanted;     /* a catalog of the entries that this run brings back */
   /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;

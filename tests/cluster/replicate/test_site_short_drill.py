@@ -260,14 +260,16 @@ def test_a_fire_after_a_drill_that_took_the_backup(work, choice):
         expire_a_new_object()
         assert (stored("deleted"), stored("replaced")) == (1, 2)
         assert "older versions do not expire" in d.far.hosts[0].log_text()
+        assert "not confirmed" in " ".join(kofn(owner, "status", ends=None).stdout.split())
         assert "confirms no earlier take-over" in d.restore(owner)
         began = time.time()
         if choice == "the drill":
-            kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
+            assert "is confirmed" in kofn(owner, "replicate", "add", "--all", "backup", "--take-over")
+            assert "confirmed" not in kofn(owner, "status", ends=None)
         else:
             owner.stop()
-            d.restore(new, "--catalog", re.search(r"--catalog (\S+)\n.*the original", d.restore(new, ends=2).stdout)[1])
-            assert contents(new) == lost
+            original = re.search(r"--catalog (\S+)\n.*the original", d.restore(new, ends=2).stdout)[1]
+            assert "a later owner" in d.restore(new, "--catalog", original) and contents(new) == lost
             expect(new.delete("repo", "deleted"), 204)
             copied(new)
         eventually("the expiry resumes", lambda: (stored("deleted"), stored("replaced")) == (0, 1))
