@@ -6,6 +6,7 @@
 #include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/state/damage.h"
+#include "server/replicate/state/restore_record.h"
 #include "server/replicate/target.h"
 #include "storage/protocol/instance.h"
 
@@ -316,6 +317,11 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
   if (!site_probe(&s->site, &call, target, NULL, &versioned)) return call.status == 404;
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history || target_find(s, target)) return true;
+  /* What a restore has given the bucket may still have the lost one as its sender. */
+  json_auto_t *to = alloc_checked(json_sprintf("%s/%s", s->site.config->name, target));
+  if (restored_copy_find(s->site.o, &(struct bucket_info){.uuid = r.copy.sender},
+                         json_string_value(to), s->site.config->url, &r.copy.restored_ms) < 0)
+    return false;
   r.copy.source.ops = &empty;
   r.copy.follows_losses = retirement_goes_on;
   r.copy.damaged_since = retirement_damaged_since;

@@ -301,6 +301,20 @@ def test_a_drill_at_a_store_that_cannot_go_back(d, store):
     assert d.far.get("repo", "k").body == b"of the drill"
 
 
+def test_a_restored_bucket_is_deleted(d):
+    """Its replicas still name the lost cluster's bucket as their sender."""
+    c, new = d.backed_up("k"), d.cluster()
+    copied(c)
+    c.stop()
+    d.restore(new)
+    copied(new)
+    with d.link.cut():
+        expect(new.delete("repo", "k"), 204)
+        expect(new.request("DELETE", "/repo"), 204)
+    copied(new)
+    eventually("the replica counts as deleted", lambda: not d.far.list_keys("repo"))
+
+
 def test_a_deleted_bucket_and_a_missing_key_and_pool(d):
     c = d.backed_up("k", pools=[("default", "2+1", ""), ("cold", "2+1", "")])
     kofn(c, "catalog", "apply", "-", text="buckets: {sealed: {encryption: AES256}, archive: {pool: cold}}")
