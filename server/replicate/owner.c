@@ -292,8 +292,10 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
                              bool *ret_confirmed) {
   const struct point_place own = site_point_place(site);
   struct point_place other = own;
-  struct claim claim;
-  if (!claim_read(&own, call, &claim) || !doubt_settle(&own, site->remote, call)) return false;
+  struct claim claim, doubt;
+  if (!claim_read(&own, call, &claim) || !doubt_read(&own, call, &doubt) ||
+      !doubt_settle(&own, site->remote, call))
+    return false;
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
   if (names_successor(&claim)) {
     memcpy(other.cluster, claim.text, sizeof other.cluster);
@@ -306,7 +308,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
   }
   int err = trial_end(site);
   site->owner.valid_ms = 0;
-  if (err == 0) err = confirmation_record(site);
+  if (err == 0 && doubt.text[0]) err = confirmation_record(site);
   *ret_confirmed = err > 0;
   return call_set_result(call, MIN(err, 0));
 }

@@ -316,10 +316,11 @@ static _waits_ int site_rebuild(const char *options) {
   world.lines[far] = line_sound;
   request_must(SITE_MAIN, "GET", "/", "");
   if (biased("damage") && !has_no_history()) backup_damage();
-  return command_run(PROGRESS_MS,
-                     text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s",
-                          site_names[far], S3_PORT, options, chance(0.8) ? " --take-over" : "")
-                         .s);
+  return command_run(
+      PROGRESS_MS,
+      text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s", site_names[far],
+           S3_PORT, options, chance(0.8) || has_no_history() ? " --take-over" : "")
+          .s);
 }
 
 /* Returns whether the restore has given a credible reason why the bucket is incomplete. */

@@ -228,7 +228,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   return CMD_OK;
 }
 
-_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source) {
+_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint32_t if_unknown) {
   REQUEST call = {.bucket = bucket_of(source)};
   const struct slice prefix = slice_str(text_of(source, "prefix"));
   uint32_t days = UINT32_MAX;
@@ -236,12 +236,12 @@ _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source) {
   const bool found = await_remote_read(r->run.source, &call);
   struct s3_lifecycle *rules = found ? s3_lifecycle_parse_foreign(written(&call.answer)) : NULL;
   if (!rules) {
-    if (!code_is(&call, "NoSuchLifecycleConfiguration"))
-      restore_report(
-          r, "note", text_of(source, "bucket"),
-          catalog_words("cannot tell whether old versions expire in %s: %s",
-                        text_of(source, "target"), found ? "its rules are not XML" : call.words));
-    return days;
+    if (code_is(&call, "NoSuchLifecycleConfiguration")) return days;
+    restore_report(
+        r, "note", text_of(source, "bucket"),
+        catalog_words("cannot tell whether old versions expire in %s: %s",
+                      text_of(source, "target"), found ? "its rules are not XML" : call.words));
+    return call.status == 501 ? days : if_unknown;
   }
   for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
     const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
@@ -259,7 +259,7 @@ _waits_ int restore_expiry_check(struct restore *r) {
   const json_t *source;
   size_t i;
   json_array_foreach(age_days ? r->sources : NULL, i, source) {
-    const uint32_t days = restore_kept_days(r, source);
+    const uint32_t days = restore_kept_days(r, source, UINT32_MAX);
     if (age_days < days) continue;
     expired = true;
     restore_report(r, "missing", text_of(source, "bucket"),

@@ -120,8 +120,8 @@ _must_check_ int restore_backup_resume(struct restore *r);
 
 /* objects.c: gives a bucket of this cluster that has objects, if there is one. */
 _must_check_ _waits_ int restore_filled_find(struct restore *r, const char **ret_bucket);
-/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a known limit. */
-_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source);
+/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a limit. */
+_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint32_t if_unknown);
 /* Refuses an --at whose versions may have expired. With --force that is only a finding. */
 _must_check_ _waits_ int restore_expiry_check(struct restore *r);
 /* Counts or copies the versions of the wanted buckets into r->sum. */

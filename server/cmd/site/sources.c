@@ -180,7 +180,7 @@ static _waits_ int copy_keeps(struct restore *r, const char *bucket, const char 
   }
   *ret_keeps =
       point_can_cut(&store.traits) &&
-      (store.traits.history ? store.traits.rights : restore_kept_days(r, source) == UINT32_MAX);
+      (store.traits.history ? store.traits.rights : restore_kept_days(r, source, 0) == UINT32_MAX);
   return CMD_OK;
 }
 

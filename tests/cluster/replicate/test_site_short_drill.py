@@ -1,4 +1,5 @@
 """test_site_short_drill.py: short restores, recovery points and trials. test_site_drill.py has the whole drill."""
+import contextlib
 import os
 import random
 import re
@@ -9,6 +10,7 @@ import time
 
 import pytest
 
+import real_minio
 import sites
 from drill import Drill, catalog, catalog_round, contents, copied
 from program import TIMEOUT_S, kofn
@@ -299,6 +301,26 @@ def test_a_drill_at_a_store_that_cannot_go_back(d, store):
         kofn(spare, "replicate", "add", "--all", remote["name"], "--take-over", "--force")
     copied(spare)
     assert d.far.get("repo", "k").body == b"of the drill"
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_a_drill_at_a_store_that_may_expire_versions(work):
+    with Drill(work) as d:
+        minio = d.enter_context(real_minio.started(work))
+        link = d.enter_context(contextlib.closing(sites.Link([real_minio.PORT])))
+        d.connect(link.url, *real_minio.ROOT)
+        c = d.backed_up("k", keys=[])
+        copied(c)
+        c.stop()
+        link.denied = b"?lifecycle"
+        assert "cannot keep" in d.restore(d.cluster(keys=[]), asks=True)
+        link.denied = None
+        assert "no answer" in d.restore(d.cluster(keys=[]), asks=True)
+        sites.client(minio.url, *real_minio.ROOT).put_bucket_lifecycle_configuration(
+            Bucket="repo", LifecycleConfiguration={"Rules": [
+                {"Status": "Enabled", "Filter": {"Prefix": ""}, "NoncurrentVersionExpiration": {"NoncurrentDays": 9}}]})
+        assert "cannot keep" in d.restore(d.cluster(keys=[]), asks=True)
 
 
 def test_a_restored_bucket_is_deleted(d):
