@@ -311,16 +311,17 @@ static _waits_ void order_check(void) {
   run_fail("a deletion has overtaken a write, and no pack is left");
 }
 
-static _waits_ int site_rebuild(const char *options) {
+/* After an unattended restore, only another one needs no choice between the two clusters. */
+static _waits_ int site_rebuild(const char *options, bool *is_unattended) {
   cluster_lose(SITE_MAIN);
   world.lines[far] = line_sound;
   request_must(SITE_MAIN, "GET", "/", "");
   if (biased("damage") && !has_no_history()) backup_damage();
-  return command_run(
-      PROGRESS_MS,
-      text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s", site_names[far],
-           S3_PORT, options, chance(0.8) || has_no_history() ? " --take-over" : "")
-          .s);
+  *is_unattended |= !chance(0.8) && !has_no_history();
+  return command_run(PROGRESS_MS,
+                     text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s",
+                          site_names[far], S3_PORT, options, *is_unattended ? "" : " --take-over")
+                         .s);
 }
 
 /* Returns whether the restore has given a credible reason why the bucket is incomplete. */
@@ -340,11 +341,12 @@ static _waits_ bool result_check(struct bucket *b, uint64_t point_ms) {
 }
 
 /* What the first restore has left out must not come back with the next one. */
-static _waits_ void second_fire_check(uint64_t point_ms) {
+static _waits_ void second_fire_check(uint64_t point_ms, bool is_unattended) {
   _cleanup_free_ char *first = xmemdup(world.said, sizeof world.said);
   for (uint64_t waited_ms = 0; command_run(PROGRESS_MS, "replicate wait") != 0;)
     retry_pause(&waited_ms, "the backup of the restored site");
-  if (site_rebuild("") != 0) run_fail("the second restore fails: %.1500s", world.said);
+  if (site_rebuild("", &is_unattended) != 0)
+    run_fail("the second restore fails: %.1500s", world.said);
   memcpy(world.said, first, sizeof world.said);
   for (size_t i = 0; i < ARRAY_LEN(buckets); i++) keys_check(&buckets[i], point_ms, true);
 }
@@ -357,7 +359,8 @@ static _waits_ void fire_finish(void) {
   const unsigned long long at_s =
       !has_no_history() && chance(0.2) ? (fire_ms - below(fire_ms - began_ms + 1)) / SECOND_MS : 0;
   const uint64_t wanted_ms = at_s ? at_s * SECOND_MS : fire_ms;
-  const int status = site_rebuild(at_s ? text(" --at @%llu", at_s).s : "");
+  bool is_unattended = false;
+  const int status = site_rebuild(at_s ? text(" --at @%llu", at_s).s : "", &is_unattended);
   const uint64_t point_ms = time_said("The recovery point is");
   const bool has_nothing =
       said("not reached") || said("no copy of a catalog") || said("give a later --at");
@@ -370,7 +373,7 @@ static _waits_ void fire_finish(void) {
   if (status == 0 && incomplete) run_fail("an incomplete backup restores with exit 0");
   if (status != 0 && !incomplete) run_fail("the restore fails: %.1500s", world.said);
   if (status == 0 && point_ms && !damaged && !biased("damage") && chance(0.25))
-    second_fire_check(point_ms);
+    second_fire_check(point_ms, is_unattended);
 }
 
 const struct story story_fire = {"fire", fire_prepare, fire_play, fire_finish};
