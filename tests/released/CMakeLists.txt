@@ -30,4 +30,5 @@ kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrad
   failed_keys:test_failed_keys stamps:test_stamps site_restore:test_site_restore sites:test_mixed_sites
   trace:test_mixed_trace)
 kofn_released_tests(93e7455 _fifth ${upgrades} clone_crash:test_clone_crash misread:test_misread
-  contention:test_mixed_contention slashes:test_upgrade_slashes keys:test_upgrade_keys grants:test_upgrade_grants)
+  contention:test_mixed_contention slashes:test_upgrade_slashes keys:test_upgrade_keys grants:test_upgrade_grants
+  old_backup:test_old_backup)

@@ -4,13 +4,15 @@
  * owner. Silence does not prove a loss, so an operator at a terminal must then confirm. An
  * unattended run takes over, because scripts for 0.4.0 rely on replication resuming. It leaves a
  * doubt, which the owner can dispute. Where the store cannot keep the owner's versions until that
- * is settled, it is a trial instead. */
+ * is settled, it is a trial instead. So it is for a backup of 0.4.0, whose owner never answers,
+ * would go on writing, and has left no recovery point. */
 #include "server/replicate/owner.h"
 
 #include <unistd.h>
 
 #include "server/cmd/site/restore.h"
 #include "server/replicate/site.h"
+#include "server/s3/replication/rules.h"
 
 #define ANSWER_POLL_MS 500
 #define UNKNOWN_CLUSTER "00000000000000000000000000000000" /* A catalog of 0.3.0 has no id. */
@@ -49,10 +51,35 @@ static bool is_connected(const struct restore *r) {
   return connected;
 }
 
+/* Returns the name of a configured remote at which the catalog has a backup, or NULL. */
+static const char *backup_remote_find(const struct restore *r) {
+  const char *name;
+  json_t *entry, *rule;
+  size_t i;
+  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      const json_t *remote = restore_remote_find(r, text_of(rule, "to"));
+      if (remote && slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE)))
+        return text_of(remote, "name");
+    }
+  }
+  return NULL;
+}
+
+/* Rules for single buckets are no backup. They resume like the other settings. */
+static bool lacks_owner_and_consent(const struct restore *r) {
+  if (r->has_claim) return false;
+  if (!r->rebuilds) return was_trial(r);
+  if (flag_of(r->record, "unfinished")) return was_trial(r) && !r->run.a->take_over;
+  return restore_is_unconfirmed(r) && backup_remote_find(r);
+}
+
 void restore_owner_print(const struct restore *r) {
   const bool connected = is_connected(r);
   if (restore_only_reads(r))
     puts("This is a trial: it restores no replication rules, and writes nothing to the backup.");
+  else if (r->rebuilds && lacks_owner_and_consent(r))
+    puts("The backup names no owner that could be asked, so only --take-over takes it over.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
@@ -143,22 +170,64 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
   return true;
 }
 
+static void trial_record(struct restore *r, bool is_explicit) {
+  const char *owner = text_of(r->copy, "cluster");
+  json_object_set_new(r->record, "owner", json_string(owner[0] ? owner : UNKNOWN_CLUSTER));
+  json_object_set_new(r->record, "trial", json_boolean(is_explicit));
+}
+
+/* Hosts below LEVEL_POINTS would follow the restored rules all the same. */
+static int trial_begin(struct restore *r, const char *cause, const char *remote,
+                       const char *effect) {
+  if (was_trial(r)) restore_unclaimed_rules_drop(r, true);
+  if (!r->rebuilds) return CMD_OK;
+  if (number_of(r->run.status, "level") < LEVEL_POINTS)
+    return REFUSE(r, "below level %d, this needs --take-over, or a cluster without `remotes`",
+                  LEVEL_POINTS);
+  printf(
+      "%s, so this is a trial, and replicates nothing.\n"
+      "`kofn replicate add --all %s --take-over --force` %s.\n",
+      cause, remote, effect);
+  return CMD_OK;
+}
+
+/* Returns whether this cluster was rebuilt from the folder that has the chosen catalog. */
+static bool is_heir(const struct restore *r) {
+  const char *name = text_of(r->copy, "name"), *end = strrchr(name, '/');
+  return end && strncmp(name, text_of(r->record, "copy"), (size_t)(end - name) + 1) == 0;
+}
+
+/* A cluster in use that gets another's bucket follows no claim for it, so it gets no rules. */
+static int foreign_bucket_settle(struct restore *r) {
+  r->is_trial = true;
+  restore_unclaimed_rules_drop(r, false);
+  return CMD_OK;
+}
+
+static _waits_ int ownerless_settle(struct restore *r) {
+  const char *remote = backup_remote_find(r);
+  if (!r->rebuilds && remote && !restore_is_own(r, r->copy) && !is_heir(r))
+    return foreign_bucket_settle(r);
+  r->is_trial = lacks_owner_and_consent(r);
+  if (r->is_trial && r->rebuilds) trial_record(r, false);
+  if (r->is_trial)
+    return trial_begin(r, "The original cluster may still be running", remote ? remote : "REMOTE",
+                       "starts this one's backup. Stop the other first");
+  if (!r->rebuilds) return CMD_OK;
+  if (r->run.a->take_over) json_object_del(r->record, "owner");
+  return !flag_of(r->record, "unfinished") && (remote || is_connected(r)) ? take_over_confirm(r)
+                                                                          : CMD_OK;
+}
+
 _waits_ int restore_owner_settle(struct restore *r) {
   const struct remote_config config = import_source_config(&r->run);
   const char *remote = text_of(r->copy, "remote");
   struct remote_writable *backup;
   CALL call = {0};
   r->is_trial = restore_only_reads(r);
-  if (r->is_trial && r->rebuilds) { /* The hosts then do not copy their catalog either. */
-    const char *owner = text_of(r->copy, "cluster");
-    json_object_set_new(r->record, "owner", json_string(owner[0] ? owner : UNKNOWN_CLUSTER));
-    json_object_set(r->record, "trial", json_true());
-  }
+  if (r->is_trial && r->rebuilds) trial_record(r, true); /* The hosts then copy no catalog. */
   if (r->is_trial) return CMD_OK;
-  if (!r->has_claim)
-    return r->rebuilds && !flag_of(r->record, "unfinished") && is_connected(r)
-               ? take_over_confirm(r)
-               : CMD_OK;
+  if (!r->has_claim) return ownerless_settle(r);
   if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
     return FAIL(r, "%s", call.words);
   fiber_sleep(0); /* The loop's clock has stood still. */
@@ -169,15 +238,17 @@ _waits_ int restore_owner_settle(struct restore *r) {
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok && (!r->is_trial || call.status != 403 || r->run.a->take_over))
     return FAIL(r, "cannot claim the backup: %s; --trial only reads it", call.words);
+  if (r->is_trial && !r->rebuilds && !was_trial(r) && !restore_is_own(r, r->copy))
+    return foreign_bucket_settle(r);
   if (!r->is_trial || !restore_remote_find(r, remote)) return CMD_OK;
-  if (was_trial(r)) restore_unclaimed_rules_drop(r);
-  if (r->rebuilds)
-    printf(
-        "%s, so this is a trial, and replicates nothing.\n"
-        "`kofn replicate add --all %s --take-over --force` stops the owner's backup, and starts "
-        "this one's.\n",
-        ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote);
-  return CMD_OK;
+  return trial_begin(
+      r, ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote,
+      "stops the owner's backup, and starts this one's");
+}
+
+_waits_ void restore_owner_wait(void) {
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  fiber_sleep(OWNER_POLL_MS);
 }
 
 _waits_ int restore_owner_confirm(struct restore *r) {

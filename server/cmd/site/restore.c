@@ -9,7 +9,8 @@
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
- *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
+ *   owner                          in a trial, the cluster that owns the backup
+ *   trial                          exists if the trial holds at every remote; true after --trial
  *   confirmed                      after a take-over, whether an operator has agreed to it
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
@@ -409,10 +410,12 @@ static _waits_ int fill_steps(struct restore *r) {
 
 static _waits_ int fill_run(struct restore *r) {
   const bool replaces = r->run.a->new_secrets && !json_object_get(r->record, "done");
+  const bool had_owner = json_object_get(r->record, "owner");
   int status = replaces ? restore_secrets_replace(r) : CMD_OK;
   if (status == CMD_OK) status = restore_owner_settle(r);
   if (status == CMD_OK) status = record_begin(r);
   if (status != CMD_OK) return status;
+  if (had_owner && !json_object_get(r->record, "owner")) restore_owner_wait();
   if (fill_steps(r) != CMD_OK) {
     fflush(stdout);
     fputs("The restore is unfinished. The same command continues it.\n", stderr);

@@ -88,6 +88,8 @@ _must_check_ int restore_owner_check(struct restore *r);
 void restore_owner_print(const struct restore *r);
 /* Takes the backup over unless this is a trial. It sets r->is_trial, and changes r->record. */
 _must_check_ _waits_ int restore_owner_settle(struct restore *r);
+/* Waits until the hosts have noticed that the record names no other owner any more. */
+_waits_ void restore_owner_wait(void);
 /* Ends the hold of an earlier take-over, if an operator has chosen this cluster. It comes last,
  * because what the restore reads may then expire. */
 _must_check_ _waits_ int restore_owner_confirm(struct restore *r);
@@ -109,8 +111,9 @@ void restore_bucket_want(struct restore *r, const char *bucket);
 /* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */
 _must_check_ _waits_ int restore_revived_check(struct restore *r);
-/* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
-void restore_unclaimed_rules_drop(struct restore *r);
+/* Drops the wanted rules that no claim would stop. In a trial, those are the rules for single
+ * buckets to other remotes. In any other cluster, they are all. */
+void restore_unclaimed_rules_drop(struct restore *r, bool is_trial);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
 _must_check_ int restore_secrets_replace(struct restore *r);
 enum restore_stage { RESTORE_PLAN, RESTORE_BEFORE_OBJECTS, RESTORE_AFTER_OBJECTS };

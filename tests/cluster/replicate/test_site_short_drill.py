@@ -126,6 +126,34 @@ def test_a_trial_of_a_time_before_the_backup(d):
     assert d.far.list_keys("repo") == ["new"]
 
 
+@pytest.mark.parametrize("spare_has", ["no backup", "its own backup"])
+def test_a_bucket_is_restored_into_another_cluster(d, spare_has):
+    c, spare = d.backed_up("kept", "replaced"), d.cluster()
+    copied(c)
+    spare.make_bucket("scratch")
+    if spare_has == "its own backup":
+        kofn(spare, "replicate", "add", "--all", "backup", "--force")
+        copied(spare)
+    before = contents(d.far)["repo"]
+    named = re.search(r"catalog: (\S+)", kofn(c, "replicate", "status").stdout)[1]
+    said = d.restore(spare, "--bucket", "repo", "--catalog", named, asks=True)
+    assert "another cluster's" in said and spare.list_keys("repo") == ["kept", "replaced"]
+    expect(spare.delete("repo", "kept"), 204)
+    expect(spare.put("repo", "replaced", "by the spare"), 200)
+    kofn(spare, "replicate", "wait", ends=None)
+    assert contents(d.far)["repo"] == before
+
+
+def test_a_trial_is_taken_over_halfway(d):
+    c, new = d.backed_up("k"), d.cluster()
+    c.make_bucket("more")
+    copied(c)
+    assert "this is a trial" in d.restore(new, "--bucket", "more", asks=True)
+    kofn(new, "replicate", "wait", ends=1)
+    d.restore(new)
+    copied(new)
+
+
 def restore_at_a_terminal(d, c, answer):
     ours, theirs = os.openpty()
     with open(ours, "wb", 0) as keyboard, open(theirs, "wb", 0) as terminal:
