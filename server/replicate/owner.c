@@ -124,8 +124,8 @@ static bool is_silent(const struct remote_call *call) {
 }
 
 /* A trial cluster has no claim yet. The record of its restore names the owner instead. That holds
- * for the bucket that was restored, and wherever else the owner has a claim. After --trial it
- * holds everywhere. */
+ * for the bucket that was restored, and wherever else the owner has a claim. After --trial, or
+ * for an owner without claims, it holds everywhere. */
 static _waits_ bool trial_read(struct site *site, struct remote_call *call, struct claim *ret) {
   json_auto_t *record = NULL;
   struct point_place owner = site_point_place(site);
@@ -136,7 +136,7 @@ static _waits_ bool trial_read(struct site *site, struct remote_call *call, stru
   if (!owner.cluster[0] || json_object_get(json_object_get(record, "taken"), site->config->name))
     return true;
   const char *copy = catalog_text(record, "copy");
-  if (!json_object_get(record, "trial") &&
+  if (!json_object_get(record, "trial") && !json_object_get(record, "ownerless") &&
       !slice_eq(owner.bucket, slice_of(copy, strcspn(copy, "/")))) {
     const bool known = claim_read(&owner, call, &claim);
     if (known ? !claim.text[0] : is_silent(call)) return known;

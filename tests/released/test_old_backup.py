@@ -7,7 +7,7 @@ from scratch import scratch
 from wire import expect
 
 
-def stays_a_trial(d, spare, *stores):
+def stays_a_trial(spare, *stores):
     before = [contents(store)["repo"] for store in stores]
     expect(spare.delete("repo", "old"), 204)
     assert "--take-over" in kofn(spare, "replicate", "wait", ends=1)
@@ -30,7 +30,7 @@ def a_living_owner():
         assert "this is a trial" in d.restore(spare, "--at", then, "--bucket", "more", asks=True)
         assert "this is a trial" in d.restore(spare, "--at", then, asks=True)
         assert spare.list_keys("repo") == ["old"] and d.far.list_keys("repo") == ["new", "old"]
-        stays_a_trial(d, spare, d.far, other)
+        stays_a_trial(spare, d.far, other)
         print("ok: a drill writes to neither backup")
 
         spare.stop()
@@ -65,6 +65,41 @@ def a_cluster_in_use():
         print("ok: a cluster in use gets a bucket without its rules")
 
 
+def a_time_before_the_backup():
+    with scratch() as work, Drill(work) as d:
+        d.far = d.cluster()
+        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        c = d.cluster(binary=release.BINARY)
+        c.make_bucket("repo")
+        expect(c.put("repo", "old", "x"), 200)
+        kofn(c, "replicate", "add", "repo", "backup")
+        then = copied(c)
+        kofn(c, "replicate", "add", "--all", "backup")
+        expect(c.put("repo", "new", "x"), 200)
+        copied(c)
+        spare = d.cluster()
+        assert "this is a trial" in d.restore(spare, "--at", then, asks=True)
+        assert d.far.list_keys("repo") == ["new", "old"]
+        stays_a_trial(spare, d.far)
+        print("ok: a catalog from before the backup leads to a trial too")
+
+
+def a_drill_that_gets_its_remote_later():
+    with scratch() as work, Drill(work) as d:
+        d.prepare()
+        c, spare = d.backed_up("old", binary=release.BINARY), d.cluster(connected=False)
+        c.make_bucket("more")
+        then = copied(c)
+        expect(c.put("repo", "new", "x"), 200)
+        copied(c)
+        d.restore(spare, "--at", then, "--bucket", "more", asks=True)
+        spare.stop()
+        sites.add_remotes(spare, d.remote)
+        assert "this is a trial" in d.restore(spare.start(), "--at", then, asks=True)
+        assert d.far.list_keys("repo") == ["new", "old"]
+        print("ok: a restore without remotes remains a trial")
+
+
 def an_operator_decides_halfway():
     with scratch() as work, Drill(work) as d:
         d.prepare(binary=release.BINARY)
@@ -84,7 +119,7 @@ def an_operator_decides_halfway():
         new.stop()
         spare = d.cluster()
         assert "cannot keep" in d.restore(spare, asks=True)
-        stays_a_trial(d, spare, d.far)
+        stays_a_trial(spare, d.far)
         print("ok: a silent owner keeps its backup at a second site that knows no hold")
 
 
@@ -92,4 +127,6 @@ if __name__ == "__main__":
     release.build()
     a_living_owner()
     a_cluster_in_use()
+    a_time_before_the_backup()
+    a_drill_that_gets_its_remote_later()
     an_operator_decides_halfway()

@@ -28,6 +28,7 @@ struct search {
   json_t *clusters;          /* by "BUCKET/CLUSTER ID": its copies, oldest first */
   json_t *next;              /* for the fiber that is being spawned */
   size_t later, locked, own; /* what was left out, for the refusal */
+  bool ignores_at;
   char failure[WHY_BYTES + 256];
 };
 
@@ -72,7 +73,7 @@ static _waits_ void place_list(struct search *s, const char *place) {
   struct copy_store store = {&copy_store_s3, s->r->run.source, .bucket = slice_of(place, len),
                              .marks_imports = true};
   _cleanup_(lister_free) struct lister l = {&store, slice_str(prefix)};
-  const uint64_t at_ms = name_time_ms(l.prefix) ? 0 : s->r->at_ms;
+  const uint64_t at_ms = s->ignores_at || name_time_ms(l.prefix) ? 0 : s->r->at_ms;
   enum outcome outcome = store.ops->survey(&store, l.prefix, &store.traits, why);
   while (!outcome && !l.ended) {
     _cleanup_(versions_free) struct list page;
@@ -445,6 +446,27 @@ _waits_ int restore_catalog_find(struct restore *r, const char *place, struct sl
   json_decref(s.copies);
   json_decref(s.clusters);
   return status;
+}
+
+/* A backup takes over the copies of rules for single buckets, so an earlier catalog leads to it. */
+_waits_ int restore_backup_find(struct restore *r, bool *ret_found) {
+  *ret_found = restore_has_backup_rule(r->catalog);
+  if (*ret_found || restore_is_own(r, r->copy)) return CMD_OK;
+  const char *chosen = text_of(r->copy, "name"), *name;
+  json_auto_t *folder = catalog_words("%.*s", (int)(strrchr(chosen, '/') - chosen), chosen);
+  struct search s = {r, r->key, json_object(), json_object(), .ignores_at = true};
+  json_t *copies;
+  place_list(&s, json_string_value(folder));
+  clusters_gather(&s);
+  json_object_foreach(s.clusters, name, copies) {
+    json_t *last = last_of(copies);
+    if (number_of(last, "ms") <= number_of(r->copy, "ms") || restore_is_own(r, last)) continue;
+    const json_t *catalog = copy_open_sealed(&s, last);
+    *ret_found |= !catalog || restore_has_backup_rule(catalog);
+  }
+  json_decref(s.copies);
+  json_decref(s.clusters);
+  return s.failure[0] && !*ret_found ? FAIL(r, "%s", s.failure) : CMD_OK;
 }
 
 /* ---- whose objects a repair reads ---- */

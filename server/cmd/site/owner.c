@@ -12,7 +12,6 @@
 
 #include "server/cmd/site/restore.h"
 #include "server/replicate/site.h"
-#include "server/s3/replication/rules.h"
 
 #define ANSWER_POLL_MS 500
 #define UNKNOWN_CLUSTER "00000000000000000000000000000000" /* A catalog of 0.3.0 has no id. */
@@ -51,34 +50,23 @@ static bool is_connected(const struct restore *r) {
   return connected;
 }
 
-/* Returns the name of a configured remote at which the catalog has a backup, or NULL. */
-static const char *backup_remote_find(const struct restore *r) {
-  const char *name;
-  json_t *entry, *rule;
-  size_t i;
-  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
-    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
-      const json_t *remote = restore_remote_find(r, text_of(rule, "to"));
-      if (remote && slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE)))
-        return text_of(remote, "name");
-    }
-  }
-  return NULL;
+/* Returns whether any restored rule could reach a remote. */
+static bool has_remotes(const struct restore *r) {
+  return json_array_size(r->remotes) > 0;
 }
 
 /* Rules for single buckets are no backup. They resume like the other settings. */
-static bool lacks_owner_and_consent(const struct restore *r) {
-  if (r->has_claim) return false;
-  if (!r->rebuilds) return was_trial(r);
-  if (flag_of(r->record, "unfinished")) return was_trial(r) && !r->run.a->take_over;
-  return restore_is_unconfirmed(r) && backup_remote_find(r);
+static bool is_ownerless_trial(const struct restore *r) {
+  if (r->has_claim || !r->rebuilds || r->run.a->take_over) return false;
+  if (flag_of(r->record, "unfinished")) return was_trial(r);
+  return r->has_ownerless_backup && (restore_is_unconfirmed(r) || !has_remotes(r));
 }
 
 void restore_owner_print(const struct restore *r) {
   const bool connected = is_connected(r);
   if (restore_only_reads(r))
     puts("This is a trial: it restores no replication rules, and writes nothing to the backup.");
-  else if (r->rebuilds && lacks_owner_and_consent(r))
+  else if (connected && is_ownerless_trial(r))
     puts("The backup names no owner that could be asked, so only --take-over takes it over.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
@@ -170,16 +158,17 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
   return true;
 }
 
-static void trial_record(struct restore *r, bool is_explicit) {
+/* `kind` is "trial" or "ownerless". The hosts then do not copy their catalog either. */
+static void trial_record(struct restore *r, const char *kind) {
   const char *owner = text_of(r->copy, "cluster");
   json_object_set_new(r->record, "owner", json_string(owner[0] ? owner : UNKNOWN_CLUSTER));
-  json_object_set_new(r->record, "trial", json_boolean(is_explicit));
+  json_object_set(r->record, kind, json_true());
 }
 
 /* Hosts below LEVEL_POINTS would follow the restored rules all the same. */
 static int trial_begin(struct restore *r, const char *cause, const char *remote,
                        const char *effect) {
-  if (was_trial(r)) restore_unclaimed_rules_drop(r, true);
+  if (was_trial(r)) restore_unclaimed_rules_drop(r);
   if (!r->rebuilds) return CMD_OK;
   if (number_of(r->run.status, "level") < LEVEL_POINTS)
     return REFUSE(r, "below level %d, this needs --take-over, or a cluster without `remotes`",
@@ -191,32 +180,36 @@ static int trial_begin(struct restore *r, const char *cause, const char *remote,
   return CMD_OK;
 }
 
-/* Returns whether this cluster was rebuilt from the folder that has the chosen catalog. */
-static bool is_heir(const struct restore *r) {
-  const char *name = text_of(r->copy, "name"), *end = strrchr(name, '/');
-  return end && strncmp(name, text_of(r->record, "copy"), (size_t)(end - name) + 1) == 0;
-}
-
 /* A cluster in use that gets another's bucket follows no claim for it, so it gets no rules. */
 static int foreign_bucket_settle(struct restore *r) {
   r->is_trial = true;
-  restore_unclaimed_rules_drop(r, false);
+  restore_rules_drop(r);
+  if (r->run.a->take_over)
+    puts("This cluster is in use, so it takes nothing over. `kofn replicate add` gives it copies.");
   return CMD_OK;
 }
 
+/* Rules for single buckets stay if the catalog may be this cluster's own or its predecessor's. */
+static bool is_foreign(const struct restore *r) {
+  return !restore_is_own(r, r->copy) &&
+         (r->has_ownerless_backup ||
+          (text_of(r->copy, "cluster")[0] && !json_object_get(r->record, "copy")));
+}
+
 static _waits_ int ownerless_settle(struct restore *r) {
-  const char *remote = backup_remote_find(r);
-  if (!r->rebuilds && remote && !restore_is_own(r, r->copy) && !is_heir(r))
-    return foreign_bucket_settle(r);
-  r->is_trial = lacks_owner_and_consent(r);
-  if (r->is_trial && r->rebuilds) trial_record(r, false);
-  if (r->is_trial)
-    return trial_begin(r, "The original cluster may still be running", remote ? remote : "REMOTE",
+  const char *remote = text_of(r->copy, "remote");
+  if (!r->rebuilds) return is_foreign(r) ? foreign_bucket_settle(r) : CMD_OK;
+  r->is_trial = is_ownerless_trial(r);
+  if (r->is_trial) {
+    trial_record(r, "ownerless");
+    if (!has_remotes(r)) return CMD_OK;
+    return trial_begin(r, "The original cluster may still be running",
+                       remote[0] ? remote : "REMOTE",
                        "starts this one's backup. Stop the other first");
-  if (!r->rebuilds) return CMD_OK;
+  }
   if (r->run.a->take_over) json_object_del(r->record, "owner");
-  return !flag_of(r->record, "unfinished") && (remote || is_connected(r)) ? take_over_confirm(r)
-                                                                          : CMD_OK;
+  if (flag_of(r->record, "unfinished")) return CMD_OK;
+  return r->has_ownerless_backup || is_connected(r) ? take_over_confirm(r) : CMD_OK;
 }
 
 _waits_ int restore_owner_settle(struct restore *r) {
@@ -225,7 +218,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   struct remote_writable *backup;
   CALL call = {0};
   r->is_trial = restore_only_reads(r);
-  if (r->is_trial && r->rebuilds) trial_record(r, true); /* The hosts then copy no catalog. */
+  if (r->is_trial && r->rebuilds) trial_record(r, "trial");
   if (r->is_trial) return CMD_OK;
   if (!r->has_claim) return ownerless_settle(r);
   if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)

@@ -9,8 +9,8 @@
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
- *   owner                          in a trial, the cluster that owns the backup
- *   trial                          exists if the trial holds at every remote; true after --trial
+ *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
+ *   ownerless                      that cluster has written no claim
  *   confirmed                      after a take-over, whether an operator has agreed to it
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
@@ -477,6 +477,8 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
+  if (status == CMD_OK && fills && !r->has_claim && !restore_only_reads(r))
+    status = restore_backup_find(r, &r->has_ownerless_backup);
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
   if (status == CMD_OK && (fills || r->at_ms)) restore_point_print(r);
   if (status == CMD_OK && fills) restore_owner_print(r);

@@ -38,9 +38,10 @@ struct restore {
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;
   struct copy_progress sum;
-  bool has_history;  /* Some copy is in a bucket of `kofn site prepare`. */
-  bool has_failures; /* that another run may not have */
-  long long doubts;  /* how many copies are not known to be complete */
+  bool has_ownerless_backup; /* The site has a backup, and the chosen cluster has no claim. */
+  bool has_history;          /* Some copy is in a bucket of `kofn site prepare`. */
+  bool has_failures;         /* that another run may not have */
+  long long doubts;          /* how many copies are not known to be complete */
 };
 
 /* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
@@ -49,6 +50,8 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
+/* Sets *ret_found if r->catalog has a backup, or the site may have begun one since. */
+_must_check_ _waits_ int restore_backup_find(struct restore *r, bool *ret_found);
 /* Returns a new array with the catalogs of the other clusters whose objects this run reads.
  * An earlier cluster's catalog that cannot be read is a finding. */
 _waits_ json_t *restore_predecessors_find(struct restore *r);
@@ -98,6 +101,8 @@ _must_check_ _waits_ int restore_owner_confirm(struct restore *r);
 bool restore_is_source(const struct restore *r, const json_t *remote);
 /* Returns the remote with that URL, or NULL. Of several, it must be the only one with a catalog. */
 const struct config_remote *restore_remote_configured(const struct config *config, const char *url);
+/* Returns whether a bucket of the catalog has a rule of `kofn replicate add --all`. */
+bool restore_has_backup_rule(const json_t *catalog);
 /* Adds a bucket's copies to r->sources, and reports what its rules leave out. */
 _must_check_ int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry);
 /* Sets *ret_keeps if every copy of the backup keeps what a new owner deletes or replaces. */
@@ -111,9 +116,10 @@ void restore_bucket_want(struct restore *r, const char *bucket);
 /* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */
 _must_check_ _waits_ int restore_revived_check(struct restore *r);
-/* Drops the wanted rules that no claim would stop. In a trial, those are the rules for single
- * buckets to other remotes. In any other cluster, they are all. */
-void restore_unclaimed_rules_drop(struct restore *r, bool is_trial);
+/* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
+void restore_unclaimed_rules_drop(struct restore *r);
+/* Drops all wanted rules, because their copies are another cluster's. */
+void restore_rules_drop(struct restore *r);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
 _must_check_ int restore_secrets_replace(struct restore *r);
 enum restore_stage { RESTORE_PLAN, RESTORE_BEFORE_OBJECTS, RESTORE_AFTER_OBJECTS };

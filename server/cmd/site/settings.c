@@ -258,7 +258,7 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
 }
 
-void restore_unclaimed_rules_drop(struct restore *r, bool is_trial) {
+void restore_unclaimed_rules_drop(struct restore *r) {
   const json_t *claimed = restore_remote_find(r, text_of(r->copy, "remote"));
   const char *bucket;
   json_t *entry;
@@ -266,19 +266,30 @@ void restore_unclaimed_rules_drop(struct restore *r, bool is_trial) {
     json_t *rules = json_object_get(entry, "replication");
     for (size_t i = json_array_size(rules); i-- > 0;) {
       const json_t *rule = json_array_get(rules, i);
-      if (is_trial &&
-          (restore_remote_find(r, text_of(rule, "to")) == claimed ||
-           slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE))))
+      if (restore_remote_find(r, text_of(rule, "to")) == claimed ||
+          slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE)))
         continue;
       restore_report(
           r, "note", bucket,
-          catalog_words("its rule for %s is left out%s", text_of(rule, "to"),
-                        is_trial ? " of the trial"
-                                 : ", because that copy is another cluster's; "
-                                   "`kofn replicate status` shows whether it has one of its own"));
+          catalog_words("its rule for %s is left out of the trial", text_of(rule, "to")));
       json_array_remove(rules, i);
     }
     if (!json_array_size(rules)) json_object_del(entry, "replication");
+  }
+}
+
+void restore_rules_drop(struct restore *r) {
+  const char *bucket;
+  json_t *entry, *rule;
+  size_t i;
+  json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      restore_report(
+          r, "note", bucket,
+          catalog_words("it will not be replicated to %s, which is another cluster's copy",
+                        text_of(rule, "to")));
+    }
+    json_object_del(entry, "replication");
   }
 }
 

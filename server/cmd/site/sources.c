@@ -80,6 +80,18 @@ static bool is_backup(const json_t *rule) {
   return slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
 }
 
+bool restore_has_backup_rule(const json_t *catalog) {
+  const char *name;
+  json_t *entry, *rule;
+  size_t i;
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      if (is_backup(rule)) return true;
+    }
+  }
+  return false;
+}
+
 static unsigned rank_of(const json_t *rule) {
   return 2 * flaw_of(rule) + is_backup(rule);
 }

@@ -126,12 +126,18 @@ def test_a_trial_of_a_time_before_the_backup(d):
     assert d.far.list_keys("repo") == ["new"]
 
 
-@pytest.mark.parametrize("spare_has", ["no backup", "its own backup"])
-def test_a_bucket_is_restored_into_another_cluster(d, spare_has):
-    c, spare = d.backed_up("kept", "replaced"), d.cluster()
+@pytest.mark.parametrize("case", ["one has a backup", "both have one", "one has a rule"])
+def test_a_bucket_is_restored_into_another_cluster(d, case):
+    if case == "one has a rule":
+        d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+    c, spare = d.cluster(), d.cluster()
+    c.make_bucket("repo")
+    for key in "kept", "replaced":
+        expect(c.put("repo", key, key), 200)
+    kofn(c, "replicate", "add", "repo" if case == "one has a rule" else "--all", "backup")
     copied(c)
     spare.make_bucket("scratch")
-    if spare_has == "its own backup":
+    if case == "both have one":
         kofn(spare, "replicate", "add", "--all", "backup", "--force")
         copied(spare)
     before = contents(d.far)["repo"]
@@ -140,7 +146,12 @@ def test_a_bucket_is_restored_into_another_cluster(d, spare_has):
     assert "another cluster's" in said and spare.list_keys("repo") == ["kept", "replaced"]
     expect(spare.delete("repo", "kept"), 204)
     expect(spare.put("repo", "replaced", "by the spare"), 200)
-    kofn(spare, "replicate", "wait", ends=None)
+    if case == "both have one":
+        copied(spare)
+        assert d.far.list_keys(re.search(r"repo -> backup/(\S+):", kofn(spare, "replicate", "status").stdout)[1]) == [
+            "replaced"]
+    else:
+        assert "replication" not in catalog(spare)
     assert contents(d.far)["repo"] == before
 
 
