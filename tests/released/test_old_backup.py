@@ -60,7 +60,7 @@ def a_cluster_in_use():
         expect(c.put("repo", "new", "x"), 200)
         copied(c)
         used.make_bucket("scratch")
-        assert "another cluster's" in d.restore(used, "--bucket", "repo", "--at", then, asks=True)
+        assert "another cluster made" in d.restore(used, "--bucket", "repo", "--at", then, asks=True)
         assert "replication" not in catalog(used) and d.far.list_keys("repo") == ["new", "old"]
         print("ok: a cluster in use gets a bucket without its rules")
 

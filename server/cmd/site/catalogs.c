@@ -449,24 +449,29 @@ _waits_ int restore_catalog_find(struct restore *r, const char *place, struct sl
 }
 
 /* A backup takes over the copies of rules for single buckets, so an earlier catalog leads to it. */
-_waits_ int restore_backup_find(struct restore *r, bool *ret_found) {
-  *ret_found = restore_has_backup_rule(r->catalog);
-  if (*ret_found || restore_is_own(r, r->copy)) return CMD_OK;
+_waits_ bool restore_backup_find(struct restore *r) {
+  bool found = restore_has_backup_rule(r->catalog);
+  if (found || restore_is_own(r, r->copy)) return found;
   const char *chosen = text_of(r->copy, "name"), *name;
-  json_auto_t *folder = catalog_words("%.*s", (int)(strrchr(chosen, '/') - chosen), chosen);
+  json_auto_t *bucket = catalog_words("%.*s", (int)strcspn(chosen, "/"), chosen);
   struct search s = {r, r->key, json_object(), json_object(), .ignores_at = true};
   json_t *copies;
-  place_list(&s, json_string_value(folder));
+  place_list(&s, json_string_value(bucket));
   clusters_gather(&s);
+  const json_t *origin = ancestor_of(&s, cluster_of(&s, r->copy));
   json_object_foreach(s.clusters, name, copies) {
     json_t *last = last_of(copies);
     if (number_of(last, "ms") <= number_of(r->copy, "ms") || restore_is_own(r, last)) continue;
+    if (ancestor_of(&s, copies) != origin) continue;
     const json_t *catalog = copy_open_sealed(&s, last);
-    *ret_found |= !catalog || restore_has_backup_rule(catalog);
+    found |= !catalog || restore_has_backup_rule(catalog);
   }
+  if (s.failure[0])
+    restore_report(r, "note", "*",
+                   catalog_words("the site may have begun a backup since: %s", s.failure));
   json_decref(s.copies);
   json_decref(s.clusters);
-  return s.failure[0] && !*ret_found ? FAIL(r, "%s", s.failure) : CMD_OK;
+  return found || s.failure[0];
 }
 
 /* ---- whose objects a repair reads ---- */

@@ -165,18 +165,38 @@ static void trial_record(struct restore *r, const char *kind) {
   json_object_set(r->record, kind, json_true());
 }
 
+/* The hosts would follow a claim of their own rather than the record. */
+static _waits_ int own_claim_check(struct restore *r) {
+  const struct point_place own = restore_point_place(r, text_of(r->run.status, "cluster_id"));
+  struct claim claim;
+  CALL call = {0};
+  const json_t *remote;
+  size_t i;
+  if (!has_remotes(r) || flag_of(r->record, "unfinished")) return CMD_OK;
+  if (!claim_read(&own, &call, &claim) && call.status != 403)
+    return FAIL(r, "cannot read who owns the backup: %s", call.words);
+  bool has_own = claim.text[0];
+  json_array_foreach(r->remotes, i, remote) {
+    has_own |= json_is_object(json_object_get(remote, "point"));
+  }
+  return has_own ? REFUSE(r, "this cluster has had a backup of its own; a trial needs empty drives")
+                 : CMD_OK;
+}
+
 /* Hosts below LEVEL_POINTS would follow the restored rules all the same. */
-static int trial_begin(struct restore *r, const char *cause, const char *remote,
-                       const char *effect) {
-  if (was_trial(r)) restore_unclaimed_rules_drop(r);
-  if (!r->rebuilds) return CMD_OK;
+static _waits_ int trial_begin(struct restore *r, const char *cause, const char *effect) {
+  const char *remote = text_of(r->copy, "remote");
+  if (!has_remotes(r)) return CMD_OK;
   if (number_of(r->run.status, "level") < LEVEL_POINTS)
     return REFUSE(r, "below level %d, this needs --take-over, or a cluster without `remotes`",
                   LEVEL_POINTS);
+  const int status = own_claim_check(r);
+  if (status != CMD_OK) return status;
+  restore_unclaimed_rules_drop(r);
   printf(
       "%s, so this is a trial, and replicates nothing.\n"
       "`kofn replicate add --all %s --take-over --force` %s.\n",
-      cause, remote, effect);
+      cause, remote[0] ? remote : "REMOTE", effect);
   return CMD_OK;
 }
 
@@ -197,14 +217,11 @@ static bool is_foreign(const struct restore *r) {
 }
 
 static _waits_ int ownerless_settle(struct restore *r) {
-  const char *remote = text_of(r->copy, "remote");
   if (!r->rebuilds) return is_foreign(r) ? foreign_bucket_settle(r) : CMD_OK;
   r->is_trial = is_ownerless_trial(r);
   if (r->is_trial) {
     trial_record(r, "ownerless");
-    if (!has_remotes(r)) return CMD_OK;
     return trial_begin(r, "The original cluster may still be running",
-                       remote[0] ? remote : "REMOTE",
                        "starts this one's backup. Stop the other first");
   }
   if (r->run.a->take_over) json_object_del(r->record, "owner");
@@ -219,7 +236,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   CALL call = {0};
   r->is_trial = restore_only_reads(r);
   if (r->is_trial && r->rebuilds) trial_record(r, "trial");
-  if (r->is_trial) return CMD_OK;
+  if (r->is_trial) return r->rebuilds ? own_claim_check(r) : CMD_OK;
   if (!r->has_claim) return ownerless_settle(r);
   if (remote_open_writable(fiber_env(), &config, call.words, &backup) < 0)
     return FAIL(r, "%s", call.words);
@@ -231,11 +248,11 @@ _waits_ int restore_owner_settle(struct restore *r) {
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok && (!r->is_trial || call.status != 403 || r->run.a->take_over))
     return FAIL(r, "cannot claim the backup: %s; --trial only reads it", call.words);
-  if (r->is_trial && !r->rebuilds && !was_trial(r) && !restore_is_own(r, r->copy))
-    return foreign_bucket_settle(r);
-  if (!r->is_trial || !restore_remote_find(r, remote)) return CMD_OK;
+  if (!r->is_trial) return CMD_OK;
+  if (!r->rebuilds) return restore_is_own(r, r->copy) ? CMD_OK : foreign_bucket_settle(r);
+  if (r->run.a->take_over && !restore_remote_find(r, remote)) return CMD_OK;
   return trial_begin(
-      r, ok ? "Another cluster owns the backup" : "The access key cannot claim the backup", remote,
+      r, ok ? "Another cluster owns the backup" : "The access key cannot claim the backup",
       "stops the owner's backup, and starts this one's");
 }
 

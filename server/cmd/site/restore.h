@@ -50,8 +50,8 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
-/* Sets *ret_found if r->catalog has a backup, or the site may have begun one since. */
-_must_check_ _waits_ int restore_backup_find(struct restore *r, bool *ret_found);
+/* Returns whether r->catalog has a backup, or the site may have begun one since. */
+_waits_ bool restore_backup_find(struct restore *r);
 /* Returns a new array with the catalogs of the other clusters whose objects this run reads.
  * An earlier cluster's catalog that cannot be read is a finding. */
 _waits_ json_t *restore_predecessors_find(struct restore *r);
@@ -116,7 +116,8 @@ void restore_bucket_want(struct restore *r, const char *bucket);
 /* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */
 _must_check_ _waits_ int restore_revived_check(struct restore *r);
-/* Drops the wanted rules that no claim would stop: those for single buckets to other remotes. */
+/* Drops the wanted rules that no claim would stop: those to remotes without a catalog, and
+ * those for single buckets to other remotes. */
 void restore_unclaimed_rules_drop(struct restore *r);
 /* Drops all wanted rules, because their copies are another cluster's. */
 void restore_rules_drop(struct restore *r);

@@ -266,8 +266,10 @@ void restore_unclaimed_rules_drop(struct restore *r) {
     json_t *rules = json_object_get(entry, "replication");
     for (size_t i = json_array_size(rules); i-- > 0;) {
       const json_t *rule = json_array_get(rules, i);
-      if (restore_remote_find(r, text_of(rule, "to")) == claimed ||
-          slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE)))
+      const json_t *remote = restore_remote_find(r, text_of(rule, "to"));
+      if (text_of(json_object_get(remote, "catalog"), "bucket")[0] &&
+          (remote == claimed ||
+           slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE))))
         continue;
       restore_report(
           r, "note", bucket,
@@ -286,7 +288,7 @@ void restore_rules_drop(struct restore *r) {
     json_array_foreach(json_object_get(entry, "replication"), i, rule) {
       restore_report(
           r, "note", bucket,
-          catalog_words("it will not be replicated to %s, which is another cluster's copy",
+          catalog_words("its rule for %s is left out, because another cluster made that copy",
                         text_of(rule, "to")));
     }
     json_object_del(entry, "replication");

@@ -143,7 +143,7 @@ def test_a_bucket_is_restored_into_another_cluster(d, case):
     before = contents(d.far)["repo"]
     named = re.search(r"catalog: (\S+)", kofn(c, "replicate", "status").stdout)[1]
     said = d.restore(spare, "--bucket", "repo", "--catalog", named, asks=True)
-    assert "another cluster's" in said and spare.list_keys("repo") == ["kept", "replaced"]
+    assert "another cluster made" in said and spare.list_keys("repo") == ["kept", "replaced"]
     expect(spare.delete("repo", "kept"), 204)
     expect(spare.put("repo", "replaced", "by the spare"), 200)
     if case == "both have one":
@@ -153,6 +153,24 @@ def test_a_bucket_is_restored_into_another_cluster(d, case):
     else:
         assert "replication" not in catalog(spare)
     assert contents(d.far)["repo"] == before
+
+
+def test_a_trial_whose_remote_has_no_catalog(d):
+    c = d.backed_up("k")
+    copied(c)
+    d.remote = {key: value for key, value in d.remote.items() if not key.startswith("catalog")}
+    spare = d.cluster()
+    assert "this is a trial" in d.restore(spare, "--catalog", "main-catalogs", asks=True)
+    assert spare.list_keys("repo") == ["k"] and "replication" not in catalog(spare)
+
+
+def test_a_spare_with_a_backup_of_its_own(d):
+    c, spare = d.backed_up("k"), d.cluster()
+    copied(c)
+    kofn(spare, "replicate", "add", "--all", "backup", "--force")
+    copied(spare)
+    for words in (), ("--trial",):
+        assert "backup of its own" in d.restore(spare, *words, asks=True, ends=2) and not contents(spare)
 
 
 def test_a_trial_is_taken_over_halfway(d):
