@@ -315,8 +315,8 @@ static _waits_ int strays_report(struct restore *r) {
   json_object_foreach(strays, name, entry) {
     if (json_object_get(catalog_entry(r->catalog, CATALOG_BUCKETS, name), "replication")) {
       restore_report(r, "note", name,
-                     json_string("the second site's bucket of that name is not its present copy, "
-                                 "and is not restored"));
+                     json_string("its copy has another name; the second site's bucket of this name "
+                                 "is not used"));
       continue;
     }
     restore_report(r, "note", name,

@@ -71,7 +71,7 @@ void restore_owner_print(const struct restore *r) {
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
-        "still in use, stop this one, and test with --trial instead.");
+        "still in use, stop the restore, and test with --trial on empty drives.");
   else if (connected && r->rebuilds && r->run.a->plan)
     printf("This cluster %s. --trial only tests the restore.\n",
            r->run.a->take_over ? "will take the backup over"
@@ -195,7 +195,8 @@ static _waits_ int trial_begin(struct restore *r, const char *cause, const char 
   restore_unclaimed_rules_drop(r);
   printf(
       "%s, so this is a trial, and replicates nothing.\n"
-      "`kofn replicate add --all %s --take-over --force` %s.\n",
+      "`kofn replicate add --all %s --take-over --force` %s.\n"
+      "What you have deleted or changed here then reaches the backup too.\n",
       cause, remote[0] ? remote : "REMOTE", effect);
   return CMD_OK;
 }
