@@ -80,8 +80,10 @@ class Minio:
         return kofn(c, "import", "--from", self.url, *words, env=env, ends=ends)
 
     def is_up(self):
+        """MinIO answers before it has loaded its buckets' settings, and that load overwrites what is set meanwhile."""
         with contextlib.suppress(OSError):
-            return request(PORT, ROOT, "GET", "/", **self.options)[0] == 200
+            return all(request(PORT, pair, "GET", path, **self.options)[0] == 200
+                       for pair, path in ((None, "/minio/health/cluster/read"), (ROOT, "/")))
         return False
 
 
