@@ -20,7 +20,7 @@ struct disk_cost {
   double version_s, bytes_per_second;
 };
 static const struct disk_cost hard_disk = {"hard disks", 0.04, 90e6};
-static const struct disk_cost ssd = {"SSDs", 0.0007, 300e6};
+static const struct disk_cost ssd = {"SATA SSDs", 0.0007, 300e6};
 
 /* Each disk gives its share of the bytes, and takes its share of the chunks. */
 static double downtime_s(const struct attempt *a, const struct disk_cost *cost, double count_s) {
