@@ -235,6 +235,16 @@ _waits_ void owner_poll(struct site *site) {
     site->owner.dispute_ms = now_ms + OWNER_ANSWER_MS;
 }
 
+_waits_ void owner_answer(struct site *site) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  const struct point_place place = site_point_place(site);
+  struct claim claim;
+  site->owner.answer_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
+  if (word_get(&place, claim_key(&place), OWNER_POLL_MS, &call, &claim) &&
+      strcmp(claim.text, CLAIM_ASKED) == 0)
+    claim_write(&place, site->remote, &call, CLAIM_ALIVE);
+}
+
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   if (!site->config->catalog_bucket || object_layer_level(site->o) < LEVEL_POINTS) return true;
   while (site->owner.reading && fiber_cond_wait(&site->owner.read, FIBER_FOREVER) == 0) continue;

@@ -2,7 +2,8 @@
  *
  * Each cluster has a small object beside its recovery points, its claim. A restore writes a
  * question there, which a living cluster answers within seconds. A cluster whose claim names a
- * successor writes nothing to that remote.
+ * successor writes nothing to that remote. With only rules for single buckets, a cluster has no
+ * claim, but answers there all the same.
  *
  * A restore that takes the backup over without an operator's word also leaves a doubt. If the
  * previous owner turns out to be alive, it writes its id there, and later restores must be told
@@ -49,6 +50,8 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);
+/* Only answers a question, for a cluster without points. It sets site->owner.answer_ms. */
+_waits_ void owner_answer(struct site *site);
 /* Returns whether the remote's claims lead from that other cluster to this one. */
 _waits_ bool owner_has_succeeded(struct site *site, const char *cluster);
 /* Sets *ret_is_trial if this cluster has only been restored from the backup, and never owned it. */

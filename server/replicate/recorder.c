@@ -368,6 +368,18 @@ static _waits_ void poll_run(void *arg) {
   if (owned != !s->site.owner.other[0]) s->recorder.check_ms = s->recorder.retry_ms = 0;
 }
 
+static _waits_ void answer_run(void *site) {
+  owner_answer(site);
+}
+
+/* Any rule counts, because a restore from this remote would resume those of the others too. */
+static void answer_tick(struct shipper *s, uint64_t now_ms) {
+  struct recorder *r = &s->recorder;
+  if (s->serves && s->site.config->catalog_bucket && r->watch->buckets.count && !r->answer.count &&
+      now_ms >= s->site.owner.answer_ms)
+    (void)!fiber_start(s->site.o->env, &r->answer, "replicate answer", answer_run, &s->site);
+}
+
 static void recorder_cancel(struct shipper *s) {
   struct recorder *r = &s->recorder;
   fiber_group_cancel(&r->round);
@@ -388,6 +400,7 @@ void recorder_tick(struct shipper *s) {
   const uint64_t now_ms = env_now_ms(env);
   if (!s->serves || !s->site.has_points) {
     recorder_cancel(s);
+    answer_tick(s, now_ms);
     return;
   }
   if (!r->poll.count && now_ms >= s->site.owner.poll_ms)
@@ -408,6 +421,8 @@ void recorder_tick(struct shipper *s) {
 
 _waits_ void recorder_stop(struct shipper *s) {
   recorder_cancel(s);
+  fiber_group_cancel(&s->recorder.answer);
+  fiber_join(&s->recorder.answer);
   fiber_join(&s->recorder.round);
   fiber_join(&s->recorder.poll);
   recorder_cancel(s);

@@ -31,7 +31,7 @@ struct site {
   bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
   struct {
     char other[ID128_HEX_LEN + 1]; /* the cluster that owns the backup, or "" for this one */
-    uint64_t valid_ms, poll_ms, write_ms, dispute_ms; /* by the loop's clock */
+    uint64_t valid_ms, poll_ms, answer_ms, write_ms, dispute_ms; /* by the loop's clock */
     unsigned misses, refusals; /* in a row: of polls, and of writes of the claim */
     /* The date of the newest version sent under a valid claim: now, and when the claim was lost. */
     uint64_t sent_ms, owned_ms;

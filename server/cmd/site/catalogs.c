@@ -463,6 +463,10 @@ _waits_ bool restore_backup_find(struct restore *r) {
     json_t *last = last_of(copies);
     if (number_of(last, "ms") <= number_of(r->copy, "ms") || restore_is_own(r, last)) continue;
     if (ancestor_of(&s, copies) != origin) continue;
+    if (number_of(last, "ms") > number_of(r->heir, "ms")) {
+      json_decref(r->heir);
+      r->heir = json_incref(last);
+    }
     const json_t *catalog = copy_open_sealed(&s, last);
     found |= !catalog || restore_has_backup_rule(catalog);
   }

@@ -55,7 +55,22 @@ static bool has_remotes(const struct restore *r) {
   return json_array_size(r->remotes) > 0;
 }
 
-/* Rules for single buckets are no backup. They resume like the other settings. */
+/* Returns whether the catalog has rules, which may also be for other remotes than the one read. */
+static bool has_rules(const struct restore *r) {
+  const char *name;
+  json_t *entry;
+  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
+    if (json_array_size(json_object_get(entry, "replication"))) return true;
+  }
+  return false;
+}
+
+/* Rules for single buckets are no backup. They resume unless the cluster that has them answers. */
+static bool asks_about_rules(const struct restore *r) {
+  return r->rebuilds && !r->has_claim && !r->has_ownerless_backup && !r->run.a->take_over &&
+         !flag_of(r->record, "unfinished") && has_remotes(r) && has_rules(r);
+}
+
 static bool is_ownerless_trial(const struct restore *r) {
   if (r->has_claim || !r->rebuilds || r->run.a->take_over) return false;
   if (flag_of(r->record, "unfinished")) return was_trial(r);
@@ -68,6 +83,10 @@ void restore_owner_print(const struct restore *r) {
     puts("This is a trial: it restores no replication rules, and writes nothing to the backup.");
   else if (connected && is_ownerless_trial(r))
     puts("The backup names no owner that could be asked, so only --take-over takes it over.");
+  else if (asks_about_rules(r))
+    puts(
+        "This cluster will replicate in place of the original, unless that cluster answers. If it\n"
+        "is only cut off, stop the restore, and test with --trial on empty drives.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
@@ -217,17 +236,44 @@ static bool is_foreign(const struct restore *r) {
           (text_of(r->copy, "cluster")[0] && !json_object_get(r->record, "copy")));
 }
 
+/* Sets *ret_cause if the rules must not resume. The question is then withdrawn, because later
+ * restores would take it for the claim of a backup. */
+static _waits_ int rules_owner_ask(struct restore *r, const char **ret_cause) {
+  const struct remote_config config = import_source_config(&r->run);
+  struct point_place place =
+      restore_point_place(r, text_of(r->heir ? r->heir : r->copy, "cluster"));
+  struct remote_writable *remote;
+  bool alive = false;
+  CALL call = {0};
+  if (!place.cluster[0]) return CMD_OK;
+  if (remote_open_writable(fiber_env(), &config, call.words, &remote) < 0)
+    return FAIL(r, "%s", call.words);
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  const bool ok = owner_find(&place, &call) && owner_ask(&place, remote, &call, &alive) &&
+                  claim_write(&place, remote, &call, "");
+  remote_close(remote_of(remote));
+  if (import_stopped) return FAIL(r, "interrupted");
+  if (!ok && call.status != 403)
+    return FAIL(r, "cannot ask the original cluster: %s; give --trial or --take-over", call.words);
+  if (alive) *ret_cause = "The original cluster is still running";
+  if (!ok && !alive) *ret_cause = "The access key cannot ask the original cluster";
+  return CMD_OK;
+}
+
 static _waits_ int ownerless_settle(struct restore *r) {
   if (!r->rebuilds) return is_foreign(r) ? foreign_bucket_settle(r) : CMD_OK;
-  r->is_trial = is_ownerless_trial(r);
+  const char *cause = is_ownerless_trial(r) ? "The original cluster may still be running" : NULL;
+  const bool asks = asks_about_rules(r);
+  const int status = asks ? rules_owner_ask(r, &cause) : CMD_OK;
+  if (status != CMD_OK) return status;
+  r->is_trial = cause != NULL;
   if (r->is_trial) {
     trial_record(r, "ownerless");
-    return trial_begin(r, "The original cluster may still be running",
-                       "starts this one's backup. Stop the other first");
+    return trial_begin(r, cause, "starts this one's backup. Stop the other first");
   }
   if (r->run.a->take_over) json_object_del(r->record, "owner");
   if (flag_of(r->record, "unfinished")) return CMD_OK;
-  return r->has_ownerless_backup || is_connected(r) ? take_over_confirm(r) : CMD_OK;
+  return asks || r->has_ownerless_backup || is_connected(r) ? take_over_confirm(r) : CMD_OK;
 }
 
 _waits_ int restore_owner_settle(struct restore *r) {

@@ -126,6 +126,32 @@ def test_a_trial_of_a_time_before_the_backup(d):
     assert d.far.list_keys("repo") == ["new"]
 
 
+@pytest.mark.parametrize("case", ["the original", "its successor"])
+def test_a_drill_leaves_the_copies_of_single_buckets_to_a_living_cluster(d, case):
+    """Without a backup there is no claim, and the question must leave none that would stop a later restore."""
+    d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+    c = d.cluster()
+    c.make_bucket("repo")
+    expect(c.put("repo", "kept", "x"), 200)
+    kofn(c, "replicate", "add", "repo", "backup")
+    then = copied(c)
+    if case == "its successor":
+        c.stop()
+        d.restore(c := d.cluster())
+        copied(c)
+    said = d.restore(spare := d.cluster(), "--at", then, asks=True)
+    expect(spare.delete("repo", "kept"), 204)
+    assert "belongs to" in kofn(spare, "replicate", "wait", ends=1) and "this is a trial" in said
+    expect(c.put("repo", "later", "x"), 200)
+    copied(c)
+    assert d.far.list_keys("repo") == ["kept", "later"]
+    c.stop()
+    assert "trial," not in d.restore(new := d.cluster(), asks=True)
+    expect(new.delete("repo", "kept"), 204)
+    copied(new)
+    assert d.far.list_keys("repo") == ["later"]
+
+
 @pytest.mark.parametrize("case", ["one has a backup", "both have one", "one has a rule"])
 def test_a_bucket_is_restored_into_another_cluster(d, case):
     if case == "one has a rule":
@@ -206,7 +232,7 @@ def test_a_trial_writes_nothing(d, what):
     assert "needs empty drives" in d.restore(c, "--trial", "--bucket", "repo", ends=2)
     c.stop()
     assert "not both" in d.restore(trial, "--trial", "--take-over", ends=2)
-    assert ("names no owner" if what == "repo" else "may take the backup") in d.restore(trial, "--plan", asks=True)
+    assert ("unless that cluster answers" if what == "repo" else "may take the backup") in d.restore(trial, "--plan", asks=True)
     assert "nothing was changed" in restore_at_a_terminal(d, trial, b"no\n").stderr
     assert not catalog_round(trial)
     before = contents(d.far)
