@@ -33,6 +33,12 @@ static struct point_key doubt_key(const struct point_place *place) {
   return key;
 }
 
+static struct point_key question_key(const struct point_place *place) {
+  struct point_key key;
+  snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/question", place->cluster);
+  return key;
+}
+
 static bool names_successor(const struct claim *claim) {
   return strspn(claim->text, "0123456789abcdef") == ID128_HEX_LEN;
 }
@@ -67,6 +73,16 @@ _waits_ bool claim_read(const struct point_place *place, struct remote_call *cal
 _waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
                          struct remote_call *call, const char *text) {
   return word_put(place, claim_key(place), POINT_REQUEST_MS, remote, call, text);
+}
+
+_waits_ bool question_read(const struct point_place *place, struct remote_call *call,
+                           struct claim *ret) {
+  return word_get(place, question_key(place), POINT_REQUEST_MS, call, ret);
+}
+
+_waits_ bool question_ask(const struct point_place *place, struct remote_writable *remote,
+                          struct remote_call *call) {
+  return word_put(place, question_key(place), POINT_REQUEST_MS, remote, call, CLAIM_ASKED);
 }
 
 _waits_ bool doubt_read(const struct point_place *place, struct remote_call *call,
@@ -238,11 +254,11 @@ _waits_ void owner_poll(struct site *site) {
 _waits_ void owner_answer(struct site *site) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   const struct point_place place = site_point_place(site);
-  struct claim claim;
+  struct claim question;
   site->owner.answer_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
-  if (word_get(&place, claim_key(&place), OWNER_POLL_MS, &call, &claim) &&
-      strcmp(claim.text, CLAIM_ASKED) == 0)
-    claim_write(&place, site->remote, &call, CLAIM_ALIVE);
+  if (word_get(&place, question_key(&place), OWNER_POLL_MS, &call, &question) &&
+      strcmp(question.text, CLAIM_ASKED) == 0)
+    word_put(&place, question_key(&place), POINT_REQUEST_MS, site->remote, &call, CLAIM_ALIVE);
 }
 
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {

@@ -3,7 +3,7 @@
  * Each cluster has a small object beside its recovery points, its claim. A restore writes a
  * question there, which a living cluster answers within seconds. A cluster whose claim names a
  * successor writes nothing to that remote. With only rules for single buckets, a cluster has no
- * claim, but answers there all the same.
+ * claim, and answers in a separate object, its question.
  *
  * A restore that takes the backup over without an operator's word also leaves a doubt. If the
  * previous owner turns out to be alive, it writes its id there, and later restores must be told
@@ -34,6 +34,11 @@ _waits_ bool claim_read(const struct point_place *place, struct remote_call *cal
                         struct claim *ret);
 _waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
                          struct remote_call *call, const char *text);
+/* A question is one of the claim's two words, or "". */
+_waits_ bool question_read(const struct point_place *place, struct remote_call *call,
+                           struct claim *ret);
+_waits_ bool question_ask(const struct point_place *place, struct remote_writable *remote,
+                          struct remote_call *call);
 /* A doubt is one of its two words, the id of the previous owner, or "". */
 _waits_ bool doubt_read(const struct point_place *place, struct remote_call *call,
                         struct claim *ret);
@@ -50,7 +55,7 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);
-/* Only answers a question, for a cluster without points. It sets site->owner.answer_ms. */
+/* Answers the question of a cluster without points. It sets site->owner.answer_ms. */
 _waits_ void owner_answer(struct site *site);
 /* Returns whether the remote's claims lead from that other cluster to this one. */
 _waits_ bool owner_has_succeeded(struct site *site, const char *cluster);

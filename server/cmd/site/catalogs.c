@@ -456,17 +456,16 @@ _waits_ bool restore_backup_find(struct restore *r) {
   json_auto_t *bucket = catalog_words("%.*s", (int)strcspn(chosen, "/"), chosen);
   struct search s = {r, r->key, json_object(), json_object(), .ignores_at = true};
   json_t *copies;
+  r->relatives = alloc_checked(json_object());
   place_list(&s, json_string_value(bucket));
   clusters_gather(&s);
   const json_t *origin = ancestor_of(&s, cluster_of(&s, r->copy));
   json_object_foreach(s.clusters, name, copies) {
     json_t *last = last_of(copies);
-    if (number_of(last, "ms") <= number_of(r->copy, "ms") || restore_is_own(r, last)) continue;
-    if (ancestor_of(&s, copies) != origin) continue;
-    if (number_of(last, "ms") > number_of(r->heir, "ms")) {
-      json_decref(r->heir);
-      r->heir = json_incref(last);
-    }
+    const char *id = text_of(last, "cluster");
+    if (restore_is_own(r, last) || ancestor_of(&s, copies) != origin) continue;
+    if (id[0]) json_object_set(r->relatives, id, json_true());
+    if (number_of(last, "ms") <= number_of(r->copy, "ms")) continue;
     const json_t *catalog = copy_open_sealed(&s, last);
     found |= !catalog || restore_has_backup_rule(catalog);
   }

@@ -55,12 +55,15 @@ static bool has_remotes(const struct restore *r) {
   return json_array_size(r->remotes) > 0;
 }
 
-/* Returns whether the catalog has rules, which may also be for other remotes than the one read. */
+/* Returns whether a rule would resume, which may be for another remote than the one read. */
 static bool has_rules(const struct restore *r) {
   const char *name;
-  json_t *entry;
+  json_t *entry, *rule;
+  size_t i;
   json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
-    if (json_array_size(json_object_get(entry, "replication"))) return true;
+    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
+      if (restore_remote_find(r, text_of(rule, "to"))) return true;
+    }
   }
   return false;
 }
@@ -68,7 +71,7 @@ static bool has_rules(const struct restore *r) {
 /* Rules for single buckets are no backup. They resume unless the cluster that has them answers. */
 static bool asks_about_rules(const struct restore *r) {
   return r->rebuilds && !r->has_claim && !r->has_ownerless_backup && !r->run.a->take_over &&
-         !flag_of(r->record, "unfinished") && has_remotes(r) && has_rules(r);
+         !flag_of(r->record, "unfinished") && json_object_size(r->relatives) && has_rules(r);
 }
 
 static bool is_ownerless_trial(const struct restore *r) {
@@ -236,27 +239,48 @@ static bool is_foreign(const struct restore *r) {
           (text_of(r->copy, "cluster")[0] && !json_object_get(r->record, "copy")));
 }
 
-/* Sets *ret_cause if the rules must not resume. The question is then withdrawn, because later
- * restores would take it for the claim of a backup. */
+/* Any of the site's clusters may be the living one, because none of them has deposed another. */
+static _waits_ bool relatives_ask(const struct restore *r, struct remote_writable *remote,
+                                  struct remote_call *call, bool *ret_alive) {
+  const char *id;
+  json_t *unused;
+  puts("Asking whether the original cluster is still running.");
+  fflush(stdout);
+  json_object_foreach(r->relatives, id, unused) {
+    const struct point_place place = restore_point_place(r, id);
+    if (!question_ask(&place, remote, call)) return false;
+  }
+  for (unsigned ms = 0; ms < OWNER_ANSWER_MS && !*ret_alive && !import_stopped;
+       ms += ANSWER_POLL_MS) {
+    if (fiber_sleep(ANSWER_POLL_MS) < 0) return false;
+    json_object_foreach(r->relatives, id, unused) {
+      const struct point_place place = restore_point_place(r, id);
+      struct claim answer;
+      if (!question_read(&place, call, &answer)) return false;
+      *ret_alive |= strcmp(answer.text, CLAIM_ASKED) != 0;
+    }
+  }
+  return true;
+}
+
+/* Sets *ret_cause if the rules must not resume. */
 static _waits_ int rules_owner_ask(struct restore *r, const char **ret_cause) {
   const struct remote_config config = import_source_config(&r->run);
-  struct point_place place =
-      restore_point_place(r, text_of(r->heir ? r->heir : r->copy, "cluster"));
   struct remote_writable *remote;
   bool alive = false;
   CALL call = {0};
-  if (!place.cluster[0]) return CMD_OK;
   if (remote_open_writable(fiber_env(), &config, call.words, &remote) < 0)
     return FAIL(r, "%s", call.words);
   fiber_sleep(0); /* The loop's clock has stood still. */
-  const bool ok = owner_find(&place, &call) && owner_ask(&place, remote, &call, &alive) &&
-                  claim_write(&place, remote, &call, "");
+  const bool ok = relatives_ask(r, remote, &call, &alive);
   remote_close(remote_of(remote));
   if (import_stopped) return FAIL(r, "interrupted");
-  if (!ok && call.status != 403)
+  if (alive)
+    *ret_cause = "The original cluster is still running";
+  else if (!ok && call.status != 403)
     return FAIL(r, "cannot ask the original cluster: %s; give --trial or --take-over", call.words);
-  if (alive) *ret_cause = "The original cluster is still running";
-  if (!ok && !alive) *ret_cause = "The access key cannot ask the original cluster";
+  else if (!ok && restore_is_unconfirmed(r))
+    *ret_cause = "The access key cannot ask the original cluster";
   return CMD_OK;
 }
 

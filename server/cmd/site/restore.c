@@ -525,7 +525,7 @@ int cmd_site_restore(const struct cmd_args *a) {
   if (r.run.configured) r.key = slice_str(r.run.configured->catalog_key);
   const int status = import_run_steps(&r.run, restore_main);
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
-  json_t *all[] = {r.remotes, r.record, r.copy, r.heir, r.point, r.wanted, r.sources};
+  json_t *all[] = {r.remotes, r.record, r.copy, r.relatives, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;
 }

@@ -26,7 +26,7 @@ struct restore {
 
   json_t *copy;       /* the chosen copy of the catalog, or NULL; see catalogs.c */
   json_t *catalog;    /* borrowed from `copy` */
-  json_t *heir;       /* the last copy of the newest cluster that descends from it, or NULL */
+  json_t *relatives;  /* the set of the ids of all clusters that have been this site, or NULL */
   json_t *point;      /* the recovery point, or NULL */
   bool has_claim;     /* The lost cluster has written recovery points, or was about to. */
   bool lacks_point;   /* It had begun to by --at, but had not reached one. */
@@ -51,8 +51,8 @@ _must_check_ _waits_ int restore_confirm(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
-/* Returns whether r->catalog has a backup, or the site may have begun one since. It sets
- * r->heir. */
+/* Returns whether r->catalog has a backup, or the site may have begun one since. If not, it
+ * has set r->relatives, unless the catalog is this cluster's own. */
 _waits_ bool restore_backup_find(struct restore *r);
 /* Returns a new array with the catalogs of the other clusters whose objects this run reads.
  * An earlier cluster's catalog that cannot be read is a finding. */

@@ -126,9 +126,9 @@ def test_a_trial_of_a_time_before_the_backup(d):
     assert d.far.list_keys("repo") == ["new"]
 
 
-@pytest.mark.parametrize("case", ["the original", "its successor"])
+@pytest.mark.parametrize("case", ["the original", "its successor", "the original after a spare"])
 def test_a_drill_leaves_the_copies_of_single_buckets_to_a_living_cluster(d, case):
-    """Without a backup there is no claim, and the question must leave none that would stop a later restore."""
+    """Without a backup there is no claim. The newest catalog need not be that of the living cluster."""
     d.connect(d.link.url, d.far.access_key, d.far.secret_key)
     c = d.cluster()
     c.make_bucket("repo")
@@ -139,6 +139,10 @@ def test_a_drill_leaves_the_copies_of_single_buckets_to_a_living_cluster(d, case
         c.stop()
         d.restore(c := d.cluster())
         copied(c)
+    if case == "the original after a spare":
+        d.restore(wiped := d.cluster())
+        then = copied(wiped)
+        wiped.stop()
     said = d.restore(spare := d.cluster(), "--at", then, asks=True)
     expect(spare.delete("repo", "kept"), 204)
     assert "belongs to" in kofn(spare, "replicate", "wait", ends=1) and "this is a trial" in said
