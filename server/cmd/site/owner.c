@@ -87,9 +87,7 @@ void restore_owner_print(const struct restore *r) {
   else if (connected && is_ownerless_trial(r))
     puts("The backup names no owner that could be asked, so only --take-over takes it over.");
   else if (asks_about_rules(r))
-    puts(
-        "This cluster will replicate in place of the original, unless that cluster answers. If it\n"
-        "is only cut off, stop the restore, and test with --trial on empty drives.");
+    puts("This cluster will replicate if the original is silent. --trial only tests the restore.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
@@ -281,6 +279,11 @@ static _waits_ int rules_owner_ask(struct restore *r, const char **ret_cause) {
     return FAIL(r, "cannot ask the original cluster: %s; give --trial or --take-over", call.words);
   else if (!ok && restore_is_unconfirmed(r))
     *ret_cause = "The access key cannot ask the original cluster";
+  else if (restore_is_unconfirmed(r))
+    puts(
+        "There was no answer, so this cluster replicates in place of the original. If that one\n"
+        "returns, both write to the same copies. If this is a drill, stop this cluster before you\n"
+        "change objects here, and test with --trial on empty drives.");
   return CMD_OK;
 }
 

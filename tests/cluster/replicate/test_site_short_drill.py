@@ -150,7 +150,7 @@ def test_a_drill_leaves_the_copies_of_single_buckets_to_a_living_cluster(d, case
     copied(c)
     assert d.far.list_keys("repo") == ["kept", "later"]
     c.stop()
-    assert "trial," not in d.restore(new := d.cluster(), asks=True)
+    assert "no answer" in d.restore(new := d.cluster(), asks=True)
     expect(new.delete("repo", "kept"), 204)
     copied(new)
     assert d.far.list_keys("repo") == ["later"]
@@ -236,7 +236,7 @@ def test_a_trial_writes_nothing(d, what):
     assert "needs empty drives" in d.restore(c, "--trial", "--bucket", "repo", ends=2)
     c.stop()
     assert "not both" in d.restore(trial, "--trial", "--take-over", ends=2)
-    assert ("unless that cluster answers" if what == "repo" else "may take the backup") in d.restore(trial, "--plan", asks=True)
+    assert ("original is silent" if what == "repo" else "may take the backup") in d.restore(trial, "--plan", asks=True)
     assert "nothing was changed" in restore_at_a_terminal(d, trial, b"no\n").stderr
     assert not catalog_round(trial)
     before = contents(d.far)
