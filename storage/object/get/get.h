@@ -34,6 +34,7 @@ struct get_search {
   struct reread reread;
   unsigned rounds, relooks;
   uint64_t read_ms;         /* when the last round of READ began */
+  uint64_t thin_ms;         /* when the search met `thin`, or 0 if that was not young */
   uint64_t doubt_ms;        /* when the wait for an undetermined version began; 0: none seen */
   struct env_timer give_up; /* the deadline of a round of READ */
 };

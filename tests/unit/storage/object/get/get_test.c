@@ -341,6 +341,35 @@ Test(object_get, a_survivor_that_replies_too_early_is_asked_again) {
   }
 }
 
+/* The write was acknowledged without slot 3, whose sync takes a while, or whose ACCEPT was lost. */
+Test(object_get, a_survivor_that_is_still_storing_the_row_is_waited_for) {
+  enum { KILLED, SILENT, LOST, OLD, CASES };
+  for (int kind = 0; kind < CASES; kind++) {
+    struct get_bed b;
+    get_bed_open(&b, 4, 2, "reed_sol_van", 20 * STRIPE);
+    get_bed_store(&b);
+    const uint32_t timeout_ms = b.c->objects.peer_timeout_ms;
+    const uint32_t absent_ms[CASES] = {timeout_ms / 2, timeout_ms / 2, 2 * timeout_ms, 5};
+    struct fake_row *row = fake_drive_newest(&get_bed_slot(&b, 3)->drive, &b.c->bucket.uuid, KEY);
+    struct list *rows = row->link.prev;
+    list_remove(&row->link);
+    if (kind == OLD) b.bed.now_ms += 2ull * timeout_ms;
+    if (kind != SILENT) get_bed_down(&b, 0x30);
+    for (unsigned slot = 4; slot < 6; slot++)
+      get_bed_slot(&b, slot)->silent = get_bed_slot(&b, slot)->peer.suspect = kind == SILENT;
+    get_bed_start(&b, true);
+    fake_run_for(&b.bed, absent_ms[kind]);
+    cr_assert_eq(b.r.found_called, kind >= LOST, "case %d", kind);
+    cr_assert_lt(fake_calls(b.c, PEER_READ), 30 * 6, "the pauses grow");
+    list_push_back(rows, &row->link);
+    get_bed_finish(&b);
+    cr_assert_eq(b.r.found_err, kind >= LOST ? ERR_UNAVAILABLE : 0, "case %d", kind);
+    if (kind < LOST) get_bed_check(&b, b.data);
+    fake_sink_close(&b.r.sink);
+    get_bed_close(&b);
+  }
+}
+
 Test(object_get, a_promise_in_the_way_leads_to_resolve) {
   struct get_bed b;
   get_bed_open(&b, 4, 2, "reed_sol_van", 3 * STRIPE);
