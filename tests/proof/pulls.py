@@ -75,7 +75,9 @@ class Puller:
             say("\n  ".join([f"{how} of {' and '.join(h.id for h in gone)}:", *found]))
             say(self.clients.where(rest[0], found))
         self.give_back(gone, how)
-        late = self.clients.recover()
+        # An interrupted write may have left out a drive. The cluster is not whole until the sweep has decided that row,
+        # so the next pull would be one failure too many. A newer write ends that sooner.
+        late = self.clients.recover() or self.clients.write(self.c.hosts)
         for why in late:
             say(f"after the return from a {how}: {why}")
         return found + late
