@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/quorum/oneway.h"
+#include "storage/object/quorum/reread.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 #include "storage/protocol/upload_key.h"
@@ -113,7 +114,10 @@ struct parts_stream {
   uint64_t taken;            /* what it was asked for */
   struct get_stream *early;  /* of the next part, or NULL */
   struct flow flow;
-  unsigned hinted; /* the last part that the drives were told of */
+  unsigned hinted;        /* the last part that the drives were told of */
+  uint64_t young_ms;      /* when the stream of a young object began, or 0 */
+  uint64_t tried_ms;      /* when the last attempt at part `at` began */
+  struct env_timer again; /* runs while there is no `stream` */
   bool sent_any, cancelled;
 };
 
@@ -121,6 +125,7 @@ static void parts_end(struct parts_stream *s, int err) {
   get_stream_cb cb = s->cb;
   void *arg = s->arg;
   bool sent_any = s->sent_any;
+  env_timer_stop(s->o->env, &s->again);
   get_stream_free(s->early);
   explicit_bzero(&s->cipher_key, sizeof s->cipher_key);
   s->o->running--;
@@ -221,15 +226,29 @@ static int parts_next(struct parts_stream *s) {
     assert(s->at < s->count); /* the parts make the object */
   }
   s->taken = MIN(s->parts[s->at].size - s->skip, s->left);
+  s->tried_ms = env_now_ms(s->o->env);
   if (!s->early) return parts_open(s, s->at, s->skip, s->left, false, &s->stream);
   s->stream = TAKE(s->early);
   get_stream_go(s->stream);
   return 0;
 }
 
+static void parts_again(struct env_timer *t) {
+  struct parts_stream *s = container_of(t, struct parts_stream, again);
+  const int err = s->cancelled ? ERR_CANCELLED : parts_next(s);
+  if (err < 0) parts_end(s, err == -ENOMEM ? ERR_SLOW_DOWN : err);
+}
+
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct parts_stream *s = arg;
   s->stream = NULL;
+  /* A drive may have the manifest before it has synced its chunk of a part. */
+  const bool late = bad && s->young_ms && s->tried_ms < s->young_ms + s->o->peer_timeout_ms;
+  if (err == ERR_UNAVAILABLE && late && !sent_any) {
+    get_stream_free(TAKE(s->early));
+    env_timer_start(s->o->env, &s->again, reread_late_pause_ms(s->o, s->young_ms));
+    return;
+  }
   s->sent_any = s->sent_any || sent_any;
   parts_heal(s, bad);
   s->left -= err == 0 ? s->taken : 0;
@@ -262,6 +281,8 @@ int parts_stream_start(struct object_layer *o, const struct get_stream_args *arg
   s->sink = args->sink;
   s->cb = args->cb;
   s->arg = args->arg;
+  s->young_ms = reread_is_young(o, args->row) ? env_now_ms(o->env) : 0;
+  s->again.fire = parts_again;
   int err = parts_next(s);
   if (err < 0) {
     free(s);
@@ -274,5 +295,8 @@ int parts_stream_start(struct object_layer *o, const struct get_stream_args *arg
 
 void parts_stream_cancel(struct parts_stream *s) {
   s->cancelled = true;
-  if (s->stream) get_stream_cancel(s->stream);
+  if (s->stream)
+    get_stream_cancel(s->stream);
+  else
+    env_timer_start(s->o->env, &s->again, 0);
 }

@@ -362,6 +362,8 @@ Test(object_get, a_survivor_that_is_still_storing_the_row_is_waited_for) {
     cr_assert_eq(b.r.found_called, kind >= LOST, "case %d", kind);
     cr_assert_lt(fake_calls(b.c, PEER_READ), 30 * 6, "the pauses grow");
     list_push_back(rows, &row->link);
+    fake_run_for(&b.bed, timeout_ms / 4);
+    cr_assert(b.r.found_called, "case %d waits for the silent drives", kind);
     get_bed_finish(&b);
     cr_assert_eq(b.r.found_err, kind >= LOST ? ERR_UNAVAILABLE : 0, "case %d", kind);
     if (kind < LOST) get_bed_check(&b, b.data);
