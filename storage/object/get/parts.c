@@ -246,7 +246,7 @@ static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   const bool late = bad && s->young_ms && s->tried_ms < s->young_ms + s->o->peer_timeout_ms;
   if (err == ERR_UNAVAILABLE && late && !sent_any) {
     get_stream_free(TAKE(s->early));
-    env_timer_start(s->o->env, &s->again, reread_late_pause_ms(s->o, s->young_ms));
+    env_timer_start(s->o->env, &s->again, reread_late_pause_ms(s->tried_ms - s->young_ms));
     return;
   }
   s->sent_any = s->sent_any || sent_any;

@@ -27,6 +27,6 @@ bool reread_is_young(const struct object_layer *o, const struct row *row) {
   return (row->ver.hlc >> VERSION_HLC_SHIFT) + o->peer_timeout_ms > object_layer_version_ms(o);
 }
 
-uint64_t reread_late_pause_ms(const struct object_layer *o, uint64_t since_ms) {
-  return MAX((env_now_ms(o->env) - since_ms) / 4, (uint64_t)REREAD_PAUSE_MS);
+uint64_t reread_late_pause_ms(uint64_t waited_ms) {
+  return MAX(waited_ms / 4, (uint64_t)REREAD_PAUSE_MS);
 }

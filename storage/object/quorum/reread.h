@@ -28,7 +28,7 @@ bool reread_is_next_mark(const struct reread *r, const struct classification *c)
 /* Returns whether the row is so young that a drive may still be syncing its chunks. A write is
  * acknowledged without such a drive, and neither READ nor FETCH waits for its sync. */
 bool reread_is_young(const struct object_layer *o, const struct row *row);
-/* Returns the pause before the next look for such a chunk, if the first was at `since_ms`. */
-uint64_t reread_late_pause_ms(const struct object_layer *o, uint64_t since_ms);
+/* Returns the pause before the next look for such a chunk, after a wait of `waited_ms`. */
+uint64_t reread_late_pause_ms(uint64_t waited_ms);
 
 #endif

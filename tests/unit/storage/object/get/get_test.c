@@ -372,6 +372,32 @@ Test(object_get, a_survivor_that_is_still_storing_the_row_is_waited_for) {
   }
 }
 
+static void keep_suspect(struct fake_cluster *c, struct fake_peer *p,
+                         const struct peer_request *req) {
+  get_bed_slot(c->on_request_arg, 4)->peer.suspect = true;
+}
+
+Test(object_get, a_suspect_drive_can_end_the_wait_for_a_late_one) {
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", 20 * STRIPE);
+  get_bed_store(&b);
+  struct fake_row *row = fake_drive_newest(&get_bed_slot(&b, 3)->drive, &b.c->bucket.uuid, KEY);
+  struct list *rows = row->link.prev;
+  list_remove(&row->link);
+  get_bed_down(&b, 0x20);
+  b.c->on_request = keep_suspect;
+  b.c->on_request_arg = &b;
+  get_bed_slot(&b, 4)->delay_ms = 5;
+  get_bed_start(&b, true);
+  fake_run_for(&b.bed, 50);
+  cr_assert(b.r.found_called);
+  list_push_back(rows, &row->link);
+  get_bed_finish(&b);
+  get_bed_check(&b, b.data);
+  fake_sink_close(&b.r.sink);
+  get_bed_close(&b);
+}
+
 Test(object_get, a_promise_in_the_way_leads_to_resolve) {
   struct get_bed b;
   get_bed_open(&b, 4, 2, "reed_sol_van", 3 * STRIPE);
