@@ -11,6 +11,8 @@ one of these rules decide, and the summary counts each use. A version is dispute
               that answer first, so it is repeated.
   by list     The drives have two times for a version, or a GET misses one that half of them have. kofn equals the
               list, with bytes that a client has sent.
+  unlisted    MinIO lists no "null" version, and each write of it is on fewer than half of the drives. Some GETs find
+              it because those writes have one ETag. kofn may lack it.
   outvoted    MinIO shows the first drive's weaker lock or older time, and fewer than half have that record.
               kofn equals what MinIO serves without those records.
   by headers  MinIO 2024-02 fails the requests for tags and locks after some copies. The headers of the GET count.
@@ -155,11 +157,13 @@ class Judge:
         return rule if entries[0] == entries[1] else "by GET" if version in self.disputed else None
 
     def last_rule_for(self, version, entries, answer, ours):
+        times = collections.Counter(time for time, _ in self.on_drives.get(version, ()))
+        if version[1] == "null" and entries == (None, None) and len(times) > 1:
+            return "unlisted" if 2 * max(times.values()) < len(self.drives) else None
         if not isinstance(ours, dict) or ours["bytes"] not in self.sent or version not in self.disputed:
             return None
         if answer in (0, 500, 503):
             return "rescued"
-        times = {time for time, _ in self.on_drives[version]}
         is_overlooked = answer == 404 and 2 * len(self.on_drives[version]) >= len(self.drives)
         return "by list" if (len(times) > 1 or is_overlooked) and entries[0] == entries[1] else None
 
@@ -190,7 +194,7 @@ class Judge:
                 rule = self.last_rule_for(version, entries, answer, reads.get(version))
             if rule is None:
                 unlike.append((version, entries, answer))
-            elif entries != (None, None):
+            elif rule or entries != (None, None):
                 self.rules[rule or "none"] += 1
             alike += [one] * (rule == "" and entries[0] is not None)
         for version, entries, answer in unlike:
