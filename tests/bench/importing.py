@@ -310,35 +310,46 @@ def made_up_drive(drive: pathlib.Path, versions: int, per_key: int = 1) -> Itera
         shutil.rmtree(drive)
 
 
-def memory_peak(c: subjects.Kofn, versions: int, source: str, *more: str) -> str:
-    with made_up_store(0) as target:
+def memory_peak(bench: "Bench", versions: int, source: str, *more: str) -> int:
+    """Each run gets a new cluster, because one remembers what was imported."""
+    with new_kofn(bench.dir, bench.binary) as c, made_up_store(0) as target:
+        c.cluster.make_bucket(made_up.BUCKET)
         _, peak, said = timed(import_command(c, source, "--endpoint", target, *more), import_environment(c.cluster.dir))
-    if f"copied {versions} " not in said:
+    if (f"{versions} versions" if "--plan" in more else f"copied {versions} ") not in said:
         raise RuntimeError(said)
-    return f"{peak / 1e6:.0f}"
+    return peak
+
+
+def highest(rounds: list[list[int]]) -> list[str]:
+    return [f"{max(column) / 1e6:.0f}" for column in zip(*rounds, strict=True)]
 
 
 def memory(bench: "Bench") -> Table:
     rows = []
     for versions in (10_000, 100_000) if bench.args.quick else (100_000, 1_000_000):
-        with new_kofn(bench.dir, bench.binary) as c, made_up_store(versions) as source, \
-                made_up_drive(bench.dir / "drive", versions) as drive:
-            c.cluster.make_bucket(made_up.BUCKET)
-            rows.append([f"{versions:,}", memory_peak(c, versions, source),
-                         memory_peak(c, versions, drive, "--objects-only")])
+        with made_up_store(versions) as source, made_up_drive(bench.dir / "drive", versions) as drive, \
+                made_up_drive(bench.dir / "deep", versions, per_key=1000) as deep:
+            runs = [[source], [drive, "--objects-only"], [deep, "--objects-only", "--plan"]]
+            rows.append([f"{versions:,}", *highest([[memory_peak(bench, versions, *run) for run in runs]
+                                                    for _ in range(bench.args.rounds or 1)])])
     return ("Memory of kofn import, from a source that makes its versions up to a target that drops them",
-            ["versions", "peak MB", "with --from-drives"], rows)
+            ["versions", "peak MB", "with --from-drives", "of a plan for keys with 1,000 versions"], rows)
+
+
+def swap_peaks(bench: "Bench", drive: str, versions: int) -> list[int]:
+    with serving(bench.dir, bench.binary, [pathlib.Path(drive)]) as (host, peaks):
+        check_moved(host, versions)
+        return [*peaks, sum(index.stat().st_blocks * 512 for index in pathlib.Path(drive, ".kofn").glob("**/data.mdb"))]
 
 
 def swap_memory(bench: "Bench") -> Table:
     rows = []
     for versions in (10_000, 100_000) if bench.args.quick else (100_000, 1_000_000):
-        with made_up_drive(bench.dir / "drive", versions, per_key=10) as drive, \
-                serving(bench.dir, bench.binary, [pathlib.Path(drive)]) as (host, peaks):
-            check_moved(host, versions)
-            rows.append([f"{versions:,}", *(f"{peak / 1e6:.0f}" for peak in peaks)])
+        with made_up_drive(bench.dir / "drive", versions, per_key=10) as drive:
+            rows.append([f"{versions:,}", *highest([swap_peaks(bench, drive, versions)
+                                                    for _ in range(bench.args.rounds or 1)])])
     return ("Memory of kofn server while it takes over a made-up drive of MinIO, without mapped files",
-            ["versions", "peak MB of all processes", "of the reader"], rows)
+            ["versions", "peak MB of all processes", "of the reader", "MB of index, which is mapped"], rows)
 
 
 if __name__ == "__main__":
