@@ -142,10 +142,14 @@ static int refuse_form(const struct cmd *c, const struct cmd_form *like, const c
 
 static int refuse_option(const struct cmd *c, const struct cmd_form *f,
                          const struct cmd_option *o) {
-  for (const struct cmd_form *other = c->forms; other->verb; other++)
-    if (same_verb(other, f) && cmd_form_lists(other, o->at))
-      return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name,
-                         f->options[0] ? o->name : "other option");
+  for (const struct cmd_form *other = c->forms; other->verb; other++) {
+    if (!same_verb(other, f) || !cmd_form_lists(other, o->at)) continue;
+    if (!f->either[0])
+      return cmd_misused(c->name, "`%s` takes %s only with %s", f->verb, o->name,
+                         cmd_option_of(c, other->either[0])->name);
+    return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name,
+                       f->options[0] ? o->name : "other option");
+  }
   fprintf(stderr, "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
   print_verbs(c, o->at);
   fputs(" does\n", stderr);

@@ -135,6 +135,7 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"scrub start --drive", "--drive needs a value"},
       {"cluster status --own", "`status` does not take --own; only `plan` or `apply` does"},
       {"host replace h --cancel --wait", "--cancel takes no other option"},
+      {"replicate add b r/b --force", "`add` takes --force only with --all"},
       {"drive check d --trust --rebuild", "needs either --rebuild or --trust, not both"},
       {"quota clear", "needs either --bucket or --user\n"},
       {"status a:1 --host b", "not both"},
