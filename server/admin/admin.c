@@ -100,6 +100,8 @@ const struct admin_route admin_routes[] = {
      .action = "admin:SetBucketTarget"},
     {HTTP_M_POST, "/admin/v1/replication/resync", admin_replication_resync,
      .action = "admin:SetBucketTarget"},
+    {HTTP_M_POST, "/admin/v1/replication/take-over", admin_replication_take_over,
+     .action = "admin:SetBucketTarget"},
     {HTTP_M_GET, "/admin/v1/replication/failed", admin_replication_failed,
      .action = "admin:ReplicationDiff"},
     {HTTP_M_POST, "/admin/v1/replication/verify", admin_replication_verify,

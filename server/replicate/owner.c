@@ -8,16 +8,22 @@
 #include "server/replicate/recorder.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
+#include "server/replicate/successor.h"
 
-#define SUCCESSORS_MAX 100 /* Forged claims may form a cycle. */
-#define QUICK_MS 2000      /* One request that hangs must not use up OWNER_ANSWER_MS. */
-#define QUICK_TRIES 4      /* The last of so many has the full timeout, for a slow line. */
+#define QUICK_MS 2000 /* One request that hangs must not use up OWNER_ANSWER_MS. */
+#define QUICK_TRIES 4 /* The last of so many has the full timeout, for a slow line. */
 #define MISS_PAUSE_MS 250
 #define REFUSAL_PAUSE_MS_MAX 600000
+#define OWNER_DEPOSED "the backup belongs to the cluster "
+#define OWNER_REPLACED "this cluster has been replaced by the cluster "
 #define DEPOSED_ADVICE                                                           \
   OWNER_DEPOSED                                                                  \
   "%s, so this one has no backup. `kofn replicate add --all %.63s --take-over` " \
   "stops that cluster's backup, and a restore may then mix the objects of both"
+#define REPLACED_ADVICE                                                                   \
+  OWNER_REPLACED                                                                          \
+  "%s, and no longer replicates. If this is the one to keep, run `kofn replicate resync " \
+  "--take-over`"
 
 static const struct point_key hold_key = {POINTS_HOLD};
 
@@ -39,12 +45,12 @@ static struct point_key question_key(const struct point_place *place) {
   return key;
 }
 
-static bool names_successor(const struct claim *claim) {
+bool names_successor(const struct claim *claim) {
   return strspn(claim->text, "0123456789abcdef") == ID128_HEX_LEN;
 }
 
-static _waits_ bool word_get(const struct point_place *place, struct point_key key,
-                             uint64_t timeout_ms, struct remote_call *call, struct claim *ret) {
+_waits_ bool word_get(const struct point_place *place, struct point_key key, uint64_t timeout_ms,
+                      struct remote_call *call, struct claim *ret) {
   remote_call_reset(call);
   *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool found = await_remote_read(place->remote, call);
@@ -55,9 +61,8 @@ static _waits_ bool word_get(const struct point_place *place, struct point_key k
   return found || call->status == 404;
 }
 
-static _waits_ bool word_put(const struct point_place *place, struct point_key key,
-                             uint64_t timeout_ms, struct remote_writable *remote,
-                             struct remote_call *call, const char *text) {
+_waits_ bool word_put(const struct point_place *place, struct point_key key, uint64_t timeout_ms,
+                      struct remote_writable *remote, struct remote_call *call, const char *text) {
   remote_call_reset(call);
   *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = timeout_ms};
   const bool ok = remote_put_checked(remote, call, slice_str(text));
@@ -135,7 +140,7 @@ static bool call_set_result(struct remote_call *call, int err) {
   return err == 0;
 }
 
-static bool is_silent(const struct remote_call *call) {
+bool is_silent(const struct remote_call *call) {
   return call->err < 0 || remote_call_may_pass(call);
 }
 
@@ -261,7 +266,11 @@ _waits_ void owner_answer(struct site *site) {
     word_put(&place, question_key(&place), POINT_REQUEST_MS, site->remote, &call, CLAIM_ALIVE);
 }
 
-_waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
+const char *owner_other(const struct site *site) {
+  return site->owner.other[0] ? site->owner.other : successor_of(site);
+}
+
+static _waits_ bool claim_confirm(struct site *site, struct remote_call *call) {
   if (!site->config->catalog_bucket || object_layer_level(site->o) < LEVEL_POINTS) return true;
   while (site->owner.reading && fiber_cond_wait(&site->owner.read, FIBER_FOREVER) == 0) continue;
   if (env_now_ms(site->o->env) >= site->owner.valid_ms) {
@@ -271,13 +280,27 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
     site->owner.failing = !ok;
     site->owner.reading = false;
     fiber_cond_broadcast(&site->owner.read);
-    if (!ok) return false;
+    return ok;
   }
+  return true;
+}
+
+_waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
+  if (!successor_refresh(site, call) || !claim_confirm(site, call)) return false;
+  const char *other = owner_other(site);
   remote_call_reset(call);
-  if (!site->owner.other[0]) return true;
+  if (!other[0]) return true;
   call->status = 403;
-  snprintf(call->words, sizeof call->words, DEPOSED_ADVICE, site->owner.other, site->config->name);
+  if (site->owner.other[0] || site->has_points)
+    snprintf(call->words, sizeof call->words, DEPOSED_ADVICE, other, site->config->name);
+  else
+    snprintf(call->words, sizeof call->words, REPLACED_ADVICE, other);
   return false;
+}
+
+bool owner_has_refused(const char *error) {
+  return slice_starts_with(slice_str(error), SLICE_LIT(OWNER_DEPOSED)) ||
+         slice_starts_with(slice_str(error), SLICE_LIT(OWNER_REPLACED));
 }
 
 _waits_ bool owner_has_succeeded(struct site *site, const char *cluster) {
@@ -325,10 +348,12 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
   if (!claim.text[0] && !trial_read(site, call, &claim)) return false;
   if (names_successor(&claim)) {
     memcpy(other.cluster, claim.text, sizeof other.cluster);
+    const struct point_place first = other; /* A repeated call finds the claim taken. */
     if (!owner_find(&other, call)) return false;
     *ret_taken = claim_write(&other, site->remote, call, own.cluster);
     if (!*ret_taken && call->status != 404) return false; /* A missing bucket has no owner. */
-    fiber_sleep(OWNER_POLL_MS);                           /* until the other cluster has stopped */
+    if (*ret_taken && !successor_become(first, own.cluster, site->remote, call)) return false;
+    fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
   }
@@ -337,4 +362,27 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
   if (err == 0 && doubt.text[0]) err = confirmation_record(site);
   *ret_confirmed = err > 0;
   return call_set_result(call, MIN(err, 0));
+}
+
+_waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_claim_back,
+                          bool *ret_taken) {
+  const struct point_place own = site_point_place(site);
+  struct point_place other = own;
+  struct claim next, claim;
+  bool confirmed;
+  if (!successor_read(&own, call, &next)) return !site->successor.id[0];
+  if (!next.text[0]) return true;
+  memcpy(other.cluster, next.text, sizeof other.cluster);
+  if (!successor_become(other, own.cluster, site->remote, call) || !claim_read(&own, call, &claim))
+    return false;
+  if (names_successor(&claim) && !owner_take_over(site, call, &has_claim_back, &confirmed))
+    return false;
+  if (!has_claim_back) fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
+  int err = has_claim_back ? 0 : hand_back_record(site);
+  for (struct site *at = site->next; err == 0 && at != site; at = at->next)
+    err = hand_back_record(at); /* The other cluster may have written to every remote. */
+  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call)) return false;
+  *ret_taken = true;
+  successor_reread(site, call);
+  return true;
 }

@@ -16,7 +16,7 @@
 
 #define OWNER_POLL_MS 4000
 #define OWNER_ANSWER_MS 10000
-#define OWNER_DEPOSED "the backup belongs to the cluster " /* owner_confirm's error begins so */
+#define SUCCESSORS_MAX 100 /* Forged claims may form a cycle. */
 #define CLAIM_ALIVE "alive"
 #define CLAIM_ASKED "asked"
 #define DOUBT_OPEN "unconfirmed"
@@ -29,7 +29,14 @@ struct claim {
   char text[ID128_HEX_LEN + 1];
 };
 struct point_key claim_key(const struct point_place *place);
-/* All of these return false after a failure, which `call` then describes. */
+bool names_successor(const struct claim *claim);
+/* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
+bool is_silent(const struct remote_call *call);
+/* All of these return false after a failure, which `call` then describes. A missing word is "". */
+_waits_ bool word_get(const struct point_place *place, struct point_key key, uint64_t timeout_ms,
+                      struct remote_call *call, struct claim *ret);
+_waits_ bool word_put(const struct point_place *place, struct point_key key, uint64_t timeout_ms,
+                      struct remote_writable *remote, struct remote_call *call, const char *text);
 _waits_ bool claim_read(const struct point_place *place, struct remote_call *call,
                         struct claim *ret);
 _waits_ bool claim_write(const struct point_place *place, struct remote_writable *remote,
@@ -51,8 +58,12 @@ _waits_ bool doubt_settle(const struct point_place *place, struct remote_writabl
 /* Moves place->cluster along the successors, to the cluster that owns the backup now. */
 _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 
-/* Fails if another cluster owns the remote's backup. It answers a pending question. */
+/* Returns the cluster that owns the remote's backup or has replaced this one, or "". */
+const char *owner_other(const struct site *site);
+/* Fails if there is such a cluster. It answers a pending question. */
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
+/* Returns whether the text is that error. */
+bool owner_has_refused(const char *error);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);
 /* Answers the question of a cluster without points. It sets site->owner.answer_ms. */
@@ -65,6 +76,11 @@ _waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool
  * take-over of an unattended restore. */
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
                              bool *ret_confirmed);
+/* If the remote names a successor, takes over from that cluster, and sets *ret_taken. A remote
+ * that cannot be read counts as naming none, unless it has before. `has_claim_back` says that
+ * owner_take_over has just taken its backup. */
+_waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_claim_back,
+                          bool *ret_taken);
 
 /* The remote must have a catalog_bucket. */
 struct point_place site_point_place(const struct site *site);

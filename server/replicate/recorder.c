@@ -9,6 +9,7 @@
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
+#include "server/replicate/successor.h"
 #include "server/replicate/target.h"
 
 #define EVERY_MS 40000
@@ -380,6 +381,17 @@ static void answer_tick(struct shipper *s, uint64_t now_ms) {
     (void)!fiber_start(s->site.o->env, &r->answer, "replicate answer", answer_run, &s->site);
 }
 
+/* A successor stops every remote, so a host that serves one of them reads all. */
+static void successor_tick(struct shipper *s) {
+  struct recorder *r = &s->recorder;
+  bool serves = s->serves;
+  for (struct site *at = s->site.next; at != &s->site; at = at->next)
+    serves |= container_of(at, struct shipper, site)->serves;
+  if (serves && r->watch->buckets.count && !r->successor.count && successor_is_due(&s->site))
+    (void)!fiber_start(s->site.o->env, &r->successor, "replicate successor", successor_poll,
+                       &s->site);
+}
+
 static void recorder_cancel(struct shipper *s) {
   struct recorder *r = &s->recorder;
   fiber_group_cancel(&r->round);
@@ -398,6 +410,7 @@ void recorder_tick(struct shipper *s) {
   struct recorder *r = &s->recorder;
   struct env *env = s->site.o->env;
   const uint64_t now_ms = env_now_ms(env);
+  successor_tick(s);
   if (!s->serves || !s->site.has_points) {
     recorder_cancel(s);
     answer_tick(s, now_ms);
@@ -422,7 +435,9 @@ void recorder_tick(struct shipper *s) {
 _waits_ void recorder_stop(struct shipper *s) {
   recorder_cancel(s);
   fiber_group_cancel(&s->recorder.answer);
+  fiber_group_cancel(&s->recorder.successor);
   fiber_join(&s->recorder.answer);
+  fiber_join(&s->recorder.successor);
   fiber_join(&s->recorder.round);
   fiber_join(&s->recorder.poll);
   recorder_cancel(s);

@@ -17,7 +17,7 @@ struct shipper;
 /* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
 struct recorder {
   struct watch *watch;
-  struct fiber_group round, poll, answer, audit, lists;
+  struct fiber_group round, poll, answer, successor, audit, lists;
   struct catalog_key key;
   bool has_key;
   struct point_record record; /* as this host has last read it */

@@ -105,7 +105,10 @@ int replicator_new(struct s3 *s3, const struct config *config, struct replicator
   int err = 0;
   for (; err == 0 && r->remote_count < config->remote_count; r->remote_count++)
     err = remote_prepare(&r->remotes[r->remote_count], s3, &config->remotes[r->remote_count]);
-  for (unsigned i = 0; i < r->remote_count; i++) r->remotes[i].recorder.watch = &r->watch;
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    r->remotes[i].recorder.watch = &r->watch;
+    r->remotes[i].site.next = &r->remotes[(i + 1) % r->remote_count].site;
+  }
   if (err < 0)
     replicator_free(r);
   else

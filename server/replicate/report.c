@@ -45,12 +45,12 @@ uint64_t report_point_age(const struct replicator *r, unsigned remote) {
 json_t *report_point_json(const struct replicator *r, unsigned remote) {
   const struct point_record *p = report_point(r, remote);
   if (!p) return NULL;
-  return json_pack(
-      "{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b}", "remote", r->remotes[remote].site.config->name,
-      "time_ms", (json_int_t)p->time_ms, "age_seconds", (json_int_t)report_point_age(r, remote),
-      "outdated_ms", (json_int_t)p->outdated_ms, "buckets_behind", (json_int_t)p->behind,
-      "answered", (json_int_t)p->answered, "error", report_text(slice_str(p->error)),
-      "has_other_owner", slice_starts_with(slice_str(p->error), SLICE_LIT(OWNER_DEPOSED)));
+  return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b}", "remote",
+                   r->remotes[remote].site.config->name, "time_ms", (json_int_t)p->time_ms,
+                   "age_seconds", (json_int_t)report_point_age(r, remote), "outdated_ms",
+                   (json_int_t)p->outdated_ms, "buckets_behind", (json_int_t)p->behind, "answered",
+                   (json_int_t)p->answered, "error", report_text(slice_str(p->error)),
+                   "has_other_owner", owner_has_refused(p->error));
 }
 
 /* A backup gets its rule some time after the bucket was created, but owes all since then. */

@@ -216,7 +216,7 @@ _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_w
   return tracker_sync(tr) ? 1 : ERR_UNAVAILABLE;
 }
 
-/* ---- deletions, once another cluster has owned the backup ---- */
+/* ---- deletions, once another cluster has replicated in place of this one ---- */
 
 /* The other cluster may change the copy before this one gets it back. Its restore also brings back
  * what was deleted here after the recovery point. */
@@ -248,8 +248,7 @@ _waits_ void hand_back_follow(struct target *t) {
   struct record *r = &t->tracker.record;
   struct hand_back last = {0};
   if (t->copy.backup) restore_follow(t);
-  if (t->copy.backup && hand_back_read(t->site->o, t->to.remote, &last) < 0)
-    t->tracker.closed = true;
+  if (hand_back_read(t->site->o, t->to.remote, &last) < 0) t->tracker.closed = true;
   if (last.time_ms <= t->bucket.created_ms) return;
   t->copy.reclaimed_ms = last.time_ms;
   if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
@@ -258,8 +257,7 @@ _waits_ void hand_back_follow(struct target *t) {
 }
 
 bool target_is_deposed(const struct target *t) {
-  return t->tracker.record.owned_ms &&
-         slice_starts_with(slice_str(t->tracker.record.error), SLICE_LIT(OWNER_DEPOSED));
+  return t->tracker.record.owned_ms && owner_has_refused(t->tracker.record.error);
 }
 
 /* Returns whether a DELETE that is pending may hide the copy. Another owner's objects stay. */

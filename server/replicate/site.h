@@ -38,6 +38,13 @@ struct site {
     bool reading, failing;
     struct fiber_cond read;
   } owner;
+  struct {
+    char id[ID128_HEX_LEN + 1]; /* the cluster that has replaced this one, or "" */
+    uint64_t due_ms;
+    bool reading, failing, is_stored;
+    struct fiber_cond read;
+  } successor;            /* as this remote names it */
+  struct site *next;      /* The host's remotes form a ring. */
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */
   unsigned bulk_jobs;     /* running scans and rounds of retries */

@@ -287,7 +287,7 @@ static bool backup_needs_lock(const struct target *t) {
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
   if (!owner_confirm(t->site, call)) {
-    if (t->site->owner.other[0] && is_backup(t) && !target_is_deposed(t)) hand_back_prepare(t);
+    if (owner_other(t->site)[0] && !target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);

@@ -5,7 +5,7 @@ those may use in turn. A new folder needs a row here and a line in docs/internal
 """
 
 FILES_MAX = 32  # in one room
-LARGE = ["server/host", "storage/cluster"]  # These have one job each, and may have more files.
+LARGE = ["server/host", "server/replicate", "storage/cluster"]  # These have one job each, and may have more files.
 
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6

@@ -135,6 +135,44 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
 }
 
+static struct admin_reply remote_error(const struct site *site, const struct remote_call *call) {
+  return admin_message(call->status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
+                       call->words);
+}
+
+static _waits_ int remotes_resync(struct replicator *r) {
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < r->remote_count; i++)
+    err = replicate_resync_remote(r, r->remotes[i].site.config->name);
+  return err;
+}
+
+/* A successor at any remote stops them all. `claimed` has just got its backup back, or is NULL. */
+static _waits_ struct admin_reply remotes_return(struct replicator *r, const struct site *claimed,
+                                                 bool *ret_taken) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    struct site *site = &r->remotes[i].site;
+    if (site->config->catalog_bucket && !owner_return(site, &call, site == claimed, ret_taken))
+      return remote_error(site, &call);
+  }
+  return ADMIN_CONTINUE;
+}
+
+_waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct http_request *req) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  struct replicator *r = w->replicator;
+  bool taken = false;
+  (void)req;
+  if (!r || !r->remote_count) return admin_message(404, "the configuration has no remotes");
+  const struct admin_reply reply = remotes_return(r, NULL, &taken);
+  if (reply.status) return reply;
+  for (unsigned i = 0; !taken && i < r->remote_count; i++)
+    if (!owner_confirm(&r->remotes[i].site, &call)) return remote_error(&r->remotes[i].site, &call);
+  const int err = taken ? remotes_resync(r) : 0;
+  return err < 0 ? admin_error(503, err) : admin_json(200, json_pack("{s:b}", "taken", taken));
+}
+
 /* ---- the backup of all buckets ---- */
 
 static struct admin_reply remote_read(const struct http_request *req, char remote[NAME_BYTES]) {
@@ -194,11 +232,17 @@ static _waits_ struct admin_reply trial_check(struct site *site, json_t *problem
   return ADMIN_CONTINUE;
 }
 
-static _waits_ struct admin_reply owner_check(struct site *site, bool take_over, json_t *notes) {
+/* Sets *ret_returned if the cluster had been replaced, which has stopped all its remotes. */
+static _waits_ struct admin_reply owner_check(struct replicator *r, struct site *site,
+                                              bool take_over, json_t *notes, bool *ret_returned) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   bool taken = false, confirmed = false;
-  const bool ok = (!take_over || owner_take_over(site, &call, &taken, &confirmed)) &&
-                  owner_confirm(site, &call);
+  if (take_over && !owner_take_over(site, &call, &taken, &confirmed))
+    return remote_error(site, &call);
+  const struct admin_reply reply =
+      take_over ? remotes_return(r, taken ? site : NULL, ret_returned) : ADMIN_CONTINUE;
+  if (reply.status) return reply;
+  const bool ok = owner_confirm(site, &call);
   if (confirmed)
     json_array_append_new(notes, json_string("the take-over is confirmed, so what only the "
                                              "previous owner had will expire in the backup"));
@@ -208,15 +252,13 @@ static _waits_ struct admin_reply owner_check(struct site *site, bool take_over,
                                       "later restore may or may not have them. Copy those that you "
                                       "need. To leave all out, restore onto empty drives with "
                                       "`kofn site restore --from URL --at TIME --take-over`"));
-  if (ok) return ADMIN_CONTINUE;
-  return admin_message(call.status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
-                       call.words);
+  return ok ? ADMIN_CONTINUE : remote_error(site, &call);
 }
 
 _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_request *req) {
   struct s3_replication_target to = {0};
   char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
-  bool force = false, take_over = false, dry_run = false;
+  bool force = false, take_over = false, dry_run = false, returned = false;
   struct admin_reply reply = remote_read(req, to.remote);
   if (!reply.status) reply = prefix_read(w, req, to.remote, prefix);
   if (reply.status) return reply;
@@ -240,10 +282,12 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   if (err == 0 && take_over && !found.fatal) reply = trial_check(site, problems);
   if (reply.status) return reply;
   const bool refused = found.fatal || (json_array_size(problems) && !force);
-  if (err == 0 && !refused && !dry_run) reply = owner_check(site, take_over, notes);
+  if (err == 0 && !refused && !dry_run)
+    reply = owner_check(w->replicator, site, take_over, notes, &returned);
   if (reply.status) return reply;
   if (err == 0 && !refused && !dry_run && take_over)
-    err = replicate_resync_remote(w->replicator, to.remote);
+    err = returned ? remotes_resync(w->replicator)
+                   : replicate_resync_remote(w->replicator, to.remote);
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);
   return admin_json(

@@ -6,6 +6,7 @@
 
 admin_handler_fn admin_replication_status, admin_replication_failed;
 admin_handler_fn admin_replication_add, admin_replication_remove, admin_replication_resync;
+admin_handler_fn admin_replication_take_over;
 admin_handler_fn admin_replication_verify, admin_replication_job;
 admin_handler_fn admin_backup_add, admin_backup_remove, admin_backup_restored;
 admin_handler_fn admin_restore_record_get, admin_restore_record_set;

@@ -200,9 +200,9 @@ const struct cmd cmd_rows_data[] = {
           "which another bucket may replicate the same keys."},
          {"add", cmd_replicate_add_all, {{"REMOTE", WORD_NO_COLON}},
           {AT(bucket_prefix), AT(force), AT(take_over), AT(dry_run), AT(json)},
-          "checks that REMOTE supports what this cluster uses, and then replicates the catalog "
-          "(users and settings) and every bucket, present and future. It creates the buckets "
-          "there.", NEEDS(AT(all))},
+          "with --all, checks that REMOTE supports what this cluster uses, and then replicates "
+          "the catalog (users and settings) and every bucket, present and future. It creates the "
+          "buckets there.", NEEDS(AT(all))},
          {"status", cmd_replicate_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
           "shows the targets and their replication lag, and lists what cannot be replicated."},
          {"failed", cmd_replicate_failed, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
@@ -217,6 +217,9 @@ const struct cmd cmd_rows_data[] = {
          {"resync", cmd_replicate_resync, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "starts a full scan of BUCKET, and replicates what its targets are missing. The rules "
           "are unchanged."},
+         {"resync", cmd_replicate_take_over, {{0}}, {AT(json)},
+          "with --take-over, resumes all replication after a restored cluster has replaced this "
+          "one, and stops that cluster's.", NEEDS(AT(take_over))},
          {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
           {AT(json)}, "stops replication to this target. Existing replicas are kept."},
          {"rm", cmd_replicate_remove_all, {{"REMOTE", WORD_NO_COLON}}, {0},
@@ -225,7 +228,7 @@ const struct cmd cmd_rows_data[] = {
    OPTIONS({AT(all), "--all", NULL, "the whole site in place of one bucket"},
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
-           {AT(take_over), "--take-over", NULL, "takes the backup over, or confirms a take-over."},
+           {AT(take_over), "--take-over", NULL, "takes over from another cluster, or confirms it."},
            {AT(force), "--force", NULL, "accepts the problems that the check finds."},
            {AT(dry_run), "--dry-run", NULL, "only checks the remote."},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},

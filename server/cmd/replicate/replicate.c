@@ -129,6 +129,24 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   return result;
 }
 
+int cmd_replicate_take_over(const struct cmd_args *a) {
+  json_auto_t *doc = NULL;
+  const struct path p = {ROUTE "/take-over"};
+  cmd_set_timeout(CHECK_MS);
+  const int result = replicate_ask(a, "POST", &p, &doc);
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result != CMD_OK || a->json) return result;
+  puts(flag_of(doc, "taken")
+           ? "This cluster has taken replication back, and started a full scan of every bucket.\n"
+             "The other cluster's objects are not fetched, so copy what you need before you stop "
+             "it.\n"
+             "Then run `kofn replicate wait` and `kofn replicate verify`. Where they name a key "
+             "whose\n"
+             "current version at the target is the other cluster's, write that key again."
+           : "No other cluster is known to have replaced this one, so nothing has changed.");
+  return CMD_OK;
+}
+
 /* ---- all buckets ---- */
 
 static void sentences_print(const char *lead, const json_t *list) {

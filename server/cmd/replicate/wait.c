@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/replicate/shared.h"
+#include "server/replicate/owner.h"
 
 #define POINT_WAIT_MS 900000    /* without --timeout; later writes can delay a point for ever */
 #define POINT_WAIT_MS_MIN 10000 /* An idle backup must pass `--timeout 1s`, as it did in 0.4.0. */
@@ -18,7 +19,7 @@
 
 /* How far the copies are that `wait` waits for. */
 struct state {
-  bool behind, failing;
+  bool behind, failing, is_replaced;
   bool awaits_point;
   const json_t *unconfirmed; /* a recovery point that may lack the writes, or NULL */
   const char *bucket;        /* the first of which something will not arrive, or NULL */
@@ -43,10 +44,15 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
     s->bucket = text_of(copy, "bucket");
   if (flag_of(copy, "lacks_versions")) s->lacking = copy;
   s->failing |= text_of(copy, "error")[0] != 0;
+  s->is_replaced |= refused_ms >= began_ms && owner_has_refused(text_of(copy, "error"));
 }
 
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
+  if (s->is_replaced) {
+    advice_print("see `kofn replicate status`", "kofn: another cluster has taken replication over");
+    return CMD_FAILED;
+  }
   if (!s->behind && !s->hopeless && s->lacking) {
     const char *bucket = text_of(s->lacking, "bucket");
     sentence_add(&next, "once the cause is fixed, run `kofn replicate resync %s`", bucket);

@@ -11,7 +11,7 @@
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
-#include "server/replicate/owner.h"
+#include "server/replicate/successor.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
@@ -215,17 +215,33 @@ static struct point_place place_of(const struct search *s, const json_t *copy) {
   return place;
 }
 
-/* Returns whether a cluster that this one was restored from has taken the backup back. */
+/* Returns the time of the cluster's first copy after its restore, or UINT64_MAX. */
+static uint64_t restored_at(const struct search *s, const char *cluster) {
+  uint64_t first_ms = UINT64_MAX;
+  const char *name;
+  json_t *copy;
+  json_object_foreach(s->copies, name, copy) {
+    if (text_of(copy, "restored")[0] && strcmp(text_of(copy, "cluster"), cluster) == 0)
+      first_ms = MIN(first_ms, (uint64_t)number_of(copy, "ms"));
+  }
+  return first_ms;
+}
+
+/* Returns whether a cluster that this one has replaced has taken replication back. */
 static _waits_ bool is_undone(struct search *s, const json_t *copy) {
   struct point_place place = place_of(s, copy);
   struct claim claim;
   CALL call = {0};
   if (!text_of(copy, "restored")[0]) return false;
   for (size_t i = 0; i < json_object_size(s->clusters); i++) {
-    if (!claim_read(&place, &call, &claim) && call.status != 403)
+    const bool known = claim_read(&place, &call, &claim) &&
+                       (names_successor(&claim) || successor_read(&place, &call, &claim));
+    if (!known && call.status != 403)
       snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
-    if (strlen(claim.text) != ID128_HEX_LEN) break;
-    if (descends_from(s, copy, claim.text)) return true;
+    if (!names_successor(&claim)) break;
+    if (descends_from(s, copy, claim.text) ||
+        restored_at(s, claim.text) < restored_at(s, text_of(copy, "cluster")))
+      return true;
     memcpy(place.cluster, claim.text, sizeof place.cluster);
   }
   return false;

@@ -12,6 +12,7 @@
 
 #include "server/cmd/site/restore.h"
 #include "server/replicate/site.h"
+#include "server/replicate/successor.h"
 
 #define ANSWER_POLL_MS 500
 #define UNKNOWN_CLUSTER "00000000000000000000000000000000" /* A catalog of 0.3.0 has no id. */
@@ -88,6 +89,9 @@ void restore_owner_print(const struct restore *r) {
     puts("The backup names no owner that could be asked, so only --take-over takes it over.");
   else if (asks_about_rules(r))
     puts("This cluster will replicate if the original is silent. --trial only tests the restore.");
+  else if (r->rebuilds && !r->has_claim && r->run.a->take_over &&
+           !restore_has_backup_rule(r->catalog))
+    puts("This cluster will replicate in place of the original. --trial only tests the restore.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
@@ -98,15 +102,21 @@ void restore_owner_print(const struct restore *r) {
                                : "may take the backup over if its owner is silent");
 }
 
+/* A cluster that has ended its backup, or has replaced the owner without one, reads no claim. */
 static _waits_ bool owner_ask(const struct point_place *place, struct remote_writable *backup,
                               struct remote_call *call, bool *ret_alive) {
-  struct claim claim = {CLAIM_ASKED};
+  struct point_place last = *place;
+  struct claim claim, answer;
   puts("Asking whether the cluster that owns the backup is still running.");
   fflush(stdout);
-  if (!claim_write(place, backup, call, CLAIM_ASKED)) return false;
+  if (!claim_write(place, backup, call, CLAIM_ASKED) || !successor_find(&last, "", call) ||
+      !question_ask(&last, backup, call))
+    return false;
   for (unsigned ms = 0; ms < OWNER_ANSWER_MS && !*ret_alive; ms += ANSWER_POLL_MS) {
-    if (fiber_sleep(ANSWER_POLL_MS) < 0 || !claim_read(place, call, &claim)) return false;
-    *ret_alive = strcmp(claim.text, CLAIM_ASKED) != 0;
+    if (fiber_sleep(ANSWER_POLL_MS) < 0 || !claim_read(place, call, &claim) ||
+        !question_read(&last, call, &answer))
+      return false;
+    *ret_alive = strcmp(claim.text, CLAIM_ASKED) != 0 || strcmp(answer.text, CLAIM_ASKED) != 0;
   }
   return true;
 }
@@ -277,13 +287,10 @@ static _waits_ int rules_owner_ask(struct restore *r, const char **ret_cause) {
     *ret_cause = "The original cluster is still running";
   else if (!ok && call.status != 403)
     return FAIL(r, "cannot ask the original cluster: %s; give --trial or --take-over", call.words);
-  else if (!ok && restore_is_unconfirmed(r))
+  else if (!ok)
     *ret_cause = "The access key cannot ask the original cluster";
   else if (restore_is_unconfirmed(r))
-    puts(
-        "There was no answer, so this cluster replicates in place of the original. If that one\n"
-        "returns, both write to the same copies. If this is a drill, stop this cluster before you\n"
-        "change objects here, and test with --trial on empty drives.");
+    puts("There was no answer. A drill should give --trial, or its changes reach the copies.");
   return CMD_OK;
 }
 
@@ -303,7 +310,7 @@ static _waits_ int ownerless_settle(struct restore *r) {
   return asks || r->has_ownerless_backup || is_connected(r) ? take_over_confirm(r) : CMD_OK;
 }
 
-_waits_ int restore_owner_settle(struct restore *r) {
+static _waits_ int role_settle(struct restore *r) {
   const struct remote_config config = import_source_config(&r->run);
   const char *remote = text_of(r->copy, "remote");
   struct remote_writable *backup;
@@ -328,6 +335,42 @@ _waits_ int restore_owner_settle(struct restore *r) {
   return trial_begin(
       r, ok ? "Another cluster owns the backup" : "The access key cannot claim the backup",
       "stops the owner's backup, and starts this one's");
+}
+
+/* Clusters that 0.4.0 has restored are not linked by successors, so each relative gets one. */
+static _waits_ bool predecessors_stop(const struct restore *r, struct remote_writable *remote,
+                                      struct remote_call *call) {
+  const struct point_place own = restore_point_place(r, text_of(r->run.status, "cluster_id"));
+  const char *restored = text_of(r->copy, "cluster"), *id;
+  json_t *unused;
+  if (restored[0] && !successor_become(restore_point_place(r, restored), own.cluster, remote, call))
+    return false;
+  json_object_foreach(r->relatives, id, unused) {
+    if (!successor_become(restore_point_place(r, id), own.cluster, remote, call)) return false;
+  }
+  return successor_replace(&own, remote, call);
+}
+
+_waits_ int restore_owner_settle(struct restore *r) {
+  const struct remote_config config = import_source_config(&r->run);
+  struct remote_writable *remote;
+  CALL call = {0};
+  const int status = role_settle(r);
+  if (status != CMD_OK || r->is_trial || !r->rebuilds) return status;
+  if (!r->run.a->take_over && (flag_of(r->record, "unfinished") || !(r->has_claim || has_rules(r))))
+    return CMD_OK;
+  if (remote_open_writable(fiber_env(), &config, call.words, &remote) < 0)
+    return FAIL(r, "%s", call.words);
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  const bool ok = predecessors_stop(r, remote, &call);
+  remote_close(remote_of(remote));
+  if (import_stopped) return FAIL(r, "interrupted");
+  if (!ok) return FAIL(r, "cannot stop the original cluster's replication: %s", call.words);
+  if (!r->has_claim && has_rules(r) && !restore_has_backup_rule(r->catalog))
+    puts(
+        "This cluster replicates in place of the original. To undo that, run\n"
+        "`kofn replicate resync --take-over` on the other one.");
+  return CMD_OK;
 }
 
 _waits_ void restore_owner_wait(void) {

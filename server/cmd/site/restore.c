@@ -478,7 +478,7 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
   r->has_ownerless_backup = status == CMD_OK && fills && !r->has_claim && !restore_only_reads(r) &&
-                            !(r->rebuilds && a->take_over) && restore_backup_find(r);
+                            restore_backup_find(r) && !(r->rebuilds && a->take_over);
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
   if (status == CMD_OK && (fills || r->at_ms)) restore_point_print(r);
   if (status == CMD_OK && fills) restore_owner_print(r);

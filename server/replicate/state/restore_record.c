@@ -14,6 +14,9 @@ static const struct id128 site_docs = {
 static const struct id128 hand_back_docs = {
     {'k', 'o', 'f', 'n', ' ', 'h', 'a', 'n', 'd', 'e', 'd', ' ', 'b', 'a', 'c', 'k'}};
 
+static const struct id128 successor_docs = {
+    {'k', 'o', 'f', 'n', ' ', 'r', 'e', 'p', 'l', 'a', 'c', 'e', 'd', ' ', 'b', 'y'}};
+
 static json_t *record_parse(struct slice text) {
   json_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
   if (!json_is_object(record)) json_decref(TAKE(record));
@@ -89,4 +92,22 @@ _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   return await_doc_write(o, &hand_back_docs, slice_str(remote), slice_of(text, sizeof text),
                          doc.etag);
+}
+
+_waits_ int successor_record_read(struct object_layer *o, const char *remote,
+                                  char ret_id[ID128_HEX_LEN + 1]) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &successor_docs, slice_str(remote), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  memset(ret_id, 0, ID128_HEX_LEN + 1);
+  if (err == 0 && doc.text.len == ID128_HEX_LEN) memcpy(ret_id, doc.text.data, ID128_HEX_LEN);
+  return 0;
+}
+
+_waits_ int successor_record_write(struct object_layer *o, const char *remote, const char *id) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_doc_read(o, &successor_docs, slice_str(remote), &doc);
+  if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
+  if (slice_eq(doc.text, slice_str(id))) return 0;
+  return await_doc_write(o, &successor_docs, slice_str(remote), slice_str(id), doc.etag);
 }

@@ -29,12 +29,17 @@ _waits_ int restored_copy_find(struct object_layer *o, const struct bucket_info 
 _waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *bucket,
                               const char *target, const char *url, uint64_t ms);
 
-/* The last time that this cluster took a remote's backup over from another one. */
+/* The last time that this cluster took replication to a remote over from another one. */
 struct hand_back {
   uint64_t time_ms;  /* 0: never */
   uint64_t point_ms; /* its own last recovery point before that, or 0 */
 };
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);
+
+/* The id of the cluster that has replaced this one, as the remote has last named it, or "". */
+_waits_ int successor_record_read(struct object_layer *o, const char *remote,
+                                  char ret_id[ID128_HEX_LEN + 1]);
+_waits_ int successor_record_write(struct object_layer *o, const char *remote, const char *id);
 
 #endif

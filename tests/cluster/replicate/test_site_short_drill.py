@@ -146,6 +146,7 @@ def test_a_drill_leaves_the_copies_of_single_buckets_to_a_living_cluster(d, case
     said = d.restore(spare := d.cluster(), "--at", then, asks=True)
     expect(spare.delete("repo", "kept"), 204)
     assert "belongs to" in kofn(spare, "replicate", "wait", ends=1) and "this is a trial" in said
+    assert ("has taken" in kofn(c, "replicate", "resync", "--take-over")) == (case == "the original after a spare")
     expect(c.put("repo", "later", "x"), 200)
     copied(c)
     assert d.far.list_keys("repo") == ["kept", "later"]

@@ -1,0 +1,130 @@
+/* successor.c: see successor.h. */
+#include "server/replicate/successor.h"
+
+#include "config/base/log.h"
+#include "config/config.h"
+#include "server/replicate/site.h"
+#include "server/replicate/state/restore_record.h"
+
+static struct point_key successor_key(const struct point_place *place) {
+  struct point_key key;
+  snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/successor", place->cluster);
+  return key;
+}
+
+static _waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
+                                  struct remote_call *call, struct claim *ret) {
+  const bool ok = word_get(place, successor_key(place), timeout_ms, call, ret);
+  if (!names_successor(ret)) *ret = (struct claim){""};
+  return ok;
+}
+
+_waits_ bool successor_read(const struct point_place *place, struct remote_call *call,
+                            struct claim *ret) {
+  return successor_get(place, POINT_REQUEST_MS, call, ret);
+}
+
+_waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call) {
+  for (unsigned i = 0; i < SUCCESSORS_MAX && strcmp(place->cluster, own) != 0; i++) {
+    struct claim next;
+    if (!successor_read(place, call, &next)) return false;
+    if (!next.text[0]) break;
+    memcpy(place->cluster, next.text, sizeof place->cluster);
+  }
+  return true;
+}
+
+_waits_ bool successor_become(struct point_place place, const char *own,
+                              struct remote_writable *remote, struct remote_call *call) {
+  return successor_find(&place, own, call) &&
+         (strcmp(place.cluster, own) == 0 ||
+          word_put(&place, successor_key(&place), POINT_REQUEST_MS, remote, call, own));
+}
+
+/* After an interruption both clusters have a successor, so neither replicates. */
+_waits_ bool successor_replace(const struct point_place *own, struct remote_writable *remote,
+                               struct remote_call *call) {
+  struct point_place other = *own;
+  struct claim next;
+  if (!successor_read(own, call, &next)) return false;
+  if (!next.text[0]) return true;
+  memcpy(other.cluster, next.text, sizeof other.cluster);
+  return successor_become(other, own->cluster, remote, call) &&
+         word_put(own, successor_key(own), POINT_REQUEST_MS, remote, call, "");
+}
+
+/* ---- on a host ---- */
+
+const char *successor_of(const struct site *site) {
+  const struct site *at = site;
+  while (!at->successor.id[0] && at->next != site) at = at->next;
+  return at->successor.id;
+}
+
+bool successor_is_due(const struct site *site) {
+  return site->config->catalog_bucket && env_now_ms(site->o->env) >= site->successor.due_ms;
+}
+
+/* The cluster stores the last answer, for a restart while the remote cannot be read. `answer` is
+ * NULL if there is none. */
+static _waits_ void cache_update(struct site *site, const struct claim *answer) {
+  const char *remote = site->config->name;
+  struct claim now;
+  if (site->successor.is_stored && (!answer || strcmp(answer->text, site->successor.id) == 0))
+    return;
+  const int err = answer ? successor_record_write(site->o, remote, answer->text)
+                         : successor_record_read(site->o, remote, now.text);
+  site->successor.is_stored = err == 0 && (answer || now.text[0] || !site->successor.id[0]);
+  if (answer) now = *answer;
+  if (!answer && (err < 0 || !now.text[0])) return;
+  if (now.text[0] && !site->successor.id[0]) {
+    log_warn("replicate", "replication has stopped: remote %s names the cluster %s as successor",
+             remote, now.text);
+    site->owner.valid_ms = 0; /* A take-over has changed the claim before. */
+  }
+  memcpy(site->successor.id, now.text, sizeof now.text);
+}
+
+static _waits_ void reader_await(struct site *site) {
+  while (site->successor.reading && fiber_cond_wait(&site->successor.read, FIBER_FOREVER) == 0)
+    continue;
+}
+
+/* Thousands of targets share one request, but do not queue for a remote that fails. A refusal of
+ * the catalog's bucket changes nothing. */
+static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
+                                  struct remote_call *call) {
+  reader_await(site);
+  if (!successor_is_due(site) && !site->successor.failing) return true;
+  const struct point_place place = site_point_place(site);
+  const uint64_t began_ms = env_now_ms(site->o->env);
+  struct claim next;
+  site->successor.reading = !site->successor.failing;
+  const bool known = successor_get(&place, timeout_ms, call, &next);
+  cache_update(site, known ? &next : NULL);
+  site->successor.reading = false;
+  site->successor.failing = !known && is_silent(call);
+  site->successor.due_ms = began_ms + OWNER_POLL_MS;
+  fiber_cond_broadcast(&site->successor.read);
+  return !site->successor.failing;
+}
+
+_waits_ void successor_reread(struct site *site, struct remote_call *call) {
+  reader_await(site);
+  site->successor.due_ms = 0;
+  site->successor.is_stored = false;
+  cache_refresh(site, POINT_REQUEST_MS, call);
+}
+
+_waits_ bool successor_refresh(struct site *site, struct remote_call *call) {
+  for (struct site *at = site->next; at != site; at = at->next)
+    if (successor_is_due(at) && !at->successor.failing) cache_refresh(at, OWNER_POLL_MS, call);
+  return !site->config->catalog_bucket || cache_refresh(site, POINT_REQUEST_MS, call);
+}
+
+/* Other remotes may wait for this request, so only a repeated one has the full timeout. */
+_waits_ void successor_poll(void *arg) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  struct site *site = arg;
+  cache_refresh(site, site->successor.failing ? POINT_REQUEST_MS : OWNER_POLL_MS, &call);
+}

@@ -1,0 +1,36 @@
+/* successor.h: stops all replication of a cluster that another has replaced.
+ *
+ * A claim (owner.h) covers one backup. A restore also resumes rules for single buckets, which may
+ * name any remote. So each take-over writes the new cluster's id into another small object of the
+ * previous cluster, its successor. Only take-overs write it (docs/internals/points.md). */
+#ifndef KOFN_SERVER_REPLICATE_SUCCESSOR_H
+#define KOFN_SERVER_REPLICATE_SUCCESSOR_H
+
+#include "server/replicate/owner.h"
+
+/* All of these return false after a failure, which `call` then describes. */
+
+/* Reads the id of the cluster that has replaced this one, or "". */
+_waits_ bool successor_read(const struct point_place *place, struct remote_call *call,
+                            struct claim *ret);
+/* Moves place->cluster along the successors, to the last one or to the cluster `own`. */
+_waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call);
+/* Makes `own` the successor of the last cluster that descends from the one at `place`. */
+_waits_ bool successor_become(struct point_place place, const char *own,
+                              struct remote_writable *remote, struct remote_call *call);
+/* Lets a replaced cluster replicate again, in place of its last successor. */
+_waits_ bool successor_replace(const struct point_place *own, struct remote_writable *remote,
+                               struct remote_call *call);
+
+/* ---- on a host ---- */
+
+/* Returns the successor that any remote names, as last read, or "". */
+const char *successor_of(const struct site *site);
+/* Reads what is out of date at all remotes. It fails only if this remote is silent. */
+_waits_ bool successor_refresh(struct site *site, struct remote_call *call);
+/* Reads it now, whatever this host knows. */
+_waits_ void successor_reread(struct site *site, struct remote_call *call);
+bool successor_is_due(const struct site *site);
+_waits_ void successor_poll(void *site);
+
+#endif

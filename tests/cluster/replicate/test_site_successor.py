@@ -1,0 +1,188 @@
+"""test_site_successor.py: a cluster returns after a restore has replaced it, and has rules for single buckets."""
+import pytest
+
+import sites
+from drill import Drill, catalog, copied, current
+from program import kofn
+from wire import eventually, expect
+
+
+@pytest.fixture
+def d(work):
+    """The remote `backup` has the catalogs. `mirror` is the same store, without them."""
+    with Drill(work) as d:
+        d.prepare()
+        d.connect(d.link.url, d.far.access_key, d.far.secret_key)
+        d.other_remotes = [{key: d.remote[key] for key in ("access_key", "secret_key")}
+                           | {"name": "mirror", "url": d.far.hosts[0].s3}]
+        yield d
+
+
+def original(d, *targets, **options):
+    c = d.cluster(**options)
+    c.make_bucket("repo")
+    expect(c.put("repo", "old", "x"), 200)
+    for target in targets or ["backup/copy"]:
+        kofn(c, "replicate", "add", "repo", target)
+    copied(c)
+    return c
+
+
+def state(c):
+    return c.hosts[0].admin_json("/admin/v1/status")["summary"]["verdict"]
+
+
+def assert_stopped(d, c, key):
+    expect(c.put("repo", key, "x"), 200)
+    eventually("the replaced cluster is degraded", lambda: state(c) == "degraded")
+    assert "taken replication over" in kofn(c, "replicate", "wait", "--timeout", "9s", ends=1)
+    assert key not in d.far.list_keys("copy")
+
+
+def assert_stops(d, c, key):
+    eventually("its rule fails", lambda: "/copy: failing" in kofn(c, "replicate", "status", ends=None))
+    assert_stopped(d, c, key)
+
+
+def assert_replicates(d, c, key):
+    expect(c.put("repo", key, "x"), 200)
+    copied(c)
+    assert key in d.far.list_keys("copy")
+    eventually("the cluster is healthy", lambda: state(c) == "healthy")
+
+
+@pytest.mark.parametrize("targets", [["backup/copy"], ["backup/other", "mirror/copy"]], ids=["one remote", "two"])
+def test_the_original_returns_after_an_unattended_restore(d, targets):
+    c = original(d, *targets)
+    c.stop()
+    assert "no answer" in d.restore(new := d.cluster(), asks=True)
+    assert_replicates(d, new, "of the new one")
+    c.start()
+    assert_stopped(d, c, "of the original")
+    assert "resync --take-over" in kofn(c, "replicate", "status")
+
+    assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
+    copied(c)
+    assert "of the original" in d.far.list_keys("copy")
+    assert_stops(d, new, "too late")
+    assert_replicates(d, c, "later")
+    assert "No other cluster" in kofn(c, "replicate", "resync", "--take-over")
+
+
+@pytest.mark.parametrize("versioning", [False, True], ids=["plain", "versioned"])
+def test_both_clusters_have_changed_objects(d, versioning):
+    c = original(d)
+    if versioning:
+        sites.client_of(c).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+    for key in "deleted here", "deleted there", "replaced there":
+        expect(c.put("repo", key, "of the original"), 200)
+    copied(c)
+    c.stop()
+    d.restore(new := d.cluster())
+    for key in "added there", "replaced there":
+        expect(new.put("repo", key, "of the new one"), 200)
+    expect(new.delete("repo", "deleted there"), 204)
+    copied(new)
+    c.start()
+    expect(c.delete("repo", "deleted here"), 204)
+    assert_stopped(d, c, "added here")
+    kofn(c, "replicate", "resync", "--take-over")
+    if versioning:  # Nothing can make an old version current again.
+        said = kofn(c, "replicate", "wait", ends=1)
+        for key in "deleted there", "replaced there":
+            assert f"{key}: a version from before the hand-back" in said
+            expect(c.put("repo", key, "of the original"), 200)
+    copied(c)
+    assert current(d.far, "copy") == current(c, "repo") | {"added there": current(new, "repo")["added there"]}
+    assert "added there" in kofn(c, "replicate", "verify")
+
+
+def test_a_restored_cluster_takes_over_from_its_sibling(d):
+    c = original(d)
+    then = copied(c)
+    c.stop()
+    for name in "first", "second":
+        d.restore(new := d.cluster(), "--at", then)
+        kofn(new, "catalog", "apply", "-", text=f"users: {{{name}: {{}}}}")
+        copied(new)
+        c = new if name == "first" else c
+    kofn(c, "replicate", "resync", "--take-over")
+    d.restore(last := d.cluster())
+    assert "first" in catalog(last) and "second" not in catalog(last)
+
+
+def test_a_later_restore_follows_the_cluster_that_took_over_last(d):
+    c = original(d, shape="3 hosts")
+    d.restore(drill := d.cluster())
+    kofn(drill, "catalog", "apply", "-", text="users: {of-the-drill: {}}")
+    copied(drill)
+    assert_stops(d, c, "of the original")
+    assert "this is a trial" in d.restore(d.cluster(), asks=True)
+    assert_stopped(d, c, "after the trial")
+    kofn(c, "replicate", "resync", "--take-over")
+    assert_replicates(d, c, "later")
+    d.restore(new := d.cluster())
+    assert "of-the-drill" not in catalog(new) and "later" in new.list_keys("repo")
+    assert_stops(d, c, "too late")
+    assert_replicates(d, new, "of the new one")
+
+
+def test_a_trial_takes_over(d):
+    c = original(d)
+    assert "this is a trial" in d.restore(trial := d.cluster(), asks=True)
+    assert "add --all backup --take-over" in kofn(trial, "replicate", "resync", "--take-over", ends=2)
+    kofn(trial, "replicate", "wait", ends=1)
+    d.link.denied = b"/successor"
+    kofn(trial, "replicate", "add", "--all", "backup", "--take-over", "--force", ends=2)
+    d.link.denied = None
+    kofn(trial, "replicate", "add", "--all", "backup", "--take-over", "--force")
+    copied(trial)
+    assert_stops(d, c, "of the original")
+    kofn(c, "replicate", "resync", "--take-over")
+    assert_stops(d, trial, "too late")
+    trial.stop()
+    assert "this is a trial" in d.restore(d.cluster(), asks=True)
+    assert_replicates(d, c, "later")
+
+
+def test_a_cluster_that_has_ended_its_backup(d):
+    """Its claim remains, but it no longer reads it."""
+    c = d.backed_up("old")
+    copied(c)
+    kofn(c, "replicate", "rm", "--all", "backup")
+    kofn(c, "replicate", "add", "repo", "backup/copy")
+    copied(c)
+    assert "this is a trial" in d.restore(d.cluster(), asks=True)
+    d.restore(new := d.cluster())
+    assert_stops(d, c, "of the original")
+    assert_replicates(d, new, "of the new one")
+
+
+def test_a_rule_beside_a_backup(d):
+    c = original(d, "mirror/copy")
+    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    d.restore(new := d.cluster())
+    copied(new)
+    assert_stops(d, c, "of the original")
+    kofn(c, "replicate", "add", "--all", "backup", "--take-over")
+    assert_replicates(d, c, "later")
+    assert "of the original" in d.far.list_keys("copy")
+    assert_stops(d, new, "too late")
+
+
+def test_the_remote_with_the_catalogs_fails(d):
+    c, new = original(d, "backup/other", "mirror/copy"), d.cluster()
+    d.link.denied = b"/successor"
+    assert "cannot stop the original cluster" in d.restore(new, ends=1) and "repo" not in catalog(new)
+    assert_replicates(d, c, "a refusal stops nothing")
+    d.link.denied = None
+    d.restore(new)
+    assert_stops(d, c, "of the original")
+    c.stop()
+    d.link.is_cut = True
+    c.start()
+    assert_stopped(d, c, "after a restart")
+    assert "remote backup" in kofn(c, "replicate", "resync", "--take-over", ends=1)
+    d.link.is_cut = False
+    assert_replicates(d, new, "of the new one")
