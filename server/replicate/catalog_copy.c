@@ -9,6 +9,7 @@
 #include "server/copy/format/facts.h"
 #include "server/replicate/owner.h"
 #include "server/replicate/state/restore_record.h"
+#include "server/replicate/successor.h"
 #include "server/replicate/watch.h"
 #include "storage/await/iter.h"
 
@@ -129,7 +130,9 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
   content.hash += has_imports;
-  if (content.hash == record->content_hash && !c->must_upload &&
+  /* An idle cluster that starts must not pass for current before it has looked for a successor. */
+  successor_refresh(c->site, &call);
+  if (content.hash == record->content_hash && !c->must_upload && !successor_of(c->site)[0] &&
       (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms)))
     return;
   c->must_upload = true;

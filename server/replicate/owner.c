@@ -370,7 +370,9 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   struct point_place other = own;
   struct claim next, claim;
   bool confirmed;
-  if (!successor_read(&own, call, &next)) return !site->successor.id[0];
+  if (!successor_read(&own, call, &next))
+    return !site->successor.id[0] &&
+           successor_record_read(site->o, site->config->name, next.text) == 0 && !next.text[0];
   if (!next.text[0]) return true;
   memcpy(other.cluster, next.text, sizeof other.cluster);
   if (!successor_become(other, own.cluster, site->remote, call) || !claim_read(&own, call, &claim))
@@ -383,6 +385,6 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
   if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call)) return false;
   *ret_taken = true;
-  successor_reread(site, call);
+  successor_forget(site);
   return true;
 }

@@ -65,18 +65,20 @@ bool successor_is_due(const struct site *site) {
   return site->config->catalog_bucket && env_now_ms(site->o->env) >= site->successor.due_ms;
 }
 
-/* The cluster stores the last answer, for a restart while the remote cannot be read. `answer` is
+/* The cluster stores the last answer, for the hosts that cannot read the remote. `answer` is
  * NULL if there is none. */
 static _waits_ void cache_update(struct site *site, const struct claim *answer) {
   const char *remote = site->config->name;
   struct claim now;
-  if (site->successor.is_stored && (!answer || strcmp(answer->text, site->successor.id) == 0))
-    return;
-  const int err = answer ? successor_record_write(site->o, remote, answer->text)
-                         : successor_record_read(site->o, remote, now.text);
-  site->successor.is_stored = err == 0 && (answer || now.text[0] || !site->successor.id[0]);
-  if (answer) now = *answer;
-  if (!answer && (err < 0 || !now.text[0])) return;
+  if (answer) {
+    now = *answer;
+    if (!site->successor.is_stored || strcmp(now.text, site->successor.id) != 0)
+      site->successor.is_stored = successor_record_write(site->o, remote, now.text) == 0;
+  } else {
+    if (site->successor.id[0] && !site->successor.is_stored) return;
+    if (successor_record_read(site->o, remote, now.text) < 0) return;
+    site->successor.is_stored = true;
+  }
   if (now.text[0] && !site->successor.id[0]) {
     log_warn("replicate", "replication has stopped: remote %s names the cluster %s as successor",
              remote, now.text);
@@ -109,11 +111,11 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   return !site->successor.failing;
 }
 
-_waits_ void successor_reread(struct site *site, struct remote_call *call) {
+_waits_ void successor_forget(struct site *site) {
   reader_await(site);
   site->successor.due_ms = 0;
-  site->successor.is_stored = false;
-  cache_refresh(site, POINT_REQUEST_MS, call);
+  site->successor.id[0] = 0;
+  site->successor.is_stored = successor_record_write(site->o, site->config->name, "") == 0;
 }
 
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call) {

@@ -28,8 +28,8 @@ _waits_ bool successor_replace(const struct point_place *own, struct remote_writ
 const char *successor_of(const struct site *site);
 /* Reads what is out of date at all remotes. It fails only if this remote is silent. */
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
-/* Reads it now, whatever this host knows. */
-_waits_ void successor_reread(struct site *site, struct remote_call *call);
+/* Follows successor_replace on this host, and in the cluster's record. */
+_waits_ void successor_forget(struct site *site);
 bool successor_is_due(const struct site *site);
 _waits_ void successor_poll(void *site);
 

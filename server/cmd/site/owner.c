@@ -91,7 +91,9 @@ void restore_owner_print(const struct restore *r) {
     puts("This cluster will replicate if the original is silent. --trial only tests the restore.");
   else if (r->rebuilds && !r->has_claim && r->run.a->take_over &&
            !restore_has_backup_rule(r->catalog))
-    puts("This cluster will replicate in place of the original. --trial only tests the restore.");
+    puts(has_remotes(r)
+             ? "This cluster will replicate in place of the original."
+             : "This cluster has no `remotes`, so it does not stop the original's replication.");
   else if (connected && r->rebuilds && !r->has_claim)
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
@@ -356,7 +358,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   struct remote_writable *remote;
   CALL call = {0};
   const int status = role_settle(r);
-  if (status != CMD_OK || r->is_trial || !r->rebuilds) return status;
+  if (status != CMD_OK || r->is_trial || !r->rebuilds || !has_remotes(r)) return status;
   if (!r->run.a->take_over && (flag_of(r->record, "unfinished") || !(r->has_claim || has_rules(r))))
     return CMD_OK;
   if (remote_open_writable(fiber_env(), &config, call.words, &remote) < 0)
@@ -366,7 +368,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   remote_close(remote_of(remote));
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok) return FAIL(r, "cannot stop the original cluster's replication: %s", call.words);
-  if (!r->has_claim && has_rules(r) && !restore_has_backup_rule(r->catalog))
+  if (!r->has_claim && !restore_has_backup_rule(r->catalog))
     puts(
         "This cluster replicates in place of the original. To undo that, run\n"
         "`kofn replicate resync --take-over` on the other one.");

@@ -58,6 +58,7 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     assert "no answer" in d.restore(new := d.cluster(), asks=True)
     assert_replicates(d, new, "of the new one")
     c.start()
+    kofn(c, "replicate", "wait", ends=1)  # even without a write, and before any poll
     assert_stopped(d, c, "of the original")
     assert "resync --take-over" in kofn(c, "replicate", "status")
 
@@ -125,6 +126,12 @@ def test_a_later_restore_follows_the_cluster_that_took_over_last(d):
     assert "of-the-drill" not in catalog(new) and "later" in new.list_keys("repo")
     assert_stops(d, c, "too late")
     assert_replicates(d, new, "of the new one")
+
+
+def test_a_cluster_without_remotes_replaces_nothing(d):
+    c = original(d)
+    assert "does not stop" in d.restore(d.cluster(connected=False))
+    assert "No other cluster" in kofn(c, "replicate", "resync", "--take-over")
 
 
 def test_a_trial_takes_over(d):
