@@ -518,8 +518,10 @@ enum plan_step plan_current(const struct plan *p, const struct plan_attempt *att
   const struct plan_rules *r = &p->rules;
   const struct copy_version *theirs = versions_newest(p->target);
   const bool emptied = p->source->count == 0;
-  if (!theirs || !plan_follows_current(p, attempt) || newest_only(r) || key_is_folder(r))
-    return PLAN_KEEP;
+  if (!theirs || r->target.exact || newest_only(r) || key_is_folder(r)) return PLAN_KEEP;
+  /* After a hand-back, an ordinary target follows too. It keeps the other cluster's own keys. */
+  const bool is_reclaimed = !emptied && r->reclaimed_ms && theirs->time_ms <= r->reclaimed_ms;
+  if (!is_reclaimed && !plan_follows_current(p, attempt)) return PLAN_KEEP;
   if (attempt->has_sent || (emptied ? theirs->marker : a->reached < a->seen)) return PLAN_KEEP;
   if (a->reached && a->last + 1 == a->count && !attempt->only_loss) return PLAN_KEEP;
   if (!emptied && SITE_MUTANT(undelete_ignored)) return PLAN_KEEP;

@@ -1,6 +1,9 @@
 """test_site_successor.py: a cluster returns after a restore has replaced it, and has rules for single buckets."""
+import subprocess
+
 import pytest
 
+import real_minio
 import sites
 from drill import Drill, catalog, copied, current
 from program import kofn
@@ -96,6 +99,39 @@ def test_both_clusters_have_changed_objects(d, versioning):
     copied(c)
     assert current(d.far, "copy") == current(c, "repo") | {"added there": current(new, "repo")["added there"]}
     assert "added there" in kofn(c, "replicate", "verify")
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+@pytest.mark.parametrize("versioning", [False, True], ids=["plain", "versioned"])
+def test_both_clusters_have_changed_objects_at_minio(work, versioning):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    with Drill(work) as d:
+        minio = d.enter_context(real_minio.started(work))
+        far = sites.client(minio.url, *real_minio.ROOT)
+        d.connect(minio.url, *real_minio.ROOT)
+        c = original(d, keys=[])
+        if versioning:
+            sites.client_of(c).put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
+        for key in "deleted there", "replaced there":
+            expect(c.put("repo", key, "of the original"), 200)
+        copied(c)
+        c.stop()
+        d.restore(new := d.cluster(keys=[]))
+        for key in "added there", "replaced there":
+            expect(new.put("repo", key, "of the new one"), 200)
+        expect(new.delete("repo", "deleted there"), 204)
+        copied(new)
+        c.start()
+        expect(c.delete("repo", "old"), 204)
+        kofn(c, "replicate", "wait", ends=1)
+        kofn(c, "replicate", "resync", "--take-over")
+        copied(c)
+        found = {o["Key"]: far.get_object(Bucket="copy", Key=o["Key"])["Body"].read()
+                 for o in far.list_objects_v2(Bucket="copy")["Contents"]}
+        assert found == {"added there": b"of the new one", "deleted there": b"of the original",
+                         "replaced there": b"of the original"}
+        assert "0 differences and 1 note" in kofn(c, "replicate", "verify")
 
 
 def test_a_restored_cluster_takes_over_from_its_sibling(d):
