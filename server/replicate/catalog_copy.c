@@ -110,6 +110,15 @@ static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *c
          site_put(c->site, call, bucket, name, headers, body);
 }
 
+/* An idle cluster that starts must not pass for current before it has looked for a successor. */
+static _waits_ void successor_check(struct catalog_copy *c, struct catalog_record *record) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  successor_refresh(c->site, &call);
+  if (!successor_of(c->site)[0] || owner_confirm(c->site, &call)) return;
+  if (!remote_call_may_pass(&call)) c->refused_ms = c->began_wall_ms;
+  error_copy(record->error, call.words);
+}
+
 /* Uploads the catalog unless the remote has it, and notes the copy or the error in `record`. */
 static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record *record) {
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
@@ -130,11 +139,11 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
   content.hash += has_imports;
-  /* An idle cluster that starts must not pass for current before it has looked for a successor. */
-  successor_refresh(c->site, &call);
-  if (content.hash == record->content_hash && !c->must_upload && !successor_of(c->site)[0] &&
-      (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms)))
+  if (content.hash == record->content_hash && !c->must_upload &&
+      (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms))) {
+    successor_check(c, record);
     return;
+  }
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);
   const int err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);

@@ -62,12 +62,15 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     assert_replicates(d, new, "of the new one")
     c.start()
     kofn(c, "replicate", "wait", ends=1)  # even without a write, and before any poll
+    catalogs = [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")]
     assert_stopped(d, c, "of the original")
     assert "resync --take-over" in kofn(c, "replicate", "status")
 
     assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
     copied(c)
     assert "of the original" in d.far.list_keys("copy")
+    # A later copy would leave two candidates for a restore, once the other cluster takes over again.
+    assert [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")] == catalogs
     assert_stops(d, new, "too late")
     assert_replicates(d, c, "later")
     assert "No other cluster" in kofn(c, "replicate", "resync", "--take-over")
