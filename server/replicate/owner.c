@@ -15,15 +15,14 @@
 #define MISS_PAUSE_MS 250
 #define REFUSAL_PAUSE_MS_MAX 600000
 #define OWNER_DEPOSED "the backup belongs to the cluster "
-#define OWNER_REPLACED "this cluster has been replaced by the cluster "
 #define DEPOSED_ADVICE                                                           \
   OWNER_DEPOSED                                                                  \
   "%s, so this one has no backup. `kofn replicate add --all %.63s --take-over` " \
   "stops that cluster's backup, and a restore may then mix the objects of both"
-#define REPLACED_ADVICE                                                                   \
-  OWNER_REPLACED                                                                          \
-  "%s, and no longer replicates. If this is the one to keep, run `kofn replicate resync " \
-  "--take-over`"
+#define REPLACED_ADVICE                                                                  \
+  OWNER_REPLACED                                                                         \
+  " by the cluster %s, and no longer replicates. If this is the one to keep, run `kofn " \
+  "replicate resync --take-over`"
 
 static const struct point_key hold_key = {POINTS_HOLD};
 
@@ -296,6 +295,14 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   else
     snprintf(call->words, sizeof call->words, REPLACED_ADVICE, other);
   return false;
+}
+
+_waits_ bool owner_confirm_now(struct site *site, struct remote_call *call) {
+  struct claim next;
+  if (!owner_confirm(site, call)) return false;
+  if (!site->config->catalog_bucket) return true;
+  const struct point_place place = site_point_place(site);
+  return successor_read(&place, call, &next);
 }
 
 bool owner_has_refused(const char *error) {

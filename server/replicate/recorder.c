@@ -381,13 +381,10 @@ static void answer_tick(struct shipper *s, uint64_t now_ms) {
     (void)!fiber_start(s->site.o->env, &r->answer, "replicate answer", answer_run, &s->site);
 }
 
-/* A successor stops every remote, so a host that serves one of them reads all. */
+/* Every host reads it, because each one answers for the cluster's status. */
 static void successor_tick(struct shipper *s) {
   struct recorder *r = &s->recorder;
-  bool serves = s->serves;
-  for (struct site *at = s->site.next; at != &s->site; at = at->next)
-    serves |= container_of(at, struct shipper, site)->serves;
-  if (serves && r->watch->buckets.count && !r->successor.count && successor_is_due(&s->site))
+  if (r->watch->buckets.count && !r->successor.count && successor_is_due(&s->site))
     (void)!fiber_start(s->site.o->env, &r->successor, "replicate successor", successor_poll,
                        &s->site);
 }

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
+#include "server/replicate/successor.h"
 #include "server/xml/write.h"
 #include "storage/object/feed/feed.h"
 
@@ -53,6 +54,21 @@ json_t *report_point_json(const struct replicator *r, unsigned remote) {
                    "has_other_owner", owner_has_refused(p->error));
 }
 
+json_t *report_successor_json(const struct replicator *r, unsigned remote) {
+  const struct site *site = &r->remotes[remote].site;
+  if (!site->config->catalog_bucket || !r->watch.buckets.count) return NULL;
+  const uint64_t age_ms = successor_age_ms(site);
+  const char *error = site->successor.error;
+  char warning[RECORD_ERROR_BYTES + 256] = "";
+  if (age_ms > OWNER_ANSWER_MS)
+    snprintf(warning, sizeof warning,
+             "cannot check in %.63s/%.63s whether a restore has replaced this cluster: %s",
+             site->config->name, site->config->catalog_bucket, error[0] ? error : "no answer yet");
+  return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)age_ms, "refused",
+                   error[0] && !site->successor.failing, "warning",
+                   report_text(slice_str(warning)));
+}
+
 /* A backup gets its rule some time after the bucket was created, but owes all since then. */
 static void report_from_creation(const struct replicator *r, struct target_report *t) {
   const uint64_t created_ms = t->of->bucket.created_ms;
@@ -97,6 +113,11 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->refused_ms = p->refused_ms;
   t->failures = watched->failures;
   t->error = remote ? p->error : NO_SUCH_REMOTE;
+  /* The record says so only after the serving host has noticed. */
+  if (t->to->enabled && r->remote_count && successor_of(&r->remotes[0].site)[0]) {
+    if (!owner_has_refused(t->error)) t->error = OWNER_REPLACED;
+    t->refused_ms = env_date_ms(r->s3->objects->env);
+  }
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&
              MIN(failed->denied, watched_failure_count(watched)) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;

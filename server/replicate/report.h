@@ -48,6 +48,8 @@ const struct point_record *report_point(const struct replicator *r, unsigned rem
 uint64_t report_point_age(const struct replicator *r, unsigned remote);
 /* Describes it for the admin port, or returns NULL. */
 json_t *report_point_json(const struct replicator *r, unsigned remote);
+/* Describes this host's last look for a successor, or returns NULL if it does not look there. */
+json_t *report_successor_json(const struct replicator *r, unsigned remote);
 /* Returns the whole seconds since a time of the wall clock. Only the time 0 gives 0, because
  * that age means "up to date". */
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms);

@@ -4,6 +4,7 @@
 
 #include "server/copy/copy.h"
 #include "server/replicate/cut.h"
+#include "server/replicate/state/record.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 #include "storage/object/feed/feed.h"
@@ -40,7 +41,8 @@ struct site {
   } owner;
   struct {
     char id[ID128_HEX_LEN + 1]; /* the cluster that has replaced this one, or "" */
-    uint64_t due_ms;
+    uint64_t due_ms, seen_ms;   /* the start of the next read, and of the last answered one, or 0 */
+    char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored;
     struct fiber_cond read;
   } successor;            /* as this remote names it */

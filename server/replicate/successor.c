@@ -65,6 +65,19 @@ bool successor_is_due(const struct site *site) {
   return site->config->catalog_bucket && env_now_ms(site->o->env) >= site->successor.due_ms;
 }
 
+uint64_t successor_age_ms(const struct site *site) {
+  const uint64_t now_ms = env_now_ms(site->o->env), seen_ms = site->successor.seen_ms;
+  return seen_ms ? now_ms - MIN(now_ms, seen_ms) : INT64_MAX;
+}
+
+void successor_hurry(struct site *site) {
+  if (site->successor.id[0] || site->successor.error[0]) site->successor.due_ms = 0;
+}
+
+bool successor_is_awaited(const struct site *site) {
+  return !site->successor.failing && (site->successor.reading || successor_is_due(site));
+}
+
 /* The cluster stores the last answer, for the hosts that cannot read the remote. `answer` is
  * NULL if there is none. */
 static _waits_ void cache_update(struct site *site, const struct claim *answer) {
@@ -93,7 +106,7 @@ static _waits_ void reader_await(struct site *site) {
 }
 
 /* Thousands of targets share one request, but do not queue for a remote that fails. A refusal of
- * the catalog's bucket changes nothing. */
+ * the catalog's bucket stops no replication. */
 static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
                                   struct remote_call *call) {
   reader_await(site);
@@ -107,6 +120,8 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;
+  if (known) site->successor.seen_ms = MAX(site->successor.seen_ms, MAX(began_ms, 1));
+  error_copy(site->successor.error, known ? "" : call->words);
   fiber_cond_broadcast(&site->successor.read);
   return !site->successor.failing;
 }

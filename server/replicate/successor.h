@@ -30,6 +30,13 @@ const char *successor_of(const struct site *site);
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
 /* Follows successor_replace on this host, and in the cluster's record. */
 _waits_ void successor_forget(struct site *site);
+/* Returns how long ago this remote last answered, or INT64_MAX. No unattended take-over is quicker
+ * than OWNER_ANSWER_MS, so a cluster counts as checked for that long. */
+uint64_t successor_age_ms(const struct site *site);
+/* Has a successor or an error read again, because an operator may just have removed it. */
+void successor_hurry(struct site *site);
+/* Returns whether a read is due or running, at a remote that answers. */
+bool successor_is_awaited(const struct site *site);
 bool successor_is_due(const struct site *site);
 _waits_ void successor_poll(void *site);
 

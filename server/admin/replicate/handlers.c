@@ -168,7 +168,8 @@ _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct 
   const struct admin_reply reply = remotes_return(r, NULL, &taken);
   if (reply.status) return reply;
   for (unsigned i = 0; !taken && i < r->remote_count; i++)
-    if (!owner_confirm(&r->remotes[i].site, &call)) return remote_error(&r->remotes[i].site, &call);
+    if (!owner_confirm_now(&r->remotes[i].site, &call))
+      return remote_error(&r->remotes[i].site, &call);
   const int err = taken ? remotes_resync(r) : 0;
   return err < 0 ? admin_error(503, err) : admin_json(200, json_pack("{s:b}", "taken", taken));
 }
@@ -454,9 +455,9 @@ static json_t *remote_json(const struct replicator *r, unsigned i, const char *b
                       "through_ms", (json_int_t)own->through_ms, "refused_ms",
                       (json_int_t)own->refused_ms, "error", admin_text(p->error))
           : json_null();
-  return json_pack("{s:s, s:s, s:I, s:o, s:o*}", "name", remote->name, "url", remote->url,
+  return json_pack("{s:s, s:s, s:I, s:o, s:o*, s:o*}", "name", remote->name, "url", remote->url,
                    "waiting", (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog, "point",
-                   point_json(r, i, bucket));
+                   point_json(r, i, bucket), "successor_check", report_successor_json(r, i));
 }
 
 /* Heeds the parameter catalog_since, and returns false if it is no number. */
@@ -519,6 +520,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
+  admin_successors_refresh(w);
 
   json_auto_t *targets = json_array(), *remotes = json_array();
   struct report_cursor at = {0};

@@ -15,5 +15,7 @@ admin_handler_fn admin_restore_record_get, admin_restore_record_set;
  * decide a verdict that would otherwise be healthy. `refresh` reads the rules of all buckets
  * again, which costs too much for each scrape of the metrics. */
 _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t *status);
+/* Waits briefly until this host knows whether another cluster has replaced this one. */
+_waits_ void admin_successors_refresh(struct worker *w);
 
 #endif

@@ -9,6 +9,7 @@
 #include "server/notify/message.h"
 #include "server/replicate/report.h"
 #include "server/replicate/state/restore_record.h"
+#include "server/replicate/successor.h"
 
 #define COPY_LAG_S 900
 #define WEBHOOK_LAG_S 300
@@ -73,6 +74,27 @@ static _waits_ bool copies_refresh(struct worker *w, uint64_t patience_ms) {
   return true;
 }
 
+static bool successors_are_awaited(const struct replicator *r, uint64_t age_ms) {
+  for (unsigned i = 0; r && r->watch.buckets.count && i < r->remote_count; i++) {
+    const struct site *site = &r->remotes[i].site;
+    if (successor_age_ms(site) >= age_ms && successor_is_awaited(site)) return true;
+  }
+  return false;
+}
+
+/* Waits for the reads that renew an answer of at least this age. */
+static _waits_ void successors_await(struct worker *w, uint64_t age_ms, uint64_t patience_ms) {
+  const uint64_t until_ms = env_now_ms(fiber_env()) + patience_ms;
+  while (successors_are_awaited(w->replicator, age_ms))
+    if (env_now_ms(fiber_env()) >= until_ms || fiber_sleep(REFRESH_POLL_MS) < 0) return;
+}
+
+_waits_ void admin_successors_refresh(struct worker *w) {
+  for (unsigned i = 0; w->replicator && i < w->replicator->remote_count; i++)
+    successor_hurry(&w->replicator->remotes[i].site);
+  successors_await(w, 0, REFRESH_MS);
+}
+
 static json_t *target_warning(const struct target_report *t) {
   const char *bucket = t->of->bucket.name, *to = t->to->name;
   if (!t->to->enabled) return NULL;
@@ -110,6 +132,16 @@ static json_t *points_json(const struct replicator *r, json_t *summary, json_t *
                           degrade(summary, p->error[0] ? &copy_failing : &copy_lagging, warning));
   }
   return points;
+}
+
+/* Any other warning about replication probably has the same cause. */
+static void successors_judge(const struct replicator *r, json_t *summary, json_t *warnings) {
+  for (unsigned i = 0; i < r->remote_count && !json_array_size(warnings); i++) {
+    json_auto_t *check = report_successor_json(r, i);
+    json_t *warning = json_object_get(check, "warning");
+    if (json_string_length(warning))
+      json_array_append(warnings, degrade(summary, &copy_failing, warning));
+  }
 }
 
 /* A rule that a user stored below level 5 looks like an administrator's, so this is only a note. */
@@ -168,10 +200,12 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
       r->watch.err < 0 || !r->watch.rounds_ended || watch_stale_ms(&r->watch) / 1000 >= COPY_LAG_S;
   if (unknown && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
+  json_t *points = points_json(r, summary, warnings);
+  successors_judge(r, summary, warnings);
   return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o, s:o*}", "targets", count, "unfinished",
                    unfinished, "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings,
-                   "uncopied", r->watch.buckets.uncopied, "points",
-                   points_json(r, summary, warnings), "note", authors_note(r));
+                   "uncopied", r->watch.buckets.uncopied, "points", points, "note",
+                   authors_note(r));
 }
 
 /* Returns whether a take-over waits for its confirmation. */
@@ -228,6 +262,10 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
                         json_string("MinIO has written to its files since the migration")));
   const bool unconfirmed = asks && restore_judge(w, summary);
   const bool fresh = refresh && copies_refresh(w, asks ? REFRESH_MS : REFRESH_DEGRADED_MS);
+  if (refresh && asks)
+    admin_successors_refresh(w);
+  else if (asks)
+    successors_await(w, OWNER_ANSWER_MS, REFRESH_DEGRADED_MS);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(json_object_get(status, "replication"), "cached", json_boolean(!fresh));
   if (unconfirmed)

@@ -310,6 +310,8 @@ void replicate_remote_print(const json_t *remote, const json_t *targets) {
     sentence_add(&s, "no copy yet");
   if (text_of(catalog, "error")[0]) sentence_add(&s, "; failing: %s", text_of(catalog, "error"));
   printf("  catalog: %s\n", s.text);
+  const char *warning = text_of(json_object_get(remote, "successor_check"), "warning");
+  if (warning[0]) printf("  %s\n", warning);
   if (!json_object_get(remote, "point")) return;
   s = (struct sentence){""};
   sentence_add_point(&s, json_object_get(remote, "point"), false);

@@ -25,6 +25,7 @@ struct state {
   const char *bucket;        /* the first of which something will not arrive, or NULL */
   const char *hopeless;      /* why some will not arrive, or NULL */
   const char *cause;         /* what a target says that refuses many objects, or NULL */
+  const char *unchecked;     /* why another cluster may have replaced this one unnoticed, or NULL */
   const json_t *lacking;     /* a target that lacks versions of the last recovery point, or NULL */
 };
 
@@ -47,10 +48,32 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   s->is_replaced |= refused_ms >= began_ms && owner_has_refused(text_of(copy, "error"));
 }
 
+/* A cluster that has replaced this one may have overwritten the copies, at any remote. So the
+ * check must still have held when the copies were finished, `waited_ms` ago. */
+static void successor_checks_add(struct state *s, const json_t *doc, uint64_t waited_ms) {
+  const json_t *remote;
+  size_t i;
+  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
+    const json_t *check = json_object_get(remote, "successor_check");
+    if (s->behind || s->hopeless) return;
+    if ((uint64_t)number_of(check, "age_ms") <= waited_ms + OWNER_ANSWER_MS) continue;
+    s->unchecked = text_of(check, "warning");
+    if (flag_of(check, "refused"))
+      s->hopeless = s->unchecked;
+    else
+      s->behind = true;
+  }
+}
+
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
   if (s->is_replaced) {
     advice_print("see `kofn replicate status`", "kofn: another cluster has taken replication over");
+    return CMD_FAILED;
+  }
+  if (s->unchecked) {
+    advice_print("once the cause is fixed, run `kofn replicate wait` again", "kofn: %s",
+                 s->unchecked);
     return CMD_FAILED;
   }
   if (!s->behind && !s->hopeless && s->lacking) {
@@ -165,7 +188,7 @@ static void answer_timeout_set(uint64_t ms, uint64_t timeout_ms) {
 int cmd_replicate_wait(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const uint64_t began_ns = uv_hrtime();
-  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
+  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS, copying_ms = 0;
   long long rechecks = -1;
   _cleanup_(points_free) struct points points = {0};
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
@@ -195,6 +218,8 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       const long long since_ms = MAX(began_ms, catalog_ms);
       standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
     }
+    if (s.behind) copying_ms = ms;
+    successor_checks_add(&s, doc, ms - copying_ms);
     if (!s.behind && !s.hopeless && rechecks < 0) {
       const int started = rechecks_start(a, &rechecks);
       if (started != CMD_OK) return started;
@@ -212,6 +237,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
+    if (!over && !remotes && s.unchecked) puts(s.unchecked);
     print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;

@@ -61,7 +61,7 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     assert "no answer" in d.restore(new := d.cluster(), asks=True)
     assert_replicates(d, new, "of the new one")
     c.start()
-    kofn(c, "replicate", "wait", ends=1)  # even without a write, and before any poll
+    assert "taken replication over" in kofn(c, "replicate", "wait", ends=1)  # even without a write
     catalogs = [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")]
     assert_stopped(d, c, "of the original")
     assert "resync --take-over" in kofn(c, "replicate", "status")
@@ -221,7 +221,8 @@ def test_the_remote_with_the_catalogs_fails(d):
     c, new = original(d, "backup/other", "mirror/copy"), d.cluster()
     d.link.denied = b"/successor"
     assert "cannot stop the original cluster" in d.restore(new, ends=1) and "repo" not in catalog(new)
-    assert_replicates(d, c, "a refusal stops nothing")
+    expect(c.put("repo", "a refusal stops nothing", "x"), 200)
+    eventually("the write is replicated", lambda: "a refusal stops nothing" in d.far.list_keys("copy"))
     d.link.denied = None
     d.restore(new)
     assert_stops(d, c, "of the original")
@@ -232,3 +233,44 @@ def test_the_remote_with_the_catalogs_fails(d):
     assert "remote backup" in kofn(c, "replicate", "resync", "--take-over", ends=1)
     d.link.is_cut = False
     assert_replicates(d, new, "of the new one")
+
+
+@pytest.mark.parametrize("shape", ["1 host", "3 hosts"])
+def test_the_first_answer_after_a_start_is_not_healthy(d, shape):
+    c = original(d, shape=shape)
+    c.stop()
+    d.restore(d.cluster())
+    d.link.slowed = b"/successor"
+    c.start()
+    assert "healthy" not in [host.admin_json("/admin/v1/status")["summary"]["verdict"] for host in c.hosts]
+    assert "taken replication over" in kofn(c, "replicate", "wait", "repo", ends=1)
+
+
+@pytest.mark.parametrize("fault", ["refused", "down"])
+def test_a_cluster_that_cannot_look_for_its_successor(d, fault):
+    c = original(d, "backup/other", "mirror/copy")
+    c.stop()
+    d.restore(d.cluster())
+    d.link.denied, d.link.is_cut = (b"/successor", False) if fault == "refused" else (None, True)
+    c.start()
+    wait = ["replicate", "wait", "--timeout", "2s"]
+    assert state(c) == "degraded" and "whether a restore has replaced" in kofn(c, "status")
+    for command in wait, [*wait, "repo"]:
+        assert "whether a restore has replaced" in " ".join(kofn(c, *command, ends=1).split())
+    assert "whether a restore has replaced" in kofn(c, "replicate", "status", ends=None)
+    assert "remote backup" in kofn(c, "replicate", "resync", "--take-over", ends=1 if fault == "down" else 2)
+    d.link.denied, d.link.is_cut = None, False
+    assert "taken replication over" in kofn(c, "replicate", "wait", "repo", ends=1)
+    kofn(c, "replicate", "resync", "--take-over")
+    assert_replicates(d, c, "later")
+
+
+def test_a_running_cluster_loses_sight_of_the_catalogs(d):
+    """Its other remote still gets the writes."""
+    c = original(d, "mirror/copy")
+    d.link.is_cut = True
+    eventually("the cluster is degraded", lambda: state(c) == "degraded")
+    expect(c.put("repo", "meanwhile", "x"), 200)
+    eventually("the write is replicated", lambda: "meanwhile" in d.far.list_keys("copy"))
+    d.link.is_cut = False
+    assert_replicates(d, c, "later")
