@@ -303,10 +303,11 @@ def test_histories(work):
             asked, explained, found = play(history, volume, work / f"seed-{seed}", rules)
         asking += [seed] * bool(asked)
         unexplained += [seed] * bool(asked and not explained)
-        differing += [seed] * bool(found)
+        differing += [f"seed {seed}: {found[0]}"] if found else []
         print("  " + "; ".join(history.story), *asked, *found, sep="\n", file=sys.stderr)
     print(f"{len(seeds)} seeds: {len(seeds) - len(asking)} started without a confirmation code, and {len(differing)} "
           f"differ. Rules: {dict(rules)}", file=sys.stderr)
     # A seed does not fix where a kill lands, so any seed may leave something to ask about.
-    assert not differing and len(unexplained) <= math.ceil(len(seeds) / 20), (differing, unexplained)
+    assert not differing, "\n".join(differing)
+    assert len(unexplained) <= math.ceil(len(seeds) / 20), unexplained
     assert len(seeds) < 100 or len(asking) <= len(seeds) / 20, asking  # Fewer seeds cannot show that rate.
