@@ -10,7 +10,7 @@ one of these rules decide, and the summary counts each use. A version is dispute
   by GET      MinIO's list and GET differ for a disputed version, and kofn equals the GET. A GET can go by the drives
               that answer first, so it is repeated.
   by list     The drives have two times for a version, or a GET misses one that half of them have. kofn equals the
-              list, with bytes that a client has sent.
+              list, with a delete marker or with bytes that a client has sent.
   unlisted    MinIO lists no "null" version, and each write of it is on fewer than half of the drives. Some GETs find
               it because those writes have one ETag. kofn may lack it.
   outvoted    MinIO shows the first drive's weaker lock or older time, and fewer than half have that record.
@@ -160,7 +160,8 @@ class Judge:
         times = collections.Counter(time for time, _ in self.on_drives.get(version, ()))
         if version[1] == "null" and entries == (None, None) and len(times) > 1:
             return "unlisted" if 2 * max(times.values()) < len(self.drives) else None
-        if not isinstance(ours, dict) or ours["bytes"] not in self.sent or version not in self.disputed:
+        is_sent = isinstance(ours, dict) and ours["bytes"] in self.sent
+        if not (is_sent or (ours == "marker" and entries[0] == entries[1])) or version not in self.disputed:
             return None
         if answer in (0, 500, 503):
             return "rescued"
