@@ -22,7 +22,7 @@
 #define REPLACED_ADVICE                                                                  \
   OWNER_REPLACED                                                                         \
   " by the cluster %s, and no longer replicates. If this is the one to keep, run `kofn " \
-  "replicate resync --take-over`"
+  "replicate resync --take-over`; if not, run `kofn replicate verify` on that one"
 
 static const struct point_key hold_key = {POINTS_HOLD};
 
@@ -295,14 +295,6 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   else
     snprintf(call->words, sizeof call->words, REPLACED_ADVICE, other);
   return false;
-}
-
-_waits_ bool owner_confirm_now(struct site *site, struct remote_call *call) {
-  struct claim next;
-  if (!owner_confirm(site, call)) return false;
-  if (!site->config->catalog_bucket) return true;
-  const struct point_place place = site_point_place(site);
-  return successor_read(&place, call, &next);
 }
 
 bool owner_has_refused(const char *error) {

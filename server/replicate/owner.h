@@ -63,9 +63,7 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 const char *owner_other(const struct site *site);
 /* Fails if there is such a cluster. It answers a pending question. */
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
-/* It also fails unless the remote says now whether there is one. */
-_waits_ bool owner_confirm_now(struct site *site, struct remote_call *call);
-/* Returns whether the text is the error about such a cluster. */
+/* Returns whether the text is that error. */
 bool owner_has_refused(const char *error);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);

@@ -57,14 +57,19 @@ json_t *report_point_json(const struct replicator *r, unsigned remote) {
 json_t *report_successor_json(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
   if (!site->config->catalog_bucket || !r->watch.buckets.count) return NULL;
-  const uint64_t age_ms = successor_age_ms(site);
+  const struct cluster_map *map = site->o->map;
   const char *error = site->successor.error;
-  char warning[RECORD_ERROR_BYTES + 256] = "";
-  if (age_ms > OWNER_ANSWER_MS)
+  char warning[RECORD_ERROR_BYTES + 320] = "";
+  if (error[0] || successor_is_outdated(site))
     snprintf(warning, sizeof warning,
-             "cannot check in %.63s/%.63s whether a restore has replaced this cluster: %s",
-             site->config->name, site->config->catalog_bucket, error[0] ? error : "no answer yet");
-  return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)age_ms, "refused",
+             "host %.63s cannot check in %.63s/%.63s/" POINTS_FOLDER
+             " whether a restore has replaced this "
+             "cluster: %s",
+             map->hosts[map->self].id, site->config->name, site->config->catalog_bucket,
+             error[0] ? error : "no answer yet");
+  else if (site->successor.id[0])
+    snprintf(warning, sizeof warning, OWNER_REPLACED);
+  return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)successor_age_ms(site), "refused",
                    error[0] && !site->successor.failing, "warning",
                    report_text(slice_str(warning)));
 }

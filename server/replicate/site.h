@@ -41,9 +41,10 @@ struct site {
   } owner;
   struct {
     char id[ID128_HEX_LEN + 1]; /* the cluster that has replaced this one, or "" */
-    uint64_t due_ms, seen_ms;   /* the start of the next read, and of the last answered one, or 0 */
+    uint64_t due_ms;
+    uint64_t seen_ms, took_ms; /* the start of the last answered read, or 0, and its duration */
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
-    bool reading, failing, is_stored;
+    bool reading, failing, is_stored, is_wanted;
     struct fiber_cond read;
   } successor;            /* as this remote names it */
   struct site *next;      /* The host's remotes form a ring. */

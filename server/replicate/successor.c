@@ -62,7 +62,8 @@ const char *successor_of(const struct site *site) {
 }
 
 bool successor_is_due(const struct site *site) {
-  return site->config->catalog_bucket && env_now_ms(site->o->env) >= site->successor.due_ms;
+  return site->config->catalog_bucket &&
+         (site->successor.is_wanted || env_now_ms(site->o->env) >= site->successor.due_ms);
 }
 
 uint64_t successor_age_ms(const struct site *site) {
@@ -70,8 +71,13 @@ uint64_t successor_age_ms(const struct site *site) {
   return seen_ms ? now_ms - MIN(now_ms, seen_ms) : INT64_MAX;
 }
 
+/* No unattended take-over is quicker than OWNER_ANSWER_MS. */
+bool successor_is_outdated(const struct site *site) {
+  return successor_age_ms(site) > OWNER_ANSWER_MS + 2 * site->successor.took_ms;
+}
+
 void successor_hurry(struct site *site) {
-  if (site->successor.id[0] || site->successor.error[0]) site->successor.due_ms = 0;
+  site->successor.is_wanted = !site->successor.failing;
 }
 
 bool successor_is_awaited(const struct site *site) {
@@ -105,6 +111,20 @@ static _waits_ void reader_await(struct site *site) {
     continue;
 }
 
+/* A slow remote is not at fault before it has had the full timeout. */
+static void result_note(struct site *site, uint64_t began_ms, uint64_t timeout_ms,
+                        const struct remote_call *failed) {
+  const uint64_t took_ms = env_now_ms(site->o->env) - began_ms;
+  if (began_ms < site->successor.seen_ms) return; /* A later request has overtaken this one. */
+  if (!failed) {
+    site->successor.seen_ms = MAX(began_ms, 1);
+    site->successor.took_ms = MIN(took_ms, timeout_ms);
+    site->successor.error[0] = 0;
+  } else if (failed->err == 0 || took_ms < timeout_ms || timeout_ms == POINT_REQUEST_MS) {
+    error_copy(site->successor.error, failed->words);
+  }
+}
+
 /* Thousands of targets share one request, but do not queue for a remote that fails. A refusal of
  * the catalog's bucket stops no replication. */
 static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
@@ -115,13 +135,13 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   const uint64_t began_ms = env_now_ms(site->o->env);
   struct claim next;
   site->successor.reading = !site->successor.failing;
+  site->successor.is_wanted = false;
   const bool known = successor_get(&place, timeout_ms, call, &next);
   cache_update(site, known ? &next : NULL);
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;
-  if (known) site->successor.seen_ms = MAX(site->successor.seen_ms, MAX(began_ms, 1));
-  error_copy(site->successor.error, known ? "" : call->words);
+  result_note(site, began_ms, timeout_ms, known ? NULL : call);
   fiber_cond_broadcast(&site->successor.read);
   return !site->successor.failing;
 }
@@ -137,6 +157,13 @@ _waits_ bool successor_refresh(struct site *site, struct remote_call *call) {
   for (struct site *at = site->next; at != site; at = at->next)
     if (successor_is_due(at) && !at->successor.failing) cache_refresh(at, OWNER_POLL_MS, call);
   return !site->config->catalog_bucket || cache_refresh(site, POINT_REQUEST_MS, call);
+}
+
+_waits_ bool successor_reread(struct site *site, struct remote_call *call) {
+  if (!site->config->catalog_bucket) return true;
+  reader_await(site);
+  site->successor.is_wanted = true;
+  return cache_refresh(site, POINT_REQUEST_MS, call) && !site->successor.error[0];
 }
 
 /* Other remotes may wait for this request, so only a repeated one has the full timeout. */

@@ -28,12 +28,14 @@ _waits_ bool successor_replace(const struct point_place *own, struct remote_writ
 const char *successor_of(const struct site *site);
 /* Reads what is out of date at all remotes. It fails only if this remote is silent. */
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
+/* Reads this remote at once. It also fails if the remote refuses. */
+_waits_ bool successor_reread(struct site *site, struct remote_call *call);
 /* Follows successor_replace on this host, and in the cluster's record. */
 _waits_ void successor_forget(struct site *site);
-/* Returns how long ago this remote last answered, or INT64_MAX. No unattended take-over is quicker
- * than OWNER_ANSWER_MS, so a cluster counts as checked for that long. */
+/* Returns how long ago the last answered read began, or INT64_MAX. */
 uint64_t successor_age_ms(const struct site *site);
-/* Has a successor or an error read again, because an operator may just have removed it. */
+bool successor_is_outdated(const struct site *site);
+/* Asks for another read, unless the remote is silent. */
 void successor_hurry(struct site *site);
 /* Returns whether a read is due or running, at a remote that answers. */
 bool successor_is_awaited(const struct site *site);

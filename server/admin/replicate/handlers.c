@@ -8,6 +8,7 @@
 #include "server/host/reload.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/state/restore_record.h"
+#include "server/replicate/successor.h"
 #include "server/replicate/verify.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/request/params.h"
@@ -99,6 +100,16 @@ static struct admin_reply target_check(const struct s3 *s3,
                        words, names);
 }
 
+/* A replaced cluster would store the request, and copy nothing. */
+static _waits_ struct admin_reply replaced_check(struct worker *w) {
+  const struct site *site =
+      w->replicator && w->replicator->remote_count ? &w->replicator->remotes[0].site : NULL;
+  if (site && successor_of(site)[0]) admin_successors_await(w, true);
+  if (!site || !successor_of(site)[0]) return ADMIN_CONTINUE;
+  return admin_message(409,
+                       OWNER_REPLACED ", and no longer replicates; see `kofn replicate status`");
+}
+
 _waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_request *req) {
   _cleanup_(rule_change_free) struct rule_change c = {0};
   uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
@@ -110,6 +121,7 @@ _waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_r
                          "a prefix is up to 1024 bytes of UTF-8 without control characters, and "
                          "delete_markers and existing_objects are true or false");
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
+  if (!reply.status) reply = replaced_check(w);
   if (reply.status) return reply;
   const int err = w->replicator ? replicate_add(w->replicator, &c) : ERR_SHUTDOWN;
   if (err < 0) return change_reply(&c, err);
@@ -132,6 +144,7 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
   char name[NAME_BYTES];
   struct admin_reply reply = names_read(req, name, NULL);
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
+  if (!reply.status) reply = replaced_check(w);
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
 }
 
@@ -167,11 +180,15 @@ _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct 
   if (!r || !r->remote_count) return admin_message(404, "the configuration has no remotes");
   const struct admin_reply reply = remotes_return(r, NULL, &taken);
   if (reply.status) return reply;
-  for (unsigned i = 0; !taken && i < r->remote_count; i++)
-    if (!owner_confirm_now(&r->remotes[i].site, &call))
-      return remote_error(&r->remotes[i].site, &call);
   const int err = taken ? remotes_resync(r) : 0;
-  return err < 0 ? admin_error(503, err) : admin_json(200, json_pack("{s:b}", "taken", taken));
+  if (err < 0) return admin_error(503, err);
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    struct site *site = &r->remotes[i].site;
+    if (!successor_reread(site, &call)) return remote_error(site, &call);
+    if ((!taken || successor_of(site)[0]) && !owner_confirm(site, &call))
+      return remote_error(site, &call);
+  }
+  return admin_json(200, json_pack("{s:b}", "taken", taken));
 }
 
 /* ---- the backup of all buckets ---- */
@@ -502,7 +519,9 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   struct bucket_info bucket;
   char name[NAME_BYTES] = ""; /* "": all buckets */
   size_t len = 0;
-  bool rechecks = false, points = false;
+  bool rechecks = false, points = false, successors = false;
+  if (!flag_read(req, "successor", &successors))
+    return admin_message(400, "the parameter successor is true or false");
   if (!flag_read(req, "point", &points))
     return admin_message(400, "the parameter point is true or false");
   if (!flag_read(req, "recheck", &rechecks))
@@ -520,7 +539,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
-  admin_successors_refresh(w);
+  admin_successors_await(w, successors);
 
   json_auto_t *targets = json_array(), *remotes = json_array();
   struct report_cursor at = {0};

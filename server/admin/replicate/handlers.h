@@ -15,7 +15,8 @@ admin_handler_fn admin_restore_record_get, admin_restore_record_set;
  * decide a verdict that would otherwise be healthy. `refresh` reads the rules of all buckets
  * again, which costs too much for each scrape of the metrics. */
 _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t *status);
-/* Waits briefly until this host knows whether another cluster has replaced this one. */
-_waits_ void admin_successors_refresh(struct worker *w);
+/* Waits briefly until this host knows whether another cluster has replaced this one. Without
+ * `refresh`, a recent answer will do. */
+_waits_ void admin_successors_await(struct worker *w, bool refresh);
 
 #endif

@@ -74,25 +74,20 @@ static _waits_ bool copies_refresh(struct worker *w, uint64_t patience_ms) {
   return true;
 }
 
-static bool successors_are_awaited(const struct replicator *r, uint64_t age_ms) {
+static bool successors_are_awaited(const struct replicator *r, bool only_outdated) {
   for (unsigned i = 0; r && r->watch.buckets.count && i < r->remote_count; i++) {
     const struct site *site = &r->remotes[i].site;
-    if (successor_age_ms(site) >= age_ms && successor_is_awaited(site)) return true;
+    if (successor_is_awaited(site) && (!only_outdated || successor_is_outdated(site))) return true;
   }
   return false;
 }
 
-/* Waits for the reads that renew an answer of at least this age. */
-static _waits_ void successors_await(struct worker *w, uint64_t age_ms, uint64_t patience_ms) {
-  const uint64_t until_ms = env_now_ms(fiber_env()) + patience_ms;
-  while (successors_are_awaited(w->replicator, age_ms))
-    if (env_now_ms(fiber_env()) >= until_ms || fiber_sleep(REFRESH_POLL_MS) < 0) return;
-}
-
-_waits_ void admin_successors_refresh(struct worker *w) {
-  for (unsigned i = 0; w->replicator && i < w->replicator->remote_count; i++)
+_waits_ void admin_successors_await(struct worker *w, bool refresh) {
+  const uint64_t until_ms = env_now_ms(fiber_env()) + (refresh ? REFRESH_MS : REFRESH_DEGRADED_MS);
+  for (unsigned i = 0; refresh && w->replicator && i < w->replicator->remote_count; i++)
     successor_hurry(&w->replicator->remotes[i].site);
-  successors_await(w, 0, REFRESH_MS);
+  while (successors_are_awaited(w->replicator, !refresh))
+    if (env_now_ms(fiber_env()) >= until_ms || fiber_sleep(REFRESH_POLL_MS) < 0) return;
 }
 
 static json_t *target_warning(const struct target_report *t) {
@@ -262,10 +257,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
                         json_string("MinIO has written to its files since the migration")));
   const bool unconfirmed = asks && restore_judge(w, summary);
   const bool fresh = refresh && copies_refresh(w, asks ? REFRESH_MS : REFRESH_DEGRADED_MS);
-  if (refresh && asks)
-    admin_successors_refresh(w);
-  else if (asks)
-    successors_await(w, OWNER_ANSWER_MS, REFRESH_DEGRADED_MS);
+  if (asks) admin_successors_await(w, refresh);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(json_object_get(status, "replication"), "cached", json_boolean(!fresh));
   if (unconfirmed)

@@ -216,17 +216,19 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
 /* ---- status ---- */
 
 /* Without a bucket, a time other than 0 has the host copy the catalog unless it has since. */
-static int status_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
+static int status_ask(const struct cmd_args *a, long long since_ms, bool checks, json_t **ret_doc) {
   struct path p = {ROUTE};
   if (since_ms && !a->word_count)
     snprintf(p.text, sizeof p.text, ROUTE "?catalog_since=%lld", since_ms);
+  path_add(&p, "successor", checks ? "true" : NULL);
   path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
   return replicate_ask(a, "GET", &p, ret_doc);
 }
 
 /* Like status_ask, but refuses if there is no target. */
-int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
-  const int result = status_ask(a, since_ms, ret_doc);
+int replicate_targets_ask(const struct cmd_args *a, long long since_ms, bool checks,
+                          json_t **ret_doc) {
+  const int result = status_ask(a, since_ms, checks, ret_doc);
   const json_t *target;
   size_t i;
   const bool has_remotes = json_array_size(json_object_get(*ret_doc, "remotes")) > 0;
@@ -320,7 +322,8 @@ void replicate_remote_print(const json_t *remote, const json_t *targets) {
 
 int cmd_replicate_status(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
-  const int result = a->word_count ? replicate_targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
+  const int result =
+      a->word_count ? replicate_targets_ask(a, 0, true, &doc) : status_ask(a, 0, true, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
@@ -474,7 +477,7 @@ static int targets_each(const struct cmd_args *a,
   json_auto_t *doc = NULL;
   const json_t *t;
   size_t i;
-  int result = replicate_targets_ask(a, 0, &doc);
+  int result = replicate_targets_ask(a, 0, false, &doc);
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;

@@ -48,16 +48,18 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   s->is_replaced |= refused_ms >= began_ms && owner_has_refused(text_of(copy, "error"));
 }
 
-/* A cluster that has replaced this one may have overwritten the copies, at any remote. So the
- * check must still have held when the copies were finished, `waited_ms` ago. */
-static void successor_checks_add(struct state *s, const json_t *doc, uint64_t waited_ms) {
+/* A cluster that has replaced this one may have overwritten the copies, at any remote. So the host
+ * must have looked for one since the command began, `ms` ago. */
+static void successor_checks_add(struct state *s, const json_t *doc, uint64_t ms) {
   const json_t *remote;
   size_t i;
   json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
     const json_t *check = json_object_get(remote, "successor_check");
+    const char *warning = text_of(check, "warning");
     if (s->behind || s->hopeless) return;
-    if ((uint64_t)number_of(check, "age_ms") <= waited_ms + OWNER_ANSWER_MS) continue;
-    s->unchecked = text_of(check, "warning");
+    if (!warning[0] && (uint64_t)number_of(check, "age_ms") <= ms) continue;
+    s->unchecked =
+        warning[0] ? warning : "no answer yet whether a restore has replaced this cluster";
     if (flag_of(check, "refused"))
       s->hopeless = s->unchecked;
     else
@@ -188,15 +190,16 @@ static void answer_timeout_set(uint64_t ms, uint64_t timeout_ms) {
 int cmd_replicate_wait(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const uint64_t began_ns = uv_hrtime();
-  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS, copying_ms = 0;
+  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
   long long rechecks = -1;
+  bool checks = true;
   _cleanup_(points_free) struct points points = {0};
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
     return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
                        a->timeout);
   for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
     answer_timeout_set((uv_hrtime() - began_ns) / 1000000, timeout_ms);
-    const int result = replicate_targets_ask(a, catalog_ms, &doc);
+    const int result = replicate_targets_ask(a, catalog_ms, checks, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     const json_t *targets = json_object_get(doc, "targets"), *item;
@@ -218,8 +221,8 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       const long long since_ms = MAX(began_ms, catalog_ms);
       standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
     }
-    if (s.behind) copying_ms = ms;
-    successor_checks_add(&s, doc, ms - copying_ms);
+    successor_checks_add(&s, doc, ms);
+    checks = s.unchecked;
     if (!s.behind && !s.hopeless && rechecks < 0) {
       const int started = rechecks_start(a, &rechecks);
       if (started != CMD_OK) return started;
@@ -237,7 +240,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
-    if (!over && !remotes && s.unchecked) puts(s.unchecked);
+    if (!over && s.unchecked) printf("still waiting: %s\n", s.unchecked);
     print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;

@@ -152,6 +152,8 @@ static _waits_ bool call_run(struct remote *remote, enum remote_method method,
   if (call->cancelled) call->err = ERR_CANCELLED;
   if (call->err == ERR_TOO_LARGE)
     snprintf(call->words, sizeof call->words, "the request or its answer is too long");
+  else if (call->cancelled && call->timeout_ms && !fiber_cancelled() && !call->words[0])
+    snprintf(call->words, sizeof call->words, "it does not answer in time");
   else if (call->err < 0 && !call->words[0])
     snprintf(call->words, sizeof call->words, "%s", err_words(call->err));
   return remote_call_ok(call);

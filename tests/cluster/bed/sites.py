@@ -58,7 +58,7 @@ class Link:
         self.dropped = None  # A request with these bytes ends its connection.
         self.delayed = None  # The next request that begins with these bytes ends its connection, and is kept in `late`.
         self.late = None
-        self.slowed = None  # A request with these bytes takes a second longer.
+        self.slowed, self.slowed_s = None, 0  # A request with these bytes takes so much longer.
         self.listener = socket.create_server(("127.0.0.1", free_ports(1)[0]), backlog=512)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
@@ -92,8 +92,8 @@ class Link:
                 if self.denied and self.denied in data:
                     source.sendall(b"HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % self.denial)
                     break
-                if self.slowed and self.slowed in data:
-                    time.sleep(1)
+                if self.slowed and self.slowed in data and not data.startswith(b"HTTP/"):
+                    time.sleep(self.slowed_s)
                 sink.sendall(data)
         for end in (source, sink):
             with contextlib.suppress(OSError):

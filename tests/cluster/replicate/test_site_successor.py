@@ -1,5 +1,6 @@
 """test_site_successor.py: a cluster returns after a restore has replaced it, and has rules for single buckets."""
 import subprocess
+import time
 
 import pytest
 
@@ -65,6 +66,8 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     catalogs = [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")]
     assert_stopped(d, c, "of the original")
     assert "resync --take-over" in kofn(c, "replicate", "status")
+    for command in ["resync", "repo"], ["add", "repo", "backup/another"]:
+        assert "has been replaced" in kofn(c, "replicate", *command, ends=2)
 
     assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
     copied(c)
@@ -240,7 +243,7 @@ def test_the_first_answer_after_a_start_is_not_healthy(d, shape):
     c = original(d, shape=shape)
     c.stop()
     d.restore(d.cluster())
-    d.link.slowed = b"/successor"
+    d.link.slowed, d.link.slowed_s = b"GET /catalogs/", 1
     c.start()
     assert "healthy" not in [host.admin_json("/admin/v1/status")["summary"]["verdict"] for host in c.hosts]
     assert "taken replication over" in kofn(c, "replicate", "wait", "repo", ends=1)
@@ -274,3 +277,23 @@ def test_a_running_cluster_loses_sight_of_the_catalogs(d):
     eventually("the write is replicated", lambda: "meanwhile" in d.far.list_keys("copy"))
     d.link.is_cut = False
     assert_replicates(d, c, "later")
+
+
+def test_a_refusal_counts_at_once(d):
+    c = original(d)
+    d.link.denied = b"/successor"
+    assert "whether a restore has replaced" in kofn(c, "replicate", "wait", "repo", ends=1)
+    d.link.denied = None
+    assert state(c) == "healthy"
+    d.link.denied = b"/successor"
+    assert state(c) == "degraded"
+
+
+def test_a_slow_remote_raises_no_alarm(d):
+    c = original(d)
+    d.link.slowed, d.link.slowed_s = b"/successor", 4.5
+    kofn(c, "replicate", "wait", "repo")
+    end = time.monotonic() + 20  # A read is given up after 4 s, and only its repetition is answered.
+    while time.monotonic() < end:
+        assert state(c) == "healthy"
+        time.sleep(0.2)
