@@ -159,11 +159,11 @@ _waits_ bool successor_refresh(struct site *site, struct remote_call *call) {
   return !site->config->catalog_bucket || cache_refresh(site, POINT_REQUEST_MS, call);
 }
 
-_waits_ bool successor_reread(struct site *site, struct remote_call *call) {
+_waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call) {
   if (!site->config->catalog_bucket) return true;
   reader_await(site);
   site->successor.is_wanted = true;
-  return cache_refresh(site, POINT_REQUEST_MS, call) && !site->successor.error[0];
+  return cache_refresh(site, timeout_ms, call) && !site->successor.error[0];
 }
 
 /* Other remotes may wait for this request, so only a repeated one has the full timeout. */

@@ -29,7 +29,7 @@ const char *successor_of(const struct site *site);
 /* Reads what is out of date at all remotes. It fails only if this remote is silent. */
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
 /* Reads this remote at once. It also fails if the remote refuses. */
-_waits_ bool successor_reread(struct site *site, struct remote_call *call);
+_waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call);
 /* Follows successor_replace on this host, and in the cluster's record. */
 _waits_ void successor_forget(struct site *site);
 /* Returns how long ago the last answered read began, or INT64_MAX. */

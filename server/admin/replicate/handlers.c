@@ -101,11 +101,15 @@ static struct admin_reply target_check(const struct s3 *s3,
 }
 
 /* A replaced cluster would store the request, and copy nothing. */
-static _waits_ struct admin_reply replaced_check(struct worker *w) {
-  const struct site *site =
-      w->replicator && w->replicator->remote_count ? &w->replicator->remotes[0].site : NULL;
-  if (site && successor_of(site)[0]) admin_successors_await(w, true);
-  if (!site || !successor_of(site)[0]) return ADMIN_CONTINUE;
+static _waits_ struct admin_reply replaced_check(struct replicator *r) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  if (!r || !r->remote_count) return ADMIN_CONTINUE;
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    struct site *site = &r->remotes[i].site;
+    if (!site->successor.failing || site->successor.id[0])
+      successor_reread(site, OWNER_POLL_MS, &call);
+  }
+  if (!successor_of(&r->remotes[0].site)[0]) return ADMIN_CONTINUE;
   return admin_message(409,
                        OWNER_REPLACED ", and no longer replicates; see `kofn replicate status`");
 }
@@ -121,7 +125,7 @@ _waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_r
                          "a prefix is up to 1024 bytes of UTF-8 without control characters, and "
                          "delete_markers and existing_objects are true or false");
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
-  if (!reply.status) reply = replaced_check(w);
+  if (!reply.status) reply = replaced_check(w->replicator);
   if (reply.status) return reply;
   const int err = w->replicator ? replicate_add(w->replicator, &c) : ERR_SHUTDOWN;
   if (err < 0) return change_reply(&c, err);
@@ -144,7 +148,7 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
   char name[NAME_BYTES];
   struct admin_reply reply = names_read(req, name, NULL);
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
-  if (!reply.status) reply = replaced_check(w);
+  if (!reply.status) reply = replaced_check(w->replicator);
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
 }
 
@@ -184,7 +188,15 @@ _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct 
   if (err < 0) return admin_error(503, err);
   for (unsigned i = 0; i < r->remote_count; i++) {
     struct site *site = &r->remotes[i].site;
-    if (!successor_reread(site, &call)) return remote_error(site, &call);
+    if (successor_reread(site, POINT_REQUEST_MS, &call)) continue;
+    if (!taken) return remote_error(site, &call);
+    return admin_message(502,
+                         "replication is taken back, and the other cluster's objects are not "
+                         "fetched; repeat the command, because remote %s could not be checked: %s",
+                         site->config->name, call.words);
+  }
+  for (unsigned i = 0; i < r->remote_count; i++) {
+    struct site *site = &r->remotes[i].site;
     if ((!taken || successor_of(site)[0]) && !owner_confirm(site, &call))
       return remote_error(site, &call);
   }

@@ -20,7 +20,7 @@
 /* How far the copies are that `wait` waits for. */
 struct state {
   bool behind, failing, is_replaced;
-  bool awaits_point;
+  bool awaits_point, awaits_check;
   const json_t *unconfirmed; /* a recovery point that may lack the writes, or NULL */
   const char *bucket;        /* the first of which something will not arrive, or NULL */
   const char *hopeless;      /* why some will not arrive, or NULL */
@@ -60,6 +60,7 @@ static void successor_checks_add(struct state *s, const json_t *doc, uint64_t ms
     if (!warning[0] && (uint64_t)number_of(check, "age_ms") <= ms) continue;
     s->unchecked =
         warning[0] ? warning : "no answer yet whether a restore has replaced this cluster";
+    s->awaits_check = !warning[0];
     if (flag_of(check, "refused"))
       s->hopeless = s->unchecked;
     else
@@ -164,6 +165,7 @@ static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t m
 
 static bool wait_is_over(const struct state *s, const struct points *p, uint64_t ms,
                          uint64_t timeout_ms) {
+  if (s->awaits_check) return ms >= MAX(timeout_ms, POINT_WAIT_MS_MIN);
   if (s->behind) return ms >= timeout_ms;
   if (!s->awaits_point) return true;
   if (s->hopeless) return ms >= MIN(timeout_ms, p->asked_ms + HOPELESS_WAIT_MS);

@@ -251,9 +251,9 @@ def test_the_first_answer_after_a_start_is_not_healthy(d, shape):
 
 @pytest.mark.parametrize("fault", ["refused", "down"])
 def test_a_cluster_that_cannot_look_for_its_successor(d, fault):
-    c = original(d, "backup/other", "mirror/copy")
+    c = original(d, "mirror/copy")
     c.stop()
-    d.restore(d.cluster())
+    assert "in place of the original" in d.restore(d.cluster(), ends=1)  # `backup` has no replica of the bucket.
     d.link.denied, d.link.is_cut = (b"/successor", False) if fault == "refused" else (None, True)
     c.start()
     wait = ["replicate", "wait", "--timeout", "2s"]
@@ -297,3 +297,17 @@ def test_a_slow_remote_raises_no_alarm(d):
     while time.monotonic() < end:
         assert state(c) == "healthy"
         time.sleep(0.2)
+
+
+def test_a_replaced_cluster_without_rules(d):
+    """Its hosts do not poll, so each must look when it is given a rule."""
+    c = original(d, shape="3 hosts")
+    d.restore(d.cluster())
+    kofn(c, "replicate", "rm", "repo", "backup/copy")
+    c.stop()
+    c.start()
+    for host in range(3):
+        assert "has been replaced" in kofn(c, "replicate", "add", "repo", "backup/copy", host=host, ends=2)
+    kofn(c, "replicate", "resync", "--take-over")
+    kofn(c, "replicate", "add", "repo", "backup/copy", host=2)
+    assert_replicates(d, c, "later")
