@@ -159,6 +159,13 @@ _waits_ bool successor_refresh(struct site *site, struct remote_call *call) {
   return !site->config->catalog_bucket || cache_refresh(site, POINT_REQUEST_MS, call);
 }
 
+_waits_ bool successor_retry(struct site *site) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  for (struct site *at = site->next; at != site; at = at->next)
+    if (at->successor.failing) cache_refresh(at, OWNER_POLL_MS, &call);
+  return successor_of(site)[0];
+}
+
 _waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call) {
   if (!site->config->catalog_bucket) return true;
   reader_await(site);

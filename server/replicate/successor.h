@@ -28,6 +28,8 @@ _waits_ bool successor_replace(const struct point_place *own, struct remote_writ
 const char *successor_of(const struct site *site);
 /* Reads what is out of date at all remotes. It fails only if this remote is silent. */
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
+/* Asks the other remotes that were silent once more. Returns whether there is a successor. */
+_waits_ bool successor_retry(struct site *site);
 /* Reads this remote at once. It also fails if the remote refuses. */
 _waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call);
 /* Follows successor_replace on this host, and in the cluster's record. */

@@ -12,6 +12,7 @@
 #include "server/replicate/owner.h"
 #include "server/replicate/state/damage.h"
 #include "server/replicate/state/restore_record.h"
+#include "server/replicate/successor.h"
 #include "server/replicate/task.h"
 #include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
@@ -284,13 +285,19 @@ static bool backup_needs_lock(const struct target *t) {
   return is_backup(t) && t->settings->lock.on && !t->lock_passed_on;
 }
 
+static _waits_ bool target_may_write(struct target *t, struct remote_call *call) {
+  if (owner_confirm(t->site, call)) return true;
+  if (owner_other(t->site)[0] && !target_is_deposed(t)) hand_back_prepare(t);
+  return false;
+}
+
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
-  if (!owner_confirm(t->site, call)) {
-    if (owner_other(t->site)[0] && !target_is_deposed(t)) hand_back_prepare(t);
-    return false;
-  }
+  if (!target_may_write(t, call)) return false;
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
+  /* The outage may have been this site's own, and have hidden a take-over at another remote. */
+  if (ok && t->silent_since_ms && successor_retry(t->site) && !target_may_write(t, call))
+    return false;
   t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
   if (t->missing && is_backup(t)) {
     tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);

@@ -311,3 +311,20 @@ def test_a_replaced_cluster_without_rules(d):
     kofn(c, "replicate", "resync", "--take-over")
     kofn(c, "replicate", "add", "repo", "backup/copy", host=2)
     assert_replicates(d, c, "later")
+
+
+def test_the_uplink_of_a_replaced_cluster_returns(d):
+    """The mirror answers before the remote with the catalogs does."""
+    c = original(d, "backup/other", "mirror/copy")
+    c.stop()
+    d.restore(d.cluster())
+    uplink, config = sites.Link([d.far.hosts[0].s3_port]), c.hosts[0].config
+    d.callback(uplink.close)
+    config.write_text(config.read_text().replace(d.link.url, uplink.url).replace(d.far.hosts[0].s3, uplink.url))
+    uplink.is_cut, uplink.slowed, uplink.slowed_s = True, b"/successor", 2
+    c.start()
+    expect(c.put("repo", "stale", "x"), 200)
+    eventually("the mirror is offline", lambda: "mirror/copy: failing" in kofn(c, "replicate", "status", ends=None))
+    uplink.is_cut = False
+    eventually("it learns of its successor", lambda: "been replaced" in kofn(c, "replicate", "status", ends=None))
+    assert "stale" not in d.far.list_keys("copy")
