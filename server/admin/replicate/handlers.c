@@ -104,11 +104,8 @@ static struct admin_reply target_check(const struct s3 *s3,
 static _waits_ struct admin_reply replaced_check(struct replicator *r) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   if (!r || !r->remote_count) return ADMIN_CONTINUE;
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    struct site *site = &r->remotes[i].site;
-    if (!site->successor.failing || site->successor.id[0])
-      successor_reread(site, OWNER_POLL_MS, &call);
-  }
+  for (unsigned i = 0; i < r->remote_count; i++)
+    successor_reread(&r->remotes[i].site, OWNER_POLL_MS, &call);
   if (!successor_of(&r->remotes[0].site)[0]) return ADMIN_CONTINUE;
   return admin_message(409,
                        OWNER_REPLACED ", and no longer replicates; see `kofn replicate status`");

@@ -300,14 +300,18 @@ def test_a_slow_remote_raises_no_alarm(d):
 
 
 def test_a_replaced_cluster_without_rules(d):
-    """Its hosts do not poll, so each must look when it is given a rule."""
+    """Its hosts do not poll, so each must look when it is given a rule, also after a failed look."""
     c = original(d, shape="3 hosts")
-    d.restore(d.cluster())
+    then = copied(c)
     kofn(c, "replicate", "rm", "repo", "backup/copy")
     c.stop()
     c.start()
+    d.link.is_cut = True
+    kofn(c, "replicate", "add", "repo", "backup/copy", host=1, ends=1)
+    d.link.is_cut = False
+    d.restore(d.cluster(), "--at", then)
     for host in range(3):
-        assert "has been replaced" in kofn(c, "replicate", "add", "repo", "backup/copy", host=host, ends=2)
+        assert "has been replaced" in kofn(c, "replicate", "add", "repo", "mirror/copy", host=host, ends=2)
     kofn(c, "replicate", "resync", "--take-over")
     kofn(c, "replicate", "add", "repo", "backup/copy", host=2)
     assert_replicates(d, c, "later")
