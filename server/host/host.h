@@ -52,6 +52,7 @@ struct host {
   uint64_t started_wall_ms;
   uint32_t bucket_changes;                  /* by any worker (bucket_cache.h) */
   _Atomic uint64_t full_ms[MAP_DRIVES_MAX]; /* see struct object_layer */
+  _Atomic uint64_t hlc;                     /* its host_hlc */
   bool scouted;                             /* atomic: worker 0 has tried to reach every host */
   bool buckets_made;                        /* atomic: see first_buckets.h */
   bool handed_over;                         /* atomic: see handover.h */

@@ -80,8 +80,9 @@ struct object_layer {
   uint64_t inline_max_bytes, append_max_bytes;
   uint32_t peer_timeout_ms;
   uint64_t buffer_wait_ms;
-  struct version hlc_last;  /* highest version seen or minted by this loop */
-  uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
+  struct version hlc_last;    /* highest version seen or minted by this loop */
+  _Atomic uint64_t *host_hlc; /* the same for all loops of a host, or NULL */
+  uint32_t *bucket_changes;   /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
   struct manifest_cache *manifests;
   /* By drive: the env_now_ms of its last refusal for lack of room, or 0 if it has taken data since.
@@ -128,7 +129,7 @@ _must_check_ int object_layer_adopt(struct object_layer *o, const struct cluster
                                     const struct placement *placement);
 
 /* Returns a new version above `seen`, which the caller has read from the key. It is also above what
- * this loop has seen of any key, unless drives would refuse that. */
+ * this host has seen of any key, unless drives would refuse that. */
 struct version object_layer_mint(struct object_layer *o, const struct version *seen);
 /* `seen` must come from a drive's rows, promises or floor, never from a client's id. */
 void object_layer_saw(struct object_layer *o, const struct version *seen);
