@@ -1,6 +1,7 @@
 """test_overlapping_writes.py: a write whose body ends after another write's answer wins, on any of a host's loops."""
 import hashlib
 import os
+import shutil
 
 import pytest
 
@@ -9,12 +10,13 @@ from scratch import scratch
 from wire import Wire, ask, auth_line, expect, head, xml_of
 
 ROUNDS = 200
+MEMORY, ROOM_BYTES = "/dev/shm", 1 << 30  # A container has only 64 MiB there.
 
 
 @pytest.fixture(scope="module")
 def c():
     """On drives in memory, both writes often end within one millisecond."""
-    memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
+    memory = MEMORY if os.access(MEMORY, os.W_OK) and shutil.disk_usage(MEMORY).free >= ROOM_BYTES else None
     with scratch(memory) as directory, Cluster(directory, hosts=3, pool="2+1", server="workers: 4") as c:
         c.start().make_bucket("overlap")
         yield c
