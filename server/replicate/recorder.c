@@ -408,7 +408,8 @@ void recorder_tick(struct shipper *s) {
   struct env *env = s->site.o->env;
   const uint64_t now_ms = env_now_ms(env);
   successor_tick(s);
-  if (!s->serves || !s->site.has_points) {
+  /* A point needs the watch's buckets, which come with its plans. */
+  if (!s->serves || !s->site.has_points || !r->watch->buckets.plans) {
     recorder_cancel(s);
     answer_tick(s, now_ms);
     return;

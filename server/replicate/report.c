@@ -26,7 +26,8 @@ uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
 
 const struct point_record *report_point(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
-  return site->has_points ? &watch_record(&r->watch, recorder_key(site->config))->point : NULL;
+  if (!site->has_points || !r->watch.buckets.plans) return NULL;
+  return &watch_record(&r->watch, recorder_key(site->config))->point;
 }
 
 uint64_t report_point_age(const struct replicator *r, unsigned remote) {

@@ -80,10 +80,29 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
   return settled;
 }
 
+static void plan_follow(struct shipper *s, bool has_plan) {
+  s->site.has_points =
+      has_plan && s->site.config->catalog_bucket && object_layer_level(s->site.o) >= LEVEL_POINTS;
+  s->site.has_backup |= s->site.has_points;
+  s->knows_plan = true;
+}
+
+/* After a start, the feed may be ready long before the watch, which needs every pool. */
+static _waits_ bool plan_is_known(struct shipper *s) {
+  json_auto_t *plans = NULL;
+  if (s->knows_plan || SITE_MUTANT(plan_not_awaited)) return true;
+  const int err = backup_plans_read(s->site.o, &plans);
+  /* Damaged plans must neither stop replication, nor the order of its deletions. */
+  if (!s->knows_plan && (err == 0 || err == ERR_CORRUPT))
+    plan_follow(s, err < 0 || json_object_get(plans, s->site.config->name));
+  return s->knows_plan;
+}
+
 /* A status calls the recovery point up to date unless the feed or its record shows a change. So the
  * first change after a cut is recorded before it can leave the feed. */
 static _waits_ const struct feed_change *change_take(struct shipper *s) {
   struct cut *cut = &s->site.cut;
+  if (!plan_is_known(s)) return NULL;
   if (!cut->oldest_ms) s->point_marked = false;
   const struct feed_change *c = cut_take(&s->site);
   if (!c || !s->site.has_points || s->point_marked) return c;
@@ -142,10 +161,7 @@ static void standby_follow(struct shipper *s, const struct watched_buckets *all)
 }
 
 void shipper_follow(struct shipper *s, const struct watch *w) {
-  s->site.has_points = json_object_get(w->buckets.plans, s->site.config->name) &&
-                       s->site.config->catalog_bucket &&
-                       object_layer_level(s->site.o) >= LEVEL_POINTS;
-  s->site.has_backup |= s->site.has_points;
+  plan_follow(s, json_object_get(w->buckets.plans, s->site.config->name));
   if (!s->serves && s->cut_off) standby_follow(s, &w->buckets);
   if (!s->serves) return;
   backup_enroll(&s->enroller, &s->site, w);

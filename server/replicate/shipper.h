@@ -18,6 +18,7 @@ struct shipper {
   struct enroller enroller;
   struct recorder recorder;
   bool serves;
+  bool knows_plan;   /* The site's has_points is no longer just its initial value. */
   bool point_marked; /* The record of the recovery point shows that it lacks a change. */
   struct {
     uint64_t until_ms; /* the date when this host began to serve */

@@ -97,6 +97,7 @@ static const struct mutant {
     {"doubt_unreported", "fire calm no_versioning", "at the reported time"},
     {"deletion_overtakes", "fire calm narrow no_versioning", "has overtaken"},
     {"scan_deletes_first", "fire calm no_versioning overflow prune", "a scan has deleted"},
+    {"plan_not_awaited", "fire calm no_versioning early_start", "has just started"},
     {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},
     {"copies_not_audited", "fire calm audit", "a single loss"},
     {"generation_frozen", "idle calm", "not copied after a rest"},

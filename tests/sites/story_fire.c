@@ -141,6 +141,20 @@ static _waits_ void prune_check(void) {
   world.lines[far] = line_sound;
 }
 
+/* The hosts return one by one, so the first may serve the feed before it has read the rules. */
+static _waits_ void early_start_check(void) {
+  struct bucket *b = &buckets[1];
+  SIM_CHECK(change_make(b, "index0", 9) && command_run(PROGRESS_MS, "replicate wait") == 0);
+  world.lines[far] = (struct line){.delay_ms = 100, .segment_bytes = 2048};
+  SIM_CHECK(change_make(b, "index1", 200000) && change_make(b, "index0", 0));
+  for (unsigned i = 0; i < world.sites[SITE_MAIN].host_count; i++)
+    host_interrupt(i, true, 500 + below(1500));
+  for (uint64_t waited_ms = 0; backup_has("/kept/index0");)
+    retry_pause(&waited_ms, "a deletion after a start");
+  if (!backup_has("/kept/index1")) run_fail("a host that has just started deletes first");
+  world.lines[far] = line_sound;
+}
+
 static _waits_ void fire_prepare(void) {
   if (!biased("fire")) return;
   far = world.sites[SITE_BACKUP].host_count ? SITE_BACKUP : SITE_OUTSIDE;
@@ -164,6 +178,7 @@ static _waits_ void fire_prepare(void) {
     retry_pause(&waited_ms, line.s);
   if (biased("audit") && !has_no_history()) audit_check();
   if (biased("prune") && has_no_history()) prune_check();
+  if (biased("early_start") && has_no_history()) early_start_check();
   if (chance(0.8)) fiber_sleep(15 * SECOND_MS);
   if (biased("large")) SIM_CHECK(change_make(&buckets[0], "recent", 9));
   if (biased("steady") && !has_no_history()) steady_check();
