@@ -102,13 +102,20 @@ static void mark_advance(struct walk *w) {
   w->turn = !w->turn;
 }
 
+static bool is_skipped(const struct copy *copy, struct slice key) {
+  const size_t len = strlen(COPY_FENCE_NAME) + ID128_HEX_LEN;
+  if (copy->after.len && slice_cmp(key, copy->after) <= 0) return true;
+  return copy->restore && copy->restore->skips_fences && key.len >= len &&
+         slice_starts_with(slice_of(key.data + key.len - len, len), SLICE_LIT(COPY_FENCE_NAME));
+}
+
 /* Takes what has been gathered before it first waits. */
 static _waits_ void walk_key(void *arg) {
   struct walk *w = arg;
   const struct slice key = w->key;
   _unused_ _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
-  if (w->copy->after.len && slice_cmp(key, w->copy->after) <= 0) {
+  if (is_skipped(w->copy, key)) {
     versions_free(&w->source.gathered.newest);
     versions_free(&w->target.gathered.newest);
     return;

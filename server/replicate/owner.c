@@ -22,7 +22,7 @@
 #define REPLACED_ADVICE                                                                  \
   OWNER_REPLACED                                                                         \
   " by the cluster %s, and no longer replicates. If this is the one to keep, run `kofn " \
-  "replicate resync --take-over`; if not, run `kofn replicate verify` on that one"
+  "replicate resync --take-over`"
 
 static const struct point_key hold_key = {POINTS_HOLD};
 
@@ -132,7 +132,7 @@ struct point_place site_point_place(const struct site *site) {
   return place;
 }
 
-static bool call_set_result(struct remote_call *call, int err) {
+bool call_set_result(struct remote_call *call, int err) {
   remote_call_reset(call);
   call->err = err;
   if (err < 0) snprintf(call->words, sizeof call->words, "%s", err_words(err));
@@ -336,6 +336,18 @@ static _waits_ int hand_back_record(struct site *site) {
   return err < 0 ? err : hand_back_write(site->o, site->config->name, point.time_ms);
 }
 
+/* Stops the cluster at `place` and its successors, and records them for fence.c. */
+static _waits_ bool predecessors_stop(struct site *site, struct point_place place,
+                                      struct remote_call *call) {
+  const struct point_place own = site_point_place(site);
+  json_auto_t *record = NULL;
+  if (!call_set_result(call, restore_record_read(site->o, &record)) ||
+      !successor_become(place, own.cluster, site->remote, call, record))
+    return false;
+  _cleanup_free_ char *text = alloc_checked(json_dumps(record, JSON_COMPACT));
+  return call_set_result(call, restore_record_write(site->o, slice_str(text)));
+}
+
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
                              bool *ret_confirmed) {
   const struct point_place own = site_point_place(site);
@@ -351,7 +363,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     if (!owner_find(&other, call)) return false;
     *ret_taken = claim_write(&other, site->remote, call, own.cluster);
     if (!*ret_taken && call->status != 404) return false; /* A missing bucket has no owner. */
-    if (*ret_taken && !successor_become(first, own.cluster, site->remote, call)) return false;
+    if (*ret_taken && !predecessors_stop(site, first, call)) return false;
     fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
@@ -371,18 +383,18 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   bool confirmed;
   if (!successor_read(&own, call, &next))
     return !site->successor.id[0] &&
-           successor_record_read(site->o, site->config->name, next.text) == 0 && !next.text[0];
+           successor_record_read(site->o, site->config->name, next.text) >= 0 && !next.text[0];
   if (!next.text[0]) return true;
   memcpy(other.cluster, next.text, sizeof other.cluster);
-  if (!successor_become(other, own.cluster, site->remote, call) || !claim_read(&own, call, &claim))
-    return false;
+  if (!predecessors_stop(site, other, call) || !claim_read(&own, call, &claim)) return false;
   if (names_successor(&claim) && !owner_take_over(site, call, &has_claim_back, &confirmed))
     return false;
   if (!has_claim_back) fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
   int err = has_claim_back ? 0 : hand_back_record(site);
   for (struct site *at = site->next; err == 0 && at != site; at = at->next)
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
-  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call)) return false;
+  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL))
+    return false;
   *ret_taken = true;
   successor_forget(site);
   return true;

@@ -33,6 +33,8 @@ struct point_key claim_key(const struct point_place *place);
 bool names_successor(const struct claim *claim);
 /* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
 bool is_silent(const struct remote_call *call);
+/* Makes `call` describe a local result, and returns whether that is a success. */
+bool call_set_result(struct remote_call *call, int err);
 /* All of these return false after a failure, which `call` then describes. A missing word is "". */
 _waits_ bool word_get(const struct point_place *place, struct point_key key, uint64_t timeout_ms,
                       struct remote_call *call, struct claim *ret);

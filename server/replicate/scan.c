@@ -105,7 +105,8 @@ _waits_ void target_scan(void *arg) {
   _cleanup_free_ void *after = xmemdup(tr->record.resume.key, tr->record.resume.len);
   t->copy.passed = scan_passed;
   t->copy.after = slice_of(after, tr->record.resume.len);
-  if (earlier_tasks_await(t) && tracker_sync(tr))
+  t->scan.aborted = !target_fence_passes(t);
+  if (!t->scan.aborted && earlier_tasks_await(t) && tracker_sync(tr))
     copy_walk(&t->copy); /* finding_record has seen every failure. */
   if (!tr->closed) interrupted_keys_scan(t);
   t->site->bulk_jobs--;
@@ -254,6 +255,7 @@ _waits_ void hand_back_follow(struct target *t) {
   t->copy.reclaimed_ms = last.time_ms;
   if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
   r->reclaimed_ms = last.time_ms;
+  t->fence.is_outdated = true;
   hand_back_add_scan(t, last.point_ms);
 }
 

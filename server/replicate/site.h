@@ -46,7 +46,12 @@ struct site {
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored, is_wanted;
     struct fiber_cond read;
-  } successor;            /* as this remote names it */
+  } successor; /* as this remote names it */
+  struct {
+    size_t count;      /* of the predecessors that have been dealt with */
+    uint64_t quiet_ms; /* when they will have read what this cluster has written for them */
+    bool needs_markers, has_asked;
+  } fence;
   struct site *next;      /* The host's remotes form a ring. */
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */

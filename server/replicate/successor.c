@@ -24,9 +24,21 @@ _waits_ bool successor_read(const struct point_place *place, struct remote_call 
   return successor_get(place, POINT_REQUEST_MS, call, ret);
 }
 
-_waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call) {
+_waits_ bool successor_write(const struct point_place *place, const char *id,
+                             struct remote_writable *remote, struct remote_call *call) {
+  return word_put(place, successor_key(place), POINT_REQUEST_MS, remote, call, id);
+}
+
+static void predecessor_add(json_t *record, const char *id) {
+  if (!json_object_get(record, "replaced")) json_object_set_new(record, "replaced", json_object());
+  json_object_set(json_object_get(record, "replaced"), id, json_true());
+}
+
+static _waits_ bool successors_follow(struct point_place *place, const char *own,
+                                      struct remote_call *call, json_t *record) {
   for (unsigned i = 0; i < SUCCESSORS_MAX && strcmp(place->cluster, own) != 0; i++) {
     struct claim next;
+    if (record) predecessor_add(record, place->cluster);
     if (!successor_read(place, call, &next)) return false;
     if (!next.text[0]) break;
     memcpy(place->cluster, next.text, sizeof place->cluster);
@@ -34,23 +46,27 @@ _waits_ bool successor_find(struct point_place *place, const char *own, struct r
   return true;
 }
 
+_waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call) {
+  return successors_follow(place, own, call, NULL);
+}
+
 _waits_ bool successor_become(struct point_place place, const char *own,
-                              struct remote_writable *remote, struct remote_call *call) {
-  return successor_find(&place, own, call) &&
-         (strcmp(place.cluster, own) == 0 ||
-          word_put(&place, successor_key(&place), POINT_REQUEST_MS, remote, call, own));
+                              struct remote_writable *remote, struct remote_call *call,
+                              json_t *record) {
+  return successors_follow(&place, own, call, record) &&
+         (strcmp(place.cluster, own) == 0 || successor_write(&place, own, remote, call));
 }
 
 /* After an interruption both clusters have a successor, so neither replicates. */
 _waits_ bool successor_replace(const struct point_place *own, struct remote_writable *remote,
-                               struct remote_call *call) {
+                               struct remote_call *call, json_t *record) {
   struct point_place other = *own;
   struct claim next;
   if (!successor_read(own, call, &next)) return false;
   if (!next.text[0]) return true;
   memcpy(other.cluster, next.text, sizeof other.cluster);
-  return successor_become(other, own->cluster, remote, call) &&
-         word_put(own, successor_key(own), POINT_REQUEST_MS, remote, call, "");
+  return successor_become(other, own->cluster, remote, call, record) &&
+         successor_write(own, "", remote, call);
 }
 
 /* ---- on a host ---- */
@@ -76,6 +92,15 @@ bool successor_is_outdated(const struct site *site) {
   return successor_age_ms(site) > OWNER_ANSWER_MS + 2 * site->successor.took_ms;
 }
 
+/* A target on a slow line should not wait for more requests on that same line. */
+bool successor_is_unknown(const struct site *site) {
+  for (const struct site *at = site->next; at != site; at = at->next)
+    if (at->config->catalog_bucket &&
+        (at->successor.error[0] || successor_age_ms(at) > 2 * OWNER_POLL_MS))
+      return true;
+  return site->config->catalog_bucket && (site->successor.error[0] || successor_is_outdated(site));
+}
+
 void successor_hurry(struct site *site) {
   site->successor.is_wanted = !site->successor.failing;
 }
@@ -95,8 +120,9 @@ static _waits_ void cache_update(struct site *site, const struct claim *answer) 
       site->successor.is_stored = successor_record_write(site->o, remote, now.text) == 0;
   } else {
     if (site->successor.id[0] && !site->successor.is_stored) return;
-    if (successor_record_read(site->o, remote, now.text) < 0) return;
-    site->successor.is_stored = true;
+    const int found = successor_record_read(site->o, remote, now.text);
+    if (found < 0) return;
+    site->successor.is_stored = found;
   }
   if (now.text[0] && !site->successor.id[0]) {
     log_warn("replicate", "replication has stopped: remote %s names the cluster %s as successor",
@@ -126,7 +152,7 @@ static void result_note(struct site *site, uint64_t began_ms, uint64_t timeout_m
 }
 
 /* Thousands of targets share one request, but do not queue for a remote that fails. A refusal of
- * the catalog's bucket stops no replication. */
+ * the catalog's bucket is left to fence.c. */
 static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
                                   struct remote_call *call) {
   reader_await(site);

@@ -13,14 +13,18 @@
 /* Reads the id of the cluster that has replaced this one, or "". */
 _waits_ bool successor_read(const struct point_place *place, struct remote_call *call,
                             struct claim *ret);
+_waits_ bool successor_write(const struct point_place *place, const char *id,
+                             struct remote_writable *remote, struct remote_call *call);
 /* Moves place->cluster along the successors, to the last one or to the cluster `own`. */
 _waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call);
-/* Makes `own` the successor of the last cluster that descends from the one at `place`. */
+/* Makes `own` the successor of the last cluster that descends from the one at `place`. It adds
+ * them all to "replaced" in the restore's `record`, which may be NULL. */
 _waits_ bool successor_become(struct point_place place, const char *own,
-                              struct remote_writable *remote, struct remote_call *call);
+                              struct remote_writable *remote, struct remote_call *call,
+                              json_t *record);
 /* Lets a replaced cluster replicate again, in place of its last successor. */
 _waits_ bool successor_replace(const struct point_place *own, struct remote_writable *remote,
-                               struct remote_call *call);
+                               struct remote_call *call, json_t *record);
 
 /* ---- on a host ---- */
 
@@ -37,6 +41,8 @@ _waits_ void successor_forget(struct site *site);
 /* Returns how long ago the last answered read began, or INT64_MAX. */
 uint64_t successor_age_ms(const struct site *site);
 bool successor_is_outdated(const struct site *site);
+/* Returns whether the last read at any remote has failed, or is overdue. */
+bool successor_is_unknown(const struct site *site);
 /* Asks for another read, unless the remote is silent. */
 void successor_hurry(struct site *site);
 /* Returns whether a read is due or running, at a remote that answers. */

@@ -9,6 +9,7 @@
 #include "config/util/site_mutant.h"
 #include "server/copy/format/plan.h"
 #include "server/replicate/backup.h"
+#include "server/replicate/fence.h"
 #include "server/replicate/owner.h"
 #include "server/replicate/state/damage.h"
 #include "server/replicate/state/restore_record.h"
@@ -306,6 +307,9 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
          site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   }
   if (ok) t->missing = false;
+  const bool needs_fence = t->health != TARGET_GOOD || t->fence.is_outdated;
+  ok = ok && fence_check(t, call) && (!needs_fence || fence_place(t, call));
+  if (ok && needs_fence) t->fence.is_outdated = false;
   if (!ok || !backup_needs_lock(t)) return ok;
   _cleanup_(remote_call_reset) struct remote_call put = {0};
   t->lock_passed_on = true;
@@ -313,6 +317,15 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
     log_warn("replicate", "bucket %s: its replicas at %s get no object locks: %s", t->bucket.name,
              t->to.name, put.words);
   return true;
+}
+
+/* A scan goes on for as long as the bucket accepts it, whatever the probe has found. */
+static _waits_ void scan_interrupt(struct target *t) {
+  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = POINT_REQUEST_MS};
+  bool versioned;
+  if (t->tracker.scan.running && fence_is_due(t) &&
+      site_probe(t->site, &call, t->to.bucket, NULL, &versioned) && t->health != TARGET_GOOD)
+    t->tracker.closed = true; /* It is opened again. */
 }
 
 /* Finds out whether the bucket works. Callers share one request. */
@@ -342,6 +355,15 @@ _waits_ void target_probe(void *arg) {
   if (!ok || t->health != TARGET_GOOD) tracker_set_error(&t->tracker, ok ? "" : call.words);
   if (!ok || !t->scan.denied) tracker_set_refused(&t->tracker, !ok && !silent);
   health_set(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_OFFLINE : TARGET_BROKEN);
+  if (!ok && (!silent || t->site->successor.error[0])) scan_interrupt(t);
+}
+
+_waits_ bool target_fence_passes(struct target *t) {
+  while (fence_is_due(t)) {
+    if (t->health != TARGET_GOOD || t->tracker.closed || fiber_cancelled()) return false;
+    target_probe(t);
+  }
+  return true;
 }
 
 /* ---- one key ---- */
@@ -384,6 +406,7 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
 _waits_ bool task_run(struct target *t, struct task *task) {
   const struct feed_change *c = task->change;
   struct tracker *tr = &t->tracker;
+  if (!target_fence_passes(t)) return false;
   while (task_find(t, task->key))
     if (fiber_cond_wait(&t->key_released, FIBER_FOREVER) < 0) return false;
   list_push_back(&t->copying, &task->link);
@@ -524,7 +547,7 @@ void target_tick(struct target *t) {
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
   hand_back_tick(t);
-  if (backup_needs_lock(t) && !t->probe.running)
+  if ((backup_needs_lock(t) || (tr->scan.running && fence_is_due(t))) && !t->probe.running)
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
   if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&

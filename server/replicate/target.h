@@ -81,6 +81,12 @@ struct target {
   uint64_t silent_since_ms;
 
   struct {
+    uint64_t valid_ms; /* until when the target is known to have no marker for this cluster */
+    uint64_t quiet_ms; /* when the predecessors will have seen theirs */
+    bool is_outdated;  /* A hand-back may have added a predecessor. */
+  } fence;
+
+  struct {
     bool aborted;
     bool denied; /* The bucket answers the probe, but refuses a list or another of its settings. */
     uint64_t pause_ms_max, versions_before, reported_ms;

@@ -63,6 +63,8 @@ static inline void schedule_end(struct schedule *s) {
 struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
+/* Returns whether a write may start; see fence.h. */
+_waits_ bool target_fence_passes(struct target *t);
 
 /* draft.c: the copier's hooks `added` and `may_have_added` */
 void sent_count(struct copy *copy, const struct copy_candidate *version);

@@ -269,6 +269,12 @@ static _waits_ struct admin_reply owner_check(struct replicator *r, struct site 
   const struct admin_reply reply =
       take_over ? remotes_return(r, taken ? site : NULL, ret_returned) : ADMIN_CONTINUE;
   if (reply.status) return reply;
+  for (struct site *at = site->next; *ret_returned && at != site; at = at->next)
+    if (!successor_reread(at, OWNER_POLL_MS, &call))
+      json_array_append_new(
+          notes, admin_words("remote %s could not be checked, and may still stop this cluster; run "
+                             "`kofn replicate resync --take-over` when it answers",
+                             at->config->name));
   const bool ok = owner_confirm(site, &call);
   if (confirmed)
     json_array_append_new(notes, json_string("the take-over is confirmed, so what only the "

@@ -345,12 +345,14 @@ static _waits_ bool predecessors_stop(const struct restore *r, struct remote_wri
   const struct point_place own = restore_point_place(r, text_of(r->run.status, "cluster_id"));
   const char *restored = text_of(r->copy, "cluster"), *id;
   json_t *unused;
-  if (restored[0] && !successor_become(restore_point_place(r, restored), own.cluster, remote, call))
+  if (restored[0] &&
+      !successor_become(restore_point_place(r, restored), own.cluster, remote, call, r->record))
     return false;
   json_object_foreach(r->relatives, id, unused) {
-    if (!successor_become(restore_point_place(r, id), own.cluster, remote, call)) return false;
+    if (!successor_become(restore_point_place(r, id), own.cluster, remote, call, r->record))
+      return false;
   }
-  return successor_replace(&own, remote, call);
+  return successor_replace(&own, remote, call, r->record);
 }
 
 _waits_ int restore_owner_settle(struct restore *r) {

@@ -101,13 +101,14 @@ _waits_ int successor_record_read(struct object_layer *o, const char *remote,
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   memset(ret_id, 0, ID128_HEX_LEN + 1);
   if (err == 0 && doc.text.len == ID128_HEX_LEN) memcpy(ret_id, doc.text.data, ID128_HEX_LEN);
-  return 0;
+  return err == 0;
 }
 
 _waits_ int successor_record_write(struct object_layer *o, const char *remote, const char *id) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &successor_docs, slice_str(remote), &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
-  if (slice_eq(doc.text, slice_str(id))) return 0;
-  return await_doc_write(o, &successor_docs, slice_str(remote), slice_str(id), doc.etag);
+  const struct slice text = slice_str(id[0] ? id : "none");
+  if (slice_eq(doc.text, text)) return 0;
+  return await_doc_write(o, &successor_docs, slice_str(remote), text, doc.etag);
 }

@@ -2,8 +2,8 @@
  *
  * The command writes the record through the admin port (docs/reference/admin.md), so that a
  * repeated run continues with the same copy of the catalog from any machine. The hosts read it
- * too: "unfinished" stops the copies of the catalog, and "copy" names the one that was
- * restored. */
+ * too: "unfinished" stops the copies of the catalog, "copy" names the one that was
+ * restored, and "replaced" is the set of the clusters that this one has taken over from. */
 #ifndef KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
 #define KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
 
@@ -37,7 +37,8 @@ struct hand_back {
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);
 
-/* The id of the cluster that has replaced this one, as the remote has last named it, or "". */
+/* The id of the cluster that has replaced this one, as the remote has last named it, or "". The
+ * read returns 1, 0 if the remote has never answered, or an error. */
 _waits_ int successor_record_read(struct object_layer *o, const char *remote,
                                   char ret_id[ID128_HEX_LEN + 1]);
 _waits_ int successor_record_write(struct object_layer *o, const char *remote, const char *id);

@@ -1,4 +1,5 @@
-"""test_site_successor.py: a cluster returns after a restore has replaced it, and has rules for single buckets."""
+"""test_site_successor.py: a cluster returns after a restore has replaced it, and must stop replicating."""
+import contextlib
 import subprocess
 import time
 
@@ -9,6 +10,8 @@ import sites
 from drill import Drill, catalog, copied, current
 from program import kofn
 from wire import eventually, expect
+
+MARKER = ".kofn-replaced-"
 
 
 @pytest.fixture
@@ -224,8 +227,8 @@ def test_the_remote_with_the_catalogs_fails(d):
     c, new = original(d, "backup/other", "mirror/copy"), d.cluster()
     d.link.denied = b"/successor"
     assert "cannot stop the original cluster" in d.restore(new, ends=1) and "repo" not in catalog(new)
-    expect(c.put("repo", "a refusal stops nothing", "x"), 200)
-    eventually("the write is replicated", lambda: "a refusal stops nothing" in d.far.list_keys("copy"))
+    expect(c.put("repo", "a refusal stops no other remote", "x"), 200)
+    eventually("the write is replicated", lambda: "a refusal stops no other remote" in d.far.list_keys("copy"))
     d.link.denied = None
     d.restore(new)
     assert_stops(d, c, "of the original")
@@ -332,3 +335,176 @@ def test_the_uplink_of_a_replaced_cluster_returns(d):
     uplink.is_cut = False
     eventually("it learns of its successor", lambda: "been replaced" in kofn(c, "replicate", "status", ends=None))
     assert "stale" not in d.far.list_keys("copy")
+
+
+# ---- The replaced cluster reaches a target, but cannot read its successor. ----
+
+
+def on_own_line(d, *targets, **options):
+    """Returns the cluster, and its own line to the remote `backup`."""
+    port = int(d.remote["url"].rpartition(":")[2])
+    line = d.enter_context(contextlib.closing(sites.Link([port])))
+    shared, d.remote = d.remote, d.remote | {"url": line.url}
+    line.denied = options.pop("denied", None)
+    c, d.remote = d.cluster(**options), shared
+    c.make_bucket("repo")
+    expect(c.put("repo", "key", "of the original"), 200)
+    for target in targets:
+        kofn(c, "replicate", "add", "repo", *target.split())
+    if not line.denied:
+        copied(c)
+    return c, line
+
+
+def replacement(d, **options):
+    d.restore(new := d.cluster(**options))
+    expect(new.put("repo", "key", "of the new one"), 200)
+    copied(new)
+    return new
+
+
+def assert_stays_out(c, body, target):
+    """`body` reads the replica. Without the fence, it changes before the target fails."""
+    def has_stopped():
+        assert body() == b"of the new one"
+        return any(t["to"] == target and "replaced" in t["error"] for t in sites.targets(c.hosts[0], "repo"))
+
+    expect(c.put("repo", "key", "stale"), 200)
+    eventually("its target fails", has_stopped)
+    expect(c.delete("repo", "key"), 204)
+    kofn(c, "replicate", "wait", "--timeout", "2s", ends=1)
+    assert body() == b"of the new one"
+
+
+def markers(d, bucket):
+    return [key for key in d.far.list_keys(bucket) if MARKER in key]
+
+
+@pytest.mark.parametrize("returns", [False, True], ids=["running", "returning"])
+@pytest.mark.parametrize("has_catalogs", [False, True], ids=["plain mirror", "mirror with catalogs"])
+def test_the_remote_of_the_restore_is_out_of_reach(d, returns, has_catalogs):
+    if has_catalogs:
+        d.other_remotes[0] |= {"catalog_bucket": "more-catalogs", "catalog_key_file": d.key_file}
+    c, line = on_own_line(d, "backup/other", "mirror/copy", shape="3 hosts" if returns else "1 host")
+    d.command += ["--catalog", "catalogs/"]
+    line.is_cut = True
+    expect(c.put("repo", "meanwhile", "x"), 200)
+    eventually("an outage stops no other remote", lambda: "meanwhile" in d.far.list_keys("copy"))
+    if returns:
+        c.stop()
+    new = replacement(d)
+    if returns:
+        c.start()
+    assert_stays_out(c, lambda: d.far.get("copy", "key").body, "mirror/copy")
+    assert "0 differences" in kofn(new, "replicate", "verify")
+    assert (len(markers(d, "copy")), markers(d, "other")) == (1, [])
+
+
+def test_a_second_backup_needs_no_markers(d):
+    d.other_remotes[0] |= {"catalog_bucket": "more-catalogs", "catalog_key_file": d.key_file}
+    d.command += ["--catalog", "catalogs/"]
+    c, line = on_own_line(d, "backup/other", "mirror/copy")
+    for remote in "backup", "mirror":
+        kofn(c, "replicate", "add", "--all", remote)
+    copied(c)
+    line.is_cut = True
+    replacement(d)
+    eventually("it learns of its successor", lambda: "belongs to the" in kofn(c, "replicate", "status", ends=None))
+    expect(c.put("repo", "key", "stale"), 200)
+    kofn(c, "replicate", "wait", "--timeout", "3s", ends=1)
+    assert d.far.get("copy", "key").body == b"of the new one" and not markers(d, "copy")
+
+
+def test_a_marker_in_a_backup_fails_no_restore(d):
+    c = d.backed_up("key")
+    copied(c)
+    expect(d.far.put("repo", MARKER + "0" * 32, "1" * 32), 200)
+    expect(c.put("repo", "key", "later"), 200)
+    copied(c)
+    c.stop()
+    d.restore(new := d.cluster())
+    assert new.get("repo", "key").body == b"later"
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_a_marker_at_minio(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    with Drill(work) as d:
+        minio = d.enter_context(real_minio.started(work))
+        far = sites.client(minio.url, *real_minio.ROOT)
+        d.connect(minio.url, *real_minio.ROOT)
+        d.other_remotes = [{key: d.remote[key] for key in ("url", "access_key", "secret_key")} | {"name": "mirror"}]
+        c, line = on_own_line(d, "backup/other", "mirror/copy --prefix k", keys=[])
+        line.is_cut = True
+        replacement(d, keys=[])
+        assert_stays_out(c, lambda: far.get_object(Bucket="copy", Key="key")["Body"].read(), "mirror/copy")
+        keys = [o["Key"].partition(MARKER)[0] for o in far.list_objects_v2(Bucket="copy")["Contents"]]
+        assert keys == ["", "k", "key"]
+
+
+@pytest.mark.parametrize("rule", ["single", "backup"])
+def test_the_right_to_read_is_withdrawn(d, rule):
+    c, line = on_own_line(d, "backup/copy")
+    if rule == "backup":
+        kofn(c, "replicate", "add", "--all", "backup")
+        copied(c)
+    c.stop()
+    replacement(d)
+    line.denied = b"GET /catalogs/"
+    c.start()
+    assert_stays_out(c, lambda: d.far.get("copy", "key").body, "backup/copy")
+    assert not markers(d, "copy")
+
+
+def test_a_key_that_has_never_had_the_right_to_read(d):
+    c, _ = on_own_line(d, "backup/copy", denied=b"GET /catalogs/.points/")
+    eventually("it replicates all the same", lambda: d.far.get("copy", "key").status == 200)
+    spare = d.cluster()
+    eventually("the catalog has the rule", lambda: "repo" in d.restore(spare, "--plan", ends=None))
+    new = replacement(d)
+    assert_stays_out(c, lambda: d.far.get("copy", "key").body, "backup/copy")
+    assert len(markers(d, "copy")) == 1
+    new.stop()
+    d.restore(last := d.cluster())
+    assert last.list_keys("repo") == ["key"]
+
+
+@pytest.mark.parametrize("may_delete", [True, False], ids=["deleted", "emptied"])
+def test_a_hand_back_turns_the_fence_round(d, may_delete):
+    mirror = d.enter_context(contextlib.closing(sites.Link(d.link.ports)))
+    d.other_remotes[0] |= {"url": mirror.url}
+    mirror.denied = None if may_delete else b"DELETE /copy/" + MARKER.encode()
+    c, line = on_own_line(d, "backup/other", "mirror/copy")
+    new = replacement(d)
+    first = markers(d, "copy")
+    d.link.is_cut, line.ports = True, d.link.ports  # Only the original still reaches the catalogs.
+    kofn(c, "replicate", "resync", "--take-over")
+    expect(c.put("repo", "key", "of the new one"), 200)
+    copied(c)
+    assert_stays_out(new, lambda: d.far.get("copy", "key").body, "mirror/copy")
+    assert len(markers(d, "copy")) == (1 if may_delete else 2) and markers(d, "copy") != first
+    c.stop()
+    line.is_cut = True
+    c.start()
+    expect(c.put("repo", "meanwhile", "x"), 200)
+    eventually("an outage stops no other remote", lambda: "meanwhile" in d.far.list_keys("copy"))
+
+
+def test_a_running_scan_stops(d):
+    mirror = d.enter_context(contextlib.closing(sites.Link(d.link.ports)))
+    d.other_remotes[0] |= {"url": mirror.url, "connections": 2}
+    c, line = on_own_line(d, "backup/other")
+    for i in range(200):
+        expect(c.put("repo", f"scanned/{i:03}", "x"), 200)
+    mirror.slowed, mirror.slowed_s = b"PUT /copy/", 0.5
+    kofn(c, "replicate", "add", "repo", "mirror/copy")
+    line.is_cut = True
+    eventually("the scan has begun", lambda: len(d.far.list_keys("copy")) > 1)
+    cluster_id = c.hosts[0].admin_json("/admin/v1/status")["cluster_id"]
+    expect(d.far.put("copy", MARKER + cluster_id, "x"), 200)
+    eventually("it stops", lambda: "been replaced" in kofn(c, "replicate", "status", ends=None))
+    kofn(c, "replicate", "wait", "--timeout", "2s", ends=1)
+    sent = d.far.list_keys("copy")
+    kofn(c, "replicate", "wait", "--timeout", "3s", ends=1)
+    assert d.far.list_keys("copy") == sent and len(sent) < 200

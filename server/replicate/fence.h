@@ -1,0 +1,22 @@
+/* fence.h: stops a replaced cluster that cannot read its successor (successor.h).
+ *
+ * Pausing whenever a catalog_bucket is out of reach would let one outage stop all remotes. So
+ * before its first write to a target, a cluster leaves word for its predecessors at that remote: in
+ * the remote's catalog_bucket if they can read it, and otherwise as a marker object in the target.
+ * A cluster looks for its marker only while its successor is unknown (docs/internals/points.md). */
+#ifndef KOFN_SERVER_REPLICATE_FENCE_H
+#define KOFN_SERVER_REPLICATE_FENCE_H
+
+#include "server/replicate/target.h"
+
+/* These return false if the target must get no writes, and `call` then says why. */
+
+/* Fails if the cluster may have been replaced at this target. */
+_waits_ bool fence_check(struct target *t, struct remote_call *call);
+/* Returns once no predecessor starts another write to the target. */
+_waits_ bool fence_place(struct target *t, struct remote_call *call);
+
+/* Returns whether a probe must run these again before the next write. */
+bool fence_is_due(const struct target *t);
+
+#endif
