@@ -10,8 +10,10 @@
 
 /* ---- markers ---- */
 
-/* A marker holds the id of the cluster that has placed it. An empty one does not count. */
-enum marker_op { MARKER_FIND, MARKER_PLACE, MARKER_REMOVE };
+/* A marker holds the id of the cluster that has placed it. An empty one does not count, but asks a
+ * successor to fill it. A search that finds one ends with STATUS_EMPTY. */
+enum marker_op { MARKER_FIND, MARKER_PLACE, MARKER_EMPTY, MARKER_REMOVE };
+#define STATUS_EMPTY 204
 
 /* Returns false if the marker is not found, or the request fails. */
 static _waits_ bool marker_request(struct target *t, enum marker_op op, const char *key,
@@ -23,12 +25,11 @@ static _waits_ bool marker_request(struct target *t, enum marker_op op, const ch
   *call = request;
   if (op == MARKER_FIND) {
     if (await_remote_read(remote_of(t->site->remote), call) && !call->answer.len)
-      call->status = 404;
+      call->status = STATUS_EMPTY;
     return call->err == 0 && call->status == 200;
   }
-  if (op == MARKER_PLACE) {
-    id128_hex(&t->site->s3->cluster_id, own);
-  } else {
+  if (op == MARKER_PLACE) id128_hex(&t->site->s3->cluster_id, own);
+  if (op == MARKER_REMOVE) {
     const bool removed = await_remote_write(t->site->remote, REMOTE_DELETE, call);
     if (removed || is_silent(call)) return removed;
     remote_call_reset(call);
@@ -37,11 +38,19 @@ static _waits_ bool marker_request(struct target *t, enum marker_op op, const ch
   return remote_put_checked(t->site->remote, call, slice_str(own));
 }
 
-/* A rule with a prefix has a second marker below it, because an access key may be limited to that.
+/* An access key may be limited to each rule's prefix, and so lack the one that they share. */
+static struct slice first_prefix(const struct target *t) {
+  const struct s3_replication *all = t->settings->replication;
+  for (const struct s3_replication_rule *r = all->rules; r < all->rules + all->rule_count; r++)
+    if (r->target == t->index && r->enabled) return r->prefix;
+  return SLICE_LIT("");
+}
+
+/* A target has a marker at its root, and another below that prefix.
  * Returns whether either request has succeeded. If not, `call` describes the last one. */
 static _waits_ bool markers_request(struct target *t, enum marker_op op, const char *cluster,
                                     struct remote_call *call) {
-  const struct slice prefix = t->settings->replication->targets[t->index].prefix;
+  const struct slice prefix = first_prefix(t);
   char key[OBJECT_KEY_BYTES_MAX + 1], words[REMOTE_WORDS_BYTES];
   const size_t room = OBJECT_KEY_BYTES_MAX - strlen(COPY_FENCE_NAME) - ID128_HEX_LEN;
   const size_t len = prefix.len <= room ? prefix.len : 0;
@@ -72,13 +81,14 @@ static _waits_ bool unread_write(struct site *site, const struct point_place *pl
 /* ---- for a cluster that may have been replaced ---- */
 
 /* A successor leaves no markers where this cluster has been able to read. An access key that has
- * never had that right goes on replicating, and asks for markers instead. */
-static _waits_ bool refusal_handle(struct site *site, struct remote_call *call) {
+ * never had that right goes on replicating, and asks for markers instead. Sets *ret_unheard if
+ * it may not write that request either. */
+static _waits_ bool refusal_handle(struct site *site, struct remote_call *call, bool *ret_unheard) {
   char id[ID128_HEX_LEN + 1];
   if (!site->successor.error[0] || site->successor.failing) return true;
   const struct point_place place = site_point_place(site);
   const int has_read =
-      site->successor.seen_ms ? 1 : successor_record_read(site->o, site->config->name, id);
+      site->successor.has_read ? 1 : successor_record_read(site->o, site->config->name, id);
   if (has_read < 0) return call_set_result(call, has_read);
   if (has_read) {
     remote_call_reset(call);
@@ -89,8 +99,10 @@ static _waits_ bool refusal_handle(struct site *site, struct remote_call *call) 
              site->config->catalog_bucket, site->successor.error);
     return false;
   }
-  if (!site->fence.has_asked) site->fence.has_asked = unread_write(site, &place, call);
-  return true;
+  if (site->fence.has_asked) return true;
+  site->fence.has_asked = unread_write(site, &place, call);
+  *ret_unheard = !site->fence.has_asked;
+  return site->fence.has_asked || !is_silent(call);
 }
 
 bool fence_is_due(const struct target *t) {
@@ -99,18 +111,23 @@ bool fence_is_due(const struct target *t) {
 
 _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   char own[ID128_HEX_LEN + 1];
+  bool unheard = false;
   if (!successor_is_unknown(t->site)) return true;
-  if (!refusal_handle(t->site, call)) return false;
+  if (!refusal_handle(t->site, call, &unheard)) return false;
   id128_hex(&t->site->s3->cluster_id, own);
   if (markers_request(t, MARKER_FIND, own, call)) {
     call_set_result(call, 0);
     call->status = 403;
     snprintf(call->words, sizeof call->words,
-             OWNER_REPLACED ", as the object " COPY_FENCE_NAME "%s in the target says", own);
+             OWNER_REPLACED ", as the object " COPY_FENCE_NAME
+                            "%s in the target says. If this is the one to keep, let it read every "
+                            "catalog_bucket, and run `kofn replicate resync --take-over`",
+             own);
     if (!target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
-  if (call->status != 404) return false;
+  if (call->status != 404 && call->status != STATUS_EMPTY) return false;
+  if (unheard && call->status == 404 && !markers_request(t, MARKER_EMPTY, own, call)) return false;
   t->fence.valid_ms = now_of(t) + OWNER_POLL_MS;
   return true;
 }
@@ -142,7 +159,7 @@ static _waits_ bool predecessor_stop(struct site *site, const char *id, struct r
   return ok;
 }
 
-/* The result holds for all targets of the remote, until there is another predecessor. */
+/* The result holds for all targets of the remote, until the next take-over. */
 static _waits_ bool remote_fence(struct site *site, json_t *replaced, struct remote_call *call) {
   bool needs_markers = !site->config->catalog_bucket;
   const char *id;
@@ -177,9 +194,11 @@ _waits_ bool fence_place(struct target *t, struct remote_call *call) {
   json_t *replaced = json_object_get(record, "replaced");
   if (!json_object_size(replaced)) return true;
   if (!remote_fence(site, replaced, call) || !own_marker_remove(t, call)) return false;
-  json_object_foreach(site->fence.needs_markers ? replaced : NULL, id, unused) {
+  json_object_foreach(replaced, id, unused) {
     if (markers_request(t, MARKER_FIND, id, call)) continue;
-    if (is_silent(call) || !markers_request(t, MARKER_PLACE, id, call)) return false;
+    if (is_silent(call)) return false;
+    if (!site->fence.needs_markers && call->status != STATUS_EMPTY) continue;
+    if (!markers_request(t, MARKER_PLACE, id, call)) return false;
     t->fence.quiet_ms = now_of(t) + OWNER_POLL_MS;
   }
   while (now_of(t) < MAX(t->fence.quiet_ms, site->fence.quiet_ms))

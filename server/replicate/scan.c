@@ -256,6 +256,7 @@ _waits_ void hand_back_follow(struct target *t) {
   if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
   r->reclaimed_ms = last.time_ms;
   t->fence.is_outdated = true;
+  t->site->fence.count = 0;
   hand_back_add_scan(t, last.point_ms);
 }
 

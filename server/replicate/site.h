@@ -45,6 +45,7 @@ struct site {
     uint64_t seen_ms, took_ms; /* the start of the last answered read, or 0, and its duration */
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored, is_wanted;
+    bool has_read; /* Some read has shown that the access key has the right. */
     struct fiber_cond read;
   } successor; /* as this remote names it */
   struct {

@@ -163,7 +163,10 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   site->successor.reading = !site->successor.failing;
   site->successor.is_wanted = false;
   const bool known = successor_get(&place, timeout_ms, call, &next);
-  cache_update(site, known ? &next : NULL);
+  /* Some stores report a missing bucket before they check any rights. */
+  const bool has_bucket = known && strcmp(call->code, "NoSuchBucket") != 0;
+  site->successor.has_read |= has_bucket;
+  cache_update(site, has_bucket || (known && site->successor.id[0]) ? &next : NULL);
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;

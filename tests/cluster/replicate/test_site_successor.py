@@ -256,6 +256,7 @@ def test_the_first_answer_after_a_start_is_not_healthy(d, shape):
 def test_a_cluster_that_cannot_look_for_its_successor(d, fault):
     c = original(d, "mirror/copy")
     c.stop()
+    d.other_remotes = []  # The new cluster leaves no marker.
     assert "in place of the original" in d.restore(d.cluster(), ends=1)  # `backup` has no replica of the bucket.
     d.link.denied, d.link.is_cut = (b"/successor", False) if fault == "refused" else (None, True)
     c.start()
@@ -457,8 +458,9 @@ def test_the_right_to_read_is_withdrawn(d, rule):
     assert not markers(d, "copy")
 
 
-def test_a_key_that_has_never_had_the_right_to_read(d):
-    c, _ = on_own_line(d, "backup/copy", denied=b"GET /catalogs/.points/")
+@pytest.mark.parametrize("denied", [b"GET /catalogs/.points/", b" /catalogs/.points/"], ids=["may write", "may not"])
+def test_a_key_that_has_never_had_the_right_to_read(d, denied):
+    c, _ = on_own_line(d, "backup/copy", denied=denied)
     eventually("it replicates all the same", lambda: d.far.get("copy", "key").status == 200)
     spare = d.cluster()
     eventually("the catalog has the rule", lambda: "repo" in d.restore(spare, "--plan", ends=None))
@@ -489,6 +491,34 @@ def test_a_hand_back_turns_the_fence_round(d, may_delete):
     c.start()
     expect(c.put("repo", "meanwhile", "x"), 200)
     eventually("an outage stops no other remote", lambda: "meanwhile" in d.far.list_keys("copy"))
+
+
+def test_a_missing_bucket_proves_no_right_to_read(d):
+    missing = b"<Error><Code>NoSuchBucket</Code></Error>"
+    d.link.denied = b"/successor"
+    d.link.denial = b"404 Not Found\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s" % (len(missing), missing)
+    c = original(d)
+    d.link.denial = b"403 Forbidden"
+    assert state(c) == "degraded"
+    expect(c.put("repo", "later", "x"), 200)
+    eventually("it replicates all the same", lambda: "later" in d.far.list_keys("copy"))
+
+
+def test_a_key_that_is_limited_to_the_prefixes_of_two_rules(d):
+    mirror = d.enter_context(contextlib.closing(sites.Link(d.link.ports)))
+    d.other_remotes[0] |= {"url": mirror.url}
+    mirror.denied = b" /copy/" + MARKER.encode()
+    c, line = on_own_line(d, "backup/other", "mirror/copy")
+    rules = [("backup/other", ""), ("mirror/copy", "a"), ("mirror/copy", "k")]
+    expect(sites.set_rules(c, "repo", *(sites.rule(*rule, f"<Priority>{n}</Priority>")
+                                        for n, rule in enumerate(rules))), 200)
+    copied(c)
+    line.is_cut = True
+    eventually("the cluster is degraded", lambda: state(c) == "degraded")
+    expect(c.put("repo", "a write", "x"), 200)
+    eventually("an outage stops no other remote", lambda: "a write" in d.far.list_keys("copy"))
+    replacement(d)
+    assert_stays_out(c, lambda: d.far.get("copy", "key").body, "mirror/copy")
 
 
 def test_a_running_scan_stops(d):
