@@ -8,6 +8,7 @@
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/format/facts.h"
 #include "server/replicate/owner.h"
+#include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
 #include "server/replicate/watch.h"
@@ -156,6 +157,14 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   error_copy(record->error, err < 0 ? err_words(err) : call.words);
 }
 
+/* This follows the catalog's copy, which creates a bucket that has gone. */
+static _waits_ void successors_renew(struct catalog_copy *c, struct catalog_record *record) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  if (record->error[0] || renew_successors(c->site, &call) || is_silent(&call)) return;
+  c->refused_ms = c->began_wall_ms;
+  error_copy(record->error, call.words);
+}
+
 /* Returns 0 if the remote has the catalog, and the record says so. */
 static _waits_ int catalog_replicate(struct catalog_copy *c) {
   const struct s3_target_key key = catalog_copy_key(c->site->config);
@@ -170,6 +179,7 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
       err == 0 ? catalog_record_decode(doc.text) : (struct catalog_record){0};
   struct catalog_record now = {old.content_hash, old.copied_ms};
   if (!unchanged || err < 0 || last_copy_is_gone(c->site, old.copied_ms)) remote_update(c, &now);
+  successors_renew(c, &now);
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (now.error[0] && !old.error[0])
     log_warn("replicate", "the catalog is not replicated to %s: %s", c->site->config->name,

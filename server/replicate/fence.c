@@ -1,12 +1,18 @@
 /* fence.c: see fence.h. */
 #include "server/replicate/fence.h"
 
+#include "config/base/hex.h"
+#include "config/base/log.h"
 #include "config/config.h"
+#include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
 #include "server/replicate/task.h"
 
 #define QUIET_POLL_MS 250
+#define LOOK_EVERY_CHECKS 5 /* times catalog_every */
+#define LOOK_MS_MAX 300000
+#define PLACING_MS_MAX (4 * POINT_REQUEST_MS + OWNER_POLL_MS)
 
 /* ---- markers ---- */
 
@@ -46,24 +52,38 @@ static struct slice first_prefix(const struct target *t) {
   return SLICE_LIT("");
 }
 
-/* A target has a marker at its root, and another below that prefix.
- * Returns whether either request has succeeded. If not, `call` describes the last one. */
+/* A target has a marker at its root, and another below that prefix. */
+struct markers {
+  char key[OBJECT_KEY_BYTES_MAX + 1];
+  size_t prefix_len; /* The key of the first begins there. With 0, there is only one. */
+};
+
+static struct markers markers_of(const struct target *t, const char *cluster) {
+  const struct slice prefix = first_prefix(t);
+  const size_t room = OBJECT_KEY_BYTES_MAX - strlen(COPY_FENCE_NAME) - ID128_HEX_LEN;
+  struct markers m = {.prefix_len = prefix.len <= room ? prefix.len : 0};
+  if (m.prefix_len) memcpy(m.key, prefix.data, m.prefix_len);
+  snprintf(m.key + m.prefix_len, sizeof m.key - m.prefix_len, COPY_FENCE_NAME "%.32s", cluster);
+  return m;
+}
+
+static void failure_explain(struct remote_call *call, const char *verb, const char *key) {
+  char words[REMOTE_WORDS_BYTES];
+  call->key = (struct slice){0};
+  if (is_silent(call)) return;
+  memcpy(words, call->words, sizeof words);
+  snprintf(call->words, sizeof call->words, "cannot %s the marker %.100s: %.180s", verb, key,
+           words);
+}
+
+/* Returns whether either request has succeeded. If not, `call` describes the last one. */
 static _waits_ bool markers_request(struct target *t, enum marker_op op, const char *cluster,
                                     struct remote_call *call) {
-  const struct slice prefix = first_prefix(t);
-  char key[OBJECT_KEY_BYTES_MAX + 1], words[REMOTE_WORDS_BYTES];
-  const size_t room = OBJECT_KEY_BYTES_MAX - strlen(COPY_FENCE_NAME) - ID128_HEX_LEN;
-  const size_t len = prefix.len <= room ? prefix.len : 0;
-  if (len) memcpy(key, prefix.data, len);
-  snprintf(key + len, sizeof key - len, COPY_FENCE_NAME "%.32s", cluster);
-  bool ok = marker_request(t, op, key + len, call);
-  if (len && !is_silent(call)) ok |= marker_request(t, op, key, call);
-  call->key = (struct slice){0};
-  if (is_silent(call)) return ok && op == MARKER_FIND;
-  memcpy(words, call->words, sizeof words);
-  snprintf(call->words, sizeof call->words, "cannot %s the marker %.100s: %.180s",
-           op == MARKER_FIND ? "look for" : "write", key, words);
-  return ok;
+  const struct markers m = markers_of(t, cluster);
+  bool ok = marker_request(t, op, m.key + m.prefix_len, call);
+  if (m.prefix_len && !is_silent(call)) ok |= marker_request(t, op, m.key, call);
+  failure_explain(call, op == MARKER_FIND ? "look for" : "write", m.key);
+  return ok && (op == MARKER_FIND || !is_silent(call));
 }
 
 /* This object in catalog_bucket says that the cluster may be unable to read its successor there. */
@@ -109,19 +129,52 @@ bool fence_is_due(const struct target *t) {
   return t->fence.is_outdated || (now_of(t) >= t->fence.valid_ms && successor_is_unknown(t->site));
 }
 
+/* A marker that has been seen holds even if it is deleted. That ends with a hand-back, or when a
+ * catalog_bucket says that there is no successor. Returns 1 if it holds, 0, or an error. */
+static _waits_ int stop_holds(struct target *t) {
+  struct record *r = &t->tracker.record;
+  const bool is_refuted = !successor_is_unknown(t->site) && !successor_is_missing(t->site);
+  const int holds =
+      is_refuted ? 0 : renew_stop_holds(t->site->o, t->to.remote, r->fence.stopped_ms);
+  if (holds == 0 && r->fence.stopped_ms) {
+    r->fence.stopped_ms = 0;
+    t->tracker.dirty = true;
+  }
+  return holds;
+}
+
+/* Is markers_request for this cluster's own marker, and records the first one that it finds. */
+static _waits_ bool stop_find(struct target *t, const char *own, struct remote_call *call) {
+  const struct markers m = markers_of(t, own);
+  struct record *r = &t->tracker.record;
+  const bool found =
+      marker_request(t, MARKER_FIND, m.key + m.prefix_len, call) ||
+      (m.prefix_len && !is_silent(call) && marker_request(t, MARKER_FIND, m.key, call));
+  failure_explain(call, "look for", m.key);
+  struct id128 *id = &r->fence.successor;
+  if (found && hex_decode(written(&call->answer), id->bytes, sizeof id->bytes) == 0) {
+    r->fence.stopped_ms = date_of(t);
+    t->tracker.dirty = true;
+  }
+  return found;
+}
+
 _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   char own[ID128_HEX_LEN + 1];
   bool unheard = false;
-  if (!successor_is_unknown(t->site)) return true;
+  const int is_stopped = stop_holds(t);
+  if (is_stopped < 0) return call_set_result(call, is_stopped);
+  if (!is_stopped && !successor_is_unknown(t->site)) return true;
   if (!refusal_handle(t->site, call, &unheard)) return false;
   id128_hex(&t->site->s3->cluster_id, own);
-  if (markers_request(t, MARKER_FIND, own, call)) {
+  if (is_stopped || stop_find(t, own, call)) {
     call_set_result(call, 0);
     call->status = 403;
     snprintf(call->words, sizeof call->words,
-             OWNER_REPLACED ", as the object " COPY_FENCE_NAME
-                            "%s in the target says. If this is the one to keep, let it read every "
-                            "catalog_bucket, and run `kofn replicate resync --take-over`",
+             OWNER_REPLACED
+             ", as the object " COPY_FENCE_NAME
+             "%s in the target has said. If this is the one to keep, let it read every "
+             "catalog_bucket, and run `kofn replicate resync --take-over`",
              own);
     if (!target_is_deposed(t)) hand_back_prepare(t);
     return false;
@@ -140,12 +193,13 @@ static _waits_ bool predecessor_stop(struct site *site, const char *id, struct r
                                      bool *ret_unread) {
   const struct point_place own = site_point_place(site);
   struct point_place place = own;
-  struct claim unread, next, claim;
+  struct claim unread, next = {""}, claim;
+  bool is_lost = false;
   snprintf(place.cluster, sizeof place.cluster, "%.32s", id);
   if (!word_get(&place, unread_key(&place), POINT_REQUEST_MS, call, &unread) ||
-      !successor_read(&place, call, &next))
+      !renew_read(site, &place, call, &next, &is_lost))
     return false;
-  *ret_unread = unread.text[0];
+  *ret_unread = unread.text[0] || is_lost; /* `unread` may have gone with it. */
   if (next.text[0]) return true;
   /* A successor stops all remotes, so only a cluster that is sure of its own role writes one. */
   const bool is_sure = !successor_is_unknown(site);
@@ -156,7 +210,7 @@ static _waits_ bool predecessor_stop(struct site *site, const char *id, struct r
   site->fence.quiet_ms = UINT64_MAX;
   const bool ok = successor_write(&place, own.cluster, site->remote, call);
   site->fence.quiet_ms = env_now_ms(site->o->env) + OWNER_POLL_MS;
-  return ok;
+  return ok && call_set_result(call, renew_note(site, id));
 }
 
 /* The result holds for all targets of the remote, until the next take-over. */
@@ -185,23 +239,104 @@ static _waits_ bool own_marker_remove(struct target *t, struct remote_call *call
                                                     : !is_silent(call);
 }
 
-_waits_ bool fence_place(struct target *t, struct remote_call *call) {
+/* The predecessor may have replaced copies meanwhile. As after a hand-back, a full scan puts ours
+ * on top again. It is stored before the marker returns, and begins once that has been seen. */
+static _waits_ bool loss_record(struct target *t, struct remote_call *call) {
+  struct tracker *tr = &t->tracker;
+  if (!tr->record.scan.due_ms)
+    log_warn("replicate",
+             "bucket %s: %s lacks the marker that stops a replaced cluster; starting a full scan",
+             t->bucket.name, t->to.name);
+  t->fence.is_outdated = true;
+  tr->record.fence.lost_ms = date_of(t) + PLACING_MS_MAX;
+  tracker_add_scan(tr, t->settings->replication->written_ms, false);
+  tr->dirty = tr->scan.at_once = true;
+  return tracker_sync(tr) || call_set_result(call, ERR_UNAVAILABLE);
+}
+
+/* One look at the markers of all predecessors. The bits are those of the target's record. */
+struct look {
+  bool is_wanted; /* It also places markers that have never been seen. */
+  unsigned had, seen, unseen;
+};
+
+enum marker_state { MARKER_UNWANTED, MARKER_FAILED, MARKER_PRESENT };
+
+static _waits_ enum marker_state marker_keep(struct target *t, const char *key, unsigned bit,
+                                             struct look *look, struct remote_call *call) {
+  if (marker_request(t, MARKER_FIND, key, call)) {
+    _cleanup_(remote_call_reset) struct remote_call renewal = {0};
+    /* If it expires all the same, it is lost. */
+    if (renew_is_due(call, date_of(t))) marker_request(t, MARKER_PLACE, key, &renewal);
+    look->seen |= bit;
+    return MARKER_PRESENT;
+  }
+  if (is_silent(call)) return MARKER_FAILED;
+  const bool is_asked_for = call->status == STATUS_EMPTY;
+  const bool is_lost =
+      look->had & bit || (is_asked_for && t->tracker.record.fence.is_watched && !look->had);
+  if (!look->is_wanted && !is_asked_for && !is_lost) return MARKER_UNWANTED;
+  const bool ok = (!is_lost || loss_record(t, call)) && marker_request(t, MARKER_PLACE, key, call);
+  if (ok) t->fence.quiet_ms = now_of(t) + OWNER_POLL_MS;
+  /* One that this access key cannot read would seem lost at every look. */
+  *(ok && marker_request(t, MARKER_FIND, key, call) ? &look->seen : &look->unseen) |= bit;
+  return ok ? MARKER_PRESENT : MARKER_FAILED;
+}
+
+/* One of the two markers is enough for an access key that may not write the other. */
+static _waits_ bool markers_keep(struct target *t, const char *cluster, struct look *look,
+                                 struct remote_call *call) {
+  const struct markers m = markers_of(t, cluster);
+  const enum marker_state root = marker_keep(t, m.key + m.prefix_len, 1, look, call);
+  enum marker_state below = MARKER_UNWANTED;
+  look->is_wanted |= root == MARKER_FAILED;
+  if (m.prefix_len && !is_silent(call)) below = marker_keep(t, m.key, 2, look, call);
+  failure_explain(call, "write", m.key);
+  return !is_silent(call) && MAX(root, below) != MARKER_FAILED;
+}
+
+bool fence_wants_look(const struct target *t) {
+  return t->tracker.record.fence.is_watched && now_of(t) >= t->fence.look_ms;
+}
+
+/* A routine look holds no write up, and does not repeat what the target has refused. */
+static _waits_ bool predecessors_fence(struct target *t, json_t *replaced, bool is_routine,
+                                       struct remote_call *call) {
   struct site *site = t->site;
-  json_auto_t *record = NULL;
+  struct record *r = &t->tracker.record;
   const char *id;
   json_t *unused;
-  if (!call_set_result(call, restore_record_read(site->o, &record))) return false;
-  json_t *replaced = json_object_get(record, "replaced");
-  if (!json_object_size(replaced)) return true;
-  if (!remote_fence(site, replaced, call) || !own_marker_remove(t, call)) return false;
+  if (!is_routine && (!remote_fence(site, replaced, call) || !own_marker_remove(t, call)))
+    return false;
+  struct look look = {!is_routine && (site->fence.needs_markers || r->fence.lost_ms),
+                      r->fence.markers};
   json_object_foreach(replaced, id, unused) {
-    if (markers_request(t, MARKER_FIND, id, call)) continue;
-    if (is_silent(call)) return false;
-    if (!site->fence.needs_markers && call->status != STATUS_EMPTY) continue;
-    if (!markers_request(t, MARKER_PLACE, id, call)) return false;
-    t->fence.quiet_ms = now_of(t) + OWNER_POLL_MS;
+    if (!markers_keep(t, id, &look, call)) return false;
   }
+  const uint8_t markers = (uint8_t)(look.seen & ~look.unseen);
+  t->tracker.dirty |= markers != r->fence.markers;
+  r->fence.markers = markers;
   while (now_of(t) < MAX(t->fence.quiet_ms, site->fence.quiet_ms))
     if (fiber_sleep(QUIET_POLL_MS) < 0) return call_set_result(call, ERR_CANCELLED);
+  /* A predecessor may ask for a marker at any time. One with a backup asks in catalog_bucket. */
+  const bool is_watched = !t->copy.backup || r->fence.markers || site->fence.needs_markers;
+  t->tracker.dirty |= is_watched && !r->fence.is_watched;
+  r->fence.is_watched |= is_watched;
   return call_set_result(call, 0);
+}
+
+_waits_ bool fence_place(struct target *t, struct remote_call *call) {
+  json_auto_t *record = NULL;
+  const bool is_routine = t->health == TARGET_GOOD && !t->fence.is_outdated;
+  const uint64_t requests = t->fence.requests;
+  if (is_routine && !fence_wants_look(t)) return true;
+  t->fence.look_ms =
+      now_of(t) + MIN(LOOK_EVERY_CHECKS * t->site->config->catalog_every_ms, LOOK_MS_MAX);
+  if (!call_set_result(call, restore_record_read(t->site->o, &record))) return false;
+  json_t *replaced = json_object_get(record, "replaced");
+  if (json_object_size(replaced) && !predecessors_fence(t, replaced, is_routine, call))
+    return false;
+  if (is_routine && t->fence.is_outdated) return fence_place(t, call);
+  t->fence.is_outdated = requests != t->fence.requests;
+  return true;
 }

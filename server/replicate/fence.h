@@ -3,7 +3,8 @@
  * Pausing whenever a catalog_bucket is out of reach would let one outage stop all remotes. So
  * before its first write to a target, a cluster leaves word for its predecessors at that remote: in
  * the remote's catalog_bucket if they can read it, and otherwise as a marker object in the target.
- * A cluster looks for its marker only while its successor is unknown (docs/internals/points.md). */
+ * A cluster looks for its marker only while its successor is unknown (docs/internals/points.md).
+ * The successor keeps checking the markers, and scans a target that has lost one. */
 #ifndef KOFN_SERVER_REPLICATE_FENCE_H
 #define KOFN_SERVER_REPLICATE_FENCE_H
 
@@ -18,5 +19,7 @@ _waits_ bool fence_place(struct target *t, struct remote_call *call);
 
 /* Returns whether a probe must run these again before the next write. */
 bool fence_is_due(const struct target *t);
+/* Returns whether it is time for a probe that checks the markers. */
+bool fence_wants_look(const struct target *t);
 
 #endif

@@ -6,6 +6,7 @@
 #include "config/util/backoff.h"
 #include "server/catalog/cluster/job.h"
 #include "server/replicate/recorder.h"
+#include "server/replicate/renew.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
@@ -384,6 +385,15 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   if (!successor_read(&own, call, &next))
     return !site->successor.id[0] &&
            successor_record_read(site->o, site->config->name, next.text) >= 0 && !next.text[0];
+  const bool is_missing = call->status == 404;
+  if (is_missing) { /* The object may have been lost after it had stopped this cluster. */
+    int err = successor_record_read(site->o, site->config->name, next.text);
+    if (err >= 0 && !next.text[0]) err = renew_find_stop(site, &next);
+    if (err < 0) return call_set_result(call, err);
+    if (next.text[0] && strcmp(call->code, "NoSuchBucket") == 0 &&
+        !site_make_bucket(site, call, site->config->catalog_bucket, false))
+      return false;
+  }
   if (!next.text[0]) return true;
   memcpy(other.cluster, next.text, sizeof other.cluster);
   if (!predecessors_stop(site, other, call) || !claim_read(&own, call, &claim)) return false;
@@ -393,7 +403,8 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   int err = has_claim_back ? 0 : hand_back_record(site);
   for (struct site *at = site->next; err == 0 && at != site; at = at->next)
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
-  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL))
+  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL) ||
+      (is_missing && !successor_write(&own, "", site->remote, call)))
     return false;
   *ret_taken = true;
   successor_forget(site);

@@ -73,6 +73,10 @@ bool change_is_recheck(const struct feed_change *change) {
   return change && slice_eq(change->memo, SLICE_LIT(MEMO));
 }
 
+bool change_checks_fence(const struct feed_change *change) {
+  return change_is_recheck(change) && slice_eq(change->key, SLICE_LIT(COPY_FENCE_NAME));
+}
+
 /* Removes the document if `text` has no data. With `noted`, it adds a recheck to the feed. */
 static _waits_ int doc_replace(const struct site *site, const struct doubt *d, struct slice name,
                                struct slice text, const char *etag, bool noted) {
@@ -229,7 +233,9 @@ static _waits_ void extra_add(void *arg) {
   struct listed l = *(struct listed *)arg;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   uint8_t room[KEY_BYTES_MAX];
-  int err = doubt_read(l.site, doc_name(&l.doubt, l.id, room), &l.doubt, &doc);
+  int err = 0;
+  if (!l.doubt.bucket_name[0])
+    err = doubt_read(l.site, doc_name(&l.doubt, l.id, room), &l.doubt, &doc);
   if (err == 0 && l.doubt.bucket_name[0]) {
     env_random(l.site->o->env, l.id.bytes + REMOTE_HASH_BYTES, STAGE_AT - REMOTE_HASH_BYTES);
     const struct slice name = doc_name(&l.doubt, l.id, room);
@@ -247,7 +253,16 @@ static bool extras_are_pending(const struct site *site, uint64_t oldest_ms) {
          !s3_date_is_ahead(added_ms, env_date_ms(site->o->env));
 }
 
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms) {
+static struct listed fence_check_of(struct site *site, const struct bucket_info *bucket) {
+  struct listed l = {site, .doubt.bucket = bucket_identity(&bucket->uuid)};
+  l.id = doc_id(site, &l.doubt.bucket, 0);
+  memcpy(l.doubt.bucket_name, bucket->name, sizeof l.doubt.bucket_name);
+  memcpy(l.doubt.key, COPY_FENCE_NAME, l.doubt.key_len = strlen(COPY_FENCE_NAME));
+  return l;
+}
+
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms,
+                        const struct bucket_info *fenced, size_t fenced_count) {
   _cleanup_(iter_free) struct iter it = {site->o, .set = &recheck_docs};
   const struct id128 identity = bucket ? bucket_identity(&bucket->uuid) : (struct id128){0};
   const struct id128 wanted = doc_id(site, &identity, 0);
@@ -257,9 +272,13 @@ _waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uin
   bool adding = false;
   int result = 0;
   if (SITE_MUTANT(wait_skips_rechecks)) return 0;
-  for (const struct object_list_item *item; result >= 0 && (item = iter_next_object(&it));) {
-    if (!listed_parse(site, item->key, &l) ||
-        memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
+  for (const struct object_list_item *item; result >= 0;) {
+    if (fenced_count)
+      l = fence_check_of(site, &fenced[--fenced_count]);
+    else if (!(item = iter_next_object(&it)))
+      break;
+    else if (!listed_parse(site, item->key, &l) ||
+             memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
       continue;
     if (!adding && extras_are_pending(site, oldest_ms)) return ERR_BUSY;
     adding = true;

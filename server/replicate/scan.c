@@ -249,10 +249,11 @@ _waits_ void hand_back_follow(struct target *t) {
   struct record *r = &t->tracker.record;
   struct hand_back last = {0};
   if (t->copy.backup) restore_follow(t);
+  t->copy.reclaimed_ms = MAX(t->copy.reclaimed_ms, r->fence.lost_ms);
   if (hand_back_read(t->site->o, t->to.remote, &last) < 0) t->tracker.closed = true;
   if (last.time_ms <= t->bucket.created_ms || (!t->copy.backup && last.time_ms < r->since_ms))
     return;
-  t->copy.reclaimed_ms = last.time_ms;
+  t->copy.reclaimed_ms = MAX(last.time_ms, r->fence.lost_ms);
   if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
   r->reclaimed_ms = last.time_ms;
   t->fence.is_outdated = true;

@@ -69,7 +69,8 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
   bool settled = true;
   for (unsigned i = 0; rules && i < rules->target_count; i++) {
     if (!is_ours(s, &rules->targets[i])) continue;
-    if (c->kind != FEED_GAP && !s3_replication_follows(rules, i, c->kind, c->key)) continue;
+    const bool concerns_all = c->kind == FEED_GAP || change_checks_fence(c);
+    if (!concerns_all && !s3_replication_follows(rules, i, c->kind, c->key)) continue;
     struct target *t = target_get(s, &bucket, settings, i);
     if (t && rules->written_ms > t->settings->replication->written_ms)
       target_adopt(t, &bucket, settings, i);

@@ -45,7 +45,8 @@ struct site {
     uint64_t seen_ms, took_ms; /* the start of the last answered read, or 0, and its duration */
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored, is_wanted;
-    bool has_read; /* Some read has shown that the access key has the right. */
+    bool has_read;   /* Some read has shown that the access key has the right. */
+    bool is_missing; /* The last read has found no object. */
     struct fiber_cond read;
   } successor; /* as this remote names it */
   struct {
@@ -106,12 +107,15 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
 void recheck_add(struct site *site, const struct bucket_info *bucket, struct slice key);
 /* Adds an extra recheck to the feed for each key that is in doubt, of one bucket or, with NULL, of
  * all. Returns their number, or an error. Any host may call it. The error is ERR_BUSY until those
- * of its last call are done, as the date of the feed's oldest change shows. */
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms);
+ * of its last call are done, as the date of the feed's oldest change shows. Each of the `fenced`
+ * buckets gets a change that only has its targets' markers checked (fence.h). */
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms,
+                        const struct bucket_info *fenced, size_t fenced_count);
 /* Starts the background work that is due. The owner calls it several times a second. */
 void recheck_tick(struct site *site);
 /* Ends that work, and makes a last attempt to store what was added. */
 _waits_ void recheck_stop(struct site *site);
 bool change_is_recheck(const struct feed_change *change);
+bool change_checks_fence(const struct feed_change *change);
 
 #endif

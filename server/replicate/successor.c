@@ -3,6 +3,7 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/replicate/renew.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
 
@@ -110,18 +111,20 @@ bool successor_is_awaited(const struct site *site) {
 }
 
 /* The cluster stores the last answer, for the hosts that cannot read the remote. `answer` is
- * NULL if there is none. */
-static _waits_ void cache_update(struct site *site, const struct claim *answer) {
+ * NULL if there is none. Returns false if the stored one is needed, and cannot be read. */
+static _waits_ bool cache_update(struct site *site, const struct claim *answer) {
   const char *remote = site->config->name;
   struct claim now;
   if (answer) {
     now = *answer;
     if (!site->successor.is_stored || strcmp(now.text, site->successor.id) != 0)
-      site->successor.is_stored = successor_record_write(site->o, remote, now.text) == 0;
+      site->successor.is_stored =
+          (!now.text[0] || renew_note(site, site_point_place(site).cluster) == 0) &&
+          successor_record_write(site->o, remote, now.text) == 0;
   } else {
-    if (site->successor.id[0] && !site->successor.is_stored) return;
+    if (site->successor.id[0] && !site->successor.is_stored) return true;
     const int found = successor_record_read(site->o, remote, now.text);
-    if (found < 0) return;
+    if (found < 0) return false;
     site->successor.is_stored = found;
   }
   if (now.text[0] && !site->successor.id[0]) {
@@ -130,6 +133,14 @@ static _waits_ void cache_update(struct site *site, const struct claim *answer) 
     site->owner.valid_ms = 0; /* A take-over has changed the claim before. */
   }
   memcpy(site->successor.id, now.text, sizeof now.text);
+  return true;
+}
+
+/* A hand-back empties the object. If it is missing where it has been seen, it is only lost. */
+static _waits_ void absence_note(struct site *site, const char *own, bool has_bucket) {
+  if ((!site->successor.is_stored || site->successor.id[0]) && !cache_update(site, NULL)) return;
+  if (site->successor.id[0] ? renew_has_seen(site, own) == 0 : has_bucket)
+    cache_update(site, &(struct claim){""});
 }
 
 static _waits_ void reader_await(struct site *site) {
@@ -166,13 +177,27 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   /* Some stores report a missing bucket before they check any rights. */
   const bool has_bucket = known && strcmp(call->code, "NoSuchBucket") != 0;
   site->successor.has_read |= has_bucket;
-  cache_update(site, has_bucket || (known && site->successor.id[0]) ? &next : NULL);
+  site->successor.is_missing = known && call->status == 404;
+  if (site->successor.is_missing)
+    absence_note(site, place.cluster, has_bucket);
+  else
+    cache_update(site, known ? &next : NULL);
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;
   result_note(site, began_ms, timeout_ms, known ? NULL : call);
   fiber_cond_broadcast(&site->successor.read);
   return !site->successor.failing;
+}
+
+bool successor_is_missing(const struct site *site) {
+  const struct site *at = site;
+  bool is_missing = false;
+  do {
+    if (at->config->catalog_bucket && !at->successor.is_missing) return false;
+    is_missing |= at->successor.is_missing;
+  } while ((at = at->next) != site);
+  return is_missing;
 }
 
 _waits_ void successor_forget(struct site *site) {

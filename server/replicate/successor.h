@@ -36,6 +36,8 @@ _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
 _waits_ bool successor_retry(struct site *site);
 /* Reads this remote at once. It also fails if the remote refuses. */
 _waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call);
+/* Returns whether there is a catalog_bucket, and the last read of each has found no object. */
+bool successor_is_missing(const struct site *site);
 /* Follows successor_replace on this host, and in the cluster's record. */
 _waits_ void successor_forget(struct site *site);
 /* Returns how long ago the last answered read began, or INT64_MAX. */

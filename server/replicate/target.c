@@ -307,9 +307,7 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
          site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   }
   if (ok) t->missing = false;
-  const bool needs_fence = t->health != TARGET_GOOD || t->fence.is_outdated;
-  ok = ok && fence_check(t, call) && (!needs_fence || fence_place(t, call));
-  if (ok && needs_fence) t->fence.is_outdated = false;
+  ok = ok && fence_check(t, call) && fence_place(t, call);
   if (!ok || !backup_needs_lock(t)) return ok;
   _cleanup_(remote_call_reset) struct remote_call put = {0};
   t->lock_passed_on = true;
@@ -387,7 +385,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
 }
 
 static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
-  if (SITE_MUTANT(gap_forgotten)) return true;
+  if (SITE_MUTANT(gap_forgotten) || change_checks_fence(c)) return true;
   if (change_is_recheck(c)) { /* A scan would replace what clients have written at the target. */
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
                 "bucket %s: cannot check %s for late writes; run `kofn replicate verify` once it "
@@ -453,6 +451,11 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
   if (t->health == TARGET_OFFLINE) return false;
+  if (change_checks_fence(c)) {
+    t->fence.requests += t->tracker.record.fence.is_watched;
+    t->fence.is_outdated |= t->tracker.record.fence.is_watched;
+    return target_fence_passes(t);
+  }
   if (order_holds_change(t, c)) return false;
   if (c->version.id[0] || c->version.is_null)
     snprintf(task.version_id, sizeof task.version_id, "%s",
@@ -547,7 +550,8 @@ void target_tick(struct target *t) {
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
   hand_back_tick(t);
-  if ((backup_needs_lock(t) || (tr->scan.running && fence_is_due(t))) && !t->probe.running)
+  if ((backup_needs_lock(t) || (tr->scan.running && fence_is_due(t)) || fence_wants_look(t)) &&
+      !t->probe.running)
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
   if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&

@@ -83,7 +83,9 @@ struct target {
   struct {
     uint64_t valid_ms; /* until when the target is known to have no marker for this cluster */
     uint64_t quiet_ms; /* when the predecessors will have seen theirs */
-    bool is_outdated;  /* A hand-back may have added a predecessor. */
+    uint64_t look_ms;  /* when to check that those are still there */
+    uint64_t requests; /* for such a check, by `kofn replicate wait` */
+    bool is_outdated;  /* Nothing is written before the next such check. */
   } fence;
 
   struct {

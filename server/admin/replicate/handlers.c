@@ -6,6 +6,7 @@
 #include "server/catalog/model.h"
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
+#include "server/replicate/renew.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
@@ -505,12 +506,47 @@ static bool catalogs_hurry(struct replicator *r, const struct http_request *req)
   return true;
 }
 
+/* Finds the buckets that have markers to keep at the remote. `found` has room for all buckets. */
+static size_t fenced_find(const struct replicator *r, const struct site *site,
+                          const struct bucket_info *only, struct bucket_info *found) {
+  struct report_cursor at = {0};
+  size_t count = 0;
+  for (struct target_report t; report_next(r, &at, &t);) {
+    const char *name = t.of->bucket.name;
+    if (!t.record->fence.is_watched || !t.to->enabled ||
+        strcmp(t.to->remote, site->config->name) != 0 || (only && strcmp(only->name, name) != 0))
+      continue;
+    if (!count || strcmp(found[count - 1].name, name) != 0) found[count++] = t.of->bucket;
+  }
+  return count;
+}
+
+/* A renewal starts full scans, which are newer than the request of a waiting client. */
+static _waits_ int renewal_hurry(struct site *site, struct admin_reply *ret_refusal) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  struct hand_back last;
+  if (renew_successors(site, &call)) {
+    const int err = hand_back_read(site->o, site->config->name, &last);
+    return err < 0 ? err : last.time_ms != 0;
+  }
+  if (!is_silent(&call)) *ret_refusal = remote_error(site, &call);
+  return ERR_BUSY;
+}
+
 /* Returns how many rechecks it has started, or an error. Anyone who may read the status may ask for
  * them, so none is added while the last ones are pending. */
-static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket) {
+static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket,
+                                  struct admin_reply *ret_refusal) {
   int count = 0;
   for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
-    const int result = recheck_all(&r->remotes[i].site, bucket, r->watch.feeds[i].oldest_ms);
+    const int result = renewal_hurry(&r->remotes[i].site, ret_refusal);
+    count = result < 0 ? result : MAX(count, result);
+  }
+  for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
+    struct site *site = &r->remotes[i].site;
+    _cleanup_free_ struct bucket_info *fenced = xcalloc(r->watch.buckets.count + 1, sizeof *fenced);
+    const int result = recheck_all(site, bucket, r->watch.feeds[i].oldest_ms, fenced,
+                                   fenced_find(r, site, bucket, fenced));
     count = result < 0 ? result : count + result;
   }
   return count;
@@ -548,9 +584,10 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   int err = admin_param(req, "bucket", (uint8_t *)name, sizeof name, &len);
   if (err < 0 && err != ERR_NOT_FOUND) return admin_message(404, "no such bucket");
   if (name[0] && !s3_bucket_name_valid(slice_of(name, len))) return no_such_bucket(name);
-  const struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
+  struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
   if (reply.status) return reply;
-  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : NULL) : 0;
+  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : NULL, &reply) : 0;
+  if (reply.status) return reply;
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);

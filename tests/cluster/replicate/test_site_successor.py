@@ -9,9 +9,8 @@ import real_minio
 import sites
 from drill import Drill, catalog, copied, current
 from program import kofn
+from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement
 from wire import eventually, expect
-
-MARKER = ".kofn-replaced-"
 
 
 @pytest.fixture
@@ -141,6 +140,16 @@ def test_both_clusters_have_changed_objects_at_minio(work, versioning):
         assert found == {"added there": b"of the new one", "deleted there": b"of the original",
                          "replaced there": b"of the original"}
         assert "0 differences and 1 note" in kofn(c, "replicate", "verify")
+
+
+def test_a_restore_gives_the_original_time_to_stop(d):
+    """The original reads its successor every 4 s, and may write until then."""
+    original(d)
+    d.restore(d.cluster())
+    ended = time.time()
+    listed = sites.client_of(d.far).list_objects_v2(Bucket="catalogs")["Contents"]
+    [written] = [o["LastModified"] for o in listed if o["Key"].endswith("/successor")]
+    assert ended - written.timestamp() >= 4
 
 
 def test_a_restored_cluster_takes_over_from_its_sibling(d):
@@ -339,46 +348,6 @@ def test_the_uplink_of_a_replaced_cluster_returns(d):
 
 
 # ---- The replaced cluster reaches a target, but cannot read its successor. ----
-
-
-def on_own_line(d, *targets, **options):
-    """Returns the cluster, and its own line to the remote `backup`."""
-    port = int(d.remote["url"].rpartition(":")[2])
-    line = d.enter_context(contextlib.closing(sites.Link([port])))
-    shared, d.remote = d.remote, d.remote | {"url": line.url}
-    line.denied = options.pop("denied", None)
-    c, d.remote = d.cluster(**options), shared
-    c.make_bucket("repo")
-    expect(c.put("repo", "key", "of the original"), 200)
-    for target in targets:
-        kofn(c, "replicate", "add", "repo", *target.split())
-    if not line.denied:
-        copied(c)
-    return c, line
-
-
-def replacement(d, **options):
-    d.restore(new := d.cluster(**options))
-    expect(new.put("repo", "key", "of the new one"), 200)
-    copied(new)
-    return new
-
-
-def assert_stays_out(c, body, target):
-    """`body` reads the replica. Without the fence, it changes before the target fails."""
-    def has_stopped():
-        assert body() == b"of the new one"
-        return any(t["to"] == target and "replaced" in t["error"] for t in sites.targets(c.hosts[0], "repo"))
-
-    expect(c.put("repo", "key", "stale"), 200)
-    eventually("its target fails", has_stopped)
-    expect(c.delete("repo", "key"), 204)
-    kofn(c, "replicate", "wait", "--timeout", "2s", ends=1)
-    assert body() == b"of the new one"
-
-
-def markers(d, bucket):
-    return [key for key in d.far.list_keys(bucket) if MARKER in key]
 
 
 @pytest.mark.parametrize("returns", [False, True], ids=["running", "returning"])

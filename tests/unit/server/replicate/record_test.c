@@ -86,6 +86,27 @@ Test(record, an_error_repeats_however_long_the_request_took) {
   cr_assert(!error_repeats("HTTP 500", "HTTP 503"));
 }
 
+Test(record, the_fence_is_stored_between_the_other_optional_parts) {
+  for (unsigned others = 0; others < 2; others++) {
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+    struct record r = {.stripped = 5 * others, .had_other_owner = others, .owned_ms = 7 * others};
+    struct record read;
+    struct legacy_failures legacy;
+    r.fence.markers = 2;
+    r.fence.is_watched = others;
+    r.fence.stopped_ms = 11;
+    r.fence.successor.bytes[15] = 13;
+    r.fence.lost_ms = 9;
+    record_encode(&r, &(struct failure_page){0}, &w);
+    cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
+    cr_assert(read.fence.markers == 2 && read.fence.lost_ms == 9);
+    cr_assert(read.fence.is_watched == others && read.fence.stopped_ms == 11);
+    cr_assert(id128_eq(&read.fence.successor, &r.fence.successor));
+    cr_assert(read.stripped == r.stripped && read.owned_ms == r.owned_ms);
+    cr_assert(read.had_other_owner == others && read.resume.pass == PASS_COPIES);
+  }
+}
+
 Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
   for (enum scan_pass pass = PASS_HAS_HELD; pass <= PASS_DELETES; pass++) {
     _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};

@@ -1,0 +1,49 @@
+"""replaced.py: a cluster that a restore has replaced, and its successor, for the tests of a Drill."""
+import contextlib
+
+import sites
+from drill import copied
+from program import kofn
+from wire import eventually, expect
+
+MARKER = ".kofn-replaced-"
+
+
+def on_own_line(d, *targets, **options):
+    """Returns the cluster, and its own line to the remote `backup`."""
+    port = int(d.remote["url"].rpartition(":")[2])
+    line = d.enter_context(contextlib.closing(sites.Link([port])))
+    shared, d.remote = d.remote, d.remote | {"url": line.url}
+    line.denied = options.pop("denied", None)
+    c, d.remote = d.cluster(**options), shared
+    c.make_bucket("repo")
+    expect(c.put("repo", "key", "of the original"), 200)
+    for target in targets:
+        kofn(c, "replicate", "add", "repo", *target.split())
+    if not line.denied:
+        copied(c)
+    return c, line
+
+
+def replacement(d, **options):
+    d.restore(new := d.cluster(**options))
+    expect(new.put("repo", "key", "of the new one"), 200)
+    copied(new)
+    return new
+
+
+def assert_stays_out(c, body, target):
+    """`body` reads the replica. Without the fence, it changes before the target fails."""
+    def has_stopped():
+        assert body() == b"of the new one"
+        return any(t["to"] == target and "replaced" in t["error"] for t in sites.targets(c.hosts[0], "repo"))
+
+    expect(c.put("repo", "key", "stale"), 200)
+    eventually("its target fails", has_stopped)
+    expect(c.delete("repo", "key"), 204)
+    kofn(c, "replicate", "wait", "--timeout", "2s", ends=1)
+    assert body() == b"of the new one"
+
+
+def markers(d, bucket):
+    return [key for key in d.far.list_keys(bucket) if MARKER in key]
