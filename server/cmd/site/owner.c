@@ -370,6 +370,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   remote_close(remote_of(remote));
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok) return FAIL(r, "cannot stop the original cluster's replication: %s", call.words);
+  r->quiet_ms = env_now_ms(fiber_env()) + OWNER_POLL_MS;
   if (!r->has_claim && !restore_has_backup_rule(r->catalog))
     puts(
         "This cluster replicates in place of the original. To undo that, run\n"
@@ -380,6 +381,12 @@ _waits_ int restore_owner_settle(struct restore *r) {
 _waits_ void restore_owner_wait(void) {
   fiber_sleep(0); /* The loop's clock has stood still. */
   fiber_sleep(OWNER_POLL_MS);
+}
+
+_waits_ void restore_predecessors_wait(const struct restore *r) {
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  const uint64_t now_ms = env_now_ms(fiber_env());
+  if (now_ms < r->quiet_ms) fiber_sleep(r->quiet_ms - now_ms);
 }
 
 _waits_ int restore_owner_confirm(struct restore *r) {

@@ -404,6 +404,7 @@ static _waits_ int fill_steps(struct restore *r) {
   if (r->has_failures && !r->run.a->force)
     return FAIL(r, "the settings wait for a run without failures, or for --force");
   import_target_close(&r->run); /* The next copy of the catalog must not have its access key. */
+  restore_predecessors_wait(r);
   status = restore_settings_send(r, RESTORE_AFTER_OBJECTS);
   return status == CMD_OK ? record_end(r) : status;
 }

@@ -28,6 +28,7 @@ struct restore {
   json_t *catalog;    /* borrowed from `copy` */
   json_t *relatives;  /* the set of the ids of all clusters that have been this site, or NULL */
   json_t *point;      /* the recovery point, or NULL */
+  uint64_t quiet_ms;  /* when the predecessors will have read their successor, or 0 */
   bool has_claim;     /* The lost cluster has written recovery points, or was about to. */
   bool lacks_point;   /* It had begun to by --at, but had not reached one. */
   bool lacks_key;     /* A repair has no catalog_key, so it cannot read the points. */
@@ -95,6 +96,8 @@ void restore_owner_print(const struct restore *r);
 _must_check_ _waits_ int restore_owner_settle(struct restore *r);
 /* Waits until the hosts have noticed that the record names no other owner any more. */
 _waits_ void restore_owner_wait(void);
+/* Waits until no running predecessor can overwrite this cluster's first copies. */
+_waits_ void restore_predecessors_wait(const struct restore *r);
 /* Ends the hold of an earlier take-over, if an operator has chosen this cluster. It comes last,
  * because what the restore reads may then expire. */
 _must_check_ _waits_ int restore_owner_confirm(struct restore *r);
