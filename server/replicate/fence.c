@@ -164,7 +164,10 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   bool unheard = false;
   const int is_stopped = stop_holds(t);
   if (is_stopped < 0) return call_set_result(call, is_stopped);
-  if (!is_stopped && !successor_is_unknown(t->site)) return true;
+  const bool is_unknown = successor_is_unknown(t->site);
+  /* The successor may have been lost while this cluster was away. Backups seldom have markers. */
+  const bool is_back = t->health != TARGET_GOOD && !t->copy.backup && successor_is_missing(t->site);
+  if (!is_stopped && !is_unknown && !is_back) return true;
   if (!refusal_handle(t->site, call, &unheard)) return false;
   id128_hex(&t->site->s3->cluster_id, own);
   if (is_stopped || stop_find(t, own, call)) {
@@ -179,6 +182,7 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
     if (!target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
+  if (!is_unknown) return !is_silent(call) && call_set_result(call, 0);
   if (call->status != 404 && call->status != STATUS_EMPTY) return false;
   if (unheard && call->status == 404 && !markers_request(t, MARKER_EMPTY, own, call)) return false;
   t->fence.valid_ms = now_of(t) + OWNER_POLL_MS;

@@ -150,8 +150,17 @@ def test_a_request_for_a_marker_comes_late(d):
     assert_stays_out(c, lambda: replica(d), "backup/copy")
 
 
-def test_the_successor_is_deleted_meanwhile(d):
+def test_a_marker_outlives_the_successor(d):
     c, _ = on_own_line(d, "backup/other", "mirror/copy")
+    c.stop()
+    replacement(d).stop()
+    expect(d.far.delete("catalogs", *successors(d)), 204)
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "mirror/copy")
+
+
+def test_the_successor_is_deleted_meanwhile(d):
+    c, _ = on_own_line(d, "backup/copy")
     c.stop()
     new = replacement(d)
     new.stop()
@@ -165,7 +174,7 @@ def test_the_successor_is_deleted_meanwhile(d):
     kofn(new, "replicate", "wait", "repo")
     assert replica(d) == NEW and "only there" in d.far.list_keys("copy")
     c.start()
-    assert_stays_out(c, lambda: replica(d), "mirror/copy")
+    assert_stays_out(c, lambda: replica(d), "backup/copy")
 
 
 def test_an_idle_cluster_writes_the_successor_again(d):
@@ -184,6 +193,7 @@ def test_wait_notices_that_the_catalogs_have_gone(d):
     new = replacement(d)
     written = successors(d)
     expect(d.far.delete("catalogs", *written), 204)
+    expect(d.far.delete("copy", *markers(d, "copy")), 204)
     overwrite(d, c)
     for key in d.far.list_keys("catalogs"):
         expect(d.far.delete("catalogs", key), 204)
