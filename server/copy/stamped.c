@@ -17,7 +17,7 @@
 struct above {
   uint64_t key, last;         /* hashes of the last listed copy's key, and of its id */
   uint64_t oldest, oldest_ms; /* the hash of the oldest original's stamp, and its date */
-  uint64_t has_null;
+  uint64_t oldest_rank, has_null;
 };
 #define ABOVE_HEX_LEN (2 * sizeof(struct above))
 
@@ -50,6 +50,12 @@ static _waits_ void version_read(void *arg) {
   v->lost = deleted_ms && (!view->deleted_until_ms || deleted_ms <= view->deleted_until_ms);
 }
 
+/* The ids that kofn makes order the versions of one millisecond. Any other has the rank 0. */
+static uint64_t rank_of(struct slice id) {
+  struct id128 parsed;
+  return hex_decode(id, parsed.bytes, sizeof parsed.bytes) == 0 ? load_be64(parsed.bytes) : 0;
+}
+
 /* Returns the copy as it is to be listed, or NULL. */
 static struct copy_version *version_show(struct copy_version v, bool with_id, struct above *above) {
   const struct original o = original_parse(slice_str(v.stamp));
@@ -65,7 +71,10 @@ static struct copy_version *version_show(struct copy_version v, bool with_id, st
   if (o.time_ms && o.time_ms <= v.time_ms + CLOCKS_APART_MS && slice_eq(o.etag, v.etag)) {
     const bool replaced = above->has_null && slice_eq(o.id, SLICE_LIT("null"));
     if (replaced || hash_of(v.key, o.stamp) == above->oldest) return NULL;
-    if (o.time_ms < above->oldest_ms) {
+    const uint64_t rank = rank_of(o.id);
+    if (o.time_ms < above->oldest_ms ||
+        (o.time_ms == above->oldest_ms && rank && rank < above->oldest_rank)) {
+      above->oldest_rank = rank;
       above->oldest = hash_of(v.key, o.stamp);
       above->oldest_ms = v.time_ms = o.time_ms;
       if (with_id) v.id = o.id;

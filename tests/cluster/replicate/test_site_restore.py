@@ -1,5 +1,6 @@
 """test_site_restore.py: which catalog and which copies `kofn site restore` takes, from stores that record nothing."""
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -498,6 +499,28 @@ def identities(c):
     return [(bucket, v["Key"], v["VersionId"], v["LastModified"], v["IsLatest"]) for bucket in ("plain", "photos")
             for v in s3.list_object_versions(Bucket=bucket).get("Versions", [])
             if v["IsLatest"] or not v["Key"].endswith("/")]
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_versions_of_one_millisecond_from_minio(work):
+    with real_minio.started(work) as minio, Drill(work) as d, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        d.connect(minio.url, *real_minio.ROOT)
+        c = d.cluster()
+        kofn(c, "catalog", "apply", "-", text="buckets: {plain: {}, photos: {versioning: enabled}}")
+
+        def two_share_a_date():
+            list(pool.map(lambda n: expect(c.put("photos", "k", str(n)), 200), range(32)))
+            dates = [version[3] for version in identities(c)]
+            return len(set(dates)) < len(dates)
+
+        assert any(two_share_a_date() for _ in range(25))
+        kofn(c, "replicate", "add", "--all", "backup", "--force")
+        copied(c)
+        last, bodies = identities(c), contents(c)
+        c.stop()
+        d.restore(new := d.cluster())
+        assert (identities(new), contents(new)) == (last, bodies)
 
 
 @real_minio.needed
