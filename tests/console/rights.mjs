@@ -99,10 +99,10 @@ export async function rights(person, page) {
   await person.role('row', /^staff team-readers Edit/).waitFor();
   for (const [list, name] of [['Groups', 'staff'], ['Policies', 'team-readers']]) {
     await person.follow(list);
+    await page.getByText(name).first().waitFor();
     await person.press(`Delete ${name}`);
     await person.confirm('Delete');
-    await person.settled();
-    assert.equal(await page.getByText(name).count(), 0);
+    await page.getByText(name).first().waitFor({ state: 'detached' });
   }
   assert.equal((await s3('GET', '/team/plan')).text, 'secret');
 }
