@@ -295,7 +295,7 @@ static _waits_ int retirement_damaged_since(struct copy *copy, uint64_t time_ms)
 /* A restore may create the bucket again, with the same target. */
 static bool retirement_goes_on(struct copy *copy, struct slice key) {
   struct retirement *r = container_of(copy, struct retirement, copy);
-  return !target_find(r->s, r->target) && !owner_other(&r->s->site)[0];
+  return !target_find(r->s, r->target) && !owner_is_stopped(&r->s->site);
 }
 
 /* A bucket's last deletions are dropped with it. This records them by a scan of an empty bucket, so

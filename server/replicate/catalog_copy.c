@@ -8,6 +8,7 @@
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/format/facts.h"
 #include "server/replicate/owner.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
@@ -106,8 +107,7 @@ static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *c
   char name[CATALOG_COPY_NAME_BYTES];
   catalog_copy_name(c->site->o, c->began_wall_ms, name);
   if (site_put(c->site, call, bucket, name, headers, body)) return true;
-  return strcmp(call->code, "NoSuchBucket") == 0 &&
-         site_make_bucket(c->site, call, bucket, false) &&
+  return site_make_catalog_bucket(c->site, call) &&
          site_put(c->site, call, bucket, name, headers, body);
 }
 
@@ -115,7 +115,8 @@ static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *c
 static _waits_ void successor_check(struct catalog_copy *c, struct catalog_record *record) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   successor_refresh(c->site, &call);
-  if (!successor_of(c->site)[0] || owner_confirm(c->site, &call)) return;
+  if ((!successor_of(c->site)[0] && !presence_find_lost(c->site)) || owner_confirm(c->site, &call))
+    return;
   if (!remote_call_may_pass(&call)) c->refused_ms = c->began_wall_ms;
   error_copy(record->error, call.words);
 }
@@ -130,8 +131,11 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   if (!report) return;
   _cleanup_(iter_free) struct iter imports = {c->site->o, .set = &import_docs, .page_items = 1};
   const bool has_imports = iter_next_object(&imports) != NULL;
-  if (imports.err < 0) {
-    error_copy(record->error, err_words(imports.err));
+  struct hand_back last = {0};
+  int err =
+      imports.err < 0 ? imports.err : hand_back_read(c->site->o, c->site->config->name, &last);
+  if (err < 0) {
+    error_copy(record->error, err_words(err));
     return;
   }
   if (has_imports) remote_call_header(&metadata, CATALOG_COPY_IMPORTS, SLICE_LIT("true"));
@@ -139,7 +143,8 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
-  content.hash += has_imports;
+  /* A copy after a hand-back shows that this cluster has run since, even if .points/ is lost. */
+  content.hash += has_imports + last.time_ms;
   if (content.hash == record->content_hash && !c->must_upload &&
       (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms))) {
     successor_check(c, record);
@@ -147,7 +152,7 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   }
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);
-  const int err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
+  err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
   if (err == 0 && owner_confirm(c->site, &call) &&
       content_upload(c, &call, written(&metadata.headers), written(&encrypted))) {
     *record = (struct catalog_record){content.hash, c->began_wall_ms};

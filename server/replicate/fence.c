@@ -125,8 +125,14 @@ static _waits_ bool refusal_handle(struct site *site, struct remote_call *call, 
   return site->fence.has_asked || !is_silent(call);
 }
 
+/* Other backups seldom have one. */
+static bool may_have_marker(const struct target *t) {
+  return !t->copy.backup || !t->site->config->catalog_bucket;
+}
+
 bool fence_is_due(const struct target *t) {
-  return t->fence.is_outdated || (now_of(t) >= t->fence.valid_ms && successor_is_unknown(t->site));
+  return t->fence.is_outdated || owner_is_stopped(t->site) ||
+         (now_of(t) >= t->fence.valid_ms && successor_is_unknown(t->site));
 }
 
 /* A marker that has been seen holds even if it is deleted. That ends with a hand-back, or when a
@@ -159,14 +165,22 @@ static _waits_ bool stop_find(struct target *t, const char *own, struct remote_c
   return found;
 }
 
+_waits_ void fence_find_successor(struct target *t) {
+  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  char own[ID128_HEX_LEN + 1];
+  id128_hex(&t->site->s3->cluster_id, own);
+  if (may_have_marker(t) && stop_holds(t) == 0) stop_find(t, own, &call);
+}
+
 _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   char own[ID128_HEX_LEN + 1];
   bool unheard = false;
   const int is_stopped = stop_holds(t);
   if (is_stopped < 0) return call_set_result(call, is_stopped);
   const bool is_unknown = successor_is_unknown(t->site);
-  /* The successor may have been lost while this cluster was away. Backups seldom have markers. */
-  const bool is_back = t->health != TARGET_GOOD && !t->copy.backup && successor_is_missing(t->site);
+  /* The successor may have been lost while this cluster was away. */
+  const bool is_back =
+      t->health != TARGET_GOOD && may_have_marker(t) && successor_is_missing(t->site);
   if (!is_stopped && !is_unknown && !is_back) return true;
   if (!refusal_handle(t->site, call, &unheard)) return false;
   id128_hex(&t->site->s3->cluster_id, own);

@@ -19,6 +19,8 @@ _waits_ bool fence_place(struct target *t, struct remote_call *call);
 
 /* Returns whether a probe must run these again before the next write. */
 bool fence_is_due(const struct target *t);
+/* Records the successor that the target's marker names, so that a take-over can stop it. */
+_waits_ void fence_find_successor(struct target *t);
 /* Returns whether it is time for a probe that checks the markers. */
 bool fence_wants_look(const struct target *t);
 

@@ -5,6 +5,7 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "server/catalog/cluster/job.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/recorder.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/site.h"
@@ -270,6 +271,10 @@ const char *owner_other(const struct site *site) {
   return site->owner.other[0] ? site->owner.other : successor_of(site);
 }
 
+bool owner_is_stopped(const struct site *site) {
+  return owner_other(site)[0] || presence_find_lost(site);
+}
+
 static _waits_ bool claim_confirm(struct site *site, struct remote_call *call) {
   if (!site->config->catalog_bucket || object_layer_level(site->o) < LEVEL_POINTS) return true;
   while (site->owner.reading && fiber_cond_wait(&site->owner.read, FIBER_FOREVER) == 0) continue;
@@ -288,8 +293,9 @@ static _waits_ bool claim_confirm(struct site *site, struct remote_call *call) {
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   if (!successor_refresh(site, call) || !claim_confirm(site, call)) return false;
   const char *other = owner_other(site);
+  const struct site *lost = presence_find_lost(site);
   remote_call_reset(call);
-  if (!other[0]) return true;
+  if (!other[0]) return !lost || presence_refuse(lost, call);
   call->status = 403;
   if (site->owner.other[0] || site->has_points)
     snprintf(call->words, sizeof call->words, DEPOSED_ADVICE, other, site->config->name);
@@ -298,8 +304,12 @@ _waits_ bool owner_confirm(struct site *site, struct remote_call *call) {
   return false;
 }
 
+bool owner_is_doubted(const char *error) {
+  return slice_starts_with(slice_str(error), SLICE_LIT(OWNER_DOUBTED));
+}
+
 bool owner_has_refused(const char *error) {
-  return slice_starts_with(slice_str(error), SLICE_LIT(OWNER_DEPOSED)) ||
+  return owner_is_doubted(error) || slice_starts_with(slice_str(error), SLICE_LIT(OWNER_DEPOSED)) ||
          slice_starts_with(slice_str(error), SLICE_LIT(OWNER_REPLACED));
 }
 
@@ -349,6 +359,24 @@ static _waits_ bool predecessors_stop(struct site *site, struct point_place plac
   return call_set_result(call, restore_record_write(site->o, slice_str(text)));
 }
 
+/* Stops those that this cluster would yield to. A loss may have erased a hand-back to any. */
+static _waits_ bool predecessors_stop_again(struct site *site, bool is_lost,
+                                            struct remote_call *call) {
+  json_auto_t *record = NULL;
+  struct point_place place = site_point_place(site);
+  const char *id;
+  json_t *unused;
+  if (!call_set_result(call, restore_record_read(site->o, &record))) return false;
+  json_object_foreach(json_object_get(record, "replaced"), id, unused) {
+    snprintf(place.cluster, sizeof place.cluster, "%.32s", id);
+    struct claim next;
+    if (!successor_read(&place, call, &next) ||
+        ((is_lost || successor_is_confirmed(call)) && !predecessors_stop(site, place, call)))
+      return false;
+  }
+  return true;
+}
+
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
                              bool *ret_confirmed) {
   const struct point_place own = site_point_place(site);
@@ -382,21 +410,28 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   struct point_place other = own;
   struct claim next, claim;
   bool confirmed;
+  successor_reread(site, OWNER_POLL_MS, call);
+  const bool is_lost = site->presence.is_lost;
   if (!successor_read(&own, call, &next))
-    return !site->successor.id[0] &&
+    return !site->successor.id[0] && !is_lost &&
            successor_record_read(site->o, site->config->name, next.text) >= 0 && !next.text[0];
-  const bool is_missing = call->status == 404;
+  const bool is_missing = successor_is_absent(call);
   if (is_missing) { /* The object may have been lost after it had stopped this cluster. */
     int err = successor_record_read(site->o, site->config->name, next.text);
     if (err >= 0 && !next.text[0]) err = renew_find_stop(site, &next);
     if (err < 0) return call_set_result(call, err);
-    if (next.text[0] && strcmp(call->code, "NoSuchBucket") == 0 &&
-        !site_make_bucket(site, call, site->config->catalog_bucket, false))
+    if ((next.text[0] || is_lost) && strcmp(call->code, "NoSuchBucket") == 0 &&
+        !site_make_catalog_bucket(site, call))
       return false;
   }
-  if (!next.text[0]) return true;
+  if (!next.text[0] && !is_lost) return true;
   memcpy(other.cluster, next.text, sizeof other.cluster);
-  if (!predecessors_stop(site, other, call) || !claim_read(&own, call, &claim)) return false;
+  if ((next.text[0] && !predecessors_stop(site, other, call)) ||
+      !predecessors_stop_again(site, is_lost, call) || !claim_read(&own, call, &claim))
+    return false;
+  for (struct site *at = site->next; at != site; at = at->next)
+    if (at->config->catalog_bucket && !at->successor.failing)
+      predecessors_stop_again(at, false, call);
   if (names_successor(&claim) && !owner_take_over(site, call, &has_claim_back, &confirmed))
     return false;
   if (!has_claim_back) fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
@@ -404,7 +439,7 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   for (struct site *at = site->next; err == 0 && at != site; at = at->next)
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
   if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL) ||
-      (is_missing && !successor_write(&own, "", site->remote, call)))
+      (is_missing && !successor_write(&own, is_lost ? DOUBT_SETTLED : "", site->remote, call)))
     return false;
   *ret_taken = true;
   successor_forget(site);

@@ -22,6 +22,7 @@
 #define DOUBT_OPEN "unconfirmed"
 #define DOUBT_SETTLED "confirmed"
 #define OWNER_REPLACED "this cluster has been replaced"
+#define OWNER_DOUBTED "this cluster may have been replaced"
 
 struct site;
 
@@ -63,10 +64,14 @@ _waits_ bool owner_find(struct point_place *place, struct remote_call *call);
 
 /* Returns the cluster that owns the remote's backup or has replaced this one, or "". */
 const char *owner_other(const struct site *site);
-/* Fails if there is such a cluster. It answers a pending question. */
+/* Returns whether there is such a cluster, or may be (presence.h). */
+bool owner_is_stopped(const struct site *site);
+/* Fails if so. It answers a pending question. */
 _waits_ bool owner_confirm(struct site *site, struct remote_call *call);
 /* Returns whether the text is that error. */
 bool owner_has_refused(const char *error);
+/* Returns whether it is that error, but no such cluster is known. */
+bool owner_is_doubted(const char *error);
 /* Reads and answers the claim with a short timeout, and sets site->owner.poll_ms. */
 _waits_ void owner_poll(struct site *site);
 /* Answers the question of a cluster without points. It sets site->owner.answer_ms. */
@@ -79,7 +84,7 @@ _waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool
  * take-over of an unattended restore. */
 _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *ret_taken,
                              bool *ret_confirmed);
-/* If the remote names a successor, takes over from that cluster, and sets *ret_taken. A remote
+/* If the remote names a successor, or has lost the record, takes over and sets *ret_taken. A remote
  * that cannot be read counts as naming none, unless it has before. `has_claim_back` says that
  * owner_take_over has just taken its backup. */
 _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_claim_back,

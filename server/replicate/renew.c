@@ -66,16 +66,16 @@ _waits_ bool renew_read(struct site *site, const struct point_place *place,
   const int found = successor_record_read(site->o, name.text, id);
   if (found < 0) return call_set_result(call, found);
   if (!successor_read(place, call, ret)) return false;
-  const bool exists = call->status != 404;
+  if (found && successor_is_confirmed(call)) { /* presence.c decides who stops. */
+    site->presence.checks_predecessors = true;
+    successor_reread(site, POINT_REQUEST_MS, call);
+    return call_set_result(call, ERR_BUSY);
+  }
+  const bool exists = !successor_is_absent(call);
   int err = !found && exists ? renew_note(site, place->cluster) : 0;
   if (found && !exists) err = successor_record_write(site->o, name.text, "");
   *ret_is_lost = found && (!exists || !id[0]);
   return err == 0 || call_set_result(call, err);
-}
-
-static struct replicator *replicator_of(struct site *site) {
-  return container_of(container_of(site, struct shipper, site)->recorder.watch, struct replicator,
-                      watch);
 }
 
 _waits_ int renew_stop_holds(struct object_layer *o, const char *remote, uint64_t stopped_ms) {
@@ -116,8 +116,7 @@ static _waits_ int scans_start(struct site *site) {
 
 static _waits_ bool successor_restore(struct site *site, const struct point_place *place,
                                       struct remote_call *call) {
-  if (strcmp(call->code, "NoSuchBucket") == 0 &&
-      !site_make_bucket(site, call, site->config->catalog_bucket, false))
+  if (strcmp(call->code, "NoSuchBucket") == 0 && !site_make_catalog_bucket(site, call))
     return false;
   return successor_write(place, site_point_place(site).cluster, site->remote, call);
 }
@@ -130,7 +129,7 @@ static _waits_ bool loss_repair(struct site *site, const struct point_place *pla
   int err = successor_is_unknown(site) ? ERR_BUSY : renew_find_stop(site, &stop);
   if (err < 0) return call_set_result(call, err);
   if (stop.text[0]) return true;
-  if (call->status == 404 && !successor_restore(site, place, call)) {
+  if (successor_is_absent(call) && !successor_restore(site, place, call)) {
     memcpy(words, call->words, sizeof words);
     snprintf(call->words, sizeof call->words,
              "cannot write " POINTS_FOLDER
@@ -170,7 +169,7 @@ _waits_ bool renew_successors(struct site *site, struct remote_call *call) {
   if (!site->config->catalog_bucket) return true;
   if (!call_set_result(call, restore_record_read(site->o, &record))) return false;
   json_object_foreach(json_object_get(record, "replaced"), cluster, unused) {
-    if (!owner_other(site)[0] && !successor_renew(site, cluster, call)) return false;
+    if (!owner_is_stopped(site) && !successor_renew(site, cluster, call)) return false;
   }
   return true;
 }

@@ -150,3 +150,8 @@ struct site *replicator_site(struct replicator *r, const char *remote) {
   const struct config_remote *found = s3_remote_find(r->s3->config, remote);
   return found ? &r->remotes[found - r->s3->config->remotes].site : NULL;
 }
+
+struct replicator *replicator_of(struct site *site) {
+  return container_of(container_of(site, struct shipper, site)->recorder.watch, struct replicator,
+                      watch);
+}

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/successor.h"
 #include "server/xml/write.h"
 #include "storage/object/feed/feed.h"
@@ -52,7 +53,7 @@ json_t *report_point_json(const struct replicator *r, unsigned remote) {
                    "age_seconds", (json_int_t)report_point_age(r, remote), "outdated_ms",
                    (json_int_t)p->outdated_ms, "buckets_behind", (json_int_t)p->behind, "answered",
                    (json_int_t)p->answered, "error", report_text(slice_str(p->error)),
-                   "has_other_owner", owner_has_refused(p->error));
+                   "has_other_owner", owner_has_refused(p->error) && !owner_is_doubted(p->error));
 }
 
 json_t *report_successor_json(const struct replicator *r, unsigned remote) {
@@ -61,7 +62,9 @@ json_t *report_successor_json(const struct replicator *r, unsigned remote) {
   const struct cluster_map *map = site->o->map;
   const char *error = site->successor.error;
   char warning[RECORD_ERROR_BYTES + 320] = "";
-  if (error[0] || successor_is_outdated(site))
+  if (owner_is_doubted(error))
+    snprintf(warning, sizeof warning, "%s", error);
+  else if (error[0] || successor_is_outdated(site))
     snprintf(warning, sizeof warning,
              "host %.63s cannot check in %.63s/%.63s/" POINTS_FOLDER
              " whether a restore has replaced this "
@@ -120,8 +123,9 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->failures = watched->failures;
   t->error = remote ? p->error : NO_SUCH_REMOTE;
   /* The record says so only after the serving host has noticed. */
-  if (t->to->enabled && r->remote_count && successor_of(&r->remotes[0].site)[0]) {
-    if (!owner_has_refused(t->error)) t->error = OWNER_REPLACED;
+  const struct site *lost = r->remote_count ? presence_find_lost(&r->remotes[0].site) : NULL;
+  if (t->to->enabled && r->remote_count && (lost || successor_of(&r->remotes[0].site)[0])) {
+    if (!owner_has_refused(t->error)) t->error = lost ? OWNER_DOUBTED : OWNER_REPLACED;
     t->refused_ms = env_date_ms(r->s3->objects->env);
   }
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&

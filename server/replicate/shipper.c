@@ -195,7 +195,7 @@ static void shipper_tick(struct shipper *s, uint64_t now_ms) {
     t->probe_waits = s->cut_off && offline_count > PROBED_TARGETS_MAX &&
                      t->health == TARGET_OFFLINE && turn++ != now_ms / 1000 % offline_count;
     /* It is opened again, and its probe then says that another cluster has taken over. */
-    if (owner_other(&s->site)[0] && t->health == TARGET_GOOD) target_stop(t);
+    if (owner_is_stopped(&s->site) && t->health == TARGET_GOOD) target_stop(t);
     if (s->serves) target_tick(t);
     if (!s->serves || t->tracker.closed) target_stop(t);
     if (t->tracker.closed && t->fibers.count == 0) target_free(t);

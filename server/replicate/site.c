@@ -124,6 +124,12 @@ _waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const
   return bucket_put(site, call, bucket, lock);
 }
 
+/* Several hosts may try this at once. */
+_waits_ bool site_make_catalog_bucket(struct site *site, struct remote_call *call) {
+  return strcmp(call->code, "NoSuchBucket") == 0 &&
+         (site_make_bucket(site, call, site->config->catalog_bucket, false) || call->status == 409);
+}
+
 _waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
                                      const char *bucket, bool lock) {
   const char *catalogs = site->config->catalog_bucket;

@@ -46,9 +46,17 @@ struct site {
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored, is_wanted;
     bool has_read;   /* Some read has shown that the access key has the right. */
-    bool is_missing; /* The last read has found no object. */
+    bool is_missing; /* The last read has found no take-over, in either direction. */
     struct fiber_cond read;
   } successor; /* as this remote names it */
+  struct {
+    bool is_kept;  /* The cluster's object should exist. */
+    bool is_noted; /* The cluster has recorded that it does. */
+    bool is_lost;  /* It has gone, and may have named a successor. */
+    bool checks_predecessors;
+    uint64_t versions;             /* that this host had sent at the last such check */
+    uint64_t inspect_ms, write_ms; /* the earliest times of the next attempts */
+  } presence;
   struct {
     size_t count;      /* of the predecessors that have been dealt with */
     uint64_t quiet_ms; /* when they will have read what this cluster has written for them */
@@ -90,6 +98,8 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
                         const struct bucket_info *source, bool *ret_versioned);
 _waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
                               bool lock);
+/* Creates the catalog_bucket if `call` has failed for lack of it. Otherwise it returns false. */
+_waits_ bool site_make_catalog_bucket(struct site *site, struct remote_call *call);
 /* A kofn that is prepared for a backup chooses the settings of this bucket itself. */
 _waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
                                      const char *bucket, bool lock);

@@ -3,6 +3,7 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/site.h"
 #include "server/replicate/state/restore_record.h"
@@ -13,8 +14,8 @@ static struct point_key successor_key(const struct point_place *place) {
   return key;
 }
 
-static _waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
-                                  struct remote_call *call, struct claim *ret) {
+_waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
+                           struct remote_call *call, struct claim *ret) {
   const bool ok = word_get(place, successor_key(place), timeout_ms, call, ret);
   if (!names_successor(ret)) *ret = (struct claim){""};
   return ok;
@@ -23,6 +24,15 @@ static _waits_ bool successor_get(const struct point_place *place, uint64_t time
 _waits_ bool successor_read(const struct point_place *place, struct remote_call *call,
                             struct claim *ret) {
   return successor_get(place, POINT_REQUEST_MS, call, ret);
+}
+
+bool successor_is_confirmed(const struct remote_call *read) {
+  return read->status == 200 && slice_eq(written(&read->answer), SLICE_LIT(DOUBT_SETTLED));
+}
+
+bool successor_is_absent(const struct remote_call *read) {
+  return read->status == 404 || slice_eq(written(&read->answer), SLICE_LIT(CLAIM_ALIVE)) ||
+         successor_is_confirmed(read);
 }
 
 _waits_ bool successor_write(const struct point_place *place, const char *id,
@@ -166,22 +176,30 @@ static void result_note(struct site *site, uint64_t began_ms, uint64_t timeout_m
  * the catalog's bucket is left to fence.c. */
 static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
                                   struct remote_call *call) {
+  const uint64_t asked_ms = env_now_ms(site->o->env);
   reader_await(site);
-  if (!successor_is_due(site) && !site->successor.failing) return true;
+  /* An operator may just have ended the pause at another host. */
+  const bool is_old = site->presence.is_lost && site->successor.due_ms < asked_ms + OWNER_POLL_MS;
+  if (!successor_is_due(site) && !site->successor.failing && !is_old) return true;
   const struct point_place place = site_point_place(site);
-  const uint64_t began_ms = env_now_ms(site->o->env);
-  struct claim next;
+  uint64_t began_ms = env_now_ms(site->o->env);
+  struct claim next = {""};
   site->successor.reading = !site->successor.failing;
   site->successor.is_wanted = false;
-  const bool known = successor_get(&place, timeout_ms, call, &next);
+  bool known = presence_heed(site, timeout_ms, call);
+  if (known) began_ms = env_now_ms(site->o->env);
+  known = known && presence_read(site, timeout_ms, call, &next);
   /* Some stores report a missing bucket before they check any rights. */
   const bool has_bucket = known && strcmp(call->code, "NoSuchBucket") != 0;
   site->successor.has_read |= has_bucket;
-  site->successor.is_missing = known && call->status == 404;
+  site->successor.is_missing = known && successor_is_absent(call) && !successor_is_confirmed(call);
   if (site->successor.is_missing)
     absence_note(site, place.cluster, has_bucket);
   else
     cache_update(site, known ? &next : NULL);
+  site->presence.is_lost &= !site->successor.id[0];
+  if (known && site->presence.is_lost) known = presence_refuse(site, call);
+  if (known && !site->successor.id[0]) presence_keep(site, call);
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;
@@ -209,15 +227,23 @@ _waits_ void successor_forget(struct site *site) {
 
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call) {
   for (struct site *at = site->next; at != site; at = at->next)
-    if (successor_is_due(at) && !at->successor.failing) cache_refresh(at, OWNER_POLL_MS, call);
+    if ((successor_is_due(at) || at->presence.is_lost) && !at->successor.failing)
+      cache_refresh(at, OWNER_POLL_MS, call);
   return !site->config->catalog_bucket || cache_refresh(site, POINT_REQUEST_MS, call);
+}
+
+_waits_ bool successor_prepare(struct site *site, struct remote_call *call) {
+  if (!site->config->catalog_bucket || site->presence.is_kept) return true;
+  site->presence.is_kept = true;
+  successor_reread(site, POINT_REQUEST_MS, call);
+  return owner_confirm(site, call);
 }
 
 _waits_ bool successor_retry(struct site *site) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   for (struct site *at = site->next; at != site; at = at->next)
     if (at->successor.failing) cache_refresh(at, OWNER_POLL_MS, &call);
-  return successor_of(site)[0];
+  return successor_of(site)[0] || presence_find_lost(site);
 }
 
 _waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call) {

@@ -2,7 +2,7 @@
  *
  * A claim (owner.h) covers one backup. A restore also resumes rules for single buckets, which may
  * name any remote. So each take-over writes the new cluster's id into another small object of the
- * previous cluster, its successor. Only take-overs write it (docs/internals/points.md). */
+ * previous cluster, its successor. Until then the object has no id (presence.h). */
 #ifndef KOFN_SERVER_REPLICATE_SUCCESSOR_H
 #define KOFN_SERVER_REPLICATE_SUCCESSOR_H
 
@@ -13,6 +13,12 @@
 /* Reads the id of the cluster that has replaced this one, or "". */
 _waits_ bool successor_read(const struct point_place *place, struct remote_call *call,
                             struct claim *ret);
+_waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
+                           struct remote_call *call, struct claim *ret);
+/* Returns whether a read has found neither a successor nor the empty object of a hand-back. */
+bool successor_is_absent(const struct remote_call *read);
+/* Returns whether it has found that an operator chose this cluster after a loss of the object. */
+bool successor_is_confirmed(const struct remote_call *read);
 _waits_ bool successor_write(const struct point_place *place, const char *id,
                              struct remote_writable *remote, struct remote_call *call);
 /* Moves place->cluster along the successors, to the last one or to the cluster `own`. */
@@ -32,11 +38,13 @@ _waits_ bool successor_replace(const struct point_place *own, struct remote_writ
 const char *successor_of(const struct site *site);
 /* Reads what is out of date at all remotes. It fails only if this remote is silent. */
 _waits_ bool successor_refresh(struct site *site, struct remote_call *call);
-/* Asks the other remotes that were silent once more. Returns whether there is a successor. */
+/* Follows owner_confirm before any copy, and creates the cluster's object if it has had none. */
+_waits_ bool successor_prepare(struct site *site, struct remote_call *call);
+/* Asks the other remotes that were silent once more. Returns whether that stops this one. */
 _waits_ bool successor_retry(struct site *site);
 /* Reads this remote at once. It also fails if the remote refuses. */
 _waits_ bool successor_reread(struct site *site, uint64_t timeout_ms, struct remote_call *call);
-/* Returns whether there is a catalog_bucket, and the last read of each has found no object. */
+/* Returns whether there is a catalog_bucket, and none shows a take-over in either direction. */
 bool successor_is_missing(const struct site *site);
 /* Follows successor_replace on this host, and in the cluster's record. */
 _waits_ void successor_forget(struct site *site);

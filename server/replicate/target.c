@@ -11,6 +11,7 @@
 #include "server/replicate/backup.h"
 #include "server/replicate/fence.h"
 #include "server/replicate/owner.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/state/damage.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
@@ -287,8 +288,9 @@ static bool backup_needs_lock(const struct target *t) {
 }
 
 static _waits_ bool target_may_write(struct target *t, struct remote_call *call) {
-  if (owner_confirm(t->site, call)) return true;
-  if (owner_other(t->site)[0] && !target_is_deposed(t)) hand_back_prepare(t);
+  if (owner_confirm(t->site, call) && successor_prepare(t->site, call)) return true;
+  if (owner_is_stopped(t->site) && !target_is_deposed(t)) hand_back_prepare(t);
+  if (presence_find_lost(t->site)) fence_find_successor(t);
   return false;
 }
 

@@ -6,6 +6,7 @@
 #include "server/catalog/model.h"
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/state/restore_record.h"
@@ -107,6 +108,8 @@ static _waits_ struct admin_reply replaced_check(struct replicator *r) {
   if (!r || !r->remote_count) return ADMIN_CONTINUE;
   for (unsigned i = 0; i < r->remote_count; i++)
     successor_reread(&r->remotes[i].site, OWNER_POLL_MS, &call);
+  const struct site *lost = presence_find_lost(&r->remotes[0].site);
+  if (lost && !presence_refuse(lost, &call)) return admin_message(409, "%s", call.words);
   if (!successor_of(&r->remotes[0].site)[0]) return ADMIN_CONTINUE;
   return admin_message(409,
                        OWNER_REPLACED ", and no longer replicates; see `kofn replicate status`");

@@ -19,7 +19,7 @@
 
 /* How far the copies are that `wait` waits for. */
 struct state {
-  bool behind, failing, is_replaced;
+  bool behind, failing, is_replaced, is_doubted;
   bool awaits_point, awaits_check;
   const json_t *unconfirmed; /* a recovery point that may lack the writes, or NULL */
   const char *bucket;        /* the first of which something will not arrive, or NULL */
@@ -46,6 +46,7 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
   if (flag_of(copy, "lacks_versions")) s->lacking = copy;
   s->failing |= text_of(copy, "error")[0] != 0;
   s->is_replaced |= refused_ms >= began_ms && owner_has_refused(text_of(copy, "error"));
+  s->is_doubted |= owner_is_doubted(text_of(copy, "error"));
 }
 
 /* A cluster that has replaced this one may have overwritten the copies, at any remote. So the host
@@ -71,7 +72,8 @@ static void successor_checks_add(struct state *s, const json_t *doc, uint64_t ms
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
   if (s->is_replaced) {
-    advice_print("see `kofn replicate status`", "kofn: another cluster has taken replication over");
+    advice_print("see `kofn replicate status`", "kofn: %s",
+                 s->is_doubted ? OWNER_DOUBTED : "another cluster has taken replication over");
     return CMD_FAILED;
   }
   if (s->unchecked) {

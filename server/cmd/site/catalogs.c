@@ -227,6 +227,51 @@ static uint64_t restored_at(const struct search *s, const char *cluster) {
   return first_ms;
 }
 
+static _waits_ void successor_fetch(struct search *s, const struct point_place *place,
+                                    struct remote_call *call, struct claim *ret) {
+  if (!successor_read(place, call, ret) && call->status != 403)
+    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call->words);
+}
+
+/* Returns whether an operator has handed replication back to a successor that has a later copy. */
+static _waits_ bool has_chosen_successor(struct search *s, const json_t *copy) {
+  struct point_place place = place_of(s, copy);
+  struct claim next = {""};
+  const char *name;
+  json_t *copies;
+  CALL call = {0};
+  for (size_t i = 0; i < json_object_size(s->clusters) && place.cluster[0]; i++) {
+    successor_fetch(s, &place, &call, &next);
+    if (!next.text[0]) break;
+    memcpy(place.cluster, next.text, sizeof place.cluster);
+  }
+  if (call.status != 200 || (call.answer.len && !successor_is_confirmed(&call))) return false;
+  json_object_foreach(s->clusters, name, copies) {
+    if (strcmp(text_of(last_of(copies), "cluster"), place.cluster) == 0 &&
+        strcmp(text_of(copy, "cluster"), place.cluster) != 0 &&
+        number_of(last_of(copies), "ms") > number_of(copy, "ms"))
+      return true;
+  }
+  return false;
+}
+
+/* After a loss of their records, an operator may have kept one that knew no successor to stop. */
+static _waits_ bool has_confirmed_ancestor(struct search *s, const json_t *copy) {
+  const uint64_t restored_ms = restored_at(s, text_of(copy, "cluster"));
+  struct claim next;
+  CALL call = {0};
+  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
+    copy = json_object_get(s->copies, text_of(copy, "restored"));
+    if (!text_of(copy, "cluster")[0]) break;
+    /* A confirmation writes a copy. Without a later one, it has preceded the restore. */
+    if ((uint64_t)number_of(last_of(cluster_of(s, copy)), "ms") < restored_ms) continue;
+    const struct point_place place = place_of(s, copy);
+    successor_fetch(s, &place, &call, &next);
+    if (successor_is_confirmed(&call)) return true;
+  }
+  return false;
+}
+
 /* Returns whether a cluster that this one has replaced has taken replication back. */
 static _waits_ bool is_undone(struct search *s, const json_t *copy) {
   struct point_place place = place_of(s, copy);
@@ -244,7 +289,7 @@ static _waits_ bool is_undone(struct search *s, const json_t *copy) {
       return true;
     memcpy(place.cluster, claim.text, sizeof place.cluster);
   }
-  return false;
+  return has_confirmed_ancestor(s, copy);
 }
 
 static _waits_ void clusters_gather(struct search *s) {
@@ -264,6 +309,8 @@ static _waits_ void clusters_gather(struct search *s) {
       if (!s->r->at_ms) json_object_set(last_of(copies), "replaced", json_true());
       continue;
     }
+    if (json_object_size(s->clusters) > 1 && has_chosen_successor(s, last_of(copies)))
+      json_object_set(last_of(copies), "replaced", json_true());
     json_array_foreach(copies, i, copy) {
       predecessor_mark(s, copy, "previous");
       if (i == 0 || !text_of(json_array_get(copies, i - 1), "restored")[0])

@@ -47,3 +47,25 @@ def assert_stays_out(c, body, target):
 
 def markers(d, bucket):
     return [key for key in d.far.list_keys(bucket) if MARKER in key]
+
+
+def successors(d):
+    """The keys of the objects that name a successor."""
+    return [key for key in d.far.list_keys("catalogs")
+            if key.endswith("/successor") and len(d.far.get("catalogs", key).body) == 32]
+
+
+def bucket_empty(far, bucket):
+    s3 = sites.client_of(far)
+    listed = s3.list_object_versions(Bucket=bucket)
+    for version in listed.get("Versions", []) + listed.get("DeleteMarkers", []):
+        s3.delete_object(Bucket=bucket, Key=version["Key"], VersionId=version["VersionId"])
+
+
+def catalogs_remove(far):
+    """A running cluster may write to the bucket before it has gone."""
+    def is_removed():
+        bucket_empty(far, "catalogs")
+        return far.request("DELETE", "/catalogs").status == 204
+
+    eventually("the bucket is deleted", is_removed)

@@ -8,6 +8,7 @@ import real_minio
 import sites
 from cluster import Cluster
 from program import kofn
+from replaced import catalogs_remove
 from wire import CLUSTERS, eventually, expect
 
 B = "photos"
@@ -77,9 +78,7 @@ def test_a_lost_catalog_is_copied_again(work):
         before = far.list_keys("catalogs")
         wait(c)
         assert far.list_keys("catalogs") == before
-        for name in before:
-            expect(far.delete("catalogs", name), 204)
-        expect(far.request("DELETE", "/catalogs"), 204)
+        catalogs_remove(far)
         wait(c)
         assert f"catalogs/{far.list_keys('catalogs')[-1]}" in kofn(c, "replicate", "status")
 

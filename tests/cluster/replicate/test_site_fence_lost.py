@@ -10,7 +10,7 @@ import real_minio
 import sites
 from drill import Drill, copied
 from program import kofn
-from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement
+from replaced import MARKER, assert_stays_out, catalogs_remove, markers, on_own_line, replacement, successors
 from wire import eventually, expect
 
 NEW = b"of the new one"
@@ -37,10 +37,6 @@ def d(work):
 
 def replica(d):
     return d.far.get("copy", "key").body
-
-
-def successors(d):
-    return [key for key in d.far.list_keys("catalogs") if key.endswith("/successor")]
 
 
 def overwrite(d, c):
@@ -159,12 +155,12 @@ def test_a_marker_outlives_the_successor(d):
     assert_stays_out(c, lambda: replica(d), "mirror/copy")
 
 
-def test_the_successor_is_deleted_meanwhile(d):
+def test_the_successor_is_rolled_back(d):
     c, _ = on_own_line(d, "backup/copy")
     c.stop()
     new = replacement(d)
     new.stop()
-    expect(d.far.delete("catalogs", *successors(d)), 204)
+    expect(d.far.put("catalogs", *successors(d), "alive"), 200)
     c.start()
     expect(c.put("repo", "only there", "x"), 200)
     copied(c)
@@ -192,12 +188,10 @@ def test_wait_notices_that_the_catalogs_have_gone(d):
     d.remote["catalog_every"] = "1h"
     new = replacement(d)
     written = successors(d)
-    expect(d.far.delete("catalogs", *written), 204)
+    expect(d.far.put("catalogs", *written, "alive"), 200)
     expect(d.far.delete("copy", *markers(d, "copy")), 204)
     overwrite(d, c)
-    for key in d.far.list_keys("catalogs"):
-        expect(d.far.delete("catalogs", key), 204)
-    sites.client_of(d.far).delete_bucket(Bucket="catalogs")
+    catalogs_remove(d.far)
     kofn(new, "replicate", "wait", "repo")
     assert replica(d) == NEW and successors(d) == written
 
@@ -209,10 +203,10 @@ def test_a_successor_that_was_seen_holds(d, lost):
     assert_stays_out(c, lambda: replica(d), "backup/copy")
     for cluster in c, new:
         cluster.stop()
-    for key in successors(d) if lost == "object" else d.far.list_keys("catalogs"):
-        expect(d.far.delete("catalogs", key), 204)
-    if lost == "bucket":
-        sites.client_of(d.far).delete_bucket(Bucket="catalogs")
+    if lost == "object":
+        expect(d.far.delete("catalogs", *successors(d)), 204)
+    else:
+        catalogs_remove(d.far)
     c.start()
     expect(c.put("repo", "key", "kept"), 200)
     assert "taken replication over" in kofn(c, "replicate", "wait", ends=1)

@@ -404,7 +404,8 @@ def test_a_drill_at_a_store_that_may_expire_versions(work):
         link.denied = b"?lifecycle"
         assert "cannot keep" in d.restore(d.cluster(keys=[]), asks=True)
         link.denied = None
-        assert "no answer" in d.restore(d.cluster(keys=[]), asks=True)
+        assert "no answer" in d.restore(new := d.cluster(keys=[]), asks=True)
+        copied(new)  # The next restore goes to this cluster's first recovery point.
         sites.client(minio.url, *real_minio.ROOT).put_bucket_lifecycle_configuration(
             Bucket="repo", LifecycleConfiguration={"Rules": [
                 {"Status": "Enabled", "Filter": {"Prefix": ""}, "NoncurrentVersionExpiration": {"NoncurrentDays": 9}}]})

@@ -1,5 +1,6 @@
 """test_site_successor.py: a cluster returns after a restore has replaced it, and must stop replicating."""
 import contextlib
+import re
 import subprocess
 import time
 
@@ -57,6 +58,12 @@ def assert_replicates(d, c, key):
     eventually("the cluster is healthy", lambda: state(c) == "healthy")
 
 
+def assert_is_restored(d, c, spare, *words):
+    """A restore must choose the last catalog of `c` without asking."""
+    name = re.search(r"catalogs/\S+\.catalog", kofn(c, "replicate", "status").stdout)[0]
+    assert f"The catalog is {name}" in d.restore(spare, "--plan", *words)
+
+
 @pytest.mark.parametrize("targets", [["backup/copy"], ["backup/other", "mirror/copy"]], ids=["one remote", "two"])
 def test_the_original_returns_after_an_unattended_restore(d, targets):
     c = original(d, *targets)
@@ -65,7 +72,6 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     assert_replicates(d, new, "of the new one")
     c.start()
     assert "taken replication over" in kofn(c, "replicate", "wait", ends=1)  # even without a write
-    catalogs = [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")]
     assert_stopped(d, c, "of the original")
     assert "resync --take-over" in kofn(c, "replicate", "status")
     for command in ["resync", "repo"], ["add", "repo", "backup/another"]:
@@ -74,11 +80,16 @@ def test_the_original_returns_after_an_unattended_restore(d, targets):
     assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
     copied(c)
     assert "of the original" in d.far.list_keys("copy")
-    # A later copy would leave two candidates for a restore, once the other cluster takes over again.
-    assert [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog")] == catalogs
+    spare = d.cluster()
+    assert_is_restored(d, c, spare)
     assert_stops(d, new, "too late")
     assert_replicates(d, c, "later")
     assert "No other cluster" in kofn(c, "replicate", "resync", "--take-over")
+
+    assert "has taken" in kofn(new, "replicate", "resync", "--take-over")
+    then = copied(new)
+    assert_is_restored(d, new, spare)
+    assert_is_restored(d, new, spare, "--at", then)
 
 
 @pytest.mark.parametrize("versioning", [False, True], ids=["plain", "versioned"])
@@ -193,7 +204,7 @@ def test_a_trial_takes_over(d):
     assert "this is a trial" in d.restore(trial := d.cluster(), asks=True)
     assert "add --all backup --take-over" in kofn(trial, "replicate", "resync", "--take-over", ends=2)
     kofn(trial, "replicate", "wait", ends=1)
-    d.link.denied = b"/successor"
+    d.link.denied = b"/successor "
     kofn(trial, "replicate", "add", "--all", "backup", "--take-over", "--force", ends=2)
     d.link.denied = None
     kofn(trial, "replicate", "add", "--all", "backup", "--take-over", "--force")
@@ -234,7 +245,7 @@ def test_a_rule_beside_a_backup(d):
 
 def test_the_remote_with_the_catalogs_fails(d):
     c, new = original(d, "backup/other", "mirror/copy"), d.cluster()
-    d.link.denied = b"/successor"
+    d.link.denied = b"/successor "
     assert "cannot stop the original cluster" in d.restore(new, ends=1) and "repo" not in catalog(new)
     expect(c.put("repo", "a refusal stops no other remote", "x"), 200)
     eventually("the write is replicated", lambda: "a refusal stops no other remote" in d.far.list_keys("copy"))
@@ -267,7 +278,7 @@ def test_a_cluster_that_cannot_look_for_its_successor(d, fault):
     c.stop()
     d.other_remotes = []  # The new cluster leaves no marker.
     assert "in place of the original" in d.restore(d.cluster(), ends=1)  # `backup` has no replica of the bucket.
-    d.link.denied, d.link.is_cut = (b"/successor", False) if fault == "refused" else (None, True)
+    d.link.denied, d.link.is_cut = (b"/successor ", False) if fault == "refused" else (None, True)
     c.start()
     wait = ["replicate", "wait", "--timeout", "2s"]
     assert state(c) == "degraded" and "whether a restore has replaced" in kofn(c, "status")
@@ -294,17 +305,17 @@ def test_a_running_cluster_loses_sight_of_the_catalogs(d):
 
 def test_a_refusal_counts_at_once(d):
     c = original(d)
-    d.link.denied = b"/successor"
+    d.link.denied = b"/successor "
     assert "whether a restore has replaced" in kofn(c, "replicate", "wait", "repo", ends=1)
     d.link.denied = None
     assert state(c) == "healthy"
-    d.link.denied = b"/successor"
+    d.link.denied = b"/successor "
     assert state(c) == "degraded"
 
 
 def test_a_slow_remote_raises_no_alarm(d):
     c = original(d)
-    d.link.slowed, d.link.slowed_s = b"/successor", 4.5
+    d.link.slowed, d.link.slowed_s = b"/successor ", 4.5
     kofn(c, "replicate", "wait", "repo")
     end = time.monotonic() + 20  # A read is given up after 4 s, and only its repetition is answered.
     while time.monotonic() < end:
@@ -330,6 +341,15 @@ def test_a_replaced_cluster_without_rules(d):
     assert_replicates(d, c, "later")
 
 
+def test_a_write_waits_for_the_read_that_finds_the_successor(d):
+    c, line = on_own_line(d, "backup/copy")
+    line.is_cut = True
+    replacement(d)
+    eventually("it misses the remote", lambda: "cannot check" in kofn(c, "status", ends=None))
+    line.slowed, line.slowed_s, line.is_cut = b"/successor ", 2, False
+    assert_stays_out(c, lambda: d.far.get("copy", "key").body, "backup/copy")
+
+
 def test_the_uplink_of_a_replaced_cluster_returns(d):
     """The mirror answers before the remote with the catalogs does."""
     c = original(d, "backup/other", "mirror/copy")
@@ -338,7 +358,7 @@ def test_the_uplink_of_a_replaced_cluster_returns(d):
     uplink, config = sites.Link([d.far.hosts[0].s3_port]), c.hosts[0].config
     d.callback(uplink.close)
     config.write_text(config.read_text().replace(d.link.url, uplink.url).replace(d.far.hosts[0].s3, uplink.url))
-    uplink.is_cut, uplink.slowed, uplink.slowed_s = True, b"/successor", 2
+    uplink.is_cut, uplink.slowed, uplink.slowed_s = True, b"/successor ", 2
     c.start()
     expect(c.put("repo", "stale", "x"), 200)
     eventually("the mirror is offline", lambda: "mirror/copy: failing" in kofn(c, "replicate", "status", ends=None))
@@ -464,7 +484,7 @@ def test_a_hand_back_turns_the_fence_round(d, may_delete):
 
 def test_a_missing_bucket_proves_no_right_to_read(d):
     missing = b"<Error><Code>NoSuchBucket</Code></Error>"
-    d.link.denied = b"/successor"
+    d.link.denied = b"/successor "
     d.link.denial = b"404 Not Found\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s" % (len(missing), missing)
     c = original(d)
     d.link.denial = b"403 Forbidden"
