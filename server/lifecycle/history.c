@@ -118,7 +118,7 @@ static bool is_point(struct slice key, const struct listed *v) {
   return slice_starts_with(rest, SLICE_LIT("/points/")) ||
          slice_starts_with(rest, SLICE_LIT("/clock/")) || slice_eq(rest, SLICE_LIT("/claim")) ||
          slice_eq(rest, SLICE_LIT("/doubt")) || slice_eq(rest, SLICE_LIT("/question")) ||
-         slice_eq(rest, SLICE_LIT("/successor"));
+         slice_eq(rest, SLICE_LIT("/successor")) || slice_eq(rest, SLICE_LIT("/replaced"));
 }
 
 /* The current version stays even if it is lost, because an older one would take its place. */

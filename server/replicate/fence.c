@@ -4,6 +4,7 @@
 #include "config/base/hex.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/replicate/presence.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
@@ -127,11 +128,17 @@ static _waits_ bool refusal_handle(struct site *site, struct remote_call *call, 
 
 /* Other backups seldom have one. */
 static bool may_have_marker(const struct target *t) {
-  return !t->copy.backup || !t->site->config->catalog_bucket;
+  return !t->copy.backup || !t->site->config->catalog_bucket || t->site->presence.was_refused;
+}
+
+/* The successor may have been lost while this cluster was away, or the target failed. */
+static bool is_back(const struct target *t, bool has_failed) {
+  return (has_failed || t->fence.returns != presence_returns(t->site)) && may_have_marker(t) &&
+         successor_is_missing(t->site);
 }
 
 bool fence_is_due(const struct target *t) {
-  return t->fence.is_outdated || owner_is_stopped(t->site) ||
+  return t->fence.is_outdated || owner_is_stopped(t->site) || is_back(t, false) ||
          (now_of(t) >= t->fence.valid_ms && successor_is_unknown(t->site));
 }
 
@@ -178,10 +185,7 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   const int is_stopped = stop_holds(t);
   if (is_stopped < 0) return call_set_result(call, is_stopped);
   const bool is_unknown = successor_is_unknown(t->site);
-  /* The successor may have been lost while this cluster was away. */
-  const bool is_back =
-      t->health != TARGET_GOOD && may_have_marker(t) && successor_is_missing(t->site);
-  if (!is_stopped && !is_unknown && !is_back) return true;
+  if (!is_stopped && !is_unknown && !is_back(t, t->health != TARGET_GOOD)) return true;
   if (!refusal_handle(t->site, call, &unheard)) return false;
   id128_hex(&t->site->s3->cluster_id, own);
   if (is_stopped || stop_find(t, own, call)) {
@@ -196,11 +200,17 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
     if (!target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
-  if (!is_unknown) return !is_silent(call) && call_set_result(call, 0);
-  if (call->status != 404 && call->status != STATUS_EMPTY) return false;
+  if (is_unknown ? call->status != 404 && call->status != STATUS_EMPTY : is_silent(call))
+    return false;
+  const bool is_refused = t->site->presence.is_refused;
+  unheard |= is_refused;
   if (unheard && call->status == 404 && !markers_request(t, MARKER_EMPTY, own, call)) return false;
-  t->fence.valid_ms = now_of(t) + OWNER_POLL_MS;
-  return true;
+  if (!is_unknown && !unheard && t->site->presence.was_refused && t->site->presence.is_noted &&
+      call->status == STATUS_EMPTY)
+    markers_request(t, MARKER_REMOVE, own, call);
+  if (is_unknown) t->fence.valid_ms = now_of(t) + OWNER_POLL_MS;
+  if (is_refused == t->site->presence.is_refused) t->fence.returns = presence_returns(t->site);
+  return call_set_result(call, 0);
 }
 
 /* ---- for its successor ---- */

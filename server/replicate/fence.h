@@ -3,7 +3,7 @@
  * Pausing whenever a catalog_bucket is out of reach would let one outage stop all remotes. So
  * before its first write to a target, a cluster leaves word for its predecessors at that remote: in
  * the remote's catalog_bucket if they can read it, and otherwise as a marker object in the target.
- * A cluster looks for its marker when it opens a target, and while its successor is unknown. The
+ * A cluster looks for its marker when it is back, and while its successor is unknown. The
  * successor keeps checking the markers, and scans a target that has lost one. */
 #ifndef KOFN_SERVER_REPLICATE_FENCE_H
 #define KOFN_SERVER_REPLICATE_FENCE_H

@@ -438,8 +438,12 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
   int err = has_claim_back ? 0 : hand_back_record(site);
   for (struct site *at = site->next; err == 0 && at != site; at = at->next)
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
+  /* The new date must pause no host. A pause may end only after the write. */
+  if (err == 0 && !is_lost) err = renew_date_write(site, 0);
   if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL) ||
-      (is_missing && !successor_write(&own, is_lost ? DOUBT_SETTLED : "", site->remote, call)))
+      ((is_missing || is_lost) &&
+       !successor_write(&own, is_lost ? DOUBT_SETTLED : "", site->remote, call)) ||
+      !call_set_result(call, renew_date_write(site, 0)))
     return false;
   *ret_taken = true;
   successor_forget(site);

@@ -58,6 +58,21 @@ _waits_ int renew_note(struct site *site, const char *cluster) {
   return err > 0 || err == ERR_PRECONDITION || err == ERR_CONFLICT ? 0 : err;
 }
 
+_waits_ int renew_date_read(struct site *site, uint64_t *ret_ms) {
+  char text[ID128_HEX_LEN + 1] = "";
+  const int found = successor_record_read(site->o, seen_name(site, "date").text, text);
+  *ret_ms = strtoull(text, NULL, 10);
+  return MIN(found, 0);
+}
+
+_waits_ int renew_date_write(struct site *site, uint64_t ms) {
+  char text[ID128_HEX_LEN + 1];
+  snprintf(text, sizeof text, "%032" PRIu64, ms);
+  const int err = successor_record_write(site->o, seen_name(site, "date").text, text);
+  /* The other host has read the same object, and follows its date too. */
+  return err == ERR_PRECONDITION || err == ERR_CONFLICT ? 0 : err;
+}
+
 /* The record is read first, so that an object which is only being written does not seem lost. */
 _waits_ bool renew_read(struct site *site, const struct point_place *place,
                         struct remote_call *call, struct claim *ret, bool *ret_is_lost) {

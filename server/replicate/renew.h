@@ -18,6 +18,9 @@ _waits_ bool renew_read(struct site *site, const struct point_place *place,
 _waits_ int renew_note(struct site *site, const char *cluster);
 /* Returns 1 if that has been recorded, 0, or an error. */
 _waits_ int renew_has_seen(struct site *site, const char *cluster);
+/* The date that the remote has given this cluster's own `successor`. With 0, it is unknown. */
+_waits_ int renew_date_read(struct site *site, uint64_t *ret_ms);
+_waits_ int renew_date_write(struct site *site, uint64_t ms);
 /* Returns 1 if no hand-back has followed a target's `stopped_ms`, 0, or an error. */
 _waits_ int renew_stop_holds(struct object_layer *o, const char *remote, uint64_t stopped_ms);
 /* Finds the successor that a marker has named since the last hand-back, or "". */

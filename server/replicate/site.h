@@ -20,6 +20,12 @@ struct rechecks {
   uint64_t extras_ms; /* the date when recheck_all last added some, or UINT64_MAX while it does */
 };
 
+/* It belongs to presence.c. */
+struct record_date {
+  uint64_t ms, since_ms; /* as the remote names it, and when this host has first read that */
+  bool is_stored;
+};
+
 struct site {
   const struct config_remote *config;
   struct s3 *s3;
@@ -46,16 +52,20 @@ struct site {
     char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
     bool reading, failing, is_stored, is_wanted;
     bool has_read;   /* Some read has shown that the access key has the right. */
-    bool is_missing; /* The last read has found no take-over, in either direction. */
+    bool is_missing; /* The last answer has shown no take-over, in either direction. */
     struct fiber_cond read;
   } successor; /* as this remote names it */
   struct {
-    bool is_kept;  /* The cluster's object should exist. */
-    bool is_noted; /* The cluster has recorded that it does. */
-    bool is_lost;  /* It has gone, and may have named a successor. */
+    bool is_kept;     /* The cluster's object should exist. */
+    bool is_noted;    /* The cluster has recorded that it does. */
+    bool is_lost;     /* It has gone or changed, and may have named a successor. */
+    bool is_refused;  /* It is missing, and the access key may not write it. */
+    bool was_refused; /* ever, so targets may have markers */
     bool checks_predecessors;
+    uint64_t returns;              /* see presence_returns */
     uint64_t versions;             /* that this host had sent at the last such check */
     uint64_t inspect_ms, write_ms; /* the earliest times of the next attempts */
+    struct record_date date;
   } presence;
   struct {
     size_t count;      /* of the predecessors that have been dealt with */

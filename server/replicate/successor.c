@@ -14,6 +14,12 @@ static struct point_key successor_key(const struct point_place *place) {
   return key;
 }
 
+static struct point_key spare_key(const struct point_place *place) {
+  struct point_key key;
+  snprintf(key.text, sizeof key.text, POINTS_FOLDER "%s/replaced", place->cluster);
+  return key;
+}
+
 _waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
                            struct remote_call *call, struct claim *ret) {
   const bool ok = word_get(place, successor_key(place), timeout_ms, call, ret);
@@ -35,9 +41,51 @@ bool successor_is_absent(const struct remote_call *read) {
          successor_is_confirmed(read);
 }
 
+_waits_ bool successor_put(const struct point_place *place, const char *word,
+                           struct remote_writable *remote, struct remote_call *call) {
+  return word_put(place, successor_key(place), POINT_REQUEST_MS, remote, call, word);
+}
+
+static _waits_ bool spare_put(const struct point_place *place, const char *id,
+                              struct remote_writable *remote, struct remote_call *call) {
+  return word_put(place, spare_key(place), POINT_REQUEST_MS, remote, call, id);
+}
+
+/* An access key that may not delete it empties it. */
+static _waits_ bool spare_remove(const struct point_place *place, struct remote_writable *remote,
+                                 struct remote_call *call) {
+  const struct point_key key = spare_key(place);
+  remote_call_reset(call);
+  *call = (struct remote_call){place->bucket, slice_str(key.text), .timeout_ms = POINT_REQUEST_MS};
+  const bool ok = await_remote_write(remote, REMOTE_DELETE, call) || call->status == 404;
+  call->key = (struct slice){0};
+  return ok || (!is_silent(call) && spare_put(place, "", remote, call));
+}
+
+/* In this order, an interruption never leaves an id in the spare alone. */
 _waits_ bool successor_write(const struct point_place *place, const char *id,
                              struct remote_writable *remote, struct remote_call *call) {
-  return word_put(place, successor_key(place), POINT_REQUEST_MS, remote, call, id);
+  if (strlen(id) == ID128_HEX_LEN)
+    return successor_put(place, id, remote, call) && spare_put(place, id, remote, call);
+  return spare_remove(place, remote, call) && successor_put(place, id, remote, call);
+}
+
+_waits_ bool successor_recover(const struct point_place *place, uint64_t timeout_ms,
+                               struct remote_writable *remote, struct remote_call *call,
+                               struct claim *ret) {
+  _cleanup_(remote_call_reset) struct remote_call read = {0};
+  struct claim spare;
+  if (!word_get(place, spare_key(place), timeout_ms, &read, &spare) && is_silent(&read)) {
+    call_set_result(call, read.err);
+    call->status = read.status;
+    memcpy(call->code, read.code, sizeof call->code);
+    memcpy(call->words, read.words, sizeof call->words);
+    return false;
+  }
+  if (!names_successor(&spare)) return true;
+  *ret = spare;
+  successor_put(place, spare.text, remote, &read);
+  return true;
 }
 
 static void predecessor_add(json_t *record, const char *id) {
@@ -46,10 +94,12 @@ static void predecessor_add(json_t *record, const char *id) {
 }
 
 static _waits_ bool successors_follow(struct point_place *place, const char *own,
-                                      struct remote_call *call, json_t *record) {
+                                      struct remote_call *call, json_t *record,
+                                      struct point_place *ret_last_read) {
   for (unsigned i = 0; i < SUCCESSORS_MAX && strcmp(place->cluster, own) != 0; i++) {
     struct claim next;
     if (record) predecessor_add(record, place->cluster);
+    *ret_last_read = *place;
     if (!successor_read(place, call, &next)) return false;
     if (!next.text[0]) break;
     memcpy(place->cluster, next.text, sizeof place->cluster);
@@ -58,14 +108,18 @@ static _waits_ bool successors_follow(struct point_place *place, const char *own
 }
 
 _waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call) {
-  return successors_follow(place, own, call, NULL);
+  struct point_place last;
+  return successors_follow(place, own, call, NULL, &last);
 }
 
 _waits_ bool successor_become(struct point_place place, const char *own,
                               struct remote_writable *remote, struct remote_call *call,
                               json_t *record) {
-  return successors_follow(&place, own, call, record) &&
-         (strcmp(place.cluster, own) == 0 || successor_write(&place, own, remote, call));
+  struct point_place last = {NULL};
+  if (!successors_follow(&place, own, call, record, &last)) return false;
+  if (strcmp(place.cluster, own) != 0) return successor_write(&place, own, remote, call);
+  /* An earlier attempt may have failed between the two writes. */
+  return !last.cluster[0] || spare_put(&last, own, remote, call);
 }
 
 /* After an interruption both clusters have a successor, so neither replicates. */
@@ -192,8 +246,10 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   /* Some stores report a missing bucket before they check any rights. */
   const bool has_bucket = known && strcmp(call->code, "NoSuchBucket") != 0;
   site->successor.has_read |= has_bucket;
-  site->successor.is_missing = known && successor_is_absent(call) && !successor_is_confirmed(call);
-  if (site->successor.is_missing)
+  if (known)
+    site->successor.is_missing =
+        !next.text[0] && successor_is_absent(call) && !successor_is_confirmed(call);
+  if (known && site->successor.is_missing)
     absence_note(site, place.cluster, has_bucket);
   else
     cache_update(site, known ? &next : NULL);

@@ -2,7 +2,8 @@
  *
  * A claim (owner.h) covers one backup. A restore also resumes rules for single buckets, which may
  * name any remote. So each take-over writes the new cluster's id into another small object of the
- * previous cluster, its successor. Until then the object has no id (presence.h). */
+ * previous cluster, its successor. Until then the object has no id (presence.h). Since that older
+ * content may return, the id also goes into a spare object, which a hand-back deletes. */
 #ifndef KOFN_SERVER_REPLICATE_SUCCESSOR_H
 #define KOFN_SERVER_REPLICATE_SUCCESSOR_H
 
@@ -19,8 +20,17 @@ _waits_ bool successor_get(const struct point_place *place, uint64_t timeout_ms,
 bool successor_is_absent(const struct remote_call *read);
 /* Returns whether it has found that an operator chose this cluster after a loss of the object. */
 bool successor_is_confirmed(const struct remote_call *read);
+/* Leaves the spare as it is. */
+_waits_ bool successor_put(const struct point_place *place, const char *word,
+                           struct remote_writable *remote, struct remote_call *call);
+/* Without an id, this is a hand-back. */
 _waits_ bool successor_write(const struct point_place *place, const char *id,
                              struct remote_writable *remote, struct remote_call *call);
+/* Follows a read that has found no id. If the spare has one, this sets *ret, and tries to repair
+ * the object. It fails, and changes `call`, only if the remote is silent. */
+_waits_ bool successor_recover(const struct point_place *place, uint64_t timeout_ms,
+                               struct remote_writable *remote, struct remote_call *call,
+                               struct claim *ret);
 /* Moves place->cluster along the successors, to the last one or to the cluster `own`. */
 _waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call);
 /* Makes `own` the successor of the last cluster that descends from the one at `place`. It adds

@@ -362,6 +362,7 @@ _waits_ bool target_fence_passes(struct target *t) {
   while (fence_is_due(t)) {
     if (t->health != TARGET_GOOD || t->tracker.closed || fiber_cancelled()) return false;
     target_probe(t);
+    if (t->health != TARGET_GOOD) return false;
   }
   return true;
 }
@@ -552,7 +553,8 @@ void target_tick(struct target *t) {
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
   hand_back_tick(t);
-  if ((backup_needs_lock(t) || (tr->scan.running && fence_is_due(t)) || fence_wants_look(t)) &&
+  const bool checks_fence = tr->scan.running || t->site->presence.was_refused;
+  if ((backup_needs_lock(t) || (checks_fence && fence_is_due(t)) || fence_wants_look(t)) &&
       !t->probe.running)
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;

@@ -85,6 +85,7 @@ struct target {
     uint64_t quiet_ms; /* when the predecessors will have seen theirs */
     uint64_t look_ms;  /* when to check that those are still there */
     uint64_t requests; /* for such a check, by `kofn replicate wait` */
+    uint64_t returns;  /* presence_returns at the last look for this cluster's own */
     bool is_outdated;  /* Nothing is written before the next such check. */
   } fence;
 

@@ -55,6 +55,33 @@ def successors(d):
             if key.endswith("/successor") and len(d.far.get("catalogs", key).body) == 32]
 
 
+def take_over_erase(d):
+    """Deletes both objects that name the successor."""
+    [key] = successors(d)
+    for name in "replaced", "successor":
+        expect(d.far.delete("catalogs", key.replace("successor", name)), 204)
+
+
+def snapshot(d):
+    """Returns a function that rolls the only cluster's records back to now, with their dates."""
+    s3 = sites.client_of(d.far)
+    [key] = [key for key in d.far.list_keys("catalogs") if key.endswith("/successor")]
+    s3.put_bucket_versioning(Bucket="catalogs", VersioningConfiguration={"Status": "Enabled"})
+
+    def roll_back():
+        for version in s3.list_object_versions(Bucket="catalogs", Prefix=key.removesuffix("successor"))["Versions"]:
+            if version["VersionId"] != "null":
+                s3.delete_object(Bucket="catalogs", Key=version["Key"], VersionId=version["VersionId"])
+
+    return roll_back
+
+
+def points_delete(d):
+    for key in d.far.list_keys("catalogs"):
+        if key.startswith(".points/"):
+            expect(d.far.delete("catalogs", key), 204)
+
+
 def bucket_empty(far, bucket):
     s3 = sites.client_of(far)
     listed = s3.list_object_versions(Bucket=bucket)

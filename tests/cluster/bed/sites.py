@@ -59,7 +59,7 @@ class Link:
         self.delayed = None  # The next request that begins with these bytes ends its connection, and is kept in `late`.
         self.late = None
         self.slowed, self.slowed_s = None, 0  # A request with these bytes takes so much longer.
-        self.header = b""  # This line is added to each answer with the status 200.
+        self.header = b""  # This line, or this function's result, is added to each answer with the status 200.
         self.listener = socket.create_server(("127.0.0.1", free_ports(1)[0]), backlog=512)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
@@ -96,7 +96,8 @@ class Link:
                 if self.slowed and self.slowed in data and not data.startswith(b"HTTP/"):
                     time.sleep(self.slowed_s)
                 if self.header and data.startswith(b"HTTP/1.1 200"):
-                    data = data.replace(b"\r\n", b"\r\n" + self.header + b"\r\n", 1)
+                    header = self.header() if callable(self.header) else self.header
+                    data = data.replace(b"\r\n", b"\r\n" + header + b"\r\n", 1)
                 sink.sendall(data)
         for end in (source, sink):
             with contextlib.suppress(OSError):

@@ -10,7 +10,17 @@ import real_minio
 import sites
 from drill import Drill, copied
 from program import kofn
-from replaced import MARKER, assert_stays_out, catalogs_remove, markers, on_own_line, replacement, successors
+from replaced import (
+    MARKER,
+    assert_stays_out,
+    catalogs_remove,
+    markers,
+    on_own_line,
+    replacement,
+    snapshot,
+    successors,
+    take_over_erase,
+)
 from wire import eventually, expect
 
 NEW = b"of the new one"
@@ -96,7 +106,7 @@ def test_a_marker_that_was_seen_holds(d, lost):
     if lost != "successor":
         expect(d.far.delete("copy", *markers(d, "copy")), 204)
     if lost != "marker":
-        expect(d.far.delete("catalogs", *successors(d)), 204)
+        take_over_erase(d)
         line.is_cut = False
     c.start()
     expect(c.put("repo", "key", "kept"), 200)
@@ -150,17 +160,37 @@ def test_a_marker_outlives_the_successor(d):
     c, _ = on_own_line(d, "backup/other", "mirror/copy")
     c.stop()
     replacement(d).stop()
-    expect(d.far.delete("catalogs", *successors(d)), 204)
+    take_over_erase(d)
     c.start()
+    assert_stays_out(c, lambda: replica(d), "mirror/copy")
+
+
+@pytest.mark.parametrize("away", ["stopped", "cut off"])
+def test_a_marker_outlives_a_rollback(d, away):
+    c, line = on_own_line(d, "backup/other", "mirror/copy")
+    roll_back = snapshot(d)
+    line.is_cut = True
+    if away == "stopped":
+        c.stop()
+    replacement(d).stop()
+    roll_back()
+    if away == "stopped":
+        line.is_cut = False
+        c.start()
+    else:
+        eventually("it misses the remote", lambda: "cannot check" in kofn(c, "status", ends=None))
+        line.is_cut = False
+        eventually("it reads the remote", lambda: "cannot check" not in kofn(c, "status", ends=None))
     assert_stays_out(c, lambda: replica(d), "mirror/copy")
 
 
 def test_the_successor_is_rolled_back(d):
     c, _ = on_own_line(d, "backup/copy")
+    roll_back = snapshot(d)
     c.stop()
     new = replacement(d)
     new.stop()
-    expect(d.far.put("catalogs", *successors(d), "alive"), 200)
+    roll_back()
     c.start()
     expect(c.put("repo", "only there", "x"), 200)
     copied(c)
@@ -184,11 +214,12 @@ def test_an_idle_cluster_writes_the_successor_again(d):
 
 def test_wait_notices_that_the_catalogs_have_gone(d):
     c, _ = on_own_line(d, "backup/other", "mirror/copy")
+    roll_back = snapshot(d)
     c.stop()
     d.remote["catalog_every"] = "1h"
     new = replacement(d)
     written = successors(d)
-    expect(d.far.put("catalogs", *written, "alive"), 200)
+    roll_back()
     expect(d.far.delete("copy", *markers(d, "copy")), 204)
     overwrite(d, c)
     catalogs_remove(d.far)
@@ -204,7 +235,7 @@ def test_a_successor_that_was_seen_holds(d, lost):
     for cluster in c, new:
         cluster.stop()
     if lost == "object":
-        expect(d.far.delete("catalogs", *successors(d)), 204)
+        take_over_erase(d)
     else:
         catalogs_remove(d.far)
     c.start()

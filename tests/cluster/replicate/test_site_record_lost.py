@@ -11,7 +11,17 @@ import real_minio
 import sites
 from drill import Drill, copied, current
 from program import kofn
-from replaced import assert_stays_out, bucket_empty, catalogs_remove, markers, on_own_line, replacement, successors
+from replaced import (
+    assert_stays_out,
+    bucket_empty,
+    catalogs_remove,
+    markers,
+    on_own_line,
+    points_delete,
+    replacement,
+    successors,
+    take_over_erase,
+)
 from wire import eventually, expect
 
 NEW = b"of the new one"
@@ -38,12 +48,6 @@ def records(d):
     return [key for key in d.far.list_keys("catalogs") if key.endswith("/successor")]
 
 
-def points_delete(d):
-    for key in d.far.list_keys("catalogs"):
-        if key.startswith(".points/"):
-            expect(d.far.delete("catalogs", key), 204)
-
-
 def assert_pauses(c):
     said = kofn(c, "replicate", "wait", "--timeout", "20s", ends=1)
     assert DOUBT in said and "kofn replicate resync --take-over" in said
@@ -64,7 +68,7 @@ def test_an_erased_take_over_still_stops_the_original(d, away, lost):
     new = replacement(d)
     new.stop()
     if lost == "successor":
-        expect(d.far.delete("catalogs", *successors(d)), 204)
+        take_over_erase(d)
     elif lost == "points":
         points_delete(d)
     else:
@@ -94,7 +98,7 @@ def test_the_operator_keeps_the_original(d, lost):
     new = replacement(d)
     new.stop()
     if lost == "successor":
-        expect(d.far.delete("catalogs", *successors(d)), 204)
+        take_over_erase(d)
     else:
         points_delete(d)
     c.start()
@@ -122,7 +126,7 @@ def test_the_operator_keeps_the_original_while_the_other_runs(d, other):
     line.is_cut = other == "cut off"
     if line.is_cut:
         eventually("it misses the remote", lambda: "cannot check" in kofn(new, "status", ends=None))
-    expect(d.far.delete("catalogs", *successors(d)), 204)
+    take_over_erase(d)
     c.start()
     expect(c.put("repo", "key", "kept"), 200)
     confirm(c)

@@ -10,7 +10,7 @@ import real_minio
 import sites
 from drill import Drill, catalog, copied, current
 from program import kofn
-from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement
+from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement, successors
 from wire import eventually, expect
 
 
@@ -159,7 +159,7 @@ def test_a_restore_gives_the_original_time_to_stop(d):
     d.restore(d.cluster())
     ended = time.time()
     listed = sites.client_of(d.far).list_objects_v2(Bucket="catalogs")["Contents"]
-    [written] = [o["LastModified"] for o in listed if o["Key"].endswith("/successor")]
+    [written] = [o["LastModified"] for o in listed if o["Key"] in successors(d)]
     assert ended - written.timestamp() >= 4
 
 
