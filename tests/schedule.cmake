@@ -35,7 +35,8 @@ set(slow
   logs
   # replicate
   backup_cases history real_stores replicate replicate_command replicate_deletes replicate_failed replicate_faults
-  replicate_late replicate_status site_damage site_drill site_fence_lost site_lists site_record_lost site_record_old
+  replicate_late replicate_status site_damage site_drill site_fence_lost site_lineage site_lists
+  site_record_lost site_record_old
   site_restore site_short_drill site_successor store_gaps store_habits
   # s3
   checksums conditional_deletes foreign http_lists lifecycle lifecycle_versions many_parts multipart older_versions

@@ -8,6 +8,7 @@
 #ifndef KOFN_SERVER_COPY_COPY_H
 #define KOFN_SERVER_COPY_COPY_H
 
+#include "server/copy/format/lineage.h"
 #include "server/copy/remote/remote.h"
 #include "server/copy/store/history.h"
 
@@ -178,7 +179,7 @@ struct copy {
    * clock, which may be 0. */
   uint64_t restored_ms;
 
-  /* Each hook may be NULL, and only the first six may wait.
+  /* Each hook may be NULL, and only the first eight may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
   /* Returns 0 if an object or a deletion may be sent, or else ERR_REFUSED or a transient error,
@@ -193,6 +194,10 @@ struct copy {
   /* Runs just before a key is deleted, hidden or given a tombstone. Returns 1 if the caller will
    * have that done later, 0, or an error. */
   int (*defers_deletion)(struct copy *copy, struct slice key, bool of_walk);
+  /* These two go together. The first returns 0 or an error. The second gets the id of a cluster
+   * that has replaced this one, when its replica was about to be overwritten. */
+  int (*lineage_read)(struct copy *copy, struct lineage *ret);
+  void (*successor_found)(struct copy *copy, const char *cluster);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */

@@ -9,8 +9,6 @@
 #include "server/copy/transfer.h"
 #include "server/http/http.h"
 
-#define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
-
 /* Both sides of a key are walked from the newest version down. */
 struct search {
   const struct transfer *key;
@@ -20,10 +18,7 @@ struct search {
 };
 
 bool proof_stamp_fits(size_t len, struct slice headers) {
-  size_t bytes = strlen(FACT_STAMP) + len;
-  for (struct slice name, value; remote_headers_next(&headers, &name, &value);)
-    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
-  return bytes <= USER_METADATA_BYTES_MAX;
+  return facts_metadata_bytes(headers) + strlen(FACT_STAMP) + len <= USER_METADATA_BYTES_MAX;
 }
 
 bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,

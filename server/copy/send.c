@@ -77,6 +77,7 @@ void send_add_metadata(const struct transfer *t, struct remote_call *call) {
                          !slice_eq(e.key, slice_str(s->unknown_kms_key));
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
   original_stamp(t, names_key, call);
+  overwrite_add_lineage(t, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!e.kind && is_put_back(t)) remote_call_header(call, "x-kofn-import-plain", SLICE_LIT("true"));
   if (!e.kind) return;
@@ -291,6 +292,7 @@ static _waits_ enum outcome send_once(struct transfer *t) {
     outcome = multipart_try_encryption(t);
   if (!outcome && t->source.listed->marker) outcome = transfer_authorize_deletion(t);
   if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
+  if (!outcome) outcome = overwrite_admit(t);
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
   t->read_twice |= t->source.store->lacks & LACKS_TRUE_ETAGS && t->source.foreign_etag &&
@@ -395,6 +397,7 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
   enum outcome withheld = transfer_authorize_deletion(t);
   if (!withheld) withheld = deletion_admit(t);
+  if (!withheld) withheld = overwrite_admit(t);
   if (withheld) return withheld;
 
   const enum outcome refusal = deletion_send(t);

@@ -86,11 +86,12 @@ struct transfer {
   unsigned checksum_refusals;
   /* How the version is sent after a refusal; see send_version. */
   bool without_tags, without_condition, in_even_parts, read_twice;
-  bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
-  bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
-  bool bytes_differ;   /* A comparison has found that. */
-  bool has_no_place;   /* The target has refused to put it beneath the other version. */
-  bool is_resumed;     /* Its upload began in an earlier run. */
+  bool etag_is_unused;    /* The parts are cut anew, so the ETag cannot be checked. */
+  bool etag_is_false;     /* Two reads agree with each other, and not with the ETag. */
+  bool bytes_differ;      /* A comparison has found that. */
+  bool has_no_place;      /* The target has refused to put it beneath the other version. */
+  bool is_resumed;        /* Its upload began in an earlier run. */
+  struct lineage lineage; /* of this cluster; overwrite_admit reads it where it matters */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };
@@ -187,12 +188,21 @@ struct encryption {
 };
 /* Returns how the copy of the described version is to be encrypted. */
 struct encryption original_encryption(const struct transfer *t);
+/* Returns whether a kofn accepts more metadata in a write with so many headers. */
+bool original_has_room(struct slice headers);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
 /* Returns whether owner and ACL go to a bucket that keeps history, or come from a backup. */
 bool original_keeps_rights(const struct transfer *t);
 /* Adds the default retention to the facts of a version that was written during a failover. */
 void original_retain(struct transfer *t);
+
+/* ---- overwrite.c ---- */
+
+/* Runs before a version or a deletion is sent. It refuses to destroy a successor's replica. */
+_waits_ enum outcome overwrite_admit(struct transfer *t);
+/* Adds the lineage to an admitted write that has its other metadata, if it needs one. */
+void overwrite_add_lineage(const struct transfer *t, struct remote_call *call);
 
 /* ---- hidden.c ---- */
 

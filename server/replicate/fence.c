@@ -193,7 +193,7 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
     call->status = 403;
     snprintf(call->words, sizeof call->words,
              OWNER_REPLACED
-             ", as the object " COPY_FENCE_NAME
+             ", as a replica or the object " COPY_FENCE_NAME
              "%s in the target has said. If this is the one to keep, let it read every "
              "catalog_bucket, and run `kofn replicate resync --take-over`",
              own);

@@ -347,6 +347,11 @@ static _waits_ int hand_back_record(struct site *site) {
   return err < 0 ? err : hand_back_write(site->o, site->config->name, point.time_ms);
 }
 
+/* Each host reads this within OWNER_POLL_MS, and then overwrites the other cluster's replicas. */
+static _waits_ bool choice_record(struct site *site, struct remote_call *call) {
+  return call_set_result(call, hand_back_write(site->o, HAND_BACK_CHOICE, 0));
+}
+
 /* Stops the cluster at `place` and its successors, and records them for fence.c. */
 static _waits_ bool predecessors_stop(struct site *site, struct point_place place,
                                       struct remote_call *call) {
@@ -393,6 +398,7 @@ _waits_ bool owner_take_over(struct site *site, struct remote_call *call, bool *
     *ret_taken = claim_write(&other, site->remote, call, own.cluster);
     if (!*ret_taken && call->status != 404) return false; /* A missing bucket has no owner. */
     if (*ret_taken && !predecessors_stop(site, first, call)) return false;
+    if (*ret_taken && !choice_record(site, call)) return false;
     fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
     if (*ret_taken && !call_set_result(call, hand_back_record(site))) return false;
     if (*ret_taken && !claim_write(&own, site->remote, call, CLAIM_ALIVE)) return false;
@@ -434,6 +440,7 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
       predecessors_stop_again(at, false, call);
   if (names_successor(&claim) && !owner_take_over(site, call, &has_claim_back, &confirmed))
     return false;
+  if (!choice_record(site, call)) return false;
   if (!has_claim_back) fiber_sleep(OWNER_POLL_MS); /* until the other cluster has stopped */
   int err = has_claim_back ? 0 : hand_back_record(site);
   for (struct site *at = site->next; err == 0 && at != site; at = at->next)

@@ -72,6 +72,10 @@ struct site {
     uint64_t quiet_ms; /* when they will have read what this cluster has written for them */
     bool needs_markers, has_asked;
   } fence;
+  struct {
+    struct lineage value;
+    uint64_t valid_ms;
+  } lineage;
   struct site *next;      /* The host's remotes form a ring. */
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */

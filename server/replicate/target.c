@@ -614,6 +614,8 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.may_have_added = sent_note_gap;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
+  t->copy.lineage_read = descent_read;
+  t->copy.successor_found = descent_heed;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
   t->uploads.hooks.secret = site->config->secret_key;
   t->copy.uploads = &t->uploads.hooks;

@@ -70,6 +70,10 @@ _waits_ bool target_fence_passes(struct target *t);
 void sent_count(struct copy *copy, const struct copy_candidate *version);
 void sent_note_gap(struct copy *copy, bool is_empty_folder);
 
+/* descent.c: the copier's hooks `lineage_read` and `successor_found` */
+_waits_ int descent_read(struct copy *copy, struct lineage *ret);
+_waits_ void descent_heed(struct copy *copy, const char *cluster);
+
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */
 _waits_ bool order_holds_change(struct target *t, const struct feed_change *c);

@@ -23,6 +23,7 @@ static const struct {
 } known[] = {
     {FACT_STAMP, FACTS_OTHER},
     {FACT_ORIGINAL_SSE, FACTS_OTHER},
+    {FACT_LINEAGE, FACTS_OTHER},
     {"x-amz-meta-", FACTS_HEADERS},
     {"content-type", FACTS_HEADERS},
     {"content-encoding", FACTS_HEADERS},
@@ -304,10 +305,15 @@ unsigned facts_differ(struct slice a, struct slice b, unsigned groups) {
          (checksum_is_kept(a, b) ? 0 : groups & FACTS_CHECKSUM);
 }
 
-bool facts_have_metadata(struct slice facts) {
+size_t facts_metadata_bytes(struct slice facts) {
+  size_t bytes = 0;
   for (struct slice name, value; remote_headers_next(&facts, &name, &value);)
-    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) return true;
-  return false;
+    if (slice_starts_with(name, SLICE_LIT("x-amz-meta-"))) bytes += name.len + value.len;
+  return bytes;
+}
+
+bool facts_have_metadata(struct slice facts) {
+  return facts_metadata_bytes(facts) > 0;
 }
 
 const char *facts_group_words(unsigned groups) {

@@ -18,11 +18,13 @@
 #define FACT_HOLD "x-amz-object-lock-legal-hold"
 #define FACT_REDIRECT "x-amz-website-redirect-location"
 #define FACT_REPLICATION "x-amz-replication-status"
-#define FACT_RIGHTS "x-kofn-import-rights"  /* see server/s3/meta/import.h */
-#define FACT_STAMP "x-amz-meta-kofn-source" /* see align.h */
-/* What follows a space in that header: "none", "AES256", or "aws:kms:" and the name of a key. */
+#define FACT_RIGHTS "x-kofn-import-rights"      /* see server/s3/meta/import.h */
+#define FACT_STAMP "x-amz-meta-kofn-source"     /* see align.h */
+#define FACT_LINEAGE "x-amz-meta-kofn-replaces" /* see lineage.h */
+/* What follows a space in a stamp: "none", "AES256", or "aws:kms:" and the name of a key. */
 #define FACT_ORIGINAL_SSE "kofn-original-encryption"
 #define ORIGINAL_PLAIN "none"
+#define USER_METADATA_BYTES_MAX 2048 /* S3's limit */
 
 enum facts_group {
   FACTS_HEADERS = 1 << 0, /* Content-Type, its like, and the user's metadata */
@@ -63,6 +65,8 @@ unsigned facts_differ(struct slice a, struct slice b, unsigned groups);
 void facts_differing_headers(struct slice a, struct slice b, char *out, size_t cap);
 /* Returns true if any line is x-amz-meta-*. */
 bool facts_have_metadata(struct slice facts);
+/* Returns the size of those lines' names and values. */
+size_t facts_metadata_bytes(struct slice facts);
 /* Names the first of some groups, such as "the tags". */
 const char *facts_group_words(unsigned groups);
 /* Writes the document of PutObjectTagging. */

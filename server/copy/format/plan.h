@@ -24,9 +24,10 @@ struct store_traits {
   bool kofn, minio, seaweed;
   bool exact; /* It has kofn's import path, which keeps ids, times and ETags. */
   bool versioned, locks, acls;
-  bool confirms; /* It can confirm bytes without their ETag; see `doubts_etag` in store.h. */
-  bool history;  /* It records what its source loses (docs/reference/history.md). */
-  bool rights;   /* It shows and takes FACT_RIGHTS. */
+  bool suspended; /* Its versioning is. */
+  bool confirms;  /* It can confirm bytes without their ETag; see `doubts_etag` in store.h. */
+  bool history;   /* It records what its source loses (docs/reference/history.md). */
+  bool rights;    /* It shows and takes FACT_RIGHTS. */
   uint64_t clock_slack_ms; /* by how much a copy there may seem older than its original */
   uint64_t clock_ahead_ms; /* by how much its clock is ahead of ours */
   uint64_t date_ms;        /* its own time at the survey, rounded down, or 0 */

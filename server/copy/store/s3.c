@@ -104,10 +104,11 @@ static _waits_ enum outcome list_form_find(const struct copy_store *s, struct sl
   }
 }
 
-/* Finds out whether an element of a setting is there, and is `value` unless that is NULL. */
+enum setting { SETTING_ABSENT, SETTING_ENABLED, SETTING_OTHER };
+
+/* Reads an element of a setting, and leaves *ret as it is if there is none. */
 static _waits_ enum outcome setting_read(const struct copy_store *s, const char *name,
-                                         const char *element, const char *value, bool *ret_set,
-                                         char *why) {
+                                         const char *element, enum setting *ret, char *why) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   REQUEST call = {0};
   const bool ok = subresource_get(s, &call, name);
@@ -115,19 +116,23 @@ static _waits_ enum outcome setting_read(const struct copy_store *s, const char 
   if (!ok || xml_read(written(&call.answer), SETTING_ELEMENTS_MAX, &doc) < 0)
     return request_failure(s, &call, why);
   const struct slice text = xml_child_text(doc.root, element);
-  *ret_set = value ? slice_eq(text, slice_str(value)) : text.len > 0;
+  if (text.len) *ret = slice_eq(text, SLICE_LIT("Enabled")) ? SETTING_ENABLED : SETTING_OTHER;
   return OUTCOME_OK;
 }
 
 static _waits_ enum outcome s3_survey(struct copy_store *s, struct slice prefix,
                                       struct store_traits *traits, char *why) {
   enum outcome outcome = list_form_find(s, prefix, traits, why);
-  /* While versioning is suspended, only the import path can add a version. */
-  const char *status = s->is_target && !traits->exact ? "Enabled" : NULL;
+  enum setting versioning = SETTING_ABSENT, lock = SETTING_ABSENT;
   if (!outcome && traits->form != LIST_OBJECTS)
-    outcome = setting_read(s, "versioning", "Status", status, &traits->versioned, why);
+    outcome = setting_read(s, "versioning", "Status", &versioning, why);
+  traits->suspended = versioning == SETTING_OTHER;
+  /* While versioning is suspended, only the import path can add a version. */
+  traits->versioned =
+      traits->suspended ? !s->is_target || traits->exact : versioning != SETTING_ABSENT;
   if (!outcome && s->needs_locks && traits->versioned)
-    outcome = setting_read(s, "object-lock", "ObjectLockEnabled", NULL, &traits->locks, why);
+    outcome = setting_read(s, "object-lock", "ObjectLockEnabled", &lock, why);
+  traits->locks = lock != SETTING_ABSENT;
   /* Its list of versions leaves out a key that ends in a slash and has a Content-Type. */
   if (traits->seaweed && !traits->versioned && !s->is_target) traits->form = LIST_OBJECTS;
   if (traits->seaweed && traits->versioned && !s->is_target) s->lacks |= LACKS_FOLDER_FACTS;

@@ -36,6 +36,8 @@ struct hand_back {
 };
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);
+/* In place of a remote: when an operator last chose this cluster. No repair counts as that. */
+#define HAND_BACK_CHOICE "*"
 
 /* The id of the cluster that has replaced this one, as the remote has last named it, or "". The
  * read returns 1, 0 if the remote has never answered, or an error. */

@@ -1,0 +1,38 @@
+/* lineage.c: see lineage.h. */
+#include "server/copy/format/lineage.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void lineage_add(struct lineage *l, const char *predecessor) {
+  const size_t step = LINEAGE_DIGITS + 1;
+  if (strlen(l->replaced) + step >= sizeof l->replaced)
+    memmove(l->replaced, l->replaced + step, sizeof l->replaced - step);
+  const size_t len = strlen(l->replaced);
+  snprintf(l->replaced + len, sizeof l->replaced - len, "%s%.*s", len ? "," : "", LINEAGE_DIGITS,
+           predecessor);
+}
+
+struct lineage_text lineage_format(const struct lineage *l, int64_t ahead_ms) {
+  struct lineage_text out;
+  snprintf(out.text, sizeof out.text, "%s/%" PRId64 "/%s", l->own, (int64_t)l->since_ms + ahead_ms,
+           l->replaced);
+  return out;
+}
+
+bool lineage_yields(const struct lineage *l, int64_t ahead_ms, struct slice text,
+                    char ret_writer[ID128_HEX_LEN + 1]) {
+  struct lineage_text theirs = {""};
+  char own[LINEAGE_DIGITS + 1], *end;
+  if (text.len <= ID128_HEX_LEN || text.len >= sizeof theirs.text) return false;
+  memcpy(theirs.text, text.data, text.len);
+  if (strspn(theirs.text, "0123456789abcdef") != ID128_HEX_LEN || theirs.text[ID128_HEX_LEN] != '/')
+    return false;
+  const int64_t since_ms = strtoll(theirs.text + ID128_HEX_LEN + 1, &end, 10);
+  snprintf(own, sizeof own, "%.*s", LINEAGE_DIGITS, l->own);
+  snprintf(ret_writer, ID128_HEX_LEN + 1, "%.*s", ID128_HEX_LEN, theirs.text);
+  return *end == '/' && strstr(end, own) && strcmp(ret_writer, l->own) != 0 &&
+         (!l->chosen_ms || since_ms > (int64_t)l->chosen_ms + ahead_ms);
+}

@@ -1,0 +1,34 @@
+/* lineage.h: says in a replica which clusters its writer has replaced. It does no I/O.
+ *
+ * The objects that stop a replaced cluster can be deleted or rolled back. This evidence cannot go
+ * without the replica that it protects. Its text is "WRITER/TIME/ID,ID": the writer's id, when it
+ * took over by the target's clock, and the first digits of its predecessors' ids. */
+#ifndef KOFN_SERVER_COPY_FORMAT_LINEAGE_H
+#define KOFN_SERVER_COPY_FORMAT_LINEAGE_H
+
+#include "config/base/base.h"
+
+#define LINEAGE_DIGITS 8
+#define LINEAGE_CLUSTERS_MAX 16
+
+struct lineage {
+  char own[ID128_HEX_LEN + 1];
+  char replaced[LINEAGE_CLUSTERS_MAX * (LINEAGE_DIGITS + 1)]; /* "": It has replaced none. */
+  uint64_t since_ms;  /* when it took over, in whichever way */
+  uint64_t chosen_ms; /* when an operator last let it take over from a successor, or 0 */
+  bool is_replaceable;
+};
+
+/* Beyond LINEAGE_CLUSTERS_MAX, it drops the earliest. */
+void lineage_add(struct lineage *l, const char *predecessor);
+
+/* `ahead_ms` is by how much the target's clock is ahead of ours. */
+struct lineage_text {
+  char text[sizeof(struct lineage) + 16];
+};
+struct lineage_text lineage_format(const struct lineage *l, int64_t ahead_ms);
+/* Returns whether `text` is of a cluster that has replaced this one, and then sets its id. */
+bool lineage_yields(const struct lineage *l, int64_t ahead_ms, struct slice text,
+                    char ret_writer[ID128_HEX_LEN + 1]);
+
+#endif

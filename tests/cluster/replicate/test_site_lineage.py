@@ -1,0 +1,218 @@
+"""test_site_lineage.py: every record of a take-over has gone, and the target would keep no overwritten replica."""
+import subprocess
+
+import pytest
+
+import real_minio
+import sites
+from drill import Drill, copied, current
+from program import kofn
+from replaced import assert_stays_out, markers, on_own_line, replacement, snapshot, successors
+from wire import eventually, expect
+
+NEW = b"of the new one"
+LINEAGE = "x-amz-meta-kofn-replaces"
+
+
+def add_mirror(d):
+    d.other_remotes = [{key: d.remote[key] for key in ("url", "access_key", "secret_key")} | {"name": "mirror"}]
+
+
+@pytest.fixture
+def d(work):
+    with Drill(work) as d:
+        d.far = d.cluster()
+        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        d.far.make_bucket("copy")
+        yield d
+
+
+def versioning_set(s3, bucket, *states):
+    for status in states:
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
+
+
+def replica(d):
+    return d.far.get("copy", "key").body
+
+
+def take_over(c):
+    assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
+    copied(c)
+
+
+@pytest.mark.parametrize(("source", "target"), [(None, None), (None, "Suspended"), ("Suspended", "Enabled")])
+def test_the_catalogs_are_rolled_back_with_their_dates(d, source, target):
+    if target:
+        versioning_set(sites.client_of(d.far), "copy", target)
+    c, _ = on_own_line(d, "backup/copy", "backup/versioned", shape="1 host" if target else "3 hosts")
+    if source:
+        versioning_set(sites.client_of(c), "repo", source)
+        copied(c)
+    roll_back = snapshot(d)
+    c.stop()
+    d.command += ["--latest"]
+    new = replacement(d)
+    assert "0 differences" in kofn(new, "replicate", "verify")
+    new.stop()
+    written = successors(d)
+    roll_back()
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "backup/copy")
+    eventually("the take-over is on record again", lambda: successors(d) == written)
+    assert "taken replication over" in kofn(c, "replicate", "wait", ends=1)
+    expect(c.put("repo", "key", "kept"), 200)
+    take_over(c)
+    assert replica(d) == b"kept"
+
+
+def test_the_marker_has_gone_and_the_catalogs_are_out_of_reach(d):
+    add_mirror(d)
+    c, line = on_own_line(d, "backup/other", "mirror/copy")
+    c.stop()
+    replacement(d).stop()
+    expect(d.far.delete("copy", *markers(d, "copy")), 204)
+    line.is_cut = True
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "mirror/copy")
+    c.stop()
+    c.start()
+    expect(c.put("repo", "another", "x"), 200)
+    kofn(c, "replicate", "wait", "--timeout", "6s", ends=1)
+    assert d.far.list_keys("copy") == ["key"]
+
+
+def test_an_old_copy_from_the_first_seconds_is_put_back(d):
+    """The original stops before it knows the date of its record."""
+    c, _ = on_own_line(d, "backup/copy")
+    c.stop()
+    saved = {key: d.far.get("catalogs", key).body for key in d.far.list_keys("catalogs")}
+    replacement(d).stop()
+    for key in d.far.list_keys("catalogs"):
+        if key not in saved:
+            expect(d.far.delete("catalogs", key), 204)
+        elif d.far.get("catalogs", key).body != saved[key]:
+            expect(d.far.put("catalogs", key, saved[key]), 200)
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "backup/copy")
+
+
+@pytest.mark.parametrize("change", ["delete marker", "large object", "scan"])
+def test_other_ways_to_destroy_a_replica(d, change):
+    c, _ = on_own_line(d, "backup/copy")
+    if change == "delete marker":
+        versioning_set(sites.client_of(c), "repo", "Enabled")
+        copied(c)
+    roll_back = snapshot(d)
+    c.stop()
+    new, body = replacement(d), b"large" * 2_000_000
+    s3 = sites.client_of(new)
+    upload = {"Bucket": "repo", "Key": "key"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=body)["ETag"]}
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    copied(new)
+    new.stop()
+    roll_back()
+    c.start()
+    if change == "delete marker":
+        expect(c.delete("repo", "key"), 204)
+    elif change == "large object":
+        expect(c.put("repo", "key", bytes(1 << 20)), 200)
+    else:
+        kofn(c, "replicate", "resync", "repo")
+    assert "replaced" in kofn(c, "replicate", "wait", ends=1)
+    assert replica(d) == body
+
+
+def test_a_rollback_to_an_earlier_hand_back(d):
+    c, _ = on_own_line(d, "backup/copy")
+    new = replacement(d)
+    take_over(c)
+    assert replica(d) == b"of the original"
+    s3 = sites.client_of(d.far)
+    versioning_set(s3, "catalogs", "Enabled")
+    c.stop()
+    take_over(new)
+    new.stop()
+    for version in sum((s3.list_object_versions(Bucket="catalogs").get(kind, []) for kind in
+                        ("Versions", "DeleteMarkers")), []):
+        if version["VersionId"] != "null":
+            s3.delete_object(Bucket="catalogs", Key=version["Key"], VersionId=version["VersionId"])
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "backup/copy")
+    expect(c.put("repo", "key", "kept"), 200)
+    take_over(c)
+    assert replica(d) == b"kept"
+
+
+def test_it_stays_out_of_restored_objects_and_of_other_targets(d):
+    on_own_line(d, "backup/copy", "backup/versioned")[0].stop()
+    new = replacement(d)
+    assert LINEAGE in d.far.head("copy", "key").headers
+    assert LINEAGE not in d.far.head("versioned", "key").headers
+    kofn(new, "replicate", "rm", "repo", "backup/versioned")
+    copied(new)
+    new.stop()
+    d.restore(last := d.cluster())
+    assert current(last, "repo")["key"][::2] == (NEW, {})
+    expect(last.put("repo", "key", "of the last one"), 200)
+    copied(last)
+    assert replica(d) == b"of the last one"
+
+
+def test_a_stranger_may_write_the_same_key(d):
+    """Its restore has replaced another cluster, or a client has written the metadata."""
+    c, _ = on_own_line(d, "backup/copy")
+    own = c.hosts[0].admin_json("/admin/v1/status")["cluster_id"]
+    expect(d.far.put("copy", "key", "x", headers={
+        LINEAGE: f"{'1' * 32}/1/22222222", "x-kofn-import-time": "2024-05-01T12:00:00.000Z",
+        "x-kofn-import-replica": "true"}), 200)
+    for body in "forged", "later":
+        expect(c.put("repo", "key", body, headers={LINEAGE: f"{'1' * 32}/1/{own[:8]}"}), 200)
+        copied(c)
+        assert replica(d) == body.encode()
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+@pytest.mark.parametrize("suspended", [False, True], ids=["plain", "suspended"])
+def test_at_minio(work, suspended):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    with Drill(work) as d:
+        minio = d.enter_context(real_minio.started(work))
+        far = sites.client(minio.url, *real_minio.ROOT)
+        d.connect(minio.url, *real_minio.ROOT)
+        add_mirror(d)
+        far.create_bucket(Bucket="copy")
+        if suspended:
+            versioning_set(far, "copy", "Enabled", "Suspended")
+
+        def body(key="key"):
+            return far.get_object(Bucket="copy", Key=key)["Body"].read()
+
+        c, line = on_own_line(d, "backup/other", "mirror/copy", keys=[])
+        c.stop()
+        new = replacement(d, keys=[])
+        expect(new.put("repo", "full", "x", headers={"x-amz-meta-m": "m" * 2000}), 200)
+        copied(new)
+        assert body("full") == b"x" and "0 differences" in kofn(new, "replicate", "verify")
+        new.stop()
+        far.delete_object(Bucket="copy", Key=far.list_objects_v2(Bucket="copy", Prefix=".kofn")["Contents"][0]["Key"])
+        line.is_cut = True
+        c.start()
+        assert_stays_out(c, body, "mirror/copy")
+        line.is_cut = False
+        expect(c.put("repo", "key", "kept"), 200)
+        take_over(c)
+        assert body() == b"kept"
+
+
+def test_a_replica_that_cannot_be_read_is_not_overwritten(d):
+    c, line = on_own_line(d, "backup/copy")
+    line.denied = b"HEAD /copy/key"
+    expect(c.put("repo", "key", "later"), 200)
+    kofn(c, "replicate", "wait", "--timeout", "9s", ends=1)
+    assert replica(d) == b"of the original" and "403" in kofn(c, "replicate", "status", ends=None)
+    line.denied = None
+    eventually("it is retried", lambda: replica(d) == b"later")
