@@ -77,7 +77,6 @@ void send_add_metadata(const struct transfer *t, struct remote_call *call) {
                          !slice_eq(e.key, slice_str(s->unknown_kms_key));
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
   original_stamp(t, names_key, call);
-  overwrite_add_lineage(t, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!e.kind && is_put_back(t)) remote_call_header(call, "x-kofn-import-plain", SLICE_LIT("true"));
   if (!e.kind) return;
@@ -225,6 +224,7 @@ static _waits_ enum outcome object_put(struct transfer *t) {
   const bool has_md5 = send_etag_digest(t, md5) && !t->read_twice;
   t->checksum_is_redundant = has_md5 && checksum.value.data;
   send_add_metadata(t, &call);
+  overwrite_add_lineage(t, &call);
   send_add_identity(t, &call, !has_md5);
   condition_add(t, REMOTE_PUT, &call);
   if (checksum.value.data)

@@ -23,7 +23,11 @@ static _waits_ int lineage_load(struct site *site) {
   int err = restore_record_read(site->o, &record);
   if (err == 0) err = hand_back_read(site->o, HAND_BACK_CHOICE, &choice);
   if (err < 0) return err;
-  json_object_foreach(json_object_get(record, "replaced"), id, unused) lineage_add(&l, id);
+  json_t *replaced = json_object_get(record, "replaced");
+  json_object_foreach(replaced ? json_object_get(record, "family") : NULL, id, unused) {
+    if (!json_object_get(replaced, id)) lineage_add(&l, id);
+  }
+  json_object_foreach(replaced, id, unused) lineage_add(&l, id);
   l.is_replaceable = has_catalogs(site); /* A restore needs a copy of the catalog. */
   id128_hex(&site->s3->cluster_id, l.own);
   l.chosen_ms = choice.time_ms;
@@ -37,7 +41,6 @@ _waits_ int descent_read(struct copy *copy, struct lineage *ret) {
   struct target *t = container_of(copy, struct target, copy);
   const int err = now_of(t) < t->site->lineage.valid_ms ? 0 : lineage_load(t->site);
   *ret = t->site->lineage.value;
-  ret->since_ms = MAX(ret->chosen_ms, t->bucket.created_ms); /* A restore creates the bucket. */
   return err;
 }
 

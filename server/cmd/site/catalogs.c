@@ -18,6 +18,7 @@
 #define NAME_TIME "2026-03-01T13-30-00.012Z"
 #define NAME_END ".catalog"
 #define UNNAMED_CHECKED 10 /* how many copies without a cluster id are checked for a mix-up */
+#define FAMILY_MAX 32
 
 /* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
  * "restored", "points", "imports"}. */
@@ -502,10 +503,25 @@ static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret
   return CMD_OK;
 }
 
+/* The record of the restore has little room, so only the first are kept. */
+static json_t *family_of(struct search *s, const json_t *copy) {
+  json_t *family = alloc_checked(json_object()), *copies;
+  const json_t *origin = ancestor_of(s, cluster_of(s, copy));
+  const char *name;
+  json_object_foreach(s->clusters, name, copies) {
+    const char *id = text_of(last_of(copies), "cluster");
+    if (id[0] && !restore_is_own(s->r, last_of(copies)) && ancestor_of(s, copies) == origin &&
+        json_object_size(family) < FAMILY_MAX)
+      json_object_set(family, id, json_true());
+  }
+  return family;
+}
+
 _waits_ int restore_catalog_find(struct restore *r, const char *place, struct slice secret) {
   struct search s = {r, secret, json_object(), json_object()};
   const int status = copy_choose(&s, place, &r->copy);
   r->catalog = json_object_get(r->copy, "catalog");
+  if (status == CMD_OK && !r->family) r->family = family_of(&s, r->copy);
   json_decref(s.copies);
   json_decref(s.clusters);
   return status;

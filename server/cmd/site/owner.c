@@ -370,6 +370,8 @@ _waits_ int restore_owner_settle(struct restore *r) {
   remote_close(remote_of(remote));
   if (import_stopped) return FAIL(r, "interrupted");
   if (!ok) return FAIL(r, "cannot stop the original cluster's replication: %s", call.words);
+  json_object_set_new(r->record, "take_overs",
+                      json_integer(number_of(r->record, "take_overs") + 1));
   r->quiet_ms = env_now_ms(fiber_env()) + OWNER_POLL_MS;
   if (!r->has_claim && !restore_has_backup_rule(r->catalog))
     puts(

@@ -79,6 +79,7 @@ static int record_begin(struct restore *r) {
     json_object_set_new(choice, "began_ms", json_integer((json_int_t)r->began_ms));
   if (r->rebuilds) {
     json_object_update(r->record, choice);
+    if (json_object_size(r->family)) json_object_set(r->record, "family", r->family);
     if (text_of(r->copy, "imports")[0]) json_object_set(r->record, "imports", json_true());
     json_object_set(r->record, "unfinished", json_true());
     if (a->new_secrets) json_object_set(r->record, "new_secrets", json_true());
@@ -526,7 +527,8 @@ int cmd_site_restore(const struct cmd_args *a) {
   if (r.run.configured) r.key = slice_str(r.run.configured->catalog_key);
   const int status = import_run_steps(&r.run, restore_main);
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
-  json_t *all[] = {r.remotes, r.record, r.copy, r.relatives, r.point, r.wanted, r.sources};
+  json_t *all[] = {r.remotes, r.record, r.copy,   r.relatives,
+                   r.family,  r.point,  r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;
 }

@@ -27,6 +27,7 @@ struct restore {
   json_t *copy;       /* the chosen copy of the catalog, or NULL; see catalogs.c */
   json_t *catalog;    /* borrowed from `copy` */
   json_t *relatives;  /* the set of the ids of all clusters that have been this site, or NULL */
+  json_t *family;     /* the same, as far as the search for the catalog has seen them */
   json_t *point;      /* the recovery point, or NULL */
   uint64_t quiet_ms;  /* when the predecessors will have read their successor, or 0 */
   bool has_claim;     /* The lost cluster has written recovery points, or was about to. */

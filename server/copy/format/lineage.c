@@ -15,14 +15,17 @@ void lineage_add(struct lineage *l, const char *predecessor) {
            predecessor);
 }
 
-struct lineage_text lineage_format(const struct lineage *l, int64_t ahead_ms) {
+static int64_t chosen_ms(const struct lineage *l, struct lineage_clocks now) {
+  return (int64_t)(l->chosen_ms + now.target_ms - now.own_ms);
+}
+
+struct lineage_text lineage_format(const struct lineage *l, struct lineage_clocks now) {
   struct lineage_text out;
-  snprintf(out.text, sizeof out.text, "%s/%" PRId64 "/%s", l->own, (int64_t)l->since_ms + ahead_ms,
-           l->replaced);
+  snprintf(out.text, sizeof out.text, "%s/%" PRId64 "/%s", l->own, chosen_ms(l, now), l->replaced);
   return out;
 }
 
-bool lineage_yields(const struct lineage *l, int64_t ahead_ms, struct slice text,
+bool lineage_yields(const struct lineage *l, struct lineage_clocks now, struct slice text,
                     char ret_writer[ID128_HEX_LEN + 1]) {
   struct lineage_text theirs = {""};
   char own[LINEAGE_DIGITS + 1], *end;
@@ -33,6 +36,7 @@ bool lineage_yields(const struct lineage *l, int64_t ahead_ms, struct slice text
   const int64_t since_ms = strtoll(theirs.text + ID128_HEX_LEN + 1, &end, 10);
   snprintf(own, sizeof own, "%.*s", LINEAGE_DIGITS, l->own);
   snprintf(ret_writer, ID128_HEX_LEN + 1, "%.*s", ID128_HEX_LEN, theirs.text);
-  return *end == '/' && strstr(end, own) && strcmp(ret_writer, l->own) != 0 &&
-         (!l->chosen_ms || since_ms > (int64_t)l->chosen_ms + ahead_ms);
+  if (*end != '/' || !strstr(end, own) || strcmp(ret_writer, l->own) == 0) return false;
+  /* No take-over could overrule a time in the future. */
+  return !l->chosen_ms || (since_ms > chosen_ms(l, now) && since_ms <= (int64_t)now.target_ms);
 }

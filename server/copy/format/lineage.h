@@ -14,21 +14,24 @@
 struct lineage {
   char own[ID128_HEX_LEN + 1];
   char replaced[LINEAGE_CLUSTERS_MAX * (LINEAGE_DIGITS + 1)]; /* "": It has replaced none. */
-  uint64_t since_ms;  /* when it took over, in whichever way */
-  uint64_t chosen_ms; /* when an operator last let it take over from a successor, or 0 */
+  uint64_t chosen_ms;                                         /* when it last took over, or 0 */
   bool is_replaceable;
 };
 
 /* Beyond LINEAGE_CLUSTERS_MAX, it drops the earliest. */
 void lineage_add(struct lineage *l, const char *predecessor);
 
-/* `ahead_ms` is by how much the target's clock is ahead of ours. */
+/* One moment by both clocks. */
+struct lineage_clocks {
+  uint64_t own_ms, target_ms;
+};
+
 struct lineage_text {
   char text[sizeof(struct lineage) + 16];
 };
-struct lineage_text lineage_format(const struct lineage *l, int64_t ahead_ms);
+struct lineage_text lineage_format(const struct lineage *l, struct lineage_clocks now);
 /* Returns whether `text` is of a cluster that has replaced this one, and then sets its id. */
-bool lineage_yields(const struct lineage *l, int64_t ahead_ms, struct slice text,
+bool lineage_yields(const struct lineage *l, struct lineage_clocks now, struct slice text,
                     char ret_writer[ID128_HEX_LEN + 1]);
 
 #endif

@@ -3,7 +3,8 @@
  * The command writes the record through the admin port (docs/reference/admin.md), so that a
  * repeated run continues with the same copy of the catalog from any machine. The hosts read it
  * too: "unfinished" stops the copies of the catalog, "copy" names the one that was
- * restored, and "replaced" is the set of the clusters that this one has taken over from. */
+ * restored, and "replaced" is the set of the clusters that this one has taken over from.
+ * "family" has all earlier clusters of the site, and "take_overs" counts the command's. */
 #ifndef KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
 #define KOFN_SERVER_REPLICATE_RESTORE_RECORD_H
 
@@ -36,7 +37,7 @@ struct hand_back {
 };
 _waits_ int hand_back_read(struct object_layer *o, const char *remote, struct hand_back *ret);
 _waits_ int hand_back_write(struct object_layer *o, const char *remote, uint64_t point_ms);
-/* In place of a remote: when an operator last chose this cluster. No repair counts as that. */
+/* In place of a remote: when this cluster last took over. No repair counts as that. */
 #define HAND_BACK_CHOICE "*"
 
 /* The id of the cluster that has replaced this one, as the remote has last named it, or "". The

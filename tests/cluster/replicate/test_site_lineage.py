@@ -1,5 +1,7 @@
 """test_site_lineage.py: every record of a take-over has gone, and the target would keep no overwritten replica."""
+import contextlib
 import subprocess
+import time
 
 import pytest
 
@@ -39,6 +41,14 @@ def replica(d):
 def take_over(c):
     assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
     copied(c)
+
+
+def upload(c, *bodies):
+    s3, names = sites.client_of(c), {"Bucket": "repo", "Key": "key"}
+    names["UploadId"] = s3.create_multipart_upload(**names)["UploadId"]
+    parts = [{"PartNumber": n, "ETag": s3.upload_part(**names, PartNumber=n, Body=body)["ETag"]}
+             for n, body in enumerate(bodies, 1)]
+    s3.complete_multipart_upload(**names, MultipartUpload={"Parts": parts})
 
 
 @pytest.mark.parametrize(("source", "target"), [(None, None), (None, "Suspended"), ("Suspended", "Enabled")])
@@ -106,11 +116,7 @@ def test_other_ways_to_destroy_a_replica(d, change):
     roll_back = snapshot(d)
     c.stop()
     new, body = replacement(d), b"large" * 2_000_000
-    s3 = sites.client_of(new)
-    upload = {"Bucket": "repo", "Key": "key"}
-    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
-    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=body)["ETag"]}
-    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    upload(new, body)
     copied(new)
     new.stop()
     roll_back()
@@ -144,6 +150,49 @@ def test_a_rollback_to_an_earlier_hand_back(d):
     expect(c.put("repo", "key", "kept"), 200)
     take_over(c)
     assert replica(d) == b"kept"
+
+
+def test_the_successor_of_a_successor(d):
+    """With a backup, a restore stops only the owner, and not the clusters before that."""
+    add_mirror(d)
+    c, line = on_own_line(d, "mirror/copy")
+    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    c.stop()
+    first = replacement(d)
+    first.stop()
+    d.restore(last := d.cluster())
+    expect(last.put("repo", "key", "for a moment"), 200)
+    copied(last)
+    expect(last.put("repo", "key", NEW), 200)
+    copied(last)
+    last.stop()
+    for marker in markers(d, "copy"):
+        expect(d.far.delete("copy", marker), 204)
+    line.is_cut = True
+    c.start()
+    assert_stays_out(c, lambda: replica(d), "mirror/copy")
+
+
+def test_the_successor_resumes_an_upload(d):
+    on_own_line(d, "backup/copy")[0].stop()
+    line = d.enter_context(contextlib.closing(sites.Link([d.far.hosts[0].s3_port])))
+    d.remote |= {"url": line.url}
+    new, far, parts = replacement(d), sites.client_of(d.far), [bytes(5 << 20), b"the end"]
+    line.dropped = b"partNumber=2"
+    upload(new, *parts)
+
+    def has_a_part():
+        return any(far.list_parts(Bucket="copy", Key="key", UploadId=u["UploadId"]).get("Parts")
+                   for u in far.list_multipart_uploads(Bucket="copy").get("Uploads", []))
+
+    eventually("the first part has arrived", has_a_part)
+    line.is_cut = True
+    eventually("the target fails", lambda: "copy: failing" in kofn(new, "replicate", "status", ends=None))
+    time.sleep(2)  # The target's clock is then read again.
+    line.dropped, line.denied, line.is_cut = None, b"POST /copy/key?uploads", False
+    copied(new)
+    assert replica(d) == b"".join(parts) and LINEAGE in d.far.head("copy", "key").headers
 
 
 def test_it_stays_out_of_restored_objects_and_of_other_targets(d):

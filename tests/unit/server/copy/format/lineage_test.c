@@ -23,6 +23,8 @@ Test(copy_lineage, who_yields) {
       {THEIRS "/5000/aaaaaaaa", 5000, 0, false},
       {THEIRS "/5000/aaaaaaaa", 4000, 2000, false},
       {THEIRS "/5000/aaaaaaaa", 6000, -2000, true},
+      {THEIRS "/900000/aaaaaaaa", 4000, 0, false},
+      {THEIRS "/900000/aaaaaaaa", 0, 0, true},
       {"", 0, 0, false},
       {THEIRS, 0, 0, false},
       {THEIRS "/aaaaaaaa", 0, 0, false},
@@ -31,26 +33,29 @@ Test(copy_lineage, who_yields) {
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     const struct lineage ours = {OURS, .chosen_ms = cases[i].chosen_ms};
     char writer[ID128_HEX_LEN + 1];
-    const bool yields = lineage_yields(&ours, cases[i].ahead_ms, slice_str(cases[i].text), writer);
+    const struct lineage_clocks now = {100000, (uint64_t)(100000 + cases[i].ahead_ms)};
+    const bool yields = lineage_yields(&ours, now, slice_str(cases[i].text), writer);
     cr_expect_eq(yields, cases[i].yields, "case %zu", i);
     if (yields) cr_expect_str_eq(writer, THEIRS);
   }
 }
 
 Test(copy_lineage, the_time_is_by_the_targets_clock) {
-  struct lineage theirs = {THEIRS, .since_ms = 5000};
+  struct lineage theirs = {THEIRS, .chosen_ms = 5000};
   lineage_add(&theirs, OURS);
-  cr_expect_str_eq(lineage_format(&theirs, -1000).text, THEIRS "/4000/aaaaaaaa");
+  cr_expect_str_eq(lineage_format(&theirs, (struct lineage_clocks){9000, 8000}).text,
+                   THEIRS "/4000/aaaaaaaa");
 }
 
 Test(copy_lineage, the_latest_predecessors_are_kept) {
-  struct lineage theirs = {THEIRS, .since_ms = INT64_MAX}, ours[LINEAGE_CLUSTERS_MAX + 3] = {0};
+  struct lineage theirs = {THEIRS, .chosen_ms = INT64_MAX}, ours[LINEAGE_CLUSTERS_MAX + 3] = {0};
+  const struct lineage_clocks now = {0};
   char writer[ID128_HEX_LEN + 1];
   for (unsigned i = 0; i < ARRAY_LEN(ours); i++) {
     snprintf(ours[i].own, sizeof ours[i].own, "%08x%024x", i, 0);
     lineage_add(&theirs, ours[i].own);
   }
-  const struct lineage_text text = lineage_format(&theirs, 0);
+  const struct lineage_text text = lineage_format(&theirs, now);
   for (unsigned i = 0; i < ARRAY_LEN(ours); i++)
-    cr_expect_eq(lineage_yields(&ours[i], 0, slice_str(text.text), writer), i >= 3, "%u", i);
+    cr_expect_eq(lineage_yields(&ours[i], now, slice_str(text.text), writer), i >= 3, "%u", i);
 }
