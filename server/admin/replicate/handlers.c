@@ -177,6 +177,11 @@ static _waits_ struct admin_reply remotes_return(struct replicator *r, const str
   return ADMIN_CONTINUE;
 }
 
+/* Until their next read, the other hosts would still refuse, and `wait` would fail. */
+static _waits_ void hosts_await(const struct worker *w) {
+  if (w->config->host_count > 1) fiber_sleep(OWNER_POLL_MS);
+}
+
 _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct http_request *req) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   struct replicator *r = w->replicator;
@@ -201,6 +206,7 @@ _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct 
     if ((!taken || successor_of(site)[0]) && !owner_confirm(site, &call))
       return remote_error(site, &call);
   }
+  if (taken) hosts_await(w);
   return admin_json(200, json_pack("{s:b}", "taken", taken));
 }
 
@@ -327,6 +333,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
                    : replicate_resync_remote(w->replicator, to.remote);
   if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
   if (err < 0) return admin_error(503, err);
+  if (!refused && !dry_run && take_over) hosts_await(w);
   return admin_json(
       refused ? 409 : 200,
       json_pack("{s:s, s:s, s:O, s:O, s:b, s:O*}", "remote", to.remote, "bucket_prefix", prefix,

@@ -193,6 +193,18 @@ def test_a_later_restore_follows_the_cluster_that_took_over_last(d):
     assert_replicates(d, new, "of the new one")
 
 
+def test_every_host_knows_of_a_hand_back(d):
+    """At least two rounds ask another host than the one that copies."""
+    c = original(d, shape="3 hosts")
+    d.restore(new := d.cluster())
+    for host in range(3):
+        kofn(new, "replicate", "resync", "--take-over")
+        assert_stops(d, c, f"round {host}")
+        kofn(c, "replicate", "resync", "--take-over", host=host)
+        kofn(c, "replicate", "wait", host=host)
+        assert f"round {host}" in d.far.list_keys("copy")
+
+
 def test_a_cluster_without_remotes_replaces_nothing(d):
     c = original(d)
     assert "does not stop" in d.restore(d.cluster(connected=False))
