@@ -105,7 +105,7 @@ static void fingerprint_set(struct multipart *u, const struct remote_call *creat
   put_str32(&w, source->listed->etag);
   put_u64(&w, source->listed->time_ms);
   put_u8(&w, u->t->rules->target.exact);
-  if (u->t->lineage.replaced[0]) put_u64(&w, u->t->lineage.chosen_ms);
+  if (u->t->lineage.chosen_ms) put_u64(&w, u->t->lineage.chosen_ms);
   for (unsigned i = 0; i < source->layout.count; i++) {
     put_u32(&w, source->layout.parts[i].number);
     put_u64(&w, source->layout.parts[i].size);

@@ -57,7 +57,7 @@ _waits_ enum outcome overwrite_admit(struct transfer *t) {
 void overwrite_add_lineage(const struct transfer *t, struct remote_call *call) {
   const struct store_traits *target = &t->rules->target;
   const struct slice headers = written(&call->headers);
-  if (!t->lineage.replaced[0] || key_is_bare_folder(t->rules)) return;
+  if (!t->lineage.chosen_ms || key_is_bare_folder(t->rules)) return;
   const uint64_t age_ms = env_now_ms(fiber_env()) - t->copy->state->survey.ended_ms;
   struct lineage_clocks now = {env_date_ms(fiber_env()), target->date_ms + age_ms};
   if (!target->date_ms) now.target_ms = now.own_ms;

@@ -15,7 +15,7 @@ static bool has_catalogs(const struct site *site) {
 
 static _waits_ int lineage_load(struct site *site) {
   json_auto_t *record = NULL;
-  struct hand_back choice;
+  struct hand_back choice = {0};
   struct lineage l = {""};
   const uint64_t began_ms = env_now_ms(site->o->env);
   const char *id;
@@ -24,7 +24,7 @@ static _waits_ int lineage_load(struct site *site) {
   if (err == 0) err = hand_back_read(site->o, HAND_BACK_CHOICE, &choice);
   if (err < 0) return err;
   json_t *replaced = json_object_get(record, "replaced");
-  json_object_foreach(replaced ? json_object_get(record, "family") : NULL, id, unused) {
+  json_object_foreach(json_object_get(record, "family"), id, unused) {
     if (!json_object_get(replaced, id)) lineage_add(&l, id);
   }
   json_object_foreach(replaced, id, unused) lineage_add(&l, id);

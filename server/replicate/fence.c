@@ -191,12 +191,11 @@ _waits_ bool fence_check(struct target *t, struct remote_call *call) {
   if (is_stopped || stop_find(t, own, call)) {
     call_set_result(call, 0);
     call->status = 403;
-    snprintf(call->words, sizeof call->words,
-             OWNER_REPLACED
-             ", as a replica or the object " COPY_FENCE_NAME
-             "%s in the target has said. If this is the one to keep, let it read every "
-             "catalog_bucket, and run `kofn replicate resync --take-over`",
-             own);
+    snprintf(
+        call->words, sizeof call->words,
+        OWNER_REPLACED
+        ", as a replica or a marker in the target has said. If this is the one "
+        "to keep, let it read every catalog_bucket, and run `kofn replicate resync --take-over`");
     if (!target_is_deposed(t)) hand_back_prepare(t);
     return false;
   }
@@ -336,8 +335,10 @@ static _waits_ bool predecessors_fence(struct target *t, json_t *replaced, bool 
   json_t *unused;
   if (!is_routine && (!remote_fence(site, replaced, call) || !own_marker_remove(t, call)))
     return false;
-  struct look look = {!is_routine && (site->fence.needs_markers || r->fence.lost_ms),
-                      r->fence.markers};
+  /* Without versions, a rollback of catalog_bucket alone must not expose the target. */
+  const bool is_wanted =
+      site->fence.needs_markers || r->fence.lost_ms || (!t->versioned && !t->copy.backup);
+  struct look look = {!is_routine && is_wanted, r->fence.markers};
   json_object_foreach(replaced, id, unused) {
     if (!markers_keep(t, id, &look, call)) return false;
   }

@@ -3,6 +3,7 @@
  * Pausing whenever a catalog_bucket is out of reach would let one outage stop all remotes. So
  * before its first write to a target, a cluster leaves word for its predecessors at that remote: in
  * the remote's catalog_bucket if they can read it, and otherwise as a marker object in the target.
+ * A target without versions gets the marker too, unless it is a backup.
  * A cluster looks for its marker when it is back, and while its successor is unknown. The
  * successor keeps checking the markers, and scans a target that has lost one. */
 #ifndef KOFN_SERVER_REPLICATE_FENCE_H

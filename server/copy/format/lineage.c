@@ -25,18 +25,24 @@ struct lineage_text lineage_format(const struct lineage *l, struct lineage_clock
   return out;
 }
 
+static bool lists(const char *list, const char *id) {
+  return memmem(list, strlen(list), id, LINEAGE_DIGITS) != NULL;
+}
+
 bool lineage_yields(const struct lineage *l, struct lineage_clocks now, struct slice text,
                     char ret_writer[ID128_HEX_LEN + 1]) {
   struct lineage_text theirs = {""};
-  char own[LINEAGE_DIGITS + 1], *end;
+  char *end;
   if (text.len <= ID128_HEX_LEN || text.len >= sizeof theirs.text) return false;
   memcpy(theirs.text, text.data, text.len);
   if (strspn(theirs.text, "0123456789abcdef") != ID128_HEX_LEN || theirs.text[ID128_HEX_LEN] != '/')
     return false;
   const int64_t since_ms = strtoll(theirs.text + ID128_HEX_LEN + 1, &end, 10);
-  snprintf(own, sizeof own, "%.*s", LINEAGE_DIGITS, l->own);
   snprintf(ret_writer, ID128_HEX_LEN + 1, "%.*s", ID128_HEX_LEN, theirs.text);
-  if (*end != '/' || !strstr(end, own) || strcmp(ret_writer, l->own) == 0) return false;
-  /* No take-over could overrule a time in the future. */
-  return !l->chosen_ms || (since_ms > chosen_ms(l, now) && since_ms <= (int64_t)now.target_ms);
+  if (*end != '/' || strcmp(ret_writer, l->own) == 0) return false;
+  if (!l->chosen_ms) return lists(end, l->own);
+  /* After a loss of the records, a predecessor takes over without knowing from whom. And no
+   * take-over could overrule a time in the future. */
+  return (lists(end, l->own) || lists(l->replaced, ret_writer)) && since_ms > chosen_ms(l, now) &&
+         since_ms <= (int64_t)now.target_ms;
 }

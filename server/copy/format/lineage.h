@@ -13,8 +13,8 @@
 
 struct lineage {
   char own[ID128_HEX_LEN + 1];
-  char replaced[LINEAGE_CLUSTERS_MAX * (LINEAGE_DIGITS + 1)]; /* "": It has replaced none. */
-  uint64_t chosen_ms;                                         /* when it last took over, or 0 */
+  char replaced[LINEAGE_CLUSTERS_MAX * (LINEAGE_DIGITS + 1)];
+  uint64_t chosen_ms; /* when it last took over, or 0 */
   bool is_replaceable;
 };
 

@@ -9,7 +9,7 @@ import real_minio
 import sites
 from drill import Drill, copied, current
 from program import kofn
-from replaced import assert_stays_out, markers, on_own_line, replacement, snapshot, successors
+from replaced import assert_stays_out, markers, on_own_line, points_delete, replacement, successors
 from wire import eventually, expect
 
 NEW = b"of the new one"
@@ -38,6 +38,25 @@ def replica(d):
     return d.far.get("copy", "key").body
 
 
+def markers_delete(d):
+    for marker in markers(d, "copy"):
+        expect(d.far.delete("copy", marker), 204)
+
+
+def catalogs_snapshot(d):
+    """Returns a function that rolls the records of all clusters back to now, with their dates."""
+    s3 = sites.client_of(d.far)
+    versioning_set(s3, "catalogs", "Enabled")
+
+    def roll_back():
+        listed = s3.list_object_versions(Bucket="catalogs")
+        for version in listed["Versions"] + listed.get("DeleteMarkers", []):
+            if version["VersionId"] != "null":
+                s3.delete_object(Bucket="catalogs", Key=version["Key"], VersionId=version["VersionId"])
+
+    return roll_back
+
+
 def take_over(c):
     assert "has taken" in kofn(c, "replicate", "resync", "--take-over")
     copied(c)
@@ -59,7 +78,7 @@ def test_the_catalogs_are_rolled_back_with_their_dates(d, source, target):
     if source:
         versioning_set(sites.client_of(c), "repo", source)
         copied(c)
-    roll_back = snapshot(d)
+    roll_back = catalogs_snapshot(d)
     c.stop()
     d.command += ["--latest"]
     new = replacement(d)
@@ -67,6 +86,7 @@ def test_the_catalogs_are_rolled_back_with_their_dates(d, source, target):
     new.stop()
     written = successors(d)
     roll_back()
+    markers_delete(d)
     c.start()
     assert_stays_out(c, lambda: replica(d), "backup/copy")
     eventually("the take-over is on record again", lambda: successors(d) == written)
@@ -81,7 +101,7 @@ def test_the_marker_has_gone_and_the_catalogs_are_out_of_reach(d):
     c, line = on_own_line(d, "backup/other", "mirror/copy")
     c.stop()
     replacement(d).stop()
-    expect(d.far.delete("copy", *markers(d, "copy")), 204)
+    markers_delete(d)
     line.is_cut = True
     c.start()
     assert_stays_out(c, lambda: replica(d), "mirror/copy")
@@ -103,6 +123,7 @@ def test_an_old_copy_from_the_first_seconds_is_put_back(d):
             expect(d.far.delete("catalogs", key), 204)
         elif d.far.get("catalogs", key).body != saved[key]:
             expect(d.far.put("catalogs", key, saved[key]), 200)
+    markers_delete(d)
     c.start()
     assert_stays_out(c, lambda: replica(d), "backup/copy")
 
@@ -113,13 +134,14 @@ def test_other_ways_to_destroy_a_replica(d, change):
     if change == "delete marker":
         versioning_set(sites.client_of(c), "repo", "Enabled")
         copied(c)
-    roll_back = snapshot(d)
+    roll_back = catalogs_snapshot(d)
     c.stop()
     new, body = replacement(d), b"large" * 2_000_000
     upload(new, body)
     copied(new)
     new.stop()
     roll_back()
+    markers_delete(d)
     c.start()
     if change == "delete marker":
         expect(c.delete("repo", "key"), 204)
@@ -136,19 +158,49 @@ def test_a_rollback_to_an_earlier_hand_back(d):
     new = replacement(d)
     take_over(c)
     assert replica(d) == b"of the original"
-    s3 = sites.client_of(d.far)
-    versioning_set(s3, "catalogs", "Enabled")
+    roll_back = catalogs_snapshot(d)
     c.stop()
     take_over(new)
     new.stop()
-    for version in sum((s3.list_object_versions(Bucket="catalogs").get(kind, []) for kind in
-                        ("Versions", "DeleteMarkers")), []):
-        if version["VersionId"] != "null":
-            s3.delete_object(Bucket="catalogs", Key=version["Key"], VersionId=version["VersionId"])
+    roll_back()
+    markers_delete(d)
     c.start()
     assert_stays_out(c, lambda: replica(d), "backup/copy")
     expect(c.put("repo", "key", "kept"), 200)
     take_over(c)
+    assert replica(d) == b"kept"
+
+
+def test_a_marker_protects_what_the_successor_has_not_written(d):
+    c, _ = on_own_line(d, "backup/copy")
+    roll_back = catalogs_snapshot(d)
+    c.stop()
+    d.restore(new := d.cluster())
+    copied(new)
+    new.stop()
+    roll_back()
+    c.start()
+    expect(c.put("repo", "key", "stale"), 200)
+    assert "has been replaced" in kofn(c, "replicate", "wait", ends=1)
+    assert replica(d) == b"of the original"
+
+
+def test_the_original_takes_over_without_knowing_from_whom(d):
+    c, _ = on_own_line(d, "backup/copy")
+    c.stop()
+    new = replacement(d)
+    new.stop()
+    roll_back = catalogs_snapshot(d)
+    points_delete(d)
+    markers_delete(d)
+    c.start()
+    expect(c.put("repo", "key", "kept"), 200)
+    take_over(c)
+    c.stop()
+    roll_back()
+    new.start()
+    expect(new.put("repo", "key", "stale"), 200)
+    assert "replaced" in kofn(new, "replicate", "wait", ends=1)
     assert replica(d) == b"kept"
 
 
@@ -167,8 +219,7 @@ def test_the_successor_of_a_successor(d):
     expect(last.put("repo", "key", NEW), 200)
     copied(last)
     last.stop()
-    for marker in markers(d, "copy"):
-        expect(d.far.delete("copy", marker), 204)
+    markers_delete(d)
     line.is_cut = True
     c.start()
     assert_stays_out(c, lambda: replica(d), "mirror/copy")

@@ -6,6 +6,7 @@
 
 #define OURS "aaaaaaaa000000000000000000000000"
 #define THEIRS "bbbbbbbb000000000000000000000000"
+#define FORMER "eeeeeeee000000000000000000000000"
 
 Test(copy_lineage, who_yields) {
   static const struct {
@@ -25,18 +26,21 @@ Test(copy_lineage, who_yields) {
       {THEIRS "/5000/aaaaaaaa", 6000, -2000, true},
       {THEIRS "/900000/aaaaaaaa", 4000, 0, false},
       {THEIRS "/900000/aaaaaaaa", 0, 0, true},
+      {FORMER "/5000/", 4000, 0, true},
+      {FORMER "/5000/", 6000, 0, false},
+      {THEIRS "/5000/", 4000, 0, false},
       {"", 0, 0, false},
       {THEIRS, 0, 0, false},
       {THEIRS "/aaaaaaaa", 0, 0, false},
       {"b/5000/aaaaaaaa,aaaaaaaa,aaaaaaaa,aaaaaaaa", 0, 0, false},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    const struct lineage ours = {OURS, .chosen_ms = cases[i].chosen_ms};
+    const struct lineage ours = {OURS, "eeeeeeee", cases[i].chosen_ms};
     char writer[ID128_HEX_LEN + 1];
     const struct lineage_clocks now = {100000, (uint64_t)(100000 + cases[i].ahead_ms)};
     const bool yields = lineage_yields(&ours, now, slice_str(cases[i].text), writer);
     cr_expect_eq(yields, cases[i].yields, "case %zu", i);
-    if (yields) cr_expect_str_eq(writer, THEIRS);
+    if (yields) cr_expect_arr_eq(writer, cases[i].text, ID128_HEX_LEN);
   }
 }
 
