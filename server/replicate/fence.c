@@ -285,6 +285,7 @@ static _waits_ bool loss_record(struct target *t, struct remote_call *call) {
 struct look {
   bool is_wanted; /* It also places markers that have never been seen. */
   unsigned had, seen, unseen;
+  bool is_tried; /* The same, but the target may refuse them. */
 };
 
 enum marker_state { MARKER_UNWANTED, MARKER_FAILED, MARKER_PRESENT };
@@ -302,8 +303,10 @@ static _waits_ enum marker_state marker_keep(struct target *t, const char *key, 
   const bool is_asked_for = call->status == STATUS_EMPTY;
   const bool is_lost =
       look->had & bit || (is_asked_for && t->tracker.record.fence.is_watched && !look->had);
-  if (!look->is_wanted && !is_asked_for && !is_lost) return MARKER_UNWANTED;
+  const bool is_needed = look->is_wanted || is_asked_for || is_lost;
+  if (!is_needed && !look->is_tried) return MARKER_UNWANTED;
   const bool ok = (!is_lost || loss_record(t, call)) && marker_request(t, MARKER_PLACE, key, call);
+  if (!ok && !is_needed) return MARKER_UNWANTED;
   if (ok) t->fence.quiet_ms = now_of(t) + OWNER_POLL_MS;
   /* One that this access key cannot read would seem lost at every look. */
   *(ok && marker_request(t, MARKER_FIND, key, call) ? &look->seen : &look->unseen) |= bit;
@@ -335,10 +338,10 @@ static _waits_ bool predecessors_fence(struct target *t, json_t *replaced, bool 
   json_t *unused;
   if (!is_routine && (!remote_fence(site, replaced, call) || !own_marker_remove(t, call)))
     return false;
-  /* Without versions, a rollback of catalog_bucket alone must not expose the target. */
-  const bool is_wanted =
-      site->fence.needs_markers || r->fence.lost_ms || (!t->versioned && !t->copy.backup);
-  struct look look = {!is_routine && is_wanted, r->fence.markers};
+  struct look look = {!is_routine && (site->fence.needs_markers || r->fence.lost_ms),
+                      r->fence.markers};
+  /* Without versions, a rollback of catalog_bucket alone should not expose the target. */
+  look.is_tried = !is_routine && !t->versioned && !t->copy.backup;
   json_object_foreach(replaced, id, unused) {
     if (!markers_keep(t, id, &look, call)) return false;
   }

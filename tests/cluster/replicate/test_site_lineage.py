@@ -9,7 +9,7 @@ import real_minio
 import sites
 from drill import Drill, copied, current
 from program import kofn
-from replaced import assert_stays_out, markers, on_own_line, points_delete, replacement, successors
+from replaced import MARKER, assert_stays_out, markers, on_own_line, points_delete, replacement, successors
 from wire import eventually, expect
 
 NEW = b"of the new one"
@@ -183,6 +183,15 @@ def test_a_marker_protects_what_the_successor_has_not_written(d):
     expect(c.put("repo", "key", "stale"), 200)
     assert "has been replaced" in kofn(c, "replicate", "wait", ends=1)
     assert replica(d) == b"of the original"
+
+
+def test_a_target_may_refuse_that_marker(d):
+    on_own_line(d, "backup/copy")[0].stop()
+    line = d.enter_context(contextlib.closing(sites.Link([d.far.hosts[0].s3_port])))
+    d.remote |= {"url": line.url}
+    line.denied = b"PUT /copy/" + MARKER.encode()
+    replacement(d)
+    assert replica(d) == NEW and not markers(d, "copy")
 
 
 def test_the_original_takes_over_without_knowing_from_whom(d):
