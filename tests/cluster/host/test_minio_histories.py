@@ -175,7 +175,9 @@ class Judge:
         if (entry["ETag"], entry["Size"]) != (ours["etag"], ours["content-length"]):
             return False
         stale = [drive for drive in self.drives if records([drive])[version] == self.on_drives[version][:1]]
-        if 2 * len(stale) >= len(self.drives) or not is_newer_or_stricter(ours, answer):
+        times = [time for time, _ in self.on_drives[version]]  # The header's date has only seconds.
+        is_just_older = ours["last-modified"] == answer["last-modified"] and times[0] < max(times)
+        if 2 * len(stale) >= len(self.drives) or not (is_just_older or is_newer_or_stricter(ours, answer)):
             return False
         name = re.sub("/$", "__XLDIR__", version[0][1:]) + "/xl.meta"
         for drive in stale:
