@@ -43,10 +43,10 @@ struct encryption original_encryption(const struct transfer *t) {
   return encryption_of(stamped, slice_of(stamped.data + kms.len, stamped.len - kms.len));
 }
 
-bool original_has_room(struct slice headers) {
+static unsigned headers_count(struct slice headers) {
   unsigned count = 0;
   for (struct slice name, value; remote_headers_next(&headers, &name, &value);) count++;
-  return count <= KOFN_HEADERS_MAX;
+  return count;
 }
 
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call) {
@@ -56,7 +56,8 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
   const struct slice headers = written(&call->headers);
   const bool exact = t->rules->target.exact;
   char text[2 * sizeof(struct stamp)];
-  if (exact && (!copy->backup || !e.key.len || keeps_kms_key || !original_has_room(headers)))
+  if (exact &&
+      (!copy->backup || !e.key.len || keeps_kms_key || headers_count(headers) > KOFN_HEADERS_MAX))
     return;
   if (!proof_can_stamp(copy, t->source.listed, headers)) return;
   snprintf(text, sizeof text, "%s %s%.*s", align_stamp(t->source.listed).text, kinds[e.kind],

@@ -32,8 +32,10 @@ static _waits_ enum outcome victim_check(struct transfer *t, bool by_id) {
   }
   const uint64_t now_ms = env_date_ms(fiber_env());
   if (http_date_parse(remote_call_answer(&call, "date"), &date_ms) < 0) date_ms = now_ms;
-  if (!lineage_yields(&t->lineage, (struct lineage_clocks){now_ms, date_ms},
-                      remote_call_answer(&call, FACT_LINEAGE), writer))
+  struct slice cache_control = remote_call_answer(&call, FACT_CACHE);
+  struct slice text = lineage_take(&cache_control);
+  if (!text.len) text = remote_call_answer(&call, FACT_LINEAGE);
+  if (!lineage_yields(&t->lineage, (struct lineage_clocks){now_ms, date_ms}, text, writer))
     return OUTCOME_OK;
   t->copy->successor_found(t->copy, writer);
   return explain(OUTCOME_FAILED, t->why,
@@ -54,16 +56,42 @@ _waits_ enum outcome overwrite_admit(struct transfer *t) {
   return !by_id && newest->marker ? OUTCOME_OK : victim_check(t, by_id);
 }
 
+static void directive_add(struct remote_call *call, const char *text) {
+  _cleanup_(byte_writer_free) struct byte_writer before = call->headers;
+  _cleanup_(byte_writer_free) struct byte_writer joined = {.max = before.max};
+  call->headers = (struct byte_writer){.max = before.max};
+  for (struct slice lines = written(&before), name, value;
+       remote_headers_next(&lines, &name, &value);) {
+    if (slice_eq(name, SLICE_LIT(FACT_CACHE))) {
+      put_bytes(&joined, value);
+      put_u8(&joined, ',');
+    } else {
+      remote_headers_add(&call->headers, name, value);
+    }
+  }
+  put_bytes(&joined, SLICE_LIT(LINEAGE_DIRECTIVE));
+  put_bytes(&joined, slice_str(text));
+  put_u8(&joined, '"');
+  remote_call_header(call, FACT_CACHE, written(&joined));
+  call->headers.failed |= before.failed || joined.failed;
+}
+
 void overwrite_add_lineage(const struct transfer *t, struct remote_call *call) {
   const struct store_traits *target = &t->rules->target;
   const struct slice headers = written(&call->headers);
-  if (!t->lineage.chosen_ms || key_is_bare_folder(t->rules)) return;
+  const struct slice clients = remote_headers_find(headers, FACT_LINEAGE);
+  /* A store may decode that value into a lineage. The directive then overrules it. */
+  const bool may_forge =
+      t->lineage.is_replaceable && clients.len && memmem(clients.data, clients.len, "=?", 2);
+  if ((!t->lineage.chosen_ms && !may_forge) || key_is_bare_folder(t->rules)) return;
   const uint64_t age_ms = env_now_ms(fiber_env()) - t->copy->state->survey.ended_ms;
   struct lineage_clocks now = {env_date_ms(fiber_env()), target->date_ms + age_ms};
   if (!target->date_ms) now.target_ms = now.own_ms;
   const struct lineage_text l = lineage_format(&t->lineage, now);
   const size_t bytes = facts_metadata_bytes(headers) + strlen(FACT_LINEAGE) + strlen(l.text);
-  if (target->exact ? bytes <= S3_IMPORT_META_BYTES_MAX && original_has_room(headers)
-                    : bytes <= USER_METADATA_BYTES_MAX)
+  if (bytes <= (target->exact ? S3_IMPORT_META_BYTES_MAX : USER_METADATA_BYTES_MAX) &&
+      !clients.data && !(t->target.store->lacks & LACKS_METADATA))
     remote_call_header(call, FACT_LINEAGE, slice_str(l.text));
+  else
+    directive_add(call, l.text);
 }

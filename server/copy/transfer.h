@@ -188,8 +188,6 @@ struct encryption {
 };
 /* Returns how the copy of the described version is to be encrypted. */
 struct encryption original_encryption(const struct transfer *t);
-/* Returns whether a kofn accepts more metadata in a write with so many headers. */
-bool original_has_room(struct slice headers);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call);
 /* Returns whether owner and ACL go to a bucket that keeps history, or come from a backup. */

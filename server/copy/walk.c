@@ -102,10 +102,14 @@ static void mark_advance(struct walk *w) {
   w->turn = !w->turn;
 }
 
-static bool is_skipped(const struct copy *copy, struct slice key) {
+static bool is_skipped(const struct walk *w, struct slice key) {
+  const struct copy *copy = w->copy;
   const size_t len = strlen(COPY_FENCE_NAME) + ID128_HEX_LEN;
   if (copy->after.len && slice_cmp(key, copy->after) <= 0) return true;
-  return copy->restore && copy->restore->skips_fences && key.len >= len &&
+  const bool skips_fences =
+      copy->restore ? copy->restore->skips_fences
+                    : copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count;
+  return skips_fences && key.len >= len &&
          slice_starts_with(slice_of(key.data + key.len - len, len), SLICE_LIT(COPY_FENCE_NAME));
 }
 
@@ -115,7 +119,7 @@ static _waits_ void walk_key(void *arg) {
   const struct slice key = w->key;
   _unused_ _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
-  if (is_skipped(w->copy, key)) {
+  if (is_skipped(w, key)) {
     versions_free(&w->source.gathered.newest);
     versions_free(&w->target.gathered.newest);
     return;

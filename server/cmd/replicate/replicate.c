@@ -6,6 +6,7 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/replicate/shared.h"
+#include "server/replicate/owner.h"
 
 #define NO_REMOTES "this host's configuration has no remotes, so it cannot replicate"
 
@@ -320,6 +321,16 @@ void replicate_remote_print(const json_t *remote, const json_t *targets) {
   printf("  %s\n", s.text);
 }
 
+static bool is_stopped(const json_t *doc, const char *name) {
+  const json_t *remote;
+  size_t i;
+  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
+    if (strcmp(text_of(remote, "name"), name) == 0)
+      return owner_has_refused(text_of(json_object_get(remote, "catalog"), "error"));
+  }
+  return false;
+}
+
 int cmd_replicate_status(const struct cmd_args *a) {
   json_auto_t *doc = NULL;
   const int result =
@@ -339,7 +350,9 @@ int cmd_replicate_status(const struct cmd_args *a) {
   json_array_foreach(json_object_get(doc, "remotes"), i, item)
       replicate_remote_print(item, targets);
   const char *remote;
-  json_object_foreach(json_object_get(doc, "backups"), remote, item) backup_print(remote, item);
+  json_object_foreach(json_object_get(doc, "backups"), remote, item) {
+    if (!is_stopped(doc, remote)) backup_print(remote, item);
+  }
   print_uncopied(json_object_get(doc, "uncopied"));
   return CMD_OK;
 }
@@ -368,7 +381,9 @@ struct causes {
 static void causes_advise(const struct causes *c, const json_t *target) {
   const char *bucket = text_of(target, "bucket");
   struct sentence s = {""};
-  if (c->failed)
+  if (owner_has_refused(text_of(target, "error")))
+    sentence_add(&s, "%s", text_of(target, "error"));
+  else if (c->failed)
     sentence_add(&s, "fix what has failed, and run `kofn replicate verify %s` again", bucket);
   else if ((c->missing || c->extra) && number_of(target, "refused"))
     sentence_add(&s,

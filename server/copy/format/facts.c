@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/util/format.h"
+#include "server/copy/format/lineage.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
@@ -23,13 +24,12 @@ static const struct {
 } known[] = {
     {FACT_STAMP, FACTS_OTHER},
     {FACT_ORIGINAL_SSE, FACTS_OTHER},
-    {FACT_LINEAGE, FACTS_OTHER},
     {"x-amz-meta-", FACTS_HEADERS},
     {"content-type", FACTS_HEADERS},
     {"content-encoding", FACTS_HEADERS},
     {"content-disposition", FACTS_HEADERS},
     {"content-language", FACTS_HEADERS},
-    {"cache-control", FACTS_HEADERS},
+    {FACT_CACHE, FACTS_HEADERS},
     {"expires", FACTS_HEADERS},
     {FACT_TAGS, FACTS_TAGS},
     {FACT_LOCK_MODE, FACTS_RETENTION},
@@ -78,12 +78,22 @@ static void encoding_add(struct byte_writer *facts, struct slice name, struct sl
   byte_writer_free(&kept);
 }
 
+/* A lineage is about one replica, and is never passed on. Returns false if nothing else is left. */
+static bool lineage_strip(struct slice name, struct slice *value) {
+  if (http_slice_is(name, FACT_LINEAGE)) return !lineage_is_text(*value);
+  while (http_slice_is(name, FACT_CACHE) && lineage_take(value).len) {
+    if (!value->data) return false;
+    *value = http_trim(*value);
+  }
+  return true;
+}
+
 void facts_add(struct byte_writer *facts, struct slice name, struct slice value) {
   struct words until;
   uint64_t ms = 0;
   const unsigned group = group_of(name);
   value = http_trim(value);
-  if (!group || (!value.len && group != FACTS_HEADERS)) return;
+  if (!group || (!value.len && group != FACTS_HEADERS) || !lineage_strip(name, &value)) return;
   if (http_slice_is(name, "content-encoding") && memmem(value.data, value.len, "aws-chunked", 11)) {
     encoding_add(facts, name, value);
     return;

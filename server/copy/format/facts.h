@@ -17,6 +17,7 @@
 #define FACT_LOCK_UNTIL "x-amz-object-lock-retain-until-date"
 #define FACT_HOLD "x-amz-object-lock-legal-hold"
 #define FACT_REDIRECT "x-amz-website-redirect-location"
+#define FACT_CACHE "cache-control"
 #define FACT_REPLICATION "x-amz-replication-status"
 #define FACT_RIGHTS "x-kofn-import-rights"      /* see server/s3/meta/import.h */
 #define FACT_STAMP "x-amz-meta-kofn-source"     /* see align.h */

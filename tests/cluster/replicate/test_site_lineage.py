@@ -62,9 +62,9 @@ def take_over(c):
     copied(c)
 
 
-def upload(c, *bodies):
+def upload(c, *bodies, **headers):
     s3, names = sites.client_of(c), {"Bucket": "repo", "Key": "key"}
-    names["UploadId"] = s3.create_multipart_upload(**names)["UploadId"]
+    names["UploadId"] = s3.create_multipart_upload(**names, **headers)["UploadId"]
     parts = [{"PartNumber": n, "ETag": s3.upload_part(**names, PartNumber=n, Body=body)["ETag"]}
              for n, body in enumerate(bodies, 1)]
     s3.complete_multipart_upload(**names, MultipartUpload={"Parts": parts})
@@ -185,6 +185,19 @@ def test_a_marker_protects_what_the_successor_has_not_written(d):
     assert replica(d) == b"of the original"
 
 
+def test_status_and_verify_after_a_take_over(d):
+    c, _ = on_own_line(d, "backup/copy")
+    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    new = replacement(d)
+    assert "Every bucket" in kofn(new, "replicate", "status")
+    expect(c.put("repo", "key", "stale"), 200)
+    kofn(c, "replicate", "wait", ends=1)
+    assert "Every bucket" not in kofn(c, "replicate", "status")
+    advice = kofn(c, "replicate", "verify", ends=1)
+    assert "replication is behind" not in advice and "--take-over" in advice
+
+
 def test_a_target_may_refuse_that_marker(d):
     on_own_line(d, "backup/copy")[0].stop()
     line = d.enter_context(contextlib.closing(sites.Link([d.far.hosts[0].s3_port])))
@@ -297,15 +310,15 @@ def test_at_minio(work, suspended):
         if suspended:
             versioning_set(far, "copy", "Enabled", "Suspended")
 
-        def body(key="key"):
-            return far.get_object(Bucket="copy", Key=key)["Body"].read()
+        def body():
+            return far.get_object(Bucket="copy", Key="key")["Body"].read()
 
         c, line = on_own_line(d, "backup/other", "mirror/copy", keys=[])
         c.stop()
         new = replacement(d, keys=[])
-        expect(new.put("repo", "full", "x", headers={"x-amz-meta-m": "m" * 2000}), 200)
-        copied(new)
-        assert body("full") == b"x" and "0 differences" in kofn(new, "replicate", "verify")
+        for words in (), ("--deep",):
+            verified = kofn(new, "replicate", "verify", *words)
+            assert "0 differences" in verified and MARKER not in verified
         new.stop()
         far.delete_object(Bucket="copy", Key=far.list_objects_v2(Bucket="copy", Prefix=".kofn")["Contents"][0]["Key"])
         line.is_cut = True
@@ -315,6 +328,74 @@ def test_at_minio(work, suspended):
         expect(c.put("repo", "key", "kept"), 200)
         take_over(c)
         assert body() == b"kept"
+
+
+def test_a_store_may_decode_a_clients_metadata(d):
+    c, _ = on_own_line(d, "backup/copy")
+    forged = f"{'1' * 32}/1/{c.hosts[0].admin_json('/admin/v1/status')['cluster_id'][:8]}"
+    expect(c.put("repo", "key", "forged", headers={LINEAGE: f"=?UTF-8?Q?{forged}?="}), 200)
+    copied(c)
+    stored = d.far.head("copy", "key").headers
+    assert stored[LINEAGE] == f"=?UTF-8?Q?{forged}?="
+    expect(d.far.put("copy", "key", "forged", headers={
+        LINEAGE: forged, "cache-control": stored.get("cache-control", ""), "x-kofn-import-replica": "true",
+        "x-kofn-import-time": "2024-05-01T12:00:00.000Z", "x-kofn-import-repair": "true"}), 200)
+    assert d.far.head("copy", "key").headers[LINEAGE] == forged
+    expect(c.put("repo", "key", "later"), 200)
+    copied(c)
+    assert replica(d) == b"later"
+
+
+CROWDED = {"2 KB": {"Metadata": {"m": "m" * 2030}},
+           "2 KB and Cache-Control": {"Metadata": {"m": "m" * 2030}, "CacheControl": 'max-age=60, private="etag"'},
+           "the same name": {"Metadata": {"kofn-replaces": "report.txt"}}}
+
+
+def assert_protects_a_crowded_replica(d, far, headers, **options):
+    def shown(s3, bucket):
+        head = s3.head_object(Bucket=bucket, Key="key")
+        return {name: head[name] for name in ("Metadata", "CacheControl") if name in head}
+
+    add_mirror(d)
+    c, line = on_own_line(d, "backup/copy", "mirror/second", **options)
+    c.stop()
+    new = replacement(d, **options)
+    if "CacheControl" in headers:
+        upload(new, NEW, **headers)
+    else:
+        sites.client_of(new).put_object(Bucket="repo", Key="key", Body=NEW, **headers)
+    copied(new)
+    assert shown(far, "copy")["Metadata"].items() >= headers["Metadata"].items()
+    assert shown(far, "copy")["CacheControl"].startswith(headers.get("CacheControl", "kofn-replaces="))
+    assert "0 differences" in kofn(new, "replicate", "verify")
+    new.stop()
+    for marker in far.list_objects_v2(Bucket="second", Prefix=MARKER)["Contents"]:
+        far.delete_object(Bucket="second", Key=marker["Key"])
+    line.is_cut = True
+    c.start()
+    assert_stays_out(c, lambda: far.get_object(Bucket="second", Key="key")["Body"].read(), "mirror/second")
+    c.stop()
+    d.restore(last := d.cluster(**options))
+    assert shown(sites.client_of(last), "repo") == headers
+
+
+def test_a_clients_metadata_of_the_same_name(d):
+    d.far.make_bucket("second")
+    assert_protects_a_crowded_replica(d, sites.client_of(d.far), CROWDED["the same name"])
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+@pytest.mark.parametrize("case", CROWDED)
+def test_metadata_without_room_at_minio(work, case):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    with Drill(work) as d:
+        minio = d.enter_context(real_minio.started(work))
+        far = sites.client(minio.url, *real_minio.ROOT)
+        d.connect(minio.url, *real_minio.ROOT)
+        for bucket in "copy", "second":
+            far.create_bucket(Bucket=bucket)
+        assert_protects_a_crowded_replica(d, far, CROWDED[case], keys=[])
 
 
 def test_a_replica_that_cannot_be_read_is_not_overwritten(d):

@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "server/copy/format/facts.h"
+
 #define OURS "aaaaaaaa000000000000000000000000"
 #define THEIRS "bbbbbbbb000000000000000000000000"
 #define FORMER "eeeeeeee000000000000000000000000"
@@ -41,6 +43,41 @@ Test(copy_lineage, who_yields) {
     const bool yields = lineage_yields(&ours, now, slice_str(cases[i].text), writer);
     cr_expect_eq(yields, cases[i].yields, "case %zu", i);
     if (yields) cr_expect_arr_eq(writer, cases[i].text, ID128_HEX_LEN);
+  }
+}
+
+#define TEXT THEIRS "/5000/aaaaaaaa"
+#define DIRECTIVE LINEAGE_DIRECTIVE TEXT "\""
+
+Test(copy_lineage, only_a_lineage_is_left_out_of_the_facts) {
+  static const struct {
+    const char *name, *value, *kept; /* NULL: there is no header */
+  } cases[] = {
+      {FACT_LINEAGE, TEXT, NULL},
+      {FACT_LINEAGE, "", ""},
+      {FACT_LINEAGE, "report.txt", "report.txt"},
+      {FACT_LINEAGE, THEIRS "/5000/a.txt", THEIRS "/5000/a.txt"},
+      {FACT_LINEAGE, THEIRS "//a", THEIRS "//a"},
+      {"Cache-Control", DIRECTIVE, NULL},
+      {FACT_CACHE, "," DIRECTIVE, ""},
+      {FACT_CACHE, "max-age=1, private=\"a\"," DIRECTIVE, "max-age=1, private=\"a\""},
+      {FACT_CACHE, "public," DIRECTIVE " ," DIRECTIVE, "public"},
+      {FACT_CACHE, "public, " DIRECTIVE, "public"},
+      {FACT_CACHE, "x" DIRECTIVE, "x" DIRECTIVE},
+      {FACT_CACHE, DIRECTIVE ",public", DIRECTIVE ",public"},
+      {FACT_CACHE, LINEAGE_DIRECTIVE, LINEAGE_DIRECTIVE},
+      {FACT_CACHE, LINEAGE_DIRECTIVE "a\"", LINEAGE_DIRECTIVE "a\""},
+      {FACT_CACHE, "\"" TEXT "\"", "\"" TEXT "\""},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    _cleanup_(byte_writer_free) struct byte_writer facts = {NULL};
+    struct slice name, value;
+    facts_add(&facts, slice_str(cases[i].name), slice_str(cases[i].value));
+    struct slice lines = written(&facts);
+    if (remote_headers_next(&lines, &name, &value))
+      cr_expect(cases[i].kept && slice_eq(value, slice_str(cases[i].kept)), "case %zu", i);
+    else
+      cr_expect_null(cases[i].kept, "case %zu", i);
   }
 }
 
