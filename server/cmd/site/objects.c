@@ -181,6 +181,11 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
                                  moment_utc((int64_t)v->history.late_ms).text));
 }
 
+static const char *client_write_protect(struct copy *copy, const struct copy_version *v) {
+  if (v->imported || !copy_target_traits(copy)->exact) return NULL;
+  return "a client has written it during the restore, and that write stays";
+}
+
 static _waits_ int source_walk(struct restore *r, json_t *source, struct copy copy) {
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
@@ -202,7 +207,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   int status = import_walk_one(&r->run, bucket, &copy, &r->sum, &failed);
   if (status == CMD_OK && goes_back && copy.mode == COPY_WRITE) {
     v.history.at_ms = at_ms;
-    back.repair = &(struct copy_repair){UINT64_MAX};
+    back.repair = &(struct copy_repair){UINT64_MAX, .protects = client_write_protect};
     status = import_walk_one(&r->run, bucket, &back, &(struct copy_progress){0}, &failed);
   }
   r->has_failures |= failed;
@@ -335,7 +340,7 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   size_t i;
   r->sum = (struct copy_progress){0};
   json_array_foreach(r->sources, i, source) {
-    if (status == CMD_OK && restore_fills(r, source))
+    if (status == CMD_OK && restore_fills(r, source) && !flag_of(source, "was_filled"))
       status = source_walk(
           r, source,
           (struct copy){.mode = mode,

@@ -15,6 +15,7 @@
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   doubts                         how many buckets are not known to be complete
+ *   filled                         see filled.c
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
  *                                  are being created again */
 #include "server/cmd/site/restore.h"
@@ -124,6 +125,7 @@ static _waits_ int record_end(struct restore *r) {
     json_object_del(r->record, "done");
     json_object_set_new(r->record, "findings", json_integer((json_int_t)r->run.report.findings));
   }
+  if (!flag_of(r->record, "unfinished")) json_object_del(r->record, "filled");
   return record_write(r);
 }
 
@@ -406,7 +408,9 @@ static _waits_ int fill_steps(struct restore *r) {
     return FAIL(r, "the settings wait for a run without failures, or for --force");
   import_target_close(&r->run); /* The next copy of the catalog must not have its access key. */
   restore_predecessors_wait(r);
-  status = restore_settings_send(r, RESTORE_AFTER_OBJECTS);
+  restore_filled_note(r);
+  status = record_write(r);
+  if (status == CMD_OK) status = restore_settings_send(r, RESTORE_AFTER_OBJECTS);
   return status == CMD_OK ? record_end(r) : status;
 }
 
@@ -415,6 +419,7 @@ static _waits_ int fill_run(struct restore *r) {
   const bool had_owner = json_object_get(r->record, "owner");
   int status = replaces ? restore_secrets_replace(r) : CMD_OK;
   if (status == CMD_OK) status = restore_owner_settle(r);
+  if (status == CMD_OK) restore_filled_resume(r);
   if (status == CMD_OK) status = record_begin(r);
   if (status != CMD_OK) return status;
   if (had_owner && !json_object_get(r->record, "owner")) restore_owner_wait();

@@ -50,6 +50,11 @@ struct restore {
 /* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
 _must_check_ _waits_ int restore_confirm(struct restore *r);
 
+/* filled.c: follows restore_owner_settle. Sets `was_filled` in sources that need no second fill. */
+void restore_filled_resume(struct restore *r);
+/* Notes the wanted buckets in r->record, if this run has found them all complete. */
+void restore_filled_note(struct restore *r);
+
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);

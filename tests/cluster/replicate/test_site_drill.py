@@ -1,4 +1,5 @@
 """test_site_drill.py: loses a site, rebuilds it from a prepared second one, and compares the two with boto3."""
+import contextlib
 import datetime
 import random
 import re
@@ -15,6 +16,7 @@ import clock_fault
 import sites
 from drill import Drill, catalog, catalog_round, contents, copied, current
 from program import kofn
+from replaced import bucket_empty
 from webhooks import Receiver
 from wire import eventually, expect
 
@@ -327,3 +329,112 @@ def test_default_names_a_retired_key(d):
     assert "the key old is not configured" in " ".join(d.restore(new).split())
     assert new.get("sealed", "k").body == b"x"
     assert expect(new.put("sealed", "late", "x"), 200).headers["x-amz-server-side-encryption-aws-kms-key-id"] == "new"
+
+
+# ---- the cluster is used while its restore is unfinished ----
+
+EXPIRING = """
+buckets:
+  other: {}
+  repo:
+    versioning: %s
+    lifecycle: [{id: old, prefix: tmp/, expire_days: 1}, {id: versions, prefix: kept, noncurrent_days: 1}]
+"""
+KEYS = ["deleted", "kept", "overwritten", "tmp/expired"]
+
+
+@pytest.fixture(params=["prepared", "without history"])
+def drill(work, request):
+    """A store without history makes the restore copy everything, and then go back."""
+    with Drill(work) as drill:
+        if request.param == "prepared":
+            drill.prepare()
+        else:
+            drill.far = drill.cluster()
+            drill.link = drill.enter_context(contextlib.closing(sites.Link([drill.far.hosts[0].s3_port])))
+            drill.connect(drill.link.url, drill.far.access_key, drill.far.secret_key)
+        yield drill
+
+
+def lost_site(drill, versioning="enabled"):
+    """Makes the restore go back before the site's last write."""
+    c = drill.cluster()
+    kofn(c, "catalog", "apply", "-", text=EXPIRING % versioning)
+    for key in "kept", *KEYS:
+        expect(c.put("repo", key, key), 200)
+    kofn(c, "replicate", "add", "--all", "backup")
+    drill.command += ["--at", copied(c)]
+    expect(c.put("repo", "too late", "x"), 200)
+    copied(c)
+    c.stop()
+    return c
+
+
+def fail_late(drill, c):
+    with contextlib.closing(sites.Link([c.hosts[0].admin_port])) as line:
+        line.denied = b"POST /admin/v1/replication/all"
+        out = kofn(*drill.command, "--take-over", line.url.removeprefix("http://"), env=drill.env, ends=1)
+    assert "is unfinished" in out and "new buckets are not replicated" in out
+
+
+def bodies(c):
+    return {key: c.get("repo", key).body for key in c.list_keys("repo")}
+
+
+@pytest.mark.parametrize("versioning", ["enabled", "off"])
+def test_the_next_run_leaves_what_rules_and_clients_have_done(drill, versioning):
+    lost_site(drill, versioning)
+    fail_late(drill, new := drill.cluster(server="lifecycle_day: 1s"))
+    s3 = sites.client_of(new)
+    expect(new.delete("repo", "deleted"), 204)
+    for key in "overwritten", "added":
+        expect(new.put("repo", key, "by a client"), 200)
+    eventually("an object expires", lambda: new.head("repo", "tmp/expired").status == 404)
+    eventually("a version expires", lambda: len(s3.list_object_versions(Bucket="repo", Prefix="kept")["Versions"]) == 1)
+    if versioning == "off":
+        drill.restore(new, "--bucket", "other")
+    assert "bucket repo: filled by an earlier run" in drill.restore(new)
+    assert bodies(new) == {"kept": b"kept", "overwritten": b"by a client", "added": b"by a client"}
+
+
+def test_a_bucket_that_was_made_anew_is_filled_again(drill):
+    lost_site(drill)
+    fail_late(drill, new := drill.cluster())
+    bucket_empty(new, "repo")
+    expect(new.request("DELETE", "/repo"), 204)
+    new.make_bucket("repo")
+    assert "recovery point: 2 of 2" in drill.restore(new)
+    assert new.list_keys("repo") == KEYS
+
+
+def test_what_the_first_run_could_not_restore_still_counts(drill):
+    lost_site(drill)
+    drill.link.denied = b"/repo/overwritten"
+    assert "is unfinished" in drill.restore(new := drill.cluster(), ends=1)
+    drill.link.denied = None
+    expect(new.put("repo", "overwritten", "by a client"), 200)
+    fail_late(drill, new)
+    out = drill.restore(new, ends=1)
+    assert "a client has written" in out and "recovery point: 1 of 2" in out
+    assert new.get("repo", "overwritten").body == b"by a client"
+
+
+def test_a_take_over_after_a_trial_takes_the_backup_back_too(drill):
+    lost_site(drill).start()
+    with contextlib.closing(sites.Link([(new := drill.cluster()).hosts[0].admin_port])) as line:
+        line.denied = b'"doubts":'  # The last write of the record has that.
+        out = kofn(*drill.command, line.url.removeprefix("http://"), env=drill.env, ends=1)
+    assert "this is a trial" in out and "cannot record the restore" in out
+    assert "filled by an earlier run" not in drill.restore(new)
+    assert drill.far.list_keys("repo") == KEYS
+
+
+def test_a_write_before_the_objects_are_complete_stays(drill):
+    lost_site(drill, "off")
+    drill.link.denied = b"/repo/deleted"
+    assert "is unfinished" in drill.restore(new := drill.cluster(), ends=1)
+    drill.link.denied = None
+    for key in "overwritten", "added":
+        expect(new.put("repo", key, "by a client"), 200)
+    assert "a client has written" in drill.restore(new, ends=1)
+    assert bodies(new) == {key: key.encode() for key in KEYS} | {"overwritten": b"by a client", "added": b"by a client"}

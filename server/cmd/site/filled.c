@@ -1,0 +1,53 @@
+/* filled.c: remembers the buckets whose objects are complete, until the restore has finished.
+ *
+ * Their settings follow, which let clients and lifecycle rules change them. If a later step fails,
+ * filling them again would report those changes as not restored. The record's member `filled` has:
+ *
+ *   buckets   when each one that --bucket has filled was created; one made anew does not count
+ *   all       the latest such time of a whole rebuild, whose names might not fit into the record
+ *   trial     whether that was a trial, which leaves the backup as it is */
+#include "server/cmd/site/restore.h"
+
+static json_t *filled_of(const struct restore *r) {
+  json_t *filled = json_object_get(r->record, "filled");
+  return flag_of(filled, "trial") == r->is_trial ? filled : NULL;
+}
+
+static bool was_filled(const struct restore *r, const char *bucket) {
+  const long long own_ms = number_of(json_object_get(filled_of(r), "buckets"), bucket);
+  const long long all_ms = r->rebuilds ? number_of(filled_of(r), "all") : 0;
+  if (!own_ms && !all_ms) return false;
+  const long long created_ms = (long long)import_bucket_created_ms(&r->run, bucket);
+  return created_ms && (created_ms == own_ms || created_ms <= all_ms);
+}
+
+void restore_filled_resume(struct restore *r) {
+  json_t *source;
+  size_t i;
+  if (!filled_of(r)) json_object_del(r->record, "filled");
+  json_array_foreach(r->sources, i, source) {
+    const char *bucket = text_of(source, "bucket");
+    if (!restore_fills(r, source) || !was_filled(r, bucket)) continue;
+    json_object_set(source, "was_filled", json_true());
+    json_object_set(source, "is_complete", json_true());
+    printf(
+        "bucket %s: filled by an earlier run; after this one, --bucket fetches any later writes "
+        "to %s\n",
+        bucket, text_of(source, "target"));
+  }
+}
+
+void restore_filled_note(struct restore *r) {
+  const char *name;
+  json_t *unused;
+  if (r->run.report.findings || r->doubts || r->has_failures) return;
+  if (!filled_of(r))
+    json_object_set_new(r->record, "filled",
+                        alloc_checked(json_pack("{s:{}, s:b}", "buckets", "trial", r->is_trial)));
+  json_t *times = r->run.a->bucket ? json_object_get(filled_of(r), "buckets") : filled_of(r);
+  json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), name, unused) {
+    const char *member = r->run.a->bucket ? name : "all";
+    const long long created_ms = (long long)import_bucket_created_ms(&r->run, name);
+    json_object_set_new(times, member, json_integer(MAX(created_ms, number_of(times, member))));
+  }
+}
