@@ -165,7 +165,8 @@ class Sites:
         if turn.wants("copy-idle"):
             self.idle()
         if turn.wants("copy-large"):
-            rate, share = self.backlog("large-", 32 * MIB, max(1, round(3 * scale)))
+            # The line is idle for the last answer and sample, which is one percent of a backlog of nine objects.
+            rate, share = self.backlog("large-", 32 * MIB, max(1, round((3 if turn.args.quick else 8) * scale)))
             turn.record("objects of 32 MiB", rate * 32 * MIB, BYTES_S, line, {"on the line, for a byte": 1 / share})
         if turn.wants("copy-small"):
             # The load always sends the same pattern, so one byte less gives an overwrite another ETag.
