@@ -19,8 +19,11 @@ struct copy_source copy_source_history(struct copy_history *history) {
 
 void copy_open(struct copy *copy) {
   struct copy_state *s = copy->state = xcalloc(1, sizeof *s);
-  s->source = (struct copy_store){copy->source.ops, copy->source.arg, .bucket = copy->source_bucket,
+  s->source = (struct copy_store){copy->source.ops,
+                                  copy->source.arg,
+                                  .bucket = copy->source_bucket,
                                   .marks_imports = copy->replica,
+                                  .hides_fences = copy->restore != NULL,
                                   .needs_acls = !copy->replica && !copy->restore};
   s->target = (struct copy_store){&copy_store_s3,
                                   remote_of(copy->target),

@@ -110,15 +110,11 @@ struct copy_repair {
   uint64_t counts[COPY_CHANGES];
 };
 
-/* With a cluster's id, it ends the key of an object that replication leaves for that cluster. */
-#define COPY_FENCE_NAME ".kofn-replaced-"
-
 /* Makes a copy restore a backup; see original.c. */
 struct copy_restore {
   struct slice sse, kms_key, lock_mode; /* the bucket's defaults; each may be empty */
   uint64_t retention_ms;
   bool rights; /* The rule has followed every change, so no recorded ACL has been revoked unseen. */
-  bool skips_fences; /* Objects with COPY_FENCE_NAME are not the bucket's own. */
   /* At another store: where records.c reads, and as of which time by that store's clock, or 0. */
   struct slice catalog_bucket;
   uint64_t at_ms;

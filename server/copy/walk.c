@@ -3,6 +3,7 @@
  * Each side holds at most two pages. A key with more versions than a window is only counted here,
  * and key.c lists it again. Nothing relies on the order of the lists: key.c asks again before it
  * reports or deletes what one of them seems to lack. */
+#include "server/copy/store/fences.h"
 #include "server/copy/transfer.h"
 
 #define PAGE_VERSIONS 1000
@@ -104,13 +105,9 @@ static void mark_advance(struct walk *w) {
 
 static bool is_skipped(const struct walk *w, struct slice key) {
   const struct copy *copy = w->copy;
-  const size_t len = strlen(COPY_FENCE_NAME) + ID128_HEX_LEN;
   if (copy->after.len && slice_cmp(key, copy->after) <= 0) return true;
-  const bool skips_fences =
-      copy->restore ? copy->restore->skips_fences
-                    : copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count;
-  return skips_fences && key.len >= len &&
-         slice_starts_with(slice_of(key.data + key.len - len, len), SLICE_LIT(COPY_FENCE_NAME));
+  return copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count &&
+         key_names_fence(key);
 }
 
 /* Takes what has been gathered before it first waits. */

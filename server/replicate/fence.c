@@ -4,6 +4,7 @@
 #include "config/base/hex.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "server/copy/store/fences.h"
 #include "server/replicate/presence.h"
 #include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"

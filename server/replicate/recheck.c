@@ -16,6 +16,7 @@
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
+#include "server/copy/store/fences.h"
 #include "server/replicate/site.h"
 #include "server/s3/meta/replication.h"
 #include "storage/await/iter.h"

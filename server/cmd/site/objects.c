@@ -140,7 +140,6 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
       !restore_point_is_exclusive(r, source))
     v->defaults.rights = false;
   v->defaults.catalog_bucket = v->stamped.tombstones.bucket;
-  v->defaults.skips_fences = !flag_of(source, "only_backup");
   v->defaults.at_ms = v->history.at_ms;
   copy->restore = &v->defaults;
   v->stamped.deleted_until_ms = cut_ms ? cut_ms : r->at_ms;

@@ -1,6 +1,7 @@
 /* s3.c: reads a bucket of another S3 store, with as few requests as it allows; see store.h. */
 #include <inttypes.h>
 
+#include "server/copy/store/fences.h"
 #include "server/copy/store/request.h"
 #include "server/http/http.h"
 #include "server/http/token.h"
@@ -63,7 +64,7 @@ static _waits_ enum outcome s3_list(struct copy_store *s, struct slice prefix,
   const int err = page_parse(written(&call.answer), s->traits.kofn || s->traits.minio, ret_page);
   if (err < 0) return OUTCOME_INCONSISTENT;
   if (!s->traits.kofn) probes_drop(ret_page);
-  return OUTCOME_OK;
+  return s->hides_fences ? fences_drop(s, ret_page, why) : OUTCOME_OK;
 }
 
 /* ---- the survey ---- */

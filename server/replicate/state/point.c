@@ -312,7 +312,8 @@ static _waits_ bool tally_without_history(struct deletions d, struct tally *ret,
 
 _waits_ bool tally_undeleted(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                              struct tally *t, char *why) {
-  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket, .traits = t->traits};
+  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket, .hides_fences = true,
+                             .traits = t->traits};
   return tally_without_history(
       (struct deletions){&store, {place->bucket, .cut_ms = cut_ms}, .marks_all = true}, t, why);
 }
@@ -334,8 +335,8 @@ static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, stru
 
 _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, uint64_t cut_ms,
                         struct receipts *sent, struct tally *ret, char *why) {
-  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket,
-                             .marks_imports = true};
+  struct copy_store store = {&copy_store_s3, place->remote, .bucket = bucket, .marks_imports = true,
+                             .hides_fences = true};
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history)
     return tally_without_history(
@@ -450,8 +451,9 @@ static bool is_accounted_for(const struct snapshot *copy) {
 /* A kofn without a history lists the source's dates, and not those of arrival. */
 _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct store_traits traits,
                            const json_t *at, struct snapshot *copy) {
-  struct copy_store store = {&copy_store_s3, remote, .bucket = bucket, .marks_imports = true,
-                             .traits = traits};
+  struct copy_store store = {&copy_store_s3,       remote,
+                             .bucket = bucket,     .marks_imports = true,
+                             .hides_fences = true, .traits = traits};
   const uint64_t cut_ms = point_get(at, "cut_ms");
   const uint64_t earlier_ms = point_get(last_snapshot(copy), "cut_ms");
   char why[WHY_BYTES];

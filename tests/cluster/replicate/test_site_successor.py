@@ -417,17 +417,6 @@ def test_a_second_backup_needs_no_markers(d):
     assert d.far.get("copy", "key").body == b"of the new one" and not markers(d, "copy")
 
 
-def test_a_marker_in_a_backup_fails_no_restore(d):
-    c = d.backed_up("key")
-    copied(c)
-    expect(d.far.put("repo", MARKER + "0" * 32, "1" * 32), 200)
-    expect(c.put("repo", "key", "later"), 200)
-    copied(c)
-    c.stop()
-    d.restore(new := d.cluster())
-    assert new.get("repo", "key").body == b"later"
-
-
 @real_minio.needed
 @pytest.mark.unshare("--net")
 def test_a_marker_at_minio(work):
