@@ -36,7 +36,7 @@ set(slow
   # replicate
   backup_cases history real_stores replicate replicate_command replicate_deletes replicate_failed replicate_faults
   replicate_late replicate_status site_damage site_drill site_fence_lost site_lineage site_lists
-  site_record_lost site_record_old
+  site_markers site_record_lost site_record_old
   site_restore site_short_drill site_successor store_gaps store_habits
   # s3
   checksums conditional_deletes foreign http_lists lifecycle lifecycle_versions many_parts multipart older_versions
