@@ -93,7 +93,9 @@ static _waits_ bool change_make(struct repair *r, struct transfer *t, enum copy_
 /* Returns true after a finding if the target's current object must stay current. */
 static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
   const struct copy_repair *options = r->copy->repair;
-  const bool is_own = object_or_null(r->current) && r->current == versions_newest(r->target);
+  /* Undoing a deletion is a repair's job, but not that of a bucket's first fill. */
+  const bool counts = options->began_ms == UINT64_MAX ? r->current : object_or_null(r->current);
+  const bool is_own = counts && r->current == versions_newest(r->target);
   const char *why = is_own && options->protects ? options->protects(r->copy, r->current) : NULL;
   if (why) transfer_report(t, OUTCOME_CONFLICT, why);
   r->stays = why != NULL;

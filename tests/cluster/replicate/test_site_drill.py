@@ -416,6 +416,7 @@ def test_what_the_first_run_could_not_restore_still_counts(drill):
     fail_late(drill, new)
     out = drill.restore(new, ends=1)
     assert "a client has written" in out and "recovery point: 1 of 2" in out
+    assert "bucket other: filled by an earlier run" in out and "bucket repo: filled" not in out
     assert new.get("repo", "overwritten").body == b"by a client"
 
 
@@ -438,3 +439,13 @@ def test_a_write_before_the_objects_are_complete_stays(drill):
         expect(new.put("repo", key, "by a client"), 200)
     assert "a client has written" in drill.restore(new, ends=1)
     assert bodies(new) == {key: key.encode() for key in KEYS} | {"overwritten": b"by a client", "added": b"by a client"}
+
+
+def test_a_deletion_before_the_objects_are_complete_stays(drill):
+    lost_site(drill)
+    drill.link.denied = b"/repo/overwritten"
+    assert "is unfinished" in drill.restore(new := drill.cluster(), ends=1)
+    drill.link.denied = None
+    expect(new.delete("repo", "deleted"), 204)
+    drill.restore(new, ends=1)
+    assert new.list_keys("repo") == KEYS[1:]
