@@ -15,7 +15,7 @@ import history
 
 # A commit of main up to which each change has passed clang-tidy, and the suites without `guard` that it touches. If it
 # is old, a change whose base is unknown only gets more checks than it needs.
-LANDED = "7917b730"
+LANDED = "649b464c"
 
 
 class Suite(NamedTuple):
