@@ -58,7 +58,12 @@ def check(c):
         for key in (f"key-{5 + host}", f"key-{2 + host}"):
             flip(c, BODIES[key][1000:1032])
             get(key, host)
-    assert crc_failures(c) > 0
+    # Those reads may have avoided the damaged drives as slow. No read can avoid all data chunks.
+    before = crc_failures(c)
+    for start in range(1000, 300_000, 50_000):
+        flip(c, BODIES["key-10"][start:start + 32])
+    assert c.get(BUCKET, "key-10").status == 503
+    assert crc_failures(c) > before
 
 
 @pytest.mark.parametrize(("hosts", "drives", "pool"), [(1, 6, "4+2"), (3, 1, "2+1")])
