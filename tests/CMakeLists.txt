@@ -1,5 +1,5 @@
-set(Python3_ROOT_DIR /usr CACHE PATH "where the Python is that has pytest")
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(Python3_ROOT_DIR ${CMAKE_SOURCE_DIR}/.cache/venv) # ./run makes it, with the packages of requirements.txt.
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
 
 set(SANITIZER_WORDS "ERROR: AddressSanitizer|ERROR: LeakSanitizer|runtime error:|WARNING: ThreadSanitizer")
@@ -7,6 +7,8 @@ set(PYCACHE PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONDONTWRITEBYTEC
 
 # Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
 add_compile_options(-O0)
+
+include(schedule.cmake)
 
 # tests/unit mirrors the rooms. The file unit/server/xml/read_test.c is the Criterion program server.xml.read_test
 # and the test unit.server.xml.read_test. A file named *_main_test.c has a main of its own, so that it also runs
@@ -62,8 +64,9 @@ foreach(source ${unit_sources})
     target_precompile_headers(${name} REUSE_FROM unit_headers)
   endif()
   set_tests_properties(unit.${name} PROPERTIES
-    LABELS unit TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
+    LABELS unit FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
     ENVIRONMENT "KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};ASAN_OPTIONS=detect_leaks=1;TSAN_OPTIONS=halt_on_error=0")
+  kofn_schedule(unit.${name} unit/${source})
 endforeach()
 target_link_options(server.http.transport_main_test PRIVATE -Wl,--wrap=calloc)
 
@@ -89,21 +92,17 @@ if(TARGET codec.foreign_main_test)
 endif()
 
 # The cluster tests run whole programs, with real processes, sockets and clients. The file cluster/heal/test_scrub.py is
-# the test cluster.scrub with the label heal. It has the label long if KOFN_TEST_LONG=1 changes what it does.
+# the test cluster.scrub with the label heal.
 set(environment KOFN_BIN=$<TARGET_FILE:kofn> KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches> ${PYCACHE}
   PYTEST_DISABLE_PLUGIN_AUTOLOAD=1)
 file(GLOB cluster_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} cluster/*/test_*.py)
 foreach(test ${cluster_tests})
   string(REGEX MATCH "([^/]+)/test_(.+)\\.py$" _ ${test})
   set(name cluster.${CMAKE_MATCH_2})
-  set(labels cluster ${CMAKE_MATCH_1})
-  file(STRINGS ${CMAKE_SOURCE_DIR}/${test} long REGEX "import .*LONG|mark\\.long")
-  if(long)
-    list(APPEND labels long)
-  endif()
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -m pytest -sv ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 600 SKIP_RETURN_CODE 77
+  set_tests_properties(${name} PROPERTIES LABELS "cluster;${CMAKE_MATCH_1}" SKIP_RETURN_CODE 77
     FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}" ENVIRONMENT "${environment}")
+  kofn_schedule(${name} ${CMAKE_SOURCE_DIR}/${test})
 endforeach()
 
 include(sim.cmake)
@@ -118,7 +117,7 @@ target_link_libraries(kofn-count-cost PRIVATE kofn_server)
 
 # The manual's examples run on machines that are made of namespaces.
 add_test(NAME manual.follow COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual/follow.py)
-set_tests_properties(manual.follow PROPERTIES LABELS manual TIMEOUT 600 SKIP_RETURN_CODE 77 COST 60
+set_tests_properties(manual.follow PROPERTIES LABELS "manual;slow" TIMEOUT 1800 SKIP_RETURN_CODE 77 COST 60
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>")
 
 # The tree itself: its rooms, its tidiness and its manual.
@@ -135,8 +134,7 @@ add_test(NAME tree.environment COMMAND ${pytest} fresh)
 set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual tree.ci tree.environment PROPERTIES
   LABELS tree WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1;PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+set_property(TEST tree.ci APPEND PROPERTY LABELS slow)
 
 add_subdirectory(released)
 add_subdirectory(proof)
-
-include(schedule.cmake)

@@ -40,3 +40,6 @@ set_tests_properties(sim.feed sim.feed_foreign
   sim.short sim.races sim.moves sim.copies sim.scripts sim.twice sim.late_rejoin sim.slow_survivors
   sim.beneath sim.foreign sim.thin sim.windows sim.mutant sim.mutant_death PROPERTIES LABELS sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
+set_property(TEST sim.short sim.races sim.moves sim.thin APPEND PROPERTY LABELS slow)
+# CTest passes over a test of several slots while smaller ones are left, so only these two ask for more than one.
+set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)

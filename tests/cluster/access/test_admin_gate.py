@@ -20,6 +20,8 @@ from sign import UNSIGNED, Signed
 from tls_bed import Pair, TlsWire, client, says
 from wire import CLUSTERS, Wire, eventually, head, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 ADMIN_C = SOURCE / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
 MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}

@@ -22,6 +22,8 @@ from tls_bed import says
 from visitor import Visitor
 from wire import Wire, head, running
 
+pytestmark = pytest.mark.slow
+
 WEB = SOURCE / "server/console/web"
 
 

@@ -9,6 +9,8 @@ from user_keys import basic
 from visitor import Visitor
 from wire import running
 
+pytestmark = pytest.mark.slow
+
 ARN = "arn:aws:s3:::"
 REFERER = {"StringEquals": {"aws:Referer": "intranet"}}
 READ = "s3:GetObject"

@@ -14,6 +14,8 @@ from policies import policy
 from user_keys import basic
 from wire import expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 
 def policy_names(row, kind, store):
     """Stores the policies of one field of a row, and yields their names."""

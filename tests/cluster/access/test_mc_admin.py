@@ -15,6 +15,8 @@ from sign import Signed
 from user_keys import Key
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 SECRET = "a secret of 8"
 
 

@@ -19,7 +19,7 @@ from madmin import Admin
 from policies import allow, policy
 from wire import eventually, running
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60), real_minio.needed, pytest.mark.unshare("--net")]
 
 SECRET = "a secret of 8"
 READ = allow(["s3:GetObject"], Resource=["arn:aws:s3:::box/*"])

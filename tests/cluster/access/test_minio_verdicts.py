@@ -24,6 +24,8 @@ from real_minio import ROOT
 from single import Single
 from spelling import WAYS, keys_in
 
+pytestmark = pytest.mark.slow
+
 SEED = int(os.environ.get("KOFN_RIGHTS_SEED", "1"))
 USERS, GROUPS, REQUESTS = 24, 4, 4000
 SECRET = "a-secret-of-this-test"

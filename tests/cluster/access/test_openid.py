@@ -23,7 +23,7 @@ from scratch import scratch
 from visitor import Visitor
 from wire import CLUSTERS, eventually, expect
 
-pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")]
 ACCOUNT = "system:serviceaccount:lakehouse-production:iceberg-rest-catalog-server"
 FOREIGN = [f"department-of-long-names-{i:011}" for i in range(300)]
 

@@ -12,6 +12,8 @@ from program import kofn
 from user_keys import basic
 from wire import expect, running
 
+pytestmark = pytest.mark.slow
+
 FRESH_S = 1.05  # A host trusts what it has read for one second.
 READ = allow("s3:GetObject", Resource="arn:aws:s3:::box/*", Sid="Read")
 

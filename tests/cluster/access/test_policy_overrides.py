@@ -10,6 +10,8 @@ from policies import allow, policy
 from program import kofn
 from wire import eventually, running
 
+pytestmark = pytest.mark.slow
+
 NARROW = policy(allow("s3:*", Resource="arn:aws:s3:::box/*"))
 USERS = {"direct": {"dialect": "minio", "policies": ["readwrite"]},
          "member": {"dialect": "minio", "groups": ["team"]},

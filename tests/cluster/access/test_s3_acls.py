@@ -10,6 +10,8 @@ import pytest
 
 from wire import expect, running
 
+pytestmark = pytest.mark.seconds(25)
+
 USERS = "http://acs.amazonaws.com/groups/global/"
 GRANTS = (
     """<AccessControlPolicy><Owner><ID>{owner}</ID></Owner><AccessControlList>{grants}</AccessControlList></AccessControlPolicy>""")

@@ -19,7 +19,8 @@ from scratch import scratch
 from sign import EMPTY, UNSIGNED, Signed
 from wire import Wire, expect, head, running
 
-pytestmark = pytest.mark.after("test_header_and_query")  # It makes the bucket and its objects.
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(90),
+              pytest.mark.after("test_header_and_query")]  # It makes the bucket and its objects.
 
 BUCKET = "signed"
 DATA = random.Random(1).randbytes(300007)

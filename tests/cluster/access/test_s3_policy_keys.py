@@ -12,6 +12,8 @@ from sign import UNSIGNED, Signed
 from user_keys import Key
 from wire import Wire, expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 TABLE = SOURCE / "server/identity/policy/policy_keys.h"
 HEADER_KEYS = re.findall(r'(?:POLICY_HEADER_KEY\(X,|POLICY_KEY_ID_HEADER) "(.*?)"', TABLE.read_text())
 EVERYTHING = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}

@@ -10,6 +10,8 @@ from program import kofn
 from user_keys import kofn_json
 from wire import running
 
+pytestmark = pytest.mark.slow
+
 SECRET = "a secret of 8"
 OBJECTS = policy(allow("s3:*", Resource="arn:aws:s3:::box/*"))  # Only MinIO lets it list the bucket.
 

@@ -13,6 +13,8 @@ import pytest
 from cluster import BINARY, Cluster
 from failing_disk import build_preload
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 KOFN = str(pathlib.Path(BINARY).resolve())
 HEAD = ["Plugin", "Technique", "Time", "TotalSize", "k", "m", "Iteration", "PacketSize"]
 OUTSIDE = ("http:", "https:", "//", "src=", "href=", "url(", "@import", "<script", "<link")

@@ -9,6 +9,8 @@ import pytest
 
 from cluster import SOURCE
 
+pytestmark = pytest.mark.slow
+
 BENCH = SOURCE / "tests/bench/bench.py"
 
 

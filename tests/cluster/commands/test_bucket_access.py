@@ -17,6 +17,8 @@ from user_keys import Key, kofn_json
 from visitor import Visitor
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 PUBLIC = {"x-amz-acl": "public-read"}
 
 

@@ -17,6 +17,8 @@ from sse import KMS, S3, client_key
 from uploads import BIG, Upload, code_of
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 OF_THE_MOMENT = {"date", "last-modified", "x-amz-request-id", "x-amz-id-2", "x-amz-version-id"}
 RICH = {"Content-Type": "text/x-odd", "Cache-Control": "no-store", "x-amz-meta-by": "ann", "x-amz-tagging": "a=1&b=2",
         "x-amz-storage-class": "STANDARD_IA", "x-amz-acl": "public-read"}

@@ -14,6 +14,8 @@ from scratch import scratch
 from user_keys import basic
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 SECRET = "from-the-file"
 KEYS = {name: {"user": "root", "secret_key": SECRET} for name in ("gone", "rotated", "limited", "kept")}
 KEYS["hers"] = {"user": "ida", "secret_key": SECRET}

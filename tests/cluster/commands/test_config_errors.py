@@ -13,6 +13,8 @@ import pytest
 from cluster import SOURCE, free_ports
 from program import kofn
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 UNITS = {"KIB": 1 << 10, "MIB": 1 << 20, "GIB": 1 << 30, "TIB": 1 << 40, "SECOND": 1000, "HOUR": 3600_000,
          "DAY": 86400_000}
 SECRETS = {"cluster": "a-secret-of-this-test", "users": "another-secret"}

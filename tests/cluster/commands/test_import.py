@@ -24,6 +24,8 @@ from scratch import scratch
 from sites import Link
 from wire import eventually, expect, running
 
+pytestmark = pytest.mark.slow
+
 CATALOG = f"""
 buckets:
   photos:

@@ -18,7 +18,7 @@ from real_minio import ADMIN, PORT, ROOT, SECRET, request
 from webhooks import add_webhooks, rule
 from wire import eventually, expect, running
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net")]
+pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net")]
 
 ACL = {"x-amz-acl": "public-read"}
 SUSPEND = b"<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"

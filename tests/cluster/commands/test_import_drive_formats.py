@@ -15,6 +15,8 @@ from program import kofn
 from real_minio import ROOT, SECRET, request
 from wire import expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 FORMAT_FILE = ".minio.sys/format.json"
 FS = {FORMAT_FILE: {"format": "fs", "id": "fs"}}
 

@@ -14,7 +14,7 @@ from minio_volume import COMPRESSION, KMS, file_hashes, import_drives, noise, pu
 from real_minio import PORT
 from wire import expect, running
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 
 
 def fill(minio):

@@ -30,6 +30,8 @@ from real_minio import PORT, ROOT, Minio, request
 from webhooks import Receiver, configured
 from wire import eventually, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 boto3 = pytest.importorskip("boto3")
 botocore = pytest.importorskip("botocore")
 

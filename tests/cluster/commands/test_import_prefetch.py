@@ -11,6 +11,8 @@ from minio_volume import import_drives
 from program import kofn
 from wire import running
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def c():

@@ -16,6 +16,8 @@ from program import kofn
 from scratch import scratch
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 KEYS = ["a", "a b+c%", "a/../b", "a/b/", "line\n\x01<&>", "ü"]
 PAIR = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
 IMPORT = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}

@@ -19,6 +19,8 @@ from sse import S3
 from typist import alternatives, operated
 from wire import eventually
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 ONE_HOST = {"hosts": 1, "drives_per_host": 3}
 POD = {"container": "oci", "KUBERNETES_SERVICE_HOST": "127.0.0.1", "POD_NAMESPACE": "shop"}
 NO_RESCUE = "^(?!.*rescue)"  # The other drives have everything.

@@ -7,11 +7,15 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from cluster import Cluster
 from heal_bed import command, drives
 from program import kofn
 from tls_bed import Pair, TlsWire, client, says
 from wire import eventually, expect, running
+
+pytestmark = pytest.mark.slow
 
 BOM, NOBODY = "\ufeff", 65534
 

@@ -18,6 +18,8 @@ from remains import index_of, mark_of, records_of
 from slow_clock import SlowClock
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 CLOCK = SlowClock(60)  # A drive writes a checkpoint after a second without changes.
 ONE_DRIVE = {"shape": "1 host", "drives_per_host": 1, "pool": "1+0"}
 DEEP = "d" * 500  # Such a key needs a context of its own.

@@ -11,6 +11,8 @@ import pytest
 from cluster import Cluster
 from heal_bed import drives
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 # Two of the files end with a window that cannot be written directly. The segment has a small entry between large ones.
 FILES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)

@@ -18,6 +18,8 @@ from heal_bed import FILE, B, Store, drives, each, logs, whole
 from scratch import scratch
 from wire import eventually, expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 FS_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")
 

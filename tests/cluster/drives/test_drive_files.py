@@ -4,11 +4,15 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from cluster import Cluster
 from heal_bed import FILE, FILES_ONLY, B, Store, command, drives, logs, metric, status, stored, whole
 from program import kofn
 from scratch import scratch
 from wire import eventually, expect, running
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
 
 def wipe(drive):

@@ -18,6 +18,8 @@ from program import kofn
 from slow_clock import SlowClock
 from wire import eventually
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(90)]
+
 LOST = "lacks transactions that it has acknowledged"
 
 

@@ -11,6 +11,8 @@ from heal_bed import B, Store, drives, logs, metric, says, whole
 from program import kofn
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 DRIVE = "n1/d1"
 
 

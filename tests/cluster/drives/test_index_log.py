@@ -1,11 +1,15 @@
 """test_index_log.py: the log in front of a drive's index, and the index after many deletes."""
 import signal
 
+import pytest
+
 import log_file
 import remains
 from heal_bed import B, each, stored, whole
 from rescue_bed import Rescue
 from wire import eventually
+
+pytestmark = pytest.mark.slow
 
 CUT = 31_000  # Its chunks take four pages each.
 

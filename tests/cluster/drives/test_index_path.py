@@ -13,6 +13,8 @@ from plan_bed import file_of, plan
 from program import kofn
 from wire import eventually
 
+pytestmark = pytest.mark.slow
+
 NOBODY = 65534
 
 

@@ -15,6 +15,8 @@ from rescue_bed import Rescue
 from sse import S3
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 
 def files(host):
     return list(host.drives[0].glob("data/*/*"))

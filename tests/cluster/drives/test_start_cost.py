@@ -11,6 +11,8 @@ from cluster import Cluster
 from heal_bed import B, each, logs
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 FEW, MANY = 100, 2000
 MORE_PAGES = 64  # Tables get more levels, and the counters of use fill up to one for each partition.
 

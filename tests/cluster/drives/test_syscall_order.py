@@ -24,6 +24,8 @@ import remains
 import strace
 from cluster import BINARY, START_TIMEOUT_S, STOP_TIMEOUT_S, Cluster, free_ports
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 LAYOUTS = {3: ("2+1", 2), 6: ("4+2", 5)}  # directories -> what `kofn server DIR...` makes of them, W
 CHUNK_NAME = re.compile(r"/data/([0-9a-f]{2})/([0-9a-f]{32}\.\d+|segment)\.[0-9a-f]{16}$")
 WRITES = {"write", "writev", "pwrite64", "pwritev", "pwritev2"}

@@ -18,10 +18,14 @@ import signal
 import threading
 import time
 
+import pytest
+
 from cluster import LONG, Cluster
 from failing_disk import build_preload
 from wire import eventually, expect
 from workload import ANSWER_S, Workload
+
+pytestmark = pytest.mark.slow
 
 SECONDS = float(os.environ.get("KOFN_CHAOS_SECONDS", "30" if LONG else "10"))
 DISTURBANCES_MIN = 5

@@ -16,6 +16,8 @@ import clock_fault
 from cluster import Cluster
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
+
 DAY = 86400
 FAR = 400 * DAY
 RULES = ("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>due</Prefix></Filter><Expiration>"

@@ -10,7 +10,8 @@ from leaping import BUCKET, Leaping
 from uploads import Upload
 from wire import eventually, expect
 
-pytestmark = pytest.mark.skipif(not clock_fault.preload_path(), reason="libkofn_clock_fault.so was not built")
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60),
+              pytest.mark.skipif(not clock_fault.preload_path(), reason="libkofn_clock_fault.so was not built")]
 OPTIONS = {"server": "workers: 1", "repair": "purge_after: 3s"}
 
 

@@ -25,6 +25,8 @@ import pytest
 from cluster import SWITCHES, Cluster
 from slow_clock import SlowClock
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(90)]
+
 BUCKET = "crash"
 N = 6
 WAIT_S = 60

@@ -13,6 +13,8 @@ import pytest
 
 from cluster import Cluster
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 BUCKET = "degraded"
 UNIT = 64 * 1024
 MIB = 1 << 20

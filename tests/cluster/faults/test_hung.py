@@ -10,7 +10,11 @@ import signal
 import time
 from functools import partial
 
+import pytest
+
 from cluster import Cluster
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
 BUCKET = "hung"
 WAIT_S = 60

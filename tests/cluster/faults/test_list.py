@@ -12,7 +12,11 @@ import time
 import urllib.parse
 import xml.etree.ElementTree as ET
 
+import pytest
+
 from cluster import Cluster
+
+pytestmark = pytest.mark.slow
 
 BUCKET = "list"
 WAIT_S = 60

@@ -15,6 +15,8 @@ import pytest
 
 from cluster import LONG, Cluster
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
+
 BUCKET, KEY = "stream", "large"
 MIB = 1 << 20
 SIZE = int(os.environ.get("KOFN_TEST_MID_GET_MIB", "256" if LONG else "96")) * MIB

@@ -17,6 +17,8 @@ from cluster import Cluster
 from scratch import scratch
 from wire import Closed, Wire, auth_line, eventually, expect, head, running
 
+pytestmark = pytest.mark.slow
+
 BUCKET = "left"
 KIB, MIB = 1 << 10, 1 << 20
 SMALL, BIG = 10 * KIB, 5 * MIB  # in the index; in chunk files of several stripes

@@ -8,6 +8,8 @@ import pytest
 from overwriting import Clients
 from wire import running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 
 def pull(c, clients, gone, sig):
     rest = [h for h in c.hosts if h not in gone]

@@ -15,6 +15,8 @@ from contention import LOADS, TAGGING, Run, gateways, make_buckets
 from uploads import Upload, code_of
 from wire import expect, running
 
+pytestmark = pytest.mark.slow
+
 REQUESTS = int(os.environ.get("KOFN_CONTENTION_REQUESTS", "0"))
 LAYOUTS = {  # hosts, drives of each, pool, hosts that are down
     "one_host": (1, 3, "2+1", 0),

@@ -1,12 +1,16 @@
 """test_heal_kinds.py: everything that a drive can hold is healed, in every kind of pool."""
 import shutil
 
+import pytest
+
 import remains
 import segment_file
 from heal_bed import FILE, SIZES, TAGS, VERSIONING, B, away, stored, whole
 from program import kofn
 from sse import KMS, S3, client_key
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 POOLS = ("2+2:reed_sol_van", "2+2:reed_sol_van", "2+2:cauchy", "3+3:xor3p", "3+1:xor", "2+1:xor", "1+2")
 

@@ -6,12 +6,16 @@ import re
 import subprocess
 import time
 
+import pytest
+
 import remains
 import segment_file
 from cluster import LONG
 from heal_bed import FILE, SIZES, B, away, command, drives, metric, pool, says, start, status, stored, whole
 from program import kofn
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 COUNT = 2000 if LONG else 120
 

@@ -14,6 +14,8 @@ import pytest
 
 from cluster import BINARY, Cluster
 
+pytestmark = pytest.mark.slow
+
 BUCKET = "heal"
 WAIT_S = 60
 SIZES = [0, 1, 300, 70_000, 300_000]

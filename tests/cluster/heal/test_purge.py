@@ -3,6 +3,8 @@ import itertools
 import shutil
 import time
 
+import pytest
+
 from heal_bed import (
     FILE,
     PURGE_S,
@@ -23,6 +25,8 @@ from heal_bed import (
 from program import kofn
 from purge_bed import counts, wait_counts
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
 
 
 def litter(store, plain, versioned):

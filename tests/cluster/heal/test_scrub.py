@@ -12,6 +12,8 @@ from program import kofn
 from sse import S3
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 HARMS = (flip, os.unlink, lambda path: os.truncate(path, 5000), lambda path: flip(path, path.stat().st_size - 20))
 
 

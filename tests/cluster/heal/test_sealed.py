@@ -12,6 +12,8 @@ from sse import KMS, S3, client_key, source_key
 from uploads import Upload, code_of
 from wire import eventually, expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 B = "vault"
 DATA = random.Random(1).randbytes(100_000)
 KINDS = (("s3", S3, {}), ("kms", KMS, {}), ("client", client_key("a"), client_key("a")))

@@ -16,6 +16,8 @@ from program import kofn
 from scratch import scratch
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 HARD = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 LOW = 320
 IN_SEGMENT, IN_FILE = 100_000, 300_000

@@ -17,6 +17,8 @@ import remains
 from cluster import LONG
 from wire import Closed, Wire, auth_line, eventually, expect, head, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
+
 BUCKET = "memory"
 MIB, GIB = 1 << 20, 1 << 30
 BUFFERS = 96 * MIB

@@ -10,7 +10,7 @@ from minio_volume import MIB, VERSIONING, crc32, import_drives, noise, put, put_
 from real_minio import PORT
 from wire import running
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 SIX = "data{1...6}"
 ETAGS = {"md5": {}, "opaque": OPAQUE, "false": FALSE, "false-1": FALSE_OF_PARTS}
 KEYS = (*ETAGS, "checksum")

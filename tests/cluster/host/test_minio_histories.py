@@ -45,7 +45,7 @@ from minio_volume import SSE, crc32
 from real_minio import PORT
 from wire import eventually
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 HEADERS = re.compile(f"etag|last-modified|cache-control|content-.*|x-amz-(meta-.*|storage-class)|{SSE}")
 SUMMARY = "object-lock-mode", "object-lock-retain-until-date", "object-lock-legal-hold"
 ATTEMPTS = 10

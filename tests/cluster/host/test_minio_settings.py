@@ -17,7 +17,7 @@ from real_minio import PORT, ROOT, SECRET, request
 from webhooks import Receiver
 from wire import eventually
 
-pytestmark = pytest.mark.unshare("--net", "--mount")
+pytestmark = [pytest.mark.slow, pytest.mark.unshare("--net", "--mount")]
 CONFIG = ".minio.sys/config/config.json"
 SITE = "https://site.test"
 HOOK = "arn:minio:sqs::app:webhook"

@@ -22,6 +22,8 @@ from tls_bed import Pair
 from webhooks import Receiver, rule
 from wire import Wire, eventually, expect
 
+pytestmark = pytest.mark.slow
+
 SCRIPTS = pathlib.Path(__file__).resolve().parents[3] / "docker/minio"
 ROOT = {"MINIO_ROOT_USER": "minio", "MINIO_ROOT_PASSWORD": "minio123"}
 KMS_KEY = "my-key:" + base64.b64encode(bytes(range(32))).decode()

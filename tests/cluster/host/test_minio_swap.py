@@ -35,7 +35,7 @@ from tls_bed import Pair
 from webhooks import Receiver
 from wire import eventually
 
-pytestmark = [real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250), real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 TAGS = b"<Tagging><TagSet><Tag><Key>by</Key><Value>kofn</Value></Tag></TagSet></Tagging>"
 
 

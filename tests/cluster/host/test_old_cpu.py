@@ -7,6 +7,8 @@ import pytest
 import old_machine
 from cluster import BINARY
 
+pytestmark = pytest.mark.slow
+
 
 def test_oldest_cpu(work):
     emulator = old_machine.CPUS[platform.machine()]

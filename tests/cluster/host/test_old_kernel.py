@@ -10,6 +10,8 @@ import old_machine
 from cluster import BINARY, Cluster, tree
 from failing_disk import build_preload
 
+pytestmark = pytest.mark.slow
+
 NO_GETRANDOM = """
 #include <errno.h>
 #include <sys/types.h>

@@ -28,6 +28,8 @@ from visitor import Visitor
 from webhooks import OK, Receiver, metric, notifying
 from wire import CLUSTERS, eventually, expect, running, wait_read, xml_of
 
+pytestmark = pytest.mark.slow
+
 KMS = {"x-amz-server-side-encryption": "aws:kms"}
 KEY_ID = "x-amz-server-side-encryption-aws-kms-key-id"
 

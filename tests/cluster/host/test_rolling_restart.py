@@ -16,6 +16,8 @@ from program import kofn
 from rolling import Load, restart
 from wire import eventually, running
 
+pytestmark = pytest.mark.slow
+
 FULL = {"KOFN_DRIVE_RESERVE_BYTES": "1000TiB"}
 FREE = "kofn_capacity_usable_free_bytes"
 

@@ -13,6 +13,8 @@ from cluster import Cluster
 from scratch import scratch
 from wire import Closed, Wire, auth_line, eventually, expect, head, running, wait_read
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 BUCKET = "down"
 MIB = 1 << 20
 BIG = random.Random(5).randbytes(64 * MIB)

@@ -18,6 +18,8 @@ from program import kofn
 from scratch import scratch
 from wire import eventually, expect, running
 
+pytestmark = pytest.mark.slow
+
 KEYS = [("small", b"s" * 1000), ("big", b"b" * 3_000_000)]
 
 

@@ -8,7 +8,11 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from cluster import BINARY, STOP_TIMEOUT_S, free_ports
+
+pytestmark = pytest.mark.slow
 
 DRIVES = 3
 ROUNDS = 120

@@ -2,6 +2,8 @@
 import json
 import re
 
+import pytest
+
 import remains
 from heal_bed import each, stored, whole
 from plan_bed import entries
@@ -9,6 +11,8 @@ from program import kofn
 from stranding import accept, destroy, replace
 from user_keys import basic
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 NAMES = [f"name{i:02}x" for i in range(80)]
 DEAD = [f"n1/d{i}" for i in range(3, 7)]

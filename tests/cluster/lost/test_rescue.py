@@ -15,6 +15,8 @@ from program import kofn
 from rescue_bed import SAFE, SHAPE, UNSAFE, Rescue, Stored, any_k, data_of, versions, whole
 from wire import eventually, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 HEADER = 4096  # of a chunk file
 
 

@@ -16,6 +16,8 @@ from replacing import start
 from stranding import TAGS, accept, destroy, replace
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 
 def fill(c, store):
     """Returns an open upload."""

@@ -1,6 +1,8 @@
 """test_clones.py: a copy of a host is refused beside the original, and "whole" is true whichever of them is left."""
 import signal
 
+import pytest
+
 from cloning import STOPS, WORDS, copy_of, die_before_commit, problem, redirect, run_ahead, wait_reported, write_through
 from cluster import SWITCHES
 from failing_disk import build_preload
@@ -9,6 +11,8 @@ from peer_tls_bed import set_encrypt
 from program import kofn
 from slow_clock import SlowClock
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
 
 
 def test_clone_is_refused():

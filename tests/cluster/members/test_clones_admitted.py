@@ -1,9 +1,13 @@
 """test_clones_admitted.py: both copies of a host have been admitted, or the other hosts restart."""
 import signal
 
+import pytest
+
 from cloning import copy_of, problem, redirect, wait_reported, write_through
 from heal_bed import logs, start, stored
 from wire import eventually
+
+pytestmark = pytest.mark.slow
 
 
 def test_original_wakes_up():

@@ -19,6 +19,8 @@ from replacing import fill, reads, start, swap
 from single import Single
 from wire import eventually, expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 
 @contextlib.contextmanager
 def creating(c, prefix, create=make, pause=0.1):

@@ -9,6 +9,8 @@ from plan_bed import moves, plan, sized, slots
 from program import kofn
 from wire import eventually
 
+pytestmark = pytest.mark.slow
+
 
 def settles(c, wanted):
     eventually("the drives have their shares", lambda: slots(c) == wanted and not moves(c)["slots_left"])

@@ -3,11 +3,15 @@ import re
 import shutil
 import signal
 
+import pytest
+
 from cluster import free_ports
 from growing import all_see, drives, file_of, load, restart
 from program import kofn
 from replacing import fill, reads
 from wire import eventually, expect, running
+
+pytestmark = pytest.mark.slow
 
 
 def edit(path, old, new):

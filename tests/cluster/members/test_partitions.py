@@ -14,6 +14,8 @@ from quota_bed import holds, limit, refused
 from rescue_bed import Rescue
 from scratch import scratch
 
+pytestmark = pytest.mark.slow
+
 FIELD = "KOFN_CLUSTER_PARTITIONS"
 
 

@@ -17,6 +17,8 @@ from replacing import fill, reads, start
 from scratch import scratch
 from wire import eventually, expect, running
 
+pytestmark = pytest.mark.seconds(40)
+
 FIRST, SAFE = ("first", "1+0", ""), ("default", "2+1", "")
 
 

@@ -1,9 +1,13 @@
 """test_replace_after.py: the slots of a host that stays away move by themselves, and its old rows never count again."""
 import signal
 
+import pytest
+
 from heal_bed import QUICK_PURGE, SIZES, B, logs, metric, start, stored
 from plan_bed import apply, file_of, slots
 from wire import eventually
+
+pytestmark = pytest.mark.slow
 
 
 def test_an_absent_drive_is_given_up_and_returns():

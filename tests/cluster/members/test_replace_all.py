@@ -21,6 +21,8 @@ from rebalancing import PHASES, check_service, grow, reach
 from replacing import OBJECTS, client, fill, reads, swap
 from wire import eventually, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 KILLS = list(itertools.product(PHASES, range(4))) if os.environ.get("KOFN_ALL_KILLS") else [("metadata", 1)]
 LARGE = 3_000_000
 

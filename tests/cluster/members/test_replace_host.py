@@ -1,10 +1,14 @@
 """A new machine at another address takes a host's place while a second host is away. Then the old machine returns."""
 import signal
 
+import pytest
+
 from cluster import Host
 from program import kofn
 from replacing import OBJECTS, drive, fill, start
 from wire import eventually, expect, running
+
+pytestmark = pytest.mark.slow
 
 
 def new_machine(c, old):

@@ -2,11 +2,15 @@
 import shutil
 import signal
 
+import pytest
+
 from growing import all_see, apply, file_of, load, restart
 from program import kofn
 from quorum_bed import all_have, pools, put_without_a_host, quorum
 from replacing import fill, reads, start
 from wire import eventually, expect, running
+
+pytestmark = pytest.mark.slow
 
 
 def raise_without_a_host(c):

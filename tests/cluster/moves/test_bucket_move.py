@@ -4,12 +4,16 @@ import hashlib
 import random
 import re
 
+import pytest
+
 from heal_bed import FILE, SIZES, TAGS, B, away, whole
 from move_bed import blobs, move, pooled
 from program import kofn
 from sse import S3, client_key
 from uploads import Upload
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
 V = "versions"
 HOLD = "<LegalHold><Status>ON</Status></LegalHold>"

@@ -3,6 +3,8 @@ import random
 import signal
 import time
 
+import pytest
+
 from forging import forge
 from heal_bed import FILE, SIZES, B, away, start, whole
 from move_bed import begin_slowly, blobs, move, pooled, rescued, state
@@ -10,6 +12,8 @@ from program import kofn
 from sse import S3
 from uploads import Upload
 from wire import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 
 def test_crashes():

@@ -5,10 +5,14 @@ what the move needs alone. A move that began its scan anew would never get to th
 """
 import itertools
 
+import pytest
+
 from heal_bed import B, away, metric, whole
 from move_bed import pooled, state
 from program import kofn
 from wire import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 ROWS = 3000
 CALLS_PER_ROW = 6  # a LOOK at each drive in both pools

@@ -1,11 +1,15 @@
 """test_bucket_move_late.py: clients and hosts that are late for the switch of a bucket's pool."""
 import contextlib
 
+import pytest
+
 import remains
 from heal_bed import FILE, SIZES, B, away, says, whole
 from move_bed import blobs, move, pooled
 from program import kofn
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
 
 def test_slow_clients():

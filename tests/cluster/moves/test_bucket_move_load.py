@@ -5,12 +5,16 @@ import re
 import threading
 import time
 
+import pytest
+
 from heal_bed import FILE, SIZES, B
 from move_bed import blobs, move, pooled
 from program import kofn
 from quota_bed import holds, limit, refused
 from sse import S3
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
 
 class Clients:

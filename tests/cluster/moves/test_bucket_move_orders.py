@@ -10,6 +10,8 @@ from plan_bed import apply, file_of
 from program import kofn
 from wire import eventually
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
+
 
 @pytest.fixture(scope="module")
 def store():

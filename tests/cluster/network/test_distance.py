@@ -10,7 +10,7 @@ from cluster import SOURCE, Cluster
 sys.path.append(str(SOURCE / "tests/bench"))
 import model_net
 
-pytestmark = [pytest.mark.unshare("--net"),
+pytestmark = [pytest.mark.slow, pytest.mark.unshare("--net"),
               pytest.mark.skipif(os.geteuid() != 0 or bool(model_net.why_not()), reason="it needs root, tun and tc")]
 SIZE = 3 << 20
 

@@ -12,6 +12,8 @@ from routes import routes
 from scratch import scratch
 from wire import Closed, Wire, ask, auth_line, expect, head, running
 
+pytestmark = pytest.mark.slow
+
 BUCKET = "wire"
 MIB = 1 << 20
 

@@ -12,6 +12,8 @@ from heal_bed import says
 from snapshots import BODY, Marks, aside, back, start_from_snapshot, whole_again
 from wire import eventually, expect, running
 
+pytestmark = pytest.mark.slow
+
 HELLO, PROOF, BYE, REQUEST, PING = 1, 2, 3, 4, 9
 MAGIC = 0x6B666E31
 

@@ -28,6 +28,8 @@ from scratch import scratch
 from smuggling_cases import BUCKET, CASES, render
 from wire import Closed, Wire, auth_line, expect, head, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 PROXIES = ("nginx", "haproxy")
 TIMEOUT_S = 120  # longer than the proxies wait
 IDLE_S = 5  # a client's connection that rested longer is not used again: the proxy may just be closing it

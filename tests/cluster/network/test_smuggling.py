@@ -10,8 +10,12 @@ import os
 import random
 import time
 
+import pytest
+
 from smuggling_cases import BUCKET, CASES, render
 from wire import Closed, Wire, auth_line, expect, head, running
+
+pytestmark = pytest.mark.slow
 
 PIECES_BYTES_MAX = 3000  # longer cases are about a limit, and are sent whole
 TIMEOUT_S = 120

@@ -14,6 +14,8 @@ from program import kofn
 from webhooks import Receiver, add_webhooks, configured, notifying, rule, set_rules
 from wire import eventually, expect
 
+pytestmark = pytest.mark.seconds(25)
+
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 
 

@@ -13,6 +13,8 @@ from cluster import SWITCHES
 from webhooks import Receiver, add_webhooks, configured, metric, notifying
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 DAY_MS = 86_400_000
 
 

@@ -9,6 +9,8 @@ import pytest
 from webhooks import OK, Receiver, add_webhooks, configured, metric, notifying, rule
 from wire import eventually, expect
 
+pytestmark = pytest.mark.seconds(40)
+
 
 def refusal(status, more=""):
     return f"HTTP/1.1 {status} No\r\n{more}Content-Length: 0\r\n\r\n".encode()

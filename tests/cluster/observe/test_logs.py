@@ -15,6 +15,8 @@ from metrics_page import checked_page, total
 from program import kofn
 from wire import Wire, auth_line, eventually, expect, head, running
 
+pytestmark = pytest.mark.slow
+
 B = "watched"
 SERVER = "workers: 1\nlog_format: json\n"
 

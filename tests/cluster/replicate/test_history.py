@@ -14,6 +14,8 @@ from odd_store import Bucket, odd_store
 from program import kofn
 from wire import eventually, expect, running
 
+pytestmark = pytest.mark.slow
+
 NOW = {"x-kofn-import-at": "now"}
 REPLICA = {"x-kofn-import-time": "2001-01-01T00:00:00Z", "x-kofn-import-replica": "true"}
 LOST = REPLICA | {"x-kofn-import-lost": "true"}

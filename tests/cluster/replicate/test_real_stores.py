@@ -16,6 +16,8 @@ from cluster import LONG, Cluster
 from program import kofn
 from real_stores import PAIR, Ceph, Garage, Minio, MinioKms, Rclone, Seaweed
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 MIB = 1 << 20
 PIECES = [*"abcXYZ019 +%&=?#:;,~!*'()<>\"_-", "%2F", "%3A", "ü", "日本", "😀"]
 # Some store takes the first of each pair for the second, or hides it.

@@ -21,6 +21,8 @@ from sites import rule, set_rules, targets
 from slow_clock import SlowClock
 from wire import CLUSTERS, eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 
 class Picky(http.server.BaseHTTPRequestHandler):
     """It keeps nothing, and lists nothing. Like MinIO, it refuses some names even as the prefix of a list."""

@@ -1,7 +1,11 @@
 """test_replicate_deletes.py: a bucket without versions passes on every DELETE, and hides no other key at its target."""
+import pytest
+
 import sites
 from program import kofn
 from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
 
 B = "photos"
 OLD = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}

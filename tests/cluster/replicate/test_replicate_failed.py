@@ -2,11 +2,15 @@
 import concurrent.futures
 import json
 
+import pytest
+
 import sites
 from cluster import Cluster
 from program import kofn
 from user_keys import Key, basic
 from wire import CLUSTERS, eventually, expect
+
+pytestmark = pytest.mark.slow
 
 B = "photos"
 

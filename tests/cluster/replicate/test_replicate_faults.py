@@ -18,6 +18,8 @@ from program import kofn
 from scratch import scratch
 from wire import CLUSTERS, eventually, expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 pytest.importorskip("boto3")
 errors = pytest.importorskip("botocore.exceptions")
 

@@ -13,6 +13,8 @@ from program import kofn
 from real_stores import PAIR, Ceph, Garage, Minio, MinioKms, Rclone, Seaweed
 from wire import CLUSTERS, eventually, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 # The late write, and the key's state before and after it. None is a DELETE.
 CASES = {"new": ([], b"late", b"next"), "overwritten": ([b"old"], b"late", b"next"),
          "recreated": ([b"old"], None, b"next"), "deleted": ([], b"late", None)}

@@ -11,6 +11,8 @@ from program import kofn
 from replaced import catalogs_remove
 from wire import CLUSTERS, eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 B = "photos"
 TAGS = "<Tagging><TagSet><Tag><Key>copy</Key><Value>yes</Value></Tag></TagSet></Tagging>"
 HOLD = "<LegalHold><Status>ON</Status></LegalHold>"

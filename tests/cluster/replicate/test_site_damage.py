@@ -20,6 +20,8 @@ from program import kofn
 from stranding import accept, destroy, replace
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 BUCKETS = "plain", "photos"
 
 

@@ -20,6 +20,8 @@ from replaced import bucket_empty
 from webhooks import Receiver
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 SECRET = "the secret of alice"
 CATALOG = f"""
 groups: {{staff: {{policies: [readwrite]}}}}

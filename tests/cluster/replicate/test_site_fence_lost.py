@@ -23,6 +23,8 @@ from replaced import (
 )
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 NEW = b"of the new one"
 
 

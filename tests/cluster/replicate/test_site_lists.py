@@ -11,6 +11,8 @@ from odd_store import Bucket, Version, document, error, odd_store, tag
 from program import kofn
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def d(work):

@@ -10,6 +10,8 @@ from program import kofn
 from replaced import MARKER, markers, on_own_line, replacement
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 OWN = MARKER + "0" * 32
 
 

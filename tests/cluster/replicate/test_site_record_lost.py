@@ -24,6 +24,8 @@ from replaced import (
 )
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 NEW = b"of the new one"
 DOUBT = "may have been replaced"
 

@@ -9,6 +9,8 @@ from program import kofn
 from replaced import assert_stays_out, markers, on_own_line, points_delete, replacement, successors
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 NO_RECORD = b"PUT /catalogs/.points/"
 
 

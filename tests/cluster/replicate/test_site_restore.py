@@ -20,6 +20,8 @@ from uploads import Upload
 from user_keys import basic
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 KMS_KEY = f"{SSE}-aws-kms-key-id"
 TENANT = {SSE: "aws:kms", KMS_KEY: "tenant"}
 

@@ -16,6 +16,8 @@ from drill import Drill, catalog, catalog_round, contents, copied
 from program import TIMEOUT_S, kofn
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 CATALOG = "{users: {alice: {}}, buckets: {plain: {ownership: ObjectWriter}, vault: {object_lock: true}, gone: {}}}"
 
 

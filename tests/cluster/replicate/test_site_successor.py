@@ -13,6 +13,8 @@ from program import kofn
 from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement, successors
 from wire import eventually, expect
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def d(work):

@@ -11,6 +11,8 @@ from odd_store import document, error, odd_store, tag
 from scratch import scratch
 from wire import expect
 
+pytestmark = pytest.mark.slow
+
 TAGS = {"x-amz-tagging": "a=b"}
 SELECTS = tag("Tag", tag("Key", "a") + tag("Value", "b"))
 EXISTING = tag("ExistingObjectReplication", tag("Status", "Enabled"))

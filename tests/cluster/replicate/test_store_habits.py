@@ -24,6 +24,8 @@ from scratch import scratch
 from uploads import PART, Upload
 from wire import eventually, expect
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+
 TAGS = {"x-amz-tagging": "a=b"}
 
 

@@ -25,6 +25,8 @@ from forms import multipart, policy_of, post, sign_v2
 from uploads import Upload
 from wire import expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 DATA = random.Random(1).randbytes(300_007)
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from wire import expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 ETAG, SIZE, TIME = "If-Match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"
 ELEMENTS = {ETAG: "ETag", SIZE: "Size", TIME: "LastModifiedTime"}
 WRONG = {ETAG: '"0123"', SIZE: "77", TIME: "Mon, 01 Jan 2001 00:00:00 GMT"}

@@ -17,6 +17,8 @@ from uploads import Upload
 from webhooks import Receiver, configured, notifying
 from wire import eventually, expect, xml_of
 
+pytestmark = pytest.mark.slow
+
 IDS = ("8f1d4c2e-7b1a-4e0c-9d55-0a6b3c9e2f10", "3/L4kqtJlcpXroDTDmJ+rmSpXd3dIbrHY+MTRCxf3vjVBH40Nr8X8gdRQBpUMLUo",
        "018c2f4a1b2c00007f3e9a1d5c6b4e20", "v1", "../<&\"%'>" + "x" * 191)
 ENABLED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"

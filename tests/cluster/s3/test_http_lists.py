@@ -11,6 +11,8 @@ import pytest
 
 from wire import ask, expect, running, xml_of
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 BUCKET = "lists"
 GOOD_NAMES = ["abc", "a" * 63, "a.b-c", "123", "1.2.3", "my-bucket.example.com", "a-1"]
 BAD_NAMES = ["ab", "a" * 64, "Abc", "-abc", "abc-", ".abc", "abc.", "a..b", "a_b", "192.168.5.4", "a.-b", "a-.b",

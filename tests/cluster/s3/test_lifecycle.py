@@ -9,6 +9,8 @@ from program import kofn
 from uploads import Upload
 from wire import eventually, expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 
 @pytest.fixture(scope="module")
 def c():

@@ -7,6 +7,8 @@ import pytest
 from lifecycle_bed import rule, set_rules
 from wire import eventually, expect, running, xml_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def c():

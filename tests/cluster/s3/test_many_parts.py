@@ -7,6 +7,8 @@ from cluster import SWITCHES
 from uploads import Upload, code_of
 from wire import expect, running
 
+pytestmark = pytest.mark.slow
+
 PARTS = 70
 
 

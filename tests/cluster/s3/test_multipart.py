@@ -15,6 +15,8 @@ from slow_clock import SlowClock
 from uploads import BIG, MIB, PART, Upload, code_of
 from wire import Wire, auth_line, eventually, expect, head, running, wait_read, xml_of
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 SMALL = b"the end"
 
 

@@ -8,6 +8,8 @@ import pytest
 
 from wire import expect, running
 
+pytestmark = pytest.mark.seconds(25)
+
 BUCKET = "locked"
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 FAR, FARTHER = "2100-01-01T00:00:00Z", "2100-01-02T00:00:00Z"

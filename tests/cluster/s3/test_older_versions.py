@@ -14,6 +14,8 @@ from cluster import SWITCHES
 from heal_bed import B, each, metric, start, stored, whole
 from wire import eventually, expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
 TAGGING = "<Tagging><TagSet>{}</TagSet></Tagging>"
 ENABLED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 NO_SWEEP = {"KOFN_TEST_NO_SWEEP": "1"}

@@ -14,6 +14,8 @@ from slow_clock import SlowClock
 from uploads import Upload, code_of
 from wire import Wire, auth_line, expect, head, running, wait_read, xml_of
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 KIB, MIB = 1 << 10, 1 << 20
 SIZES = [0, 1, 1000, 32 * KIB + 1, 128 * KIB, 300 * KIB + 7, 5 * MIB + 3]
 

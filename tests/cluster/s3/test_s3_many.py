@@ -9,6 +9,8 @@ import pytest
 
 from wire import expect, running
 
+pytestmark = pytest.mark.slow
+
 BUCKET = "many"
 NS = 'xmlns="http://s3.amazonaws.com/doc/2006-03-01/"'
 

@@ -12,6 +12,8 @@ import pytest
 from sign import EMPTY, Signed
 from wire import Wire, expect, running
 
+pytestmark = pytest.mark.slow
+
 KEYS = sorted([
     b"a", b"a\x01", b"a\x01\x01", b"a\x02", b"a\r", b"a\x1f/x", b"a b", b"a&#x1;", b"a+", b"ab", b"a\x80", b"a\x80/1",
     b"a\x80/2", b"a\x81", b"a\xc3", "aü".encode(), "a\ufffd".encode(), "a\ufffe".encode(), "a\uffff".encode(),

@@ -11,6 +11,8 @@ import pytest
 
 from wire import expect, running
 
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
+
 NS = 'xmlns="http://s3.amazonaws.com/doc/2006-03-01/"'
 turn = itertools.count()
 

@@ -14,6 +14,8 @@ import pytest
 
 from cluster import Cluster
 
+pytestmark = pytest.mark.slow
+
 BUCKET = "streams"
 SIZES = [40_001, 65_536, 300_007, 1 << 20, (1 << 20) + 1, 3_000_003, 4 << 20, 5_555_555] * 2
 BODIES = {f"key-{i}": random.Random(i).randbytes(size) for i, size in enumerate(SIZES)}

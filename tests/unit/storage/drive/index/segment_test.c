@@ -1,4 +1,5 @@
 /* segment_test.c: segments on a real drive, whose power is cut or whose disk fills at each step. */
+/* mark.slow */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* wide_test.c: which bodies get wide windows, and that they arrive whole. */
+/* mark.slow */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
