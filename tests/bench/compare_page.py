@@ -199,7 +199,7 @@ def other_conditions(run: Figures) -> Table:
         rates = [median(run, product, layout, load) for load in loads]
         if any(rates):
             where = subjects.LAYOUTS[layout][0] + (", drives in memory" if product == IN_MEMORY else "")
-            rows.append([f"{where}: {', '.join(loads)}", ", ".join(map(speed_words, loads, rates))])
+            rows.append([f"{where}: {', '.join(loads)}", ", ".join(map(speed_words, loads, rates, strict=True))])
     return "More of kofn", ["case", "figure"], rows
 
 

@@ -6,7 +6,7 @@ includes it. With --all it checks every file and has no budget. With --since it 
 files that differ from that commit, each header through one file that includes it. --new-since adds the files
 that another commit lacks.
 
-Any finding gives exit status 1, and so does a tool that cannot be installed.
+Any finding gives exit status 1, and so does a missing tool.
 """
 import argparse
 import functools
@@ -21,47 +21,20 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster/bed"))
+import npm
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "kofn/clang-tidy")
 FOLDERS = ("config", "codec", "storage", "server", "tests", "docker", ".ci")
 TIDY_BUDGET_S = 160
-# Findings differ between versions, so Debian's program is used only where it has the version that the settings are for.
-DEBIAN = {"clang-format": "clang-format-14", "clang-tidy": "clang-tidy-14", "shellcheck": "shellcheck"}
-PYPI = {"clang-format": "14.0.6", "clang-tidy": "14.0.6", "ruff": "0.17.8", "mypy": "2.5.0"}
-NPM = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
-NODE_MODULES = CACHE / "eslint/node_modules"
-
-
-class Missing(Exception):
-    """A tool is not there and cannot be installed."""
+# These options of the build stop clang. Without the precompiled header, a missing #include is also an error.
+GCC_OPTIONS = re.compile(r" (-Winvalid-pch .*cmake_pch\.h|-fzero-init-padding-bits|-fhardened)\S*")
 
 
 def run(*command):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
-
-
-def install(*command):
-    done = run(*command)
-    if done.returncode:
-        raise Missing("it cannot be installed: " + " ".join(done.stdout.split())[-400:])
-
-
-def program(tool):
-    """Returns the path of a tool, which it installs from PyPI or npm first if Debian's is not there."""
-    if tool in DEBIAN and (path := shutil.which(DEBIAN[tool])):
-        return path
-    if tool == "eslint" and shutil.which("npm"):  # Debian's version 6 cannot parse the console.
-        install("npm", "install", "--prefix", NODE_MODULES.parent, "--no-audit", "--no-fund", "--ignore-scripts",
-                "--prefer-offline", *NPM)
-        return NODE_MODULES / ".bin/eslint"
-    if tool not in PYPI:
-        raise Missing("it is not installed")
-    venv = CACHE / "venv"
-    if not (venv / "bin/pip").exists():
-        install(sys.executable, "-m", "venv", venv)
-    install(venv / "bin/pip", "install", "--only-binary=:all:", f"{tool}=={PYPI[tool]}")
-    return venv / "bin" / tool
 
 
 def files(pattern):
@@ -125,18 +98,18 @@ def changed_since(commit, new_since, sources):
     return chosen
 
 
-def clang_tidy(tool, everything, since, new_since):
+def clang_tidy(everything, since, new_since):
     database = CACHE / "clang-tidy"
     for directory in (database, PASSED):
         directory.mkdir(parents=True, exist_ok=True)
     # clang-tidy checks a file once for each program that compiles it. The first entry is the product's own.
     commands = {entry["file"]: entry for entry in reversed(json.loads(text_of("build/compile_commands.json")))}
-    for entry in commands.values():  # Without the precompiled header, a missing #include is an error.
-        entry["command"] = re.sub(r" -Winvalid-pch .*cmake_pch\.h\S*", "", entry["command"])
+    for entry in commands.values():
+        entry["command"] = GCC_OPTIONS.sub("", entry["command"])
     for source in files("*.c"):  # CMake does not know the programs that scripts compile.
         path = str(ROOT / source)
         commands.setdefault(path, {"directory": str(ROOT), "file": path,
-                                   "arguments": ["cc", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-c", path]})
+                                   "arguments": ["cc", "-std=gnu23", "-D_GNU_SOURCE", "-I.", "-c", path]})
     (database / "compile_commands.json").write_text(json.dumps(list(commands.values())))
     end, left_out = time.monotonic() + TIDY_BUDGET_S, []
 
@@ -149,7 +122,7 @@ def clang_tidy(tool, everything, since, new_since):
         if not everything and not since and time.monotonic() > end:
             left_out.append(source)
             return True
-        if not passes(tool, "--quiet", "--extra-arg=-Werror=implicit-function-declaration",
+        if not passes("clang-tidy-22", "--quiet", "--extra-arg=-Werror=implicit-function-declaration",
                       "--extra-arg=-Wno-unknown-warning-option", "-p", database, source):
             stamp.unlink(missing_ok=True)
             return False
@@ -167,6 +140,12 @@ def clang_tidy(tool, everything, since, new_since):
     return all(results)
 
 
+def eslint() -> bool:
+    modules = npm.install("lint", "eslint", "@eslint/js", "globals")
+    return passes("env", f"NODE_PATH={modules}", modules / ".bin/eslint", "--max-warnings=0", "--config",
+                  "tests/lint/eslint.config.cjs", *files("*.js"), *files("*.[cm]js"))
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./run lint", description=__doc__.partition("\n")[0])
     scope = parser.add_mutually_exclusive_group()
@@ -178,24 +157,19 @@ def main():
         parser.error("--new-since needs --since")
     os.chdir(ROOT)
     checks = {
-        "clang-format": lambda tool: passes(tool, "--dry-run", "--Werror", *files("*.[ch]")),
-        "ruff": lambda tool: passes(tool, "check", *files("*.py")),
-        "mypy": lambda tool: passes(tool, "--config-file", "tests/mypy.ini"),
-        "shellcheck": lambda tool: passes(tool, "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
-                                          *files("*.sh")),
-        "eslint": lambda tool: passes("env", f"NODE_PATH={NODE_MODULES}", tool, "--max-warnings=0", "--config",
-                                      "tests/lint/eslint.config.cjs", *files("*.js"), *files("*.[cm]js")),
-        "clang-tidy": lambda tool: clang_tidy(tool, args.all, args.since, args.new_since),
+        "clang-format": lambda: passes("clang-format-22", "--dry-run", "--Werror", *files("*.[ch]")),
+        "ruff": lambda: passes("ruff", "check", *files("*.py")),
+        "mypy": lambda: passes("mypy", "--config-file", "tests/mypy.ini"),
+        "shellcheck": lambda: passes("shellcheck", "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
+                                     *files("*.sh")),
+        "eslint": eslint,
+        "clang-tidy": lambda: clang_tidy(args.all, args.since, args.new_since),
     }
     failed = []
     for name, check in checks.items():
-        try:
-            if not check(program(name)):
-                failed.append(name)
-            print(f"{name}: {'FAILED' if name in failed else 'ok'}", flush=True)
-        except Missing as why:
+        if not check():
             failed.append(name)
-            print(f"{name}: {why}", flush=True)
+        print(f"{name}: {'FAILED' if name in failed else 'ok'}", flush=True)
     if failed:
         print("failed:", *failed)
     return 1 if failed else 0
