@@ -1,17 +1,17 @@
-"""environment.py DIR PACKAGE...: gives the default tests only what a minimal Debian with these packages has.
+"""environment.py DIR PACKAGE...: gives the default tests only the toolchain and a minimal Debian with these packages.
 
-DIR/bin gets links to the programs of such a system, and DIR/python links to its Python modules. `./run test` sets PATH
-and PYTHONPATH to the two, so a test that needs anything else fails on every machine, and not only on a fresh one.
+DIR gets links to the programs of such a system. `./run test` sets PATH to the venv and DIR, and the venv hides the
+machine's Python modules. So a test that needs anything else fails on every machine, and not only on a fresh one.
 """
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
 PROGRAMS = pathlib.Path("/usr/bin")
-MODULES = pathlib.Path("/usr/lib/python3/dist-packages")
-HIDE_OTHER_MODULES = 'import sys\nsys.path[:] = [path for path in sys.path if not path.endswith("-packages")]\n'
+TOOLCHAIN = {"gcc": "gcc", "cc": "gcc", "cmake": "cmake", "ctest": "ctest", "cpack": "cpack"}
 FIELDS = "${db:Status-Status};${binary:Package};${Priority};${Package},${Provides};${Pre-Depends},${Depends}\n"
 
 
@@ -42,12 +42,6 @@ def with_dependencies(wanted: list[str], table: list[str]) -> set[str]:
     return found
 
 
-def link_all(directory: pathlib.Path, targets: list[pathlib.Path]) -> None:
-    directory.mkdir(parents=True)
-    for target in targets:
-        (directory / target.name).symlink_to(target)
-
-
 def owned_path(program: pathlib.Path) -> str:
     """No package owns a link like `cc` or `awk`, so such a link counts as the alternative that it selects."""
     if program.is_symlink() and program.exists() and os.readlink(program).startswith("/etc/alternatives/"):
@@ -58,9 +52,10 @@ def owned_path(program: pathlib.Path) -> str:
 def main(directory: str, *packages: str) -> None:
     files = set(dpkg_query("-L", *with_dependencies(list(packages), dpkg_query("-W", "-f", FIELDS))))
     files |= {"/usr" + path for path in files if path.startswith("/bin/")}
-    link_all(pathlib.Path(directory, "bin"), [path for path in PROGRAMS.iterdir() if owned_path(path) in files])
-    link_all(pathlib.Path(directory, "python"), [path for path in MODULES.iterdir() if str(path) in files])
-    pathlib.Path(directory, "python/sitecustomize.py").write_text(HIDE_OTHER_MODULES)
+    links = {path.name: str(path) for path in PROGRAMS.iterdir() if owned_path(path) in files}
+    links |= {name: shutil.which(program) or sys.exit(f"{program} is not on PATH") for name, program in TOOLCHAIN.items()}
+    for name, target in links.items():
+        pathlib.Path(directory, name).symlink_to(target)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""test_environment.py: a program or module of this machine is hidden unless one of the named packages brings it."""
+"""test_environment.py: a program of this machine is hidden unless the toolchain or a named package brings it."""
 import subprocess
 
 import pytest
@@ -6,16 +6,16 @@ import pytest
 import environment
 
 
-@pytest.mark.parametrize("package", ["strace", "python3-pytest"])
-def test_only_the_named_packages_are_visible(tmp_path, package):
+@pytest.mark.parametrize("package", ["strace", "openssl"])
+def test_only_the_toolchain_and_the_named_packages_are_visible(tmp_path, package):
     def works(command):
-        env = {"PATH": tmp_path / "bin", "PYTHONPATH": tmp_path / "python"}
-        return subprocess.run(command, shell=True, env=env).returncode == 0
+        return subprocess.run(command, shell=True, env={"PATH": tmp_path}).returncode == 0
 
-    environment.main(tmp_path, "python3", package)
-    assert works("ls | awk 1 && python3 -c 'import ssl'")
+    environment.main(tmp_path, package)
+    assert works("ls | awk 1 && ctest --version")
+    assert works("echo 'static_assert(__GNUC__ >= 16);' | cc -fsyntax-only -xc -")
     assert works("strace -V") == (package == "strace")
-    assert works("/usr/bin/python3 -c 'import pytest'") == (package == "python3-pytest")
+    assert works("openssl version") == (package == "openssl")
 
 
 def test_dependencies():
