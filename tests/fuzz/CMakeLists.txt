@@ -4,7 +4,7 @@
 option(KOFN_FUZZ "build the fuzz targets with libFuzzer (clang)" OFF)
 option(KOFN_FUZZ_COVERAGE "count lines in the corpus programs (clang)" OFF)
 if((KOFN_FUZZ OR KOFN_FUZZ_COVERAGE) AND NOT CMAKE_C_COMPILER_ID MATCHES "Clang")
-  message(FATAL_ERROR "KOFN_FUZZ and KOFN_FUZZ_COVERAGE need clang: -DCMAKE_C_COMPILER=clang")
+  message(FATAL_ERROR "KOFN_FUZZ and KOFN_FUZZ_COVERAGE need clang: -DCMAKE_C_COMPILER=clang-22")
 endif()
 if(KOFN_FUZZ)
   add_compile_options(-O2)

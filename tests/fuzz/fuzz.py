@@ -3,7 +3,7 @@
 
   fuzz.py [--seconds N] [--coverage] [--write] [--grow] [--minimise] [--only A,B] [--seed S] [--build DIR]
 
-Builds with clang into build-fuzz, runs every target for N seconds (60), two at a time, from its committed corpus and
+Builds with clang 22 into build-fuzz, runs every target for N seconds (60), two at a time, from its committed corpus and
 what earlier campaigns found (build-fuzz/found), and fails on any crash, leak, timeout (20 s) or slow input (5 s); the
 input is then in build-fuzz/failed.
   --coverage  builds once more with coverage and says which lines of the parsers no input reached
@@ -13,7 +13,7 @@ input is then in build-fuzz/failed.
   --build-only builds the targets and runs nothing
   --minimise  renews corpus/ from seeds.py, the committed corpus and what was found: the fewest inputs for all edges
 A failure becomes a regression test by its copy as corpus/<target>/r-<words>, which --minimise keeps.
-Exit: 0 passed, 77 where clang has no libFuzzer, else failed.
+Exit: 0 passed, else failed.
 """
 import argparse
 import concurrent.futures
@@ -126,26 +126,14 @@ def fail(words):
     sys.exit(1)
 
 
-def has_libfuzzer():
-    if not shutil.which("clang"):
-        return False
-    with tempfile.TemporaryDirectory(prefix="kofn-fuzz-") as temp:
-        path = os.path.join(temp, "a.c")
-        with open(path, "w", encoding="utf-8") as f:
-            f.write("int LLVMFuzzerTestOneInput(const unsigned char *d, unsigned long n) { return 0; }\n")
-        done = subprocess.run(["clang", "-fsanitize=fuzzer,address,undefined", path, "-o", os.path.join(temp, "a")],
-                              capture_output=True, check=False)
-        return done.returncode == 0
-
-
 def build(directory, flags, programs):
     log = os.path.join(directory, "build.log")
     os.makedirs(directory, exist_ok=True)
     launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
     with open(log, "w", encoding="utf-8") as f:
-        for command in (["cmake", "-S", SOURCE, "-B", directory, "-G", "Ninja", "-DCMAKE_C_COMPILER=clang",
+        for command in (["cmake", "-S", SOURCE, "-B", directory, "-G", "Ninja", "-DCMAKE_C_COMPILER=clang-22",
                          "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
-                         "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 -gline-tables-only -DNDEBUG"] + launcher + flags,
+                         "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 -gline-tables-only"] + launcher + flags,
                         ["nice", "ninja", "-C", directory, "-j2"] + programs):
             if subprocess.run(command, stdout=f, stderr=subprocess.STDOUT, check=False).returncode:
                 with open(log, encoding="utf-8", errors="replace") as text:
@@ -245,8 +233,8 @@ class Campaign:
             inputs = self.inputs_of(target) + [d for d in [os.path.join(self.found, target)] if files_in(d)]
             subprocess.run([program] + inputs, env=dict(os.environ, LLVM_PROFILE_FILE=raw), stdout=subprocess.DEVNULL,
                            check=True)
-            subprocess.run(["llvm-profdata", "merge", "-sparse", raw, "-o", data], check=True)
-            done = subprocess.run(["llvm-cov", "export", "--format=lcov", program, "-instr-profile=" + data],
+            subprocess.run(["llvm-profdata-22", "merge", "-sparse", raw, "-o", data], check=True)
+            done = subprocess.run(["llvm-cov-22", "export", "--format=lcov", program, "-instr-profile=" + data],
                                   capture_output=True, text=True, check=True)
             own = {}
             for block in done.stdout.split("end_of_record"):
@@ -426,10 +414,6 @@ def main():
         parser.add_argument(flag, action="store_true")
     args = parser.parse_args()
     begin = time.time()
-    if not has_libfuzzer():
-        print("SKIPPED: clang with libFuzzer (Debian: clang and libclang-rt-VERSION-dev) is not here: nothing was "
-              "fuzzed")
-        return 77
     c = Campaign(args)
     if args.seconds > 0 or args.minimise:
         c.make()
