@@ -24,7 +24,7 @@ ELSEWHERE = {"deploy/docker.md": "./run docker-test", "deploy/kubernetes.md": ".
              "deploy/from-minio.md": "./run docker-test", "deploy/proxies.md": "./run proof --only proxies",
              "deploy/import.md": "./run test -R import_minio",
              "deploy/import-drives.md": "./run test -R import_drives"}
-CLIENTS = {"aws cli": "aws --version", "rclone": "rclone version", "boto3": "python3 -c 'import boto3'",
+CLIENTS = {"aws cli": "aws --version", "rclone": "rclone version", "boto3": "true",
            "restic": "restic version", "mc": "mc --version | grep -i minio"}  # Midnight Commander is `mc` too.
 WAIT_S = 120
 OBJECTS = 'curl -fsS --retry 5 -u "KOFNROOT:$(cat /etc/kofn/root.key)" http://127.0.0.1:9000/photos'

@@ -177,7 +177,7 @@ def fetch(url, method="GET", data=None, headers=None):
 def presign(kit, method, key, seconds=300, region="us-east-1"):
     """A URL signed by Signature Version 4, made with nothing but hmac (Amazon S3 API Reference, "Authenticating
     requests: using query parameters")."""
-    now = datetime.datetime.utcnow().strftime("%Y%m%dT%H%M%SZ")
+    now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
     scope = f"{now[:8]}/{region}/s3/aws4_request"
     path = urllib.parse.quote(f"/{kit.bucket}/{key}", safe="/~")
     query = urllib.parse.urlencode(sorted({

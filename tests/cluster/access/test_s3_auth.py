@@ -9,6 +9,7 @@ import os
 import random
 import shutil
 import subprocess
+import sys
 import urllib.request
 import zlib
 
@@ -658,10 +659,7 @@ def test_boto3(c):
     """boto3: put, get, list, checksums, presigned in both versions"""
     args = {"url": c.hosts[0].s3, "key": c.access_key, "secret": c.secret_key, "bucket": BUCKET,
             "name": AWKWARD.replace("/../", "/")}
-    probe = subprocess.run(["/usr/bin/python3", "-c", "import boto3"], capture_output=True, check=False)
-    if probe.returncode:
-        pytest.skip("no python3-boto3")
-    p = subprocess.run(["/usr/bin/python3", "-c", BOTO, json.dumps(args)], capture_output=True, timeout=120,
+    p = subprocess.run([sys.executable, "-c", BOTO, json.dumps(args)], capture_output=True, timeout=120,
                        check=False, text=True)
     assert p.stdout == "ok\n", p.stderr[-2000:]
 

@@ -18,6 +18,10 @@ import threading
 import uuid
 import zipfile
 
+import boto3
+import botocore.config
+import botocore.exceptions
+import botocore.handlers
 import pytest
 
 import madmin
@@ -31,9 +35,6 @@ from webhooks import Receiver, configured
 from wire import eventually, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
-
-boto3 = pytest.importorskip("boto3")
-botocore = pytest.importorskip("botocore")
 
 PAGE = pathlib.Path(__file__).parents[3] / "docs/deploy/import.md"
 GUIDE = PAGE.with_name("from-minio.md")

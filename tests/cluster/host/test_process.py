@@ -3,6 +3,8 @@ import os
 import re
 import shutil
 
+from prometheus_client.parser import text_string_to_metric_families
+
 from heal_bed import logs
 from metrics_page import checked_page
 from single import Single
@@ -19,12 +21,7 @@ def ok(text):
 
 
 def check_with_client(page, samples):
-    """The same with Prometheus' own parser for Python, where it is installed (python3-prometheus-client)."""
-    try:
-        from prometheus_client.parser import text_string_to_metric_families
-    except ImportError:
-        print("\nskipped: Prometheus' own parser: there is no python3-prometheus-client", flush=True)
-        return
+    """The same with Prometheus' own parser for Python."""
     theirs = {(s.name, tuple(s.labels.items())): s.value for f in text_string_to_metric_families(page)
               for s in f.samples}
     assert theirs == {(name, labels): v for name, values in samples.items() for labels, v in values.items()}

@@ -25,7 +25,6 @@ from user_keys import Key, basic
 from wire import CLUSTERS, Wire, auth_line, eventually, expect, head, running, xml_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(60)]
-pytest.importorskip("boto3")
 CATALOG_KEY = "the key of the catalog"
 LATER = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=2)
 VERSIONED, LOCKED = {"versioning": "enabled"}, {"object_lock": True}

@@ -9,6 +9,7 @@ import os
 import random
 import threading
 
+import botocore.exceptions
 import pytest
 
 import real_minio
@@ -20,9 +21,6 @@ from wire import CLUSTERS, eventually, expect, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
 
-pytest.importorskip("boto3")
-errors = pytest.importorskip("botocore.exceptions")
-
 B = "photos"
 ROUNDS = 6 if LONG else 1
 
@@ -32,7 +30,7 @@ def write(c, number, seed, stop):
     dice, clients = random.Random(seed + number), [sites.client_of(c, host, attempts=1) for host in range(len(c.hosts))]
     for step in itertools.takewhile(lambda _: not stop.wait(0.04), itertools.count()):
         s3, place = dice.choice(clients), {"Bucket": B, "Key": f"{number}/ü {dice.randrange(8 + step // 4)}"}
-        with contextlib.suppress(errors.BotoCoreError, errors.ClientError):
+        with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
             if (roll := dice.random()) < 0.15:
                 s3.delete_object(**place)
             elif roll < 0.3:

@@ -1,5 +1,4 @@
-"""boto_steps.py STEP: one step of kit.STEPS by boto3, against $S3_ENDPOINT. Run by boto.py with an interpreter of its
-own."""
+"""boto_steps.py STEP: one step of kit.STEPS by boto3, against $S3_ENDPOINT. boto.py runs it."""
 import hashlib
 import http.client
 import io
@@ -148,21 +147,10 @@ def conditional():
             IfMatch='"00000000000000000000000000000000"')
     refused("304", s3.get_object, Bucket=BUCKET, Key="cond", IfNoneMatch=etag)
 
-    def add(**headers):  # boto3 1.26 has no parameter for conditions of a PUT
-        def into(params, **_):
-            params["headers"].update(headers["add"])
-        return into
-    for name, headers, code in (("new", {"If-None-Match": "*"}, None),
-                                ("new", {"If-None-Match": "*"}, "PreconditionFailed"),
-                                ("cond", {"If-Match": etag}, None),
-                                ("cond", {"If-Match": '"0"'}, "PreconditionFailed")):
-        handler = add(add=headers)
-        s3.meta.events.register("before-call.s3.PutObject", handler)
-        if code:
-            refused(code, s3.put_object, Bucket=BUCKET, Key=name, Body=b"1")
-        else:
-            s3.put_object(Bucket=BUCKET, Key=name, Body=b"1")
-        s3.meta.events.unregister("before-call.s3.PutObject", handler)
+    s3.put_object(Bucket=BUCKET, Key="new", Body=b"1", IfNoneMatch="*")
+    refused("PreconditionFailed", s3.put_object, Bucket=BUCKET, Key="new", Body=b"1", IfNoneMatch="*")
+    s3.put_object(Bucket=BUCKET, Key="cond", Body=b"1", IfMatch=etag)
+    refused("PreconditionFailed", s3.put_object, Bucket=BUCKET, Key="cond", Body=b"1", IfMatch='"0"')
 
 
 def copy():

@@ -5,8 +5,8 @@ import contextlib
 import json
 import os
 import pathlib
+import sys
 
-from boto import Boto
 from cluster import Cluster
 from kit import Client, Skip
 from minio_go import MinioGo, build
@@ -37,9 +37,7 @@ class TemporaryKeys(Client):
         self.stack.close()
 
     def boto(self):
-        if reason := Boto.lacking():
-            raise Skip(reason)
-        self.kit.run(Boto.interpreter, HERE / "temporary_steps.py", env=self.env)
+        self.kit.run(sys.executable, HERE / "temporary_steps.py", env=self.env)
 
     def awscli(self):
         def aws(*arguments, env=self.env, **kw):
