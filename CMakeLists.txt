@@ -1,9 +1,16 @@
 # kofn has one library for each top folder: server -> storage -> codec -> config.
 # tests/layers checks the arrows between the rooms inside these folders.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(kofn VERSION 0.5.0 LANGUAGES C)
 
-set(CMAKE_C_STANDARD 11)
+set(oldest.GNU 16)
+set(oldest.Clang 22) # Only the fuzzers are built with it.
+if(NOT CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL "${oldest.${CMAKE_C_COMPILER_ID}}")
+  message(FATAL_ERROR "kofn needs GCC ${oldest.GNU}, but ${CMAKE_C_COMPILER} has the version ${CMAKE_C_COMPILER_VERSION}. "
+    "On Debian, `./run build` supplies the compiler.")
+endif()
+
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -12,17 +19,31 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 # The build type Quick saves compile time: the codec gets -O2, the path of a request -O1, and all other code -Og. Its
-# debug information has only line numbers. The packages, the image and the benchmarks use -O2 throughout.
-set(CMAKE_C_FLAGS_QUICK "-O1 -g1 -DNDEBUG")
+# debug information has only line numbers.
+set(CMAKE_C_FLAGS_QUICK "-O1 -g1")
 set(request_path codec config/base storage/drive storage/loop storage/net storage/object storage/protocol server/access
   server/http server/identity server/s3 server/throttle server/tls server/xml)
 if(CMAKE_BUILD_TYPE STREQUAL "Quick" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-Wno-maybe-uninitialized -Wno-format-truncation) # Below -O2 these are often false.
 endif()
 
+# Release is the build type of the packages, the image and the benchmarks. All other types have assertions.
+set(CMAKE_C_FLAGS_RELEASE "-O2 -DNDEBUG")
+if(CMAKE_BUILD_TYPE STREQUAL "Release")
+  # Fibers change stacks with a long jump, so the program must not claim to support a shadow stack.
+  set(branches.x86_64 -fcf-protection=branch)
+  set(branches.aarch64 -mbranch-protection=pac-ret+bti)
+  add_compile_options(-fhardened -Wno-hardened ${branches.${CMAKE_SYSTEM_PROCESSOR}})
+  add_link_options(-fhardened -Wno-hardened)
+else()
+  add_compile_options(-UNDEBUG)
+endif()
+
 option(KOFN_TESTS "build the unit tests and the binary with test switches" ON)
-option(KOFN_WERROR "warnings are errors" OFF)
 set(KOFN_SANITIZE "" CACHE STRING "address (with undefined) or thread")
+if(NOT KOFN_SANITIZE) # The instrumentation makes GCC give false warnings.
+  set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
+endif()
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
@@ -62,9 +83,8 @@ target_include_directories(kofn_options INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_options(kofn_options INTERFACE
   -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wpointer-arith -Wwrite-strings
   -Wno-unused-parameter -Wno-missing-field-initializers -fno-strict-aliasing -fstack-protector-strong)
-if(KOFN_WERROR)
-  target_compile_options(kofn_options INTERFACE -Werror)
-endif()
+# kofn relies on an initializer to clear the whole of a union. clang always does that.
+target_compile_options(kofn_options INTERFACE $<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 if(KOFN_SANITIZE STREQUAL "address")
   target_compile_options(kofn_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer)
   target_link_options(kofn_options INTERFACE -fsanitize=address,undefined)
@@ -76,10 +96,6 @@ elseif(KOFN_SANITIZE STREQUAL "thread")
   target_link_libraries(kofn_options INTERFACE tsan_close $<TARGET_OBJECTS:tsan_close>)
 elseif(NOT KOFN_SANITIZE STREQUAL "")
   message(FATAL_ERROR "KOFN_SANITIZE is address, thread or empty")
-endif()
-if(NOT KOFN_SANITIZE STREQUAL "")
-  # A sanitizer's run is there to find faults: asserts stay on, whatever the build type says.
-  target_compile_options(kofn_options INTERFACE -UNDEBUG)
 endif()
 target_link_libraries(kofn_options INTERFACE Threads::Threads)
 

@@ -92,10 +92,10 @@ static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice
 
 /* Returns the length of the white space character at text[at], or 0 if there is none. */
 static size_t space_len(struct slice text, size_t at, unsigned spelling) {
-  static const char *const spaces[] = {"\xc2\x85", u8"\u00a0", u8"\u1680", u8"\u2000", u8"\u2001",
-                                       u8"\u2002", u8"\u2003", u8"\u2004", u8"\u2005", u8"\u2006",
-                                       u8"\u2007", u8"\u2008", u8"\u2009", u8"\u200a", u8"\u2028",
-                                       u8"\u2029", u8"\u202f", u8"\u205f", u8"\u3000"};
+  static const char *const spaces[] = {"\xc2\x85", "\u00a0", "\u1680", "\u2000", "\u2001",
+                                       "\u2002",   "\u2003", "\u2004", "\u2005", "\u2006",
+                                       "\u2007",   "\u2008", "\u2009", "\u200a", "\u2028",
+                                       "\u2029",   "\u202f", "\u205f", "\u3000"};
   const uint8_t first = text.data[at];
   if (first < 0xc2 || !(spelling & SIGV4_UNICODE_SPACES)) return first == ' ' || first == '\t';
   for (size_t i = 0; i < ARRAY_LEN(spaces); i++)

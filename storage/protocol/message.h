@@ -336,7 +336,7 @@ struct peer_request {
   struct slice row;   /* of that write, encoded */
   struct latch_request latch;
   union {
-    struct watch_request watch; /* The largest stands first, so that an initializer clears all. */
+    struct watch_request watch;
     struct read_request read;
     struct chunk_request chunk;
     struct accept_request accept;
@@ -430,7 +430,7 @@ struct peer_reply {
   struct version highest;     /* with ERR_PROMISED, ERR_FLOOR and ERR_CLOCK: the version to beat */
   struct drive_serial serial; /* with the ack of a VERB_SERIAL */
   union {
-    struct install_reply install; /* The largest stands first. */
+    struct install_reply install;
     struct latch_reply latch;
     struct accept_reply accept;
     struct verify_reply verify;

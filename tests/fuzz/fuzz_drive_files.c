@@ -85,7 +85,7 @@ static void mem_close(struct store_file *file) {
 
 /* The last bytes of a trailer: its length, CRC and magic. */
 static void fix_trailer(uint8_t *bytes, size_t len) {
-  static const uint8_t magic[8] = "kofnends";
+  [[gnu::nonstring]] static const uint8_t magic[8] = "kofnends";
   if (len < CHUNK_HEADER_BYTES + 16) return;
   uint32_t trailer = load_be32(bytes + len - 16);
   size_t room = len - CHUNK_HEADER_BYTES;

@@ -10,9 +10,9 @@
 #include "config/base/err.h"
 #include "storage/drive/chunk/segment_file.h"
 
-static const uint8_t header_magic[8] = "kofnchnk";
-static const uint8_t trailer_magic[8] = "kofntrlr";
-static const uint8_t end_magic[8] = "kofnends";
+[[gnu::nonstring]] static const uint8_t header_magic[8] = "kofnchnk";
+[[gnu::nonstring]] static const uint8_t trailer_magic[8] = "kofntrlr";
+[[gnu::nonstring]] static const uint8_t end_magic[8] = "kofnends";
 
 #define HEADER_FIELD_BYTES 60         /* the bytes before the header's CRC */
 #define TRAILER_END_BYTES (4 + 4 + 8) /* length of the whole trailer, CRC, magic */

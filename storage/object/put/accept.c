@@ -123,7 +123,7 @@ static void put_accept_changed(void *arg) {
 static void put_accept_send(struct object_put *put) {
   struct accept *a = &put->accept.round;
   const struct put_window *w = &put->windows[0];
-  unsigned sent = 0;
+  [[maybe_unused]] unsigned sent = 0;
   slots_foreach(i, put->live) {
 #ifdef KOFN_TEST_SWITCHES
     if (put->o->test_stop_after_accepts && sent == put->o->test_stop_after_accepts) break;

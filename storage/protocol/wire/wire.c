@@ -39,7 +39,7 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
 
 /* The size of a member, which does not compile unless the member has this type. */
 #define MEMBER(type, name) (((struct type *)0)->name)
-#define SIZE_AS(wanted, type, name) _Generic(MEMBER(type, name), wanted : sizeof MEMBER(type, name))
+#define SIZE_AS(wanted, type, name) _Generic(MEMBER(type, name), wanted: sizeof MEMBER(type, name))
 #define FIELD(how, what, name, wanted, col)                  \
   .kind = (how), .size = SIZE_AS(wanted, peer_##what, name), \
   .member = offsetof(struct peer_##what, name), .column = offsetof(struct wire_##what, col)
@@ -199,13 +199,6 @@ static const struct verb {
     FIELDS(STALE, LATCHED)},
 };
 /* clang-format on */
-
-_Static_assert(offsetof(struct peer_request, unit_count) ==
-                   offsetof(struct peer_request, watch) + sizeof(struct watch_request),
-               "the first member of the request's union is the largest");
-_Static_assert(offsetof(struct peer_reply, body) ==
-                   offsetof(struct peer_reply, install) + sizeof(struct install_reply),
-               "the first member of the reply's union is the largest");
 
 static const struct verb *verb_of(unsigned verb) {
   return &verbs[verb < PEER_VERB_END ? verb : 0];

@@ -118,7 +118,7 @@ Test(put_sums, a_body_that_is_not_whole_is_not_judged) {
 
 Test(put_sums, what_is_written_into_an_attribute_is_stored) {
   struct fake_cluster *c = open_cluster();
-  char value[4] = "....";
+  [[gnu::nonstring]] char value[4] = "....";
   struct attr attr = {SLICE_LIT("x-sum"), slice_of(value, sizeof value)};
   struct put_run r;
   memset(&hook, 0, sizeof hook);
