@@ -1,5 +1,5 @@
-# kofn_schedule(TEST FILE) gives a test its labels, its place in the order and its time limit, from the marks in its file.
-# A cluster test has them in `pytestmark`, and a unit test in a comment.
+# kofn_schedule(TEST FILE) gives a test its labels, its place in the order and its time limit, from the marks in its
+# file. A cluster test has them in `pytestmark`, and a unit test in a comment.
 #
 #   mark.slow        `./run test` leaves it out. It takes more than about 2 s of processor time, or uses a program that
 #                    `./run test` does not install.

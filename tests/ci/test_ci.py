@@ -4,18 +4,23 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 
 import plan
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-HEAVY = {suite.name for suite in plan.SUITES if suite.paths}
+ONLY_ALL = {"dist", "release-tests", "s3-tests", "fuzz"}
 # It records its arguments, and exits with $STATUS if they contain $FAILING.
 MOCK = '''#!/bin/sh
 echo "${0##*/} $*" >>"$CALLS"
 case "$*" in *"${FAILING:-no such words}"*) echo "${SAYS:-the reason}"; exit "${STATUS:-1}" ;; esac
 '''
+ENV = f'[ "$1" != env ] || {{ shift; PATH={os.path.dirname(sys.executable)}:$PATH exec "$@"; }}'
+CLUSTER_TESTS = {"heal/test_short.py": "import outer", "heal/test_long.py": "from cluster import LONG",
+                 "lost/test_other.py": "", "lost/test_marked.py": "@pytest.mark.long",
+                 "bed/outer.py": "from inner import x", "bed/inner.py": ""}
 
 
 class Clone:
@@ -23,11 +28,16 @@ class Clone:
         self.dir, self.calls, self.count = top / "clone", top / "calls", 0
         self.env = {"PATH": f"{top}/bin:/usr/bin:/bin", "HOME": top, "TMPDIR": top, "CALLS": self.calls,
                     "OMP_NUM_THREADS": "2"}  # nproc prints this.
-        for name in ("run", "tests/arm64/check.sh", *(f"build-clang-asan/tests/kofn-{s}" for s in ("sim", "sites")),
+        for name in ("tests/arm64/check.sh", *(f"build-asan/tests/kofn-{s}" for s in ("sim", "sites")),
                      *(f"../bin/{tool}" for tool in ("cmake", "ninja", "ctest", "micromamba"))):
             self.write(name, MOCK)
-        for name in (".ci/run", "tests/ci/plan.py", "tests/ci/report.py", "tests/released/history.py"):
+        self.write("run", MOCK.replace("\n", f"\n{ENV}\n", 1))
+        self.write("../bin/python3", "#!/bin/sh\nexit 1\n")  # Only `./run env` supplies a Python that works.
+        for name in (".ci/run", "tests/ci/plan.py", "tests/ci/report.py"):
             self.write(name, (SOURCE / name).read_text())
+        for name, text in CLUSTER_TESTS.items():
+            self.write(f"tests/cluster/{name}", text)
+        self.write("tests/proof/kills.py", "")
         self.git("init", "-b", "main")
         self.commit("LICENSE")
 
@@ -43,7 +53,7 @@ class Clone:
 
     def commit(self, name):
         self.count += 1
-        self.write(name, str(self.count))
+        self.write(name, f"{CLUSTER_TESTS.get(name.removeprefix('tests/cluster/'), '')}\n{self.count}")
         self.git("add", "-A")
         self.git("commit", "-m", name)
 
@@ -65,46 +75,58 @@ def clone(tmp_path):
 
 
 def test_every_path_exists():
-    for path in " ".join(suite.paths for suite in plan.SUITES).split():
-        assert any(SOURCE.glob(path + "*")), path
+    paths = {path for suite in plan.SUITES.values() for path in f"{suite.subject} {suite.tests}".split()}
+    assert [path for path in paths if not any(SOURCE.glob(path.rstrip("*") + "*"))] == []
 
 
 def test_the_manual_names_every_suite():
     page = (SOURCE / "docs/internals/contributing.md").read_text()
-    assert [s.name for s in plan.SUITES if f"| `{re.sub('slow-.*', 'slow-LABEL', s.name)}` |" not in page] == []
+    assert [name for name in plan.SUITES if f"| `{re.sub('^(slow|proofs)-.*', r'\1-NAME', name)}` |" not in page] == []
 
 
 def suites_of(path):
-    return {suite.name for suite in plan.touched_by([str(path)])}
+    return set(plan.touched_by([str(path)]))
 
 
-def test_every_product_file_and_every_cluster_test_has_a_slow_suite():
-    for folder in "config", "codec", "storage", "server":
-        for path in (SOURCE / folder).rglob("*.[ch]"):
-            names = suites_of(path.relative_to(SOURCE)) - {"slow-sim", "slow-unit"}
-            assert any(name.startswith("slow-") for name in names), path
-    for path in SOURCE.glob("tests/cluster/*/test_*.py"):
-        assert f"slow-{path.parent.name}" in suites_of(path.relative_to(SOURCE))
+def files(*patterns):
+    return [path.relative_to(SOURCE) for pattern in patterns for path in SOURCE.glob(pattern)]
 
 
-def test_a_suite_is_touched_by_the_modules_that_it_imports():
-    folders = {"s3": "clients", "proof": "proofs", "released": "released", "console": "console"}
-    folders |= {f"cluster/{p.parent.name}": f"slow-{p.parent.name}" for p in SOURCE.glob("tests/cluster/*/test_*.py")}
-    shared = {p.stem: p for name in ("bench", "manual", "proof", "cluster/bed")
-              for p in SOURCE.glob(f"tests/{name}/*.py")}
-    for folder, suite in folders.items():
-        files = list((SOURCE / "tests" / folder).rglob("*.py"))
-        for path in files:
-            assert suite in suites_of(path.relative_to(SOURCE)), f"{suite} imports {path}"
-            names = set(re.findall(r"^ *(?:from|import) (\w+)", path.read_text(), re.M)) - {p.stem for p in files}
-            files += [shared[name] for name in names & shared.keys()]
+def test_every_product_file_has_slow_cluster_tests():
+    suites = {suite.name for suite in plan.TIER_2 if suite.tests.startswith("tests/cluster/")}
+    sources = files(*(f"{folder}/**/*.[ch]" for folder in ("config", "codec", "storage", "server")))
+    assert [path for path in sources if not (suites_of(path) & suites or path.is_relative_to("config/package"))] == []
 
 
-def test_what_a_path_selects():
-    assert suites_of("storage/drive/store/wal.c") >= {"proofs", "released", "long", "simulator", "asan-units",
-                                                      "threads", "slow-faults", "slow-drives", "slow-host"}
-    assert suites_of("tests/cluster/s3/test_a.py") == {"slow-s3", "long"}
-    assert all("fresh" in suites_of(path) for path in ("run", "CMakeLists.txt", "tests/CMakeLists.txt"))
+def test_every_test_selects_a_suite_that_runs_it():
+    for path in files("tests/cluster/*/test_*.py"):
+        assert any(plan.ctest_name(path) in plan.slow_tests(plan.SUITES[name]) for name in suites_of(path)), path
+    for path in files("tests/released/*.*"):
+        assert "released" in suites_of(path) or path.stem == "own_tests", path
+    listed = re.search(r"^SUITES = \((.*?)\)", (SOURCE / "tests/proof/proof.py").read_text(), re.M | re.S)[1]
+    run = [test.stem for suite in plan.TIER_2 if suite.name.startswith("proofs-") for test in plan.tests_of(suite)]
+    assert sorted(run) == sorted(re.findall(r"\w+", listed))
+
+
+@pytest.mark.parametrize("path, suites", {
+    "server/admin/quota.c": "slow-commands slow-moves console",
+    "server/admin/lost/lost.c": "slow-lost",
+    "server/replicate/shipper.c": "slow-replicate slow-site sites stored",
+    "storage/drive/store/wal.c": "slow-drives proofs-drives stored",
+    "storage/object/quorum/accept.c": "slow-faults slow-heal slow-sim proofs-hosts simulator stored",
+    "storage/loop/wall_clock.c": "slow-faults slow-host stored threads asan-cluster",
+    "tests/cluster/host/test_minio_swap.py": "slow-minio",
+    "tests/cluster/host/test_memory.py": "slow-host long",
+    "docs/internals/protocol.md": "",
+    "run": "fresh",
+}.items())
+def test_what_a_path_selects(path, suites):
+    assert suites_of(path) == set(suites.split())
+
+
+def test_a_module_selects_the_suites_that_import_it_indirectly(clone):
+    clone.commit("tests/cluster/bed/inner.py")
+    assert clone.touched("--since", "HEAD~") == {"slow-heal"}
 
 
 def test_what_counts_as_the_change(clone):
@@ -120,47 +142,56 @@ def test_what_counts_as_the_change(clone):
     assert clone.touched() == {"console", "clients", "containers"}
 
 
-def test_an_unknown_base(clone):
-    assert clone.touched() == HEAVY
-    release = clone.git("rev-parse", "HEAD")
-    for name in {plan.LANDED, list(plan.history.RELEASES)[-1]}:
-        clone.git("tag", name)
+def test_a_clone_of_main_checks_what_has_changed_since_the_last_landing(clone):
+    assert clone.touched() == plan.SUITES.keys() - ONLY_ALL
+    clone.commit("docker/Dockerfile")
+    clone.git("tag", plan.LANDED)
+    landed = clone.git("rev-parse", "HEAD")
+    assert clone.touched() == set()
     clone.commit("docker/helm/values.yaml")
     clone.commit("LICENSE")
-    others = {"containers", "packages", "compilers", "fresh", "threads", "asan-units", "asan-simulator", "asan-sites"}
-    assert clone.touched() == HEAVY - others
-    clone.commit("storage/fiber/stack.c")
-    assert clone.touched() >= {"asan-units", "asan-simulator", "asan-sites"}
-    assert "the base of the change is unknown" in clone.ci()
-    assert f"run lint --since {release} --new-since {release}\n" in clone.calls.read_text()
+    assert clone.touched() == {"helm"}
+    clone.ci()
+    assert f"run lint --since {landed}\n" in clone.calls.read_text()
 
 
 def test_a_landing_accounts_for_every_suite(clone):
     clone.commit("docker/helm/values.yaml")
     out = clone.ci("--since", "HEAD~")
     ran, skipped = (set(re.findall(rf"^{word}: (\S+): ", out, re.M)) for word in ("ran", "skipped"))
-    assert ran == {"helm"} and skipped == {suite.name for suite in plan.SUITES} - ran
+    assert ran == {"helm"} and skipped == plan.SUITES.keys() - ran
     calls = clone.calls.read_text()
     assert calls.startswith("run test\n") and "run lint --since " in calls and "run sim --mutants" in calls
-    assert "run helm-test" in calls and "KOFN_SANITIZE=address" in calls and "run fuzz" not in calls
+    assert "run sim sites --mutants" in calls and "run demo" in calls and "-DCMAKE_BUILD_TYPE=Release" in calls
+    assert "run helm-test" in calls and "KOFN_SANITIZE" not in calls and "run fuzz" not in calls
 
 
-@pytest.mark.parametrize("others", [[], ["long"]])
-def test_short_forms_give_way_only_to_their_long_forms(clone, others):
-    clone.ci("slow-heal", *others)
-    assert ("-LE ^long$" in clone.calls.read_text()) == bool(others)
+def test_a_changed_test_runs_in_its_long_form_only(clone):
+    clone.commit("tests/cluster/heal/test_long.py")
+    clone.ci("--since", "HEAD~")
+    calls = clone.calls.read_text()
+    assert " -L ^slow$ -R ^(cluster\\.long|cluster\\.short)$ -E ^(cluster\\.long)$\n" in calls
+    assert " -R ^(cluster\\.long)$\n" in calls and "marked" not in calls
+
+
+def test_a_suite_runs_alone_by_name(clone):
+    clone.ci("slow-lost")
+    calls = clone.calls.read_text()
+    assert calls.count("ctest ") == 1 and " -R ^(cluster\\.marked|cluster\\.other)$\n" in calls
 
 
 def test_all_runs_every_suite(clone):
     out = clone.ci("--all")
     assert "skipped" not in out
-    labels = re.search(r"-L \^slow\$ -L \^\((.*)\)", clone.calls.read_text())[1].split("|")
-    ran = {*re.findall(r"^==== ([\w-]+)(?::.*)?: ok", out, re.M), *(f"slow-{label}" for label in labels)}
-    assert ran >= {suite.name for suite in plan.SUITES}
-    assert clone.touched("slow") == {name for name in HEAVY if name.startswith("slow-")}
+    slow = clone.touched("slow")
+    assert slow == {name for name in plan.SUITES if name.startswith("slow-")}
+    assert {*re.findall(r"^==== ([\w-]+)(?::.*)?: ok", out, re.M), *slow} >= plan.SUITES.keys()
+    calls = clone.calls.read_text()
+    assert "cluster\\.other|manual\\..*|sim\\..*)$ -E ^(cluster\\.long|cluster\\.marked)$\n" in calls
+    assert "run proof --short --only kills --seed " in calls and "run lint --all\n" in calls
 
 
-@pytest.mark.parametrize("words", ["helm-test", "sim --mutants", "-C build -j", "-L released"])
+@pytest.mark.parametrize("words", ["helm-test", "sim --mutants", "-C build -j", "-C build-release -j", "-L ^released"])
 def test_a_failure_fails_the_run_and_keeps_its_log(clone, words):
     out = clone.ci("--all", status=1, FAILING=words)
     assert clone.calls.read_text().count(words) == 1
@@ -169,7 +200,7 @@ def test_a_failure_fails_the_run_and_keeps_its_log(clone, words):
 
 def test_a_suite_that_cannot_run_fails_the_run(clone):
     assert "failed: helm cannot run here: the reason" in clone.ci("helm", status=1, FAILING="helm-test", STATUS="77")
-    clone.ci("released", status=1, FAILING="-L released", STATUS="0", SAYS="1 - released.build (Skipped)")
+    clone.ci("released", status=1, FAILING="-L ^released", STATUS="0", SAYS="1 - released.build (Skipped)")
     assert "run test" not in clone.calls.read_text()
 
 
