@@ -26,7 +26,7 @@ static const uint32_t sha256_roots[64] = {
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2};
 
 /* SSE2 cannot shuffle bytes. */
-#define SHA256_SWAP_4(x) ((x) << 24 | ((x)&0xff00) << 8 | ((x) >> 8 & 0xff00) | (x) >> 24)
+#define SHA256_SWAP_4(x) ((x) << 24 | ((x) & 0xff00) << 8 | ((x) >> 8 & 0xff00) | (x) >> 24)
 #define SHA256_SWAPPED(i) (i) + 3, (i) + 2, (i) + 1, (i), (i) + 7, (i) + 6, (i) + 5, (i) + 4
 #define SHA256_SWAP_8(x)                                                                       \
   ((lane_x8)__builtin_shufflevector((lane_bytes_x8)(x), (lane_bytes_x8)(x), SHA256_SWAPPED(0), \

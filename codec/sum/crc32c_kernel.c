@@ -94,9 +94,9 @@ static uint32_t shift_over(const struct stride_shift *s, uint32_t sum) {
 }
 
 /* As many triples of strides as there are. */
-TARGET_SSE42 static inline __attribute__((always_inline)) uint32_t triples(
-    uint32_t state, const uint8_t **data, size_t *len, const size_t stride,
-    const struct stride_shift *s) {
+TARGET_SSE42 static inline __attribute__((always_inline)) uint32_t
+triples(uint32_t state, const uint8_t **data, size_t *len, const size_t stride,
+        const struct stride_shift *s) {
   while (*len >= 3 * stride) {
     const uint8_t *at = *data;
     uint64_t a = state, b = 0, c = 0, word[3];

@@ -12,8 +12,8 @@
 #include <sys/param.h> /* MIN, MAX: libuv brings them too */
 
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
-#define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
-#define DIV_UP(a, b) (((a) + (b)-1) / (b))
+#define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
+#define DIV_UP(a, b) (((a) + (b) - 1) / (b))
 
 #define _must_check_ __attribute__((warn_unused_result))
 #define _cleanup_(fn) __attribute__((cleanup(fn)))

@@ -10,7 +10,9 @@
 #define LOG_LIMIT_LINES 64
 #define LOG_LIMIT_TEXT_BYTES 1536
 
-static struct said { uint64_t hash, at_ms; } lines[LOG_LIMIT_LINES];
+static struct said {
+  uint64_t hash, at_ms;
+} lines[LOG_LIMIT_LINES];
 static pthread_mutex_t lines_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static uint64_t text_hash(const char *text) {

@@ -9,7 +9,7 @@ void base64_encode(const void *data, size_t len, char *out);
 /* Writes at most `cap` bytes. Returns their count, or ERR_INVALID. */
 _must_check_ int base64_decode(struct slice text, uint8_t *out, size_t cap);
 
-#define BASE64URL_LEN(bytes) (((size_t)(bytes)*4 + 2) / 3)
+#define BASE64URL_LEN(bytes) (((size_t)(bytes) * 4 + 2) / 3)
 /* Writes BASE64URL_LEN(bytes.len) characters without padding, and a NUL. */
 void base64url_encode(struct slice bytes, char *out);
 /* Appends the bytes to `out`. Returns false if the text is invalid, or they do not fit. */

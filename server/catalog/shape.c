@@ -81,10 +81,10 @@ static bool is_key_policy(const char *text) {
 #define FLAG(name, path) name, CATALOG_BOOL, .element = path, .usual = "false"
 #define SWITCH(name, path) FLAG(name, path "/Status"), .choices = "Disabled Enabled "
 #define FILTER(name) .spares = true, .element = "Filter/" name "|Filter/And/" name
-#define QUOTA                                               \
-  "quota", .shorthand = true,                               \
-           RECORD({"bytes", CATALOG_SIZE, .usual = "none"}, \
-                  {"objects", CATALOG_NUMBER, .usual = "none", .most = CATALOG_NUMBER_MAX})
+#define QUOTA                                          \
+  "quota", .shorthand = true,                          \
+      RECORD({"bytes", CATALOG_SIZE, .usual = "none"}, \
+             {"objects", CATALOG_NUMBER, .usual = "none", .most = CATALOG_NUMBER_MAX})
 
 /* clang-format off */
 static const struct catalog_shape bucket_fields[] = {

@@ -42,7 +42,7 @@ struct cmd_args {
   struct cmd_given {
     size_t option; /* CMD_AT(member) */
     const char *value;
-  } * given;
+  } *given;
   unsigned given_count;
 };
 #define CMD_AT(member) offsetof(struct cmd_args, member)

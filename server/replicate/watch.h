@@ -20,7 +20,7 @@ struct watched_buckets {
   struct watched {
     struct bucket_info bucket;
     struct s3_settings *settings;
-  } * items;
+  } *items;
   size_t count;
   struct json_t *plain; /* the ids of the settings that have no rules */
   struct json_t *plans; /* of backups (backup.h) */
@@ -28,7 +28,7 @@ struct watched_buckets {
   struct watched_pending {
     struct watched of;
     struct s3_replication_target to;
-  } * pending;
+  } *pending;
   size_t pending_count;
   struct json_t *uncopied; /* the names of buckets without a target, except other sites' backups */
   uint64_t generation;     /* of the drives before the list was read (struct feed_backlog), or 0 */

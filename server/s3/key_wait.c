@@ -42,7 +42,7 @@ static void wait_poll(struct env_timer *timer) {
   struct key_wait *w = container_of(timer, struct key_wait, timer);
   struct s3_op *op = w->op;
   struct env *env = op->s3->objects->env;
-  void (*next)(struct s3_op * op) = w->next;
+  void (*next)(struct s3_op *op) = w->next;
   const bool may_change = cipher_keys_are_choosing() ||
                           (!cipher_keys_checked(w->ticket) && env_now_ms(env) < w->deadline_ms);
   if (!op->gone && !is_ready(op) && may_change) {

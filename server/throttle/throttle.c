@@ -35,7 +35,7 @@ struct throttle {
 };
 
 #define LIMIT(field, period_ms, words) \
-  { #field, words " (server." #field ").", offsetof(struct config, server.field), period_ms }
+  {#field, words " (server." #field ").", offsetof(struct config, server.field), period_ms}
 
 static const struct {
   const char *field, *message;

@@ -17,7 +17,7 @@
 #include "storage/protocol/maintain.h"
 
 #define SLOT_NONE UINT32_MAX
-#define SLOT_INDEX(stream) ((stream)&0xffffu)
+#define SLOT_INDEX(stream) ((stream) & 0xffffu)
 
 struct drive_peer *drive_peer_of(struct peer *peer) {
   return container_of(peer, struct drive_peer, peer);

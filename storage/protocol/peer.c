@@ -265,7 +265,7 @@ static bool list_get_row(struct byte_reader *r, struct peer_list_row *row) {
   row->keep = kind & LIST_KEEP_BIT;
   row->marker = kind & LIST_MARKER_BIT;
   row->rule = (kind & LIST_RULE_BITS) >> LIST_RULE_SHIFT;
-  row->kind = kind & (uint8_t) ~(LIST_KEEP_BIT | LIST_MARKER_BIT | LIST_RULE_BITS);
+  row->kind = kind & (uint8_t)~(LIST_KEEP_BIT | LIST_MARKER_BIT | LIST_RULE_BITS);
   row->holders = row->rule == RULE_HOLDERS ? get_u32(r) : 0;
   uint8_t chosen = get_u8(r);
   row->op_id = get_id(r);

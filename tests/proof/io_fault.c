@@ -298,7 +298,7 @@ int posix_fallocate64(int fd, off64_t at, off64_t len) {
 /* ---- names ---- */
 
 /* What makes a file is told from what opens one. */
-#define OPEN_NAME(name, flags) ((flags)&O_CREAT ? name " (create)" : name)
+#define OPEN_NAME(name, flags) ((flags) & O_CREAT ? name " (create)" : name)
 
 #define TAKE_MODE(flags, mode)             \
   mode_t mode = 0;                         \

@@ -39,8 +39,7 @@ struct sim_script {
   bool first_level; /* The level rises only after the script. */
 };
 
-#define SCRIPT(name, layout, age_ms) \
-  { #name, name, layout, .purge_after_ms = (age_ms) }
+#define SCRIPT(name, layout, age_ms) {#name, name, layout, .purge_after_ms = (age_ms)}
 /* Each ends with a script that has no name. */
 extern const struct sim_script scripts_of_keys[], scripts_of_drives[], scripts_of_holders[],
     scripts_of_copies[], scripts_of_scrub[], scripts_of_clocks[], scripts_of_outages[],

@@ -25,7 +25,7 @@ static bool rules_in_doubt;    /* A change without an answer may still take effe
 static struct bucket bucket;
 static struct listing listing;
 static enum { UNSEEN, STORED, GONE } states[WRITES_MAX];
-#define STATE(w) states[(w)-bucket.writes]
+#define STATE(w) states[(w) - bucket.writes]
 
 static struct upload {
   struct text key, id;

@@ -112,9 +112,9 @@ static const char *calls_sum(const struct host *h, const struct callees *c, unsi
 
 static void traffic_calls(const struct host *h, const struct callees *c, unsigned count,
                           struct byte_writer *out) {
-  static const char *const kinds[CALL_KINDS] = {
-      [CALL_READ] = "read",     [CALL_FETCH] = "fetch", [CALL_STAGE] = "stage",
-      [CALL_ACCEPT] = "accept", [CALL_LIST] = "list",   [CALL_OTHER] = "other"};
+  static const char *const kinds[CALL_KINDS] = {[CALL_READ] = "read",   [CALL_FETCH] = "fetch",
+                                                [CALL_STAGE] = "stage", [CALL_ACCEPT] = "accept",
+                                                [CALL_LIST] = "list",   [CALL_OTHER] = "other"};
   struct call_stats sum;
   metric_head(out, c->duration, "histogram", c->duration_help);
   for (unsigned i = 0; i < count; i++) {

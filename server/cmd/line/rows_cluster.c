@@ -4,10 +4,8 @@
 #include "server/cmd/line/rows.h"
 #include "server/cmd/setup/commands.h"
 
-#define DRIVE \
-  { "DRIVE", WORD_DASHED, "a name that `kofn status` shows, such as n3/data/d1" }
-#define CONFIG_FILE \
-  { "FILE", WORD_OPTIONAL | WORD_DASHED, CMD_CONFIG_PATH " unless given" }
+#define DRIVE {"DRIVE", WORD_DASHED, "a name that `kofn status` shows, such as n3/data/d1"}
+#define CONFIG_FILE {"FILE", WORD_OPTIONAL | WORD_DASHED, CMD_CONFIG_PATH " unless given"}
 
 /* clang-format off */
 const struct cmd cmd_rows_cluster[] = {

@@ -3,8 +3,7 @@
 #include "server/bench/system.h"
 #include "server/cmd/line/rows.h"
 
-#define IGNORED \
-  { "", WORD_OPTIONAL | WORD_MANY | WORD_LITERAL }
+#define IGNORED {"", WORD_OPTIONAL | WORD_MANY | WORD_LITERAL}
 
 /* clang-format off */
 const struct cmd cmd_rows_tools[] = {

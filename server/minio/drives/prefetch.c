@@ -17,7 +17,7 @@ struct prefetch {
   struct job {
     struct minio_name *name;
     const struct minio_drive *drive;
-  } * jobs;
+  } *jobs;
   size_t job_count, next_job;
 };
 

@@ -53,7 +53,7 @@ struct failure_page {
   struct failed_key {
     struct slice key;
     struct failure failure;
-  } * items;
+  } *items;
   unsigned count;
   bool more; /* Further keys have failed. */
 };

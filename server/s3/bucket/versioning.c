@@ -13,8 +13,8 @@
 #define VERSIONING_ROUNDS_MAX 4
 
 void s3_bucket_versioning_get(struct s3_op *op) {
-  static const char *const names[] = {
-      [VERSIONING_ENABLED] = "Enabled", [VERSIONING_SUSPENDED] = "Suspended"};
+  static const char *const names[] = {[VERSIONING_ENABLED] = "Enabled",
+                                      [VERSIONING_SUSPENDED] = "Suspended"};
   char uuid[ID128_HEX_LEN + 1];
   const struct id128 identity = bucket_identity(&op->bucket.uuid);
   id128_hex(&identity, uuid);

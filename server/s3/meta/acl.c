@@ -212,7 +212,8 @@ static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
     if (!refused && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED;
     if (!refused && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL;
     if (refused) return refused;
-    public |= slice_eq(grant.to, SLICE_LIT("*"));
+   public
+    |= slice_eq(grant.to, SLICE_LIT("*"));
     if (!canned) s3_grants_put(w, &grant);
   }
   if (canned) put_bytes(w, slice_str(public ? "READ *,FULL_CONTROL ." : "FULL_CONTROL ."));

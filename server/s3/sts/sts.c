@@ -191,11 +191,8 @@ static _waits_ void web_identity(struct s3_op *op) {
   }
 }
 
-#define ACTION(NAME, RUN, ASKS_ITSELF)                                                 \
-  {                                                                                    \
-    HTTP_M_POST, S3_ON_SERVICE, "sts", NAME, "sts:" NAME, .run = (RUN),                \
-                                                          .asks_itself = (ASKS_ITSELF) \
-  }
+#define ACTION(NAME, RUN, ASKS_ITSELF) \
+  {HTTP_M_POST, S3_ON_SERVICE, "sts", NAME, "sts:" NAME, .run = (RUN), .asks_itself = (ASKS_ITSELF)}
 static const struct s3_route actions[] = {
     ACTION("AssumeRole", assume_role, false),
     ACTION("AssumeRoleWithWebIdentity", web_identity, true),

@@ -47,7 +47,7 @@ static bool caches_close_one(void) {
     pthread_mutex_unlock(&c->mutex);
   }
   /* The file's store may be freed as soon as the mutex is released. */
-  void (*file_close)(struct store_file * f) = handle ? handle->store->ops->file_close : NULL;
+  void (*file_close)(struct store_file *f) = handle ? handle->store->ops->file_close : NULL;
   pthread_mutex_unlock(&caches.mutex);
   if (file_close) file_close(handle);
   return file_close != NULL;

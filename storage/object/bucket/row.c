@@ -14,8 +14,8 @@ const struct id128 bucket_system_uuid = {
 static const char *const state_names[] = {
     [BUCKET_ACTIVE] = "active", [BUCKET_DELETING] = "deleting", [BUCKET_DELETED] = "deleted"};
 
-static const char *const versioning_names[] = {
-    [VERSIONING_ENABLED] = "enabled", [VERSIONING_SUSPENDED] = "suspended"};
+static const char *const versioning_names[] = {[VERSIONING_ENABLED] = "enabled",
+                                               [VERSIONING_SUSPENDED] = "suspended"};
 
 struct bucket_info bucket_system(void) {
   return (struct bucket_info){

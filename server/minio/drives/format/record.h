@@ -55,7 +55,7 @@ struct minio_record {
   struct minio_part *parts;
   struct minio_attr {
     struct slice name, value;
-  } * attrs;
+  } *attrs;
   unsigned part_count, attr_count;
 };
 

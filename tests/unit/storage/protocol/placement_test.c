@@ -100,7 +100,9 @@ Test(placement, caps_are_fair_and_raised_only_as_far_as_needed) {
  * xor3p pool, which survives two losses and so bears two chunks a host. */
 Test(placement, create_rule) {
   const unsigned drives[] = {5, 5, 5, 5};
-  const struct { unsigned k, m, host_max; } rules[] = {{2, 2, 1}, {3, 3, 2}};
+  const struct {
+    unsigned k, m, host_max;
+  } rules[] = {{2, 2, 1}, {3, 3, 2}};
   for (unsigned i = 0; i < ARRAY_LEN(rules); i++) {
     struct bed *b = bed_new(4, drives, NULL, rules[i].k, rules[i].m, false);
     struct placement *p = build(b);

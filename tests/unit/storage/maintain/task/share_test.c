@@ -13,7 +13,9 @@
 static struct fake_bed bed;
 static struct object_layer layer = {&bed.env};
 static struct runner runner = {&layer, {.bandwidth = BANDWIDTH_AUTO}};
-static struct disk { uint64_t free_ms, client_ms, repair_ms, slowest_ms; } disks[2];
+static struct disk {
+  uint64_t free_ms, client_ms, repair_ms, slowest_ms;
+} disks[2];
 static bool urgent;
 static unsigned steps = 1; /* of each job */
 
