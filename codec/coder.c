@@ -104,7 +104,7 @@ void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t 
 }
 
 static void run_isal(const struct coder *c, unsigned char **in, unsigned char **out, size_t len) {
-  __typeof__(ec_encode_data) *encode = ec_encode_data;
+  typeof(ec_encode_data) *encode = ec_encode_data;
 #if defined(__x86_64__)
   /* These CPUs lack GFNI, so ec_init_tables has made the tables that AVX2 takes. */
   if (cpu_throttles_512_bits()) encode = ec_encode_data_avx2;

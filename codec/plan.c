@@ -177,8 +177,8 @@ struct plan_seat {
   struct codec_plan *plan;
 };
 
-static _Thread_local struct plan_seat seats[PLAN_SEATS];
-static _Thread_local bool seats_owned; /* this thread's end will clear them */
+static thread_local struct plan_seat seats[PLAN_SEATS];
+static thread_local bool seats_owned; /* this thread's end will clear them */
 static pthread_key_t seats_key;
 static pthread_once_t seats_once = PTHREAD_ONCE_INIT;
 static bool seats_usable;

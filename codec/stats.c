@@ -13,12 +13,12 @@
 #define STAT_LINE_BYTES 64
 
 struct stat_line {
-  _Alignas(STAT_LINE_BYTES) _Atomic uint64_t count[STAT_COUNT];
+  alignas(STAT_LINE_BYTES) _Atomic uint64_t count[STAT_COUNT];
 };
 
 static struct stat_line lines[STAT_LINES];
 static _Atomic unsigned lines_taken;
-_Thread_local _Atomic uint64_t *codec_own_counts;
+thread_local _Atomic uint64_t *codec_own_counts;
 
 /* Returns a free line, or NULL. */
 static struct stat_line *take_line(void) {

@@ -17,7 +17,7 @@ enum codec_stat {
 
 /* This points to the thread's own cache line of counters. It is NULL before the thread's first
  * count, and in threads that started after all lines were taken. */
-extern _Thread_local _Atomic uint64_t *codec_own_counts;
+extern thread_local _Atomic uint64_t *codec_own_counts;
 
 void codec_count_slowly(enum codec_stat stat);
 

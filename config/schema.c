@@ -25,7 +25,7 @@
 #define SECRET_KEY_BYTES_MIN 8
 #define ACCESS_KEY_BYTES_MIN 3
 #define ACCESS_KEY_BYTES_MAX 128
-_Static_assert(ACCESS_KEY_BYTES_MAX == CONFIG_ACCESS_KEY_BYTES_MAX, "the longest access key");
+static_assert(ACCESS_KEY_BYTES_MAX == CONFIG_ACCESS_KEY_BYTES_MAX, "the longest access key");
 #define THREADS_MAX 256
 
 const struct section_row schema_sections[SECTION_COUNT] = {

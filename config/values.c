@@ -176,7 +176,7 @@ int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]) {
   return 0;
 }
 
-static _Thread_local bool refuses_pipes;
+static thread_local bool refuses_pipes;
 
 void value_refuse_pipes(void) {
   refuses_pipes = true;

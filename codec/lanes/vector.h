@@ -4,7 +4,7 @@
 
 #include "codec/lanes/kernel.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded as they stand");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded as they stand");
 
 typedef uint32_t lane_x1;
 typedef uint32_t lane_x4 __attribute__((vector_size(16)));

@@ -5,7 +5,7 @@
 #include <immintrin.h>
 #endif
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "lanes are loaded with memcpy");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "lanes are loaded with memcpy");
 
 #define PACKET_LEN 32
 #define FINAL_ROUNDS 10

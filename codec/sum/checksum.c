@@ -157,7 +157,7 @@ static const struct {
     KIND(XXHASH3, "xxhash3", 8, &by_xxh3),
     KIND(XXHASH128, "xxhash128", 16, &by_xxh128),
 };
-_Static_assert(ARRAY_LEN(kinds) == CHECKSUM_KINDS, "every algorithm has a row");
+static_assert(ARRAY_LEN(kinds) == CHECKSUM_KINDS, "every algorithm has a row");
 
 /* ---- combination: a sum followed by n zero bytes is the sum times x^(8n) ---- */
 

@@ -121,8 +121,8 @@ static uint32_t power_of(uint64_t len) {
 }
 
 uint32_t crc32c_zeros(uint32_t state, uint64_t len) {
-  static _Thread_local uint64_t last_len; /* units of a pool have one length */
-  static _Thread_local uint32_t last_power = X_TO_0;
+  static thread_local uint64_t last_len; /* units of a pool have one length */
+  static thread_local uint32_t last_power = X_TO_0;
   if (len != last_len) {
     last_power = power_of(len);
     last_len = len;

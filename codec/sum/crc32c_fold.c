@@ -114,8 +114,8 @@ FOLD_INLINE uint32_t fold_block(uint32_t state, const uint8_t *data, const unsig
 #define SHORT_BOTH 16
 #define BLOCK_BYTES(alone, both) \
   (FOLD_STEP_BYTES * (1 + (alone) + (both)) + 3 * CHAIN_STEP_BYTES * (both))
-_Static_assert(BLOCK_BYTES(LONG_ALONE, LONG_BOTH) == 16384, "units are multiples of it, or of");
-_Static_assert(BLOCK_BYTES(SHORT_ALONE, SHORT_BOTH) == CRC32C_FOLD_BYTES_MIN, "this");
+static_assert(BLOCK_BYTES(LONG_ALONE, LONG_BOTH) == 16384, "units are multiples of it, or of");
+static_assert(BLOCK_BYTES(SHORT_ALONE, SHORT_BOTH) == CRC32C_FOLD_BYTES_MIN, "this");
 
 TARGET_FOLD uint32_t crc32c_fold(uint32_t state, const uint8_t *data, size_t len) {
   static const struct chain_shifts short_shifts = {0x6b749fb2, 0xdd66cbbb, 0xf48642e9};

@@ -70,7 +70,7 @@ static const struct xor_kernel kernels[] = {
     {"neon-nt", xor_neon_nt, NULL, true},
 #endif
 };
-_Static_assert(ARRAY_LEN(kernels) <= XOR_KERNELS_MAX, "xor_rates has room for all");
+static_assert(ARRAY_LEN(kernels) <= XOR_KERNELS_MAX, "xor_rates has room for all");
 
 static _Atomic(const struct xor_kernel *) selected = &kernels[0];
 static _Atomic(const struct xor_kernel *) selected_large = &kernels[0];

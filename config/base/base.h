@@ -5,7 +5,6 @@
 #define KOFN_CONFIG_BASE_BASE_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -18,13 +17,12 @@
 #define _must_check_ __attribute__((warn_unused_result))
 #define _cleanup_(fn) __attribute__((cleanup(fn)))
 #define _printf_(fmt, args) __attribute__((format(printf, fmt, args)))
-#define _unused_ __attribute__((unused))
 /* Moves a pointer out of a variable: the variable is NULL afterwards. */
-#define TAKE(p)                \
-  ({                           \
-    __typeof__(p) take_ = (p); \
-    (p) = NULL;                \
-    take_;                     \
+#define TAKE(p)            \
+  ({                       \
+    typeof(p) take_ = (p); \
+    (p) = NULL;            \
+    take_;                 \
   })
 
 /* A slice borrows its bytes. Each declaration that uses one says who owns them. */

@@ -9,8 +9,8 @@
 
 struct cache_entry {
   uint64_t read_ms;
-  size_t name_len;                       /* 0: the entry is free */
-  _Alignas(max_align_t) uint8_t bytes[]; /* the value, then the name */
+  size_t name_len;                      /* 0: the entry is free */
+  alignas(max_align_t) uint8_t bytes[]; /* the value, then the name */
 };
 
 struct cache {
@@ -58,7 +58,7 @@ static void entry_clear(const struct cache *cache, struct cache_entry *e) {
 
 int cache_new(const struct cache_args *args, struct cache **ret_cache) {
   assert(args->sets > 0);
-  size_t align = _Alignof(struct cache_entry);
+  size_t align = alignof(struct cache_entry);
   size_t bytes = sizeof(struct cache_entry) + args->value_bytes + args->name_bytes_max;
   struct cache *cache = malloc(sizeof *cache);
   if (!cache) return -ENOMEM;

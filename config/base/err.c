@@ -20,8 +20,8 @@ static const struct err_row rows[] = {
 #undef ERR_ROW_
 };
 
-_Static_assert((int)ERR_END_ < ERR_BASE, "kofn's errors stay below every errno");
-_Static_assert(ARRAY_LEN(rows) == ERR_END_ - ERR_FIRST_ - 1, "one row for each error");
+static_assert((int)ERR_END_ < ERR_BASE, "kofn's errors stay below every errno");
+static_assert(ARRAY_LEN(rows) == ERR_END_ - ERR_FIRST_ - 1, "one row for each error");
 
 bool err_known(int err) {
   return err > ERR_FIRST_ && err < ERR_END_;

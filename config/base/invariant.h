@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static inline _Noreturn void invariant_broken(const char *file, int line, const char *condition) {
+[[noreturn]] static inline void invariant_broken(const char *file, int line,
+                                                 const char *condition) {
   fprintf(stderr, "%s:%d: the invariant `%s` is broken; stopping to protect the data\n", file, line,
           condition);
   abort();

@@ -5,8 +5,6 @@
 #ifndef KOFN_CONFIG_BASE_SERVICE_LINK_H
 #define KOFN_CONFIG_BASE_SERVICE_LINK_H
 
-#include <stdbool.h>
-
 /* `entry` is NAME=VALUE, as in environ. */
 bool env_is_service_link(const char *entry);
 

@@ -2,8 +2,6 @@
 #ifndef KOFN_CONFIG_UTIL_CPU_H
 #define KOFN_CONFIG_UTIL_CPU_H
 
-#include <stdbool.h>
-
 /* Skylake and Cascade Lake lower a core's clock by up to a quarter after a 512-bit instruction. A
  * kernel that wins its own timing then slows TLS, the hashes and TCP by more than it saves. The
  * later CPUs with AVX-512 all have GFNI. */

@@ -16,7 +16,7 @@
 #define PAGE USAGE_BUCKETS_MAX
 #define MIB 1048576.0
 #define NAME_BYTES (BUCKET_NAME_BYTES_MAX + 1)
-_Static_assert(CONFIG_NAME_BYTES_MAX < NAME_BYTES, "the name of a user or pool fits too");
+static_assert(CONFIG_NAME_BYTES_MAX < NAME_BYTES, "the name of a user or pool fits too");
 
 struct page {
   unsigned count;

@@ -159,7 +159,7 @@ _waits_ struct admin_reply admin_quota(struct worker *w, struct http_request *re
   struct fiber_wait wait = FIBER_WAIT(NULL);
   if (q.changes)
     err = fiber_await(&wait, limits_change_start(&w->objects, q.owner, &q.edit, fiber_done, &wait));
-  _Static_assert(LIMITS_BUCKETS_MAX == 1900, "the message and the manual name it");
+  static_assert(LIMITS_BUCKETS_MAX == 1900, "the message and the manual name it");
   if (err == ERR_TOO_LARGE)
     return admin_message(409, "the quotas of one user cover at most 1900 buckets");
   return err < 0 ? admin_error(503, err) : quota_report(w, &q);

@@ -4,8 +4,8 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 
-_Static_assert(BENCH_OK == CMD_OK && BENCH_FAILED == CMD_FAILED && BENCH_REFUSED == CMD_REFUSED,
-               "a benchmark returns the exit status");
+static_assert(BENCH_OK == CMD_OK && BENCH_FAILED == CMD_FAILED && BENCH_REFUSED == CMD_REFUSED,
+              "a benchmark returns the exit status");
 
 static int lead_on(int status) {
   return status == CMD_REFUSED ? advice_help("bench") : status;

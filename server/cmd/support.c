@@ -17,7 +17,7 @@ struct tar_head {
   char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100];
   char magic[6], version[2], unused[247];
 };
-_Static_assert(sizeof(struct tar_head) == TAR_BLOCK_BYTES, "a head is one block");
+static_assert(sizeof(struct tar_head) == TAR_BLOCK_BYTES, "a head is one block");
 
 static const char zeros[2 * TAR_BLOCK_BYTES];
 

@@ -30,8 +30,8 @@
   "use an S3 client."
 
 #define ZIP_BYTES_MIN (2 * (size_t)BUFFER_BYTES_MAX) /* that each zip takes of ZIP_LIST_BYTES_MAX */
-_Static_assert(ZIP_LIST_BYTES_MAX / ZIP_BYTES_MIN <= ADMIN_QUEUE_FIBERS_MAX / 2,
-               "slow downloads leave fibers for the console's other requests");
+static_assert(ZIP_LIST_BYTES_MAX / ZIP_BYTES_MIN <= ADMIN_QUEUE_FIBERS_MAX / 2,
+              "slow downloads leave fibers for the console's other requests");
 
 struct zip {
   struct console *console;

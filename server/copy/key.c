@@ -411,7 +411,7 @@ static _waits_ enum step deletions_run(struct key *k) {
 
 /* Answers the plan's questions about the target's current version, until it has decided. */
 static _waits_ enum outcome step_decide(struct key *k, struct transfer *t,
-                                        __typeof__(plan_current) *decide, enum plan_step *step) {
+                                        typeof(plan_current) *decide, enum plan_step *step) {
   const struct plan_attempt attempt = attempt_of(k);
   struct plan_answers known = {0};
   enum outcome outcome = OUTCOME_OK;

@@ -11,7 +11,7 @@
 struct copy_stamped {
   struct copy_store_ops ops;
   /* Lists the store. It may leave out what has arrived after some time. */
-  __typeof__(*copy_store_s3.list) *list;
+  typeof(*copy_store_s3.list) *list;
   uint64_t deleted_until_ms; /* Later tombstones, by the store's clock, are ignored. 0: none is. */
   struct tombstones tombstones; /* The caller loads and unloads them. */
 };

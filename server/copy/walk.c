@@ -118,7 +118,7 @@ static bool is_skipped(const struct walk *w, struct slice key) {
 static _waits_ void walk_key(void *arg) {
   struct walk *w = arg;
   const struct slice key = w->key;
-  _unused_ _cleanup_free_ const void *owned = key.data;
+  [[maybe_unused]] _cleanup_free_ const void *owned = key.data;
   if (w->stopped) return; /* The versions may be incomplete. */
   if (is_skipped(w, key)) {
     versions_free(&w->source.gathered.newest);

@@ -10,8 +10,8 @@ static bool loaded;
 static void load(void) {
   void *library = dlopen("libcurl.so.4", RTLD_LAZY | RTLD_LOCAL);
   if (!library) return;
-#define FIND(name)                                                        \
-  libcurl.name = (__typeof__(libcurl.name))dlsym(library, "curl_" #name); \
+#define FIND(name)                                                    \
+  libcurl.name = (typeof(libcurl.name))dlsym(library, "curl_" #name); \
   if (!libcurl.name) return;
   LIBCURL_FUNCTIONS(FIND)
 #undef FIND

@@ -6,7 +6,6 @@
 #define KOFN_SERVER_FETCH_LIBCURL_H
 
 #include <curl/curl.h>
-#include <stdbool.h>
 
 #define LIBCURL_MISSING "libcurl.so.4 cannot be loaded"
 
@@ -30,7 +29,7 @@
   X(slist_free_all)
 
 struct libcurl {
-#define LIBCURL_MEMBER_(name) __typeof__(curl_##name) *(name);
+#define LIBCURL_MEMBER_(name) typeof(curl_##name) *(name);
   LIBCURL_FUNCTIONS(LIBCURL_MEMBER_)
 #undef LIBCURL_MEMBER_
 };

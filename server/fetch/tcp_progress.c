@@ -14,7 +14,7 @@ struct kernel_tcp_info {
   uint64_t bytes_acked, bytes_received;
   uint32_t unused3[2], notsent_bytes;
 };
-_Static_assert(offsetof(struct kernel_tcp_info, bytes_acked) == 120, "the kernel's ABI");
+static_assert(offsetof(struct kernel_tcp_info, bytes_acked) == 120, "the kernel's ABI");
 
 struct tcp_progress tcp_progress_read(int fd) {
   struct kernel_tcp_info info = {0};

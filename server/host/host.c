@@ -28,7 +28,7 @@
 #include "storage/cluster/report.h"
 
 static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
-  _Static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
+  static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
   uint64_t *t = (uint64_t *)to;
   const uint64_t *f = (const uint64_t *)from;
   for (size_t i = 0; i < sizeof *to / sizeof *t; i++)
@@ -36,7 +36,7 @@ static void sum_objects(struct object_layer_stats *to, const struct object_layer
 }
 
 static void sum_http(struct http_stats *to, const struct http_stats *from) {
-  _Static_assert(sizeof(struct http_stats) % sizeof(uint64_t) == 0, "counters only");
+  static_assert(sizeof(struct http_stats) % sizeof(uint64_t) == 0, "counters only");
   uint64_t *t = (uint64_t *)to;
   const uint64_t *f = (const uint64_t *)from;
   for (size_t i = 0; i < sizeof *to / sizeof *t; i++) t[i] += f[i];
@@ -129,7 +129,7 @@ static void host_say_ports(const struct host *h) {
 #define HANGUP_LOOKS 4
 
 static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
-  _Static_assert(TLS_REFRESH_MS < CLOCKS_AWAKE_MS, "see wall_clock_tick");
+  static_assert(TLS_REFRESH_MS < CLOCKS_AWAKE_MS, "see wall_clock_tick");
   const struct timespec pause = {.tv_nsec = TLS_REFRESH_MS * 1000000L};
   struct reload *reload = h->fronts.reload;
   siginfo_t cause = {0};

@@ -88,7 +88,7 @@ _waits_ void secrets_watch(void *worker) {
   const void *seen_keys = NULL;
   if (!reload_key_keeper(w->host)) return; /* Nothing checks the keys of a private host. */
   do {
-    _cleanup_(config_unpin) struct config *pin __attribute__((unused)) = config_pin(w->config);
+    [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(w->config);
     const struct config_cipher_key *key = secret_key_current(w->config);
     /* A reload may have brought back a key that was missing. */
     if (seen_keys != w->config->encryption.keys) progress = (struct rewriting){""};

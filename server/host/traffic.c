@@ -36,7 +36,7 @@ struct traffic {
   struct traffic_counts totals;
   struct interval live[LIVE_POINTS + 1], day[DAY_POINTS + 1];
 };
-_Static_assert(sizeof(struct traffic) <= 40 << 10, "see traffic.h");
+static_assert(sizeof(struct traffic) <= 40 << 10, "see traffic.h");
 
 static struct interval *slot_of(struct traffic *t, enum traffic_range range, uint64_t number) {
   const struct traffic_scale *s = &traffic_scales[range];

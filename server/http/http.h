@@ -27,8 +27,8 @@
 #define HTTP_NOTICE_MS 250 /* A client that was busy so recently may be sending again. */
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */
 #define HTTP_READ_BYTES (64u << 10)
-_Static_assert(HTTP_HEAD_BYTES_MAX < HTTP_READ_BYTES,
-               "a connection must read beyond the longest head to refuse a longer one");
+static_assert(HTTP_HEAD_BYTES_MAX < HTTP_READ_BYTES,
+              "a connection must read beyond the longest head to refuse a longer one");
 
 enum http_method {
   HTTP_M_GET,

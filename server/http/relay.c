@@ -149,7 +149,7 @@ static void relay_start(struct http_exchange *ex, int fd) {
 struct parcel {
   struct http_origin origin;
   struct iovec data;
-  _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+  alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
 };
 
 static struct msghdr parcel_message(struct parcel *p) {

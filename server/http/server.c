@@ -339,7 +339,7 @@ int http_server_port(const struct http_server *s) {
 void http_stats_get(const struct http_server *s, struct http_stats *ret) {
   const uint64_t *from = (const uint64_t *)&s->stats;
   uint64_t *to = (uint64_t *)ret;
-  _Static_assert(sizeof *ret % sizeof *to == 0, "counters only");
+  static_assert(sizeof *ret % sizeof *to == 0, "counters only");
   for (size_t i = 0; i < sizeof *ret / sizeof *to; i++)
     to[i] = __atomic_load_n(&from[i], __ATOMIC_RELAXED);
 }

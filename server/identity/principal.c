@@ -15,7 +15,7 @@
 void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]) {
   char text[sizeof CANONICAL_SALT + CONFIG_NAME_BYTES_MAX];
   uint8_t hash[SHA256_LEN];
-  _Static_assert(CONFIG_CANONICAL_ID_LEN == 2 * SHA256_LEN, "a canonical id is a hash in hex");
+  static_assert(CONFIG_CANONICAL_ID_LEN == 2 * SHA256_LEN, "a canonical id is a hash in hex");
   int len = snprintf(text, sizeof text, CANONICAL_SALT "%s", name);
   sha256(text, MIN((size_t)len, sizeof text - 1), hash);
   hex_encode(hash, sizeof hash, out);

@@ -132,7 +132,7 @@ int known_keys_move(struct known_keys *r, const uint8_t key[CIPHER_KEY_LEN],
     e.wrapper = key_fingerprint_of(wrapper);
     e.wrapped.salt = *salt;
     e.wrapped.salt.bytes[0] ^= (uint8_t)i;
-    _Static_assert(CIPHER_KEYS_KNOWN_MAX <= 256, "each entry gets a salt of its own");
+    static_assert(CIPHER_KEYS_KNOWN_MAX <= 256, "each entry gets a salt of its own");
     if (err == 0) err = entry_crypt(&e, wrapper, true);
     if (err == 0) r->entries[i] = e;
     explicit_bzero(&e, sizeof e);

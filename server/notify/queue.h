@@ -35,7 +35,7 @@ struct queue_place {
   struct id128 sequencer;
   uint8_t key_hash[8];
 };
-_Static_assert(sizeof(struct queue_place) == 32, "a place has no padding");
+static_assert(sizeof(struct queue_place) == 32, "a place has no padding");
 
 static inline int queue_place_cmp(const struct queue_place *a, const struct queue_place *b) {
   return memcmp(a, b, sizeof *a);

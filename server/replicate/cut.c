@@ -317,7 +317,7 @@ static bool write_visit(struct reading *r, const struct feed_change *c) {
 
 /* The order is the feed's own, so no deletion waits for a write that waits for it. */
 _waits_ bool cut_earlier_writes_done(struct site *site, const struct feed_change *change) {
-  __typeof__(site->cut.first_write) *first = &site->cut.first_write;
+  typeof(site->cut.first_write) *first = &site->cut.first_write;
   while (first->reading)
     if (fiber_sleep(POLL_MS) < 0) return false;
   if (env_now_ms(fiber_env()) >= first->valid_ms || first->date_ms <= change_date(site, change)) {

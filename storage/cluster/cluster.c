@@ -509,7 +509,7 @@ uint64_t cluster_drive_device(struct cluster *c, uint16_t drive) {
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
   struct own_drive *o = own_find(c, drive);
   if (!o) return "";
-  static _Thread_local struct drive_error copy;
+  static thread_local struct drive_error copy;
   state_lock(c->dir);
   copy = o->trouble;
   state_unlock(c->dir);

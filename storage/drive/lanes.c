@@ -311,8 +311,8 @@ static long faults_of_thread(void) {
 
 bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct peer_reply *reply) {
   assert(req->verb == PEER_READ || req->verb == PEER_LOOK);
-  static _Thread_local long faults_seen = -1; /* earlier faults did not come from the index */
-  static _Thread_local unsigned reads;
+  static thread_local long faults_seen = -1; /* earlier faults did not come from the index */
+  static thread_local unsigned reads;
   const uint64_t began_us = monotonic_us(), now = began_us / 1000;
   if (now < atomic_load_explicit(&l->cold_until_ms, memory_order_relaxed)) return false;
   drive_read(l->drive, req, reply);

@@ -24,9 +24,9 @@
 /* A chunk that is not of a part leaves the memory early, because it often turns out to be long. */
 #define STAGE_PLAIN_MEMORY_BYTES (1u << 20)
 
-_Static_assert(SEGMENT_BLOCK_BYTES + APPENDER_CHUNK_BYTES_MAX <=
-                   STAGE_CHUNK_BLOCKS_MAX * STAGE_BLOCK_BYTES,
-               "every chunk for a segment can stay in memory");
+static_assert(SEGMENT_BLOCK_BYTES + APPENDER_CHUNK_BYTES_MAX <=
+                  STAGE_CHUNK_BLOCKS_MAX * STAGE_BLOCK_BYTES,
+              "every chunk for a segment can stay in memory");
 
 /* ---- STAGE ---- */
 
@@ -137,7 +137,7 @@ static void stage_remove_file(struct drive *d, struct stage *stage) {
  * the units that were in memory into it. */
 static int stage_write(struct drive *d, struct stage *stage, const struct peer_request *req) {
   const struct store_ops *ops = d->store->ops;
-  _Alignas(STORE_DIRECT_ALIGN) uint8_t header[CHUNK_HEADER_BYTES];
+  alignas(STORE_DIRECT_ALIGN) uint8_t header[CHUNK_HEADER_BYTES];
   struct iovec iov[1 + STAGE_CHUNK_BLOCKS_MAX + PEER_UNITS_MAX];
   unsigned count = 0;
   const uint64_t from = stage->file ? CHUNK_HEADER_BYTES + stage->info.len : 0;

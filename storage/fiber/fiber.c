@@ -19,7 +19,7 @@ struct fiber {
   struct stack *stack;
 };
 
-static _Thread_local struct fiber *running;
+static thread_local struct fiber *running;
 
 /* The compiler must neither inline these two nor reuse a result from before a wait. */
 __attribute__((noinline)) static struct fiber **running_slot(void) {

@@ -16,19 +16,14 @@
 #include "config/base/invariant.h"
 #include "storage/fiber/fiber.h"
 
-#ifdef __has_feature
-#define HAS_FEATURE(name) __has_feature(name)
-#else
-#define HAS_FEATURE(name) 0
-#endif
-#if defined(__SANITIZE_ADDRESS__) || HAS_FEATURE(address_sanitizer)
+#if __has_feature(address_sanitizer)
 #include <sanitizer/asan_interface.h>
 #define SANITIZED
 #define IF_ASAN(...) __VA_ARGS__
 #else
 #define IF_ASAN(...)
 #endif
-#if defined(__SANITIZE_THREAD__) || HAS_FEATURE(thread_sanitizer)
+#if __has_feature(thread_sanitizer)
 #include <sanitizer/tsan_interface.h>
 #define SANITIZED
 #define IF_TSAN(...) __VA_ARGS__
@@ -42,7 +37,7 @@
 #define CONTEXT_LOAD(context) setcontext(context)
 #else
 /* _FORTIFY_SOURCE would replace _longjmp with a version that refuses to change stacks. */
-_Noreturn void unchecked_longjmp(jmp_buf to, int value) __asm__("_longjmp");
+[[noreturn]] void unchecked_longjmp(jmp_buf to, int value) __asm__("_longjmp");
 #define CONTEXT jmp_buf
 #define CONTEXT_SAVE(context) _setjmp(*(context))
 #define CONTEXT_LOAD(context) unchecked_longjmp(*(context), 1)
@@ -71,7 +66,7 @@ struct stack {
 static atomic_uint mapped;
 static pthread_mutex_t spares_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct list spares = {&spares, &spares}; /* the most recently freed first */
-static _Thread_local struct stack *starting;
+static thread_local struct stack *starting;
 
 /* ---- memory ---- */
 
@@ -162,7 +157,7 @@ __attribute__((no_sanitize("address", "thread"))) static void context_switch(str
 }
 
 bool stack_enter(struct stack *s) {
-  _unused_ void *fake_stack = NULL;
+  [[maybe_unused]] void *fake_stack = NULL;
   IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, s->mapping + GUARD_BYTES, STACK_BYTES));
   IF_TSAN(s->tsan_caller = __tsan_get_current_fiber(); __tsan_switch_to_fiber(s->tsan_own, 0));
   context_switch(s, &s->caller, &s->own);
@@ -173,7 +168,7 @@ bool stack_enter(struct stack *s) {
 }
 
 void stack_leave(struct stack *s) {
-  _unused_ void *fake_stack = NULL;
+  [[maybe_unused]] void *fake_stack = NULL;
   IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, s->caller_bottom, s->caller_size));
   IF_TSAN(__tsan_switch_to_fiber(s->tsan_caller, 0));
   context_switch(s, &s->own, &s->caller);

@@ -170,7 +170,7 @@ static int session_begin(struct stream *s) {
   uint8_t *room = psk_tls_input_room(s->tls);
   if (!room) return -ENOMEM;
   /* Whatever came behind the PROOF is input of TLS, and must never be taken for a frame. */
-  _Static_assert(STREAM_INBOX_BYTES <= PSK_TLS_INPUT_BYTES, "the inbox fits");
+  static_assert(STREAM_INBOX_BYTES <= PSK_TLS_INPUT_BYTES, "the inbox fits");
   memcpy(room, s->inbox + s->inbox_at, s->inbox_end - s->inbox_at);
   psk_tls_input_add(s->tls, s->inbox_end - s->inbox_at);
   s->inbox_at = s->inbox_end = 0;

@@ -13,11 +13,11 @@
 #define ETAG_AT (NONCE_AT + NONCE_LEN)
 #define CLIENT_ID "----------------"
 #define PACKED_BASE 255
-_Static_assert(ETAG_AT == DIGESTS_HEAD_LEN, "the ETag follows the head");
+static_assert(ETAG_AT == DIGESTS_HEAD_LEN, "the ETag follows the head");
 
 /* Each value has a key stream of its own. A checksum's is STREAM_SUM plus its kind. */
 enum stream { STREAM_NONCE, STREAM_ETAG, STREAM_PART_MD5, STREAM_PART_NOTE, STREAM_SUM };
-_Static_assert(CHECKSUM_XXHASH128 == 9, "stored checksums depend on the order of the kinds");
+static_assert(CHECKSUM_XXHASH128 == 9, "stored checksums depend on the order of the kinds");
 
 static void text_toggle(const struct digest_key *key, unsigned stream, struct slice nonce,
                         char *text, size_t len) {

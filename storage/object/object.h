@@ -18,8 +18,8 @@
  * other use for. A manifest leaves such a note out: 10,000 of them would not fit. */
 #define PART_NOTE_HEAD_BYTES_MAX 44u
 #define PART_NOTE_TAIL_ATTR ATTR_CLASS
-_Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_MAX,
-               "a list carries the whole note");
+static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_MAX,
+              "a list carries the whole note");
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 

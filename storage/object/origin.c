@@ -1,7 +1,7 @@
 /* origin.c: see origin.h. A loop can change its thread, so these calls must not be inlined. */
 #include "storage/object/origin.h"
 
-static _Thread_local bool marked;
+static thread_local bool marked;
 
 __attribute__((noinline)) bool origin_is_background(void) {
   return marked;

@@ -4,8 +4,6 @@
 #ifndef KOFN_STORAGE_OBJECT_ORIGIN_H
 #define KOFN_STORAGE_OBJECT_ORIGIN_H
 
-#include <stdbool.h>
-
 bool origin_is_background(void);
 /* Returns the previous mark, which a caller outside a fiber must restore. */
 bool origin_set_background(bool background);

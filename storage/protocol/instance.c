@@ -6,8 +6,8 @@
 #define LAST (sizeof(struct id128) - 1)
 #define INSTANCE_BYTE_FIRST 0x80u
 #define SPACE_COUNT 3u
-_Static_assert(INSTANCE_BYTE_FIRST + SPACE_COUNT * INSTANCES_MAX <= 0xf0,
-               "below the spaces of instance 0");
+static_assert(INSTANCE_BYTE_FIRST + SPACE_COUNT * INSTANCES_MAX <= 0xf0,
+              "below the spaces of instance 0");
 
 static struct id128 uuid_of(const struct id128 *bucket, unsigned instance, enum key_space space) {
   const unsigned place = space == SPACE_OBJECTS ? 0 : 1 + (unsigned)(space - SPACE_UPLOADS);

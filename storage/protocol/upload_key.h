@@ -35,7 +35,7 @@
 #define UPLOAD_DONE_KEPT "kept"   /* and in others */
 /* This attribute has the op_id, in hex, of the version that the upload becomes. */
 #define UPLOAD_FIRST_ATTR "upload-first"
-_Static_assert(OBJECT_KEY_BYTES_MAX + UPLOAD_KEY_TAIL_LEN <= KEY_BYTES_MAX, "a register's key");
+static_assert(OBJECT_KEY_BYTES_MAX + UPLOAD_KEY_TAIL_LEN <= KEY_BYTES_MAX, "a register's key");
 
 /* Writes the key of an upload's register and returns its length. `out` has room for KEY_BYTES_MAX,
  * and `key` has 1 to OBJECT_KEY_BYTES_MAX bytes. */

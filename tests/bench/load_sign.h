@@ -5,7 +5,6 @@
 
 #include <openssl/evp.h>
 #include <openssl/sha.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

@@ -25,7 +25,6 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -81,7 +80,7 @@ struct cut_at {
   _Atomic uint64_t seen[CUT_CLASSES];
   char roots[CUT_FILE_SYSTEMS_MAX][CUT_PATH_BYTES];
 };
-_Static_assert(sizeof(struct cut_at) == 8 * (9 + 8 + CUT_CLASSES) + 8 * 256, "power_cuts.py knows");
+static_assert(sizeof(struct cut_at) == 8 * (9 + 8 + CUT_CLASSES) + 8 * 256, "power_cuts.py knows");
 
 static struct cut_at *control;
 static dev_t cut_device;
@@ -234,7 +233,7 @@ static bool sync_class(int fd, enum cut_class *ret_class) {
 /* ---- in front of libc ---- */
 
 #define REAL(name)                         \
-  static __typeof__(&name) real;           \
+  static typeof(&name) real;               \
   if (!real) {                             \
     void *found = dlsym(RTLD_NEXT, #name); \
     if (!found) abort();                   \

@@ -24,7 +24,6 @@
 #include <limits.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,11 +54,11 @@ struct io_fault {
   char path[512];
   char last[512]; /* the first call that failed, and on what */
 };
-_Static_assert(sizeof(struct io_fault) == 8 * 18 + 1024, "io_fault.py knows this layout");
+static_assert(sizeof(struct io_fault) == 8 * 18 + 1024, "io_fault.py knows this layout");
 
 static struct io_fault *control;
 
-#define REAL(name) ((__typeof__(&name))real_of(#name))
+#define REAL(name) ((typeof(&name))real_of(#name))
 
 static void *real_of(const char *name) {
   void *found = dlsym(RTLD_NEXT, name);

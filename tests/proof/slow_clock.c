@@ -29,8 +29,8 @@ static struct control *control;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t last_read_ns;
 static _Atomic int64_t lag_ns;
-static __typeof__(clock_gettime) *real_gettime;
-static __typeof__(pthread_cond_clockwait) *real_clockwait;
+static typeof(clock_gettime) *real_gettime;
+static typeof(pthread_cond_clockwait) *real_clockwait;
 
 static int64_t ns_of(const struct timespec *ts) {
   return ts->tv_sec * SECOND_NS + ts->tv_nsec;

@@ -4,7 +4,7 @@
 
 struct sim *sim_current;
 
-_Noreturn void sim_broken(const char *file, int line, const char *what) {
+[[noreturn]] void sim_broken(const char *file, int line, const char *what) {
   fprintf(stderr, "%s:%d: seed %llu: the simulator's contract is broken: %s\n", file, line,
           sim_current ? (unsigned long long)sim_current->seed : 0ull, what);
   abort();

@@ -70,7 +70,7 @@ struct slice consumers_note(struct sim_op *op) {
   }
   if (!fed.ops[op->id].noted) return (struct slice){0};
   const uint8_t id = (uint8_t)op->id;
-  _Static_assert(SIM_OPS_MAX <= 256, "the detail is one byte");
+  static_assert(SIM_OPS_MAX <= 256, "the detail is one byte");
   fed.note.len = 0;
   fed.note.max = FEED_NOTE_BYTES_MAX;
   feed_note_put(&fed.note, &(struct feed_note){.kind = FEED_CREATED,

@@ -82,7 +82,7 @@ REPLACE(uint64_t, wall_clock_retain_ms, void) {
 
 /* ---- the bias "large": a bucket seems too large to be summarised for every point ---- */
 
-__typeof__(tally_source) __real_tally_source;
+typeof(tally_source) __real_tally_source;
 REPLACE(bool, tally_source, struct s3 *s3, const char *bucket, uint64_t time_ms,
         struct snapshot *copy, struct tally *ret, char *why) {
   const bool ok = __real_tally_source(s3, bucket, time_ms, copy, ret, why);

@@ -206,7 +206,7 @@ static bool mutant_catch(const struct mutant *m, struct catching_seed *known) {
   return trial == TRIAL_CAUGHT;
 }
 
-static _Noreturn void misused(const char *word, const char *fault) {
+[[noreturn]] static void misused(const char *word, const char *fault) {
   fprintf(stderr, "kofn-sites: %s %s\n" USAGE, word, fault);
   exit(2);
 }

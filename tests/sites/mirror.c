@@ -87,7 +87,7 @@ static bool is_selected(const struct mirror *m, const char *key) {
   return slice_starts_with(slice_str(key), slice_str(m->prefix));
 }
 
-static _Noreturn void refute(const struct check *c, const struct write *w, const char *fault) {
+[[noreturn]] static void refute(const struct check *c, const struct write *w, const char *fault) {
   run_fail("`%s` succeeds, but %s %s", c->claim, write_name(&c->m->source, w).s, fault);
 }
 

@@ -89,13 +89,13 @@ void output_capture(void) {
   setlinebuf(stdout);
 }
 
-__typeof__(write) __real_write;
+typeof(write) __real_write;
 REPLACE(ssize_t, write, int fd, const void *bytes, size_t len) {
   return fd == STDERR_FILENO ? output_write(NULL, bytes, len) : __real_write(fd, bytes, len);
 }
 
 /* The rounds would take most of a seed's time. */
-__typeof__(PKCS5_PBKDF2_HMAC) __real_PKCS5_PBKDF2_HMAC;
+typeof(PKCS5_PBKDF2_HMAC) __real_PKCS5_PBKDF2_HMAC;
 REPLACE(int, PKCS5_PBKDF2_HMAC, const char *secret, int len, const unsigned char *salt,
         int salt_len, int rounds, const EVP_MD *digest, int key_len, unsigned char *key) {
   return __real_PKCS5_PBKDF2_HMAC(secret, len, salt, salt_len, 1, digest, key_len, key);

@@ -25,7 +25,7 @@ struct text text(const char *format, ...) {
   return t;
 }
 
-_Noreturn void run_fail(const char *format, ...) {
+[[noreturn]] void run_fail(const char *format, ...) {
   va_list args;
   va_start(args, format);
   vsnprintf(world.outcome->why, sizeof world.outcome->why, format, args);

@@ -22,8 +22,8 @@
 #define SECRET "the-secret-of-all-keys"
 
 /* Begins a definition that the linker puts in the place of `name`. CMake looks for this macro. */
-#define REPLACE(type, name, ...)  \
-  __typeof__(name) __wrap_##name; \
+#define REPLACE(type, name, ...) \
+  typeof(name) __wrap_##name;    \
   type __wrap_##name(__VA_ARGS__)
 
 /* The outside has the foreign store, the clients and the commands. */
@@ -98,7 +98,7 @@ extern struct world world;
 /* ---- world.c ---- */
 
 void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome *outcome);
-_Noreturn void run_fail(const char *format, ...) _printf_(1, 2);
+[[noreturn]] void run_fail(const char *format, ...) _printf_(1, 2);
 bool biased(const char *word);
 /* Returns whether the bias names this story, or none at all. */
 bool story_is_chosen(const char *bias, const char *name);

@@ -40,7 +40,7 @@ static _waits_ int catalogue_add_buckets(struct object_layer *o, const char *own
     if (owner && strcmp(b->owner, owner) != 0) continue;
     struct catalogue_entry e = {
         .uuid = b->uuid, .pool = b->pool, .move = b->move, .most = QUOTA_UNLIMITED};
-    _Static_assert(sizeof e.name >= sizeof b->name, "an entry holds a bucket's name");
+    static_assert(sizeof e.name >= sizeof b->name, "an entry holds a bucket's name");
     memcpy(e.name, b->name, sizeof b->name);
     memcpy(e.owner, b->owner, sizeof e.owner);
     const int err = catalogue_add(c, &e);

@@ -22,7 +22,7 @@
 #define DRIVE_SILENT "a drive has stopped answering; try again"
 
 enum { SEARCH_UNDECIDED = 0xf0, SEARCH_BUCKETS, SEARCH_USERS, SEARCHES_OVER };
-_Static_assert(SCAN_POOL_END >= SEARCHES_OVER, "no search follows a repair");
+static_assert(SCAN_POOL_END >= SEARCHES_OVER, "no search follows a repair");
 
 static void lost_add(struct lost_scan *scan, const struct loss *loss) {
   static const char *const states[] = {[LOSS_WAITING] = "waiting",

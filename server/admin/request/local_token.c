@@ -49,7 +49,7 @@ int local_token_read(const char *path, const char *address, char ret_token[LOCAL
 
 /* The file needs no sync, because the next start replaces an incomplete one. */
 int local_token_load(struct config *s) {
-  _Static_assert(sizeof s->server.admin_token == LOCAL_TOKEN_LEN + 1, "the token and a NUL");
+  static_assert(sizeof s->server.admin_token == LOCAL_TOKEN_LEN + 1, "the token and a NUL");
   const struct local_token_path path = local_token_path(s);
   struct stat st;
   if (lstat(path.text, &st) == 0 && !(st.st_mode & (S_IRWXG | S_IRWXO)) &&

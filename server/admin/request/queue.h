@@ -10,7 +10,7 @@
 #include "server/admin/request/request.h"
 
 #define ADMIN_QUEUE_FIBERS_MAX 256
-_Static_assert(ADMIN_QUEUE_FIBERS_MAX <= FIBERS_MAX / 4 / ADMIN_QUEUES, "most fibers stay free");
+static_assert(ADMIN_QUEUE_FIBERS_MAX <= FIBERS_MAX / 4 / ADMIN_QUEUES, "most fibers stay free");
 
 struct admin_call {
   struct worker *worker;

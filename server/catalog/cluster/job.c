@@ -180,7 +180,7 @@ static _waits_ int attempt_plan(struct attempt *a) {
   /* A reload may change the loop's configuration while a CPU thread makes the plan. */
   struct config *config = &a->config;
   *config = *a->job->s3->config;
-  _cleanup_(config_unpin) struct config *pin __attribute__((unused)) = config_pin(config);
+  [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(config);
   const struct object_layer *o = a->job->s3->objects;
   /* A cluster creates root only while it has no user (users_root.h). */
   if (!config->server.anonymous && json_object_size(a->stored.ids) == 0)

@@ -45,7 +45,8 @@ static json_t *base_key_of(const struct minio_secrets *secrets) {
 int import_drives_open(struct import_run *r) {
   struct minio_secrets secrets;
   struct config_error e;
-  _unused_ const int raised = fd_limit_raise(); /* The usual limit is enough for few drives. */
+  [[maybe_unused]] const int raised =
+      fd_limit_raise(); /* The usual limit is enough for few drives. */
   const int err = volume_open(r, &secrets, &e);
   if (err == 0) {
     r->of_minio = true;

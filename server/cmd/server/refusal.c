@@ -91,7 +91,7 @@ void refusal_keep_space(struct attempt *a) {
                          json_pack("{s:I, s:I}", "versions", (json_int_t)to_copy->versions, "bytes",
                                    (json_int_t)to_copy->bytes));
   /* After a failure, the next start only has to count again. */
-  _unused_ const int err = move_record_store(a->move->volumes, &a->record);
+  [[maybe_unused]] const int err = move_record_store(a->move->volumes, &a->record);
 }
 
 static bool refusal_stands(const struct attempt *a) {

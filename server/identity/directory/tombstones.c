@@ -22,7 +22,7 @@
 
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
-_Static_assert(sizeof REVOCATION_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
+static_assert(sizeof REVOCATION_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
 
 bool tombstones_are_kept(const struct txn *t) {
   return object_layer_level(t->o) >= LEVEL_SECRETS && !t->too_full;

@@ -27,7 +27,7 @@ static json_t *field_of(const json_t *object, const char *wanted) {
 
 /* The message lasts until this thread makes the next one. */
 static const char *blame(const char *why, const char *what) {
-  static _Thread_local char words[200];
+  static thread_local char words[200];
   snprintf(words, sizeof words, "%s: %.100s", why, what ? what : "it is not a string");
   return words;
 }

@@ -152,7 +152,7 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
 /* The words last until this thread parses another policy. They go into XML, JSON and the log, so
  * nothing but printable ASCII is quoted. */
 const char *policy_statement_blame(const json_t *json, unsigned number, const char *why) {
-  static _Thread_local char words[320];
+  static thread_local char words[320];
   const char *sid = json_string_value(json_object_get(json, "Sid"));
   const bool named = sid && sid[0];
   snprintf(words, sizeof words, "Statement %u%s%.64s%s: %s", number, named ? " (" : "",

@@ -80,7 +80,7 @@ const struct policy_action policy_actions[] = {
     {"s3:ListMultipartUploadParts", OBJECT},
     {NULL, 0},
 };
-_Static_assert(ARRAY_LEN(policy_actions) <= 128, "a set of rows is two uint64_t");
+static_assert(ARRAY_LEN(policy_actions) <= 128, "a set of rows is two uint64_t");
 
 unsigned policy_action_row(struct slice action) {
   const size_t at = strlen("s3:");

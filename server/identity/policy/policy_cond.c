@@ -300,7 +300,7 @@ static const struct {
   const char *name;
   unsigned traits;
 } known_keys[] = {POLICY_KEYS(KEY_ROW)};
-_Static_assert(ARRAY_LEN(known_keys) <= POLICY_KEYS_MAX, "a set of keys is a uint64_t");
+static_assert(ARRAY_LEN(known_keys) <= POLICY_KEYS_MAX, "a set of keys is a uint64_t");
 
 static unsigned key_traits(struct slice written) {
   uint8_t room[KEY_MAX];

@@ -21,7 +21,7 @@ bool keyring_has(const struct keyring *k, const uint8_t key[SHA256_LEN]) {
 
 static _waits_ int keyring_read(struct keyring *k) {
   uint8_t bytes[SECRETS_SEED_LEN];
-  _Static_assert(sizeof bytes == sizeof k->stored, "the keyring keeps the whole seed");
+  static_assert(sizeof bytes == sizeof k->stored, "the keyring keeps the whole seed");
   const unsigned generation = k->generation;
   const int err = secrets_seed(k->o, k->config, bytes);
   if (err < 0) return err;

@@ -143,7 +143,7 @@ static int entry_type(int dir, const struct dirent64 *entry) {
 
 int minio_drive_list(const struct minio_drive *d, const char *path,
                      int (*each)(void *arg, const char *name, int type), void *arg) {
-  _Alignas(struct dirent64) char buffer[16384];
+  alignas(struct dirent64) char buffer[16384];
   _cleanup_(minio_drive_closep) int fd = minio_drive_open(d, path, O_DIRECTORY);
   if (fd < 0) return fd;
   for (;;) {

@@ -10,7 +10,7 @@
 #define PAGE_ROWS 1000
 #define WIDTH 16 /* rows that are read or deleted at a time */
 
-_Static_assert(ROWS_PREFIX_BYTES + OBJECT_KEY_BYTES_MAX <= KEY_BYTES_MAX, "every key has a name");
+static_assert(ROWS_PREFIX_BYTES + OBJECT_KEY_BYTES_MAX <= KEY_BYTES_MAX, "every key has a name");
 
 const struct id128 record_docs = {
     {'k', 'o', 'f', 'n', ' ', 'r', 'e', 'p', 'l', 'i', 'c', 'a', 't', 'i', 'o', 'n'}};

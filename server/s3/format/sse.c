@@ -19,7 +19,7 @@
 
 #define RULE_ELEMENTS_MAX 16
 
-_Static_assert(CONFIG_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
+static_assert(CONFIG_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
 
 static const char *const kinds[] = {
     [S3_SSE_SERVER] = "AES256", [S3_SSE_KMS] = "aws:kms", [S3_SSE_CLIENT] = "client"};
@@ -195,7 +195,7 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
   char first[2 * KEY_FINGERPRINT_LEN + 1], second[2 * CLIENT_KEY_HASH_LEN + 1];
   uint8_t hash[SHA256_LEN];
   const char *last = sse->name;
-  _Static_assert(S3_SSE_SALT_LEN <= KEY_FINGERPRINT_LEN, "room for the salt");
+  static_assert(S3_SSE_SALT_LEN <= KEY_FINGERPRINT_LEN, "room for the salt");
   if (sse->kind == S3_SSE_CLIENT) {
     client_hash(sse, salt, hash);
     hex_encode(salt, S3_SSE_SALT_LEN, first);

@@ -15,7 +15,7 @@
 #define PROOF_AT (MANIFEST_AT + WORD_LEN + 1)
 #define SIZE_UNFINISHED UINT64_MAX
 
-_Static_assert(PROOF_AT + 2 * SEAL_PROOF_LEN + 1 == S3_SSE_SEAL_LEN, "the words of a seal");
+static_assert(PROOF_AT + 2 * SEAL_PROOF_LEN + 1 == S3_SSE_SEAL_LEN, "the words of a seal");
 
 static const struct id128 no_manifest;
 
@@ -92,7 +92,7 @@ int s3_seal_open(const struct s3_sse *sse, const struct id128 *bucket, struct sl
   return sound ? 0 : ERR_CORRUPT;
 }
 
-_Static_assert(DIGEST_KEY_ID_LEN == SECRET_FINGERPRINT_LEN, "the id is the key's fingerprint");
+static_assert(DIGEST_KEY_ID_LEN == SECRET_FINGERPRINT_LEN, "the id is the key's fingerprint");
 
 static void digest_key_derive(const uint8_t *server_key, struct digest_key *key) {
   hmac_sha256(slice_of(server_key, CIPHER_KEY_LEN), SLICE_LIT("kofn digests"), key->bytes);

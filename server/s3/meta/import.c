@@ -177,7 +177,7 @@ struct attr s3_import_attr(struct s3_op *op) {
 }
 
 int s3_import_arrival(struct s3_op *op, const struct s3_lock *sent, struct attr *ret) {
-  _Static_assert(sizeof op->import.arrival >= S3_ARRIVAL_BYTES, "the op has room for it");
+  static_assert(sizeof op->import.arrival >= S3_ARRIVAL_BYTES, "the op has room for it");
   if (!op->import.version.replica || !s3_import_keeps_history(op)) return 0;
   if (!wall_clock_retain_ms()) return ERR_CLOCK;
   const struct s3_arrival arrival = {env_date_ms(op->s3->objects->env), op->import.sender, *sent};

@@ -430,7 +430,7 @@ const struct s3_setting s3_settings_table[] = {
      .absent = S3E_NO_SUCH_WEBSITE},
 };
 const unsigned s3_settings_table_count = ARRAY_LEN(s3_settings_table);
-_Static_assert(ARRAY_LEN(s3_settings_table) <= S3_SECTIONS_MAX, "every row needs a text");
+static_assert(ARRAY_LEN(s3_settings_table) <= S3_SECTIONS_MAX, "every row needs a text");
 
 const struct s3_setting *s3_setting_find(struct slice sub_resource) {
   for (unsigned i = 0; i < s3_settings_table_count; i++) {

@@ -10,7 +10,7 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 
-_Static_assert(S3_SCHEMA_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
+static_assert(S3_SCHEMA_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
 
 /* Replaces a document that only MinIO accepts, before a policy or a handler reads it. */
 static enum s3_error body_rewrite(struct s3_op *op, struct slice *body) {

@@ -16,7 +16,7 @@
 #define STS_DURATION_S_USUAL 3600
 #define STS_TEXT_BYTES 320 /* of an ARN or an id */
 
-_Static_assert(STS_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
+static_assert(STS_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
 
 struct sts_op {
   struct sts_params params;

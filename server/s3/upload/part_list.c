@@ -13,7 +13,7 @@
 #define PART_ELEMENTS_MAX (3 + CHECKSUM_KINDS) /* <Part>, number, ETag, every checksum */
 #define PARTS_ELEMENTS_MAX (1 + PART_ELEMENTS_MAX * (PART_NUMBER_MAX + 1))
 #define WORDS_BYTES 200
-_Static_assert(PARTS_ELEMENTS_MAX <= S3_SCHEMA_ELEMENTS_MAX, "the longest list is checked");
+static_assert(PARTS_ELEMENTS_MAX <= S3_SCHEMA_ELEMENTS_MAX, "the longest list is checked");
 
 /* ---- how the parts are checked ---- */
 

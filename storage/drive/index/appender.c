@@ -12,8 +12,8 @@
 
 #define BUFFER_IDLE_MS 500
 
-_Static_assert(STAGE_BLOCK_BYTES % SEGMENT_BLOCK_BYTES == 0,
-               "an entry's padding fits its last block");
+static_assert(STAGE_BLOCK_BYTES % SEGMENT_BLOCK_BYTES == 0,
+              "an entry's padding fits its last block");
 
 struct open_segment {
   struct list link;

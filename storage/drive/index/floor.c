@@ -8,7 +8,7 @@
 
 /* The floor moves in so many steps for each purge_after, so that most surveys write nothing. */
 #define FLOOR_STEPS 8
-_Static_assert(DRIVE_FLOOR_SAMPLES > FLOOR_STEPS, "a sample must be old before its slot is reused");
+static_assert(DRIVE_FLOOR_SAMPLES > FLOOR_STEPS, "a sample must be old before its slot is reused");
 
 static bool uses_version_clock(const struct drive *d) {
   return !d->cluster_level ||

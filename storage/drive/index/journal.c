@@ -19,7 +19,7 @@
 #define HEAD_KEY_BYTES (NAME_BYTES + sizeof(struct id128))
 #define HEAD_FIXED_BYTES 44
 #define JOURNAL_ENTRIES_MAX (1u << 18) /* One transaction must be able to drop them. */
-_Static_assert(HEAD_KEY_BYTES + 8 == JOURNAL_KEY_BYTES, "the key of an entry");
+static_assert(HEAD_KEY_BYTES + 8 == JOURNAL_KEY_BYTES, "the key of an entry");
 
 static void entry_put(struct byte_writer *w, const struct key_ref *ref, const struct version *ver) {
   uint8_t buf[KEY_REF_BYTES_MAX];

@@ -28,7 +28,7 @@
 #define KEYS_BURIED_BYTES_MAX 512
 #define KEYS_BYTES_MAX (KEYS_CTX_BYTES + KEYS_TAIL_BYTES_MAX + 1 + KEYS_VERSION_BYTES + 1)
 #define KEYS_DEPTH_MAX (KEY_BYTES_MAX / KEYS_TAIL_BYTES_MAX)
-_Static_assert(KEYS_BYTES_MAX <= STORE_KEY_BYTES_MAX, "LMDB ends at 511");
+static_assert(KEYS_BYTES_MAX <= STORE_KEY_BYTES_MAX, "LMDB ends at 511");
 
 /* This takes the place of the time in the `undecided` entry of a doubted row (struct peer_row). */
 #define UNDECIDED_DOUBTED 1

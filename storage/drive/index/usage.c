@@ -347,7 +347,7 @@ static int report_table(struct report *r, enum store_table table, struct slice p
   struct slice k = {0}, v = {0};
   int err = store_cursor_open(r->txn, table, &c);
   if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);
-  _Static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has a counter for each");
+  static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has a counter for each");
   for (unsigned seen = 0; err == 0 && seen < DRIVE_PAGE_SCAN_MAX && slice_starts_with(k, prefix);
        seen++) {
     add(r, k, v);

@@ -40,7 +40,7 @@ struct sort_record {
   struct version ver;
   uint8_t key[KEY_BYTES_MAX]; /* cut to its length */
 };
-_Static_assert(sizeof(struct sort_record) <= SORT_RECORD_BYTES_MAX, "a record fits the sorter");
+static_assert(sizeof(struct sort_record) <= SORT_RECORD_BYTES_MAX, "a record fits the sorter");
 
 struct sorted_list {
   struct merge_sort sorter;

@@ -11,7 +11,7 @@
 /* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
 #define BUCKET_GONE_AFTER_MS 5000u
 
-_Static_assert(WORK_CURSOR_ROWS == STORE_ROWS, "other hosts make such cursors");
+static_assert(WORK_CURSOR_ROWS == STORE_ROWS, "other hosts make such cursors");
 
 struct work_page {
   struct drive *d;

@@ -26,7 +26,7 @@
 
 #define DROP_ROWS_MAX 64  /* rows of one key dropped in one go; what is left comes next time */
 #define REPROPOSALS_MAX 8 /* further re-proposals keep their old rows, but are listed once */
-_Static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows follows them all");
+static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows follows them all");
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
 #define TRASH_AGAIN_MS_MIN 100 /* A chunk that is put back must not be due again at once. */

@@ -87,7 +87,7 @@ struct logged_txn {
   uint32_t counted; /* the tables that it has changed, one bit each */
   uint64_t growth_bytes, room_bytes;
 };
-_Static_assert(STORE_TABLE_COUNT <= 32, "`counted` has a bit for each table");
+static_assert(STORE_TABLE_COUNT <= 32, "`counted` has a bit for each table");
 
 struct logged_cursor {
   struct store_cursor cursor;

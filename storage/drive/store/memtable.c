@@ -3,7 +3,6 @@
  * node keeps its own links, which lead a reader that stands on it to every key that it may see. */
 #include "storage/drive/store/memtable.h"
 
-#include <stdalign.h>
 #include <sys/mman.h>
 
 #include "codec/sum/key_hash.h"

@@ -19,8 +19,8 @@ static pthread_once_t handler_once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t maps_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct sigaction handler_before;
 static int handler_err;
-static _Thread_local sigjmp_buf *guard_here;
-static _Thread_local volatile bool guard_anywhere;
+static thread_local sigjmp_buf *guard_here;
+static thread_local volatile bool guard_anywhere;
 
 static bool sigbus_in_map(uintptr_t at) {
   for (unsigned i = 0; i < SIGBUS_MAPS_MAX; i++) {

@@ -34,7 +34,7 @@ static size_t bytes_or_none(ssize_t result) {
 
 /* ---- the pipe of this thread ---- */
 
-static _Thread_local int own_pipe[2] = {-1, -1};
+static thread_local int own_pipe[2] = {-1, -1};
 static pthread_key_t pipe_key;
 
 static void pipe_close(void *arg) {

@@ -8,7 +8,6 @@
 #define KOFN_STORAGE_DRIVE_STORE_STALL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STALL_LANES_MAX 65

@@ -71,7 +71,8 @@ static _waits_ void sweep_drive(struct sweep *w, unsigned drive) {
   _cleanup_(peer_call_release) struct peer_call call = {
       {.verb = PEER_UNDECIDED, .timeout_ms = o->peer_timeout_ms, .keys.limit = SWEEP_KEYS_MAX}};
   do {
-    _cleanup_(peer_call_release) _unused_ struct peer_call previous = call; /* has the cursor */
+    [[maybe_unused]] _cleanup_(peer_call_release) struct peer_call previous =
+        call; /* has the cursor */
     /* The first round takes what an earlier run of this host left, not PUTs that go on now. */
     call.req.keys.age_ms = w->first_round ? env_now_ms(o->env) - w->started_ms : SWEEP_AGE_MS;
     call.req.epoch = o->placement->epoch;

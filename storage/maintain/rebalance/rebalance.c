@@ -18,7 +18,7 @@
 
 #define TRANCHE_SHARE 128 /* Smaller tranches would spend their time on skipping the other rows. */
 #define UNDECIDED_MS_MAX 30000
-_Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
+static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
 struct rebalance {
   struct task task;

@@ -19,7 +19,7 @@ struct object_list {
   object_list_cb cb;
   void *arg;
 };
-_Static_assert(offsetof(struct object_list, page) == 0, "the page frees its owner");
+static_assert(offsetof(struct object_list, page) == 0, "the page frees its owner");
 
 static void list_report(struct list_page *page, const struct object_versions_result *found) {
   struct object_list *l = container_of(page, struct object_list, page);

@@ -57,7 +57,7 @@ struct object_versions {
   struct version at;     /* the place that is looked at */
   struct id128 at_op_id; /* and the version there */
 };
-_Static_assert(offsetof(struct object_versions, page) == 0, "the page frees its owner");
+static_assert(offsetof(struct object_versions, page) == 0, "the page frees its owner");
 
 static void versions_report(struct list_page *page, const struct object_versions_result *result) {
   struct object_versions *l = container_of(page, struct object_versions, page);

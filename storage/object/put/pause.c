@@ -23,7 +23,7 @@ static bool put_is_long(const struct object_put *put) {
   if (put->args.upload.is_part && put->args.upload.number > 1) return true;
   return (put->body.ended ? put->body.size : put->body.length) >= PUT_LONG_BYTES;
 }
-_Static_assert(BODY_LENGTH_UNKNOWN >= PUT_LONG_BYTES, "such a body is long until it ends");
+static_assert(BODY_LENGTH_UNKNOWN >= PUT_LONG_BYTES, "such a body is long until it ends");
 
 /* A long PUT would wait for the drive anyway, but it must not time out in the queue. */
 bool put_pause_starves(const struct object_put *put) {

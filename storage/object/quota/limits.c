@@ -17,7 +17,7 @@
 #define HEAD_BYTES (1 + CONFIG_NAME_BYTES_MAX + 16)
 #define ENTRY_BYTES (16 + 1 + 16)
 #define LIMITS_BYTES_MAX (HEAD_BYTES + LIMITS_BUCKETS_MAX * ENTRY_BYTES)
-_Static_assert(LIMITS_BYTES_MAX <= DOC_BYTES_MAX, "the limits are one document");
+static_assert(LIMITS_BYTES_MAX <= DOC_BYTES_MAX, "the limits are one document");
 #define KEY_BYTES (sizeof LIMITS_KEY_PREFIX + CONFIG_CANONICAL_ID_LEN)
 #define CHANGE_TRIES 8
 #define CHANGE_BACKOFF_MS 100

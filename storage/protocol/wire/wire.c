@@ -43,8 +43,7 @@ enum { FORM_ACK = 1, FORM_STALE = 2, FORM_EPOCH = 4 };
 #define FIELD(how, what, name, wanted, col)                  \
   .kind = (how), .size = SIZE_AS(wanted, peer_##what, name), \
   .member = offsetof(struct peer_##what, name), .column = offsetof(struct wire_##what, col)
-#define SAME(what, name, col) \
-  FIELD(FIELD_VALUE, what, name, __typeof__(MEMBER(wire_##what, col)), col)
+#define SAME(what, name, col) FIELD(FIELD_VALUE, what, name, typeof(MEMBER(wire_##what, col)), col)
 
 #define VALUE(name, col) SAME(request, name, col)
 #define BIT(name, col, value) FIELD(FIELD_BIT, request, name, bool, col), .bit = (value)

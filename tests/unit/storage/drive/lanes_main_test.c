@@ -112,7 +112,7 @@ static void read_back(struct worker *wk, struct waiting *w, const struct bed_obj
   free(w->reply.body);
   free(rows);
 
-  static _Thread_local uint8_t room[PEER_UNITS_MAX][BED_UNIT_BYTES];
+  static thread_local uint8_t room[PEER_UNITS_MAX][BED_UNIT_BYTES];
   w->req = bed_request(PEER_FETCH, "");
   bed_units(&w->req, o, 0, (unsigned)o->unit_count);
   for (unsigned i = 0; i < o->unit_count; i++)
@@ -125,7 +125,7 @@ static void read_back(struct worker *wk, struct waiting *w, const struct bed_obj
 static void *worker_main(void *arg) {
   struct worker *wk = arg;
   struct waiting *w = malloc(sizeof *w), *commits = calloc(KEYS_PER_THREAD, sizeof *commits);
-  static _Thread_local char keys[KEYS_PER_THREAD][32];
+  static thread_local char keys[KEYS_PER_THREAD][32];
   BED_CHECK(w && commits);
   waiting_init(w);
   for (unsigned i = 0; i < KEYS_PER_THREAD; i++) {

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@
 
 static int64_t virtual_ns = 1000LL * SECOND_NS;
 static int64_t step_ns_max = STEP_NS_MAX;
-static __typeof__(pthread_cond_clockwait) *real_clockwait;
+static typeof(pthread_cond_clockwait) *real_clockwait;
 
 static int64_t advance(int64_t ns) {
   return __atomic_add_fetch(&virtual_ns, ns, __ATOMIC_RELAXED);

@@ -207,7 +207,7 @@ bool raw_next(struct raw *r, struct frame_header *head, uint8_t **meta) {
     return false;
   }
   CHECK(crc32c(0, *meta, head->meta_len) == head->meta_crc);
-  static _Thread_local uint8_t sink[1 << 16];
+  static thread_local uint8_t sink[1 << 16];
   for (uint32_t left = head->bulk_len; left > 0;) {
     uint32_t n = MIN(left, (uint32_t)sizeof sink);
     if (!raw_recv(r, sink, n)) {

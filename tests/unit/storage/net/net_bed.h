@@ -9,7 +9,7 @@
 #include "storage/net/peer_tcp.h"
 
 #define CHECK(cond) ((cond) ? (void)0 : bed_fail(__FILE__, __LINE__, #cond))
-_Noreturn void bed_fail(const char *file, int line, const char *what);
+[[noreturn]] void bed_fail(const char *file, int line, const char *what);
 
 /* Hosts n1 (drives 0, 1) and n2 (drives 2, 3); `self` is which of them this map is for. Addresses
  * are on loopback; address[i] may be NULL. */

@@ -7,7 +7,7 @@
 #include "codec/lanes/hash.h"
 #include "config/base/err.h"
 
-_Noreturn void fake_fail(const char *file, int line, const char *what) {
+[[noreturn]] void fake_fail(const char *file, int line, const char *what) {
   fprintf(stderr, "%s:%d: the test bed's contract is broken: %s\n", file, line, what);
   abort();
 }

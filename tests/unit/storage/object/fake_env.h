@@ -13,7 +13,7 @@
 #define FAKE_WALL_START_MS 1700000000000ull
 #define FAKE_BUFFER_BYTES (64u << 20)
 
-_Noreturn void fake_fail(const char *file, int line, const char *what);
+[[noreturn]] void fake_fail(const char *file, int line, const char *what);
 #define FAKE_CHECK(cond) ((cond) ? (void)0 : fake_fail(__FILE__, __LINE__, #cond))
 
 /* Something that happens at a time; embedded by the code that waits for it. */

@@ -329,7 +329,7 @@ Test(copy_plan, the_current_version_at_the_target) {
   const struct plan_attempt sent = {.follows_current = true, .has_sent = true};
   const struct plan_attempt recheck = {.rechecks = true};
   const struct {
-    __typeof__(plan_current) *decide;
+    typeof(plan_current) *decide;
     const char *source, *target;
     const struct plan_attempt *attempt;
     enum plan_step step;

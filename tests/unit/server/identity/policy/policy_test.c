@@ -167,7 +167,7 @@ static const struct {
 };
 
 Test(policy, a_statement_speaks_or_not) {
-  _Static_assert(ARRAY_LEN(cases) >= 60, "a table worth its name");
+  static_assert(ARRAY_LEN(cases) >= 60, "a table worth its name");
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     for (int allow = 0; allow < 2; allow++) {
       char json[1024];

@@ -33,7 +33,7 @@
 #define FIRST_TABLE STORE_HEAL
 #define NUMBER_KEY SLICE_LIT("state")
 
-static _Thread_local uint64_t seed = 1;
+static thread_local uint64_t seed = 1;
 
 static unsigned draw(unsigned below) {
   seed = seed * 6364136223846793005ull + 1442695040888963407ull;
@@ -144,7 +144,7 @@ static struct {
   unsigned cuts;
 } disk = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 static struct bed bed, after_cut;
-static _Thread_local bool in_call;
+static thread_local bool in_call;
 
 static int file_open(const struct bed *b, unsigned file, int flags) {
   char path[PATH_MAX];
