@@ -49,15 +49,14 @@ static int parse_with_units(const char *text, const struct unit *units, unsigned
   uint64_t value = 0;
   const char *at = text;
   for (; *at >= '0' && *at <= '9'; at++) {
-    if (__builtin_mul_overflow(value, 10, &value) ||
-        __builtin_add_overflow(value, (uint64_t)(*at - '0'), &value)) {
+    if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*at - '0'))) {
       return ERR_INVALID;
     }
   }
   if (at == text || at - text > NUMBER_BYTES_MAX) return ERR_INVALID;
   for (unsigned i = 0; i < count; i++) {
     if (strcmp(at, units[i].name) != 0) continue;
-    if (__builtin_mul_overflow(value, units[i].factor, &value)) return ERR_INVALID;
+    if (ckd_mul(&value, value, units[i].factor)) return ERR_INVALID;
     *ret_value = value;
     return 0;
   }

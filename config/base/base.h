@@ -5,6 +5,7 @@
 #define KOFN_CONFIG_BASE_BASE_H
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -25,7 +25,7 @@ __attribute__((noinline)) static bool writer_grow(struct byte_writer *w, size_t 
 
 void byte_writer_reserve(struct byte_writer *w, size_t len) {
   size_t need;
-  if (w->failed || __builtin_add_overflow(w->len, len, &need) || need > w->max) return;
+  if (w->failed || ckd_add(&need, w->len, len) || need > w->max) return;
   if (need <= w->cap) return;
   uint8_t *data = realloc(w->data, need);
   if (!data) return;
@@ -35,7 +35,7 @@ void byte_writer_reserve(struct byte_writer *w, size_t len) {
 
 uint8_t *put_space(struct byte_writer *w, size_t len) {
   size_t need;
-  if (w->failed || __builtin_add_overflow(w->len, len, &need) || need > w->max) {
+  if (w->failed || ckd_add(&need, w->len, len) || need > w->max) {
     w->failed = true;
     return NULL;
   }

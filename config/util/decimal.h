@@ -10,8 +10,8 @@ static inline bool parse_decimal(struct slice text, uint64_t *ret_value) {
   if (text.len == 0) return false;
   for (size_t i = 0; i < text.len; i++) {
     if (text.data[i] < '0' || text.data[i] > '9') return false;
-    if (__builtin_mul_overflow(value, 10, &value)) return false;
-    if (__builtin_add_overflow(value, (uint64_t)(text.data[i] - '0'), &value)) return false;
+    if (ckd_mul(&value, value, 10)) return false;
+    if (ckd_add(&value, value, (uint64_t)(text.data[i] - '0'))) return false;
   }
   *ret_value = value;
   return true;

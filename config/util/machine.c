@@ -39,7 +39,7 @@ static bool read_number(const char *dir, const char *name, uint64_t *ret) {
 
 static void limit_cpu(struct machine *m, uint64_t quota, uint64_t period) {
   uint64_t milli;
-  if (period == 0 || __builtin_mul_overflow(quota, 1000, &milli)) return;
+  if (period == 0 || ckd_mul(&milli, quota, 1000)) return;
   m->quota_milli = MIN(m->quota_milli, MAX(milli / period, 1u));
 }
 

@@ -20,8 +20,7 @@ static int parse_number(const char *text, uint64_t *ret_value) {
   uint64_t value = 0;
   const char *at = text;
   for (; *at >= '0' && *at <= '9'; at++)
-    if (__builtin_mul_overflow(value, 10, &value) ||
-        __builtin_add_overflow(value, (uint64_t)(*at - '0'), &value))
+    if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*at - '0')))
       return ERR_INVALID;
   if (at == text || *at) return ERR_INVALID;
   *ret_value = value;

@@ -306,8 +306,7 @@ static int read_length(struct slice text, uint64_t *ret_length) {
   if (text.len == 0) return ERR_INVALID;
   for (size_t i = 0; i < text.len; i++) {
     if (!http_is_digit(text.data[i])) return ERR_INVALID;
-    if (__builtin_mul_overflow(n, (uint64_t)10, &n) ||
-        __builtin_add_overflow(n, (uint64_t)(text.data[i] - '0'), &n) || n > BODY_BYTES_MAX)
+    if (ckd_mul(&n, n, 10) || ckd_add(&n, n, (uint64_t)(text.data[i] - '0')) || n > BODY_BYTES_MAX)
       return ERR_INVALID;
   }
   *ret_length = n;

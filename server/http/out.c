@@ -266,7 +266,7 @@ void http_respond(struct http_request *req, int status, struct slice body) {
   }
   bool ok = out_head(ex, status, body.len);
   size_t most = ex->head_out.len;
-  if (ok && !ex->no_body && !__builtin_add_overflow(most, body.len, &most)) {
+  if (ok && !ex->no_body && !ckd_add(&most, most, body.len)) {
     ex->head_out.max = most;
     put_bytes(&ex->head_out, body);
     ok = !ex->head_out.failed;

@@ -108,8 +108,7 @@ void fibers_describe(struct env *env, void (*each)(void *arg, const struct fiber
 
 static uint64_t deadline_after(uint64_t delay_ms) {
   uint64_t due_ms;
-  return __builtin_add_overflow(env_now_ms(fiber_env()), delay_ms, &due_ms) ? FIBER_FOREVER
-                                                                            : due_ms;
+  return ckd_add(&due_ms, env_now_ms(fiber_env()), delay_ms) ? FIBER_FOREVER : due_ms;
 }
 
 /* Returns whether the deadline has come. */

@@ -74,9 +74,7 @@ static bool parse_position(struct slice s, uint64_t *ret) {
   if (s.len == 0) return false;
   for (size_t i = 0; i < s.len; i++) {
     if (s.data[i] < '0' || s.data[i] > '9') return false;
-    if (__builtin_mul_overflow(v, (uint64_t)10, &v) ||
-        __builtin_add_overflow(v, (uint64_t)(s.data[i] - '0'), &v))
-      v = UINT64_MAX / 2;
+    if (ckd_mul(&v, v, 10) || ckd_add(&v, v, (uint64_t)(s.data[i] - '0'))) v = UINT64_MAX / 2;
   }
   *ret = v;
   return true;

@@ -36,8 +36,7 @@ bool quota_limit_parse(const char *text, bool is_size, uint64_t *ret_limit) {
   }
   uint64_t factor = is_size ? unit_factor(text + strspn(text, " +")) : !*text;
   if (!digits || !factor || (point && factor == 1)) return false;
-  if (__builtin_mul_overflow(number, factor, &number) || number / divisor > QUOTA_LIMIT_MAX)
-    return false;
+  if (ckd_mul(&number, number, factor) || number / divisor > QUOTA_LIMIT_MAX) return false;
   *ret_limit = number / divisor;
   return true;
 }
