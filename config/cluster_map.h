@@ -16,7 +16,7 @@
 #define MAP_SLOTS_MAX 32 /* k + m */
 #define MAP_POOL_SYSTEM 0
 
-enum technique {
+enum technique : uint8_t {
   TECHNIQUE_NONE,
   TECHNIQUE_REED_SOL_VAN,
   TECHNIQUE_CAUCHY,
@@ -28,7 +28,7 @@ enum technique {
 /* A profile describes how a blob is encoded. It never changes for that blob, and is stored with
  * every row and chunk file. */
 struct profile {
-  uint8_t technique; /* enum technique */
+  enum technique technique;
   uint8_t k, m;
   uint32_t unit_bytes;
 };
@@ -82,7 +82,7 @@ static inline const char *drive_first_name(const struct map_drive *d) {
 }
 
 /* Layouts store these values. */
-enum pool_state {
+enum pool_state : uint8_t {
   POOL_IN_USE,
   POOL_CLOSED,  /* It takes no new bucket, because an apply is about to remove it. */
   POOL_REMOVED, /* It keeps its number and its code, and has no drives. */
@@ -94,7 +94,7 @@ struct map_pool {
   struct profile profile;
   unsigned n, d, q, w, r; /* docs/internals/protocol.md 1 */
   unsigned w_first;       /* the W that the pool was made with, which decides rows of level 2 */
-  uint8_t state;          /* enum pool_state */
+  enum pool_state state;
   uint16_t drives[MAP_DRIVES_MAX];
   unsigned drive_count;
 };

@@ -23,7 +23,7 @@
 #include "storage/protocol/wire/work_report.h"
 
 /* Why a drive is not in service. These values travel. */
-enum drive_fault {
+enum drive_fault : uint8_t {
   FAULT_NONE,
   FAULT_MISSING, /* its directory is empty or gone, or its disk cannot be read */
   FAULT_FAILED,  /* a check may bring it back */
@@ -35,7 +35,7 @@ enum drive_fault {
 };
 
 /* What a drive with FAULT_FAILED needs besides a check. These values travel. */
-enum drive_defect {
+enum drive_defect : uint8_t {
   DEFECT_OTHER,
   DEFECT_DENIED,        /* the server's user may not open its files */
   DEFECT_INDEX_OFFLINE, /* the disk of its index is not there */
@@ -45,15 +45,15 @@ enum drive_defect {
 };
 
 /* How a host treats a drive. These values travel. */
-enum drive_medium { MEDIUM_UNKNOWN, MEDIUM_SOLID_STATE, MEDIUM_HARD_DISK };
+enum drive_medium : uint8_t { MEDIUM_UNKNOWN, MEDIUM_SOLID_STATE, MEDIUM_HARD_DISK };
 
 #define CHUNK_BYTES_UNKNOWN UINT64_MAX
 
 /* What the status needs to give advice. */
 struct drive_detail {
   bool heard;
-  bool has_data;               /* `kofn rescue` would take its directory */
-  uint8_t defect;              /* enum drive_defect */
+  bool has_data; /* `kofn rescue` would take its directory */
+  enum drive_defect defect;
   uint64_t chunk_bytes;        /* about what it held when it opened without a vote */
   struct slice fix;            /* root's command against the defect, or empty */
   struct slice make_directory; /* root's command that prepares a new disk */
@@ -62,8 +62,8 @@ struct drive_detail {
 struct drive_report {
   bool heard;
   bool slow;
-  uint8_t fault;         /* enum drive_fault */
-  uint8_t medium;        /* enum drive_medium */
+  enum drive_fault fault;
+  enum drive_medium medium;
   uint16_t sharers;      /* the host's drives on its file system, with itself */
   uint64_t room_bytes;   /* what that file system has free beyond the reserve */
   struct slice cause;    /* a few words, or empty without a fault */

@@ -14,7 +14,7 @@
 #define TERM_MAX ((1ull << 48) - 1)
 #define MOVE_ADDRESS_BYTES_MAX 263
 
-enum replace_order {
+enum replace_order : uint8_t {
   ORDER_NONE,
   ORDER_REPLACE,
   ORDER_FORCE, /* also where no file system is mounted */
@@ -22,7 +22,7 @@ enum replace_order {
 };
 
 /* Why a drive's host has not carried out an order. */
-enum replace_obstacle {
+enum replace_obstacle : uint8_t {
   OBSTACLE_UNKNOWN,
   OBSTACLE_NOT_EMPTY,
   OBSTACLE_NOT_MOUNTED,
@@ -33,8 +33,8 @@ enum replace_obstacle {
 struct incarnation {
   uint64_t term;
   uint64_t ordered_ms; /* A term from this time on has used the order up. */
-  uint8_t order;       /* enum replace_order */
-  uint8_t obstacle;    /* enum replace_obstacle */
+  enum replace_order order;
+  enum replace_obstacle obstacle;
   uint8_t mount_depth; /* of the disk's directory (storage/cluster/file_system.h), or 0 */
   uint16_t admission;  /* the last map_drive.admission under which a disk has served */
 };

@@ -73,7 +73,7 @@ _must_check_ int peer_work_next(struct byte_reader *r, struct peer_work *ret_ent
 /* ---- STATE ---- */
 
 /* Drives store these values, except the last. */
-enum vote_state {
+enum vote_state : uint8_t {
   VOTE_STATE_VOTING,
   VOTE_STATE_LOST,
   VOTE_STATE_SYNCING,

@@ -80,7 +80,7 @@ enum bucket_state {
 };
 
 /* Why a drive has set an entry of its heal queue aside. Drives store these values. */
-enum heal_reason {
+enum heal_reason : uint8_t {
   HEAL_WAITS,
   HEAL_FEW_DRIVES,
   HEAL_FEW_CHUNKS,

@@ -208,8 +208,8 @@ struct peer_key_entry {
   struct slice key;
   struct version ver;
   union {
-    struct id128 op_id; /* UNDECIDED: of the row, which may stand below what the key holds */
-    uint8_t reason;     /* HEAL_LIST: enum heal_reason */
+    struct id128 op_id;      /* UNDECIDED: of the row, which may stand below what the key holds */
+    enum heal_reason reason; /* HEAL_LIST */
   };
   union {
     uint32_t missing; /* HEAL_LIST: slots to be healed */

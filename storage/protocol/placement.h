@@ -29,7 +29,7 @@ struct slot_move {
 enum resize { RESIZE_NONE, RESIZE_GAIN, RESIZE_DROP, RESIZES };
 
 /* Layouts store these values. */
-enum placed_status {
+enum placed_status : uint8_t {
   PLACED_IN,
   PLACED_OUT,       /* its slots may move without it, where W other drives answer */
   PLACED_DESTROYED, /* a person has said so, and R others are enough */
@@ -40,7 +40,7 @@ struct placed_drive {
   uint32_t size_mib; /* as the last plan knew it, or 0 */
   uint32_t left;     /* the last finished tranche that took slots from it */
   bool arriving;     /* it is not known to vote in the slots that this tranche gives it */
-  uint8_t status;    /* enum placed_status */
+  enum placed_status status;
 };
 
 /* A placement does not change once it is shared. Threads share it by placement_hold. */

@@ -31,7 +31,7 @@
 
 /* ROW_KILLED: the version `op_id` of this key is deleted for good, wherever else rows of it may
  * stand (docs/internals/versioning.md). It stands at the version that op_id names. */
-enum row_kind { ROW_PUT = 1, ROW_TOMB = 2, ROW_KILLED = 3 };
+enum row_kind : uint8_t { ROW_PUT = 1, ROW_TOMB = 2, ROW_KILLED = 3 };
 
 /* What makes a row chosen (docs/internals/protocol.md 5). All but the first need LEVEL_HOLDERS. */
 enum row_rule {

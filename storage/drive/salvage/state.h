@@ -25,9 +25,9 @@ struct dropped_row {
 /* A row that a lost record has written. */
 struct lost_row {
   struct index_key row_key;
-  uint8_t kind;   /* enum row_kind, or 0 if it is unknown */
-  bool only_data; /* The row is there, but its chunk has no record. */
-  bool named;     /* Otherwise `key` is only the last part of the key, and the bucket is unknown. */
+  enum row_kind kind; /* 0 if it is unknown */
+  bool only_data;     /* The row is there, but its chunk has no record. */
+  bool named; /* Otherwise `key` is only the last part of the key, and the bucket is unknown. */
   struct id128 bucket;
   size_t key_len;
   uint8_t key[KEY_BYTES_MAX];

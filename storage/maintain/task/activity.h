@@ -8,12 +8,12 @@
 /* The runner allocates each local drive as one of these. */
 struct drive_activity {
   struct local_drive local;
-  bool worked;           /* since the last poll */
-  bool heals_aside;      /* The running pass succeeds with entries that were set aside. */
-  uint8_t aside_reason;  /* the latest enum heal_reason, while entries are set aside */
-  bool aside_is_new;     /* The next poll may not show that entry yet. */
-  unsigned waiting;      /* fibers that wait for a permit or a ticket */
-  uint64_t copied_pages; /* by the longest run of the present sync */
+  bool worked;                   /* since the last poll */
+  bool heals_aside;              /* The running pass succeeds with entries that were set aside. */
+  enum heal_reason aside_reason; /* the latest, while entries are set aside */
+  bool aside_is_new;             /* The next poll may not show that entry yet. */
+  unsigned waiting;              /* fibers that wait for a permit or a ticket */
+  uint64_t copied_pages;         /* by the longest run of the present sync */
   struct scrub_meter scrub;
 };
 

@@ -3,6 +3,7 @@
 #define KOFN_STORAGE_PROTOCOL_WIRE_WORK_REPORT_H
 
 #include "config/base/bytes.h"
+#include "storage/protocol/message.h"
 
 #define WORK_WORDS_BYTES_MAX 320
 #define WORK_SCRUBS_MAX 64u /* Further drives of a host have no estimate. */
@@ -31,9 +32,9 @@ struct work_report {
     char cause[WORK_WORDS_BYTES_MAX];
   } stalls[WORK_KINDS];
   uint64_t bandwidth;
-  bool throttled;            /* The bandwidth sets the pace, and not the drives. */
-  uint8_t aside_reason;      /* the latest enum heal_reason */
-  struct heal_amount healed; /* in the last `healed_ms` */
+  bool throttled;                /* The bandwidth sets the pace, and not the drives. */
+  enum heal_reason aside_reason; /* the latest */
+  struct heal_amount healed;     /* in the last `healed_ms` */
   uint64_t healed_ms;
   uint64_t unfinished_bytes; /* rebuilt, of objects that are still queued */
   unsigned scrub_count;
