@@ -17,6 +17,8 @@
 
 #define _must_check_ __attribute__((warn_unused_result))
 #define _cleanup_(fn) __attribute__((cleanup(fn)))
+/* Marks a flexible array. `member` is its allocated length, and is set before the array is used. */
+#define _counted_by_(member) __attribute__((counted_by(member)))
 #define _printf_(fmt, args) __attribute__((format(printf, fmt, args)))
 /* Moves a pointer out of a variable: the variable is NULL afterwards. */
 #define TAKE(p)            \

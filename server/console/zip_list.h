@@ -13,7 +13,7 @@ struct zip_item {
   struct zip_entry entry;
   bool included; /* Its header has been written. */
   uint16_t path_len;
-  uint8_t path[]; /* the key without the folder that the zip was asked for in */
+  uint8_t path[] _counted_by_(path_len); /* the key without the zip's folder */
 };
 
 /* The caller zeroes it and sets `shared_bytes`. */

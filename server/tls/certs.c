@@ -32,7 +32,7 @@ struct tls_certs {
   SSL_CTX *ctx;
   pthread_rwlock_t lock;
   unsigned count;
-  struct entry entries[];
+  struct entry entries[] _counted_by_(count);
 };
 
 static struct stamp stamp_of(const struct config_tls *files) {

@@ -23,7 +23,7 @@ struct queued_write {
   size_t left_bytes;
   uint8_t *gathered; /* a record made of several buffers; it must not move until it is sent */
   unsigned at, count;
-  uv_buf_t bufs[];
+  uv_buf_t bufs[] _counted_by_(count);
 };
 
 struct tls_stream {

@@ -45,8 +45,8 @@ static int file_decode(struct layout_file *f) {
 int layout_file_get(struct slice bytes, struct layout_file **ret_file) {
   struct layout_file *f = calloc(1, sizeof *f + bytes.len);
   if (!f) return -ENOMEM;
-  if (bytes.len) memcpy(f->bytes, bytes.data, bytes.len);
   f->len = bytes.len;
+  if (bytes.len) memcpy(f->bytes, bytes.data, bytes.len);
   int err = file_decode(f);
   if (err < 0)
     layout_file_free(f);

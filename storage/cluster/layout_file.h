@@ -17,7 +17,7 @@ struct layout_file {
   struct placement *layout;
   unsigned holds; /* besides its maker's */
   size_t len;
-  uint8_t bytes[];
+  uint8_t bytes[] _counted_by_(len);
 };
 
 /* These three return ERR_CORRUPT for a layout or members that cannot be decoded or do not fit. */

@@ -24,7 +24,7 @@ struct manifest {
   struct manifest_key key;
   uint64_t used_ms;
   struct upload_part *parts;
-  uint64_t starts[]; /* each part's offset in the object */
+  uint64_t starts[] _counted_by_(count); /* each part's offset in the object */
 };
 
 /* `cipher_key` is NULL for a plain object. */

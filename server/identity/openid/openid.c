@@ -7,7 +7,7 @@
 struct openid {
   unsigned count, refs;
   struct config *pin;
-  struct provider providers[];
+  struct provider providers[] _counted_by_(count);
 };
 
 struct check {

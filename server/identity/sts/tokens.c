@@ -40,7 +40,7 @@ struct opened {
   struct s3_identity *parent;   /* from which that was made */
   struct list waits;            /* of look-ups, for a provider's principal */
   size_t text_len;
-  uint8_t text[];
+  uint8_t text[] _counted_by_(text_len);
 };
 
 struct lookup {

@@ -28,7 +28,7 @@ struct s3_notification_rule {
 struct s3_notification {
   struct xml_doc doc; /* The rules borrow from it. */
   unsigned rule_count;
-  struct s3_notification_rule rules[];
+  struct s3_notification_rule rules[] _counted_by_(rule_count);
 };
 
 /* The errors are -ENOMEM, ERR_CORRUPT for XML of another shape, and ERR_INVALID for a value that is

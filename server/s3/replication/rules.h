@@ -54,7 +54,7 @@ struct s3_replication {
   uint64_t written_ms; /* when they were stored, or 0; it tells one set of rules from the next */
   struct s3_replication_target targets[S3_REPLICATION_TARGETS_MAX];
   unsigned target_count, rule_count, backup_count;
-  struct s3_replication_rule rules[];
+  struct s3_replication_rule rules[] _counted_by_(rule_count);
 };
 
 /* The errors are -ENOMEM, ERR_CORRUPT for XML of another shape, ERR_INVALID for a value that is not

@@ -22,7 +22,7 @@
 struct alias_wish {
   struct id128 bucket;
   size_t key_len;
-  uint8_t key[];
+  uint8_t key[] _counted_by_(key_len);
 };
 
 static const struct version ver_top = {UINT64_MAX, UINT64_MAX};

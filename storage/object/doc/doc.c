@@ -105,7 +105,7 @@ struct doc_write {
   size_t len;
   char etag[ID128_HEX_LEN + 1], if_match[ETAG_BYTES_MAX + 1];
   uint8_t key[KEY_BYTES_MAX];
-  uint8_t text[];
+  uint8_t text[] _counted_by_(len);
 };
 
 static void write_free(struct doc_write *w) {

@@ -35,7 +35,7 @@ struct object_amend {
   void *arg;
   uint8_t *unheard; /* the proposed row, if no drive takes notes yet */
   size_t unheard_len, note_len;
-  uint8_t note[];
+  uint8_t note[] _counted_by_(note_len);
 };
 
 static struct slice amend_key(const struct object_amend *a) {
@@ -191,8 +191,8 @@ int object_amend_start(struct object_layer *o, const struct object_amend_args *a
   }
   memcpy(a->key_bytes, args->key.data, args->key.len);
   a->key_len = args->key.len;
-  if (args->note.len) memcpy(a->note, args->note.data, args->note.len);
   a->note_len = args->note.len;
+  if (args->note.len) memcpy(a->note, args->note.data, args->note.len);
   a->o = o;
   a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
   a->op_id = args->op_id;

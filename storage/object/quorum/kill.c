@@ -37,7 +37,7 @@ struct object_kill {
   uint8_t mark_attrs[ROW_LISTED_BYTES_MAX];
   bool absent, absent_counts;
   size_t note_len;
-  uint8_t note[];
+  uint8_t note[] _counted_by_(note_len);
 };
 
 static struct slice kill_key(const struct object_kill *k) {
@@ -200,8 +200,8 @@ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bu
   k->arg = arg;
   memcpy(k->key, key.data, key.len);
   k->key_len = key.len;
-  if (note.note.len) memcpy(k->note, note.note.data, note.note.len);
   k->note_len = note.note.len;
+  if (note.note.len) memcpy(k->note, note.note.data, note.note.len);
   k->absent_counts = note.absent_counts;
   k->absent = note.known_absent;
   assert(!k->absent || k->note_len);

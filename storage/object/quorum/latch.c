@@ -41,7 +41,7 @@ struct latch {
   latch_cb cb;
   void *arg;
   size_t key_len;
-  uint8_t key[];
+  uint8_t key[] _counted_by_(key_len);
 };
 
 struct latch_call {

@@ -41,7 +41,7 @@ struct measure {
     bool exact;
   } group;
   unsigned count;
-  struct measured *sorted[];
+  struct measured *sorted[] _counted_by_(count);
 };
 
 /* ---- a round ---- */
