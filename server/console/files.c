@@ -8,7 +8,8 @@
   "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 static const struct {
-  const char *path, *type, *text;
+  const char *path, *type;
+  const void *text;
 } files[] = {
 #include <console_files.inc>
 };
