@@ -3,24 +3,25 @@
 # `./run release` takes the settings of its images from the last stages. config/package/release/image.py makes their
 # files, so a file that is added to /out or /minio must be added there too.
 ARG BASE=debian:trixie-slim
+ARG BUILDER=debian:trixie-slim
 FROM $BASE AS base
 
 # This stage makes /out, all that the image adds to its base. No other runs a command, so none needs an emulator.
-FROM --platform=${BUILDPLATFORM:-linux} debian:trixie-slim AS build
+FROM --platform=${BUILDPLATFORM:-linux} $BUILDER AS build
 # `docker image prune` finds the layers of this stage by the label.
 LABEL kofn.stage=build
 ARG TARGETARCH
-RUN own=$(dpkg --print-architecture) && arch=${TARGETARCH:-$own} \
+COPY .python-version /src/
+COPY config/package/toolchain.sh /src/config/package/
+RUN arch=${TARGETARCH:-$(dpkg --print-architecture)} \
  && case $arch in \
-      "$own") cc=gcc ;; \
-      amd64) cc=gcc-x86-64-linux-gnu ;; \
-      arm64) cc=gcc-aarch64-linux-gnu ;; \
-      *) echo "there is no cross build for $arch; use --platform linux/amd64 or linux/arm64" >&2; exit 1 ;; \
+      amd64 | arm64) ;; \
+      *) echo "there is no build for $arch; use --platform linux/amd64 or linux/arm64" >&2; exit 1 ;; \
     esac \
  && dpkg --add-architecture "$arch" && apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$cc" cmake ninja-build "pkgconf:$arch" \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ninja-build pkgconf ca-certificates \
       $(printf "lib%s-dev:$arch " c6 uv1 isal llhttp lmdb ssl yaml jansson expat1 xxhash curl4-openssl cjose argon2) \
-      ca-certificates
+ && bash /src/config/package/toolchain.sh /toolchain "$arch"
 # apt fetches the libraries that the base lacks. Scanners of images find their versions in status.d.
 COPY --from=base /var/lib/dpkg/status /base-status
 RUN mkdir -p /debs /out/var/lib/dpkg/status.d && apt-get update \
@@ -38,8 +39,10 @@ RUN mkdir -p /debs /out/var/lib/dpkg/status.d && apt-get update \
  && install -d -m 777 /minio/data /minio/bitnami/minio/data \
  && groupadd --gid 10001 kofn \
  && useradd --uid 10001 --gid kofn --home-dir /var/lib/kofn --no-create-home --shell /usr/sbin/nologin kofn \
- # Webhooks over HTTPS need the certificates.
- && cp -P --parents /etc/passwd /etc/group /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem /out \
+ && cp -P --parents /etc/passwd /etc/group /usr/lib/ssl/cert.pem /out \
+ # Webhooks over HTTPS need Debian's certificates. Those that only the builder trusts stay out.
+ && mkdir -p /out/etc/ssl/certs \
+ && awk 1 /usr/share/ca-certificates/mozilla/*.crt >/out/etc/ssl/certs/ca-certificates.crt \
  # A new named volume takes owner and mode from the directory that it covers. Docker and OpenShift put an unknown user
  # id into group 0. What kofn creates in these directories is closed to all but its owner.
  && cd /out && install -d -o kofn -g 0 -m 775 data data/d1 data/d2 data/d3 data/d4 var/lib/kofn
@@ -49,9 +52,9 @@ COPY config config
 COPY codec codec
 COPY storage storage
 COPY server server
-RUN triplet=$(basename /usr/bin/*-linux-*-pkgconf -pkgconf) \
- && CC=$triplet-gcc PKG_CONFIG=$triplet-pkgconf cmake -S . -B /build -G Ninja -DCMAKE_SYSTEM_NAME=Linux \
-      -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS='-O2 -DNDEBUG' -DKOFN_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr \
+RUN PATH=/toolchain/bin:$PATH \
+ && cmake -S . -B /build -G Ninja --toolchain /toolchain/target.cmake -DCMAKE_BUILD_TYPE=Release -DKOFN_TESTS=OFF \
+      -DCMAKE_INSTALL_PREFIX=/usr \
  && cmake --build /build -j "$(nproc)" \
  && DESTDIR=/out cmake --install /build --strip
 COPY docker/three.yml docker/six.yml docker/grown.yml /out/etc/kofn/

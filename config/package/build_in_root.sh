@@ -12,13 +12,18 @@ as_root=()
 [ "$(id -u)" = 0 ] || as_root=(sudo)
 mkdir -p "$dir"
 rm -f "$dir/kofn.deb"
-inside="--chrooted-customize-hook=env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin SOURCE_DATE_EPOCH=$epoch KOFN_OWN_ROOT=1"
-steps=("$inside dpkg --add-architecture $arch" "$inside /kofn/run package $arch" "$inside dpkg-query -W >/out/installed")
+toolchain=/kofn/.cache/toolchain/$arch
+inside="--chrooted-customize-hook=env -i PATH=$toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+inside+=" SOURCE_DATE_EPOCH=$epoch KOFN_OWN_ROOT=1"
+steps=("$inside dpkg --add-architecture $arch" "$inside /kofn/run package $arch"
+  "$inside dpkg-query -W >/out/installed && sed 's,^,toolchain/,' $toolchain/versions >>/out/installed")
 [ "${3:-}" != pack ] || steps+=("$inside python3 -B /kofn/config/package/release/pack.py /kofn/$dir/kofn.deb /out")
 mapfile -t sources < <(grep -vE '^\s*(#|$)' <<<"${KOFN_APT_SOURCES:-}")
+# The compiler comes from the same snapshot, as another suite.
+[[ ${sources[*]} != *check-valid-until=no* ]] || steps+=('--aptopt=Acquire::Check-Valid-Until "false"')
 # shellcheck disable=SC2016 # mmdebstrap gives each hook the root as $1.
 "${as_root[@]}" env TMPDIR=/var/tmp mmdebstrap --variant=apt --dpkgopt=force-unsafe-io \
-  --customize-hook='mkdir "$1/kofn" "$1/out"' \
-  --customize-hook='cp -r run CMakeLists.txt LICENSE *.md codec config docker docs server storage "$1/kofn"' \
+  --customize-hook='mkdir "$1/kofn" "$1/out"' --customize-hook='config/package/local_settings.sh "$1"' \
+  --customize-hook='cp -r run .python-version CMakeLists.txt LICENSE *.md codec config docker docs server storage "$1/kofn"' \
   "${steps[@]}" --customize-hook="cp \"\$1\"/out/* \"\$1\"/kofn/$dir/kofn.deb $dir" \
   "${suites[$2]}" /dev/null "${sources[@]}" </dev/null >"$dir/run.log" 2>&1 || { tail -n 60 "$dir/run.log" >&2; exit 1; }

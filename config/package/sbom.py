@@ -1,7 +1,7 @@
 """sbom.py DOC_DIR VERSION COMPILER KOFN [SOURCE...]: writes kofn.spdx.json (SPDX 2.3) and the copyright file.
 
 The parts are the shared libraries that the program KOFN names, in the versions that it was built with, and the packages
-whose SOURCE files were compiled into it.
+whose SOURCE files were compiled into it. The COMPILER is listed as the build tool.
 """
 import hashlib
 import json
@@ -49,14 +49,21 @@ def part(path):
         {"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl", "referenceLocator": purl}])
 
 
-def document(version, program, shared, embedded):
+def build_tool(compiler: str) -> dict[str, object]:
+    """The comment has the distributor's revision, as in "Debian 16.2.0-3"."""
+    return element("gcc", versionInfo=output(compiler, "-dumpfullversion"),
+                   comment=output(compiler, "--version").partition("\n")[0])
+
+
+def document(version, program, shared, embedded, tool):
     digest = hashlib.sha256(pathlib.Path(program).read_bytes()).hexdigest()
     kofn = element("kofn", versionInfo=version, licenseDeclared="Apache-2.0", supplier="Organization: kofn maintainers",
                    packageFileName="bin/kofn", checksums=[{"algorithm": "SHA256", "checksumValue": digest}])
     links = {("SPDXRef-DOCUMENT", "DESCRIBES", kofn["SPDXID"])}
     links |= {(kofn["SPDXID"], "DYNAMIC_LINK", p["SPDXID"]) for p in shared}
     links |= {(kofn["SPDXID"], "STATIC_LINK", p["SPDXID"]) for p in embedded}
-    packages = list({p["name"]: p for p in [kofn, *shared, *embedded]}.values())
+    links.add((tool["SPDXID"], "BUILD_TOOL_OF", kofn["SPDXID"]))
+    packages = list({p["name"]: p for p in [kofn, *shared, *embedded, tool]}.values())
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(int(os.environ["SOURCE_DATE_EPOCH"])))
     name = uuid.uuid5(uuid.NAMESPACE_URL, json.dumps(packages))
     return {"spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": "SPDXRef-DOCUMENT",
@@ -75,7 +82,8 @@ def main(folder, version, compiler, program, *sources):
     embedded = [part(source) for source in sources]
     out = pathlib.Path(folder)
     out.mkdir(parents=True, exist_ok=True)
-    (out / "kofn.spdx.json").write_text(json.dumps(document(version, program, shared, embedded), indent=2) + "\n")
+    sbom = document(version, program, shared, embedded, build_tool(compiler))
+    (out / "kofn.spdx.json").write_text(json.dumps(sbom, indent=2) + "\n")
     notices = [pathlib.Path("/usr/share/doc", p["name"], "copyright") for p in embedded]
     (out / "copyright").write_text(COPYRIGHT + "".join(
         f"\nThe program holds code of {n.parent.name}:\n\n{n.read_text()}" for n in notices if n.exists()))

@@ -16,7 +16,8 @@ import time
 BASE_IMAGE = "debian:trixie-slim"
 BASE_CACHE = pathlib.Path("/var/tmp/kofn-docker-base")
 MIRROR = "http://deb.debian.org/debian"
-APT_LOCK = pathlib.Path(__file__).resolve().parents[2] / "run"  # which `./run` takes too
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+APT_LOCK = SOURCE / "run"  # which `./run` takes too
 PULL_TIMEOUT_S = 120
 WAIT_S = 120
 APT_TIMEOUT_S = 1800  # with the wait for another suite that installs
@@ -188,6 +189,7 @@ def make_base(archive, *options):
                        "usr/share/info", "usr/share/locale"):
             for path in (root / folder).glob("*"):
                 shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
+        run(SOURCE / "config/package/local_settings.sh", root)
         part = archive.with_suffix(f".{os.getpid()}")
         run("tar", "-C", root, "--numeric-owner", "-cf", part, ".")
         part.rename(archive)

@@ -26,7 +26,8 @@ from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, need_arm64_base, 
 from minio_client import minio_client
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-COPIED = (".dockerignore", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage", "server", "docker")
+COPIED = (".dockerignore", ".python-version", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage",
+          "server", "docker")
 ARM64_BASE = "kofn-test-base:arm64"
 IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", "kofn:minio", one_line.MC_IMAGE, swap.MINIO_IMAGE, ARM64_BASE)
 SECRETS = ("KOFN_CLUSTER_SECRET", "KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY")

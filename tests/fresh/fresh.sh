@@ -26,6 +26,7 @@ create() {
   local options=(--quiet --variant=minbase --dpkgopt=force-unsafe-io)
   [ "$3" = root ] || options+=(--include=sudo)
   unshare --mount mmdebstrap "${options[@]}" "${suites[$2]}" "$1"
+  config/package/local_settings.sh "$1"
   echo "127.0.0.1 localhost $HOSTNAME" >"$1/etc/hosts"
   mkdir -p "$1/srv/kofn/.git"
   git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1/srv/kofn"

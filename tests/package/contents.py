@@ -2,6 +2,7 @@
 import gzip
 import hashlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -49,9 +50,17 @@ def sbom(deb, usr):
     parts = {p["name"]: p for p in json.loads((usr / "share/doc/kofn/kofn.spdx.json").read_text())["packages"]}
     assert parts["kofn"]["checksums"][0]["checksumValue"] == hashlib.sha256((usr / "bin/kofn").read_bytes()).hexdigest()
     needed = set(re.findall(r"lib[\w.-]+", run("dpkg-deb", "-f", deb, "Depends")))
-    assert needed == set(parts) - {"kofn", "node-llhttp"}, (needed, sorted(parts))
+    assert needed == set(parts) - {"kofn", "node-llhttp", "gcc"}, (needed, sorted(parts))
     assert "ca-certificates" in run("dpkg-deb", "-f", deb, "Depends"), "webhooks over HTTPS need them"
     assert any("llhttp" in name for name in parts) and all(p["versionInfo"] for p in parts.values())
+    assert int(parts["gcc"]["versionInfo"].partition(".")[0]) >= 16
+
+
+def independence(binary):
+    """The program must not look for its loader or libraries in the toolchain. sbom() checks which libraries it needs."""
+    headers = run("readelf", "--wide", "--dynamic", "--program-headers", binary, env=os.environ | {"LC_ALL": "C"})
+    assert re.search(r"interpreter: /lib(64)?/ld-linux", headers), headers
+    assert not re.search(r"RPATH|RUNPATH|libgcc_s|libatomic", headers), headers
 
 
 def system_calls(names):
@@ -81,4 +90,5 @@ def check(deb, folder):
     man_pages(folder / "usr/share")
     completion(folder / "usr/share")
     sbom(deb, folder / "usr")
+    independence(folder / "usr/bin/kofn")
     sandbox(next(folder.rglob("kofn.service")), folder / "usr/bin/kofn")

@@ -43,6 +43,7 @@ def from_git(work, release):
     deb = work / f"{release}.deb"
     with Root(work, [minimal_system(release)]) as root:
         run("git", "clone", "-q", "--bare", "--depth=1", SOURCE.as_uri(), root.path / "opt/kofn.git")
+        run(SOURCE / "config/package/local_settings.sh", root.path)
         root.sh("apt-get update; apt-get install -y --no-install-recommends git")
         root.sh("git clone file:///opt/kofn.git; cd kofn; ./run install", BUILD_S)
         shutil.copy(next(root.path.glob("root/kofn/build-package/*/kofn.deb")), deb)

@@ -24,8 +24,11 @@ def element(package: Package) -> dict[str, Any]:
 def document(name: str, kofn: Package, program_path: str, bundled: list[Package]) -> bytes:
     sbom = json.loads(kofn.files[f"usr/{PATH}"].data)
     packages = [sbom["packages"][0] | {"packageFileName": program_path}, *map(element, bundled)]
+    links = [{"spdxElementId": sbom["SPDXID"], "relationshipType": "DESCRIBES", "relatedSpdxElement": package["SPDXID"]}
+             for package in packages]
+    links += [link for link in sbom["relationships"] if link["relationshipType"] == "BUILD_TOOL_OF"]
+    packages += [package for package in sbom["packages"] if package["name"] == "gcc"]
     unique = uuid.uuid5(uuid.NAMESPACE_URL, json.dumps(packages))
     sbom |= {"name": name, "documentNamespace": f"https://spdx.org/spdxdocs/{name}-{unique}", "packages": packages,
-             "relationships": [{"spdxElementId": sbom["SPDXID"], "relationshipType": "DESCRIBES",
-                                "relatedSpdxElement": package["SPDXID"]} for package in packages]}
+             "relationships": links}
     return json.dumps(sbom, indent=2).encode() + b"\n"
