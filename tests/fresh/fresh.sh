@@ -18,7 +18,7 @@ enter() {
   pivot_root . mnt
   umount --lazy /mnt
   # This shell stays as process 1 and reaps orphans.
-  env -i /bin/su --login "$3" -c 'ulimit -Sn 1024 && cd /srv/kofn && ./run demo && ./run test' || exit
+  env -i /bin/su --login "$3" -c 'ulimit -Sn 1024 && cd /usr/src/kofn && ./run demo && ./run test' || exit
 }
 
 # create ROOT RELEASE USER
@@ -28,13 +28,13 @@ create() {
   unshare --mount mmdebstrap "${options[@]}" "${suites[$2]}" "$1"
   config/package/local_settings.sh "$1"
   echo "127.0.0.1 localhost $HOSTNAME" >"$1/etc/hosts"
-  mkdir -p "$1/srv/kofn/.git"
-  git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1/srv/kofn"
+  mkdir -p "$1/usr/src/kofn/.git"
+  git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1/usr/src/kofn"
   if [ "$3" != root ]; then
     chroot "$1" useradd --create-home --shell /bin/bash --groups sudo "$3"
     echo "Defaults:$3 !authenticate" >"$1/etc/sudoers.d/$3"
   fi
-  chroot "$1" chown -R "$3:" /srv/kofn
+  chroot "$1" chown -R "$3:" /usr/src/kofn
 }
 
 [ $# -gt 0 ] || set -- {12,13}-{root,sudo}

@@ -29,13 +29,15 @@ CLIENTS = {"aws cli": "aws --version", "rclone": "rclone version", "boto3": "tru
 WAIT_S = 120
 OBJECTS = 'curl -fsS --retry 5 -u "KOFNROOT:$(cat /etc/kofn/root.key)" http://127.0.0.1:9000/photos'
 PUT, READ = f"{OBJECTS}/first -T /usr/bin/curl", f"{OBJECTS}/first | cmp - /usr/bin/curl"
-# The root disk is a tmpfs below overlays, because kofn formats no drive on a tmpfs itself.
-BOOT = """mount -t tmpfs -o size=2g none "$1"; cd "$1"; mkdir empty
+# The root disk is a tmpfs below overlays, because kofn formats no drive on a tmpfs itself. The overlays may hide the
+# checkout, so its .cache, which holds the venv, is mounted again.
+BOOT = """mount -t tmpfs -o size=2g none "$1"; cd "$1"; mkdir -p empty cache "$4"; mount --bind "$4" cache
           for dir in etc var/lib var/log srv mnt; do
             mkdir -p upper/$dir work/$dir
             lower=$([ $dir = etc ] && echo /etc || echo empty)
             mount -t overlay -o lowerdir=$lower,upperdir=upper/$dir,workdir=work/$dir none /$dir
           done
+          mkdir -p "$4"; mount --bind cache "$4"
           rm -rf /etc/kofn /etc/hosts; echo "$3" >/etc/hosts; hostname "$2"; echo up; exec cat"""
 WEBHOOK = """import http.server
 class Hook(http.server.BaseHTTPRequestHandler):
@@ -57,7 +59,7 @@ class Machine:
         (self.dir / "root-disk").mkdir()
         hosts = "127.0.0.1 localhost\n" + "\n".join(f"{address} n{i + 1}" for i, address in enumerate(net.addresses))
         self.holder = subprocess.Popen([*net.prefixes[index], "unshare", "--mount", "--uts", "sh", "-ec", BOOT, "sh",
-                                        self.dir / "root-disk", self.name, hosts],
+                                        self.dir / "root-disk", self.name, hosts, DOCS.parent / ".cache"],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.holder.stdout.readline() == b"up\n"
         root = work / f"{self.name}.root"
