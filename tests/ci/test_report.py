@@ -65,7 +65,7 @@ def test_a_cluster_test_that_hangs_names_its_line_and_its_dead_host(tmp_path):
 
 def test_a_good_run_is_short_and_names_what_it_skips(tmp_path):
     status, out = run(tmp_path, ["echo skipped: a part", *["true"] * 99])
-    assert status == 0 and "0 tests failed out of 100" in out and "\nskipped: a part" in out and out.count("\n") < 30
+    assert status == 0 and "100% tests passed" in out and "\nskipped: a part" in out and out.count("\n") < 30
 
 
 def test_no_test_is_an_error(tmp_path):
