@@ -32,13 +32,14 @@ download() {
   [ -n "$mirror" ] || die "apt knows no mirror of Debian; add one to its sources, and run \`apt-get update\`"
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg target=Packages] $mirror $suite main" >"$work/sources.list"
   mkdir -p "$work"/{lists,archives}/partial "$work/none"
+  : >"$work/status"
   # apt reads this after the machine's settings. Their hooks, pins and default release are meant for its own packages.
   cat >"$work/apt.conf" <<CONF
 #clear APT::Update;
 #clear APT::Default-Release;
 #clear APT::Architectures;
 Dir::Etc { SourceList "$work/sources.list"; SourceParts "$work/none"; Preferences "/dev/null"; PreferencesParts "$work/none"; };
-Dir::State { Lists "$work/lists"; status "/dev/null"; extended_states "$work/states"; };
+Dir::State { Lists "$work/lists"; status "$work/status"; extended_states "$work/states"; };
 Dir::Cache { Archives "$work/archives"; pkgcache "$work/cache"; srcpkgcache ""; };
 APT::Architectures { "$own"; };
 Acquire::Retries "3";
