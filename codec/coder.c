@@ -56,8 +56,8 @@ int coder_open(struct coder *c, const uint8_t *coefficients, unsigned k, unsigne
 void coder_close(struct coder *c) {
   free(c->tables);
   free(c->products);
-  c->tables = NULL;
-  c->products = NULL;
+  c->tables = nullptr;
+  c->products = nullptr;
 }
 
 static void run_xor(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
@@ -77,7 +77,7 @@ static void run_xor(const struct coder *c, const uint8_t *const *in, uint8_t *co
 static void run_products(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
                          size_t len) {
   if (c->rows <= GF_KERNEL_ROWS_MAX) {
-    gf_kernel_run(c->products, c->k, c->rows, in, out, len, NULL);
+    gf_kernel_run(c->products, c->k, c->rows, in, out, len, nullptr);
     return;
   }
   const uint8_t *from[MAP_SLOTS_MAX];
@@ -88,7 +88,8 @@ static void run_products(const struct coder *c, const uint8_t *const *in, uint8_
     for (unsigned i = 0; i < c->rows; i++) to[i] = out[i] + at;
     for (unsigned first = 0; first < c->rows; first += GF_KERNEL_ROWS_MAX) {
       unsigned rows = MIN(GF_KERNEL_ROWS_MAX, c->rows - first);
-      gf_kernel_run(products, c->k, rows, from, to + first, MIN(CODER_BLOCK_BYTES, len - at), NULL);
+      gf_kernel_run(products, c->k, rows, from, to + first, MIN(CODER_BLOCK_BYTES, len - at),
+                    nullptr);
       products += (size_t)c->k * rows;
     }
   }

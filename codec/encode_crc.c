@@ -112,7 +112,7 @@ static void encode_crc_summing(const struct codec *c, const uint8_t *const *data
                                uint8_t *const *parity, size_t len, uint32_t *crcs) {
   unsigned k = c->profile.k, m = c->profile.m;
   struct linear linear;
-  linear_begin(&linear, c, NULL, len, crcs);
+  linear_begin(&linear, c, nullptr, len, crcs);
   codec_count(STAT_ENCODE_GENERAL);
   struct gf_sums sums = {.out_summed = 0};
   for (unsigned i = 0; i < k; i++) sums.in[i] = ~crcs[i];

@@ -55,7 +55,7 @@ int codec_minimum(const struct codec *c, uint32_t have, uint32_t want, uint32_t 
   }
   if ((want & ~codec_all(c)) != 0) return ERR_INVALID;
   if (c->profile.technique == TECHNIQUE_XOR3P)
-    return xor3p_minimum(k, have, want, NULL, ret_sources);
+    return xor3p_minimum(k, have, want, nullptr, ret_sources);
   if (count_of(have) < k) return ERR_UNAVAILABLE;
   *ret_sources = lowest(have, k);
   return 0;

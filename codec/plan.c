@@ -82,7 +82,7 @@ static struct codec_plan **cache_bucket(struct plan_cache *cache, uint32_t have,
 static struct codec_plan *cache_find(struct plan_cache *cache, uint32_t have, uint32_t want) {
   struct codec_plan *plan = *cache_bucket(cache, have, want);
   while (plan && (plan->have != have || plan->want != want)) plan = plan->next;
-  if (!plan) return NULL;
+  if (!plan) return nullptr;
   if (cache->lru.next != &plan->link) {
     list_remove(&plan->link);
     list_push_front(&cache->lru, &plan->link);
@@ -133,7 +133,7 @@ int codec_plan_get(struct codec *c, uint32_t have, uint32_t want, struct codec_p
   pthread_mutex_unlock(&cache->lock);
   codec_count(plan ? STAT_PLAN_HIT : STAT_PLAN_MISS);
   if (!plan) {
-    struct codec_plan *built, *spare = NULL;
+    struct codec_plan *built, *spare = nullptr;
     int err = plan_build(c, have, want, &built);
     if (err < 0) return err;
     pthread_mutex_lock(&cache->lock);
@@ -247,13 +247,13 @@ bool codec_plan_is_xor(const struct codec_plan *plan) {
 void plan_cache_open(struct plan_cache *cache) {
   static _Atomic uint64_t last_id;
   *cache = (struct plan_cache){.id = atomic_fetch_add(&last_id, 1) + 1};
-  pthread_mutex_init(&cache->lock, NULL);
+  pthread_mutex_init(&cache->lock, nullptr);
   list_init(&cache->lru);
 }
 
 void plan_cache_close(struct plan_cache *cache) {
   struct list *it;
-  while ((it = list_pop_front(&cache->lru)) != NULL) {
+  while ((it = list_pop_front(&cache->lru)) != nullptr) {
     plan_unref(container_of(it, struct codec_plan, link));
   }
   pthread_mutex_destroy(&cache->lock);

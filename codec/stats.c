@@ -28,7 +28,7 @@ static struct stat_line *take_line(void) {
                                               memory_order_relaxed))
       return &lines[at];
   }
-  return NULL;
+  return nullptr;
 }
 
 void codec_count_slowly(enum codec_stat stat) {

@@ -31,7 +31,7 @@ static int refuse_taken(struct raw *raw, enum section section, unsigned index, u
   struct place p = item_place(raw, section, index, field);
   struct place before = item_place(raw, section, first, field), item = before;
   char path[SCHEMA_PATH_BYTES_MAX];
-  item.field = NULL;
+  item.field = nullptr;
   place_path(&item, path);
   return schema_refuse(raw, &p, "\"%s\" is taken by %s (line %d)", value, path, before.line);
 }
@@ -47,7 +47,7 @@ static bool is_device(const char *path) {
 static int check_drives(struct raw *raw, const struct config_host *h, unsigned host) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct raw_item *item = &raw->lists[SECTION_HOSTS].items[host].sub.items[i];
-    struct place p = {SECTION_HOST_DRIVES, (int)host, (int)i, "path", item->line, NULL};
+    struct place p = {SECTION_HOST_DRIVES, (int)host, (int)i, "path", item->line, nullptr};
     if (is_device(h->drives[i].path))
       return schema_refuse(
           raw, &p, "\"%s\" is a device; mount its file system, and give a directory on that",
@@ -149,7 +149,8 @@ static struct place key_place(const struct raw *raw, unsigned user, unsigned i) 
   struct place p = item_place(raw, SECTION_USERS, user, "access_key");
   if (i == 0) return p;
   const struct raw_item *item = &raw->lists[SECTION_USERS].items[user].sub.items[i - 1];
-  return (struct place){SECTION_USER_KEYS, (int)user, (int)i - 1, "access_key", item->line, NULL};
+  return (struct place){SECTION_USER_KEYS, (int)user,  (int)i - 1,
+                        "access_key",      item->line, nullptr};
 }
 
 /* Compares each of a user's keys with the keys that precede it. */
@@ -207,7 +208,7 @@ static int check_cipher_keys(struct raw *raw, const struct config *s) {
 
 static int fill_self(struct raw *raw, struct config *s) {
   struct place p = single_place(raw, SECTION_SERVER, "host");
-  const struct config_host *found = s->server.host ? NULL
+  const struct config_host *found = s->server.host ? nullptr
                                     : s->host_count == 1 || raw->any_host
                                         ? s->hosts
                                         : config_host_of_machine(s, s->server.state_dir);
@@ -242,7 +243,7 @@ static int fill_listeners(struct raw *raw, struct config *s) {
   struct ip ip;
   int err = config_parse_address(config_self(s)->address, hostname, &port);
   if (err < 0) return err; /* fill_text has parsed it before */
-  const bool loopback = value_is_loopback(hostname), v6 = strchr(hostname, ':') != NULL;
+  const bool loopback = value_is_loopback(hostname), v6 = strchr(hostname, ':') != nullptr;
   const int s3 = schema_field_find(SECTION_SERVER, "s3_listen", strlen("s3_listen"));
   if (v6 && !loopback && !raw->singles[SECTION_SERVER].values[s3].text) {
     const char *only_port = strchr(s->server.s3_listen, ':');
@@ -252,7 +253,7 @@ static int fill_listeners(struct raw *raw, struct config *s) {
   const char *on = !v6 && ip_parse(slice_str(hostname), &ip) == 0 ? "0.0.0.0" : "";
   if (loopback) on = v6 ? "[::1]" : strcmp(hostname, "localhost") == 0 ? "127.0.0.1" : hostname;
   if (asprintf(&s->server.peer_listen, "%s:%u", on, (unsigned)port) < 0) {
-    s->server.peer_listen = NULL;
+    s->server.peer_listen = nullptr;
     return schema_no_memory(raw);
   }
   return 0;
@@ -410,14 +411,14 @@ static int check_provider_url(struct raw *raw, unsigned index, const char *field
                               const char *text) {
   struct url url;
   struct place p = item_place(raw, SECTION_OPENID, index, field);
-  const char *fault = text ? url_parse(text, &url) : NULL;
+  const char *fault = text ? url_parse(text, &url) : nullptr;
   return fault ? schema_refuse(raw, &p, "%s", fault) : 0;
 }
 
 static int check_provider_rules(struct raw *raw, const struct config_provider *provider,
                                 unsigned index) {
   const struct raw_item *item = &raw->lists[SECTION_OPENID].items[index];
-  struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_OPENID, (int)index, -1, nullptr, item->line, nullptr};
   if (!provider->audiences && !provider->client_id)
     return schema_refuse(
         raw, &p,
@@ -428,8 +429,8 @@ static int check_provider_rules(struct raw *raw, const struct config_provider *p
     return schema_refuse(
         raw, &p, "needs policy_claim, groups_claim or rules, or its users would have no rights");
   for (unsigned i = 0; i < provider->rule_count; i++) {
-    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, NULL,
-                       item->sub.items[i].line, NULL};
+    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, nullptr,
+                       item->sub.items[i].line, nullptr};
     if (!provider->rules[i].policies && !provider->rules[i].groups)
       return schema_refuse(raw, &p, "needs policies or groups");
   }

@@ -319,7 +319,7 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
   bool any_safe = false;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)
     any_safe = any_safe || spread_is_safe(map, &map->pools[i]);
-  if (!any_safe && spread_check(map, NULL, s, e) < 0) return ERR_CONFIG;
+  if (!any_safe && spread_check(map, nullptr, s, e) < 0) return ERR_CONFIG;
   set_system_pool(map);
 
   const char *wanted = s->default_pool      ? s->default_pool
@@ -342,7 +342,7 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
   map->name = s->cluster.name;
   int err = add_hosts(map, s, ret_error);
   if (err >= 0) err = add_pools(map, s, ret_error);
-  if (err >= 0 && !(s->server.host == NULL && map->host_count == 1)) {
+  if (err >= 0 && !(s->server.host == nullptr && map->host_count == 1)) {
     int self = s->server.host ? cluster_map_find_host(map, s->server.host) : ERR_NOT_FOUND;
     if (self < 0) {
       err = map_refuse(ret_error, s, 0, "server.host: \"%s\" is not one of the hosts",
@@ -384,10 +384,10 @@ static void canonical_pool(FILE *f, const struct cluster_map *map, const struct 
 }
 
 char *cluster_map_canonical(const struct cluster_map *map) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   FILE *f = open_memstream(&text, &len);
-  if (!f) return NULL;
+  if (!f) return nullptr;
   fprintf(f, "cluster %s\n", map->name ? map->name : "");
   if (map->partitions != PARTITIONS_USUAL) fprintf(f, "partitions %u\n", map->partitions);
   for (unsigned i = 0; i < map->host_count; i++) {
@@ -400,16 +400,16 @@ char *cluster_map_canonical(const struct cluster_map *map) {
   bool failed = ferror(f) != 0;
   if (fclose(f) != 0 || failed) {
     free(text);
-    return NULL;
+    return nullptr;
   }
   return text;
 }
 
 char *cluster_map_describe(const struct cluster_map *map) {
-  char *canonical = cluster_map_canonical(map), *text = NULL;
+  char *canonical = cluster_map_canonical(map), *text = nullptr;
   if (canonical &&
       asprintf(&text, "%sdefault_pool %s\n", canonical, map->pools[map->pool_default].name) < 0)
-    text = NULL;
+    text = nullptr;
   free(canonical);
   return text;
 }

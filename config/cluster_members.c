@@ -65,7 +65,7 @@ static int merge_host(struct merge *m, unsigned in_file) {
                       "hosts[%s]: the cluster has had %d hosts, which is the limit; use the name "
                       "of a removed one again",
                       h->id, MAP_HOSTS_MAX);
-  const char *first_id = at < 0 ? NULL : host_first_id(&map->hosts[at]);
+  const char *first_id = at < 0 ? nullptr : host_first_id(&map->hosts[at]);
   if (at < 0) at = (int)map->host_count++;
   m->taken[at] = true;
   map->hosts[at] = m->file->hosts[in_file];
@@ -167,7 +167,7 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
                       struct cluster_map **ret_map, struct config_error *ret_error) {
   struct merge m = {.current = current, .wanted = wanted, .map = cluster_map_new(), .e = ret_error};
   struct config anywhere = *wanted; /* The file may leave this host out. */
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   if (wanted->host_count) anywhere.server.host = wanted->hosts[0].id;
   int err = merge_precheck(&m);

@@ -147,7 +147,7 @@ int cluster_map_decode(struct slice bytes, struct cluster_map **ret_map) {
   for (struct map_host *h = map->hosts; h < map->hosts + map->host_count; h++) {
     h->id = name_get(&r, map);
     h->first_id = name_get(&r, map);
-    if (strcmp(h->id, h->first_id) == 0) h->first_id = NULL;
+    if (strcmp(h->id, h->first_id) == 0) h->first_id = nullptr;
     h->address = text_get(&r, map, CONFIG_PATH_BYTES_MAX);
     h->zone = name_get(&r, map);
   }
@@ -196,7 +196,7 @@ static const char *parse_text(struct parse *p, const char *label, char end) {
 }
 
 static unsigned parse_number(struct parse *p, const char *label) {
-  return (unsigned)strtoul(parse_text(p, label, ' '), NULL, 10);
+  return (unsigned)strtoul(parse_text(p, label, ' '), nullptr, 10);
 }
 
 static bool parse_drive(struct parse *p, struct map_drive *d) {
@@ -231,7 +231,7 @@ int cluster_map_parse(const char *canonical, struct cluster_map **ret_map) {
   map->name = parse_text(&p, "cluster ", '\n');
   map->partitions = PARTITIONS_USUAL;
   if (parse_skip(&p, "partitions "))
-    map->partitions = (unsigned)strtoul(parse_text(&p, "", '\n'), NULL, 10);
+    map->partitions = (unsigned)strtoul(parse_text(&p, "", '\n'), nullptr, 10);
   while (map->host_count < MAP_HOSTS_MAX && parse_skip(&p, "host ")) {
     struct map_host *h = &map->hosts[map->host_count++];
     h->id = parse_text(&p, "", ' ');

@@ -125,13 +125,13 @@ static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   char path[PATH_MAX];
   struct raw_item *host = raw_list_add(&raw->lists[SECTION_HOSTS], 0);
   if (!host) return -ENOMEM;
-  int err = raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID, NULL);
-  if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, NULL);
+  int err = raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID, nullptr);
+  if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, nullptr);
   for (unsigned i = 0; err == 0 && i < dir_count; i++) {
     err = absolute_path(dirs[i], path);
     if (err < 0) return refuse_file(raw->error, dirs[i], next_file_error(err, dirs[i]).text);
     struct raw_item *drive = raw_list_add(&host->sub, 0);
-    err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, NULL) : -ENOMEM;
+    err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, nullptr) : -ENOMEM;
   }
   return err;
 }
@@ -145,9 +145,9 @@ struct pool_shape pool_shape_for(unsigned dir_count) {
 static int local_pool(struct raw *raw, unsigned dir_count) {
   const struct pool_shape shape = pool_shape_for(dir_count);
   struct raw_item *pool = raw_list_add(&raw->lists[SECTION_POOLS], 0);
-  int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, NULL) : -ENOMEM;
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shape.k, NULL);
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shape.m, NULL);
+  int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, nullptr) : -ENOMEM;
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shape.k, nullptr);
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shape.m, nullptr);
   return err;
 }
 
@@ -165,7 +165,7 @@ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
   if (err == 0) err = local_pool(raw, dir_count);
   if (err == 0) {
     struct raw_item *server = &raw->singles[SECTION_SERVER];
-    err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN, NULL);
+    err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN, nullptr);
   }
   if (err == 0 && adjust) err = adjust(raw, arg);
   if (err == -ENOMEM) schema_no_memory(raw);
@@ -176,7 +176,7 @@ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
 
 int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
                     struct config_error *ret_error) {
-  return config_for_dirs_adjusted(dirs, dir_count, NULL, NULL, ret_config, ret_error);
+  return config_for_dirs_adjusted(dirs, dir_count, nullptr, nullptr, ret_config, ret_error);
 }
 
 int config_add_user(struct config *s, const char *name, const char *access_key,
@@ -194,7 +194,7 @@ const struct config_host *config_self(const struct config *s) {
   for (unsigned i = 0; i < s->host_count; i++) {
     if (s->server.host && strcmp(s->hosts[i].id, s->server.host) == 0) return &s->hosts[i];
   }
-  return s->host_count == 1 ? &s->hosts[0] : NULL;
+  return s->host_count == 1 ? &s->hosts[0] : nullptr;
 }
 
 bool config_admin_is_closed(const struct config *s) {
@@ -218,7 +218,7 @@ static void secret_free(char *secret) {
 /* Frees the strings that the schema lists for one section's struct. */
 static void fields_free(enum section section, void *base) {
   const struct field *f;
-  for (unsigned i = 0; (f = schema_field_at(section, i)) != NULL; i++) {
+  for (unsigned i = 0; (f = schema_field_at(section, i)) != nullptr; i++) {
     switch (f->type) {
       case FIELD_SECRET:
         if (!field_is_cluster_secret(f)) secret_free(*(char **)(void *)((char *)base + f->offset));

@@ -84,7 +84,7 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   if (f->type == FIELD_SECRET_FILE) other = (unsigned)at - 1;
   if (f->type == FIELD_SECRET || f->type == FIELD_SECRET_FILE) {
     struct raw_value *twin = &item->values[other];
-    if (!twin->env && raw_set(twin, NULL, 0, 0, NULL) < 0) return schema_no_memory(raw);
+    if (!twin->env && raw_set(twin, nullptr, 0, 0, nullptr) < 0) return schema_no_memory(raw);
   }
   return 0;
 }
@@ -96,7 +96,7 @@ static bool user_is_root(const struct raw_item *user) {
 
 static int env_root(struct raw *raw, const struct place *p, const char *field, const char *text) {
   struct raw_list *users = &raw->lists[SECTION_USERS];
-  struct raw_item *root = NULL;
+  struct raw_item *root = nullptr;
   for (unsigned i = 0; i < users->count; i++) {
     if (user_is_root(&users->items[i])) root = &users->items[i];
   }
@@ -104,7 +104,7 @@ static int env_root(struct raw *raw, const struct place *p, const char *field, c
     if (users->count == CONFIG_USERS_MAX) return schema_refuse(raw, p, "too many users");
     root = raw_list_add(users, 0);
     int name = schema_field_find(SECTION_USERS, "name", 4);
-    if (!root || raw_set(&root->values[name], ROOT_USER, strlen(ROOT_USER), 0, NULL) < 0) {
+    if (!root || raw_set(&root->values[name], ROOT_USER, strlen(ROOT_USER), 0, nullptr) < 0) {
       return schema_no_memory(raw);
     }
   }
@@ -125,9 +125,9 @@ static int env_tls(struct raw *raw, const struct place *p, const char *rest, con
 
 static int env_apply(struct raw *raw, const char *variable, const char *name) {
   char shown[ENV_NAME_BYTES_MAX + 8];
-  const char *text = strchr(variable, '=') + 1, *field = NULL;
+  const char *text = strchr(variable, '=') + 1, *field = nullptr;
   snprintf(shown, sizeof shown, "%.*s", (int)(text - 1 - variable), variable);
-  struct place p = {SECTION_TOP, -1, -1, NULL, 0, shown};
+  struct place p = {SECTION_TOP, -1, -1, nullptr, 0, shown};
 
   if (schema_field_find(SECTION_TOP, name, strlen(name)) >= 0) {
     return env_set(raw, SECTION_TOP, &raw->singles[SECTION_TOP], &p, name, text);

@@ -55,7 +55,7 @@ static const char *bytes_fault(const struct field *f, struct slice text) {
   if (text.len == 0) return "is empty";
   return text.len < f->min   ? "has too few characters"
          : text.len > f->max ? "has too many characters"
-                             : NULL;
+                             : nullptr;
 }
 
 static bool is_hex(const char *text) {
@@ -126,7 +126,7 @@ static const char *address_fault(const char *text) {
 /* A drive that has moved is named after its first path. */
 static const char *former_path_fault(const char *text) {
   char clean[CONFIG_PATH_BYTES_MAX + 1];
-  return value_clean_path(text, clean) >= 0 && strcmp(text, clean) == 0 ? NULL : "is not a name";
+  return value_clean_path(text, clean) >= 0 && strcmp(text, clean) == 0 ? nullptr : "is not a name";
 }
 
 static const char *text_fault(const struct field *f, const char *text) {
@@ -136,34 +136,34 @@ static const char *text_fault(const struct field *f, const char *text) {
     case FIELD_NAME:
       if (f->section == SECTION_HOST_DRIVES && text[0] == '/') return former_path_fault(text);
       /* MinIO's clients know its unnamed target as "_". */
-      if (f->section == SECTION_WEBHOOKS && strcmp(text, "_") == 0) return NULL;
+      if (f->section == SECTION_WEBHOOKS && strcmp(text, "_") == 0) return nullptr;
       if (text[0] && strchr("._-", text[0])) return "must begin with a letter or a digit";
-      return value_is_name(text, f->max) ? NULL : "is not a name";
+      return value_is_name(text, f->max) ? nullptr : "is not a name";
     case FIELD_ACCESS_KEY:
-      return is_access_key(f, text) ? NULL : "is not an access key";
+      return is_access_key(f, text) ? nullptr : "is not an access key";
     case FIELD_TEXT:
     case FIELD_WORDS:
       return bytes_fault(f, slice_str(text));
     case FIELD_CANONICAL_ID:
-      return strlen(text) == f->max && is_hex(text) ? NULL : "is not a canonical id";
+      return strlen(text) == f->max && is_hex(text) ? nullptr : "is not a canonical id";
     case FIELD_KEY_POLICY:
       if (strlen(text) > f->max) return "is longer than 4096 bytes";
-      return key_policy_parse(text, &(struct key_policy){0}) == 0 ? NULL : "is not a policy";
+      return key_policy_parse(text, &(struct key_policy){0}) == 0 ? nullptr : "is not a policy";
     case FIELD_DRIVE_REF:
       return strlen(text) >= f->min && strlen(text) <= f->max && strchr(text, '/')
-                 ? NULL
+                 ? nullptr
                  : "is not a drive";
     case FIELD_ADDRESS:
     case FIELD_LISTEN:
       if (config_parse_address(text, hostname, &port) < 0) return address_fault(text);
       if (port < f->min) return "has a port that is out of range";
-      return f->type == FIELD_ADDRESS && !hostname[0] ? "names no host" : NULL;
+      return f->type == FIELD_ADDRESS && !hostname[0] ? "names no host" : nullptr;
     case FIELD_TECHNIQUE:
-      return technique_find(text) >= 0 ? NULL : "is not a technique";
+      return technique_find(text) >= 0 ? nullptr : "is not a technique";
     case FIELD_DOMAINS:
-      return is_domains(f, text) ? NULL : "is not a list of hostnames";
+      return is_domains(f, text) ? nullptr : "is not a list of hostnames";
     default:
-      return NULL;
+      return nullptr;
   }
 }
 
@@ -307,7 +307,7 @@ static int fill_section_secret(struct fill *fl, const struct field *f, struct pl
 static int fill_item(struct fill *fl, struct place p, const struct raw_item *item, void *base) {
   char range[SCHEMA_RANGE_BYTES_MAX];
   const struct field *f;
-  for (unsigned i = 0; (f = schema_field_at(p.section, i)) != NULL; i++) {
+  for (unsigned i = 0; (f = schema_field_at(p.section, i)) != nullptr; i++) {
     const struct raw_value *v = &item->values[i];
     const char *text = v->text ? v->text : f->def;
     int err = 0;
@@ -316,7 +316,7 @@ static int fill_item(struct fill *fl, struct place p, const struct raw_item *ite
     p.line = v->text ? v->line : item->line;
     if (f->type == FIELD_SECRET) {
       p.line = item->line;
-      p.env = NULL;
+      p.env = nullptr;
       err = fill_section_secret(fl, f, p, item, i, base);
     } else if (text) {
       err = fill_field(fl, f, &p, text, (char *)base + f->offset);
@@ -338,7 +338,7 @@ static int list_missing(struct fill *fl, struct place p, const struct raw_list *
 
 static int fill_host(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_host *h = &fl->config->hosts[index];
-  struct place p = {SECTION_HOSTS, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_HOSTS, (int)index, -1, nullptr, item->line, nullptr};
   h->line = item->line;
   int err = fill_item(fl, p, item, h);
   if (err < 0) return err;
@@ -360,7 +360,7 @@ static int fill_host(struct fill *fl, unsigned index, const struct raw_item *ite
 
 static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_pool *pool = &fl->config->pools[index];
-  struct place p = {SECTION_POOLS, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_POOLS, (int)index, -1, nullptr, item->line, nullptr};
   pool->line = item->line;
   int err = fill_item(fl, p, item, pool);
   if (err < 0) return err;
@@ -386,7 +386,7 @@ static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *ite
 
 static int fill_user_keys(struct fill *fl, struct config_user *u, unsigned index,
                           const struct raw_list *keys) {
-  struct place p = {SECTION_USER_KEYS, (int)index, -1, NULL, 0, NULL};
+  struct place p = {SECTION_USER_KEYS, (int)index, -1, nullptr, 0, nullptr};
   p.line = keys->line;
   if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
   if (keys->count == 0) return 0;
@@ -403,7 +403,7 @@ static int fill_user_keys(struct fill *fl, struct config_user *u, unsigned index
 
 static int fill_user(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_user *u = &fl->config->users[index];
-  struct place p = {SECTION_USERS, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_USERS, (int)index, -1, nullptr, item->line, nullptr};
   u->line = item->line;
   int err = fill_item(fl, p, item, u);
   if (err == 0) err = fill_user_keys(fl, u, index, &item->sub);
@@ -426,7 +426,7 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
 
 static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigned index,
                            const struct raw_item *item) {
-  struct place p = {SECTION_CIPHER_KEYS, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_CIPHER_KEYS, (int)index, -1, nullptr, item->line, nullptr};
   k->line = item->line;
   int err = fill_item(fl, p, item, k);
   if (err < 0) return err;
@@ -445,7 +445,7 @@ static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigne
 
 static int fill_cipher_keys(struct fill *fl) {
   const struct raw_list *keys = &fl->raw->lists[SECTION_CIPHER_KEYS];
-  struct place p = {SECTION_CIPHER_KEYS, -1, -1, NULL, keys->line, NULL};
+  struct place p = {SECTION_CIPHER_KEYS, -1, -1, nullptr, keys->line, nullptr};
   struct config *s = fl->config;
   if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
   s->encryption.keys = xcalloc(keys->count, sizeof *s->encryption.keys);
@@ -458,7 +458,7 @@ static int fill_cipher_keys(struct fill *fl) {
 
 static int fill_tls(struct fill *fl) {
   const struct raw_list *pairs = &fl->raw->lists[SECTION_TLS];
-  struct place p = {SECTION_TLS, -1, -1, NULL, pairs->line, NULL};
+  struct place p = {SECTION_TLS, -1, -1, nullptr, pairs->line, nullptr};
   struct config *s = fl->config;
   if (pairs->count == 0) return pairs->line > 0 ? list_missing(fl, p, pairs) : 0;
   s->server.tls = xcalloc(pairs->count, sizeof *s->server.tls);
@@ -477,7 +477,7 @@ static int fill_plain_list(struct fill *fl, enum section section, void *items, s
   const struct raw_list *list = &fl->raw->lists[section];
   int err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
-    struct place p = {section, (int)i, -1, NULL, list->items[i].line, NULL};
+    struct place p = {section, (int)i, -1, nullptr, list->items[i].line, nullptr};
     err = fill_item(fl, p, &list->items[i], (char *)items + i * item_bytes);
   }
   return err;
@@ -485,13 +485,13 @@ static int fill_plain_list(struct fill *fl, enum section section, void *items, s
 
 static int fill_provider(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_provider *provider = &fl->config->providers[index];
-  struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
+  struct place p = {SECTION_OPENID, (int)index, -1, nullptr, item->line, nullptr};
   provider->rules = xcalloc(item->sub.count, sizeof *provider->rules);
   provider->rule_count = item->sub.count;
   int err = fill_item(fl, p, item, provider);
   for (unsigned i = 0; err == 0 && i < item->sub.count; i++) {
-    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, NULL,
-                       item->sub.items[i].line, NULL};
+    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, nullptr,
+                       item->sub.items[i].line, nullptr};
     err = fill_item(fl, p, &item->sub.items[i], &provider->rules[i]);
   }
   return err;
@@ -502,7 +502,7 @@ static int fill_lists(struct fill *fl) {
   struct raw *raw = fl->raw;
   const int root_line = raw->singles[SECTION_TOP].line;
   for (unsigned section = SECTION_TOP + 1; section < SECTION_COUNT; section++) {
-    struct place p = {(enum section)section, -1, -1, NULL, root_line, NULL};
+    struct place p = {(enum section)section, -1, -1, nullptr, root_line, nullptr};
     const struct section_row *row = &schema_sections[section];
     if (row->is_list && row->parent == SECTION_TOP && row->required &&
         raw->lists[section].count == 0) {
@@ -545,7 +545,7 @@ int raw_fill(struct raw *raw, struct config *s) {
     if (schema_sections[section].is_list) continue;
     struct raw_item *item = &raw->singles[section];
     if (item->line == 0) item->line = root_line;
-    struct place p = {(enum section)section, -1, -1, NULL, item->line, NULL};
+    struct place p = {(enum section)section, -1, -1, nullptr, item->line, nullptr};
     int err = fill_item(&fl, p, item, s);
     if (err < 0) return err;
   }

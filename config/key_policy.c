@@ -14,7 +14,7 @@ static bool bucket_name_ok(struct slice name) {
 }
 
 static int bucket_parse(struct slice one, struct key_policy *p) {
-  const uint8_t *equals = one.len ? memchr(one.data, '=', one.len) : NULL;
+  const uint8_t *equals = one.len ? memchr(one.data, '=', one.len) : nullptr;
   if (!equals) return ERR_INVALID;
   struct slice name = slice_of(one.data, (size_t)(equals - one.data));
   struct slice mode = slice_of(equals + 1, one.len - name.len - 1);
@@ -60,7 +60,7 @@ int key_policy_parse(const char *text, struct key_policy *ret_policy) {
   }
   struct slice left = slice_str(text);
   for (;;) {
-    const uint8_t *comma = left.len ? memchr(left.data, ',', left.len) : NULL;
+    const uint8_t *comma = left.len ? memchr(left.data, ',', left.len) : nullptr;
     int err = bucket_parse(slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len), &p);
     if (err < 0) return err;
     if (!comma) break;

@@ -47,13 +47,13 @@ static enum match match_of(const struct config_host *h, const char *own_name,
 
 /* Returns the host that storage/cluster/state_dir.c has recorded at an earlier start, or NULL. */
 static const struct config_host *host_of_state(const struct config *s, const char *state_dir) {
-  char path[PATH_MAX], *text = NULL;
+  char path[PATH_MAX], *text = nullptr;
   size_t len = 0;
   snprintf(path, sizeof path, "%s/state.json", state_dir);
-  if (value_read_file(path, STATE_BYTES_MAX, &text, &len) < 0) return NULL;
+  if (value_read_file(path, STATE_BYTES_MAX, &text, &len) < 0) return nullptr;
   const char *id = strstr(text, STATE_HOST);
   if (id) id = strchr(id + strlen(STATE_HOST), '"');
-  const struct config_host *found = NULL;
+  const struct config_host *found = nullptr;
   for (const struct config_host *h = s->hosts; id && h < s->hosts + s->host_count; h++)
     if (slice_eq(slice_of(id + 1, strcspn(id + 1, "\"")), slice_str(h->id))) found = h;
   free(text);
@@ -61,17 +61,17 @@ static const struct config_host *host_of_state(const struct config *s, const cha
 }
 
 const struct config_host *config_host_of_machine(const struct config *s, const char *state_dir) {
-  const struct config_host *former = state_dir ? host_of_state(s, state_dir) : NULL;
+  const struct config_host *former = state_dir ? host_of_state(s, state_dir) : nullptr;
   char own_name[HOST_NAME_MAX + 1] = "";
-  struct ifaddrs *own_ips = NULL;
-  const struct config_host *found = NULL;
+  struct ifaddrs *own_ips = nullptr;
+  const struct config_host *found = nullptr;
   enum match best = MATCH_NONE;
-  if (gethostname(own_name, sizeof own_name - 1) < 0) return NULL;
-  if (getifaddrs(&own_ips) < 0) own_ips = NULL;
+  if (gethostname(own_name, sizeof own_name - 1) < 0) return nullptr;
+  if (getifaddrs(&own_ips) < 0) own_ips = nullptr;
   for (const struct config_host *h = s->hosts; h < s->hosts + s->host_count; h++) {
     enum match match = match_of(h, own_name, own_ips);
     if (h == former && match < MATCH_STATE) match = MATCH_STATE;
-    if (match >= best) found = match > best ? h : NULL;
+    if (match >= best) found = match > best ? h : nullptr;
     best = MAX(best, match);
   }
   if (own_ips) freeifaddrs(own_ips);

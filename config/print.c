@@ -78,7 +78,7 @@ static const char *text_at(const struct field *fd, const void *base) {
 }
 
 char *field_text(const struct field *f, const void *base, size_t *ret_len) {
-  char *text = NULL;
+  char *text = nullptr;
   FILE *out = alloc_checked(open_memstream(&text, ret_len));
   if (field_is_cluster_secret(f)) {
     const struct config *s = base;
@@ -92,7 +92,7 @@ char *field_text(const struct field *f, const void *base, size_t *ret_len) {
 
 static bool is_secret_set(const struct config *s, const struct field *fd, const void *base) {
   if (field_is_cluster_secret(fd)) return s->cluster.secret_len > 0;
-  return *(char *const *)(const void *)((const char *)base + fd->offset) != NULL;
+  return *(char *const *)(const void *)((const char *)base + fd->offset) != nullptr;
 }
 
 /* An unset text is omitted, because the parser would refuse an empty one. */
@@ -106,7 +106,7 @@ static bool is_optional_text(const struct field *fd, const void *base) {
 static void print_fields(FILE *f, const struct config *s, enum section section, const void *base,
                          const char *first, const char *indent) {
   const struct field *fd;
-  for (unsigned i = 0; (fd = schema_field_at(section, i)) != NULL; i++) {
+  for (unsigned i = 0; (fd = schema_field_at(section, i)) != nullptr; i++) {
     if (fd->type == FIELD_LIST || fd->type == FIELD_SECRET_FILE) continue;
     if (fd->type == FIELD_SECRET && !is_secret_set(s, fd, base)) continue;
     if (is_optional_text(fd, base)) continue;

@@ -56,7 +56,7 @@ static int topology_read(struct raw *raw, struct slice text, char *const *enviro
 int topology_parse(const char *name, struct slice text, struct config **ret_config,
                    struct config_error *ret_error) {
   struct raw raw = {.file = name, .error = ret_error};
-  int err = topology_read(&raw, text, NULL, ret_config);
+  int err = topology_read(&raw, text, nullptr, ret_config);
   raw_free(&raw);
   return err;
 }
@@ -132,7 +132,7 @@ int topology_load(const char *path, char **ret_text, struct config_error *ret_er
   _cleanup_(byte_writer_free) struct byte_writer in = {.max = CONFIG_FILE_BYTES_MAX + 1};
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = TOPOLOGY_BYTES_MAX};
   struct raw raw = {.file = path, .error = ret_error};
-  struct config *checked = NULL;
+  struct config *checked = nullptr;
   int err = read_whole(path, &in);
   if (err < 0 || in.failed)
     return refuse(ret_error, path, err < 0 ? next_file_error(err, path).text : "larger than 1 MiB");

@@ -19,7 +19,7 @@ static const struct invisible *invisible_at(struct slice text, bool end) {
     if (text.len >= len && memcmp(text.data + (end ? text.len - len : 0), i->bytes, len) == 0)
       return i;
   }
-  return NULL;
+  return nullptr;
 }
 
 struct slice trim(struct slice text) {
@@ -40,5 +40,5 @@ const char *trim_finds(struct slice text, bool *ret_at_end) {
   const struct invisible *i = invisible_at(text, false);
   *ret_at_end = !i;
   if (!i) i = invisible_at(text, true);
-  return i ? i->name : NULL;
+  return i ? i->name : nullptr;
 }

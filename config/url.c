@@ -30,5 +30,5 @@ const char *url_parse(const char *text, struct url *ret_url) {
     return "has no valid hostname and port";
   snprintf(url.target, sizeof url.target, "%s%s", text[len] == '/' ? "" : "/", text + len);
   *ret_url = url;
-  return NULL;
+  return nullptr;
 }

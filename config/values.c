@@ -230,7 +230,7 @@ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) 
 }
 
 int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
   if (err < 0) return err;

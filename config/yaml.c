@@ -34,7 +34,7 @@ static int refuse_unknown(struct walk *w, const struct place *p) {
   char known[800] = "";
   size_t len = 0;
   const struct field *f;
-  for (unsigned i = 0; (f = schema_field_at(p->section, i)) != NULL && len < sizeof known; i++) {
+  for (unsigned i = 0; (f = schema_field_at(p->section, i)) != nullptr && len < sizeof known; i++) {
     len += (size_t)snprintf(known + len, sizeof known - len, "%s%s", i ? ", " : "", f->name);
   }
   for (unsigned s = 0; p->section == SECTION_TOP && s < SECTION_COUNT && len < sizeof known; s++) {
@@ -45,7 +45,7 @@ static int refuse_unknown(struct walk *w, const struct place *p) {
 }
 
 static int refuse_no_mapping(struct walk *w, const struct place *p, const yaml_node_t *node) {
-  const uint8_t *text = node->type == YAML_SCALAR_NODE ? node->data.scalar.value : NULL;
+  const uint8_t *text = node->type == YAML_SCALAR_NODE ? node->data.scalar.value : nullptr;
   const bool hint = text && yaml_text_lacks_blank(text, text + node->data.scalar.length);
   return schema_refuse(w->raw, p, "must be a mapping, not %s%s", node_kind(node),
                        hint ? " (a blank must follow the colon)" : "");
@@ -64,7 +64,7 @@ static int set_scalar(struct walk *w, const struct field *f, struct place p,
   size_t len = node->data.scalar.length;
   if (strlen(text) != len) return schema_refuse(w->raw, &p, "holds a NUL byte (%s)", range);
   const struct slice meant = field_trim(f, slice_of(text, len));
-  int err = raw_set(value, (const char *)meant.data, meant.len, p.line, NULL);
+  int err = raw_set(value, (const char *)meant.data, meant.len, p.line, nullptr);
   return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 
@@ -87,7 +87,7 @@ static int set_networks(struct walk *w, const struct field *f, struct place p,
   }
   put_u8(&text, ']');
   if (text.failed) return schema_refuse(w->raw, &p, "is too long");
-  int err = raw_set(value, (const char *)text.data, text.len, node_line(node), NULL);
+  int err = raw_set(value, (const char *)text.data, text.len, node_line(node), nullptr);
   return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 
@@ -104,8 +104,8 @@ static int set_words(struct walk *w, const struct field *f, struct place p, cons
     put_bytes(&text, slice_str(value->text));
   }
   if (text.failed) return schema_refuse(w->raw, &p, "is too long");
-  int err =
-      raw_set(value, text.len ? (const char *)text.data : NULL, text.len, node_line(node), NULL);
+  int err = raw_set(value, text.len ? (const char *)text.data : nullptr, text.len, node_line(node),
+                    nullptr);
   return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 
@@ -119,7 +119,7 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
     const yaml_node_t *key = yaml_document_get_node(w->doc, pair->key);
     const yaml_node_t *value = yaml_document_get_node(w->doc, pair->value);
     p.line = node_line(key);
-    p.field = NULL;
+    p.field = nullptr;
     if (key->type != YAML_SCALAR_NODE) {
       return schema_refuse(w->raw, &p, "a field's name must be a word, not %s", node_kind(key));
     }
@@ -179,7 +179,7 @@ static int read_sub_list(struct walk *w, struct place p, const yaml_node_t *node
   if (err < 0) return err;
   for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
        it++) {
-    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *none = NULL;
+    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *none = nullptr;
     struct raw_item *item = raw_list_add(list, node_line(child));
     if (!item) return schema_no_memory(w->raw);
     p.sub_index = (int)list->count - 1;
@@ -200,20 +200,20 @@ static enum section sub_section(enum section section) {
 
 static int read_list(struct walk *w, enum section section, const yaml_node_t *node) {
   struct raw_list *list = &w->raw->lists[section];
-  struct place p = {section, -1, -1, NULL, node_line(node), NULL};
+  struct place p = {section, -1, -1, nullptr, node_line(node), nullptr};
   list->line = p.line;
   int err = list_check(w, &p, node);
   if (err < 0) return err;
   for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
        it++) {
-    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *sub = NULL;
+    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *sub = nullptr;
     struct raw_item *item = raw_list_add(list, node_line(child));
     if (!item) return schema_no_memory(w->raw);
     p.index = (int)list->count - 1;
     err = read_item(w, p, child, item, &sub);
     if (err < 0) return err;
     if (!sub) continue;
-    struct place inner = {sub_section(section), p.index, -1, NULL, 0, NULL};
+    struct place inner = {sub_section(section), p.index, -1, nullptr, 0, nullptr};
     err = read_sub_list(w, inner, sub, &item->sub);
     if (err < 0) return err;
   }
@@ -222,9 +222,9 @@ static int read_list(struct walk *w, enum section section, const yaml_node_t *no
 
 static int read_section(struct walk *w, enum section section, const yaml_node_t *node) {
   if (schema_sections[section].is_list) return read_list(w, section, node);
-  struct place p = {section, -1, -1, NULL, node_line(node), NULL};
+  struct place p = {section, -1, -1, nullptr, node_line(node), nullptr};
   if (node->type != YAML_MAPPING_NODE) return refuse_no_mapping(w, &p, node);
-  const yaml_node_t *list = NULL;
+  const yaml_node_t *list = nullptr;
   w->raw->singles[section].line = p.line;
   int err = read_mapping(w, p, node, &w->raw->singles[section], &list);
   return err == 0 && list ? read_list(w, sub_section(section), list) : err;
@@ -240,7 +240,7 @@ static int find_section(const char *name, size_t len) {
 
 static int read_root(struct walk *w, const yaml_node_t *root) {
   struct raw_item *top = &w->raw->singles[SECTION_TOP];
-  struct place p = {SECTION_TOP, -1, -1, NULL, node_line(root), NULL};
+  struct place p = {SECTION_TOP, -1, -1, nullptr, node_line(root), nullptr};
   if (root->type != YAML_MAPPING_NODE) {
     return schema_refuse(w->raw, &p, "must be a mapping of sections, not %s", node_kind(root));
   }
@@ -251,7 +251,7 @@ static int read_root(struct walk *w, const yaml_node_t *root) {
     const yaml_node_t *key = yaml_document_get_node(w->doc, pair->key);
     const yaml_node_t *value = yaml_document_get_node(w->doc, pair->value);
     p.line = node_line(key);
-    p.field = NULL;
+    p.field = nullptr;
     if (key->type != YAML_SCALAR_NODE) {
       return schema_refuse(w->raw, &p, "a section's name must be a word, not %s", node_kind(key));
     }
@@ -271,7 +271,7 @@ static int read_root(struct walk *w, const yaml_node_t *root) {
 }
 
 static int refuse_fault(struct raw *raw, int err, const struct yaml_text_fault *fault) {
-  struct place p = {SECTION_TOP, -1, -1, NULL, fault->line, NULL};
+  struct place p = {SECTION_TOP, -1, -1, nullptr, fault->line, nullptr};
   return err == -ENOMEM ? schema_no_memory(raw) : schema_refuse(raw, &p, "%s", fault->words);
 }
 
@@ -284,7 +284,7 @@ static int read_documents(struct raw *raw, yaml_parser_t *parser, struct slice f
   yaml_document_t doc, more;
   if (!yaml_parser_load(parser, &doc)) return refuse_yaml(raw, parser, file);
   const yaml_node_t *root = yaml_document_get_root_node(&doc);
-  struct place p = {SECTION_TOP, -1, -1, NULL, 1, NULL};
+  struct place p = {SECTION_TOP, -1, -1, nullptr, 1, nullptr};
   if (!root) {
     yaml_document_delete(&doc);
     return schema_refuse(raw, &p, "the file is empty");

@@ -87,5 +87,5 @@ const struct lane_kernel *lane_kernel_get(enum lane_kind kind, unsigned i) {
     if (kernels[at].supported && !kernels[at].supported()) continue;
     if (i-- == 0) return &kernels[at];
   }
-  return NULL;
+  return nullptr;
 }

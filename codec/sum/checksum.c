@@ -128,9 +128,9 @@ static void xxh128_end(struct checksum *c, uint8_t *out) {
 
 /* ---- the algorithms ---- */
 
-static const struct engine by_crc32 = {NULL, crc32_add, crc32_end, NULL};
-static const struct engine by_crc32c = {NULL, crc32c_add, crc32_end, NULL};
-static const struct engine by_crc64 = {NULL, crc64_add, crc64_end, NULL};
+static const struct engine by_crc32 = {nullptr, crc32_add, crc32_end, nullptr};
+static const struct engine by_crc32c = {nullptr, crc32c_add, crc32_end, nullptr};
+static const struct engine by_crc64 = {nullptr, crc64_add, crc64_end, nullptr};
 static const struct engine by_hash = {hash_begin, hash_add, hash_end, hash_release};
 static const struct engine by_xxh64 = {xxh64_begin, xxh64_add, xxh64_end, xxh64_release};
 static const struct engine by_xxh3 = {xxh3_begin, xxh3_add, xxh3_end, xxh3_release};

@@ -17,7 +17,7 @@ static pthread_once_t fetch_once = PTHREAD_ONCE_INIT;
 static EVP_CIPHER *fetched; /* kept until the process ends */
 
 static void cipher_fetch(void) {
-  fetched = EVP_CIPHER_fetch(NULL, "AES-256-CTR", NULL);
+  fetched = EVP_CIPHER_fetch(nullptr, "AES-256-CTR", nullptr);
 }
 
 int cipher_begin(struct cipher *c, const uint8_t *key, const struct id128 *blob) {
@@ -27,7 +27,7 @@ int cipher_begin(struct cipher *c, const uint8_t *key, const struct id128 *blob)
   EVP_CIPHER_CTX *evp = EVP_CIPHER_CTX_new();
   if (!evp) return -ENOMEM;
   hmac_sha256(slice_of(key, CIPHER_KEY_LEN), slice_of(blob->bytes, sizeof blob->bytes), own);
-  int ok = EVP_EncryptInit_ex2(evp, fetched, own, NULL, NULL);
+  int ok = EVP_EncryptInit_ex2(evp, fetched, own, nullptr, nullptr);
   OPENSSL_cleanse(own, sizeof own);
   if (ok != 1) {
     EVP_CIPHER_CTX_free(evp);
@@ -45,7 +45,7 @@ static void cipher_update(struct cipher *c, uint8_t *data, size_t len) {
 void cipher_apply(struct cipher *c, uint64_t offset, uint8_t *data, size_t len) {
   uint8_t counter[BLOCK_LEN] = {0}, skipped[BLOCK_LEN] = {0};
   store_be64(counter + 8, offset / BLOCK_LEN);
-  if (EVP_EncryptInit_ex2(c->evp, NULL, NULL, counter, NULL) != 1) abort();
+  if (EVP_EncryptInit_ex2(c->evp, nullptr, nullptr, counter, nullptr) != 1) abort();
   cipher_update(c, skipped, offset % BLOCK_LEN);
   while (len > 0) {
     size_t step = MIN(len, (size_t)STEP_MAX);
@@ -57,5 +57,5 @@ void cipher_apply(struct cipher *c, uint64_t offset, uint8_t *data, size_t len) 
 
 void cipher_end(struct cipher *c) {
   EVP_CIPHER_CTX_free(c->evp);
-  c->evp = NULL;
+  c->evp = nullptr;
 }

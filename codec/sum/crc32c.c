@@ -20,7 +20,7 @@ static uint32_t state_isal(uint32_t state, const uint8_t *at, size_t len) {
 }
 
 static const struct crc32c_kernel kernels[] = {
-    {"isal", state_isal, NULL},
+    {"isal", state_isal, nullptr},
 #if defined(__x86_64__)
     {"sse42", crc32c_sse42, crc32c_has_sse42},
     {"sse42x3", crc32c_sse42x3, crc32c_has_sse42},
@@ -28,7 +28,7 @@ static const struct crc32c_kernel kernels[] = {
 #elif defined(__aarch64__)
     {"armv8", crc32c_armv8, crc32c_has_armv8},
 #endif
-    {"table", crc32c_table, NULL},
+    {"table", crc32c_table, nullptr},
 };
 
 static const struct crc32c_kernel *kernel_get(unsigned i) {
@@ -36,12 +36,12 @@ static const struct crc32c_kernel *kernel_get(unsigned i) {
     if (kernels[at].supported && !kernels[at].supported()) continue;
     if (i-- == 0) return &kernels[at];
   }
-  return NULL;
+  return nullptr;
 }
 
 const char *crc32c_at(unsigned i) {
   const struct crc32c_kernel *kernel = kernel_get(i);
-  return kernel ? kernel->name : NULL;
+  return kernel ? kernel->name : nullptr;
 }
 
 uint32_t crc32c_run_at(unsigned i, uint32_t crc, const void *data, size_t len) {

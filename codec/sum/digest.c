@@ -18,10 +18,10 @@ static pthread_once_t fetch_once = PTHREAD_ONCE_INIT;
 static EVP_MD *fetched[DIGEST_KINDS]; /* by enum digest_kind; kept until the process ends */
 
 static void digest_fetch(void) {
-  fetched[DIGEST_MD5] = EVP_MD_fetch(NULL, "MD5", NULL);
-  fetched[DIGEST_SHA1] = EVP_MD_fetch(NULL, "SHA1", NULL);
-  fetched[DIGEST_SHA256] = EVP_MD_fetch(NULL, "SHA256", NULL);
-  fetched[DIGEST_SHA512] = EVP_MD_fetch(NULL, "SHA512", NULL);
+  fetched[DIGEST_MD5] = EVP_MD_fetch(nullptr, "MD5", nullptr);
+  fetched[DIGEST_SHA1] = EVP_MD_fetch(nullptr, "SHA1", nullptr);
+  fetched[DIGEST_SHA256] = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  fetched[DIGEST_SHA512] = EVP_MD_fetch(nullptr, "SHA512", nullptr);
 }
 
 static const EVP_MD *digest_md(enum digest_kind kind) {
@@ -34,7 +34,7 @@ int digest_begin(struct digest *d, enum digest_kind kind) {
   if (!md) return ERR_INVALID; /* MD5 is away under a FIPS provider */
   EVP_MD_CTX *evp = EVP_MD_CTX_new();
   if (!evp) return -ENOMEM;
-  if (EVP_DigestInit_ex2(evp, md, NULL) != 1) {
+  if (EVP_DigestInit_ex2(evp, md, nullptr) != 1) {
     EVP_MD_CTX_free(evp);
     return -ENOMEM;
   }
@@ -47,23 +47,24 @@ void digest_update(struct digest *d, const void *data, size_t len) {
 }
 
 void digest_end(struct digest *d, uint8_t *out) {
-  if (EVP_DigestFinal_ex(d->evp, out, NULL) != 1) abort();
+  if (EVP_DigestFinal_ex(d->evp, out, nullptr) != 1) abort();
   digest_abort(d);
 }
 
 void digest_abort(struct digest *d) {
   EVP_MD_CTX_free(d->evp);
-  d->evp = NULL;
+  d->evp = nullptr;
 }
 
 void sha256(const void *data, size_t len, uint8_t out[SHA256_LEN]) {
-  if (EVP_Digest(len ? data : "", len, out, NULL, digest_md(DIGEST_SHA256), NULL) != 1) abort();
+  if (EVP_Digest(len ? data : "", len, out, nullptr, digest_md(DIGEST_SHA256), nullptr) != 1)
+    abort();
 }
 
 static void hmac(enum digest_kind kind, struct slice key, struct slice data, uint8_t *out) {
   const void *key_bytes = key.len ? (const void *)key.data : "";
   const uint8_t *bytes = data.len ? data.data : (const uint8_t *)"";
-  if (!HMAC(digest_md(kind), key_bytes, (int)key.len, bytes, data.len, out, NULL)) abort();
+  if (!HMAC(digest_md(kind), key_bytes, (int)key.len, bytes, data.len, out, nullptr)) abort();
 }
 
 void hmac_sha1(struct slice key, struct slice data, uint8_t out[SHA1_LEN]) {

@@ -20,7 +20,7 @@ static pthread_once_t fetch_once = PTHREAD_ONCE_INIT;
 static EVP_CIPHER *fetched; /* kept until the process ends */
 
 static void seal_fetch(void) {
-  fetched = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+  fetched = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
 }
 
 int seal_begin(struct seal *s, const uint8_t key[CIPHER_KEY_LEN], const struct seal_blob *blob) {
@@ -34,7 +34,7 @@ int seal_begin(struct seal *s, const uint8_t key[CIPHER_KEY_LEN], const struct s
   store_be32(text + 20, blob->k);
   store_be32(text + 24, blob->unit_bytes);
   hmac_sha256(slice_of(key, CIPHER_KEY_LEN), slice_of(text, sizeof text), own);
-  int ok = EVP_EncryptInit_ex2(evp, fetched, own, NULL, NULL);
+  int ok = EVP_EncryptInit_ex2(evp, fetched, own, nullptr, nullptr);
   OPENSSL_cleanse(own, sizeof own);
   if (ok != 1) {
     EVP_CIPHER_CTX_free(evp);
@@ -52,8 +52,8 @@ static uint8_t *seal_run(struct seal *s, const struct seal_unit *unit, enum dire
   store_be64(nonce, unit->stripe);
   store_be32(nonce + 8, unit->index);
   store_be64(aad, unit->stripe_bytes);
-  if (EVP_CipherInit_ex2(s->evp, NULL, NULL, nonce, (int)direction, NULL) != 1 ||
-      EVP_CipherUpdate(s->evp, NULL, &done, aad, sizeof aad) != 1 ||
+  if (EVP_CipherInit_ex2(s->evp, nullptr, nullptr, nonce, (int)direction, nullptr) != 1 ||
+      EVP_CipherUpdate(s->evp, nullptr, &done, aad, sizeof aad) != 1 ||
       EVP_CipherUpdate(s->evp, unit->data, &done, unit->data, len) != 1 || done != len)
     abort();
   return unit->data + len;
@@ -78,7 +78,7 @@ bool seal_open(struct seal *s, const struct seal_unit *unit) {
 
 void seal_end(struct seal *s) {
   EVP_CIPHER_CTX_free(s->evp);
-  s->evp = NULL;
+  s->evp = nullptr;
 }
 
 void seal_proof(const uint8_t key[CIPHER_KEY_LEN], uint64_t size, const struct id128 *manifest,

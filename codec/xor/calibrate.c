@@ -121,7 +121,7 @@ static void *calibrate_run(void *arg) {
   pthread_mutex_lock(&c->lock);
   bool go = c->go;
   pthread_mutex_unlock(&c->lock);
-  if (!go) return NULL;
+  if (!go) return nullptr;
   for (unsigned round = 0; go && round < CALIBRATE_ROUNDS; round++) {
     for (unsigned i = 0; i < c->kernels; i++) {
       const struct xor_kernel *kernel = xor_kernel_get(i);
@@ -136,7 +136,7 @@ static void *calibrate_run(void *arg) {
     c->small = best_of(c->warm, c->kernels);
     c->large = best_of(c->cold, c->kernels);
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Runs as many of the wanted threads as it gets memory and threads for. Returns false if not even
@@ -153,15 +153,15 @@ static bool calibrate_threads(struct calibration *c, unsigned wanted) {
 
   /* How many take part is known when all have been started: until then they wait at the lock. */
   unsigned started = 1;
-  pthread_mutex_init(&c->lock, NULL);
+  pthread_mutex_init(&c->lock, nullptr);
   pthread_mutex_lock(&c->lock);
   while (started < wanted &&
-         pthread_create(&id[started], NULL, calibrate_run, &thread[started]) == 0)
+         pthread_create(&id[started], nullptr, calibrate_run, &thread[started]) == 0)
     started++;
-  bool measured = c->go = pthread_barrier_init(&c->start, NULL, started) == 0;
+  bool measured = c->go = pthread_barrier_init(&c->start, nullptr, started) == 0;
   pthread_mutex_unlock(&c->lock);
   calibrate_run(&thread[0]);
-  for (unsigned i = 1; i < started; i++) pthread_join(id[i], NULL);
+  for (unsigned i = 1; i < started; i++) pthread_join(id[i], nullptr);
   if (measured) pthread_barrier_destroy(&c->start);
   pthread_mutex_destroy(&c->lock);
   free(memory);

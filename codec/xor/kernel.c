@@ -60,14 +60,14 @@ static void xor_isal(uint8_t *dst, const uint8_t *const *src, unsigned n, size_t
 }
 
 static const struct xor_kernel kernels[] = {
-    {"isal", xor_isal, NULL, false},           {"portable64", xor_portable64, NULL, false},
+    {"isal", xor_isal, nullptr, false},        {"portable64", xor_portable64, nullptr, false},
 #if defined(__x86_64__)
-    {"sse2", xor_sse2, NULL, false},           {"sse2-nt", xor_sse2_nt, NULL, true},
+    {"sse2", xor_sse2, nullptr, false},        {"sse2-nt", xor_sse2_nt, nullptr, true},
     {"avx2", xor_avx2, has_avx2, false},       {"avx2-nt", xor_avx2_nt, has_avx2, true},
     {"avx512", xor_avx512, has_avx512, false}, {"avx512-nt", xor_avx512_nt, has_avx512, true},
 #elif defined(__aarch64__)
-    {"neon", xor_neon, NULL, false},
-    {"neon-nt", xor_neon_nt, NULL, true},
+    {"neon", xor_neon, nullptr, false},
+    {"neon-nt", xor_neon_nt, nullptr, true},
 #endif
 };
 static_assert(ARRAY_LEN(kernels) <= XOR_KERNELS_MAX, "xor_rates has room for all");
@@ -83,7 +83,7 @@ const struct xor_kernel *xor_kernel_get(unsigned i) {
     if (kernels[at].supported && !kernels[at].supported()) continue;
     if (i-- == 0) return &kernels[at];
   }
-  return NULL;
+  return nullptr;
 }
 
 bool xor_kernel_throttles(const struct xor_kernel *kernel) {
@@ -96,7 +96,7 @@ bool xor_kernel_throttles(const struct xor_kernel *kernel) {
 
 const char *xor_kernel_at(unsigned i) {
   const struct xor_kernel *kernel = xor_kernel_get(i);
-  return kernel ? kernel->name : NULL;
+  return kernel ? kernel->name : nullptr;
 }
 
 const char *xor_kernel_name(void) {
@@ -125,7 +125,7 @@ int xor_kernel_select(const char *name) {
         atomic_load_explicit(&found_large, memory_order_relaxed));
     return 0;
   }
-  for (unsigned i = 0; (kernel = xor_kernel_get(i)) != NULL; i++) {
+  for (unsigned i = 0; (kernel = xor_kernel_get(i)) != nullptr; i++) {
     if (strcmp(kernel->name, name) != 0) continue;
     use(kernel, kernel);
     return 0;

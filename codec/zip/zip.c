@@ -25,7 +25,7 @@ static uint32_t le32(const uint8_t *p) {
 
 /* The data of the result is NULL if the range is not within the bytes. */
 static struct slice range_of(struct slice bytes, uint64_t at, uint64_t len) {
-  if (at > bytes.len || len > bytes.len - at) return (struct slice){NULL, 0};
+  if (at > bytes.len || len > bytes.len - at) return (struct slice){nullptr, 0};
   return slice_of(bytes.data + at, len);
 }
 

@@ -24,7 +24,7 @@
 #define TAKE(p)            \
   ({                       \
     typeof(p) take_ = (p); \
-    (p) = NULL;            \
+    (p) = nullptr;         \
     take_;                 \
   })
 

@@ -8,7 +8,7 @@
 void byte_writer_free(struct byte_writer *w) {
   if (!w) return;
   free(w->data);
-  w->data = NULL;
+  w->data = nullptr;
   w->len = w->cap = 0;
 }
 
@@ -37,12 +37,12 @@ uint8_t *put_space(struct byte_writer *w, size_t len) {
   size_t need;
   if (w->failed || ckd_add(&need, w->len, len) || need > w->max) {
     w->failed = true;
-    return NULL;
+    return nullptr;
   }
   /* Allocate even for zero bytes, so that NULL always means failure. */
   if ((need > w->cap || !w->data) && !writer_grow(w, MAX(need, (size_t)1))) {
     w->failed = true;
-    return NULL;
+    return nullptr;
   }
   uint8_t *at = w->data + w->len;
   w->len = need;

@@ -23,7 +23,7 @@ static inline size_t byte_reader_left(const struct byte_reader *r) {
 static inline const uint8_t *byte_reader_take(struct byte_reader *r, size_t len) {
   if (r->failed || len > byte_reader_left(r)) {
     r->failed = true;
-    return NULL;
+    return nullptr;
   }
   const uint8_t *at = r->at;
   if (len > 0) r->at += len; /* NULL + 0 is undefined */
@@ -60,7 +60,7 @@ static inline struct id128 get_id(struct byte_reader *r) {
 /* Returns the next `len` bytes, borrowed from the input. */
 static inline struct slice get_bytes(struct byte_reader *r, size_t len) {
   const uint8_t *at = byte_reader_take(r, len);
-  return at ? slice_of(at, len) : (struct slice){NULL, 0};
+  return at ? slice_of(at, len) : (struct slice){nullptr, 0};
 }
 
 /* These read a length (u16 or u32) and then that many bytes. */

@@ -38,7 +38,7 @@ static struct cache_entry *entry_find(const struct cache *cache, struct slice na
     struct slice held = slice_of(e->bytes + cache->args.value_bytes, e->name_len);
     if (held.len > 0 && slice_eq(held, name)) return e;
   }
-  return NULL;
+  return nullptr;
 }
 
 static struct cache_entry *entry_free_or_oldest(const struct cache *cache, size_t set) {
@@ -84,13 +84,13 @@ void cache_free(struct cache *cache) {
 const void *cache_find(const struct cache *cache, struct slice name, uint64_t now_ms,
                        uint64_t age_max_ms) {
   const struct cache_entry *e = entry_find(cache, name);
-  return e && now_ms - e->read_ms <= age_max_ms ? e->bytes : NULL;
+  return e && now_ms - e->read_ms <= age_max_ms ? e->bytes : nullptr;
 }
 
 void *cache_store(struct cache *cache, struct slice name, uint64_t read_ms) {
-  if (name.len == 0 || name.len > cache->args.name_bytes_max) return NULL;
+  if (name.len == 0 || name.len > cache->args.name_bytes_max) return nullptr;
   struct cache_entry *e = entry_find(cache, name);
-  if (e && e->read_ms > read_ms) return NULL;
+  if (e && e->read_ms > read_ms) return nullptr;
   if (!e) e = entry_free_or_oldest(cache, set_of(cache, name));
   entry_clear(cache, e);
   e->read_ms = read_ms;

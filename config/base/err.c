@@ -32,7 +32,7 @@ const char *err_name(int err) {
   if (err_known(err)) return rows[err - ERR_FIRST_ - 1].name;
   if (err == UV_EOF_NUMBER) return "EOF";
   if (err >= UV_EAI_LOWEST && err <= UV_EAI_HIGHEST) return "EAI";
-  const char *name = err > ERR_BASE ? strerrorname_np(-err) : NULL;
+  const char *name = err > ERR_BASE ? strerrorname_np(-err) : nullptr;
   return name ? name : "ERR_UNKNOWN";
 }
 
@@ -41,6 +41,6 @@ const char *err_words(int err) {
   if (err_known(err)) return rows[err - ERR_FIRST_ - 1].words;
   if (err == UV_EOF_NUMBER) return "the other side closed the connection";
   if (err >= UV_EAI_LOWEST && err <= UV_EAI_HIGHEST) return "the host name does not resolve";
-  const char *words = err > ERR_BASE ? strerrordesc_np(-err) : NULL;
+  const char *words = err > ERR_BASE ? strerrordesc_np(-err) : nullptr;
   return words ? words : "an error that is not in the table";
 }

@@ -67,7 +67,7 @@ static uint64_t count_open(bool with_connections) {
   if (!dir) return 0;
   for (const struct dirent *e; (e = readdir(dir));)
     if (e->d_name[0] != '.')
-      count += with_connections || !is_connection((int)strtol(e->d_name, NULL, 10));
+      count += with_connections || !is_connection((int)strtol(e->d_name, nullptr, 10));
   closedir(dir);
   return count;
 }
@@ -120,10 +120,10 @@ int fd_limit_note(int err, const char *action) {
   short_until_ms = monotonic_ms() + FD_SHORTAGE_SHOWN_MS;
   __atomic_fetch_add(&failures, 1, __ATOMIC_RELAXED);
   if (err == -ENFILE)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
                 "cannot %s: the machine is out of file descriptors; raise fs.file-max", action);
   else
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
                 "cannot %s: the process is out of file descriptors (limit %" PRIu64
                 "); raise the hard limit or lower server.connections_max",
                 action, fd_limit());

@@ -42,7 +42,7 @@ static inline void list_remove(struct list *item) {
 
 /* Returns NULL if the list is empty. */
 static inline struct list *list_pop_front(struct list *head) {
-  if (list_empty(head)) return NULL;
+  if (list_empty(head)) return nullptr;
   struct list *item = head->next;
   head->next = item->next;
   item->next->prev = head;

@@ -89,7 +89,7 @@ static int file_write(struct log_file *f, struct slice lines) {
 static void file_flush(struct log_file *f, struct slice lines) {
   int not_followed = file_follow(f), err = file_write(f, lines);
   uint64_t lost = log_file_lost(f);
-  time_t now = time(NULL);
+  time_t now = time(nullptr);
   if (err == 0) err = not_followed;
   if ((err == 0 && lost == f->lost_told) || llabs(now - f->warned_s) < WARN_EVERY_S) return;
   log_warn("log", "%s: %s; %llu lines lost so far", f->path[0] ? f->path : "standard error",
@@ -107,9 +107,9 @@ static void *file_thread(void *arg) {
     f->filling ^= 1;
     f->len = 0;
     pthread_mutex_unlock(&f->lock);
-    if (lines.len == 0) return NULL;
+    if (lines.len == 0) return nullptr;
     file_flush(f, lines);
-    nanosleep(&(struct timespec){.tv_nsec = LOG_FILE_PAUSE_MS * 1000000L}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = LOG_FILE_PAUSE_MS * 1000000L}, nullptr);
   }
 }
 
@@ -124,14 +124,14 @@ int log_file_open(const char *path, struct log_file **ret_file) {
   sigset_t all, before;
   struct log_file *f = calloc(1, sizeof *f);
   if (!f) return -ENOMEM;
-  pthread_mutex_init(&f->lock, NULL);
-  pthread_cond_init(&f->wake, NULL);
+  pthread_mutex_init(&f->lock, nullptr);
+  pthread_cond_init(&f->wake, nullptr);
   snprintf(f->path, sizeof f->path, "%s", path ? path : "");
   f->fd = path ? path_open(path) : STDERR_FILENO;
   sigfillset(&all); /* The thread takes no signal. */
   pthread_sigmask(SIG_BLOCK, &all, &before);
-  int err = f->fd < 0 ? f->fd : -pthread_create(&f->thread, NULL, file_thread, f);
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
+  int err = f->fd < 0 ? f->fd : -pthread_create(&f->thread, nullptr, file_thread, f);
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (err < 0) {
     file_free(f);
     return err;
@@ -165,7 +165,7 @@ void log_file_close(struct log_file *f) {
   pthread_mutex_unlock(&f->lock);
   clock_gettime(CLOCK_REALTIME, &deadline);
   deadline.tv_sec += LOG_FILE_CLOSE_WAIT_S;
-  if (pthread_timedjoin_np(f->thread, NULL, &deadline) == 0)
+  if (pthread_timedjoin_np(f->thread, nullptr, &deadline) == 0)
     file_free(f);
   else
     pthread_detach(f->thread);

@@ -71,7 +71,7 @@ struct next_text next_step_words(enum next_step step, const char *path) {
   if (!steps[step].command) return t;
   if (step == NEXT_SERVICE && platform_is_container()) {
     next_text_add(&t, NEXT_STEP_MARK "%s` says whether the host runs, or waits for others",
-                  platform_command(PLATFORM_LOG, NULL).text);
+                  platform_command(PLATFORM_LOG, nullptr).text);
     return t;
   }
   if (step == NEXT_MOUNT && platform_is_container())
@@ -119,7 +119,7 @@ struct next_text next_file_error(int err, const char *path) {
   if (err == -ESPIPE) return with_words("not a regular file", NEXT_KIND_OF_FILE, path);
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     if (rows[i].err == err) return with_words(err_words(err), rows[i].step, path);
-  return with_words(err_words(err), NEXT_NONE, NULL);
+  return with_words(err_words(err), NEXT_NONE, nullptr);
 }
 
 static bool ends_with(const char *text, const char *end) {
@@ -153,10 +153,10 @@ struct next_text next_chown_paths(const char *dir) {
 struct next_text next_directory_error(int err, const char *path) {
   static const char missing[] = "no such directory: create it, or mount its file system";
   struct next_text t = {""};
-  if (err == -ENOENT && ends_with(path, "}")) return with_words(missing, NEXT_BRACES, NULL);
+  if (err == -ENOENT && ends_with(path, "}")) return with_words(missing, NEXT_BRACES, nullptr);
   if (err == -ENOENT) return with_words(missing, NEXT_MAKE_DIRECTORY, path);
   if (err == -ENOTDIR && (ends_with(path, ".yaml") || ends_with(path, ".yml")))
-    return with_words("not a directory", NEXT_CONFIG_OPTION, NULL);
+    return with_words("not a directory", NEXT_CONFIG_OPTION, nullptr);
   if (err == -ENOTDIR) return with_words("not a directory", NEXT_KIND_OF_FILE, path);
   if (err == -EROFS) return with_words("the file system is read-only", NEXT_MOUNT, path);
   if (err != -EACCES && err != -EPERM) return next_file_error(err, path);
@@ -167,9 +167,9 @@ struct next_text next_directory_error(int err, const char *path) {
 
 struct next_text next_listen_error(int err) {
   if (err == -EADDRINUSE)
-    return with_words("the port is in use by another process", NEXT_PORT_OWNER, NULL);
+    return with_words("the port is in use by another process", NEXT_PORT_OWNER, nullptr);
   return with_words(err_words(err), err == -EADDRNOTAVAIL ? NEXT_ADDRESSES : NEXT_LISTEN_FIELDS,
-                    NULL);
+                    nullptr);
 }
 
 /* A container that does not start has no shell in which to run the chown. */
@@ -177,7 +177,7 @@ struct next_text next_chown_in_container(void) {
   struct next_text t = {""};
   if (platform_get() == PLATFORM_POD)
     next_text_add(&t, "; for a pod, give it an fsGroup and run `%s`",
-                  platform_command(PLATFORM_RESTART, NULL).text);
+                  platform_command(PLATFORM_RESTART, nullptr).text);
   else if (platform_is_container())
     next_text_add(
         &t,

@@ -21,9 +21,9 @@ struct hierarchy {
 static bool read_line(const char *dir, const char *name, char *out, size_t cap) {
   char path[PATH_MAX];
   int len = snprintf(path, sizeof path, "%s/%s", dir, name);
-  FILE *f = len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : NULL;
+  FILE *f = len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : nullptr;
   if (!f) return false;
-  bool ok = fgets(out, (int)cap, f) != NULL;
+  bool ok = fgets(out, (int)cap, f) != nullptr;
   fclose(f);
   if (ok) out[strcspn(out, "\n")] = 0;
   return ok;
@@ -73,7 +73,7 @@ static void read_v1_memory(const char *dir, struct machine *m) {
 }
 
 static const struct hierarchy hierarchies[] = {
-    {NULL, read_v2}, {"cpu", read_v1_cpu}, {"memory", read_v1_memory}};
+    {nullptr, read_v2}, {"cpu", read_v1_cpu}, {"memory", read_v1_memory}};
 
 /* ---- where they are ---- */
 
@@ -91,7 +91,7 @@ static bool own_path(FILE *cgroup, const struct hierarchy *h, char **line, size_
   while (getline(line, cap, cgroup) > 0) {
     (*line)[strcspn(*line, "\n")] = 0;
     char *controllers = strchr(*line, ':'),
-         *path = controllers ? strchr(controllers + 1, ':') : NULL;
+         *path = controllers ? strchr(controllers + 1, ':') : nullptr;
     if (!path) continue;
     *controllers++ = *path++ = 0;
     bool is_v2 = !controllers[0] && strcmp(*line, "0") == 0;
@@ -143,8 +143,8 @@ static const char *path_below(const char *path, const char *root) {
   size_t len = strcmp(root, "/") == 0 ? 0 : strlen(root);
   /* A mount from outside our cgroup namespace: its top is above us, we cannot tell how far. */
   if (strncmp(root, "/..", 3) == 0) return "";
-  if (strncmp(path, root, len) != 0 || (path[len] != 0 && path[len] != '/')) return NULL;
-  return strncmp(path + len, "/..", 3) == 0 ? NULL : path + len;
+  if (strncmp(path, root, len) != 0 || (path[len] != 0 && path[len] != '/')) return nullptr;
+  return strncmp(path + len, "/..", 3) == 0 ? nullptr : path + len;
 }
 
 /* The cgroup and all above it, as far as they are mounted. */
@@ -164,12 +164,12 @@ static void walk_up(const char *root, const char *point, const char *below,
 static FILE *proc_open(const char *root, const char *name) {
   char path[PATH_MAX];
   int len = snprintf(path, sizeof path, "%s/proc/%s", root, name);
-  return len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : NULL;
+  return len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : nullptr;
 }
 
 static void read_hierarchy(const char *root, FILE *cgroup, FILE *mounts, const struct hierarchy *h,
                            struct machine *m) {
-  char *own = NULL, *line = NULL;
+  char *own = nullptr, *line = nullptr;
   size_t own_cap = 0, cap = 0;
   const char *path;
   struct mount mount;

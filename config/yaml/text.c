@@ -78,9 +78,9 @@ static const yaml_char_t *event_anchor(const yaml_event_t *event, unsigned *dept
     case YAML_SEQUENCE_END_EVENT:
     case YAML_MAPPING_END_EVENT:
       --*depth;
-      return NULL;
+      return nullptr;
     default:
-      return NULL;
+      return nullptr;
   }
 }
 

@@ -127,7 +127,7 @@ int aws_chunked_decode(struct aws_chunked *c, struct slice *in, uint8_t *dst, si
 
 /* Takes a line, which CRLF or LF ends, from the front; false where there is none. */
 static bool trailer_line(struct slice *left, struct slice *ret_line) {
-  const uint8_t *lf = left->len ? memchr(left->data, '\n', left->len) : NULL;
+  const uint8_t *lf = left->len ? memchr(left->data, '\n', left->len) : nullptr;
   if (!lf) return false;
   size_t n = (size_t)(lf - left->data);
   *ret_line = slice_of(left->data, n > 0 && lf[-1] == '\r' ? n - 1 : n);
@@ -155,7 +155,7 @@ static int trailer_parse(struct aws_chunked *c, struct slice line) {
 }
 
 static int trailers_end(struct aws_chunked *c) {
-  struct slice left = slice_of(c->trailer, c->trailer_len), line = {NULL, 0};
+  struct slice left = slice_of(c->trailer, c->trailer_len), line = {nullptr, 0};
   bool empty = false;
   while (trailer_line(&left, &line)) {
     empty = line.len == 0;
@@ -180,7 +180,7 @@ int aws_chunked_end(struct aws_chunked *c) {
 struct slice aws_chunked_trailer(const struct aws_chunked *c, const char *name) {
   for (unsigned i = 0; i < c->trailer_count; i++)
     if (slice_eq(c->trailers[i].name, slice_str(name))) return c->trailers[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* ---- signatures ---- */

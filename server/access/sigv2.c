@@ -30,13 +30,13 @@ static enum sigv4_fault fault(struct sigv2 *a, enum sigv4_fault what, const char
 static struct slice header_find(const struct sigv4_request *r, const char *name) {
   for (unsigned i = 0; i < r->header_count; i++)
     if (slice_eq(r->headers[i].name, slice_str(name))) return r->headers[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice credentials,
                                     sigv2_sub_resource_fn sub_resource, struct sigv2 *a) {
   a->presigned = false;
-  a->words = NULL;
+  a->words = nullptr;
   a->sub_resource = sub_resource;
   size_t colon = credentials.len;
   while (colon > 0 && credentials.data[colon - 1] != ':') colon--;
@@ -66,7 +66,7 @@ enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,
   size_t used = 0;
   uint64_t seconds = 0;
   a->presigned = true;
-  a->words = NULL;
+  a->words = nullptr;
   a->sub_resource = sub_resource;
   a->access_key = query_field(r, a, &used, "AWSAccessKeyId");
   a->date = query_field(r, a, &used, "Expires");
@@ -140,7 +140,7 @@ static void put_amz_headers(struct byte_writer *w, const struct sigv4_request *r
 static const char *signed_name(const struct sigv2 *a, struct slice raw) {
   uint8_t decoded[HTTP_QUERY_NAME_BYTES_MAX];
   int len = http_query_decode(raw, decoded, sizeof decoded);
-  if (len < 0) return NULL;
+  if (len < 0) return nullptr;
   struct slice name = slice_of(decoded, (size_t)len);
   for (size_t i = 0; i < ARRAY_LEN(modifiers); i++)
     if (slice_eq(name, slice_str(modifiers[i]))) return modifiers[i];

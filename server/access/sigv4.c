@@ -29,7 +29,7 @@ struct sigv4_request sigv4_request_of(const struct http_request *req) {
 
 static struct slice header_find(const struct sigv4_request *r, const char *name,
                                 unsigned *ret_count) {
-  struct slice found = {NULL, 0};
+  struct slice found = {nullptr, 0};
   *ret_count = 0;
   for (unsigned i = 0; i < r->header_count; i++) {
     if (!slice_eq(r->headers[i].name, slice_str(name))) continue;
@@ -138,7 +138,7 @@ static bool is_signed(struct slice list, struct slice name) {
 
 /* The list must be what a client makes: lower case, sorted, no name twice, host among them. */
 static enum sigv4_fault check_signed_headers(struct sigv4 *a) {
-  struct slice list = a->signed_headers, before = {NULL, 0};
+  struct slice list = a->signed_headers, before = {nullptr, 0};
   unsigned count = 0;
   while (list.len > 0) {
     const uint8_t *semi = memchr(list.data, ';', list.len);
@@ -203,19 +203,19 @@ static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv
   a->payload = header_find(r, "x-amz-content-sha256", &count);
   if (count > 1)
     return fault(a, SIGV4_BAD_PAYLOAD_HASH, "x-amz-content-sha256 was sent more than once.");
-  if (hash_ignored) a->payload = (struct slice){NULL, 0};
+  if (hash_ignored) a->payload = (struct slice){nullptr, 0};
   return SIGV4_OK;
 }
 
 /* The value of `Name=` in the list of the Authorization header, once; data == NULL otherwise. */
 static struct slice header_field(struct slice list, const char *name) {
-  struct slice found = {NULL, 0};
+  struct slice found = {nullptr, 0};
   while (list.len > 0) {
     const uint8_t *comma = memchr(list.data, ',', list.len);
     size_t n = comma ? (size_t)(comma - list.data) : list.len;
     struct slice one = http_trim(slice_of(list.data, n)), wanted = slice_str(name);
     if (slice_starts_with(one, wanted)) {
-      if (found.data) return (struct slice){NULL, 0};
+      if (found.data) return (struct slice){nullptr, 0};
       found = slice_of(one.data + wanted.len, one.len - wanted.len);
     }
     n = MIN(n + 1, list.len);
@@ -233,7 +233,7 @@ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r, struct slice 
   struct slice signature = header_field(credentials, "Signature=");
   a->presigned = false;
   a->expires_s = 0;
-  a->words = NULL;
+  a->words = nullptr;
   a->signed_headers = header_field(credentials, "SignedHeaders=");
   if (!credential.data || !parse_credential(a, credential, r->for_sts))
     return fault(a, SIGV4_MALFORMED,
@@ -243,7 +243,7 @@ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r, struct slice 
   if (!a->signed_headers.data || hex_decode(signature, a->signature, SHA256_LEN) < 0)
     return fault(a, SIGV4_MALFORMED,
                  "The header must have Credential, SignedHeaders and Signature, once each.");
-  enum sigv4_fault f = take_date(a, amz_date, dates == 1 ? date : (struct slice){NULL, 0});
+  enum sigv4_fault f = take_date(a, amz_date, dates == 1 ? date : (struct slice){nullptr, 0});
   return f != SIGV4_OK ? f : check_headers(r, a);
 }
 
@@ -267,7 +267,7 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
   size_t used = 0;
   unsigned tokens, hashes;
   a->presigned = true;
-  a->words = NULL;
+  a->words = nullptr;
   struct slice algorithm = query_field(r, a, &used, "X-Amz-Algorithm");
   struct slice credential = query_field(r, a, &used, "X-Amz-Credential");
   struct slice date = query_field(r, a, &used, "X-Amz-Date");
@@ -289,7 +289,7 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
     return fault(a, SIGV4_EXPIRED, "X-Amz-Expires should be a number of seconds.");
   if (!date.data || sigv4_timestamp_parse(date, &a->wall_ms) < 0)
     return fault(a, SIGV4_MALFORMED, "X-Amz-Date must be in the form yyyyMMddTHHmmssZ.");
-  enum sigv4_fault f = take_date(a, date, (struct slice){NULL, 0});
+  enum sigv4_fault f = take_date(a, date, (struct slice){nullptr, 0});
   if (f == SIGV4_OK) f = check_headers(r, a);
   struct slice token = http_query_find(r->query, "X-Amz-Security-Token", &tokens);
   if (f == SIGV4_OK && (token_is_stray(a, token) || tokens > 1))

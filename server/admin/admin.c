@@ -16,17 +16,19 @@ static struct admin_reply admin_me(struct worker *w, struct http_request *req,
   json_t *allowed = json_object(), *actions = json_array(), *value;
   const char *action;
   for (const struct admin_route *route = admin_routes; route->path; route++)
-    if (route->action && (!key || admin_route_takes_key(route, &asks, NULL)))
+    if (route->action && (!key || admin_route_takes_key(route, &asks, nullptr)))
       json_object_set_new(allowed, route->action, json_true());
   for (const char *const *one = directory_actions; *one; one++)
-    if (!key || operator_judge(&asks, directory_action_for(key, *one), false, NULL) == POLICY_ALLOW)
+    if (!key ||
+        operator_judge(&asks, directory_action_for(key, *one), false, nullptr) == POLICY_ALLOW)
       json_object_set_new(allowed, *one, json_true());
   json_object_foreach(allowed, action, value) json_array_append_new(actions, json_string(action));
   json_decref(allowed);
   return admin_json(
-      200, json_pack("{s:s, s:o, s:b, s:s*}", "user", key ? key->principal->name : S3_ROOT_NAME,
-                     "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key),
-                     "dialect", key && key->principal->dialect == DIALECT_MINIO ? "minio" : NULL));
+      200,
+      json_pack("{s:s, s:o, s:b, s:s*}", "user", key ? key->principal->name : S3_ROOT_NAME,
+                "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key),
+                "dialect", key && key->principal->dialect == DIALECT_MINIO ? "minio" : nullptr));
 }
 
 /* A row without a permission is closed: it is ADMIN_MANAGE. */
@@ -156,7 +158,7 @@ void admin_handle_as(struct worker *w, struct http_request *req, struct s3_ident
 }
 
 static void admin_handle(void *arg, struct http_request *req) {
-  admin_handle_as(arg, req, NULL);
+  admin_handle_as(arg, req, nullptr);
 }
 
 static void admin_describe(void *arg, int status, const char *code, const char *message,

@@ -60,7 +60,7 @@ static _waits_ int page_list(struct object_layer *o, const char *after, struct p
     page->rows[page->count].info = *b;
     if (b->move.phase != MOVE_NONE) await_bucket_move_read(o, b->name, &page->rows[page->count]);
   }
-  page->truncated = b != NULL;
+  page->truncated = b != nullptr;
   return it.err;
 }
 
@@ -185,7 +185,7 @@ static json_t *page_json(const struct cluster_map *map, const struct page *page)
   for (unsigned i = 0; i < page->count; i++) {
     const struct bucket_row *row = &page->rows[i];
     const struct bucket_info *b = &row->info;
-    const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : NULL;
+    const struct measured *own = instance++, *copy = is_copied(b) ? instance++ : nullptr;
     const struct settings_read *read = &page->settings[i];
     const char *waits = row->move_queued ? "it is queued behind other moves" : row->move_waits;
     json_t *one = json_pack(
@@ -223,7 +223,7 @@ static _waits_ int page_complete(struct worker *w, struct page *page, const char
     page->instances[instances++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
     if (is_copied(b))
       page->instances[instances++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
-    page->settings[i] = (struct settings_read){FIBER_WAIT(NULL), user};
+    page->settings[i] = (struct settings_read){FIBER_WAIT(nullptr), user};
     if (b->versioning != VERSIONING_OFF || user)
       s3_settings_get(&w->s3, b, settings_done, &page->settings[i]);
     else
@@ -261,7 +261,7 @@ _waits_ struct admin_reply admin_buckets(struct worker *w, struct http_request *
   if (moves) refusal = move_order(w, page->rows, pool, admin_param_is_true(req, "force"));
   if (refusal.status) return refusal;
 
-  err = page_complete(w, page, name_param(req, "user", user) ? user : NULL);
+  err = page_complete(w, page, name_param(req, "user", user) ? user : nullptr);
   if (err < 0) return admin_error(503, err);
   json_t *doc = page_json(o->map, page);
   if (moves) json_object_set_new(doc, "warnings", warnings_json(o, &page->rows[0].info));

@@ -91,7 +91,7 @@ _waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_reque
 /* ---- jobs of a drive's own host ---- */
 
 static json_t *lines_of(struct slice text) {
-  if (!text.len) return NULL;
+  if (!text.len) return nullptr;
   json_t *lines = json_array();
   char *copy = strndup((const char *)text.data, text.len);
   for (char *rest = copy; rest && *rest;)

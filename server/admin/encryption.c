@@ -27,14 +27,14 @@ static json_t *key_json(const struct key_keeper *k, const struct key_entry *e) {
   const char *state = key_state(k, e);
   struct key_use use = {0};
   key_count_add(c, e->fingerprint.hex, e->name, &use);
-  if (strcmp(state, "current") == 0) key_count_add(c, NULL, "", &use);
+  if (strcmp(state, "current") == 0) key_count_add(c, nullptr, "", &use);
   json_t *buckets = json_object_get(c->buckets, e->fingerprint.hex);
   return json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "name", e->name, "fingerprint",
                    e->fingerprint.hex, "state", state, "moved_to",
-                   e->wrapper.hex[0] ? known_keys_outermost(&k->record, e)->name : NULL, "versions",
-                   number_json(c, use.versions), "uploads", number_json(c, use.uploads), "defaults",
-                   number_json(c, use.defaults), "secrets", number_json(c, use.secrets), "buckets",
-                   buckets ? json_incref(buckets) : json_object());
+                   e->wrapper.hex[0] ? known_keys_outermost(&k->record, e)->name : nullptr,
+                   "versions", number_json(c, use.versions), "uploads", number_json(c, use.uploads),
+                   "defaults", number_json(c, use.defaults), "secrets", number_json(c, use.secrets),
+                   "buckets", buckets ? json_incref(buckets) : json_object());
 }
 
 static void key_append(const struct key_keeper *k, json_t *keys, const char *name,
@@ -43,7 +43,7 @@ static void key_append(const struct key_keeper *k, json_t *keys, const char *nam
     const json_t *listed = json_object_get(json_array_get(keys, i), "fingerprint");
     if (strcmp(json_string_value(listed), fingerprint.hex) == 0) return;
   }
-  const struct key_entry *recorded = known_keys_find(&k->record, fingerprint.hex, NULL);
+  const struct key_entry *recorded = known_keys_find(&k->record, fingerprint.hex, nullptr);
   struct key_entry e = recorded ? *recorded : (struct key_entry){.fingerprint = fingerprint};
   snprintf(e.name, sizeof e.name, "%s", name);
   json_array_append_new(keys, alloc_checked(key_json(k, &e)));
@@ -52,7 +52,7 @@ static void key_append(const struct key_keeper *k, json_t *keys, const char *nam
 static json_t *count_json(const struct key_keeper *k) {
   const struct config *s = k->s3->config;
   const struct key_count *c = k->count;
-  json_t *keys = json_array(), *obstacle = NULL;
+  json_t *keys = json_array(), *obstacle = nullptr;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     key_append(k, keys, s->encryption.keys[i].name, key_fingerprint_of(s->encryption.keys[i].key));
   for (unsigned i = 0; i < k->record.count; i++)

@@ -66,7 +66,7 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   const struct peer_state *s = state_of(f->draft->poll, drive);
   uint64_t reserve = f->draft->own->drive.reserve_bytes;
   double size = f->draft->next->drives[drive].size_mib * MIB, room = size * FILL_MAX;
-  if (l->bytes_in == 0 || size == 0) return NULL;
+  if (l->bytes_in == 0 || size == 0) return nullptr;
   double kept = MAX(reserve == UINT64_MAX ? 0 : (double)reserve, size - room);
   if (f->draft->surveyed[drive])
     room = MIN(room, MAX((double)f->draft->free_bytes[drive] - kept, 0));
@@ -76,7 +76,7 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
       return admin_words("the data would not fit: %s would get more data, and %s is full",
                          f->map->drives[drive].name, s->full ? "it" : "its index");
   }
-  if (l->bytes_after <= MAX(room, l->bytes_before)) return NULL;
+  if (l->bytes_after <= MAX(room, l->bytes_before)) return nullptr;
   if (!f->draft->weight->known)
     return admin_words(
         "the data may not fit on %s: the buckets cannot be counted now, and the used space of the "
@@ -192,7 +192,7 @@ static json_t *drive_json(const struct forecast *f, unsigned drive) {
 
 json_t *draft_forecast(const struct draft *d) {
   struct forecast f = {d, d->poll->map, d->map};
-  json_t *pools = json_array(), *drives = json_array(), *refusal = NULL;
+  json_t *pools = json_array(), *drives = json_array(), *refusal = nullptr;
   double of_host[MAP_HOSTS_MAX] = {0}, bytes = 0, most = 0;
   uint64_t rate = MIN(d->bandwidth, HOST_BYTES_PER_S);
   weigh_slots(&f);

@@ -21,7 +21,7 @@ static const char *heal_bucket_name(const json_t *names, const char *hex) {
   char identity[ID128_HEX_LEN + 1];
   struct id128 uuid;
   if (!hex || hex_decode(slice_str(hex), uuid.bytes, sizeof uuid) < 0 || !space_is_of_bucket(&uuid))
-    return NULL;
+    return nullptr;
   uuid = bucket_identity(&uuid);
   id128_hex(&uuid, identity);
   return json_string_value(json_object_get(names, identity));
@@ -135,5 +135,5 @@ _waits_ struct admin_reply admin_heal(struct worker *w, struct http_request *req
   hex_encode(cursor.bytes, cursor.len, next + 4);
   return admin_json(200, json_pack("{s:o, s:o, s:b, s:s*}", "entries",
                                    heal_entries_named(o, entries), "drives_not_heard", silent,
-                                   "truncated", truncated, "next", truncated ? next : NULL));
+                                   "truncated", truncated, "next", truncated ? next : nullptr));
 }

@@ -27,7 +27,7 @@ static const char *log_switch(struct host *h, struct slice name, struct slice va
     if (value.len > 0 && value.len < sizeof text) memcpy(text, value.data, value.len);
     if (log_level_parse(text, &level) < 0) return "the level is debug, info, warn or error";
     if (apply) log_level_set(level);
-    return NULL;
+    return nullptr;
   }
   bool access = slice_eq(name, SLICE_LIT("access_format")),
        json = slice_eq(value, SLICE_LIT("json"));
@@ -36,11 +36,11 @@ static const char *log_switch(struct host *h, struct slice name, struct slice va
   if (!json && !slice_eq(value, SLICE_LIT("text"))) return "a format is text or json";
   if (apply && access) h->logs.access_json = json;
   if (apply && !access) log_json_set(json);
-  return NULL;
+  return nullptr;
 }
 
 static const char *log_switch_all(struct host *h, struct slice query, bool apply) {
-  const char *fault = NULL;
+  const char *fault = nullptr;
   struct slice name, value;
   while (!fault && http_query_next(&query, &name, &value))
     fault = log_switch(h, name, value, apply);
@@ -69,19 +69,19 @@ static void put_without_urls(struct byte_writer *out, char *yaml) {
 
 static json_t *support_settings(const struct config *config) {
   _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = ADMIN_ANSWER_BYTES_MAX};
-  char *text = NULL;
+  char *text = nullptr;
   size_t len;
   FILE *f = open_memstream(&text, &len);
-  if (!f) return NULL;
+  if (!f) return nullptr;
   config_print(config, f);
   if (fclose(f) == 0) put_without_urls(&utf8, text);
   free(text);
-  return utf8.failed ? NULL : json_stringn((const char *)utf8.data, utf8.len);
+  return utf8.failed ? nullptr : json_stringn((const char *)utf8.data, utf8.len);
 }
 
 static json_t *support_log(void) {
   char *text = malloc(LOG_RECENT_BYTES);
-  json_t *string = text ? json_stringn(text, log_recent(text)) : NULL;
+  json_t *string = text ? json_stringn(text, log_recent(text)) : nullptr;
   free(text);
   return string;
 }
@@ -89,7 +89,7 @@ static json_t *support_log(void) {
 static _waits_ json_t *support_metrics(struct worker *w) {
   _cleanup_(byte_writer_free) struct byte_writer page = {.max = ADMIN_ANSWER_BYTES_MAX};
   admin_metrics_write(w, admin_status_is_healthy(w), &page);
-  return page.failed ? NULL : json_stringn((const char *)page.data, page.len);
+  return page.failed ? nullptr : json_stringn((const char *)page.data, page.len);
 }
 
 /* Only a worker's own thread may list its fibers. That thread may hang, so the list is freed by

@@ -55,7 +55,7 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
         admin_words("pool %s: %u drives of its worst partition are reachable, %u are needed",
                     pool->name, up, needed));
   }
-  return NULL;
+  return nullptr;
 }
 
 bool admin_is_starting(const struct worker *w) {
@@ -104,7 +104,7 @@ _waits_ bool admin_status_is_healthy(struct worker *w) {
 _waits_ struct admin_reply admin_metrics(struct worker *w, struct http_request *req) {
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
   admin_metrics_write(w, admin_status_is_healthy(w), &out);
-  if (out.failed) return admin_json(503, NULL);
+  if (out.failed) return admin_json(503, nullptr);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, 200, slice_of(out.data, out.len));
   return ADMIN_ANSWERED;

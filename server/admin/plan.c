@@ -118,7 +118,7 @@ static int draft_copies(struct plan *p) {
 static void draft_quorums(struct plan *p) {
   const struct state_poll *c = p->poll;
   bool up[MAP_DRIVES_MAX];
-  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) up[d] = state_of(c, d) != NULL;
+  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) up[d] = state_of(c, d) != nullptr;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < c->map->pool_count; i++) {
     const struct map_pool *pool = &p->merged->pools[i];
     if (pool->w <= c->map->pools[i].w || !placement_is_open(c->placement, i)) continue;
@@ -136,7 +136,7 @@ static void draft_quorums(struct plan *p) {
 
 static bool lists_drives(const struct config *wanted, const char *pool) {
   for (unsigned i = 0; i < wanted->pool_count; i++)
-    if (strcmp(wanted->pools[i].name, pool) == 0) return wanted->pools[i].drives != NULL;
+    if (strcmp(wanted->pools[i].name, pool) == 0) return wanted->pools[i].drives != nullptr;
   return false;
 }
 
@@ -364,7 +364,7 @@ static _waits_ struct admin_reply plan_topology(struct worker *w, struct http_re
   if (object_layer_level(&w->objects) < LEVEL_REPAIR) return admin_message(409, NEEDS_UPGRADE);
   struct plan plan = {w, stores, admin_param_is_true(req, "force"), w->host->config};
   if (admin_param_is_true(req, "own")) return plan_run(&plan);
-  struct config *parsed = NULL;
+  struct config *parsed = nullptr;
   struct admin_reply reply = topology_read(req, &parsed);
   if (parsed) moved_drives_match(parsed, w->objects.map);
   plan.wanted = parsed;

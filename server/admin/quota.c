@@ -51,9 +51,9 @@ static json_t *report_json(const struct quota_request *q, const struct use_repor
 }
 
 static _waits_ struct admin_reply quota_report(struct worker *w, const struct quota_request *q) {
-  const char *owner = q->bucket[0] || q->user[0] ? q->owner : NULL;
+  const char *owner = q->bucket[0] || q->user[0] ? q->owner : nullptr;
   for (unsigned retries = 0;; retries++) {
-    _cleanup_(use_report_freep) struct use_report *report = NULL;
+    _cleanup_(use_report_freep) struct use_report *report = nullptr;
     const int err = use_report_read(&w->objects, owner, &report);
     if (err < 0) return admin_error(503, err);
     bool changing = false;
@@ -135,7 +135,7 @@ static const char *quota_parse(const struct http_request *req, struct quota_requ
   }
   if (q->bucket[0] ? q->user[0] != 0 : q->changes && !q->user[0])
     return "name either a bucket or a user";
-  return q->edit.sets[QUOTA_BYTES] || q->edit.sets[QUOTA_OBJECTS] ? NULL
+  return q->edit.sets[QUOTA_BYTES] || q->edit.sets[QUOTA_OBJECTS] ? nullptr
                                                                   : "give bytes, objects or both";
 }
 
@@ -156,7 +156,7 @@ _waits_ struct admin_reply admin_quota(struct worker *w, struct http_request *re
   if (err == ERR_NO_SUCH_KEY)
     return admin_message(404, "no such user; `kofn user list` names them");
   if (err < 0) return admin_error(err == ERR_NO_SUCH_BUCKET ? 404 : 503, err);
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (q.changes)
     err = fiber_await(&wait, limits_change_start(&w->objects, q.owner, &q.edit, fiber_done, &wait));
   static_assert(LIMITS_BUCKETS_MAX == 1900, "the message and the manual name it");

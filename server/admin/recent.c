@@ -23,8 +23,8 @@ static json_t *point_json(const struct traffic_point *p) {
   if (!p->known) return json_null();
   const struct traffic_counts *c = &p->sum;
   const uint64_t requests = traffic_request_count(c);
-  json_t *median = requests ? json_real(traffic_quantile_ms(c, 0.5)) : NULL;
-  json_t *tail = requests ? json_real(traffic_quantile_ms(c, 0.99)) : NULL;
+  json_t *median = requests ? json_real(traffic_quantile_ms(c, 0.5)) : nullptr;
+  json_t *tail = requests ? json_real(traffic_quantile_ms(c, 0.99)) : nullptr;
   return json_pack("{s:i, s:I, s:I, s:I, s:I, s:I, s:o?, s:o?}", "hosts", (int)p->hosts, "requests",
                    (json_int_t)requests, "errors_4xx", (json_int_t)c->errors_4xx, "errors_5xx",
                    (json_int_t)c->errors_5xx, "bytes_in", (json_int_t)c->bytes_in, "bytes_out",

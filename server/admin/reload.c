@@ -44,7 +44,7 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
   struct reload *reload = w->host->fronts.reload;
   json_auto_t *keys_before = keys_by_name(w->config);
   json_auto_t *answer =
-      reload ? reload_request(reload, drop_keys, admin_param_is_true(req, "force")) : NULL;
+      reload ? reload_request(reload, drop_keys, admin_param_is_true(req, "force")) : nullptr;
   if (!answer) return admin_error(503, ERR_SHUTDOWN);
   const char *refusal = json_string_value(json_object_get(answer, "refusal"));
   if (refusal)
@@ -99,8 +99,8 @@ static json_t *differences(const struct worker *w, const json_t *summary, json_t
   const char *secret = json_string_value(json_object_get(summary, "secret"));
   if (secret && !json_object_get(ours, secret))
     json_object_set_new(ours, secret, reload_expected_items(w->config, summary));
-  json_t *expected = secret ? json_object_get(ours, secret) : NULL;
-  if (!expected) return secret ? json_pack("[s]", "cluster.secret") : NULL;
+  json_t *expected = secret ? json_object_get(ours, secret) : nullptr;
+  if (!expected) return secret ? json_pack("[s]", "cluster.secret") : nullptr;
   json_auto_t *diff = fingerprints_diff(expected, json_object_get(summary, "items"));
   json_t *all = json_array(), *labels;
   const char *verb;
@@ -148,7 +148,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   for (unsigned h = 0; h < map->host_count; h++) {
     if (map->hosts[h].gone) continue;
     const struct slice told = health->reports->hosts[h].config_summary;
-    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
+    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, nullptr);
     warn_of_state(warnings, map->hosts[h].id, summary);
     if (json_is_true(json_object_get(summary, "admin_open")))
       json_array_append_new(open_ports, json_string(map->hosts[h].id));

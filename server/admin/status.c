@@ -267,7 +267,7 @@ static void status_tasks_add(json_t *list, const struct list *tasks) {
     json_array_append_new(
         list,
         json_pack("{s:s, s:o?, s:b, s:o, s:o, s:o, s:o, s:s?}", "name", t->type->name, "drive",
-                  t->local ? admin_text(o->map->drives[t->local->peer->drive].name) : NULL,
+                  t->local ? admin_text(o->map->drives[t->local->peer->drive].name) : nullptr,
                   "running", t->running, "running_seconds", count_json(running_ms / 1000), "runs",
                   count_json(t->runs_ended), "changed", count_json(t->last.changed), "failed",
                   count_json(t->last.failed), "error", t->last.error));
@@ -359,7 +359,7 @@ struct admin_reply admin_minio_removed(struct worker *w, struct http_request *re
     return admin_message(400, "`bytes` is the size of the files that are left, as a number");
   json_t *files = w->host->fronts.minio_files;
   if (bytes == 0 || !files) {
-    w->host->fronts.minio_files = NULL;
+    w->host->fronts.minio_files = nullptr;
     return admin_message(200, "the status no longer shows MinIO's files");
   }
   json_object_set_new(files, "bytes", count_json(bytes));

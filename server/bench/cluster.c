@@ -86,7 +86,7 @@ static int write_file(const char *path, const char *text) {
 static int write_config(const struct bench_cluster *c, unsigned self, unsigned drives,
                         const struct bench_pool *pools, unsigned pool_count,
                         const uint16_t *ports) {
-  char *text = NULL, path[PATH_MAX];
+  char *text = nullptr, path[PATH_MAX];
   size_t len = 0;
   FILE *out = open_memstream(&text, &len);
   if (!out) return -ENOMEM;
@@ -147,7 +147,7 @@ static int make_files(struct bench_cluster *c, unsigned drives, const struct ben
 static void host_exec(const struct bench_cluster *c, unsigned h, pid_t parent, char **env) {
   char config[PATH_MAX], log[PATH_MAX];
   char kofn[] = "kofn", server[] = "server", option[] = "--config";
-  char *argv[] = {kofn, program_invocation_name, server, option, config, NULL};
+  char *argv[] = {kofn, program_invocation_name, server, option, config, nullptr};
   snprintf(config, sizeof config, "%s/n%u/kofn.yaml", c->dir, h + 1);
   snprintf(log, sizeof log, "%s/n%u/log", c->dir, h + 1);
   setsid();
@@ -188,7 +188,7 @@ static void say_log(const struct bench_cluster *c, unsigned h) {
 
 static bool host_ended(struct bench_cluster *c, unsigned h) {
   if (c->pids[h] == 0) return true;
-  if (waitpid(c->pids[h], NULL, WNOHANG) != c->pids[h]) return false;
+  if (waitpid(c->pids[h], nullptr, WNOHANG) != c->pids[h]) return false;
   c->pids[h] = 0;
   return true;
 }
@@ -277,7 +277,7 @@ static void wait_ended(struct bench_cluster *c, unsigned h) {
     bench_pause_ms(LOOK_MS);
   }
   kill(c->pids[h], SIGKILL);
-  waitpid(c->pids[h], NULL, 0);
+  waitpid(c->pids[h], nullptr, 0);
   c->pids[h] = 0;
 }
 

@@ -84,7 +84,7 @@ static void *sample_main(void *arg) {
   s->err = sample_loop(s);
   s->end_ns = bench_now_ns();
   s->cpu_ns = bench_thread_ns() - cpu;
-  return NULL;
+  return nullptr;
 }
 
 /* Runs the sample in cell->threads threads; seconds of the wall clock and of the CPU clock. */
@@ -94,14 +94,14 @@ static int sample_run(struct bench_bed *bed, const struct sample *model, double 
   pthread_t threads[BENCH_THREADS_MAX];
   pthread_barrier_t barrier;
   unsigned count = model->cell->threads;
-  pthread_barrier_init(&barrier, NULL, count);
+  pthread_barrier_init(&barrier, nullptr, count);
   for (unsigned i = 0; i < count; i++) {
     samples[i] = *model;
     samples[i].arena = &bed->arenas[i];
-    samples[i].barrier = count > 1 ? &barrier : NULL;
+    samples[i].barrier = count > 1 ? &barrier : nullptr;
   }
   for (unsigned i = 1; i < count; i++) {
-    if (pthread_create(&threads[i], NULL, sample_main, &samples[i]) == 0) continue;
+    if (pthread_create(&threads[i], nullptr, sample_main, &samples[i]) == 0) continue;
     fprintf(stderr, "kofn bench: cannot create a thread\n");
     exit(1); /* the others wait at the barrier for ever */
   }
@@ -109,7 +109,7 @@ static int sample_run(struct bench_bed *bed, const struct sample *model, double 
   uint64_t begin = samples[0].begin_ns, end = samples[0].end_ns, cpu = samples[0].cpu_ns;
   int err = samples[0].err;
   for (unsigned i = 1; i < count; i++) {
-    pthread_join(threads[i], NULL);
+    pthread_join(threads[i], nullptr);
     begin = MIN(begin, samples[i].begin_ns);
     end = MAX(end, samples[i].end_ns);
     cpu += samples[i].cpu_ns;

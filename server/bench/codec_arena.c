@@ -15,7 +15,7 @@ size_t bench_cold_bytes(void) {
 }
 
 int bench_arena_open(struct bench_arena *a, size_t bytes) {
-  void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  void *at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (at == MAP_FAILED) return -errno;
   madvise(at, bytes, MADV_HUGEPAGE); /* advice: without it the figures are a little lower */
   uint64_t x = UINT64_C(0x9e3779b97f4a7c15);
@@ -31,7 +31,7 @@ int bench_arena_open(struct bench_arena *a, size_t bytes) {
 
 void bench_arena_close(struct bench_arena *a) {
   if (a->at) munmap(a->at, a->bytes);
-  *a = (struct bench_arena){NULL, 0};
+  *a = (struct bench_arena){nullptr, 0};
 }
 
 size_t bench_slot_bytes(const struct bench_shape *shape, size_t unit) {

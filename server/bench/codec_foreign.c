@@ -115,7 +115,7 @@ static int libec_open(const struct bench_shape *shape, void **ret_self, char *wh
     free(self);
     return ERR_INVALID;
   }
-  pthread_mutex_init(&self->lock, NULL);
+  pthread_mutex_init(&self->lock, nullptr);
   self->k = shape->k;
   self->m = shape->m;
   self->size = shape->size;
@@ -173,7 +173,7 @@ static int libec_object_of(struct libec_self *self, struct bench_slot *slot,
 /* If `check` is not NULL, the result is compared with that slot. */
 static int libec_rebuild(struct libec_self *self, unsigned p, struct bench_slot *slot, bool check) {
   struct libec_object *object;
-  char *fragments[MAP_SLOTS_MAX], *data = NULL;
+  char *fragments[MAP_SLOTS_MAX], *data = nullptr;
   int count = 0, err = libec_object_of(self, slot, &object);
   if (err < 0) return err;
   uint32_t erased = self->erased[p], data_mask = (uint32_t)((UINT64_C(1) << self->k) - 1);
@@ -346,4 +346,4 @@ static int jerasure_decode(void *arg, unsigned p, struct bench_slot *slot) {
 
 const struct bench_plugin bench_plugin_jerasure = {
     "jerasure",        jerasure_open,   jerasure_close,  jerasure_unit,
-    jerasure_patterns, jerasure_encode, jerasure_decode, NULL};
+    jerasure_patterns, jerasure_encode, jerasure_decode, nullptr};

@@ -119,7 +119,7 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
   if (err == ERR_CORRUPT) return BENCH_FAILED;
   grid_note_slowness(g, (double)(bench_now_ns() - now) / (double)MAX(share, 1u));
   bench_progress_end();
-  const struct bench_figures *isa = NULL;
+  const struct bench_figures *isa = nullptr;
   for (unsigned i = 0; i < used; i++)
     if (g->figures[i].plugin == &bench_plugin_isa) isa = &g->figures[i];
   for (unsigned i = 0; i < used && !bench_stop; i++) {

@@ -152,13 +152,13 @@ static void pass_once(void *arg, unsigned v, uint64_t i) {
       codec_encode(b->codec, data, parity, b->unit);
       return;
     case PASS_BEHIND:
-      codec_encode_crc_passes(b->codec, data, parity, b->unit, NULL, crcs);
+      codec_encode_crc_passes(b->codec, data, parity, b->unit, nullptr, crcs);
       break;
     case PASS_BLOCKS:
-      codec_encode_crc_blocks(b->codec, data, parity, b->unit, NULL, crcs);
+      codec_encode_crc_blocks(b->codec, data, parity, b->unit, nullptr, crcs);
       break;
     default:
-      codec_encode_crc(b->codec, data, parity, b->unit, NULL, crcs);
+      codec_encode_crc(b->codec, data, parity, b->unit, nullptr, crcs);
   }
   b->sum ^= crcs[0];
 }

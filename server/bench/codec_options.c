@@ -28,19 +28,19 @@ const struct bench_option bench_codec_table[] = {
     {"erasures-generation", 'E', BENCH_TEXT, AT(generation), 0, 0, "HOW", "random or exhaustive"},
     {"parameter", 'P', BENCH_TEXTS, AT(parameters), 0, 0, "N=V",
      "as Ceph's: k, m, technique, packetsize; others are ignored"},
-    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0, NULL, "verifies the rebuilt data"},
-    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0, NULL, "reports what was verified"},
+    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0, nullptr, "verifies the rebuilt data"},
+    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0, nullptr, "reports what was verified"},
     {"threads", 't', BENCH_NUMBERS, AT(threads), 1, BENCH_THREADS_MAX, "LIST",
      "numbers of concurrent threads (1)"},
-    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0, NULL, "uses buffers that are not in the CPU caches"},
+    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0, nullptr, "uses buffers that are not in the CPU caches"},
     {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N",
      "paired rounds in rotating order (1; 5 with --grid)"},
-    {"grid", 0, BENCH_FLAG, AT(grid), 0, 0, NULL,
+    {"grid", 0, BENCH_FLAG, AT(grid), 0, 0, nullptr,
      "runs all benchmarks: the table of Ceph's xor_gen change for every plugin (4 KiB to 64 MiB, "
      "threads, warm and cold); CRC32C by length; encoding with checksums; XOR kernels; MD5"},
     {"only", 0, BENCH_TEXTS, AT(only), 0, 0, "LIST",
      "parts of the grid: table, crc, passes, xor, md5"},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "runs a shorter benchmark"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, nullptr, "runs a shorter benchmark"},
     {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 86400, "N",
      "time limit for the table (600; 20 with --quick)"},
     {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
@@ -48,7 +48,7 @@ const struct bench_option bench_codec_table[] = {
      "writes the results as a self-contained HTML page"},
     {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
      "adds the JSON results of another run to that page"},
-    {NULL, 0, BENCH_FLAG, 0, 0, 0},
+    {nullptr, 0, BENCH_FLAG, 0, 0, 0},
 };
 
 /* Ceph's -P k=4: the parameters of its plugins that mean something here; others are ignored, as
@@ -66,7 +66,7 @@ static int options_parameters(struct bench_codec_options *o, char *why) {
     uint64_t *into = len == 1 && text[0] == 'k'                         ? &o->k
                      : len == 1 && text[0] == 'm'                       ? &o->m
                      : len == 10 && memcmp(text, "packetsize", 10) == 0 ? &o->packet_size
-                                                                        : NULL;
+                                                                        : nullptr;
     if (!into) continue;
     uint64_t most = into == &o->packet_size ? 3100 : MAP_SLOTS_MAX - 1;
     *into = strtoull(value, &end, 10);
@@ -84,9 +84,10 @@ static void texts_default(struct bench_texts *list, const char *const *names) {
 
 static void options_defaults(struct bench_codec_options *o) {
   static const char *const every_plugin[] = {"isa", "isal-direct", "liberasurecode", "jerasure",
-                                             NULL};
-  static const char *const every_technique[] = {"reed_sol_van", "cauchy", "xor", "xor3p", NULL};
-  static const char *const one_plugin[] = {"isa", NULL}, *const one[] = {"reed_sol_van", NULL};
+                                             nullptr};
+  static const char *const every_technique[] = {"reed_sol_van", "cauchy", "xor", "xor3p", nullptr};
+  static const char *const one_plugin[] = {"isa", nullptr}, *const one[] = {"reed_sol_van",
+                                                                            nullptr};
   unsigned cores = MIN(machine_cpus_now(), (unsigned)BENCH_THREADS_MAX);
   texts_default(&o->plugins, o->grid ? every_plugin : one_plugin);
   texts_default(&o->techniques, o->grid ? every_technique : one);
@@ -145,8 +146,8 @@ static int options_check_shape(const struct bench_codec_options *o, char *why) {
 }
 
 static int options_check(const struct bench_codec_options *o, char *why) {
-  static const char *const parts[] = {"table", "crc", "passes", "xor", "md5", NULL};
-  static const char *const techniques[] = {"reed_sol_van", "cauchy", "xor", "xor3p", NULL};
+  static const char *const parts[] = {"table", "crc", "passes", "xor", "md5", nullptr};
+  static const char *const techniques[] = {"reed_sol_van", "cauchy", "xor", "xor3p", nullptr};
   for (unsigned i = 0; i < o->plugins.count; i++) {
     if (!bench_plugin_find(o->plugins.at[i]))
       return bench_refuse(why,

@@ -98,7 +98,7 @@ static int isa_decode(void *arg, unsigned p, struct bench_slot *slot) {
 }
 
 const struct bench_plugin bench_plugin_isa = {
-    "isa", isa_open, isa_close, bench_unit_plain, isa_patterns, isa_encode, isa_decode, NULL};
+    "isa", isa_open, isa_close, bench_unit_plain, isa_patterns, isa_encode, isa_decode, nullptr};
 
 /* ---- isal-direct ---- */
 
@@ -212,7 +212,7 @@ static int direct_open(const struct bench_shape *shape, void **ret_self, char *w
 static void direct_plans_free(struct direct *self) {
   for (unsigned i = 0; i < self->plan_count; i++) free(self->plans[i].tables);
   free(self->plans);
-  self->plans = NULL;
+  self->plans = nullptr;
   self->plan_count = 0;
 }
 
@@ -321,14 +321,14 @@ static int direct_decode(void *arg, unsigned p, struct bench_slot *slot) {
 
 const struct bench_plugin bench_plugin_isal_direct = {
     "isal-direct",   direct_open,   direct_close,  bench_unit_plain,
-    direct_patterns, direct_encode, direct_decode, NULL};
+    direct_patterns, direct_encode, direct_decode, nullptr};
 
 const struct bench_plugin *const bench_plugins[] = {&bench_plugin_isa, &bench_plugin_isal_direct,
                                                     &bench_plugin_liberasurecode,
-                                                    &bench_plugin_jerasure, NULL};
+                                                    &bench_plugin_jerasure, nullptr};
 
 const struct bench_plugin *bench_plugin_find(const char *name) {
   for (unsigned i = 0; bench_plugins[i]; i++)
     if (strcmp(bench_plugins[i]->name, name) == 0) return bench_plugins[i];
-  return NULL;
+  return nullptr;
 }

@@ -62,7 +62,7 @@ json_t *bench_row_json(const struct bench_cell *cell, const struct bench_figures
 static const struct bench_figures *figures_isa(const struct bench_figures *f, unsigned count) {
   for (unsigned i = 0; i < count; i++)
     if (f[i].plugin == &bench_plugin_isa) return &f[i];
-  return NULL;
+  return nullptr;
 }
 
 /* ---- `kofn bench codec` without --grid ---- */
@@ -191,7 +191,7 @@ static int grid_run(const struct bench_codec_options *o, json_t *doc) {
 
 int bench_codec_run(const struct bench_codec_options *o) {
   char why[BENCH_WHY_BYTES];
-  json_auto_t *against = NULL;
+  json_auto_t *against = nullptr;
   if (o->against && bench_load_json(o->against, "codec", &against, why) < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", why);
     return BENCH_REFUSED;

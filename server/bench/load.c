@@ -118,11 +118,11 @@ static int load_read_answer(struct load_thread *t, uint64_t *ret_length) {
   }
   *end = 0;
   const char *space = strchr(head, ' '), *length = strcasestr(head, length_name);
-  const long status = space && strncmp(head, "HTTP/1.", 7) == 0 ? strtol(space, NULL, 10) : 0;
+  const long status = space && strncmp(head, "HTTP/1.", 7) == 0 ? strtol(space, nullptr, 10) : 0;
   if (status < 200 || status > 599) return ERR_INVALID;
   const bool closes =
       head[7] == '0' || (!length && status != 204) || strcasestr(head, "\r\nconnection: close");
-  *ret_length = length ? strtoull(length + strlen(length_name), NULL, 10) : 0;
+  *ret_length = length ? strtoull(length + strlen(length_name), nullptr, 10) : 0;
   for (got -= (uint64_t)(end + 4 - head); got < *ret_length;) {
     const int n = bytes_moved(recv(t->fd, t->buffer, MIN(sizeof t->buffer, *ret_length - got), 0));
     if (n < 0) return n;
@@ -167,7 +167,7 @@ static void *load_main(void *arg) {
       s->latency_us[done] = (uint32_t)MIN((bench_now_ns() - begin) / 1000, UINT32_MAX);
   }
   load_disconnect(t);
-  return NULL;
+  return nullptr;
 }
 
 static int compare_latency(const void *a, const void *b) {
@@ -211,7 +211,7 @@ int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_
   int err = 0;
   s.pattern = pattern;
   s.latency_us = calloc(MIN(load->objects * load->passes, LATENCIES_MAX), sizeof *s.latency_us);
-  pthread_mutex_init(&s.lock, NULL);
+  pthread_mutex_init(&s.lock, nullptr);
   uint64_t begin = bench_now_ns();
   s.end_ns = begin + (uint64_t)(load->seconds * 1e9);
   if (!threads || !pattern || !s.latency_us) err = -ENOMEM;
@@ -219,11 +219,11 @@ int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_
     threads[i].shared = &s;
     threads[i].to = &load->addresses[i % load->address_count];
     threads[i].fd = -1;
-    err = -pthread_create(&threads[i].thread, NULL, load_main, &threads[i]);
+    err = -pthread_create(&threads[i].thread, nullptr, load_main, &threads[i]);
     if (err == 0) started++;
   }
   if (err < 0) __atomic_store_n(&s.next, load->objects * load->passes, __ATOMIC_RELAXED);
-  for (unsigned i = 0; i < started; i++) pthread_join(threads[i].thread, NULL);
+  for (unsigned i = 0; i < started; i++) pthread_join(threads[i].thread, nullptr);
   uint64_t ns = bench_now_ns() - begin;
   if (err == 0) load_finish(&s, ns, ret_result);
   pthread_mutex_destroy(&s.lock);

@@ -81,7 +81,7 @@ static int option_set(const struct bench_option *o, char *text, void *into, bool
       if (first) ((struct bench_numbers *)(void *)at)->count = 0;
       break;
   }
-  for (char *comma; (comma = strchr(text, ',')) != NULL; text = comma + 1) {
+  for (char *comma; (comma = strchr(text, ',')) != nullptr; text = comma + 1) {
     *comma = 0;
     int err = option_add(o, text, at, why);
     if (err < 0) return err;
@@ -92,12 +92,12 @@ static int option_set(const struct bench_option *o, char *text, void *into, bool
 /* "--name", "--name=value" or "-x". */
 static const struct bench_option *option_find(const struct bench_option *table, char *arg,
                                               char **ret_value) {
-  *ret_value = NULL;
-  if (arg[0] != '-' || !arg[1]) return NULL;
+  *ret_value = nullptr;
+  if (arg[0] != '-' || !arg[1]) return nullptr;
   bool letter = arg[1] != '-';
   const char *name = letter ? arg + 1 : arg + 2;
   size_t len = strlen(name);
-  char *equals = letter ? NULL : strchr(arg, '=');
+  char *equals = letter ? nullptr : strchr(arg, '=');
   if (equals) {
     len = (size_t)(equals - name);
     *ret_value = equals + 1;
@@ -107,7 +107,7 @@ static const struct bench_option *option_find(const struct bench_option *table, 
                       : strlen(o->name) == len && memcmp(o->name, name, len) == 0;
     if (hit) return o;
   }
-  return NULL;
+  return nullptr;
 }
 
 int bench_options_parse(const struct bench_option *table, int argc, char **argv, void *into,
@@ -120,7 +120,7 @@ int bench_options_parse(const struct bench_option *table, int argc, char **argv,
       snprintf(why, BENCH_WHY_BYTES, "there is no option `%.100s`", argv[i]);
       return ERR_INVALID;
     }
-    if (o->kind == BENCH_FLAG ? value != NULL : !value && i + 1 == argc) {
+    if (o->kind == BENCH_FLAG ? value != nullptr : !value && i + 1 == argc) {
       snprintf(why, BENCH_WHY_BYTES, "--%s needs %s", o->name,
                o->kind == BENCH_FLAG ? "no value" : "a value");
       return ERR_INVALID;
@@ -145,5 +145,5 @@ const char *bench_texts_stranger(const struct bench_texts *list, const char *con
     for (const char *const *a = allowed; *a && !known; a++) known = strcmp(*a, list->at[i]) == 0;
     if (!known) return list->at[i];
   }
-  return NULL;
+  return nullptr;
 }

@@ -28,7 +28,7 @@ int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
 /* The file is written under another name and renamed, so that a reader never sees half of it. */
 static FILE *save_begin(const char *path, char *tmp, size_t cap) {
   int len = snprintf(tmp, cap, "%s.%ld.tmp", path, (long)getpid());
-  FILE *out = len > 0 && (size_t)len < cap ? fopen(tmp, "we") : NULL;
+  FILE *out = len > 0 && (size_t)len < cap ? fopen(tmp, "we") : nullptr;
   if (!out) fprintf(stderr, "kofn bench: cannot write %s: %s\n", path, err_words(-errno));
   return out;
 }

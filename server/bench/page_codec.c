@@ -287,14 +287,14 @@ static void page_passes_chart(FILE *out, const json_t *rows, const char *cache) 
 }
 
 void bench_page_codec(FILE *out, const json_t *doc, const json_t *against) {
-  static const char *const crc[] = {"bytes", "chosen", NULL};
-  static const char *const passes[] = {"k", "m", "unit", "cache", NULL};
-  static const char *const kernels[] = {"sources", "bytes", "cache", "chosen", NULL};
+  static const char *const crc[] = {"bytes", "chosen", nullptr};
+  static const char *const passes[] = {"k", "m", "unit", "cache", nullptr};
+  static const char *const kernels[] = {"sources", "bytes", "cache", "chosen", nullptr};
   if (json_array_size(json_object_get(doc, "cells")) > 0) page_charts(out, doc, against);
   if (json_object_get(doc, "crc32c")) {
     fputs("<h2>CRC32C, ns a call</h2>\n", out);
     page_crc_chart(out, json_object_get(doc, "crc32c"));
-    page_table(out, json_object_get(doc, "crc32c"), crc, "ns", NULL, NULL);
+    page_table(out, json_object_get(doc, "crc32c"), crc, "ns", nullptr, nullptr);
   }
   if (json_object_get(doc, "encode_crc")) {
     fputs("<h2>Encode and CRC32C, ns a stripe</h2>\n", out);
@@ -308,6 +308,6 @@ void bench_page_codec(FILE *out, const json_t *doc, const json_t *against) {
   if (json_object_get(doc, "xor")) {
     fputs("<h2>XOR kernels, GB/s of source bytes</h2>\n", out);
     page_xor_charts(out, json_object_get(doc, "xor"));
-    page_table(out, json_object_get(doc, "xor"), kernels, "gb_s", "chosen_over_isal", NULL);
+    page_table(out, json_object_get(doc, "xor"), kernels, "gb_s", "chosen_over_isal", nullptr);
   }
 }

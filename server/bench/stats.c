@@ -83,7 +83,7 @@ uint64_t bench_thread_ns(void) {
 
 void bench_pause_ms(unsigned ms) {
   struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-  nanosleep(&t, NULL);
+  nanosleep(&t, nullptr);
 }
 
 static bool progress_shown;
@@ -111,9 +111,9 @@ static void on_signal(int sig) {
 void bench_catch_signals(void) {
   struct sigaction action = {.sa_handler = on_signal}; /* no SA_RESTART: waits end early */
   sigemptyset(&action.sa_mask);
-  sigaction(SIGINT, &action, NULL);
-  sigaction(SIGTERM, &action, NULL);
-  sigaction(SIGHUP, &action, NULL);
+  sigaction(SIGINT, &action, nullptr);
+  sigaction(SIGTERM, &action, nullptr);
+  sigaction(SIGHUP, &action, nullptr);
   signal(SIGPIPE, SIG_IGN);
 }
 

@@ -66,10 +66,10 @@ static int fail(const char *what, const char *why) {
 /* Lines such as: kofn_xor_kernel{kernel="avx2"} 1 */
 static int read_kernels(struct bench *b) {
   static const char head[] = "kofn_xor_kernel{kernel=\"";
-  int status = bench_http(&b->admin[0], "GET", "/metrics", "", NULL, 0, b->answer, ANSWER_BYTES);
+  int status = bench_http(&b->admin[0], "GET", "/metrics", "", nullptr, 0, b->answer, ANSWER_BYTES);
   if (status != 200)
     return fail(b->admin[0].text, status < 0 ? err_words(status) : "does not give its metrics");
-  for (char *at = b->answer; (at = strstr(at, head)) != NULL;) {
+  for (char *at = b->answer; (at = strstr(at, head)) != nullptr;) {
     at += sizeof head - 1;
     char *end = strstr(at, "\"} ");
     if (!end || (size_t)(end - at) >= sizeof b->kernels[0]) continue;
@@ -97,9 +97,9 @@ static int read_kernels(struct bench *b) {
 /* Hosts may have chosen differently. Two kernels in use were found by calibration: "auto". */
 static int remember_kernels(struct bench *b) {
   for (unsigned i = 0; i < b->admin_count; i++) {
-    int status =
-        bench_http(&b->admin[i], "GET", "/admin/v1/status", "", NULL, 0, b->answer, ANSWER_BYTES);
-    json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, NULL) : NULL;
+    int status = bench_http(&b->admin[i], "GET", "/admin/v1/status", "", nullptr, 0, b->answer,
+                            ANSWER_BYTES);
+    json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr;
     const char *small = json_string_value(json_object_get(doc, "xor_kernel"));
     const char *large = json_string_value(json_object_get(doc, "xor_kernel_large"));
     bool one = small && large && strcmp(small, large) == 0;
@@ -111,8 +111,8 @@ static int remember_kernels(struct bench *b) {
 
 static int read_pools(struct bench *b) {
   int status =
-      bench_http(&b->admin[0], "GET", "/admin/v1/status", "", NULL, 0, b->answer, ANSWER_BYTES);
-  json_t *doc = status == 200 ? json_loads(b->answer, 0, NULL) : NULL, *pool;
+      bench_http(&b->admin[0], "GET", "/admin/v1/status", "", nullptr, 0, b->answer, ANSWER_BYTES);
+  json_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr, *pool;
   size_t i;
   if (!doc) return fail(b->admin[0].text, status < 0 ? err_words(status) : "gives no status");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) {
@@ -207,7 +207,7 @@ static int make_buckets(struct bench *b) {
   for (unsigned p = 0; p < b->pool_count; p++) {
     bucket_path(b, p, "", path);
     snprintf(head, sizeof head, "%sx-kofn-pool: %s\r\n", b->auth, b->pools[p].name);
-    int status = bench_http(&b->s3[0], "PUT", path, head, NULL, 0, b->answer, ANSWER_BYTES);
+    int status = bench_http(&b->s3[0], "PUT", path, head, nullptr, 0, b->answer, ANSWER_BYTES);
     if (status == 200) {
       b->buckets = p + 1;
       continue;
@@ -261,7 +261,8 @@ static void remove_buckets(struct bench *b) {
   for (unsigned p = 0; p < b->buckets; p++) {
     int result = load(b, "DELETE", p, 1, FILL_SECONDS, &r);
     bucket_path(b, p, "", path);
-    int status = bench_http(&b->s3[0], "DELETE", path, b->auth, NULL, 0, b->answer, ANSWER_BYTES);
+    int status =
+        bench_http(&b->s3[0], "DELETE", path, b->auth, nullptr, 0, b->answer, ANSWER_BYTES);
     if (result != BENCH_OK || status != 204)
       fprintf(stderr, "kofn bench system: the bucket %s could not be removed\n", path + 1);
   }
@@ -463,7 +464,7 @@ static int degrade(struct bench *b) {
     int status = 0;
     for (unsigned i = 0; i < 100 && status != 200 && !bench_stop; i++) {
       bench_pause_ms(SETTLE_MS);
-      status = bench_http(&b->admin[h], "GET", "/health/ready?for=read", "", NULL, 0, answer,
+      status = bench_http(&b->admin[h], "GET", "/health/ready?for=read", "", nullptr, 0, answer,
                           sizeof answer);
     }
     if (status != 200) return fail("degraded", "the others cannot read without the last host");
@@ -512,7 +513,7 @@ static int open_all(struct bench *b) {
 
 int bench_system_run(const struct bench_system_options *o) {
   char why[BENCH_WHY_BYTES];
-  json_auto_t *against = NULL;
+  json_auto_t *against = nullptr;
   if (o->against && bench_load_json(o->against, "system", &against, why) < 0) {
     fprintf(stderr, "kofn bench system: %s\n", why);
     return BENCH_REFUSED;

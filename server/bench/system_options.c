@@ -33,13 +33,13 @@ const struct bench_option bench_system_table[] = {
      "concurrent connections (8)"},
     {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N", "paired rounds (6)"},
     {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 3600, "N", "time limit for each step (30)"},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "runs a shorter benchmark"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, nullptr, "runs a shorter benchmark"},
     {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
     {"html", 0, BENCH_TEXT, AT(html), 0, 0, "FILE",
      "writes the results as a self-contained HTML page"},
     {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
      "adds the JSON results of another run to that page"},
-    {NULL, 0, BENCH_FLAG, 0, 0, 0},
+    {nullptr, 0, BENCH_FLAG, 0, 0, 0},
 };
 
 int bench_pool_parse(const char *text, struct bench_pool *ret_pool, char why[BENCH_WHY_BYTES]) {
@@ -63,7 +63,7 @@ int bench_pool_parse(const char *text, struct bench_pool *ret_pool, char why[BEN
 }
 
 static int options_check(struct bench_system_options *o, char *why) {
-  static const char *const workloads[] = {"put", "get", "degraded", NULL};
+  static const char *const workloads[] = {"put", "get", "degraded", nullptr};
   const char *stranger = bench_texts_stranger(&o->workloads, workloads);
   struct http_address address;
   struct bench_pool pool;

@@ -73,7 +73,7 @@ static json_t *compact_string(struct slice text) {
   char *out = malloc(text.len + 1);
   size_t len = 0;
   bool quoted = false, escaped = false;
-  if (!out) return NULL;
+  if (!out) return nullptr;
   for (size_t i = 0; i < text.len; i++) {
     const char c = (char)text.data[i];
     if (quoted || !strchr(" \t\r\n", c)) out[len++] = c;
@@ -87,7 +87,7 @@ static json_t *compact_string(struct slice text) {
 
 json_t *catalog_document_of(struct slice text) {
   _cleanup_(catalog_unrefp) json_t *document =
-      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
   return fits_yaml(document) ? TAKE(document) : compact_string(text);
 }
 
@@ -98,9 +98,9 @@ bool catalog_is_document(const json_t *value) {
 /* The text is normalized as the directory stores it, or every plan would show a change. */
 json_t *catalog_policy_entry(struct slice text, enum dialect dialect) {
   _cleanup_(catalog_unrefp) json_t *loaded =
-      json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, NULL);
+      json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, nullptr);
   json_object_del(loaded, "dialect");
-  char *stored = loaded ? json_dumps(loaded, JSON_COMPACT) : NULL;
+  char *stored = loaded ? json_dumps(loaded, JSON_COMPACT) : nullptr;
   json_t *entry = catalog_document_of(stored ? slice_str(stored) : text);
   free(stored);
   if (json_is_string(entry)) entry = json_pack("{s:o}", "document", entry);

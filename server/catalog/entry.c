@@ -38,15 +38,15 @@ int catalog_policy_parse(enum catalog_section section, const json_t *document, e
 /* Checks a document, and appends its JSON to `text`. Without a dialect it must be valid as aws. */
 static int policy_check(enum catalog_section section, const json_t *document, enum dialect dialect,
                         struct byte_writer *text, struct catalog_fault *fault) {
-  struct policy *policy = NULL;
-  const char *why = NULL, *why_minio = NULL;
+  struct policy *policy = nullptr;
+  const char *why = nullptr, *why_minio = nullptr;
   const int err = catalog_policy_parse(section, document, dialect, &policy, &why);
   const bool suits_minio =
       err == ERR_INVALID && dialect == DIALECT_UNSET &&
       catalog_policy_parse(section, document, DIALECT_MINIO, &policy, &why_minio) == 0;
   policy_free(policy);
   if (err == ERR_INVALID)
-    return refuse(fault, section == CATALOG_POLICIES ? NULL : "policy", "%s%s",
+    return refuse(fault, section == CATALOG_POLICIES ? nullptr : "policy", "%s%s",
                   why ? why : "it is not a policy",
                   suits_minio ? " (a policy from MinIO needs `dialect: minio`)" : "");
   if (err < 0) return err;
@@ -101,7 +101,7 @@ static int secret_take(json_t *key, const struct catalog_secrets *secrets,
   const int len = secrets->read(secrets->arg, path, secret);
   if (len < 0 && len != ERR_TOO_LARGE)
     return refuse(fault, field, "cannot read %.300s: %s", path, err_words(len));
-  json_t *value = NULL;
+  json_t *value = nullptr;
   if (len >= 0 && strlen((const char *)secret) == (size_t)len) {
     const size_t mark = slice_starts_with(slice_of(secret, (size_t)len), SLICE_LIT("\xef\xbb\xbf"));
     value = catalog_value_of(catalog_field(catalog_entry_shape(CATALOG_KEYS), "secret_key"),
@@ -130,7 +130,7 @@ int catalog_entry_settle(enum catalog_section section, const char *name, json_t 
   switch (section) {
     case CATALOG_POLICIES:
       if (builtin_policy_find(name) >= 0 && catalog_dialect(entry) != DIALECT_MINIO)
-        return refuse(ret_fault, NULL,
+        return refuse(ret_fault, nullptr,
                       "this policy is built in; attach it without declaring it, or override it "
                       "with `dialect: minio`");
       return named_policy_settle(entry, ret_fault);

@@ -52,7 +52,7 @@ const char **catalog_sorted_keys(const json_t *object) {
   const char **keys = calloc(json_object_size(object) + 1, sizeof *keys), *key;
   const json_t *value;
   size_t count = 0;
-  if (!keys) return NULL;
+  if (!keys) return nullptr;
   json_object_foreach((json_t *)object, key, value) keys[count++] = key;
   qsort(keys, count, sizeof *keys, by_text);
   return keys;
@@ -61,7 +61,7 @@ const char **catalog_sorted_keys(const json_t *object) {
 json_t *catalog_sorted_set(const json_t *list) {
   const size_t count = json_array_size(list);
   const char **texts = calloc(count + 1, sizeof *texts);
-  if (!texts) return NULL;
+  if (!texts) return nullptr;
   json_t *set = json_array();
   for (size_t i = 0; i < count; i++) texts[i] = json_string_value(json_array_get(list, i));
   qsort(texts, count, sizeof *texts, by_text);

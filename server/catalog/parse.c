@@ -39,7 +39,7 @@ static int node_line(const yaml_node_t *node) {
 
 /* Returns NULL unless the node is a scalar. */
 static const char *node_text(const yaml_node_t *node) {
-  return node->type == YAML_SCALAR_NODE ? (const char *)node->data.scalar.value : NULL;
+  return node->type == YAML_SCALAR_NODE ? (const char *)node->data.scalar.value : nullptr;
 }
 
 static bool node_is_plain(const yaml_node_t *node) {
@@ -65,7 +65,7 @@ static _printf_(3, 4) json_t *refuse(struct reader *r, const yaml_node_t *node, 
   va_end(args);
   if (!r->stopped) catalog_problem_add(r->out->problems, r->where, node_line(node), cause);
   r->stopped = r->stopped || ++r->faults >= CATALOG_PROBLEMS_MAX;
-  return NULL;
+  return nullptr;
 }
 
 static json_t *refuse_kind(struct reader *r, const yaml_node_t *node, const char *wanted) {
@@ -139,7 +139,7 @@ static void members_merge(struct reader *r, const yaml_node_t *node, json_t *mem
 }
 
 static void members_add(struct reader *r, const yaml_node_t *node, json_t *members, bool merged) {
-  const yaml_node_t *merge = NULL;
+  const yaml_node_t *merge = nullptr;
   if (!charge(r, node) || node_is_null(node)) return;
   if (node->type != YAML_MAPPING_NODE) {
     refuse_kind(r, node, "a mapping of `name: value`");
@@ -150,7 +150,7 @@ static void members_add(struct reader *r, const yaml_node_t *node, json_t *membe
     const yaml_node_t *key = yaml_document_get_node(r->doc, pair->key);
     const char *name = node_text(key);
     if (!charge(r, key)) continue;
-    const json_t *first = name ? json_object_get(members, name) : NULL;
+    const json_t *first = name ? json_object_get(members, name) : nullptr;
     const json_int_t both = (json_int_t)pair->key << 32 | pair->value;
     if (!name)
       refuse_kind(r, key, "a name");
@@ -174,7 +174,7 @@ static json_t *members_of(struct reader *r, const yaml_node_t *node) {
 static void put(struct reader *r, const yaml_node_t *node, json_t *into, const char *name,
                 json_t *value) {
   if (value && (name ? json_object_set_new(into, name, value) : json_array_append_new(into, value)))
-    made(r, node, NULL);
+    made(r, node, nullptr);
 }
 
 /* ---- policies ---- */
@@ -183,9 +183,9 @@ static void put(struct reader *r, const yaml_node_t *node, json_t *into, const c
 static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) {
   const char *name, *text = node_text(node);
   json_t *member, *value;
-  if (!charge(r, node)) return NULL;
+  if (!charge(r, node)) return nullptr;
   if (text) {
-    value = typed && node_is_plain(node) ? json_loads(text, JSON_DECODE_ANY, NULL) : NULL;
+    value = typed && node_is_plain(node) ? json_loads(text, JSON_DECODE_ANY, nullptr) : nullptr;
     return value ? value : made(r, node, node_is_null(node) ? json_null() : json_string(text));
   }
   r->depth++;
@@ -193,7 +193,7 @@ static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) 
     value = made(r, node, json_array());
     for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
          it++)
-      put(r, node, value, NULL, read_free(r, yaml_document_get_node(r->doc, *it), typed));
+      put(r, node, value, nullptr, read_free(r, yaml_document_get_node(r->doc, *it), typed));
   } else {
     _cleanup_(catalog_unrefp) json_t *members = members_of(r, node);
     value = made(r, node, json_object());
@@ -208,7 +208,7 @@ static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) 
 
 /* The dialect minio accepts some JSON that jansson refuses, such as repeated fields. */
 static bool is_minio_policy(const char *text) {
-  struct policy *policy = NULL;
+  struct policy *policy = nullptr;
   const char *why;
   const bool valid = policy_parse(slice_str(text), DIALECT_MINIO, &policy, &why) == 0 ||
                      policy_parse_identity(slice_str(text), DIALECT_MINIO, &policy, &why) == 0;
@@ -250,7 +250,7 @@ static json_t *read_scalar(struct reader *r, const struct catalog_shape *shape,
   }
   /* YAML ends a block scalar with a line break, which is no part of a secret or a name. */
   const bool trims = node_is_block(node) && (shape->secret || shape->valid || shape->choices);
-  char *line = trims ? strndup(text, trim_line_end(slice_str(text)).len) : NULL;
+  char *line = trims ? strndup(text, trim_line_end(slice_str(text)).len) : nullptr;
   json_t *value = catalog_value_of(shape, line ? line : text, wants);
   free(line);
   if (value) return value;
@@ -302,7 +302,7 @@ static json_t *read_record(struct reader *r, const struct catalog_shape *shape,
                            const yaml_node_t *node) {
   const unsigned faults = r->faults;
   const bool is_short = shape->shorthand && node_text(node);
-  _cleanup_(catalog_unrefp) json_t *members = is_short ? NULL : members_of(r, node);
+  _cleanup_(catalog_unrefp) json_t *members = is_short ? nullptr : members_of(r, node);
   _cleanup_(catalog_unrefp) json_t *record = made(r, node, json_object());
   const char *name;
   json_t *member;
@@ -320,12 +320,12 @@ static json_t *read_record(struct reader *r, const struct catalog_shape *shape,
   for (const struct catalog_shape *f = shape->of; f->name && r->faults == faults; f++)
     if (f->required && !f->usual && !json_object_get(record, f->name))
       refuse(r, node, "`%s` is missing", f->name);
-  return r->faults == faults ? TAKE(record) : NULL;
+  return r->faults == faults ? TAKE(record) : nullptr;
 }
 
 static void settle(struct reader *r, enum catalog_section section, const char *name,
                    const yaml_node_t *key, json_t *entry) {
-  struct catalog_fault fault = {NULL, "out of memory"};
+  struct catalog_fault fault = {nullptr, "out of memory"};
   char where[sizeof r->where + 32];
   if (catalog_entry_settle(section, name, entry, r->secrets, &fault) == 0) return;
   snprintf(where, sizeof where, "%s%s%s", r->where, fault.field ? "." : "",
@@ -349,7 +349,7 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
     _cleanup_(catalog_unrefp) json_t *checked = catalog_value_of(shape, name, wants);
     if (!checked) refuse(r, key, "`%.128s` is not %s", name, wants);
     const size_t len = where_enter(r, name, strlen(name), key);
-    json_t *entry = checked ? read_field(r, shape->of, member_node(r, member, false)) : NULL;
+    json_t *entry = checked ? read_field(r, shape->of, member_node(r, member, false)) : nullptr;
     if (entry && is_section && r->faults == faults && !r->stopped)
       settle(r, (enum catalog_section)(shape - catalog_shape.of), name, key, entry);
     put(r, key, table, name, entry);
@@ -360,7 +360,7 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
 
 static json_t *read_item(struct reader *r, const struct catalog_shape *shape,
                          const yaml_node_t *node) {
-  if (!charge(r, node)) return NULL;
+  if (!charge(r, node)) return nullptr;
   switch (shape->kind) {
     case CATALOG_RECORD:
       return read_record(r, shape, node);
@@ -379,11 +379,11 @@ static json_t *read_field(struct reader *r, const struct catalog_shape *shape,
   if (!shape->list) return read_item(r, shape, node);
   _cleanup_(catalog_unrefp) json_t *list = made(r, node, json_array());
   if (node->type != YAML_SEQUENCE_NODE) {
-    put(r, node, list, NULL, read_item(r, shape, node));
+    put(r, node, list, nullptr, read_item(r, shape, node));
   } else {
     for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
          it++)
-      put(r, node, list, NULL, read_item(r, shape, yaml_document_get_node(r->doc, *it)));
+      put(r, node, list, nullptr, read_item(r, shape, yaml_document_get_node(r->doc, *it)));
   }
   return list && shape->sorted ? made(r, node, catalog_sorted_set(list)) : TAKE(list);
 }
@@ -402,7 +402,7 @@ static void read_root(yaml_document_t *doc, size_t text_len, const struct catalo
   const yaml_node_t *root = yaml_document_get_root_node(doc);
   r.budget = 3 * (NODE_BYTES * nodes + text_len) + CATALOG_BYTES_MAX;
   _cleanup_(catalog_unrefp) json_t *sections = read_item(&r, &catalog_shape, root);
-  out->catalog = sections ? catalog_new() : NULL;
+  out->catalog = sections ? catalog_new() : nullptr;
   if (out->catalog && json_object_update(out->catalog, sections) < 0)
     json_decref(TAKE(out->catalog));
 }
@@ -434,7 +434,7 @@ int catalog_parse(struct slice text, const struct catalog_secrets *secrets,
                   struct catalog_parsed *ret) {
   struct yaml_text_fault fault;
   yaml_parser_t parser;
-  *ret = (struct catalog_parsed){NULL, json_object(), json_array()};
+  *ret = (struct catalog_parsed){nullptr, json_object(), json_array()};
   if (!ret->lines || !ret->problems) return -ENOMEM;
   if (!text.data) text = SLICE_LIT("");
   int err = yaml_text_check(text, ANCHORS_MAX, &fault);

@@ -46,7 +46,7 @@ static void ids_give(struct planner *p) {
 
 static void tombstone_plan(struct planner *p, const char *prefix, const char *name,
                            const char *text) {
-  put(p, p->c.plan->removed, NULL,
+  put(p, p->c.plan->removed, nullptr,
       json_pack("{s:s, s:s, s:s}", "prefix", prefix, "name", name, "text", text));
 }
 
@@ -62,7 +62,7 @@ static void retired_plan(struct planner *p) {
     if (catalog_name_is_configured(p->c.ground->config, name)) {
       if (catalog_name_is_configured(p->c.ground->config, catalog_text(entry, "access_key")))
         continue; /* It is the same user. */
-      put(p, p->c.plan->notes, NULL,
+      put(p, p->c.plan->notes, nullptr,
           catalog_words("the retired name %s is in the configuration, and its holder gets all that "
                         "is granted to that name",
                         name));
@@ -71,13 +71,13 @@ static void retired_plan(struct planner *p) {
     const bool is_new = !json_object_get(stored->retired, name);
     const bool has_left =
         json_object_get(entry, "access_key") && !json_object_get(stored->admissions, name);
-    _cleanup_free_ char *record = has_left ? json_dumps(entry, JSON_COMPACT) : NULL;
+    _cleanup_free_ char *record = has_left ? json_dumps(entry, JSON_COMPACT) : nullptr;
     if (has_left) tombstone_plan(p, CONFIGURED_PREFIX, name, record);
     if (is_new) tombstone_plan(p, RETIRED_PREFIX, name, catalog_text(entry, "id"));
     count += is_new || has_left;
   }
   if (count)
-    put(p, p->c.plan->notes, NULL,
+    put(p, p->c.plan->notes, nullptr,
         catalog_words("the file adds %zu retired name%s", count, count == 1 ? "" : "s"));
 }
 
@@ -109,7 +109,7 @@ static void removed_plan(struct planner *p) {
     if (!json_equal(json_object_get(known, name), id) && !p->c.prune &&
         catalog_entry(p->c.ground->stored->catalog, CATALOG_USERS, name) &&
         !catalog_entry(p->c.wanted, CATALOG_USERS, name))
-      put(p, plan->notes, NULL,
+      put(p, plan->notes, nullptr,
           catalog_words("the file lists %s as removed, but the user of that name here keeps its "
                         "grants and folders; `kofn user rm` or --prune removes it",
                         name));
@@ -118,7 +118,7 @@ static void removed_plan(struct planner *p) {
   }
   const size_t count = json_array_size(plan->removed) - plan->removed_early;
   if (count)
-    put(p, plan->notes, NULL,
+    put(p, plan->notes, nullptr,
         catalog_words("the file adds %zu name%s to the list of removed users", count,
                       count == 1 ? "" : "s"));
 }
@@ -133,7 +133,7 @@ static void keep(struct planner *p, json_t *to, const char *field) {
 /* Only a bucket stores an explicit `aws`; elsewhere that is the default. */
 static void dialect_fill(struct planner *p, json_t *to) {
   if (catalog_dialect(to) == DIALECT_UNSET && catalog_dialect(p->c.from) == DIALECT_MINIO)
-    put(p, p->c.plan->notes, NULL,
+    put(p, p->c.plan->notes, nullptr,
         catalog_words("the %s %s keeps the dialect minio, because its entry names none",
                       catalog_entry_nouns[p->c.section], p->c.name));
   keep(p, to, "dialect");
@@ -151,11 +151,11 @@ static void backup_rules_keep(struct planner *p, json_t *to) {
   json_t *rule;
   size_t i;
   json_array_foreach(json_object_get(to, "replication"), i, rule) {
-    if (!is_backup_rule(rule)) put(p, rules, NULL, json_incref(rule));
+    if (!is_backup_rule(rule)) put(p, rules, nullptr, json_incref(rule));
   }
   const size_t declared = json_array_size(rules);
   json_array_foreach(json_object_get(p->c.from, "replication"), i, rule) {
-    if (is_backup_rule(rule)) put(p, rules, NULL, json_incref(rule));
+    if (is_backup_rule(rule)) put(p, rules, nullptr, json_incref(rule));
   }
   if (json_array_size(rules) > declared) put(p, to, "replication", TAKE(rules));
 }
@@ -185,7 +185,7 @@ static void user_fill(struct planner *p, json_t *to) {
 
 static void field_add(struct planner *p, json_t *fields, const struct catalog_shape *shape,
                       const char *name, const json_t *from, const json_t *to) {
-  put(p, fields, NULL,
+  put(p, fields, nullptr,
       json_pack("{s:s, s:o, s:o}", "field", name, "from",
                 from ? catalog_value_words(shape, from) : json_null(), "to",
                 to ? catalog_value_words(shape, to) : json_null()));
@@ -196,9 +196,9 @@ static void dialect_add(struct planner *p, json_t *fields) {
   const bool unset =
       !c->from || (c->section == CATALOG_BUCKETS && !json_object_get(c->from, "dialect"));
   if (!catalog_case_changes(c, "dialect")) return;
-  put(p, fields, NULL,
+  put(p, fields, nullptr,
       json_pack("{s:s, s:s?, s:s}", "field", "dialect", "from",
-                unset ? NULL : dialect_name(catalog_dialect(c->from)), "to",
+                unset ? nullptr : dialect_name(catalog_dialect(c->from)), "to",
                 dialect_name(catalog_dialect(c->to))));
 }
 
@@ -230,10 +230,10 @@ static json_t *fields_changed(struct planner *p) {
 
 static void change_add(struct planner *p, const char *action, json_t *fields) {
   if (p->c.section == CATALOG_POLICIES && builtin_policy_find(p->c.name) >= 0)
-    put(p, p->c.plan->warnings, NULL,
+    put(p, p->c.plan->warnings, nullptr,
         catalog_words("policies.%s: %s", p->c.name,
                       p->c.to ? BUILTIN_OVERRIDE_WARNING : BUILTIN_RESTORE_WARNING));
-  put(p, p->c.plan->changes, NULL,
+  put(p, p->c.plan->changes, nullptr,
       json_pack("{s:s, s:s, s:s, s:o}", "action", action, "kind", catalog_entry_nouns[p->c.section],
                 "name", p->c.name, "fields", fields));
 }
@@ -261,7 +261,7 @@ static void entry_plan(struct planner *p, const char *name, const json_t *wanted
     p->random_secrets +=
         c->section == CATALOG_KEYS && !c->from && !json_object_get(to, "secret_key");
   }
-  c->from = c->to = NULL;
+  c->from = c->to = nullptr;
 }
 
 /* ---- pruning ---- */
@@ -288,7 +288,7 @@ static const char *why_kept(const struct catalog_case *c, const json_t *is, bool
     return "it belongs to root, and the file has no access key with a secret for root";
   if (c->section == CATALOG_USERS && catalog_user_stays(c->ground, c->name))
     return "it is root, or a user of the configuration";
-  return NULL;
+  return nullptr;
 }
 
 /* Notes it if the prune deletes the owner of a bucket that stays. */
@@ -297,7 +297,7 @@ static void owner_note(struct planner *p, const char *bucket, const json_t *is) 
   const char *owner = catalog_text(is, "owner");
   if (catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner) &&
       !catalog_entry(c->wanted, CATALOG_USERS, owner) && !catalog_user_stays(c->ground, owner))
-    put(p, c->plan->notes, NULL,
+    put(p, c->plan->notes, nullptr,
         catalog_words("the bucket %s loses its owner, %s, whom the file does not name", bucket,
                       owner));
 }
@@ -310,11 +310,11 @@ static void section_prune(struct planner *p) {
   if (!names) p->err = -ENOMEM;
   for (const char **name = names; name && *name; name++) {
     const json_t *is = json_object_get(entries, *name);
-    const bool named = catalog_entry(c->wanted, c->section, *name) != NULL;
+    const bool named = catalog_entry(c->wanted, c->section, *name) != nullptr;
     c->name = *name;
-    const char *why = named ? NULL : why_kept(c, is, root_keys_go);
+    const char *why = named ? nullptr : why_kept(c, is, root_keys_go);
     if (why)
-      put(p, c->plan->notes, NULL,
+      put(p, c->plan->notes, nullptr,
           catalog_words("the %s %s stays: %s", catalog_entry_nouns[c->section], *name, why));
     if (!named && !why)
       change_add(p, "delete", json_array());
@@ -339,7 +339,7 @@ static void revived_keys_disable(struct planner *p) {
   const bool root_keys_go = has_root_key(c->wanted);
   json_t *is;
   if (json_object_size(json_object_get(c->revoked, CATALOG_REVOKED)))
-    put(p, c->plan->notes, NULL, json_string("the file adds revocations of access keys"));
+    put(p, c->plan->notes, nullptr, json_string("the file adds revocations of access keys"));
   json_object_foreach(catalog_entries(c->ground->stored->catalog, CATALOG_KEYS), c->name, is) {
     if (catalog_entry(c->wanted, CATALOG_KEYS, c->name) ||
         (c->prune && !why_kept(c, is, root_keys_go)) ||
@@ -347,7 +347,7 @@ static void revived_keys_disable(struct planner *p) {
       continue;
     if (!catalog_revoked_has(c->revoked, c->name, catalog_text(is, "secret_key"))) {
       if (!json_is_false(json_object_get(is, "enabled")))
-        put(p, c->plan->notes, NULL,
+        put(p, c->plan->notes, nullptr,
             catalog_words("the file revokes the access key %s, which stays enabled because it was "
                           "set again after a revocation here; `kofn key rm` removes it",
                           c->name));
@@ -388,7 +388,7 @@ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
     section_prune(&p);
   }
   if (p.random_secrets)
-    put(&p, ret->notes, NULL,
+    put(&p, ret->notes, nullptr,
         catalog_words("the file gives no secret for %u new key%s; kofn generates one%s, and `kofn "
                       "catalog export --secrets` shows it",
                       p.random_secrets, p.random_secrets == 1 ? "" : "s",

@@ -27,11 +27,11 @@ bool catalog_revoked_name_valid(const char *name) {
 const char *catalog_revoked_prefix(const char *kind) {
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
     if (strcmp(kinds[i].name, kind) == 0) return kinds[i].prefix;
-  return NULL;
+  return nullptr;
 }
 
 bool catalog_revoked_kind_valid(const char *kind) {
-  return catalog_revoked_prefix(kind) != NULL;
+  return catalog_revoked_prefix(kind) != nullptr;
 }
 
 static int entry_add(struct catalog_stored *s, const char *name, const char *kind) {
@@ -146,7 +146,7 @@ int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice
 }
 
 int catalog_retired_add_admission(struct catalog_stored *s, const char *name, struct slice text) {
-  json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, nullptr);
   if (!canonical_id_valid(catalog_text(record, "id")) ||
       !access_key_valid(slice_str(catalog_text(record, "access_key"))))
     return 0;
@@ -165,11 +165,11 @@ static const char *folded(const char *name, char out[USERS_KEY_BYTES_MAX]) {
 /* Returns a new array of the names that the bucket's policy grants to, or NULL. */
 static json_t *grantees_of(const json_t *bucket) {
   const json_t *document = json_object_get(bucket, "policy");
-  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return NULL;
+  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return nullptr;
   _cleanup_free_ char *dumped = json_dumps(document, JSON_COMPACT);
   const char *text = dumped ? dumped : catalog_text(bucket, "policy"), *why;
-  struct policy *policy = NULL;
-  if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return NULL;
+  struct policy *policy = nullptr;
+  if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return nullptr;
   json_t *names = alloc_checked(policy_grantees(policy));
   policy_free(policy);
   return names;

@@ -95,7 +95,7 @@ static bool user_exists(const struct catalog_case *c, const char *name) {
 static void reference_check(const struct catalog_case *c, const char *field,
                             enum catalog_section to, const char *name) {
   if (to == CATALOG_USERS ? user_exists(c, name) || canonical_id_valid(name)
-                          : entry_after(c, to, name) != NULL)
+                          : entry_after(c, to, name) != nullptr)
     return;
   if (to == CATALOG_POLICIES && builtin_policy_find(name) >= 0) return;
   const bool pruned = catalog_entry(c->ground->stored->catalog, to, name);
@@ -150,8 +150,8 @@ static bool statements_check(const struct catalog_case *c, const char *field,
 /* A stored policy that stays as it is gets its warnings, but is never refused. */
 static void policy_check(const struct catalog_case *c, const char *field, const json_t *document,
                          bool changes) {
-  struct policy *policy = NULL;
-  const char *why = NULL;
+  struct policy *policy = nullptr;
+  const char *why = nullptr;
   if (!catalog_is_document(document)) return;
   if (catalog_policy_parse(c->section, document, catalog_dialect(c->to), &policy, &why) < 0) {
     if (changes) refuse(c, field, "%s", why ? why : "out of memory");
@@ -170,7 +170,7 @@ static void policy_field_check(const struct catalog_case *c) {
 
 static void named_policy_check(const struct catalog_case *c) {
   _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(c->to);
-  policy_check(c, NULL, document, !json_equal(c->from, c->to));
+  policy_check(c, nullptr, document, !json_equal(c->from, c->to));
 }
 
 /* ---- users and keys ---- */
@@ -194,13 +194,13 @@ static void user_check(const struct catalog_case *c) {
   if (!configured && strcmp(c->name, S3_ROOT_NAME) == 0 &&
       (json_object_get(c->to, "policies") || json_object_get(c->to, "groups") ||
        !catalog_user_creates_buckets(c->to)))
-    refuse(c, NULL, "root may do everything, and takes no policies or groups");
+    refuse(c, nullptr, "root may do everything, and takes no policies or groups");
   if (!configured && strcmp(c->name, S3_ROOT_NAME) == 0 && is_set_anew(c, "dialect"))
     refuse(c, "dialect",
            "root has no dialect of its own; set server.dialect, or the dialect of its access key");
   if (catalog_dialect(c->to) == DIALECT_MINIO && catalog_user_creates_buckets(c->to))
     refuse(c, "create_buckets", "a user of the dialect minio needs a policy for that");
-  if (!user_name_suits_old_hosts(c->name)) level_check(c, NULL, LEVEL_HOLDERS);
+  if (!user_name_suits_old_hosts(c->name)) level_check(c, nullptr, LEVEL_HOLDERS);
   level_check(c, "create_buckets", LEVEL_HOLDERS);
   level_check(c, "quota", LEVEL_REPAIR);
   links_check(c, CATALOG_GROUPS);
@@ -219,7 +219,7 @@ static bool key_is_configured(const struct config *config, const char *access_ke
 
 static void key_check(const struct catalog_case *c) {
   if (key_is_configured(c->ground->config, c->name))
-    refuse(c, NULL, "this access key is defined in the configuration file");
+    refuse(c, nullptr, "this access key is defined in the configuration file");
   if (c->from && catalog_case_changes(c, "user"))
     refuse(
         c, "user",
@@ -231,7 +231,7 @@ static void key_check(const struct catalog_case *c) {
   const json_t *entry = catalog_entry(c->wanted, CATALOG_KEYS, c->name);
   if (c->from && entry && !json_object_get(entry, "secret_key") &&
       catalog_revoked_has(c->revoked, c->name, catalog_text(c->from, "secret_key")))
-    refuse(c, NULL,
+    refuse(c, nullptr,
            "its secret in this cluster may be a revoked one; give the entry a secret_key, or first "
            "run `kofn key rm %s`",
            c->name);
@@ -398,8 +398,8 @@ void catalog_case_check(const struct catalog_case *c) {
   char path[CATALOG_WORDS_BYTES];
   snprintf(path, sizeof path, "%s.%s", catalog_section_names[c->section], c->name);
   if (json_object_get(c->ground->stored->damaged, path))
-    refuse(c, NULL, "the cluster's record of it is damaged; remove that first");
-  if (c->section <= CATALOG_GROUPS) level_check(c, NULL, LEVEL_HOLDERS);
+    refuse(c, nullptr, "the cluster's record of it is damaged; remove that first");
+  if (c->section <= CATALOG_GROUPS) level_check(c, nullptr, LEVEL_HOLDERS);
   level_check(c, "dialect", LEVEL_DIALECTS);
   if (c->section == CATALOG_POLICIES) named_policy_check(c);
   if (c->section == CATALOG_GROUPS) links_check(c, CATALOG_POLICIES);

@@ -116,7 +116,7 @@ static int cors_check(struct slice xml, struct byte_writer *w, char *why) {
 
 static int encryption_check(struct slice xml, struct byte_writer *w, char *why) {
   struct s3_sse_rule rule;
-  const char *words = NULL;
+  const char *words = nullptr;
   const enum s3_error e = s3_sse_rule_read(xml, &rule, w, &words);
   if (e == S3E_MALFORMED_XML || (!e && rule.implied && !rule.blocks_client))
     return refuse(why, "`algorithm` is missing");
@@ -125,7 +125,7 @@ static int encryption_check(struct slice xml, struct byte_writer *w, char *why) 
 
 static int encryption_read(json_t *bucket, struct slice text, const struct xml_node *root) {
   _cleanup_(byte_writer_free) struct byte_writer shown = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   s3_sse_rule_show(text, &shown);
   int err = xml_read(slice_of(shown.data, shown.len), ELEMENTS_MAX, &doc);
   return err < 0 ? err : catalog_xml_read(bucket, bucket_field("encryption"), doc.root);
@@ -161,7 +161,7 @@ static int lifecycle_rules_write(const json_t *rules, size_t first, size_t count
     if (!catalog_text(rule, "id")[0] && set(rule, "id", json_sprintf("rule-%zu", i + 1)) < 0)
       return -ENOMEM;
   }
-  xml_open(&xml, "LifecycleConfiguration", NULL);
+  xml_open(&xml, "LifecycleConfiguration", nullptr);
   catalog_xml_write(&xml, bucket_field("lifecycle"), named);
   xml_close(&xml, "LifecycleConfiguration");
   return xml.failed ? ERR_TOO_LARGE : lifecycle_check(slice_of(xml.data, xml.len), w, why);
@@ -208,7 +208,7 @@ struct slice catalog_rule_webhook(const json_t *rule) {
 
 static void rule_filter_write(struct byte_writer *w, const json_t *rule, const char *name) {
   if (!json_object_get(rule, name)) return;
-  xml_open(w, "FilterRule", NULL);
+  xml_open(w, "FilterRule", nullptr);
   xml_text(w, "Name", slice_str(name));
   xml_text(w, "Value", slice_str(catalog_text(rule, name)));
   xml_close(w, "FilterRule");
@@ -218,9 +218,9 @@ static void rule_write(struct byte_writer *w, const json_t *rule) {
   const char *webhook = catalog_text(rule, "webhook");
   size_t kind = ARRAY_LEN(rule_kinds) - 1;
   while (kind > 0 && strcmp(rule_kinds[kind].name, catalog_text(rule, "kind")) != 0) kind--;
-  xml_open(w, rule_kinds[kind].rule, NULL);
+  xml_open(w, rule_kinds[kind].rule, nullptr);
   catalog_xml_write_fields(w, bucket_field("notifications"), rule);
-  xml_open(w, rule_kinds[kind].target, NULL);
+  xml_open(w, rule_kinds[kind].target, nullptr);
   if (!strchr(webhook, ':')) put_bytes(w, SLICE_LIT(WEBHOOK_ARN));
   xml_escaped(w, slice_str(webhook));
   xml_close(w, rule_kinds[kind].target);
@@ -234,7 +234,7 @@ static void rule_write(struct byte_writer *w, const json_t *rule) {
 static int notification_write(const json_t *bucket, struct byte_writer *w, char *why) {
   const json_t *rule;
   size_t i;
-  xml_open(w, "NotificationConfiguration", NULL);
+  xml_open(w, "NotificationConfiguration", nullptr);
   json_array_foreach(json_object_get(bucket, "notifications"), i, rule) rule_write(w, rule);
   xml_close(w, "NotificationConfiguration");
   return 0;
@@ -282,7 +282,7 @@ static int notification_read(json_t *bucket, struct slice text, const struct xml
 static void replication_rule_write(struct byte_writer *w, const json_t *rule) {
   static const struct catalog_shape tag = {"tags", CATALOG_TABLE, .element = "Tag"};
   const json_t *tags = json_object_get(rule, "tags");
-  xml_open(w, "Rule", NULL);
+  xml_open(w, "Rule", nullptr);
   catalog_xml_write_fields(w, bucket_field("replication"), rule);
   put_bytes(w, slice_str(tags ? "<Filter><And>" : "<Filter>"));
   xml_text(w, "Prefix", slice_str(catalog_text(rule, "prefix")));
@@ -345,7 +345,7 @@ static int replication_read(json_t *bucket, struct slice text, const struct xml_
 
 static int logging_check(struct slice xml, struct byte_writer *w, char *why) {
   struct s3_logging logging;
-  const char *words = NULL;
+  const char *words = nullptr;
   const enum s3_error e = s3_logging_read(xml, &logging, w, &words);
   return refuse_s3(why, e, words);
 }
@@ -424,24 +424,24 @@ static int tags_write(const json_t *bucket, struct byte_writer *w, char *why) {
 
 /* clang-format off */
 static const struct setting settings[] = {
-  {S3_SECTION_ACL, {"acl", "grants"}, NULL, acl_write, NULL, acl_read},
-  {S3_SECTION_CORS, {"cors"}, "CORSConfiguration", NULL, cors_check},
-  {S3_SECTION_ENCRYPTION, {"encryption"}, "ServerSideEncryptionConfiguration", NULL,
+  {S3_SECTION_ACL, {"acl", "grants"}, nullptr, acl_write, nullptr, acl_read},
+  {S3_SECTION_CORS, {"cors"}, "CORSConfiguration", nullptr, cors_check},
+  {S3_SECTION_ENCRYPTION, {"encryption"}, "ServerSideEncryptionConfiguration", nullptr,
    encryption_check, encryption_read},
   {S3_SECTION_LIFECYCLE, {"lifecycle", "transition_minimum"}, "LifecycleConfiguration",
-   lifecycle_write, NULL, lifecycle_read},
-  {S3_SECTION_NOTIFICATION, {"notifications"}, NULL, notification_write, notification_check,
+   lifecycle_write, nullptr, lifecycle_read},
+  {S3_SECTION_NOTIFICATION, {"notifications"}, nullptr, notification_write, notification_check,
    notification_read},
-  {S3_SECTION_LOGGING, {"logging"}, "BucketLoggingStatus", NULL, logging_check},
+  {S3_SECTION_LOGGING, {"logging"}, "BucketLoggingStatus", nullptr, logging_check},
   {S3_SECTION_OBJECT_LOCK, {"retention", "object_lock"}, "ObjectLockConfiguration", lock_write,
    lock_check, lock_read},
-  {S3_SECTION_OWNERSHIP, {"ownership"}, NULL, ownership_write, NULL, ownership_read},
-  {S3_SECTION_POLICY, {"policy"}, NULL, policy_write, NULL, policy_read},
-  {S3_SECTION_PUBLIC_ACCESS, {"public_access_block"}, "PublicAccessBlockConfiguration", NULL,
+  {S3_SECTION_OWNERSHIP, {"ownership"}, nullptr, ownership_write, nullptr, ownership_read},
+  {S3_SECTION_POLICY, {"policy"}, nullptr, policy_write, nullptr, policy_read},
+  {S3_SECTION_PUBLIC_ACCESS, {"public_access_block"}, "PublicAccessBlockConfiguration", nullptr,
    public_access_check},
-  {S3_SECTION_REPLICATION, {"replication"}, NULL, replication_write, replication_check,
+  {S3_SECTION_REPLICATION, {"replication"}, nullptr, replication_write, replication_check,
    replication_read},
-  {S3_SECTION_SLASHES, {"leading_slashes"}, NULL, slashes_write, NULL, slashes_read},
+  {S3_SECTION_SLASHES, {"leading_slashes"}, nullptr, slashes_write, nullptr, slashes_read},
   {S3_SECTION_TAGGING, {"tags"}, "Tagging", tags_write},
 };
 /* clang-format on */
@@ -454,7 +454,7 @@ static const char *setting_section(const struct setting *s) {
 static const char *setting_field_in(const struct setting *s, const json_t *bucket) {
   for (size_t i = 0; i < ARRAY_LEN(s->fields); i++)
     if (s->fields[i] && json_object_get(bucket, s->fields[i])) return s->fields[i];
-  return NULL;
+  return nullptr;
 }
 
 static int setting_write(const struct setting *s, const json_t *bucket, struct byte_writer *w,
@@ -466,7 +466,7 @@ static int setting_write(const struct setting *s, const json_t *bucket, struct b
   if (s->write) {
     err = s->write(bucket, first, why);
   } else {
-    xml_open(first, s->root, NULL);
+    xml_open(first, s->root, nullptr);
     catalog_xml_write(first, bucket_field(s->fields[0]), json_object_get(bucket, s->fields[0]));
     xml_close(first, s->root);
   }
@@ -477,7 +477,7 @@ static int setting_write(const struct setting *s, const json_t *bucket, struct b
 }
 
 static int setting_read(const struct setting *s, json_t *bucket, struct slice text) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (text.len == 0) return 0;
   int err = s->root ? xml_read(text, ELEMENTS_MAX, &doc) : 0;
   if (err == 0)
@@ -487,7 +487,7 @@ static int setting_read(const struct setting *s, json_t *bucket, struct slice te
 }
 
 static json_t *document_load(struct slice document) {
-  return document.len ? json_loadb((const char *)document.data, document.len, 0, NULL)
+  return document.len ? json_loadb((const char *)document.data, document.len, 0, nullptr)
                       : json_object();
 }
 

@@ -64,7 +64,8 @@ static bool is_key_policy(const char *text) {
 
 #define FIELDS(...) ((const struct catalog_shape[]){__VA_ARGS__, {0}})
 #define RECORD(...) .kind = CATALOG_RECORD, .of = FIELDS(__VA_ARGS__)
-#define TABLE(...) .kind = CATALOG_TABLE, .of = (&(const struct catalog_shape){NULL, __VA_ARGS__})
+#define TABLE(...) \
+  .kind = CATALOG_TABLE, .of = (&(const struct catalog_shape){nullptr, __VA_ARGS__})
 #define ENTRIES(...) TABLE(RECORD(__VA_ARGS__), .keeps_empty = true)
 #define REMOVED_ID .valid = is_removed_id, .wants = "a canonical id or `" UNKNOWN_ID "`"
 #define USER_NAME .valid = user_name_valid, .wants = "a name of 1 to 63 of A-Z a-z 0-9 . _ - @ +"
@@ -175,7 +176,7 @@ static const struct catalog_shape bucket_fields[] = {
   {0},
 };
 
-const struct catalog_shape catalog_shape = {NULL, RECORD(
+const struct catalog_shape catalog_shape = {nullptr, RECORD(
   {"policies", POLICY_NAME, TABLE(CATALOG_DOCUMENT)},
   {"groups", POLICY_NAME, ENTRIES({ENABLED}, {POLICIES})},
   {"users", USER_NAME,
@@ -221,7 +222,7 @@ const struct catalog_shape *catalog_entry_shape(enum catalog_section section) {
 const struct catalog_shape *catalog_field(const struct catalog_shape *record, const char *name) {
   for (const struct catalog_shape *f = record->of; f->name; f++)
     if (strcmp(f->name, name) == 0) return f;
-  return NULL;
+  return nullptr;
 }
 
 /* ---- values ---- */
@@ -245,7 +246,7 @@ static json_t *choice_of(const char *choices, const char *text, char *wants) {
     used +=
         (size_t)snprintf(wants + used, CATALOG_WORDS_BYTES - used, "%s%.*s", before, (int)len, at);
   }
-  return NULL;
+  return nullptr;
 }
 
 static json_t *text_of(const struct catalog_shape *shape, const char *text, char *wants) {
@@ -253,9 +254,9 @@ static json_t *text_of(const struct catalog_shape *shape, const char *text, char
   snprintf(wants, CATALOG_WORDS_BYTES, "%s",
            shape->wants ? shape->wants : "a text without control characters");
   for (const char *c = text; *c; c++)
-    if ((uint8_t)*c < ' ' && !strchr("\t\n\r", *c)) return NULL; /* XML cannot hold it. */
+    if ((uint8_t)*c < ' ' && !strchr("\t\n\r", *c)) return nullptr; /* XML cannot hold it. */
   const bool usual = shape->usual && strcmp(text, shape->usual) == 0;
-  return usual || !shape->valid || shape->valid(text) ? json_string(text) : NULL;
+  return usual || !shape->valid || shape->valid(text) ? json_string(text) : nullptr;
 }
 
 /* `none` gives JSON's null. */
@@ -267,9 +268,9 @@ static json_t *number_of(const struct catalog_shape *shape, const char *text, ch
   else
     snprintf(wants, CATALOG_WORDS_BYTES, "a whole number from %" PRIu64 " to %" PRIu64,
              shape->least, shape->most);
-  if (!quota_limit_parse(text, size, &number)) return NULL;
-  if (number == QUOTA_NONE) return shape->usual ? json_null() : NULL;
-  if (!size && (number < shape->least || number > shape->most)) return NULL;
+  if (!quota_limit_parse(text, size, &number)) return nullptr;
+  if (number == QUOTA_NONE) return shape->usual ? json_null() : nullptr;
+  if (!size && (number < shape->least || number > shape->most)) return nullptr;
   return json_integer((json_int_t)number);
 }
 
@@ -281,10 +282,11 @@ static json_t *time_of(const char *text, char *wants) {
   char copy[48];
   uint64_t wall_ms;
   snprintf(wants, CATALOG_WORDS_BYTES, "a date such as 2027-01-31 or 2027-01-31T12:00:00Z");
-  if (snprintf(copy, sizeof copy, "%s", text) >= (int)sizeof copy) return NULL;
+  if (snprintf(copy, sizeof copy, "%s", text) >= (int)sizeof copy) return nullptr;
   char *blank = strchr(copy, ' '); /* YAML allows it in place of the T. */
   if (blank) *blank = 'T';
-  return xml_timestamp(slice_str(copy), &wall_ms) < 0 || !wall_ms ? NULL : catalog_time_of(wall_ms);
+  return xml_timestamp(slice_str(copy), &wall_ms) < 0 || !wall_ms ? nullptr
+                                                                  : catalog_time_of(wall_ms);
 }
 
 json_t *catalog_value_of(const struct catalog_shape *shape, const char *text,
@@ -292,7 +294,7 @@ json_t *catalog_value_of(const struct catalog_shape *shape, const char *text,
   switch (shape->kind) {
     case CATALOG_BOOL:
       snprintf(wants, CATALOG_WORDS_BYTES, "true or false");
-      return truth_of(text) < 0 ? NULL : json_boolean(truth_of(text));
+      return truth_of(text) < 0 ? nullptr : json_boolean(truth_of(text));
     case CATALOG_NUMBER:
     case CATALOG_SIZE:
       return number_of(shape, text, wants);

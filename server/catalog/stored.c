@@ -145,8 +145,8 @@ static int key_add(struct catalog_stored *s, const char *name, struct slice text
   const bool readable = key_record_open(&r, s->config) == 0;
   if (!readable && json_object_set_new(s->undecrypted, name, json_true()) < 0) return -ENOMEM;
   json_t *entry = json_pack("{s:s, s:s, s:s*}", "user", r.user, "canonical_id", r.canonical_id,
-                            "secret_key", readable ? r.secret_key : NULL);
-  json_t *policy = r.policy[0] == '{' ? catalog_document_of(slice_str(r.policy)) : NULL;
+                            "secret_key", readable ? r.secret_key : nullptr);
+  json_t *policy = r.policy[0] == '{' ? catalog_document_of(slice_str(r.policy)) : nullptr;
   if (policy)
     put(entry, "policy", policy, &err);
   else

@@ -30,7 +30,9 @@ static void emit(struct writer *w, int initialized, yaml_event_t *event) {
 
 static void emit_scalar(struct writer *w, const char *text, yaml_scalar_style_t style) {
   yaml_event_t e;
-  emit(w, yaml_scalar_event_initialize(&e, NULL, NULL, (const uint8_t *)text, -1, 1, 1, style), &e);
+  emit(w,
+       yaml_scalar_event_initialize(&e, nullptr, nullptr, (const uint8_t *)text, -1, 1, 1, style),
+       &e);
 }
 
 /* Returns whether some reader of YAML would take the bare text for a number, time or keyword. */
@@ -55,7 +57,7 @@ static void emit_mapping(struct writer *w, bool begins) {
   const yaml_mapping_style_t style =
       w->one_line ? YAML_FLOW_MAPPING_STYLE : YAML_BLOCK_MAPPING_STYLE;
   emit(w,
-       begins ? yaml_mapping_start_event_initialize(&e, NULL, NULL, 1, style)
+       begins ? yaml_mapping_start_event_initialize(&e, nullptr, nullptr, 1, style)
               : yaml_mapping_end_event_initialize(&e),
        &e);
 }
@@ -71,7 +73,7 @@ static void write_list(struct writer *w, const struct catalog_shape *shape, cons
   }
   const yaml_sequence_style_t style =
       w->one_line || bytes <= FLOW_BYTES_MAX ? YAML_FLOW_SEQUENCE_STYLE : YAML_BLOCK_SEQUENCE_STYLE;
-  emit(w, yaml_sequence_start_event_initialize(&e, NULL, NULL, 1, style), &e);
+  emit(w, yaml_sequence_start_event_initialize(&e, nullptr, nullptr, 1, style), &e);
   json_array_foreach(list, i, item) write_value(w, shape, item);
   emit(w, yaml_sequence_end_event_initialize(&e), &e);
 }
@@ -93,11 +95,11 @@ static void write_table(struct writer *w, const struct catalog_shape *shape, con
   const size_t first_count = table ? 0 : ARRAY_LEN(first);
   const char **keys = catalog_sorted_keys(object);
   w->failed = w->failed || !keys;
-  for (size_t i = 0; i < first_count; i++) write_member(w, NULL, object, first[i]);
+  for (size_t i = 0; i < first_count; i++) write_member(w, nullptr, object, first[i]);
   for (const char **key = keys; key && *key; key++) {
     bool done = false;
     for (size_t i = 0; i < first_count; i++) done = done || strcmp(*key, first[i]) == 0;
-    if (!done) write_member(w, table ? shape->of : NULL, object, *key);
+    if (!done) write_member(w, table ? shape->of : nullptr, object, *key);
   }
   free(keys);
 }
@@ -117,7 +119,7 @@ static void write_literal(struct writer *w, const json_t *value) {
   char text[40] = "";
   const size_t flags = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15);
   json_dumpb(value, text, sizeof text - 1, flags);
-  if (json_is_real(value) && strtod(text, NULL) != json_real_value(value))
+  if (json_is_real(value) && strtod(text, nullptr) != json_real_value(value))
     json_dumpb(value, text, sizeof text - 1, JSON_ENCODE_ANY);
   emit_scalar(w, text, YAML_PLAIN_SCALAR_STYLE);
 }
@@ -146,7 +148,7 @@ static int write_document(struct writer *w, const struct catalog_shape *shape, c
   yaml_emitter_set_unicode(&w->emitter, 1);
   yaml_emitter_set_width(&w->emitter, -1);
   emit(w, yaml_stream_start_event_initialize(&e, YAML_UTF8_ENCODING), &e);
-  emit(w, yaml_document_start_event_initialize(&e, NULL, NULL, NULL, 1), &e);
+  emit(w, yaml_document_start_event_initialize(&e, nullptr, nullptr, nullptr, 1), &e);
   if (name) {
     emit_mapping(w, true);
     write_member(w, shape, value, name);
@@ -178,8 +180,8 @@ int catalog_write(const json_t *catalog, bool secrets, struct byte_writer *w) {
 json_t *catalog_value_words(const struct catalog_shape *field, const json_t *value) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
   if (field->secret) return json_string("(secret)");
-  if (write_document(&(struct writer){.one_line = true}, field, value, NULL, &text) < 0)
-    return NULL;
+  if (write_document(&(struct writer){.one_line = true}, field, value, nullptr, &text) < 0)
+    return nullptr;
   const uint8_t *end = memchr(text.data, '\n', text.len);
   return json_stringn((const char *)text.data, end ? (size_t)(end - text.data) : text.len);
 }

@@ -23,7 +23,7 @@ static const char *path_parse(const char *text, struct path *ret) {
     snprintf(ret->names[ret->count++], NAME_BYTES, "%.*s", (int)len, text);
     text += len;
   }
-  return *text ? text + 1 : NULL;
+  return *text ? text + 1 : nullptr;
 }
 
 /* ---- writing ---- */
@@ -36,7 +36,7 @@ static void path_move(struct byte_writer *w, struct path *open, const struct pat
   while (open->count > same) xml_close(w, open->names[--open->count]);
   for (; open->count < depth; open->count++) {
     memcpy(open->names[open->count], to->names[open->count], NAME_BYTES);
-    xml_open(w, open->names[open->count], NULL);
+    xml_open(w, open->names[open->count], nullptr);
   }
 }
 
@@ -52,12 +52,12 @@ static void item_write(struct byte_writer *w, const struct catalog_shape *shape,
   const char *key;
   const json_t *text;
   if (shape->kind == CATALOG_RECORD) {
-    if (name) xml_open(w, name, NULL);
+    if (name) xml_open(w, name, nullptr);
     catalog_xml_write_fields(w, shape, value);
     if (name) xml_close(w, name);
   } else if (shape->kind == CATALOG_TABLE) {
     json_object_foreach((json_t *)value, key, text) {
-      xml_open(w, name, NULL);
+      xml_open(w, name, nullptr);
       xml_text(w, "Key", slice_str(key));
       xml_text(w, "Value", slice_str(json_string_value(text)));
       xml_close(w, name);
@@ -76,7 +76,7 @@ static void field_write(struct byte_writer *w, struct path *open, const struct c
   struct path path;
   if (!value || !field->element) return;
   path_parse(field->element, &path);
-  const char *name = path.count ? path.names[path.count - 1] : NULL;
+  const char *name = path.count ? path.names[path.count - 1] : nullptr;
   path_move(w, open, &path, path.count ? path.count - 1 : 0);
   if (!field->list) item_write(w, field, name, value);
   for (size_t i = 0; i < json_array_size(value); i++)
@@ -134,7 +134,7 @@ static json_t *row_read(const struct catalog_shape *field, const struct xml_node
                         const char *name) {
   json_t *all = field->list ? json_array() : json_object();
   for (; all && node; node = xml_next(node, name)) {
-    json_auto_t *key = field->list ? NULL : string_of(xml_child(node, "Key"));
+    json_auto_t *key = field->list ? nullptr : string_of(xml_child(node, "Key"));
     int err = field->list ? json_array_append_new(all, item_read(field, node))
                           : json_object_set_new(all, json_string_value(key),
                                                 string_of(xml_child(node, "Value")));
@@ -145,7 +145,7 @@ static json_t *row_read(const struct catalog_shape *field, const struct xml_node
 
 int catalog_xml_read(json_t *object, const struct catalog_shape *field,
                      const struct xml_node *parent) {
-  const struct xml_node *node = NULL;
+  const struct xml_node *node = nullptr;
   struct path path = {.count = 0};
   for (const char *next = field->element; next && !node;) {
     next = path_parse(next, &path);

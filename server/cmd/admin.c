@@ -196,9 +196,9 @@ enum { READY_AFTER_HEAL = 3, READY_NEEDS_SPACE, READY_ALWAYS_NEEDED };
 
 int cmd_ready(const struct cmd_args *a) {
   char path[64];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   snprintf(path, sizeof path, "/health/ready?for=%s", a->verb);
-  int status = cmd_ask(a->address, "GET", path, NULL, &doc);
+  int status = cmd_ask(a->address, "GET", path, nullptr, &doc);
   if (status < 0) return CMD_FAILED;
   if (a->strict && text_of(doc, "warning")[0]) {
     puts(text_of(doc, "warning"));
@@ -215,10 +215,10 @@ int cmd_ready(const struct cmd_args *a) {
 /* A name server that fails or does not answer says nothing about the name. */
 int cmd_ready_uninstall(const struct cmd_args *a) {
   const char *name = a->words[0];
-  struct addrinfo *found = NULL;
+  struct addrinfo *found = nullptr;
   if (!name[0] || strpbrk(name, ":/ "))
     return cmd_misused("ready", "NAME must be a DNS name without a scheme or port, not `%s`", name);
-  const int result = getaddrinfo(name, NULL, &(struct addrinfo){0}, &found);
+  const int result = getaddrinfo(name, nullptr, &(struct addrinfo){0}, &found);
   if (result == 0) {
     freeaddrinfo(found);
     printf("%s still exists\n", name);

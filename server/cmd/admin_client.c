@@ -42,7 +42,7 @@ struct bearer {
 
 static const char *env_text(const char *name) {
   const char *text = getenv(name);
-  return text && text[0] ? text : NULL;
+  return text && text[0] ? text : nullptr;
 }
 
 /* ---- the address ---- */
@@ -74,7 +74,7 @@ static bool target_is_local(const struct target *t) {
 
 /* In a container, commands have the environment that the host has. */
 const char *cmd_address_default(void) {
-  const char *set = getenv("container") ? getenv("KOFN_SERVER_ADMIN_LISTEN") : NULL;
+  const char *set = getenv("container") ? getenv("KOFN_SERVER_ADMIN_LISTEN") : nullptr;
   static const char *const on_loopback[] = {"127.0.0.1:", "0.0.0.0:", ":"};
   static char address[sizeof "127.0.0.1:65535"];
   for (size_t i = 0; set && i < ARRAY_LEN(on_loopback); i++) {
@@ -114,7 +114,7 @@ static int sign_with(struct slice access_key, struct slice secret,
   hex_encode(sum, sizeof sum, body_hash);
   remote_headers_add(headers, SLICE_LIT("x-amz-content-sha256"), slice_str(body_hash));
   if (sign_request(&signer, request->method, slice_str(request->target),
-                   (uint64_t)time(NULL) * 1000, headers))
+                   (uint64_t)time(nullptr) * 1000, headers))
     return 0;
   fprintf(stderr, "kofn: cannot sign the request: %s\n", err_words(-ENOMEM));
   return -ENOMEM;
@@ -165,11 +165,11 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
     advice_print(ADVICE_ADMIN,
                  "kofn: cannot reach the admin port at %s: %s; other machines reach it only if "
                  "that host has a server.admin_listen such as 0.0.0.0:" CMD_ADMIN_PORT "%s",
-                 t->address, err_words(err), next_step_words(NEXT_SERVICE, NULL).text);
+                 t->address, err_words(err), next_step_words(NEXT_SERVICE, nullptr).text);
   else if (!answer->connected)
     advice_print(ADVICE_ADMIN, "kofn: cannot reach the admin port at %s: %s%s", t->address,
                  err_words(err),
-                 next_step_words(err == -ECONNREFUSED ? NEXT_SERVICE : NEXT_NONE, NULL).text);
+                 next_step_words(err == -ECONNREFUSED ? NEXT_SERVICE : NEXT_NONE, nullptr).text);
   else if (err == ERR_INVALID)
     advice_print(ADVICE_ADMIN, "kofn: %s does not respond like an admin port", t->address);
   else
@@ -179,13 +179,13 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
 /* Returns the HTTP status, or an error that it has printed. */
 static int request_send(const struct target *t, struct fetch_request request, bool signs,
                         struct fetch_answer *ret_answer) {
-  _cleanup_(byte_writer_free) struct byte_writer headers = {NULL};
+  _cleanup_(byte_writer_free) struct byte_writer headers = {nullptr};
   remote_headers_add(&headers, SLICE_LIT("host"), slice_str(t->address));
   const int err = signs ? sign(&request, &headers) : 0;
   if (err < 0) return err;
   _cleanup_free_ char *lines = xmemdup(headers.data, headers.len);
   request.headers = lines;
-  const int status = fetch_blocking(&request, NULL, ret_answer);
+  const int status = fetch_blocking(&request, nullptr, ret_answer);
   if (status < 0) failure_print(t, request.ca_file, status, ret_answer);
   return status;
 }
@@ -199,7 +199,7 @@ static void bearer_complete(void *arg, int fd) {
 /* Repeats a request to this machine with the credentials for which the 401 in `answer` asks. */
 static int request_repeat(const struct target *t, struct fetch_request request,
                           struct fetch_answer *answer) {
-  json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
+  json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, nullptr);
   const char *file = json_string_value(json_object_get(doc, "token_file"));
   struct bearer bearer = {.header = BEARER};
   const int err = file ? local_token_read(file, t->address, bearer.token) : ERR_NOT_FOUND;
@@ -241,7 +241,7 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
       .url = url,
       .target = path,
       .method = method,
-      .content_type = body ? "application/json" : NULL,
+      .content_type = body ? "application/json" : nullptr,
       .ca_file = options.ca_file ? options.ca_file : env_text("AWS_CA_BUNDLE"),
       .body = slice_str(body),
       .timeout_ms = options.timeout_ms,
@@ -257,19 +257,19 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
     advice_print(ADVICE_ADMIN, "kofn: %s is an S3 port, not an admin port such as 9002", address);
     return ERR_INVALID;
   }
-  *ret_doc = json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL);
+  *ret_doc = json_loadb((const char *)answer.body.data, answer.body.len, 0, nullptr);
   return status;
 }
 
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
-  json_auto_t *doc = NULL;
-  int status = cmd_ask(address, method, path, NULL, &doc);
-  if (status < 0) return NULL;
+  json_auto_t *doc = nullptr;
+  int status = cmd_ask(address, method, path, nullptr, &doc);
+  if (status < 0) return nullptr;
   if (doc && status == 200) return TAKE(doc);
   const char *words = json_string_value(json_object_get(doc, "error"));
   advice_print(json_is_true(json_object_get(doc, "moving")) ? "try again later"
                : status == 404 || status >= 500             ? ADVICE_STATUS
                                                             : ADVICE_ADMIN,
                "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
-  return NULL;
+  return nullptr;
 }

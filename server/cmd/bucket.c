@@ -65,7 +65,7 @@ static bool path_add(char path[ADMIN_PATH_BYTES_MAX], const char *name, const ch
 static int ask(const struct order *o, const char *method, const char *path, unsigned tries,
                json_t **ret_doc) {
   int status;
-  while ((status = cmd_ask(o->address, method, path, NULL, ret_doc)) == 503 && --tries) {
+  while ((status = cmd_ask(o->address, method, path, nullptr, ret_doc)) == 503 && --tries) {
     json_decref(TAKE(*ret_doc));
     usleep(ANSWER_POLL_US);
   }
@@ -100,7 +100,7 @@ static void print_warning(const struct order *o, const char *words) {
 /* Reads one bucket, after ordering it into `pool` unless that is NULL. Returns the exit status. */
 static int bucket_ask(const struct order *o, const char *pool, unsigned tries, json_t **ret_doc) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (!bucket_path(path, o->bucket, pool, o->force))
     return cmd_misused("bucket", "a name is too long");
   const int status = ask(o, pool ? "POST" : "GET", path, tries, &doc);
@@ -126,7 +126,7 @@ static long long pace_seconds_left(struct pace *p, const json_t *b) {
 
 /* Replaces *doc until its move has ended. After a failure it is NULL. */
 static void bucket_wait(const struct order *o, json_t **doc) {
-  json_auto_t *shown = NULL;
+  json_auto_t *shown = nullptr;
   struct pace pace = {0};
   for (unsigned polls = 0; *doc && !has_phase(first_of(*doc), "none"); polls++) {
     if (!o->json && polls % WAIT_LINE_POLLS == 0 && !json_equal(*doc, shown)) {
@@ -136,7 +136,7 @@ static void bucket_wait(const struct order *o, json_t **doc) {
     }
     json_decref(TAKE(*doc));
     usleep(ANSWER_POLL_US);
-    if (bucket_ask(o, NULL, WAIT_TRIES, doc) == CMD_FAILED)
+    if (bucket_ask(o, nullptr, WAIT_TRIES, doc) == CMD_FAILED)
       fprintf(stderr, "kofn: the move continues; `kofn bucket status %s --wait` waits again\n",
               o->bucket);
   }
@@ -144,7 +144,7 @@ static void bucket_wait(const struct order *o, json_t **doc) {
 
 static int bucket_one(const struct order *o) {
   char target[CONFIG_NAME_BYTES_MAX + 1];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   int result = bucket_ask(o, o->pool, 1, &doc);
   if (result != CMD_OK) return result;
   snprintf(target, sizeof target, "%s", text_of(first_of(doc), "target"));
@@ -174,7 +174,7 @@ static int bucket_one(const struct order *o) {
 
 /* Replaces *all by one answer that has the buckets of every page. Returns the exit status. */
 static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
-  json_auto_t *list = json_array(), *page = NULL;
+  json_auto_t *list = json_array(), *page = nullptr;
   do {
     char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets";
     bool fits = path_add(path, "from", text_of(page, "next")) &&
@@ -193,7 +193,7 @@ static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
 }
 
 static int buckets_status(const struct order *o) {
-  json_t *all = NULL, *b;
+  json_t *all = nullptr, *b;
   size_t i;
   if (buckets_read(o, 1, &all) != CMD_OK) return CMD_FAILED;
   if (o->json) print_json(all);
@@ -213,7 +213,7 @@ static bool is_bound_for(const json_t *bucket, const char *pool) {
 static int buckets_order(const struct order *o, const char *name, json_t *refusals,
                          json_t *warned) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const json_t *warning;
   size_t i;
   if (!bucket_path(path, name, o->pool, o->force))
@@ -258,7 +258,7 @@ static void buckets_print(const json_t *all, const char *pool) {
 
 /* Replaces *all until no bucket is on its way. Returns the exit status. */
 static int buckets_wait(const struct order *o, json_t **all) {
-  json_auto_t *shown = NULL;
+  json_auto_t *shown = nullptr;
   int result = CMD_OK;
   for (struct tally t; result == CMD_OK && (t = buckets_tally(*all, o->pool)).moving;) {
     if (!o->json && !json_equal(*all, shown)) buckets_print(*all, o->pool);
@@ -298,7 +298,7 @@ static int buckets_report(const struct order *o, json_t *all, json_t *refusals) 
 }
 
 static int buckets_move(const struct order *o) {
-  json_auto_t *all = NULL, *refusals = json_object(), *warned = json_object();
+  json_auto_t *all = nullptr, *refusals = json_object(), *warned = json_object();
   const json_t *b;
   size_t i;
   int result = buckets_read(o, 1, &all);
@@ -317,13 +317,13 @@ static int buckets_move(const struct order *o) {
 /* ---- the commands ---- */
 
 int cmd_bucket_move(const struct cmd_args *a) {
-  const char *bucket = a->all ? NULL : a->words[0], *pool = a->words[a->word_count - 1];
+  const char *bucket = a->all ? nullptr : a->words[0], *pool = a->words[a->word_count - 1];
   const struct order o = {a->address, bucket, pool, a->json, a->wait, a->force};
   return bucket ? bucket_one(&o) : buckets_move(&o);
 }
 
 int cmd_bucket_status(const struct cmd_args *a) {
-  const struct order o = {a->address, a->words[0], NULL, a->json, a->wait};
+  const struct order o = {a->address, a->words[0], nullptr, a->json, a->wait};
   if (o.wait && !o.bucket) return cmd_misused("bucket", "--wait needs a BUCKET");
   return o.bucket ? bucket_one(&o) : buckets_status(&o);
 }

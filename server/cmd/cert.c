@@ -93,7 +93,7 @@ int cmd_cert(const struct cmd_args *typed) {
   snprintf(key_file, sizeof key_file, "%s/key.pem", dir);
 
   struct tls_pair pair;
-  const int64_t now_s = time(NULL);
+  const int64_t now_s = time(nullptr);
   if (tls_self_signed(a.names, a.count, now_s - BACKDATE_S, now_s + a.days * TLS_DAY_S, &pair) < 0)
     return cert_fail("a certificate", tls_error_take());
   const struct config_tls files = {.cert_file = cert_file, .key_file = key_file};

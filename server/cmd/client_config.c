@@ -36,7 +36,7 @@ static const struct client {
 static const struct client *client_find(const char *name) {
   for (size_t i = 0; i < ARRAY_LEN(clients); i++)
     if (strcasecmp(name, clients[i].name) == 0) return &clients[i];
-  return NULL;
+  return nullptr;
 }
 
 int client_config_check(const struct cmd_args *a) {
@@ -45,17 +45,17 @@ int client_config_check(const struct cmd_args *a) {
   if (!client_find(a->client))
     return cmd_misused("key", "--for takes aws, rclone or env, and not `%s`", a->client);
   if (a->json) return cmd_misused("key", "takes either --for or --json, not both");
-  const char *fault = a->endpoint ? url_parse(a->endpoint, &url) : NULL;
+  const char *fault = a->endpoint ? url_parse(a->endpoint, &url) : nullptr;
   if (fault) return cmd_misused("key", "--endpoint `%s`: %s", a->endpoint, fault);
   return CMD_OK;
 }
 
 void client_config_print(const struct cmd_args *a, const char *access_key, const char *secret_key) {
   const struct client *c = client_find(a->client);
-  json_auto_t *doc = NULL;
-  const json_t *s3 = cmd_ask(a->address, "GET", "/admin/v1/cluster", NULL, &doc) == 200
+  json_auto_t *doc = nullptr;
+  const json_t *s3 = cmd_ask(a->address, "GET", "/admin/v1/cluster", nullptr, &doc) == 200
                          ? json_object_get(doc, "s3")
-                         : NULL;
+                         : nullptr;
   const char *values[] = {access_key, secret_key,
                           a->endpoint ? a->endpoint
                           : s3        ? text_of(s3, "url")

@@ -194,7 +194,7 @@ static void print_plan(const json_t *plan) {
 /* Returns an exit status. With CMD_OK the caller owns *ret_plan. */
 static int ask_plan(const char *address, const char *method, const char *path, const char *body,
                     json_t **ret_plan) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   int status = cmd_ask(address, method, path, body, &doc);
   if (status < 0) return CMD_FAILED;
   if (status == 200 && doc) {
@@ -235,7 +235,7 @@ void print_moves(const json_t *moves) {
 }
 
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
-  json_auto_t *shown = NULL;
+  json_auto_t *shown = nullptr;
   for (unsigned polls = 1;; polls++) {
     const bool shows = !quiet && polls % WAIT_LINE_POLLS == 0;
     json_auto_t *doc = cmd_ask_ok(address, "GET", shows ? ESTIMATE_PATH : MOVES_PATH);
@@ -287,9 +287,9 @@ static int follow(const struct cmd_args *a, long long layout) {
 
 int cmd_cluster_change(const struct cmd_args *a) {
   const char *file = a->words[0]; /* NULL with --own */
-  char path[ADMIN_PATH_BYTES_MAX], *body = NULL;
+  char path[ADMIN_PATH_BYTES_MAX], *body = nullptr;
   struct config_error error;
-  json_auto_t *plan = NULL;
+  json_auto_t *plan = nullptr;
   snprintf(path, sizeof path, "/admin/v1/cluster/%s?%s%s", a->verb, a->force ? "force=true&" : "",
            file ? "file=" : "own=true");
   if (file && !cmd_path_append(path, sizeof path, file))
@@ -315,7 +315,7 @@ int cmd_cluster_change(const struct cmd_args *a) {
 }
 
 int cmd_apply_and_wait(const char *address, const char *topology) {
-  json_auto_t *plan = NULL;
+  json_auto_t *plan = nullptr;
   const int result = ask_plan(address, "POST", MOVES_PATH "/apply?file=grow", topology, &plan);
   if (result != CMD_OK) return result;
   print_each(plan, "changes", "");
@@ -331,10 +331,10 @@ int cmd_cluster_status(const struct cmd_args *a) {
 
 int cmd_drive_destroyed(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/destroyed?drive=";
-  json_auto_t *plan = NULL, *stored = NULL;
+  json_auto_t *plan = nullptr, *stored = nullptr;
   if (!cmd_path_append(path, sizeof path, a->words[0]))
     return cmd_misused("drive", "the drive's name is too long");
-  int result = ask_plan(a->address, "GET", path, NULL, &plan);
+  int result = ask_plan(a->address, "GET", path, nullptr, &plan);
   if (result != CMD_OK) return result;
   print_plan(plan);
   if (text_of(plan, "refusal")[0]) printf("WARNING: %s\n", text_of(plan, "refusal"));
@@ -347,6 +347,6 @@ int cmd_drive_destroyed(const struct cmd_args *a) {
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",
       a->words[0]);
   if (!a->yes && !cmd_confirmed("drive")) return CMD_REFUSED;
-  result = ask_plan(a->address, "POST", path, NULL, &stored);
+  result = ask_plan(a->address, "POST", path, nullptr, &stored);
   return result == CMD_OK ? follow(a, number_of(stored, "layout")) : result;
 }

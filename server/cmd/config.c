@@ -91,7 +91,7 @@ static void describe_first_start(const struct config *s, const struct cluster_ma
 
 static void describe_stored(const struct config *s, const struct cluster_map *map,
                             const struct placement *layout) {
-  struct cluster_map *wanted = NULL;
+  struct cluster_map *wanted = nullptr;
   struct config_error why;
   for (unsigned i = 0; i < map->pool_count; i++) {
     char words[SURVIVAL_WORDS_BYTES_MAX];
@@ -127,8 +127,8 @@ static void warn_of_capacity(const struct config *s, const struct cluster_map *m
 
 static int config_check(const struct config *s, const struct cluster_map *map,
                         struct config_error *e) {
-  struct cluster_map *stored = NULL;
-  const struct placement *layout = NULL;
+  struct cluster_map *stored = nullptr;
+  const struct placement *layout = nullptr;
   const bool started = stored_layout(s, map, &stored, &layout) == 0;
   int err = preflight_config(s, e);
   if (err == 0) err = preflight_secrets(s, !started, print_warning, e);
@@ -148,7 +148,7 @@ static int config_check(const struct config *s, const struct cluster_map *map,
 static void config_describe_tls(const struct config *s, struct tls *tls) {
   for (unsigned i = 0; i < s->server.tls_count; i++) {
     struct tls_cert_state state;
-    tls_certs_state(tls->certs, i, time(NULL), &state);
+    tls_certs_state(tls->certs, i, time(nullptr), &state);
     printf("certificate %s: valid until %s\n", s->server.tls[i].cert_file, state.not_after);
     if (state.warning[0]) printf("warning: %s\n", state.warning);
   }
@@ -197,7 +197,7 @@ int cmd_config_fields(const struct cmd_args *a) {
  * the owner of the state directory. `who` gets the words for that, unless nothing changes. */
 static int become_service(const struct config *s, const char *name, char who[WHO_BYTES],
                           struct config_error *e) {
-  const struct passwd *user = NULL;
+  const struct passwd *user = nullptr;
   struct stat st = {.st_uid = geteuid()};
   if (name && !(user = getpwnam(name))) {
     snprintf(e->text, sizeof e->text, "there is no user `%s`; see `kofn help config`", name);
@@ -207,7 +207,7 @@ static int become_service(const struct config *s, const char *name, char who[WHO
   const uid_t uid = user ? user->pw_uid : st.st_uid;
   const gid_t gid = user ? user->pw_gid : st.st_gid;
   if (uid == geteuid()) return 0;
-  if ((user ? initgroups(user->pw_name, gid) : setgroups(0, NULL)) < 0 || setgid(gid) < 0 ||
+  if ((user ? initgroups(user->pw_name, gid) : setgroups(0, nullptr)) < 0 || setgid(gid) < 0 ||
       setuid(uid) < 0) {
     snprintf(e->text, sizeof e->text, "cannot act as uid %u: %s; see `kofn help config`",
              (unsigned)uid, err_words(-errno));
@@ -234,7 +234,7 @@ static int load_as_service(const char *path, const char *user, char who[WHO_BYTE
   size_t len;
   int err = config_read_text(path, &text, &len, e);
   if (err < 0) return err;
-  const bool is_file = realpath(path, real_path) != NULL;
+  const bool is_file = realpath(path, real_path) != nullptr;
   err = config_from_text(path, slice_of(text, len), s, e);
   if (err == 0) err = become_service(*s, user, who, e);
   if (err == 0 && who[0]) {
@@ -261,9 +261,9 @@ static int catalog_check(const struct config *s, struct config_error *err) {
 int cmd_config(const struct cmd_args *a) {
   const char *path = a->words[0] ? a->words[0] : CMD_CONFIG_PATH;
   const bool check = strcmp(a->verb, "check") == 0;
-  struct config *s = NULL;
-  struct cluster_map *map = NULL;
-  struct tls *tls = NULL;
+  struct config *s = nullptr;
+  struct cluster_map *map = nullptr;
+  struct tls *tls = nullptr;
   struct config_error err = {""};
   char who[WHO_BYTES] = "";
   int result = CMD_REFUSED;

@@ -70,15 +70,15 @@ static json_t *status_drive(const json_t *status, const char *name) {
       if (slice_eq(slice_str(text_of(drive, "name")), wanted) ||
           slice_eq(slice_str(text_of(drive, "path")), wanted))
         return drive;
-  return NULL;
+  return nullptr;
 }
 
 /* Returns the drive's state in words, or prints why the host does not use it and returns NULL. All
  * hosts learn a moment after the job that the drive is back. admin:Heal includes no status. */
 static const char *drive_await(const char *address, const char *name) {
   for (uint64_t us = 0;; us += ANSWER_POLL_US) {
-    json_auto_t *status = NULL;
-    const int code = cmd_ask(address, "GET", "/admin/v1/status", NULL, &status);
+    json_auto_t *status = nullptr;
+    const int code = cmd_ask(address, "GET", "/admin/v1/status", nullptr, &status);
     const json_t *drive = status_drive(status, name);
     if (code == 403) return "was opened, and seeing its state needs admin:ServerInfo";
     if (flag_of(drive, "up")) return "is in service";
@@ -90,7 +90,7 @@ static const char *drive_await(const char *address, const char *name) {
       else
         sentence_add(&why, "the status %s", code == 200 ? "does not list it" : "cannot be read");
       fprintf(stderr, "kofn drive: %s\n`kofn status` says what else can be done.\n", why.text);
-      return NULL;
+      return nullptr;
     }
     usleep(ANSWER_POLL_US);
   }
@@ -101,12 +101,12 @@ static bool scrubs_start(const char *address) {
   json_auto_t *started = cmd_ask_ok(address, "POST", "/admin/v1/scrub");
   if (!started)
     fprintf(stderr, "kofn drive: the drive is trusted; run `kofn scrub start` to heal it\n");
-  return started != NULL;
+  return started != nullptr;
 }
 
 static bool too_few_are_left(const char *address) {
-  json_auto_t *status = NULL;
-  if (cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return false;
+  json_auto_t *status = nullptr;
+  if (cmd_ask(address, "GET", "/admin/v1/status", nullptr, &status) < 0) return false;
   return text_of(json_object_get(status, "moves"), "stranded")[0];
 }
 
@@ -122,7 +122,7 @@ int cmd_drive_job(const struct cmd_args *a) {
   if (job && a->trust && (damaged || !text_of(job, "failure")[0])) {
     const bool asks = damaged && !a->yes && losses_need_consent(job);
     json_decref(TAKE(job));
-    job = asks && !cmd_confirmed("drive") ? NULL : trust_run(a, encoded);
+    job = asks && !cmd_confirmed("drive") ? nullptr : trust_run(a, encoded);
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
@@ -182,11 +182,11 @@ static bool replace_is_checking(const json_t *progress) {
 static void replace_explain(const char *address, const json_t *progress, bool of_host,
                             struct sentence *said) {
   const json_t *order;
-  json_auto_t *status = NULL;
+  json_auto_t *status = nullptr;
   struct sentence why = {""};
   for (size_t i = 0; (order = json_array_get(json_object_get(progress, "drives"), i)); i++)
     if (text_of(order, "waits_for")[0] && json_is_false(json_object_get(order, "checking"))) break;
-  if (!order || cmd_ask(address, "GET", "/admin/v1/status", NULL, &status) < 0) return;
+  if (!order || cmd_ask(address, "GET", "/admin/v1/status", nullptr, &status) < 0) return;
   const json_t *drive = status_drive(status, text_of(order, "name"));
   sentence_add(&why, "%s cannot be replaced yet: %s", text_of(order, "name"),
                flag_of(drive, "up")
@@ -208,7 +208,7 @@ static void replace_explain(const char *address, const json_t *progress, bool of
 static int replace_run(const char *command, const char *address, const char *path, bool waits) {
   json_auto_t *doc = cmd_ask_ok(address, "POST", path);
   struct sentence said = {""};
-  int waiting = replace_print(doc, NULL);
+  int waiting = replace_print(doc, nullptr);
   const bool ordered = waiting > 0;
   for (uint64_t us = 0; waiting > 0; us += ANSWER_POLL_US) {
     replace_explain(address, doc, strcmp(command, "host") == 0, &said);

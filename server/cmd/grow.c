@@ -94,7 +94,7 @@ static int descend_beside_minio(const struct growth *g, struct path *path) {
   if (err < 0) return err;
   if (stat(from.text, &st) < 0) return errno == ENOENT ? 0 : -errno;
   if (access(path_in(path->text, VOLUME_DRIVE "/" DRIVE_MARK).text, F_OK) == 0) return 0;
-  json_auto_t *doc = json_load_file(from.text, 0, NULL);
+  json_auto_t *doc = json_load_file(from.text, 0, nullptr);
   err = doc ? json_file_replace_as(path->text, MINIO_SETTINGS, doc, 0600) : -EIO;
   return err == 0 && geteuid() == 0 && lchown(to.text, st.st_uid, st.st_gid) < 0 ? -errno : err;
 }
@@ -182,19 +182,20 @@ static int growth_apply(const struct growth *g, const char *address, bool with_b
   json_t *pool = g->redundant
                      ? pool_json(g->redundant)
                      : json_pack("{s:s, s:s, s:s}", "name", NEW_POOL, "k", shape.k, "m", shape.m);
-  json_auto_t *doc = json_pack("{s:{s:s}, s:s, s:[o, o*], s:[{s:s, s:s, s:s, s:O}]}", "cluster",
-                               "name", g->now->cluster.name, "default_pool", text_of(pool, "name"),
-                               "pools", pool, with_bare ? bare_pool_json(g) : NULL, "hosts", "id",
-                               h->id, "address", h->address, "zone", h->zone, "drives", g->drives);
+  json_auto_t *doc =
+      json_pack("{s:{s:s}, s:s, s:[o, o*], s:[{s:s, s:s, s:s, s:O}]}", "cluster", "name",
+                g->now->cluster.name, "default_pool", text_of(pool, "name"), "pools", pool,
+                with_bare ? bare_pool_json(g) : nullptr, "hosts", "id", h->id, "address",
+                h->address, "zone", h->zone, "drives", g->drives);
   _cleanup_free_ char *text = alloc_checked(json_dumps(doc, 0));
   return cmd_apply_and_wait(address, text);
 }
 
 static int growth_run(const struct growth *g, const char *address) {
-  char pool[] = NEW_POOL, *words[] = {pool, NULL};
+  char pool[] = NEW_POOL, *words[] = {pool, nullptr};
   const struct cmd_args move = {
       .words = words, .word_count = 1, .address = address, .all = "--all", .wait = "--wait"};
-  int result = growth_apply(g, address, g->bare != NULL);
+  int result = growth_apply(g, address, g->bare != nullptr);
   if (result != CMD_OK || !g->bare) return result;
   result = cmd_bucket_move(&move);
   if (result == CMD_OK) result = growth_apply(g, address, false);
@@ -213,7 +214,7 @@ int cmd_cluster_grow(const struct cmd_args *a) {
   for (unsigned i = 0; err == 0 && i < a->word_count; i++)
     err = dirs_add(&dirs, a->words[i], &g.error);
   for (unsigned i = 0; err == 0 && i < dirs.count; i++) err = growth_add(&g, dirs.paths[i]);
-  if (err == 0) err = growth_check_disks(&g, a->force != NULL);
+  if (err == 0) err = growth_check_disks(&g, a->force != nullptr);
   if (err != 0) {
     advice_print("see `kofn help cluster`", "kofn: %s", g.error.text);
     return CMD_REFUSED;

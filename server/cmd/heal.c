@@ -17,7 +17,7 @@ const char *drive_down(const json_t *status) {
       if (!flag_of(drive, "up")) return text_of(drive, "name");
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Prints what keeps a cluster from being whole, apart from the queues. */
@@ -171,7 +171,7 @@ static void list_print(const json_t *doc) {
 
 int cmd_heal_list(const struct cmd_args *a) {
   json_auto_t *doc = list_all(a->address),
-              *status = doc ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
+              *status = doc ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : nullptr;
   if (!doc) return CMD_FAILED;
   json_t *heal = json_object_get(status, "heal");
   if (heal) json_object_set(doc, "progress", heal);

@@ -17,7 +17,7 @@ static const char *switch_value(size_t index, const char *typed) {
     const char *value = switches[index].values[i];
     if (value && strcasecmp(value, typed) == 0) return value;
   }
-  return NULL;
+  return nullptr;
 }
 
 int cmd_log(const struct cmd_args *a) {

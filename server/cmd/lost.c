@@ -139,8 +139,9 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
 
 static bool accept_for(const char *address, const char *drive) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/lost/accept?drive=";
-  json_auto_t *doc =
-      drive && cmd_path_append(path, sizeof path, drive) ? cmd_ask_ok(address, "POST", path) : NULL;
+  json_auto_t *doc = drive && cmd_path_append(path, sizeof path, drive)
+                         ? cmd_ask_ok(address, "POST", path)
+                         : nullptr;
   const bool taken = json_array_size(json_object_get(doc, "drives"));
   if (doc && !taken)
     fprintf(stderr, "kofn lost: %s has not answered; run `kofn lost accept` again\n", drive);

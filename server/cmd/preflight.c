@@ -44,11 +44,12 @@ struct listeners {
 /* The console's default address is left out, because a host starts without it. */
 static struct listeners listeners_of(const struct config *s) {
   const bool own_console = strcmp(s->server.console_listen, CONFIG_CONSOLE_LISTEN) != 0;
-  const char *const all[][2] = {{"s3_listen", s->server.s3_listen},
-                                {"s3_tls_listen", s->server.s3_tls_listen},
-                                {"admin_listen", s->server.admin_listen},
-                                {"peer_listen", s->host_count > 1 ? s->server.peer_listen : NULL},
-                                {"console_listen", own_console ? s->server.console_listen : NULL}};
+  const char *const all[][2] = {
+      {"s3_listen", s->server.s3_listen},
+      {"s3_tls_listen", s->server.s3_tls_listen},
+      {"admin_listen", s->server.admin_listen},
+      {"peer_listen", s->host_count > 1 ? s->server.peer_listen : nullptr},
+      {"console_listen", own_console ? s->server.console_listen : nullptr}};
   struct listeners l = {.count = 0};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) {
     struct port *p = &l.ports[l.count];
@@ -161,7 +162,7 @@ static bool is_padded(struct slice secret, const char *what, const char *whose,
     say(e,
         "%s%s %s with %s, which counts as part of it; remove that unless the other side has it too",
         what, whose, at_end ? "ends" : "begins", found);
-  return found != NULL;
+  return found != nullptr;
 }
 
 int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn warn,
@@ -173,7 +174,7 @@ int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn war
       const char *key = k ? u->keys[k - 1].access_key : u->access_key;
       if (!is_padded(slice_str(secret), "the secret_key of access key ", key, &e)) continue;
       if (strict)
-        return say(ret_error, "%s%s", e.text, next_step_words(NEXT_BYTES_OF_FILE, NULL).text);
+        return say(ret_error, "%s%s", e.text, next_step_words(NEXT_BYTES_OF_FILE, nullptr).text);
       warn(e.text);
     }
   }
@@ -244,15 +245,15 @@ static int check_drive(const struct config *s, const char *path, bool *ret_forei
   *ret_foreign = state == DRIVE_FORMATTED && strcmp(id.cluster_name, s->cluster.name) != 0;
   if (*ret_foreign)
     return say(e, "drive directory %s belongs to another cluster: %s%s", path, id.cluster_name,
-               next_step_words(NEXT_DISKS, NULL).text);
+               next_step_words(NEXT_DISKS, nullptr).text);
   char denied[DENIED_NAME_BYTES_MAX];
   if (state == DRIVE_FORMATTED && denied_file_find(path, denied))
     return say_denied(e, path, denied);
-  const struct file_system_risk *risk = state == DRIVE_EMPTY ? file_system_risk_at(path) : NULL;
+  const struct file_system_risk *risk = state == DRIVE_EMPTY ? file_system_risk_at(path) : nullptr;
   if (!risk || !risk->refused || s->drive.allow_any_filesystem) return 0;
   return say(e,
              "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem%s",
-             path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, NULL).text);
+             path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, nullptr).text);
 }
 
 static void check_reserve(const struct config *s, const char *path, preflight_warn_fn warn) {

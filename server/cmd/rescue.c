@@ -32,9 +32,9 @@ static int key_file_read(struct rescue_options *opt, const char *path) {
 }
 
 static int config_read(struct rescue_options *opt, const char *path) {
-  struct config *config = NULL;
+  struct config *config = nullptr;
   struct config_error error = {""};
-  _cleanup_free_ char *text = NULL;
+  _cleanup_free_ char *text = nullptr;
   size_t len = 0;
   int err = config_read_text(path, &text, &len, &error);
   if (err == 0) {

@@ -9,7 +9,7 @@
 static json_t *scrubs_get(const char *address) {
   size_t i, j;
   json_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status"), *host, *drive;
-  json_t *scrubs = status ? json_object() : NULL;
+  json_t *scrubs = status ? json_object() : nullptr;
   json_array_foreach(json_object_get(status, "hosts"), i, host) {
     json_array_foreach(json_object_get(host, "drives"), j, drive) {
       json_t *scrub = json_object_get(drive, "scrub");
@@ -48,7 +48,7 @@ int cmd_scrub_status(const struct cmd_args *a) {
   const char *name;
   if (!scrubs) return CMD_FAILED;
   if (a->json) print_json(scrubs);
-  json_object_foreach(a->json ? NULL : scrubs, name, scrub) scrub_print(name, scrub);
+  json_object_foreach(a->json ? nullptr : scrubs, name, scrub) scrub_print(name, scrub);
   json_decref(scrubs);
   return CMD_OK;
 }
@@ -75,8 +75,8 @@ int cmd_scrub_start(const struct cmd_args *a) {
   const json_t *silent = json_object_get(doc, "drives_not_heard"),
                *told = json_object_get(doc, "drives");
   bool good = doc && json_array_size(silent) == 0;
-  json_array_foreach(silent, i, drive) scrub_print(json_string_value(drive), NULL);
-  json_array_foreach(a->wait ? told : NULL, i, drive) {
+  json_array_foreach(silent, i, drive) scrub_print(json_string_value(drive), nullptr);
+  json_array_foreach(a->wait ? told : nullptr, i, drive) {
     good = scrub_wait(a->address, json_string_value(drive)) && good;
   }
   if (!a->wait && json_array_size(told))

@@ -61,9 +61,9 @@ static size_t bytes_of_columns(const char *text, size_t columns) {
 
 void sentence_cut(struct sentence *s, size_t columns) {
   if (columns_of(s->text) <= columns) return;
-  char *end = s->text + bytes_of_columns(s->text, columns - strlen(DOTS)), *command = NULL;
+  char *end = s->text + bytes_of_columns(s->text, columns - strlen(DOTS)), *command = nullptr;
   for (char *at = s->text; at < end; at++)
-    if (*at == '`') command = command ? NULL : at;
+    if (*at == '`') command = command ? nullptr : at;
   memcpy(command ? command : end, DOTS, sizeof DOTS);
 }
 
@@ -73,7 +73,7 @@ static size_t line_length(const char *text, size_t columns) {
   size_t last = 0, at = 0;
   if (!text[fits]) return fits;
   for (; text[at] && (at <= fits || !last); at++) {
-    const char *end = text[at] == '`' ? strchr(text + at + 1, '`') : NULL;
+    const char *end = text[at] == '`' ? strchr(text + at + 1, '`') : nullptr;
     if (end) at = (size_t)(end - text);
     if (text[at] == ' ' && at) last = at;
   }

@@ -262,7 +262,7 @@ static void print_configuration_notes(const json_t *configuration) {
 }
 
 static void print_notes(const json_t *doc) {
-  const json_t *host, *drive, *pool, *first = NULL;
+  const json_t *host, *drive, *pool, *first = nullptr;
   bool shares = false, mixed = false;
   print_slow_drives(doc);
   print_configuration_notes(json_object_get(doc, "configuration"));
@@ -420,7 +420,7 @@ static void print_copies(const json_t *replication) {
     sentence_add(&s, ", up to date");
   print_labelled("copies", &s);
   const json_t *points =
-      flag_of(replication, "stale") ? NULL : json_object_get(replication, "points");
+      flag_of(replication, "stale") ? nullptr : json_object_get(replication, "points");
   for (size_t i = 0; i < json_array_size(points); i++) {
     s = (struct sentence){""};
     sentence_add(&s, "at %s, ", text_of(json_array_get(points, i), "remote"));

@@ -31,7 +31,7 @@ static void tar_add(FILE *f, const char *folder, const char *name, const char *t
   unsigned len = (unsigned)strlen(text), sum = 0;
   snprintf(h.name, sizeof h.name, "%s/%s", folder, name);
   snprintf(h.size, sizeof h.size, "%011o", len);
-  snprintf(h.mtime, sizeof h.mtime, "%011o", (unsigned)time(NULL));
+  snprintf(h.mtime, sizeof h.mtime, "%011o", (unsigned)time(nullptr));
   memset(h.sum, ' ', sizeof h.sum);
   for (size_t i = 0; i < sizeof h; i++) sum += ((const uint8_t *)&h)[i];
   snprintf(h.sum, sizeof h.sum, "%06o", sum & 0777777);
@@ -43,7 +43,7 @@ static void tar_add(FILE *f, const char *folder, const char *name, const char *t
 /* Closes `fd`. */
 static int support_pack(int fd, const char *folder, const json_t *status, const json_t *texts) {
   char *status_text = json_dumps(status, JSON_INDENT(2) | JSON_SORT_KEYS);
-  FILE *f = status_text ? fdopen(fd, "w") : NULL;
+  FILE *f = status_text ? fdopen(fd, "w") : nullptr;
   if (!f) {
     free(status_text);
     close(fd);
@@ -65,7 +65,7 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
 static void support_folder(const char *host, char out[FOLDER_BYTES]) {
   static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
   snprintf(out, FOLDER_BYTES, "kofn-support-%.*s-%.16s", (int)MIN(strspn(host, plain), (size_t)40),
-           host, time_words((uint64_t)time(NULL) * 1000, "%Y%m%dT%H%M%SZ").text);
+           host, time_words((uint64_t)time(nullptr) * 1000, "%Y%m%dT%H%M%SZ").text);
 }
 
 static int support_write(const char *path, const json_t *status, const json_t *texts) {
@@ -88,6 +88,6 @@ static int support_write(const char *path, const json_t *status, const json_t *t
 
 int cmd_support(const struct cmd_args *a) {
   json_auto_t *texts = cmd_ask_ok(a->address, "GET", "/admin/v1/support");
-  json_auto_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
+  json_auto_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : nullptr;
   return status ? support_write(a->output, status, texts) : CMD_FAILED;
 }

@@ -142,18 +142,18 @@ static int refusal_print(const struct trace *t, int status, const json_t *doc) {
 static void note_if_unknown(const struct trace *t, const char *route, const char *what,
                             const char *name) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   snprintf(path, sizeof path, "/admin/v1/%s", route);
   if (name && cmd_path_append(path, sizeof path, name) &&
-      cmd_ask(t->a->address, "GET", path, NULL, &doc) == 404)
+      cmd_ask(t->a->address, "GET", path, nullptr, &doc) == 404)
     fprintf(stderr, "kofn trace: note: `kofn %s list` has no %s `%s`\n", what, what, name);
 }
 
 static int trace_poll(struct trace *t, bool last) {
   char path[sizeof t->path + 16];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   snprintf(path, sizeof path, "%s%s", t->path, last ? "&stop=true" : "");
-  const int status = cmd_ask(t->a->address, "GET", path, NULL, &doc);
+  const int status = cmd_ask(t->a->address, "GET", path, nullptr, &doc);
   const json_t *hosts = json_object_get(doc, "hosts"), *host;
   if (status != 200 || !hosts) return refusal_print(t, status, doc);
   const bool first = json_object_size(t->hosts) == 0;
@@ -203,8 +203,8 @@ int cmd_trace(const struct cmd_args *a) {
 
   /* The first signal lets a last poll fetch the remaining records and close the sessions. */
   const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
-  sigaction(SIGINT, &stop, NULL);
-  sigaction(SIGTERM, &stop, NULL);
+  sigaction(SIGINT, &stop, nullptr);
+  sigaction(SIGTERM, &stop, nullptr);
   signal(SIGPIPE, SIG_IGN);
   const uint64_t began_ms = monotonic_ms();
   for (bool last = false; !last;) {

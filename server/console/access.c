@@ -34,14 +34,18 @@ struct s3_op *access_viewer(struct console *c, struct http_request *req, struct 
 
 static bool decide(struct s3_op *op, const struct access_target *t, const char *action,
                    struct policy_bound bound) {
-  struct s3_may m = {
-      op, *t->bucket, t->key, .named = t->version != NULL, .bound = bound, .settings = t->settings};
+  struct s3_may m = {op,
+                     *t->bucket,
+                     t->key,
+                     .named = t->version != nullptr,
+                     .bound = bound,
+                     .settings = t->settings};
   if (t->version) m.version = *t->version;
   if (bound.scope == POLICY_ANY_KEY) m.key = SLICE_LIT(POLICY_PLACEHOLDER);
   if (t->row)
     may_learn(&m, t->row);
   else
-    may_collect(&m, (struct slice){NULL, 0});
+    may_collect(&m, (struct slice){nullptr, 0});
   const bool allowed = m.values.err < 0 ? bound.side == POLICY_AT_MOST
                        : t->settings    ? may_action(&m, action, m.key)
                                         : may_without_bucket(&m, action);
@@ -116,7 +120,7 @@ struct walk {
 static _waits_ void walk_bucket(void *arg) {
   struct walk *w = arg;
   const struct bucket_info bucket = *w->next;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   /* Cached settings need no wait, so the sleep lets the loop serve other requests. */
   if (fiber_sleep(0) == 0 && await_settings(w->s3, &bucket, &settings) == 0)
     w->visit(w->arg, &(struct access_target){&bucket, settings});

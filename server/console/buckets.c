@@ -42,7 +42,7 @@ static _waits_ void report_bucket(void *arg, const struct access_target *t) {
                         json_boolean(access_extent(v->s3, v->identity, t, "s3:PutObject")));
   if (access_allowed(v, t, "s3:GetBucketPolicyStatus") ||
       access_allowed(v, t, "s3:GetBucketPolicy"))
-    json_object_set_new(entry, "public", access_summary(v->s3, NULL, t));
+    json_object_set_new(entry, "public", access_summary(v->s3, nullptr, t));
   if (access_allowed(v, t, "s3:GetBucketObjectLockConfiguration"))
     json_object_set_new(entry, "locked", json_boolean(s->lock.on));
   if (access_allowed(v, t, "s3:GetEncryptionConfiguration"))
@@ -65,7 +65,7 @@ _waits_ struct admin_reply console_buckets(struct console *c, struct http_reques
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400, "the parameter bucket is not a bucket name");
   _cleanup_free_ struct s3_op *viewer = access_viewer(c, req, key);
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   struct report r = {viewer, json_object(), name[0] != 0};
   struct bucket_info bucket;
   if (!r.by_name)

@@ -16,9 +16,9 @@ static struct admin_reply console_admin(struct console *c, struct http_request *
                                         struct s3_identity *key) {
   const struct operator_asks asks = {key, req, env_wall_ms(c->worker->objects.env)};
   const bool judged = slice_starts_with(req->path, SLICE_LIT("/admin/")); /* by the gate */
-  const bool allowed =
-      key->access_key[0] && (key->principal->is_root || judged ||
-                             operator_judge(&asks, "admin:Prometheus", true, NULL) == POLICY_ALLOW);
+  const bool allowed = key->access_key[0] &&
+                       (key->principal->is_root || judged ||
+                        operator_judge(&asks, "admin:Prometheus", true, nullptr) == POLICY_ALLOW);
   if (!allowed)
     return admin_message(403, "this needs an access key of the user root, or an operator's");
   admin_handle_as(c->worker, req, key);
@@ -100,7 +100,7 @@ static void console_handle(void *arg, struct http_request *req) {
 
 static void console_describe(void *arg, int status, const char *code, const char *message,
                              const char *request_id, struct byte_writer *body) {
-  const struct slice none = {NULL, 0};
+  const struct slice none = {nullptr, 0};
   s3_error_body(body, code, message, none, request_id, none);
 }
 
@@ -117,24 +117,24 @@ static const char *console_neighbour(const struct cluster_map *map, const char *
   uint16_t wanted, port;
   if (config_parse_address(address, own, &wanted) < 0 ||
       config_parse_address(map->hosts[map->self].address, own, &port) < 0)
-    return NULL;
+    return nullptr;
   for (unsigned h = 0; h < map->host_count; h++) {
     if (h == map->self || config_parse_address(map->hosts[h].address, other, &port) < 0) continue;
     if (strcmp(own, other) == 0 && abs(port - wanted) <= NEIGHBOUR_PORTS) return map->hosts[h].id;
   }
-  return NULL;
+  return nullptr;
 }
 
 int console_new(const struct config *config, const struct cluster_map *map,
                 struct host_console **ret_console) {
   const char *address = config->server.console_listen;
   const bool optional = strcmp(address, CONFIG_CONSOLE_LISTEN) == 0;
-  const char *neighbour = optional ? console_neighbour(map, address) : NULL;
+  const char *neighbour = optional ? console_neighbour(map, address) : nullptr;
   if (neighbour)
     log_warn("server", "no console: host %s may need %s; set server.console_listen to another port",
              neighbour, address);
   if (neighbour || strcmp(address, "off") == 0) {
-    *ret_console = NULL;
+    *ret_console = nullptr;
     return 0;
   }
   struct console *c = calloc(1, sizeof *c);

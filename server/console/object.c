@@ -19,9 +19,9 @@ static const char *read_action(const struct access_target *t) {
 }
 
 static enum extent public_extent(struct s3 *s3, const struct access_target *t) {
-  const enum extent extent = access_extent(s3, NULL, t, read_action(t));
+  const enum extent extent = access_extent(s3, nullptr, t, read_action(t));
   if (extent) return extent;
-  return access_extent(s3, NULL, t, "s3:GetObjectVersion") ? EXTENT_SOME : EXTENT_NONE;
+  return access_extent(s3, nullptr, t, "s3:GetObjectVersion") ? EXTENT_SOME : EXTENT_NONE;
 }
 
 /* An action is false only if it cannot succeed. */
@@ -69,7 +69,8 @@ static json_t *acl_headers(struct s3_op *v, const struct access_target *t) {
   if (!acl.len || s3_behaviour(v->bucket.dialect)->ignores_acls ||
       s3_acls_in(v->s3, t->settings->text[S3_SECTION_OWNERSHIP]) == S3_ACLS_NONE)
     return json_object();
-  if (!access_allowed(v, t, t->version ? "s3:GetObjectVersionAcl" : "s3:GetObjectAcl")) return NULL;
+  if (!access_allowed(v, t, t->version ? "s3:GetObjectVersionAcl" : "s3:GetObjectAcl"))
+    return nullptr;
   if (s3_grants_canned(acl).data) return json_pack("{s:s%}", "x-amz-acl", acl.data, acl.len);
   json_t *headers = json_object();
   struct s3_grant grant;
@@ -123,7 +124,7 @@ _waits_ struct admin_reply console_object(struct console *c, struct http_request
       (named && s3_version_parse(slice_str(id), &version) < 0))
     return admin_message(400, "the parameter bucket, key or version is missing or not valid");
   if (named) t.version = &version;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   _cleanup_(object_head_free) struct object_head head = {0};
   int err = await_bucket_lookup_anew(&c->worker->objects, slice_str(v->bucket_name), &v->bucket);
   if (err == 0) err = await_settings(v->s3, &v->bucket, &settings);

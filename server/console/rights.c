@@ -29,19 +29,19 @@ static void report_free(struct report *r) {
 }
 
 static bool has_admin_action(const struct s3_identity *key, uint64_t now_ms) {
-  const struct operator_asks asks = {key, NULL, now_ms, .bound = {POLICY_AT_MOST}};
+  const struct operator_asks asks = {key, nullptr, now_ms, .bound = {POLICY_AT_MOST}};
   for (const struct admin_route *route = admin_routes; route->path; route++)
-    if (route->action && operator_judge(&asks, route->action, false, NULL) == POLICY_ALLOW)
+    if (route->action && operator_judge(&asks, route->action, false, nullptr) == POLICY_ALLOW)
       return true;
   for (const char *const *action = directory_actions; *action; action++)
-    if (operator_judge(&asks, *action, false, NULL) == POLICY_ALLOW) return true;
+    if (operator_judge(&asks, *action, false, nullptr) == POLICY_ALLOW) return true;
   return false;
 }
 
 static _waits_ int report_add_key(struct report *r, const char *access_key) {
   const struct s3_op *v = r->viewer;
   const struct operator_asks asks = {v->identity, v->req, env_wall_ms(v->s3->objects->env)};
-  const bool sees_all = operator_judge(&asks, "admin:GetPolicy", false, NULL) == POLICY_ALLOW;
+  const bool sees_all = operator_judge(&asks, "admin:GetPolicy", false, nullptr) == POLICY_ALLOW;
   struct s3_identity *key;
   const int err = await_users_find(v->s3->users, slice_str(access_key), false, &key);
   if (err == ERR_NOT_FOUND && sees_all) json_object_set_new(r->keys, access_key, json_null());
@@ -64,7 +64,7 @@ static json_t *group_for(json_t *groups, json_t *rights) {
   for (size_t i = 0; (group = json_array_get(groups, i)); i++)
     if (json_equal(json_object_get(group, "rights"), rights)) return group;
   group = json_pack("{s:O, s:i, s:[]}", "rights", rights, "count", 0, "names");
-  return alloc_checked(json_array_append_new(groups, group) == 0 ? group : NULL);
+  return alloc_checked(json_array_append_new(groups, group) == 0 ? group : nullptr);
 }
 
 static _waits_ void report_bucket(void *arg, const struct access_target *t) {

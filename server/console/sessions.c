@@ -6,7 +6,7 @@
 #include "server/http/token.h"
 
 struct session *sessions_slot(struct sessions *all, const char *access_key) {
-  struct session *oldest = all->items, *oldest_own = NULL;
+  struct session *oldest = all->items, *oldest_own = nullptr;
   unsigned own = 0;
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++) {
     if (s->ends_ms < oldest->ends_ms) oldest = s;
@@ -22,14 +22,14 @@ void sessions_free(struct sessions *all) {
 }
 
 struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_ms) {
-  if (cookie.len != SESSION_TOKEN_LEN) return NULL;
+  if (cookie.len != SESSION_TOKEN_LEN) return nullptr;
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++)
     if (s->ends_ms > now_ms && digest_equal(s->cookie, cookie.data, cookie.len)) return s;
-  return NULL;
+  return nullptr;
 }
 
 struct slice sessions_cookie(struct slice header, const char *name) {
-  const struct slice wanted = slice_str(name), none = {NULL, 0};
+  const struct slice wanted = slice_str(name), none = {nullptr, 0};
   struct slice found = none;
   for (size_t at = 0, end = 0; at < header.len; at = ++end) {
     while (end < header.len && header.data[end] != ';') end++;

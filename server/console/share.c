@@ -75,7 +75,7 @@ struct admin_reply console_share(struct console *c, struct http_request *req,
   if (!share_parse(req, &s)) return admin_message(400, usage);
   const uint64_t now_ms = env_wall_ms(c->worker->objects.env);
   const unsigned long long left_s = (key->expires_ms - MIN(key->expires_ms, now_ms)) / 1000;
-  if (key->expires_ms && strtoull((const char *)s.seconds, NULL, 10) > left_s)
+  if (key->expires_ms && strtoull((const char *)s.seconds, nullptr, 10) > left_s)
     return admin_message(400,
                          "A link cannot last longer than the access key of this session, which "
                          "expires in %llu minutes.",

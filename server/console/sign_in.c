@@ -101,9 +101,9 @@ struct admin_reply console_session_open(struct console *c, struct http_request *
 
 static _waits_ struct admin_reply sign_in(struct admin_call *call) {
   struct console *c = console_of(call->worker);
-  json_auto_t *in = call->body_err < 0 ? NULL
+  json_auto_t *in = call->body_err < 0 ? nullptr
                                        : json_loadb((const char *)call->body.data, call->body.len,
-                                                    JSON_REJECT_DUPLICATES, NULL);
+                                                    JSON_REJECT_DUPLICATES, nullptr);
   if (json_object_get(in, "provider")) return console_sign_in_openid(c, call->req, in);
   struct session claimed = {0};
   const char *access_key, *secret;
@@ -127,7 +127,7 @@ static _waits_ struct admin_reply sign_in(struct admin_call *call) {
 
 const char *console_session_token(struct console *c, const struct http_request *req) {
   const struct session *s = session_of(c, req);
-  return s ? s->token : NULL;
+  return s ? s->token : nullptr;
 }
 
 _waits_ struct admin_reply console_admit(struct console *c, const struct http_request *req,

@@ -10,7 +10,8 @@
 #include "server/identity/sts/tokens.h"
 
 static struct admin_reply denied(struct console *c, struct http_request *req, const char *why) {
-  s3_events_sign_in(&c->worker->report.events, "console", req, (struct slice){NULL, 0}, false, why);
+  s3_events_sign_in(&c->worker->report.events, "console", req, (struct slice){nullptr, 0}, false,
+                    why);
   return admin_message(403, "%s", why);
 }
 
@@ -32,7 +33,7 @@ static _waits_ struct admin_reply finish(struct console *c, struct http_request 
   if (err == ERR_REFUSED) return denied(c, req, issued.why);
   if (err < 0) return admin_message(503, "No temporary key can be issued now.");
 
-  struct s3_identity *key = NULL;
+  struct s3_identity *key = nullptr;
   if (await_tokens_find(s3->tokens, issued.pair.access_key, issued.text, false, &key) < 0)
     return admin_message(503, "Policies and groups cannot be read now.");
   struct session session = {.token = xmemdup(issued.text, strlen(issued.text))};
@@ -46,7 +47,7 @@ static _waits_ struct admin_reply finish(struct console *c, struct http_request 
 
 _waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http_request *req,
                                                   json_t *body) {
-  struct code_flow flow = {NULL};
+  struct code_flow flow = {nullptr};
   const char *name = "";
   struct url url;
   const bool good =
@@ -58,7 +59,7 @@ _waits_ struct admin_reply console_sign_in_openid(struct console *c, struct http
   if (!good || !flow.provider || !flow.provider->config->client_id)
     return admin_message(400, "That is not a sign-in with one of this host's providers.");
   if (flow.code) return finish(c, req, &flow);
-  json_t *visit = NULL;
+  json_t *visit = nullptr;
   const char *fault = code_flow_begin(&flow, &visit);
   return fault ? admin_message(503, "%s", fault) : admin_json(200, visit);
 }

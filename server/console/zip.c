@@ -86,7 +86,7 @@ static void zip_send(struct zip *z, sink_cb cb, void *arg) {
 static _waits_ int zip_flush(struct zip *z, size_t bytes_min) {
   if (z->out.failed || z->left_out.failed) return -ENOMEM;
   if (z->out.len < bytes_min) return 0;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   zip_send(z, fiber_done, &wait);
   return fiber_await(&wait, 0);
 }
@@ -112,8 +112,8 @@ static _waits_ int zip_get(struct zip *z, const struct byte_writer *target) {
     if (fiber_sleep(tries ? BUSY_PAUSE_MS : 0) < 0 || z->gone) return ERR_UNAVAILABLE;
     const int err = target->failed ? -ENOMEM : http_inner_open(&z->inner, z->req, bytes_of(target));
     if (err < 0) return err;
-    struct s3_identity *key = NULL;
-    z->inner_wait = FIBER_WAIT(NULL);
+    struct s3_identity *key = nullptr;
+    z->inner_wait = FIBER_WAIT(nullptr);
     const struct admin_reply refusal = console_admit(z->console, z->inner.req, z->pass, &key);
     if (refusal.status)
       admin_send(z->inner.req, refusal);

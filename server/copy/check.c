@@ -300,10 +300,10 @@ static _waits_ enum outcome checksum_verify(struct transfer *t, struct stated_ch
   sum_begin(&whole, stated.kind);
   sum_begin(&composite, stated.kind);
   for (unsigned i = 0; i < MAX(layout->count, 1); i++) {
-    struct checksum part, *const sums[] = {&whole, sum_begin(&part, stated.kind), NULL};
+    struct checksum part, *const sums[] = {&whole, sum_begin(&part, stated.kind), nullptr};
     uint8_t sum[CHECKSUM_LEN_MAX];
     const enum outcome outcome =
-        stream_sum(t, &t->source, layout->count ? &layout->parts[i] : NULL, sums, t->why);
+        stream_sum(t, &t->source, layout->count ? &layout->parts[i] : nullptr, sums, t->why);
     checksum_end(&part, sum);
     if (outcome) return outcome;
     checksum_update(&composite, sum, checksum_len(stated.kind));
@@ -337,8 +337,8 @@ struct side_hash {
 
 static _waits_ void side_hash(void *arg) {
   struct side_hash *s = arg;
-  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_XXHASH128), NULL};
-  s->outcome = stream_sum(s->t, s->object, NULL, sums, s->why);
+  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_XXHASH128), nullptr};
+  s->outcome = stream_sum(s->t, s->object, nullptr, sums, s->why);
   checksum_end(&sum, s->hash);
 }
 

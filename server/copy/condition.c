@@ -68,9 +68,9 @@ enum outcome condition_refusal(const struct transfer *t, const struct remote_cal
 }
 
 static struct expectation expect_written(const struct transfer *t, const struct remote_call *call) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct slice etag = remote_call_answer(call, "etag");
-  if (call->method == REMOTE_DELETE) return condition_expect(NULL);
+  if (call->method == REMOTE_DELETE) return condition_expect(nullptr);
   if (t->rules->target.exact) return condition_expect(t->source.listed);
   if (!etag.len && xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0)
     etag = xml_child_text(doc.root, "ETag");

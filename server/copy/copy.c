@@ -23,11 +23,11 @@ void copy_open(struct copy *copy) {
                                   copy->source.arg,
                                   .bucket = copy->source_bucket,
                                   .marks_imports = copy->replica,
-                                  .hides_fences = copy->restore != NULL,
+                                  .hides_fences = copy->restore != nullptr,
                                   .needs_acls = !copy->replica && !copy->restore};
   s->target = (struct copy_store){&copy_store_s3,
                                   remote_of(copy->target),
-                                  .writable = copy->mode == COPY_WRITE ? copy->target : NULL,
+                                  .writable = copy->mode == COPY_WRITE ? copy->target : nullptr,
                                   .bucket = copy->target_bucket,
                                   .is_target = true,
                                   .marks_imports = true,
@@ -99,7 +99,7 @@ _waits_ void transfer_report(struct transfer *t, enum outcome outcome, const cha
   const bool is_unsent = t->source.listed && !t->target.listed && t->result == NOT_SENT;
   finding_report(t->copy, (struct copy_finding){kind, t->source.key, t->source.id, words,
                                                 outcome == OUTCOME_DENIED, transfer_had_arrived(t),
-                                                t->target.listed != NULL, t->bytes_differ,
+                                                t->target.listed != nullptr, t->bytes_differ,
                                                 is_unsent ? t->source.listed->time_ms : 0});
 }
 

@@ -19,8 +19,9 @@ static _waits_ enum outcome rules_read(struct transfer *t) {
   if (!found && (call.err < 0 || remote_call_may_pass(&call)))
     return request_failure(t->target.store, &call, t->why);
   s3_lifecycle_free(l->rules);
-  *l = (struct target_lifecycle){found ? s3_lifecycle_parse_foreign(written(&call.answer)) : NULL,
-                                 env_now_ms(fiber_env()) + RULES_GOOD_MS, call.status == 403};
+  *l =
+      (struct target_lifecycle){found ? s3_lifecycle_parse_foreign(written(&call.answer)) : nullptr,
+                                env_now_ms(fiber_env()) + RULES_GOOD_MS, call.status == 403};
   return OUTCOME_OK;
 }
 
@@ -53,7 +54,7 @@ static _waits_ enum outcome object_match(struct transfer *t, struct copy_version
   if (!request_send(o.store, REMOTE_HEAD, &call) && call.status != 400)
     return request_outcome(o.store, &call, t->why);
   const struct slice stamp = stamp_bare(remote_call_answer(&call, FACT_STAMP));
-  _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : NULL;
+  _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : nullptr;
   object.stamp = text;
   if (!text && !has_failed) object.etag = v->etag;
   return plan_is_copy(t->plan, v, &object) ? OUTCOME_OK : OUTCOME_MISSING;

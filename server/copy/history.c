@@ -18,7 +18,7 @@ static bool place_is(const struct place *place, struct slice key, struct slice i
 static const struct list *place_find(const struct place *place, const struct list *versions) {
   list_foreach(it,
                versions) if (place_is(place, version_of(it)->key, version_of(it)->id)) return it;
-  return NULL;
+  return nullptr;
 }
 
 /* Frees the page. Returns false if its marker would make the list go round in circles. */
@@ -33,7 +33,7 @@ static bool lister_take(struct lister *l, struct page *page, struct list *versio
   l->ended = !page->truncated;
   list_foreach_safe(it, &page->versions) {
     if (repeated) {
-      if (it == repeated) repeated = NULL;
+      if (it == repeated) repeated = nullptr;
     } else if (l->one_key && !slice_eq(version_of(it)->key, l->prefix)) {
       l->ended = true;
     } else {

@@ -70,7 +70,7 @@ static struct transfer transfer_of(struct key *k, const struct copy_version *sou
       &k->report,
       .source = {&k->copy->state->source, k->name, id, v ? v->size : 0, source},
       .target = {&k->copy->state->target, k->name, target_id, v ? v->size : 0, target},
-      .condition = writes_replica(k) ? &k->condition : NULL,
+      .condition = writes_replica(k) ? &k->condition : nullptr,
       .unconfirmed = k->lists == LISTS_GUESSED,
       .bytes_done = k->done.bytes};
 }
@@ -108,7 +108,7 @@ static _waits_ enum step outcome_handle(struct key *k, struct transfer *t, enum 
 /* Nothing can go on without the lists. */
 static _waits_ enum step list_outcome_handle(struct key *k, enum outcome outcome, const char *why) {
   if (!outcome) return STEP_NEXT;
-  TRANSFER t = transfer_of(k, NULL, NULL);
+  TRANSFER t = transfer_of(k, nullptr, nullptr);
   return outcome_handle(k, &t, explain(outcome, t.why, "%s", why)) == STEP_RESTART ? STEP_RESTART
                                                                                    : STEP_STOP;
 }
@@ -154,7 +154,7 @@ static void rules_set(struct key *k) {
 
 /* The survey refuses a target without versioning only if the source's setting tells the truth. */
 static _waits_ void older_versions_drop(struct key *k) {
-  struct transfer whole_key = transfer_of(k, NULL, NULL);
+  struct transfer whole_key = transfer_of(k, nullptr, nullptr);
   if (k->source.versions.count > 1 && !k->copy->replica && !k->copy->fits_target)
     transfer_report(&whole_key, OUTCOME_UNSUPPORTED,
                     "its older versions are not copied, because the target has no versioning");
@@ -192,7 +192,7 @@ static _waits_ enum outcome key_list(struct key *k, char *why) {
   }
   if (r->goal != PLAN_COUNT && newest_only(r)) older_versions_drop(k);
   if (!writes_replica(k)) outcome = target_list(k, why);
-  const struct transfer whole_key = transfer_of(k, NULL, NULL);
+  const struct transfer whole_key = transfer_of(k, nullptr, nullptr);
   if (!outcome) outcome = proofs_correct_etags(&whole_key, &k->source, k->source_retries > 0, why);
   if (!outcome) outcome = proofs_read(&whole_key, &k->target, k->needs_all_stamps, why);
   if (plan_needs_only_newest(&k->plan))
@@ -247,7 +247,7 @@ static _waits_ enum step gaps_fill(struct key *k) {
     enum outcome outcome = lister_fetch(&lister, PLAN_WINDOW, &page, why);
     if (outcome) return list_outcome_handle(k, outcome, why);
     for (const struct list *it = page.next; !done && it != &page; it = it->next) {
-      TRANSFER t = transfer_of(k, version_of(it), NULL);
+      TRANSFER t = transfer_of(k, version_of(it), nullptr);
       struct slice id = t.source.id;
       t.beneath = slice_str(above);
       outcome = gap_fill(k, &t, room, &id);
@@ -396,7 +396,7 @@ static struct plan_attempt attempt_of(const struct key *k) {
 static _waits_ enum step losses_run(struct key *k) {
   const struct plan_attempt attempt = attempt_of(k);
   const enum plan_losses losses = plan_losses(&k->plan.rules, &attempt);
-  TRANSFER t = transfer_of(k, NULL, NULL);
+  TRANSFER t = transfer_of(k, nullptr, nullptr);
   if (plan_may_miss_undelete(&k->plan, &attempt))
     return outcome_handle(k, &t, losses_check_undelete(&t));
   if (losses == LOSSES_SKIP || (losses == LOSSES_RECORD_UNLESS_SETTLED && losses_are_settled(&t)))
@@ -405,7 +405,7 @@ static _waits_ enum step losses_run(struct key *k) {
 }
 
 static _waits_ enum step deletions_run(struct key *k) {
-  TRANSFER t = transfer_of(k, NULL, NULL);
+  TRANSFER t = transfer_of(k, nullptr, nullptr);
   return outcome_handle(k, &t, deletions_record(&t, k->only_loss));
 }
 
@@ -435,7 +435,7 @@ static _waits_ enum outcome step_decide(struct key *k, struct transfer *t,
 }
 
 static _waits_ enum step current_run(struct key *k) {
-  TRANSFER t = transfer_of(k, NULL, versions_newest(k->plan.target));
+  TRANSFER t = transfer_of(k, nullptr, versions_newest(k->plan.target));
   enum plan_step step;
   const enum outcome outcome = step_decide(k, &t, plan_current, &step);
   if (outcome) return outcome_handle(k, &t, outcome);
@@ -453,7 +453,7 @@ static _waits_ enum step current_run(struct key *k) {
 }
 
 static _waits_ enum step recheck_admit(struct key *k) {
-  TRANSFER t = transfer_of(k, NULL, versions_newest(k->plan.target));
+  TRANSFER t = transfer_of(k, nullptr, versions_newest(k->plan.target));
   enum plan_step step;
   const enum outcome outcome = step_decide(k, &t, plan_recheck, &step);
   if (outcome) return list_outcome_handle(k, outcome, t.why);
@@ -462,7 +462,7 @@ static _waits_ enum step recheck_admit(struct key *k) {
 
 /* The expiry of a noncurrent version must not cost a list of the target's whole history. */
 static _waits_ bool loss_needs_no_lists(struct key *k) {
-  const struct transfer whole_key = transfer_of(k, NULL, NULL);
+  const struct transfer whole_key = transfer_of(k, nullptr, nullptr);
   return !k->target.versions.count && !key_is_unfit(&k->plan.rules) &&
          proof_current_is_copied(&whole_key);
 }
@@ -498,7 +498,7 @@ static struct key *key_ahead(const struct key *k) {
     if (may_confuse ? names_may_collide(other->name, k->name) : slice_eq(other->name, k->name))
       return other;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* The lists, which may be NULL, become the histories. */
@@ -520,7 +520,7 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
     if (step == STEP_NEXT) step = deletions_run(k);
   }
   if (ready && !k->report.failed && !k->only_loss && !k->rechecks) {
-    struct transfer whole_key = transfer_of(k, NULL, NULL);
+    struct transfer whole_key = transfer_of(k, nullptr, nullptr);
     multipart_abort_interrupted(&whole_key);
   }
   quirks_note(copy);
@@ -542,15 +542,15 @@ static _waits_ int key_run(struct key *k, struct list *source, struct list *targ
 }
 
 _waits_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id) {
-  return key.len ? key_run(&(struct key){copy, key, changed_id}, NULL, NULL) : ERR_INVALID;
+  return key.len ? key_run(&(struct key){copy, key, changed_id}, nullptr, nullptr) : ERR_INVALID;
 }
 
 _waits_ int copy_recheck(struct copy *copy, struct slice key) {
-  return key_run(&(struct key){copy, key, SLICE_LIT(""), .rechecks = true}, NULL, NULL);
+  return key_run(&(struct key){copy, key, SLICE_LIT(""), .rechecks = true}, nullptr, nullptr);
 }
 
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id) {
-  return key_run(&(struct key){copy, key, id, .only_loss = true}, NULL, NULL);
+  return key_run(&(struct key){copy, key, id, .only_loss = true}, nullptr, nullptr);
 }
 
 _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version, uint64_t size) {
@@ -563,7 +563,7 @@ _waits_ int copy_newest(struct copy *copy, const struct copy_candidate *version,
   list_init(&guess);
   list_push_back(&guess, &v->link);
   return key_run(&(struct key){copy, version->key, version->version_id, LISTS_GUESSED}, &guess,
-                 NULL);
+                 nullptr);
 }
 
 _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_versions *source,

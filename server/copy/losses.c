@@ -81,7 +81,7 @@ bool losses_are_settled(const struct transfer *key) {
     const bool is_null = version_copies_null(v);
     if (version_is_stand_in(v) || (is_null && null_settled)) continue;
     const bool held =
-        is_null ? null && plan_is_copy(p, null, v) : versions_find(p->source, v->id) != NULL;
+        is_null ? null && plan_is_copy(p, null, v) : versions_find(p->source, v->id) != nullptr;
     if (held ? v->lost || needs_adoption(key->copy, v) : !v->lost) return false;
     null_settled |= is_null && held;
   }
@@ -240,7 +240,7 @@ static _waits_ void object_visit(struct pass *p, const struct copy_version *v) {
 
 static _waits_ enum outcome version_visit(struct pass *p, const struct copy_version *v) {
   const bool is_null = version_copies_null(v);
-  if (p->uncovers && slice_eq(v->id, p->uncovers->id)) p->uncovers = NULL;
+  if (p->uncovers && slice_eq(v->id, p->uncovers->id)) p->uncovers = nullptr;
   if (version_is_stand_in(v) || (is_null && p->null_settled)) return OUTCOME_OK;
   enum outcome outcome = is_null && !p->knows_null ? null_find(p) : OUTCOME_OK;
   bool held = is_null && p->null && plan_is_copy(p->key->plan, p->null, v);
@@ -306,7 +306,7 @@ static _waits_ enum outcome pass_run(struct pass start, struct copy_store *targe
 }
 
 static _waits_ enum outcome versions_visit(struct pass start, struct copy_store *target) {
-  _cleanup_free_ struct copy_version *hidden = NULL;
+  _cleanup_free_ struct copy_version *hidden = nullptr;
   struct transfer *key = start.key;
   struct copy *copy = key->copy;
   const enum outcome outcome = pass_run(start, target, &hidden);
@@ -321,7 +321,7 @@ static _waits_ enum outcome versions_visit(struct pass start, struct copy_store 
     return OUTCOME_OK;
   }
   start.uncovers = hidden;
-  return pass_run(start, target, NULL);
+  return pass_run(start, target, nullptr);
 }
 
 /* ---- the stand-in ---- */

@@ -57,7 +57,7 @@ static struct slice listed_key(const struct xml_node *root, const struct xml_nod
 _waits_ bool multipart_abort_old(const struct copy_store *target, struct slice key,
                                  bool as_prefix) {
   bool refused = false;
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   uint8_t room[PAGE_TEXT_BYTES_MAX];
   do {
     REQUEST list = {.answer_bytes_max = PAGE_BYTES_MAX};
@@ -112,7 +112,7 @@ static void fingerprint_set(struct multipart *u, const struct remote_call *creat
   }
   const struct copy_uploads *uploads = u->t->copy->uploads;
   hmac_sha256(slice_str(uploads && uploads->secret ? uploads->secret : ""),
-              slice_of(alloc_checked(w.failed ? NULL : w.data), w.len), u->fingerprint);
+              slice_of(alloc_checked(w.failed ? nullptr : w.data), w.len), u->fingerprint);
 }
 
 static char *md5_etag(const struct part *part) {
@@ -215,7 +215,7 @@ static struct remote_call upload_request(const struct multipart *u, unsigned num
 }
 
 static _waits_ enum outcome upload_create(struct multipart *u, struct remote_call *call) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (fiber_cancelled()) return OUTCOME_FAILED;
   send_mark_import(u->t, call);
   graceful_send((struct graceful_request){u->t->target.store, REMOTE_POST, call});
@@ -433,7 +433,7 @@ static _waits_ enum outcome upload_complete(struct multipart *u) {
   for (const struct part *part = layout->parts; part < layout->parts + layout->count; part++) {
     INVARIANT(part->etag);
     if (u->verify == VERIFY_PARTS) checksum_update(&u->md5, part->md5, MD5_LEN);
-    xml_open(&w, "Part", NULL);
+    xml_open(&w, "Part", nullptr);
     xml_u64(&w, "PartNumber", part->number);
     xml_text(&w, "ETag", slice_str(part->etag));
     if (u->checksum.composite)

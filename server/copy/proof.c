@@ -36,9 +36,9 @@ static _waits_ enum outcome bytes_hash(const struct search *s, const struct copy
                                        uint8_t hash[CHECKSUM_LEN_MAX]) {
   struct transfer t = *s->key;
   _cleanup_(copy_object_clear) struct copy_object o = object_of(side, v);
-  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_SHA256), NULL};
+  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_SHA256), nullptr};
   enum outcome outcome = o.store->ops->describe(&o, DESCRIBE_HEAD, s->why);
-  if (!outcome) outcome = stream_sum(&t, &o, NULL, sums, s->why);
+  if (!outcome) outcome = stream_sum(&t, &o, nullptr, sums, s->why);
   checksum_end(&sum, hash);
   return outcome;
 }
@@ -135,8 +135,8 @@ _waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate
   if (!request_send(t->target.store, REMOTE_HEAD, &call) && call.status != 400)
     return request_outcome(t->target.store, &call, t->why);
   const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
-  _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : NULL;
-  marker->hides.imported = text != NULL;
+  _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : nullptr;
+  marker->hides.imported = text != nullptr;
   marker->hides.exact =
       text || proof_can_stamp(t->copy, t->target.listed, written(&call.answer_headers));
   if (text)

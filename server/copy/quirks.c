@@ -121,7 +121,7 @@ static struct byte_writer probe_name(const char *before, struct slice folder, co
   put_bytes(&w, slice_str(before));
   put_bytes(&w, folder);
   put_bytes(&w, slice_str(name));
-  alloc_checked(w.failed ? NULL : w.data);
+  alloc_checked(w.failed ? nullptr : w.data);
   return w;
 }
 

@@ -70,7 +70,7 @@ static _waits_ enum outcome record_read(struct transfer *t, struct record *r, bo
   const uint64_t at_ms = restore && restore->at_ms ? restore->at_ms : UINT64_MAX;
   struct copy_store store = store_of(t->copy);
   _cleanup_(lister_free) struct lister l = {&store, slice_str(r->name.key), .one_key = true};
-  _cleanup_free_ struct copy_version *found = NULL;
+  _cleanup_free_ struct copy_version *found = nullptr;
   l.ended = trusts_filter && tombstones_lack(&t->copy->state->records, &r->name);
   for (bool reached = false; !reached && !l.ended;) {
     _cleanup_(versions_free) struct list page;
@@ -124,7 +124,7 @@ static bool can_stamp(const struct transfer *t) {
 /* Reports a version that a restore would make private. */
 static _waits_ void rights_loss_report(struct transfer *t, bool has_stamp) {
   const struct copy *copy = t->copy;
-  const char *cause = NULL;
+  const char *cause = nullptr;
   char why[WHY_BYTES];
   if (!copy->backup || copy->mode != COPY_WRITE || !t->rules->source.rights ||
       !fact(&t->source, FACT_RIGHTS).len || original_keeps_rights(t))

@@ -56,7 +56,7 @@ static const struct copy_version *copy_find(const struct redo *r) {
         slice_eq(copy->etag, v->etag) && (any_id || slice_eq(copy->id, v->id)))
       return copy;
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool belongs_above(const struct redo *r, const struct copy_version *other) {
@@ -111,7 +111,7 @@ static void kept_fill(struct redo *r) {
   for (size_t i = 0; i < ARRAY_LEN(encryption); i++)
     if (fact(copy, encryption[i]).data)
       remote_headers_add(kept, slice_str(encryption[i]), fact(copy, encryption[i]));
-  alloc_checked(kept->failed ? NULL : kept->data);
+  alloc_checked(kept->failed ? nullptr : kept->data);
 }
 
 static enum outcome kept_store(struct redo *r) {
@@ -208,7 +208,7 @@ static _waits_ enum copy_redo_result missing_write(struct redo *r) {
   if (outcome) return REDO_FAILED;
   if (!replaces) return REDO_ADDED;
   r->t.target.id = kept_id(r);
-  r->t.target.listed = NULL;
+  r->t.target.listed = nullptr;
   return replacement_finish(r) ? REDO_FAILED : REDO_REPLACED;
 }
 

@@ -45,7 +45,7 @@ static struct transfer transfer_of(struct repair *r, const struct copy_version *
 }
 
 static const struct copy_version *object_or_null(const struct copy_version *v) {
-  return v && !v->marker ? v : NULL;
+  return v && !v->marker ? v : nullptr;
 }
 
 static struct copy_version null_renamed(struct copy_version v, char id[PLAN_ID_BYTES]) {
@@ -61,7 +61,7 @@ static _waits_ enum outcome version_write(struct repair *r, struct transfer *t) 
   enum outcome outcome = send_version(t);
   if (!t->has_no_place || !version_is_null(t->source.listed)) return outcome;
   const struct copy_version v = null_renamed(*t->source.listed, id);
-  TRANSFER renamed = transfer_of(r, &v, NULL);
+  TRANSFER renamed = transfer_of(r, &v, nullptr);
   renamed.beneath = t->beneath;
   outcome = send_version(&renamed);
   if (outcome) return explain(outcome, t->why, "%s", renamed.why);
@@ -96,9 +96,9 @@ static _waits_ bool current_stays(struct repair *r, struct transfer *t) {
   /* Undoing a deletion is a repair's job, but not that of a bucket's first fill. */
   const bool counts = options->began_ms == UINT64_MAX ? r->current : object_or_null(r->current);
   const bool is_own = counts && r->current == versions_newest(r->target);
-  const char *why = is_own && options->protects ? options->protects(r->copy, r->current) : NULL;
+  const char *why = is_own && options->protects ? options->protects(r->copy, r->current) : nullptr;
   if (why) transfer_report(t, OUTCOME_CONFLICT, why);
-  r->stays = why != NULL;
+  r->stays = why != nullptr;
   return r->stays;
 }
 
@@ -111,7 +111,7 @@ static struct slice lasting_id(const struct copy_version *v, char room[PLAN_ID_B
 
 static void ids_add(json_t *ids, struct slice id) {
   if (json_object_setn_new_nocheck(ids, (const char *)id.data, id.len, json_true()) < 0)
-    alloc_checked(NULL);
+    alloc_checked(nullptr);
 }
 
 static json_t *ids_of(const struct key_versions *side) {
@@ -127,7 +127,7 @@ static json_t *ids_of(const struct key_versions *side) {
 static bool is_shared(const json_t *other_ids, const struct copy_version *v) {
   char room[PLAN_ID_BYTES];
   const struct slice id = lasting_id(v, room);
-  return json_object_getn(other_ids, (const char *)id.data, id.len) != NULL;
+  return json_object_getn(other_ids, (const char *)id.data, id.len) != nullptr;
 }
 
 static bool ids_have(const json_t *ids, const struct copy_version *v) {
@@ -149,7 +149,7 @@ static _waits_ void versions_put_back(struct repair *r) {
       if (!to_pass && (shared || version_of(above)->time_ms > v->time_ms)) break;
       to_pass -= shared;
     }
-    TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : NULL);
+    TRANSFER t = transfer_of(r, v, above == top ? object_or_null(r->current) : nullptr);
     if (above == top && current_stays(r, &t)) return;
     if (above != top) t.beneath = version_of(above)->id;
     if (change_make(r, &t, COPY_PUT_BACK) && above == top) r->current = v;
@@ -222,7 +222,7 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
   struct repair r = {copy, key, &ours, &theirs, .plan = {.source = &ours, .target = &theirs}};
   r.plan.rules = (struct plan_rules){PLAN_WRITE, .source = s->source.traits,
                                      .target = s->target.traits, .key = key};
-  struct transfer whole_key = transfer_of(&r, NULL, NULL);
+  struct transfer whole_key = transfer_of(&r, nullptr, nullptr);
   enum outcome outcome = history_list(whole_key.source, &ours, whole_key.why);
   if (!outcome) outcome = history_list(whole_key.target, &theirs, whole_key.why);
   if (outcome) transfer_report(&whole_key, outcome, whole_key.why);

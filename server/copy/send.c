@@ -207,9 +207,9 @@ enum outcome send_check_evidence(struct transfer *t) {
 
 /* Reads the object an extra time, for its Content-MD5. */
 static _waits_ enum outcome md5_add(struct transfer *t, struct remote_call *call) {
-  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_MD5), NULL};
+  struct checksum sum, *const sums[] = {sum_begin(&sum, CHECKSUM_MD5), nullptr};
   uint8_t md5[MD5_LEN], stated[MD5_LEN];
-  const enum outcome outcome = stream_sum(t, &t->source, NULL, sums, t->why);
+  const enum outcome outcome = stream_sum(t, &t->source, nullptr, sums, t->why);
   checksum_end(&sum, md5);
   request_add_md5(call, md5);
   t->etag_is_false = send_etag_digest(t, stated) && memcmp(md5, stated, MD5_LEN) != 0;
@@ -240,7 +240,7 @@ static _waits_ enum outcome object_put(struct transfer *t) {
     if (!outcome) request_send(t->target.store, REMOTE_PUT, &call);
   } else {
     if (t->read_twice || (!has_md5 && !t->rules->target.exact)) outcome = md5_add(t, &call);
-    if (!outcome) outcome = stream_put(t, NULL, &call, t->why);
+    if (!outcome) outcome = stream_put(t, nullptr, &call, t->why);
   }
   transfer_wrote(t, &call);
   return outcome ? outcome : send_committed(t, &call);
@@ -260,7 +260,7 @@ static void kept_apply(struct transfer *t) {
   struct byte_writer facts = {.max = t->kept.len + t->source.facts.len};
   put_bytes(&facts, t->kept);
   facts_put(written(&t->source.facts), ~(unsigned)FACTS_KEPT, &facts);
-  alloc_checked(facts.failed ? NULL : facts.data);
+  alloc_checked(facts.failed ? nullptr : facts.data);
   byte_writer_free(&t->source.facts);
   t->source.facts = facts;
 }

@@ -64,13 +64,13 @@ static struct copy_version *version_show(struct copy_version v, bool with_id, st
   v.latest = key != above->key;
   if (v.latest) *above = (struct above){key, .oldest_ms = UINT64_MAX};
   above->last = hash_of(v.key, v.id);
-  if (v.lost) return NULL;
-  v.stamp = NULL;
+  if (v.lost) return nullptr;
+  v.stamp = nullptr;
   v.stored_id = v.id;
   v.arrived_ms = v.time_ms;
   if (o.time_ms && o.time_ms <= v.time_ms + CLOCKS_APART_MS && slice_eq(o.etag, v.etag)) {
     const bool replaced = above->has_null && slice_eq(o.id, SLICE_LIT("null"));
-    if (replaced || hash_of(v.key, o.stamp) == above->oldest) return NULL;
+    if (replaced || hash_of(v.key, o.stamp) == above->oldest) return nullptr;
     const uint64_t rank = rank_of(o.id);
     if (o.time_ms < above->oldest_ms ||
         (o.time_ms == above->oldest_ms && rank && rank < above->oldest_rank)) {
@@ -94,7 +94,7 @@ static struct place place_unwrap(const struct place *from, struct above *above) 
   for (size_t i = 0; i < sizeof *above; i++)
     bytes[i] = (uint8_t)(16 * hex_value((uint8_t)from->id[2 * i]) +
                          hex_value((uint8_t)from->id[2 * i + 1]));
-  return (struct place){from->key, from->id[ABOVE_HEX_LEN] ? from->id + ABOVE_HEX_LEN : NULL};
+  return (struct place){from->key, from->id[ABOVE_HEX_LEN] ? from->id + ABOVE_HEX_LEN : nullptr};
 }
 
 static void place_wrap(struct place *next, const struct above *above) {
@@ -112,7 +112,7 @@ static _waits_ enum outcome stamped_list(struct copy_store *s, struct slice pref
   if (s->traits.kofn) return view->list(s, prefix, from, count_max, ret_page, why);
   struct above above = {0};
   const struct place place = place_unwrap(from, &above);
-  struct reading r = {s, NULL, view->list(s, prefix, &place, count_max, ret_page, why), why};
+  struct reading r = {s, nullptr, view->list(s, prefix, &place, count_max, ret_page, why), why};
   struct fiber_group readers = {0};
   if (r.outcome) return r.outcome;
   _cleanup_(versions_free) struct list copies;

@@ -38,7 +38,7 @@ static _waits_ void stream_admit(struct stream *s) {
 }
 
 static void stream_leave(struct copy_state *state) {
-  struct list *next = state->streams > STREAMS_MAX ? NULL : list_pop_front(&state->stream_queue);
+  struct list *next = state->streams > STREAMS_MAX ? nullptr : list_pop_front(&state->stream_queue);
   if (next)
     fiber_cond_broadcast(&container_of(next, struct stream, link)->admitted);
   else
@@ -157,5 +157,5 @@ _waits_ enum outcome stream_sum(struct transfer *t, const struct copy_object *o,
 }
 
 struct checksum *sum_begin(struct checksum *sum, enum checksum_kind kind) {
-  return alloc_checked(checksum_begin(sum, kind) == 0 ? sum : NULL);
+  return alloc_checked(checksum_begin(sum, kind) == 0 ? sum : nullptr);
 }

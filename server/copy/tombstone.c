@@ -14,8 +14,8 @@
 
 struct original original_parse(struct slice stamp) {
   const struct original none = {0};
-  const uint8_t *first = stamp.len ? memchr(stamp.data, '/', stamp.len) : NULL;
-  const uint8_t *last = first ? memrchr(stamp.data, '/', stamp.len) : NULL;
+  const uint8_t *first = stamp.len ? memchr(stamp.data, '/', stamp.len) : nullptr;
+  const uint8_t *last = first ? memrchr(stamp.data, '/', stamp.len) : nullptr;
   if (!last || last - first < 2 || last - first - 1 > ID_BYTES_MAX) return none;
   for (const uint8_t *c = first; c < last; c++)
     if (*c <= ' ' || *c > '~') return none;

@@ -70,7 +70,7 @@ static _waits_ struct copy_version *side_peek(struct walk *w, struct walk_side *
     more = !w->stopped && !s->lister.ended;
     if (more) fiber_spawn(&s->prefetch, 1, side_fetch, s);
   }
-  return w->stopped || list_empty(&s->page) ? NULL : version_of(s->page.next);
+  return w->stopped || list_empty(&s->page) ? nullptr : version_of(s->page.next);
 }
 
 static _waits_ void side_gather(struct walk *w, struct walk_side *s) {

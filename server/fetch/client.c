@@ -20,7 +20,7 @@ static void client_act(struct http_client *c, curl_socket_t fd, int events) {
   int count = 0;
   libcurl.multi_socket_action(c->curl, fd, events, &count);
   for (const CURLMsg *message; (message = libcurl.multi_info_read(c->curl, &count));) {
-    char *arg = NULL;
+    char *arg = nullptr;
     libcurl.easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &arg);
     struct transfer *t = (struct transfer *)arg;
     t->ended(t, message->data.result);
@@ -49,7 +49,7 @@ static void socket_drop(struct socket *s) {
 static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *known) {
   struct http_client *c = arg;
   struct socket *s = known;
-  char *owner = NULL;
+  char *owner = nullptr;
   libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &owner);
   struct transfer *t = (struct transfer *)owner;
   if (t && !t->has_socket && what != CURL_POLL_REMOVE) t->fd = fd;
@@ -105,7 +105,7 @@ static bool client_open(struct http_client *c, struct env *env) {
 void http_client_close(struct http_client *c) {
   c->route.expires_ms = 0;
   if (!c->curl) return;
-  libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETFUNCTION, NULL);
+  libcurl.multi_setopt(c->curl, CURLMOPT_SOCKETFUNCTION, nullptr);
   list_foreach_safe(it, &c->sockets) socket_drop(container_of(it, struct socket, link));
   libcurl.multi_cleanup(TAKE(c->curl));
   env_timer_stop(c->env, &c->timer);
@@ -116,7 +116,7 @@ void http_client_close(struct http_client *c) {
 /* libcurl knows only the path of the distribution that built it, but the archive runs on all. */
 static const char *system_bundle(CURL *easy) {
   const char *paths[] = {
-      NULL,
+      nullptr,
       "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL */
       "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
       "/etc/ssl/ca-bundle.pem",                            /* SUSE */
@@ -125,7 +125,7 @@ static const char *system_bundle(CURL *easy) {
   libcurl.easy_getinfo(easy, CURLINFO_CAINFO, &paths[0]);
   for (size_t i = 0; i < ARRAY_LEN(paths); i++)
     if (paths[i] && access(paths[i], F_OK) == 0) return paths[i];
-  return NULL;
+  return nullptr;
 }
 
 /* Reads the system's default locations, unless OpenSSL's variables name others. */
@@ -146,7 +146,7 @@ const char *http_trust_load(const char *ca_file, X509_STORE **ret_trust) {
   X509_STORE_set_flags(trust, X509_V_FLAG_PARTIAL_CHAIN);
   if (ca_file) return pem_trust(trust, ca_file);
   if (libcurl_load()) trust_system(trust);
-  return NULL;
+  return nullptr;
 }
 
 /* libcurl would read and parse the certificates on the loop, for each new connection. */
@@ -183,8 +183,8 @@ void transfer_open(struct transfer *t, const char *url, X509_STORE *trust) {
   TRANSFER_SET(t, SOCKOPTFUNCTION, on_socket_options);
   if (strncasecmp(url, "https:", 6) != 0) return;
   TRANSFER_SET(t, SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-  TRANSFER_SET(t, CAINFO, NULL);
-  TRANSFER_SET(t, CAPATH, NULL);
+  TRANSFER_SET(t, CAINFO, nullptr);
+  TRANSFER_SET(t, CAPATH, nullptr);
   TRANSFER_SET(t, SSL_CTX_FUNCTION, on_tls_context);
   TRANSFER_SET(t, SSL_CTX_DATA, trust);
 }

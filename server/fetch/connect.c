@@ -26,10 +26,10 @@ int http_address_parse(const char *text, struct http_address *ret_address) {
   memcpy(a.text, text, len);
   if (config_parse_address(a.text, hostname, &port) < 0 || port == 0) return ERR_INVALID;
   snprintf(service, sizeof service, "%u", port);
-  struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
+  struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = nullptr;
   int failure = getaddrinfo(hostname[0] ? hostname : "127.0.0.1", service, &hints, &list);
   if (failure && strcasecmp(hostname, "localhost") == 0) /* /etc/hosts may be missing. */
-    failure = getaddrinfo(NULL, service, &hints, &list);
+    failure = getaddrinfo(nullptr, service, &hints, &list);
   if (failure) return -EHOSTUNREACH;
   size_t of_family[2] = {0}; /* One family must not crowd out the other. */
   for (struct addrinfo *i = list; i; i = i->ai_next) {

@@ -51,7 +51,7 @@ static void *job_thread(void *arg) {
   if (!job->abandoned) uv_async_send(&job->ended);
   pthread_mutex_unlock(&abandon_lock);
   job_unref(job);
-  return NULL;
+  return nullptr;
 }
 
 static void job_closed(uv_handle_t *handle) {
@@ -61,7 +61,7 @@ static void job_closed(uv_handle_t *handle) {
 static void job_ended(uv_async_t *async) {
   struct dial_job *job = container_of(async, struct dial_job, ended);
   struct dial *dial = job->dial;
-  pthread_join(job->thread, NULL);
+  pthread_join(job->thread, nullptr);
   const int fd = job->fd;
   if (fd < 0) {
     dial->route->expires_ms = 0;
@@ -70,7 +70,7 @@ static void job_ended(uv_async_t *async) {
     dial->route->expires_ms = env_now_ms(job->env) + LOOKUP_GOOD_MS;
   }
   job->fd = -1;
-  dial->job = NULL;
+  dial->job = nullptr;
   uv_close((uv_handle_t *)async, job_closed);
   dial->done(dial, fd);
 }
@@ -89,7 +89,7 @@ int dial_start(struct dial *dial, struct env *env, const char *address) {
     free(job);
     return err;
   }
-  err = -pthread_create(&job->thread, NULL, job_thread, job);
+  err = -pthread_create(&job->thread, nullptr, job_thread, job);
   if (err < 0) {
     job->refs = 1;
     uv_close((uv_handle_t *)&job->ended, job_closed);

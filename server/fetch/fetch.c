@@ -86,7 +86,7 @@ static void secret_free(char *text) {
 
 /* The file is read anew each time, because Kubernetes replaces it. */
 static bool token_read(struct run *r) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   const int err = value_read_file(r->request->token_file, TOKEN_BYTES_MAX, &text, &len);
   if (err < 0) return run_fail(r, ERR_CONFIG, "its token_file cannot be read: ", err_words(err));
@@ -169,9 +169,9 @@ static void on_ended(struct transfer *t, CURLcode code) {
 /* ---- the transfer ---- */
 
 static void header_add(struct transfer *t, const char *lead, const char *value) {
-  char *line = NULL;
+  char *line = nullptr;
   if (!value) return;
-  if (asprintf(&line, "%s%s\n", lead, value) < 0) line = alloc_checked(NULL);
+  if (asprintf(&line, "%s%s\n", lead, value) < 0) line = alloc_checked(nullptr);
   transfer_add_headers(t, slice_str(line));
   secret_free(line);
 }
@@ -297,7 +297,7 @@ struct blocking {
 
 static _waits_ void blocking_fetch(void *arg) {
   struct blocking *b = arg;
-  b->status = fetch(NULL, b->request, b->answer);
+  b->status = fetch(nullptr, b->request, b->answer);
 }
 
 static _waits_ void blocking_main(void *arg) {
@@ -317,7 +317,7 @@ int fetch_blocking(const struct fetch_request *request, const volatile int *stop
   struct blocking b = {request, stop, ret_answer, uv_loop_init(&loop)};
   *ret_answer = (struct fetch_answer){0};
   if (b.status < 0) return b.status;
-  b.status = env_uv_open(&loop, NULL, 0, &env);
+  b.status = env_uv_open(&loop, nullptr, 0, &env);
   if (b.status == 0) {
     const sighandler_t on_pipe = signal(SIGPIPE, SIG_IGN);
     env_uv_run_fiber(env, blocking_main, &b);
@@ -330,8 +330,8 @@ int fetch_blocking(const struct fetch_request *request, const volatile int *stop
 }
 
 const char *fetch_check_ca(const char *ca_file) {
-  X509_STORE *trust = NULL;
-  const char *fault = ca_file ? http_trust_load(ca_file, &trust) : NULL;
+  X509_STORE *trust = nullptr;
+  const char *fault = ca_file ? http_trust_load(ca_file, &trust) : nullptr;
   X509_STORE_free(trust);
   return fault;
 }

@@ -44,7 +44,7 @@ static int adopt_listener(struct worker *w, const struct cluster_map *map) {
   int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
                                s->server.peer_listen, &w->chunk_server);
   if (err < 0)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
                 "cannot listen on %s for peers: %s", s->server.peer_listen, err_words(err));
   return err;
 }
@@ -91,8 +91,9 @@ int worker_adopt(struct worker *w) {
 void worker_follow(struct worker *w) {
   int err = worker_adopt(w);
   if (err < 0)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server", "worker %u stays at layout %u: %s",
-                w->index, w->objects.placement->number, err_words(err));
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
+                "worker %u stays at layout %u: %s", w->index, w->objects.placement->number,
+                err_words(err));
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h]) peer_host_refresh(w->peer_hosts[h]);
   /* The new layout may need a drive that has just begun to vote. */
@@ -118,7 +119,7 @@ static void news_post(void *arg) {
 }
 
 void host_follow(struct host *h, bool on) {
-  cluster_watch(h->cluster, on ? news_post : NULL, h);
+  cluster_watch(h->cluster, on ? news_post : nullptr, h);
 }
 
 void host_wake_workers(struct host *h) {

@@ -181,7 +181,7 @@ void clock_watch_save(struct clock_watch *w, const struct clocks *c, uint64_t ac
   w->saved = c->self;
   w->saved_activity = activity;
   w->saved_settled = settled;
-  activity_on_commit(NULL, NULL);
+  activity_on_commit(nullptr, nullptr);
 }
 
 /* ---- the watch ---- */
@@ -206,6 +206,6 @@ void clock_watch_open(struct clock_watch *w, struct cluster *cluster, const char
 }
 
 void clock_watch_close(struct clock_watch *w) {
-  activity_on_commit(NULL, NULL);
+  activity_on_commit(nullptr, nullptr);
   if (w->rests) rest_end(w);
 }

@@ -61,7 +61,7 @@ static struct hash hash_item(struct hash h, enum section section, const void *ba
 }
 
 static struct hash hash_ca(struct hash h, const char *path) {
-  _cleanup_free_ char *text = NULL;
+  _cleanup_free_ char *text = nullptr;
   size_t len;
   if (!h.shared && path && value_read_file(path, CA_BYTES_MAX, &text, &len) == 0)
     hash_add(&h, slice_of(text, len));

@@ -63,7 +63,7 @@ static _waits_ int bucket_make(void *arg, size_t i) {
       .dialect = config->server.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET,
       .versioning = b->versioning,
       .lock = b->lock,
-      .policy = slice_str(policy[0] ? policy : NULL)};
+      .policy = slice_str(policy[0] ? policy : nullptr)};
   struct bucket_info info = {0};
   struct fiber_wait wait = FIBER_WAIT(&info);
   const int err =
@@ -75,7 +75,7 @@ static _waits_ int bucket_make(void *arg, size_t i) {
              policy[0] ? b->anonymous : "");
   else if (!exists && !fiber_cancelled())
     log_limited(
-        LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot make the bucket %s yet: %s",
+        LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "server", "cannot make the bucket %s yet: %s",
         b->name,
         err == ERR_REFUSED ? "the dialect minio needs all hosts to be upgraded" : err_words(err));
   else if (exists && t->states[i] == FAILED && (b->versioning || b->lock || policy[0]) &&
@@ -134,7 +134,7 @@ _waits_ void first_buckets_make(void *worker) {
     if (err == 0)
       fiber_for_each(config->bucket_count, CONFIG_BUCKETS_MAX, bucket_make, &t);
     else
-      log_limited(LOG_INFO, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+      log_limited(LOG_INFO, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
                   "the buckets of the configuration wait for the user root: %s",
                   err == ERR_NO_SUCH_KEY ? "there is none" : err_words(err));
   }

@@ -134,7 +134,7 @@ static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
   struct reload *reload = h->fronts.reload;
   siginfo_t cause = {0};
   sigset_t set, blocked;
-  pthread_sigmask(SIG_BLOCK, NULL, &blocked);
+  pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
   sigemptyset(&set);
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
@@ -151,10 +151,10 @@ static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
     }
     if (looks > 0) looks--;
     const bool asked = got == SIGHUP || got == RELOAD_SIGNAL;
-    if (h->tls) tls_refresh(h->tls, time(NULL), asked);
+    if (h->tls) tls_refresh(h->tls, time(nullptr), asked);
     if (reload && asked) reload_begin(reload, &cause);
     /* The kernel prefers SIGHUP, so a stream of those would keep the host from stopping. */
-    got = asked ? sigtimedwait(&stops, NULL, &(struct timespec){0}) : -1;
+    got = asked ? sigtimedwait(&stops, nullptr, &(struct timespec){0}) : -1;
     if (got < 0) got = sigtimedwait(&set, &cause, &pause);
     clock_watch_tick(clocks);
     observe_tick(h);
@@ -165,8 +165,8 @@ static void host_wait_signal(struct host *h, struct clock_watch *clocks) {
 int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
              const struct capacity *capacity, struct tls *tls, const struct host_fronts *fronts) {
   struct host host = {.config = s, .cluster = cluster, .cpu = cpu, .fronts = *fronts};
-  pthread_mutex_init(&host.look, NULL);
-  pthread_mutex_init(&host.board.lock, NULL);
+  pthread_mutex_init(&host.look, nullptr);
+  pthread_mutex_init(&host.board.lock, nullptr);
   host.tls = tls;
   host.worker_count = capacity->workers;
   host.connections_max = capacity->connections_max;
@@ -214,7 +214,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
     worker_run_stop(&runs[i], err < 0 ? 0 : s->server.shutdown_grace_ms);
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
   clock_watch_close(&clocks);
-  cluster_set_observe_answer(cluster, NULL, NULL);
+  cluster_set_observe_answer(cluster, nullptr, nullptr);
   traffic_free(host.traffic);
   free(host.workers);
   free(runs);

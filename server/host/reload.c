@@ -81,7 +81,7 @@ static struct slice secret_of(const struct config *s) {
 
 static const char *waiting_key(const struct reload *r) {
   const struct config *s = r->loaded ? r->loaded : r->host->config;
-  return r->default_key ? s->encryption.keys[0].name : NULL;
+  return r->default_key ? s->encryption.keys[0].name : nullptr;
 }
 
 static bool admin_port_is_open(const struct config *s) {
@@ -127,16 +127,16 @@ json_t *reload_expected_items(const struct config *s, const json_t *summary) {
     if (json_equal(mark, json_object_get(summary, "secret")))
       return fingerprints_shared(s, secrets[i]);
   }
-  return NULL;
+  return nullptr;
 }
 
 _waits_ json_t *reload_ask_summary(struct worker *w, unsigned host, uint64_t timeout_ms) {
   _cleanup_(byte_writer_free) struct byte_writer report = {.max = FRAME_CONTROL_BYTES_MAX};
   if (cluster_control(w->host->cluster, w->peer_hosts[host], drive_reports_request(), timeout_ms,
                       &report) < 0)
-    return NULL;
+    return nullptr;
   const struct slice text = report_config_summary(slice_of(report.data, report.len));
-  return text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_null();
+  return text.len ? json_loadb((const char *)text.data, text.len, 0, nullptr) : json_null();
 }
 
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
@@ -195,7 +195,7 @@ static void keeper_wake(void *host) {
 }
 
 struct key_keeper *reload_key_keeper(const struct host *h) {
-  return h->fronts.reload ? &h->fronts.reload->keeper : NULL;
+  return h->fronts.reload ? &h->fronts.reload->keeper : nullptr;
 }
 
 /* Returns the place of a key with the same bytes, or -1. */
@@ -213,7 +213,7 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
   for (unsigned i = 0; i < old->encryption.key_count; i++) {
     const struct config_cipher_key *key = &old->encryption.keys[i];
     const bool has_bytes = key_place(c->config, key) >= 0;
-    const bool has_name = key_named(c->config, key->name) != NULL;
+    const bool has_name = key_named(c->config, key->name) != nullptr;
     if ((has_bytes && has_name) || key_was_never_used(&r->keeper, key)) continue;
     bool allowed = false;
     drops = true;
@@ -364,7 +364,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   const bool new_remotes = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_REMOTE);
   const bool new_keys = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_KEY);
   const unsigned default_key = default_key_keep(w->config, c->config);
-  struct replicator *replicator = NULL;
+  struct replicator *replicator = nullptr;
   if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0) {
     snprintf(c->error.text, sizeof c->error.text, "a remote cannot be set up; the log says why");
     return ERR_CONFIG;
@@ -436,7 +436,8 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
 
 static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
   const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
-  int err = c->config ? keys_check(r, w->config, c, requested ? r->drop_keys : NULL) : ERR_CONFIG;
+  int err =
+      c->config ? keys_check(r, w->config, c, requested ? r->drop_keys : nullptr) : ERR_CONFIG;
   if (err == 0) err = rotation_check(w, c->config, &c->error);
   if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
     err = candidate_apply(r, w, c);
@@ -470,7 +471,7 @@ static _waits_ void reload_task(void *arg) {
   struct worker *w = &r->host->workers[0];
   if (cipher_keys_are_choosing()) default_key_choose(r, w);
   if (!r->candidate) reload_retry(r, w);
-  for (struct candidate *c; !r->host->stopping && (c = atomic_exchange(&r->candidate, NULL));) {
+  for (struct candidate *c; !r->host->stopping && (c = atomic_exchange(&r->candidate, nullptr));) {
     candidate_run(r, w, c);
     candidate_free(c);
   }
@@ -482,7 +483,7 @@ void reload_follow(struct worker *w) {
   if (!r || w->host->stopping || !w->s3.objects) return;
   if (w->index == 0) {
     key_keeper_follow(&r->keeper);
-    r->keeper.reload_waits |= r->candidate != NULL;
+    r->keeper.reload_waits |= r->candidate != nullptr;
     const bool unfinished = cipher_keys_are_choosing() || !r->urls_stored || r->default_key ||
                             json_array_size(r->unscanned) ||
                             rotation_is_pending(&r->rotation, w->config);
@@ -491,7 +492,7 @@ void reload_follow(struct worker *w) {
       (void)!fiber_start(w->objects.env, &r->task, "reload", reload_task, r);
   } else if (w->config_generation != r->generation) {
     w->config_generation = r->generation;
-    if (r->loaded) services_switch(w, r->loaded, r->default_key, NULL);
+    if (r->loaded) services_switch(w, r->loaded, r->default_key, nullptr);
     w->config->encryption.default_key = r->default_key;
     rotation_switch(&r->rotation, w);
     r->switched++;
@@ -521,16 +522,16 @@ _waits_ void reload_await_scans(struct worker *w) {
 _waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force) {
   while (r->drop_keys) {
     r->keeper.reload_waits = true;
-    if (!request_wait(r)) return NULL;
+    if (!request_wait(r)) return nullptr;
   }
-  if (r->host->stopping) return NULL;
+  if (r->host->stopping) return nullptr;
   r->drop_keys = drop_keys;
   r->force = force;
   r->requests++;
   pthread_kill(r->main_thread, RELOAD_SIGNAL);
   while (!r->answer && request_wait(r)) continue;
   r->keeper.reload_waits |= !r->answer;
-  r->drop_keys = NULL;
+  r->drop_keys = nullptr;
   fiber_cond_broadcast(&r->progress);
   return TAKE(r->answer);
 }
@@ -539,7 +540,7 @@ _waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool for
 
 void reload_begin(struct reload *r, const siginfo_t *cause) {
   struct candidate *c = xcalloc(1, sizeof *c);
-  struct config *s = NULL;
+  struct config *s = nullptr;
   c->request = r->requests;
   if (cause->si_code == SI_QUEUE && cause->si_value.sival_int == RELOAD_ASKED)
     c->asker = cause->si_pid;
@@ -551,7 +552,7 @@ void reload_begin(struct reload *r, const siginfo_t *cause) {
   } else {
     config_free(s);
   }
-  struct candidate *overtaken = atomic_exchange(&r->candidate, NULL);
+  struct candidate *overtaken = atomic_exchange(&r->candidate, nullptr);
   if (overtaken && !c->asker) c->asker = overtaken->asker;
   candidate_free(overtaken);
   r->candidate = c;
@@ -573,7 +574,7 @@ void reload_attach(struct reload *r, struct host *h) {
   sigset_t wake;
   sigemptyset(&wake);
   sigaddset(&wake, RELOAD_SIGNAL);
-  pthread_sigmask(SIG_BLOCK, &wake, NULL);
+  pthread_sigmask(SIG_BLOCK, &wake, nullptr);
   r->host = h;
   r->main_thread = pthread_self();
   r->keeper.s3 = &h->workers[0].s3;

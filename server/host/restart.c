@@ -29,7 +29,7 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
     bool has_any = json_object_size(held) > 0;
     for (unsigned i = 0; i < s->encryption.key_count; i++) {
       const struct config_cipher_key *key = &s->encryption.keys[i];
-      const bool holds = json_object_get(held, key_fingerprint_of(key->key).hex) != NULL;
+      const bool holds = json_object_get(held, key_fingerprint_of(key->key).hex) != nullptr;
       /* 0.4.0 tells its keys only as items, and earlier releases not at all. */
       const bool differs =
           expected && !fingerprints_same_item(expected, items, LABEL_KEY, key->name);
@@ -51,7 +51,7 @@ static bool is_connected(const struct worker *w, unsigned host) {
 
 /* Returns the fingerprints of another host's keys, or NULL if it does not tell them. */
 static _waits_ json_t *keys_ask(struct worker *w, unsigned host) {
-  json_auto_t *summary = is_connected(w, host) ? reload_ask_summary(w, host, ASK_MS) : NULL;
+  json_auto_t *summary = is_connected(w, host) ? reload_ask_summary(w, host, ASK_MS) : nullptr;
   return json_incref(json_object_get(json_object_get(summary, "keys"), "fingerprints"));
 }
 
@@ -64,7 +64,7 @@ _waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k) {
     json_auto_t *held = keys_ask(w, h);
     bool holds = false;
     for (unsigned i = 0; i < k->record.count; i++)
-      holds |= json_object_get(held, k->record.entries[i].fingerprint.hex) != NULL;
+      holds |= json_object_get(held, k->record.entries[i].fingerprint.hex) != nullptr;
     if (held && !holds) continue;
     rule.finding = holds ? PLAINTEXT_KEY_ELSEWHERE : PLAINTEXT_HOST_SILENT;
     snprintf(rule.host, sizeof rule.host, "%s", w->objects.map->hosts[h].id);
@@ -80,7 +80,7 @@ static _waits_ bool secret_would_be_refused(struct worker *w) {
   if (!json_is_true(json_object_get(own, "keeps_secret"))) return true;
   /* Older releases do not tell their second secret, so beside them only restarts can go on. */
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    json_auto_t *summary = is_connected(w, h) ? reload_ask_summary(w, h, ASK_MS) : NULL;
+    json_auto_t *summary = is_connected(w, h) ? reload_ask_summary(w, h, ASK_MS) : nullptr;
     if (summary && !json_object_get(summary, "second_secret")) return false;
   }
   return true;
@@ -97,7 +97,7 @@ _waits_ json_t *restart_obstacle(struct worker *w) {
     return alloc_checked(json_string(
         "the other hosts would refuse this one after a restart, because its change of the cluster "
         "secret is unfinished; give all hosts the new secret, and run `kofn reload` on each"));
-  if (object_layer_level(&w->objects) < LEVEL_SECRETS) return NULL;
+  if (object_layer_level(&w->objects) < LEVEL_SECRETS) return nullptr;
   json_auto_t *held = json_object();
   bool alone = true;
   for (unsigned h = 0; h < w->objects.map->host_count && !holds_all(held, w->config); h++) {
@@ -106,7 +106,8 @@ _waits_ json_t *restart_obstacle(struct worker *w) {
     if (told) json_object_update(held, told);
   }
   struct key_message why;
-  if (alone || holds_all(held, w->config) || key_stop_check(&w->s3, held, &why) == 0) return NULL;
+  if (alone || holds_all(held, w->config) || key_stop_check(&w->s3, held, &why) == 0)
+    return nullptr;
   return alloc_checked(json_string_nocheck(why.text));
 }
 
@@ -126,7 +127,7 @@ static _waits_ int stored_urls_read(struct worker *w, struct stored_urls *s) {
   snprintf(s->key, sizeof s->key, URLS_PREFIX "%.*s", (int)CONFIG_NAME_BYTES_MAX,
            map->hosts[map->self].id);
   const int err = await_doc_read(&w->objects, &users_set, slice_str(s->key), &s->doc);
-  if (err == 0) s->urls = json_loadb((const char *)s->doc.text.data, s->doc.text.len, 0, NULL);
+  if (err == 0) s->urls = json_loadb((const char *)s->doc.text.data, s->doc.text.len, 0, nullptr);
   return err == ERR_NO_SUCH_KEY ? 0 : err;
 }
 

@@ -49,7 +49,7 @@ int root_file_read(const struct config *s, struct root_pair *pair) {
 int root_file_write(const struct config *s, struct root_pair *pair) {
   const struct config_cipher_key *key = secret_key_current(s);
   char line[LINE_BYTES], sealed[SECRET_SEALED_BYTES(sizeof pair->secret_key)];
-  if (key && !lies_beside_drive(s)) key = NULL;
+  if (key && !lies_beside_drive(s)) key = nullptr;
   int err = key ? secret_seal(key, pair->access_key, pair->secret_key, sealed) : 0;
   if (err < 0) return err;
   snprintf(pair->key_name, sizeof pair->key_name, "%s", key ? key->name : "");

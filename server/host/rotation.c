@@ -161,7 +161,7 @@ void rotation_switch(const struct rotation *r, struct worker *w) {
   if (!p) return;
   memcpy(w->config->cluster.secret, p->secret, sizeof w->config->cluster.secret);
   w->config->cluster.secret_len = p->slices.secret.len;
-  w->config->cluster.second_secret = p->second[0] ? p->second : NULL;
+  w->config->cluster.second_secret = p->second[0] ? p->second : nullptr;
   tokens_reload_secrets(w->s3.tokens);
 }
 

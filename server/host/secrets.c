@@ -64,7 +64,7 @@ static _waits_ const char *pass_run(struct worker *w, const struct config_cipher
   else if (first || tally.rewritten)
     log_info("encryption", "all stored secrets are encrypted with the key %s (%u rewritten)",
              key->name, tally.rewritten);
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ void progress_advance(struct rewriting *p, struct worker *w,
@@ -85,7 +85,7 @@ static _waits_ void progress_advance(struct rewriting *p, struct worker *w,
 _waits_ void secrets_watch(void *worker) {
   struct worker *w = worker;
   struct rewriting progress = {""};
-  const void *seen_keys = NULL;
+  const void *seen_keys = nullptr;
   if (!reload_key_keeper(w->host)) return; /* Nothing checks the keys of a private host. */
   do {
     [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(w->config);

@@ -99,12 +99,12 @@ static void *watchdog_thread(void *arg) {
       pthread_cond_clockwait(&supervisor.wake, &supervisor.lock, CLOCK_MONOTONIC, &at);
   }
   pthread_mutex_unlock(&supervisor.lock);
-  return NULL;
+  return nullptr;
 }
 
 static uint64_t env_number(const char *name) {
   const char *text = getenv(name);
-  return text ? strtoull(text, NULL, 10) : 0;
+  return text ? strtoull(text, nullptr, 10) : 0;
 }
 
 static int watchdog_start(void) {
@@ -114,8 +114,8 @@ static int watchdog_start(void) {
   sigset_t all, before; /* Signals are for the main thread. */
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
-  int err = -pthread_create(&supervisor.thread, NULL, watchdog_thread, NULL);
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
+  int err = -pthread_create(&supervisor.thread, nullptr, watchdog_thread, nullptr);
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (err < 0) supervisor.beat_us = 0;
   return err;
 }
@@ -134,7 +134,7 @@ static int terminal_open(void) {
 
 static bool is_ignored(int signum) {
   struct sigaction action;
-  return sigaction(signum, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+  return sigaction(signum, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
 void supervisor_follow_terminal(void) {
@@ -175,7 +175,7 @@ void supervisor_forget(void) {
   if (supervisor.fd >= 0) close(supervisor.fd);
   supervisor.fd = -1;
   supervisor.beat_us = 0;
-  pthread_mutex_init(&supervisor.lock, NULL); /* The parent's watchdog may have held it. */
+  pthread_mutex_init(&supervisor.lock, nullptr); /* The parent's watchdog may have held it. */
 }
 
 void supervisor_serving(struct host *h) {
@@ -188,7 +188,7 @@ void supervisor_serving(struct host *h) {
 
 void supervisor_stopping(const struct host *h) {
   char text[MESSAGE_BYTES_MAX];
-  watchdog_watch(NULL);
+  watchdog_watch(nullptr);
   snprintf(text, sizeof text, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%llu",
            (h->config->server.shutdown_grace_ms + CLOSE_DRIVES_MS) * 1000ULL);
   tell(text);
@@ -199,7 +199,7 @@ void supervisor_close(void) {
   supervisor.closing = true;
   pthread_cond_signal(&supervisor.wake);
   pthread_mutex_unlock(&supervisor.lock);
-  if (supervisor.beat_us) pthread_join(supervisor.thread, NULL);
+  if (supervisor.beat_us) pthread_join(supervisor.thread, nullptr);
   free(TAKE(supervisor.probes));
   tell("STATUS=");
   if (supervisor.fd >= 0) close(supervisor.fd);

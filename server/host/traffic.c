@@ -54,7 +54,7 @@ static struct interval *interval_open(struct traffic *t, enum traffic_range rang
 
 struct traffic *traffic_new(uint64_t now_ms, uint64_t wall_ms) {
   struct traffic *t = alloc_checked(calloc_sparse(1, sizeof *t));
-  pthread_mutex_init(&t->lock, NULL);
+  pthread_mutex_init(&t->lock, nullptr);
   t->started_ms = t->recorded_ms = 2 * DAY_MS + wall_ms % DAY_MS; /* No range reaches back to 0. */
   t->offset_ms = t->started_ms - now_ms;
   for (enum traffic_range range = 0; range < TRAFFIC_RANGES; range++)

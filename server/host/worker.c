@@ -44,8 +44,8 @@ static struct http_limits worker_limits(const struct config *s, const struct hos
 #ifdef KOFN_TEST_SWITCHES
 static void worker_switches(struct object_layer *o) {
   const char *stop = getenv("KOFN_TEST_STOP_AFTER_ACCEPTS");
-  if (stop) o->test_stop_after_accepts = (unsigned)strtoul(stop, NULL, 10);
-  o->test_skip_promise = getenv("KOFN_TEST_SKIP_PROMISE") != NULL;
+  if (stop) o->test_stop_after_accepts = (unsigned)strtoul(stop, nullptr, 10);
+  o->test_skip_promise = getenv("KOFN_TEST_SKIP_PROMISE") != nullptr;
 }
 #endif
 
@@ -138,7 +138,7 @@ static int worker_open_servers(struct worker *w) {
   w->s3.openid = openid_new(w->objects.env, s);
   int err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
-  limits.throttle = NULL; /* Health checks must get through. */
+  limits.throttle = nullptr; /* Health checks must get through. */
   limits.uses_reserve = true;
   struct http_handler admin = w->host->fronts.admin(w);
   err = http_server_start(w->env, s->server.admin_listen,
@@ -155,19 +155,21 @@ static int worker_open_servers(struct worker *w) {
     err = users_root_start(w->users);
     if (err < 0) return err;
   }
-  err = fiber_start(w->objects.env, NULL, "first buckets", first_buckets_make, w);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "secrets", secrets_watch, w);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "old grants", grants_protect, w);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "names", configured_users_record, w->users);
-  if (err == 0) err = fiber_start(w->objects.env, NULL, "root", tombstones_survey_root, w->users);
+  err = fiber_start(w->objects.env, nullptr, "first buckets", first_buckets_make, w);
+  if (err == 0) err = fiber_start(w->objects.env, nullptr, "secrets", secrets_watch, w);
+  if (err == 0) err = fiber_start(w->objects.env, nullptr, "old grants", grants_protect, w);
+  if (err == 0)
+    err = fiber_start(w->objects.env, nullptr, "names", configured_users_record, w->users);
+  if (err == 0)
+    err = fiber_start(w->objects.env, nullptr, "root", tombstones_survey_root, w->users);
   if (err == 0 && w->host->fronts.space_watch)
-    err = fiber_start(w->objects.env, NULL, "free space", w->host->fronts.space_watch, w);
+    err = fiber_start(w->objects.env, nullptr, "free space", w->host->fronts.space_watch, w);
   if (err < 0) return err;
   bool sweeps = true;
 #ifdef KOFN_TEST_SWITCHES
   sweeps = !getenv("KOFN_TEST_NO_SWEEP");
 #endif
-  if (sweeps) err = sweep_start(&w->objects, NULL);
+  if (sweeps) err = sweep_start(&w->objects, nullptr);
   w->erase_guard = erase_guard_new(w);
   struct runner_options options = {
       s->repair.bandwidth_bytes,
@@ -297,7 +299,7 @@ static _waits_ void worker_stop_work(struct worker_run *run) {
   quota_stop(&w->objects);
   memset(w->senders, 0, sizeof w->senders);
   if (w->s3.report) s3_bucket_logs_stop(&w->report.bucket_logs);
-  w->maintenance = NULL; /* Its fiber frees it. */
+  w->maintenance = nullptr; /* Its fiber frees it. */
   while (w->objects.running > 0 || w->s3.running > 0 || fiber_env()->fibers.count > 1)
     fiber_sleep(WORKER_POLL_MS);
   replicator_free(TAKE(w->replicator));
@@ -340,7 +342,7 @@ static void worker_free(struct worker *w) {
   http_server_free(w->s3_server);
   http_server_free(w->admin_server);
   http_server_free(TAKE(w->console_server));
-  w->s3_server = w->admin_server = NULL;
+  w->s3_server = w->admin_server = nullptr;
   openid_unref(&w->s3.openid);
   tokens_free(TAKE(w->s3.tokens));
   users_free(TAKE(w->users));
@@ -378,22 +380,22 @@ static void *worker_thread(void *arg) {
   int err = uv_loop_init(&w->loop);
   if (err < 0) {
     worker_tell(run, err);
-    return NULL;
+    return nullptr;
   }
   worker_tell(run, worker_open(w));
   if (w->env && fiber_start(w->objects.env, &run->main, "worker", worker_main, run) < 0)
-    alloc_checked(NULL);
+    alloc_checked(nullptr);
   if (w->env) env_uv_run(w->env, worker_is_done, run);
   worker_free(w);
-  return NULL;
+  return nullptr;
 }
 
 int worker_run_start(struct worker_run *run, struct worker *w) {
   run->worker = w;
   run->stop_mail.deliver = worker_stop_mail;
-  pthread_mutex_init(&run->lock, NULL);
-  pthread_cond_init(&run->cond, NULL);
-  return -pthread_create(&run->thread, NULL, worker_thread, run);
+  pthread_mutex_init(&run->lock, nullptr);
+  pthread_cond_init(&run->cond, nullptr);
+  return -pthread_create(&run->thread, nullptr, worker_thread, run);
 }
 
 int worker_run_started(struct worker_run *run) {
@@ -417,7 +419,7 @@ void worker_run_stop(struct worker_run *run, uint64_t grace_ms) {
 }
 
 void worker_run_join(struct worker_run *run) {
-  pthread_join(run->thread, NULL);
+  pthread_join(run->thread, nullptr);
   pthread_mutex_destroy(&run->lock);
   pthread_cond_destroy(&run->cond);
 }

@@ -28,7 +28,7 @@ bool http_body_skippable(const struct http_exchange *ex) {
   struct http_chunked ahead = ex->chunked;
   struct slice in = {conn->in, conn->in_len};
   size_t n;
-  return http_chunked_decode(&ahead, &in, NULL, SIZE_MAX, &n) == 0 &&
+  return http_chunked_decode(&ahead, &in, nullptr, SIZE_MAX, &n) == 0 &&
          ahead.state == HTTP_CHUNK_DONE;
 }
 
@@ -118,7 +118,7 @@ int http_body_skip(struct http_conn *conn) {
   struct http_exchange *ex = conn->ex;
   if (ex->body_err < 0) return ex->body_err;
   size_t before = conn->in_len, n;
-  int err = body_take(conn, NULL, SIZE_MAX, &n);
+  int err = body_take(conn, nullptr, SIZE_MAX, &n);
   ex->skipped += before - conn->in_len; /* framing counts: a body of tiny chunks is work, too */
   if (err < 0) return err;
   return ex->skipped > HTTP_DRAIN_BYTES_MAX ? ERR_TOO_LARGE : 0;

@@ -23,7 +23,7 @@ void http_conn_consume(struct http_conn *conn, size_t n) {
 }
 
 static void input_drop(struct http_conn *conn) {
-  conn->in = NULL;
+  conn->in = nullptr;
   conn->in_len = 0;
 }
 
@@ -37,7 +37,7 @@ static void input_save(struct http_conn *conn) {
   if (conn->in_len == 0) {
     free(TAKE(conn->buf));
     conn->buf_cap = 0;
-    conn->in = NULL;
+    conn->in = nullptr;
     return;
   }
   if (input_is_own(conn)) return;
@@ -88,7 +88,7 @@ static size_t input_room(const struct http_conn *conn) {
 
 static uv_buf_t on_buffer(struct transport *t) {
   struct http_conn *conn = container_of(t, struct http_conn, transport);
-  uint8_t *at = NULL;
+  uint8_t *at = nullptr;
   size_t room = 0;
   conn->into = HTTP_INTO_BODY;
   if (conn->phase == HTTP_PHASE_REQUEST && conn->in_len == 0)

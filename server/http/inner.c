@@ -57,7 +57,7 @@ struct slice http_inner_header(const struct http_inner *inner, const char *name)
       return slice_of(line.data + len + 2, line.len - len - 2);
     at = end + 2;
   }
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 void http_inner_cancel(struct http_inner *inner) {
@@ -69,5 +69,5 @@ void http_inner_close(struct http_inner *inner) {
   byte_writer_free(&inner->req->out);
   byte_writer_free(&inner->body);
   free(http_exchange_of(inner->req));
-  inner->req = NULL;
+  inner->req = nullptr;
 }

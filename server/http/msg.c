@@ -232,7 +232,7 @@ static int read_method(struct http_exchange *ex, struct http_refusal *ret_why) {
 static bool is_host_byte(uint8_t c) {
   if (c >= 0x7f || c <= 0x20) return false;
   return http_is_digit(c) || (http_lower(c) >= 'a' && http_lower(c) <= 'z') ||
-         strchr("-._~!$&'()*+,;=", c) != NULL;
+         strchr("-._~!$&'()*+,;=", c) != nullptr;
 }
 
 /* Returns where the hostname at the start of `text` ends, or text.len + 1 if it is malformed. */
@@ -278,9 +278,9 @@ static struct slice strip_authority(struct slice target) {
 
 static int read_target(struct http_request *req, struct http_refusal *ret_why) {
   struct slice rest = strip_authority(req->target);
-  const uint8_t *mark = rest.len ? memchr(rest.data, '?', rest.len) : NULL;
+  const uint8_t *mark = rest.len ? memchr(rest.data, '?', rest.len) : nullptr;
   req->path = rest;
-  req->query = (struct slice){NULL, 0};
+  req->query = (struct slice){nullptr, 0};
   if (mark) {
     req->path.len = (size_t)(mark - rest.data);
     req->query = slice_of(mark + 1, rest.len - req->path.len - 1);

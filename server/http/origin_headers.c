@@ -79,7 +79,7 @@ static struct claim read_forwarded(const struct http_request *req, const struct 
   struct claim c = {0};
   struct slice element;
   while (items_previous(&elements, &element)) {
-    struct slice node = {NULL, 0};
+    struct slice node = {nullptr, 0};
     while (element.len > 0) {
       struct slice name = cut_last(&element, ';'), value = unquote(cut_last(&name, '='));
       if (http_slice_is(name, "for")) node = value;

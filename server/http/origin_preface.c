@@ -22,13 +22,13 @@ enum { SSL_CLIENT_USES_TLS = 0x01 };
 static struct slice v1_word(struct slice *line) {
   const uint8_t *space = memchr(line->data, ' ', line->len);
   struct slice word = slice_of(line->data, space ? (size_t)(space - line->data) : line->len);
-  size_t used = word.len + (space != NULL);
+  size_t used = word.len + (space != nullptr);
   *line = slice_of(line->data + used, line->len - used);
   return word;
 }
 
 static bool v1_address(struct slice word, bool v6, struct ip *ret_ip) {
-  return (memchr(word.data, ':', word.len) != NULL) == v6 && ip_parse(word, ret_ip) == 0;
+  return (memchr(word.data, ':', word.len) != nullptr) == v6 && ip_parse(word, ret_ip) == 0;
 }
 
 static bool v1_port(struct slice word) {

@@ -38,7 +38,7 @@ void http_header_add(struct http_request *req, const char *name, const char *val
 }
 
 void http_header_addf(struct http_request *req, const char *name, const char *fmt, ...) {
-  char text[256], *longer = NULL;
+  char text[256], *longer = nullptr;
   va_list args;
   va_start(args, fmt);
   int n = vsnprintf(text, sizeof text, fmt, args);
@@ -233,7 +233,7 @@ const struct sink_ops http_sink_ops = {.write = sink_write};
 static void out_answered(struct http_exchange *ex) {
   assert(!ex->answered);
   ex->answered = true;
-  ex->req.gone = NULL;
+  ex->req.gone = nullptr;
   if (ex->read.active) {
     ex->read.err = ERR_CANCELLED;
     ex->read.done = true;
@@ -244,7 +244,7 @@ static void out_answered(struct http_exchange *ex) {
 static void out_inner_ended(struct http_exchange *ex, int err) {
   assert(!ex->answered);
   ex->answered = true;
-  ex->req.gone = NULL;
+  ex->req.gone = nullptr;
   ex->inner->ended(ex->inner, err);
 }
 

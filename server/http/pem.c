@@ -23,7 +23,7 @@ static struct slice next_line(struct slice *left) {
   size_t len = 0;
   while (len < left->len && left->data[len] != '\n' && left->data[len] != '\r') len++;
   struct slice line = trim(slice_of(left->data, len));
-  const uint8_t *dashes = NULL;
+  const uint8_t *dashes = nullptr;
   if (slice_starts_with(line, SLICE_LIT(END)))
     dashes = find(slice_of(line.data + strlen(END), line.len - strlen(END)), DASHES);
   if (dashes) line.len = (size_t)(dashes - line.data) + strlen(DASHES);
@@ -45,18 +45,18 @@ static const char *copy_blocks(struct slice left, BIO *out) {
       return "a certificate lacks its line " BEGIN "CERTIFICATE" DASHES ", or that is mistyped";
     if (!inside) continue;
     /* A key with a passphrase has headers, and needs an empty line behind them. */
-    const bool header = find(line, ":") != NULL;
+    const bool header = find(line, ":") != nullptr;
     if ((after_header && !header && BIO_puts(out, "\n") <= 0) ||
         BIO_write(out, line.data, (int)line.len) <= 0 || BIO_puts(out, "\n") <= 0)
       return err_words(-ENOMEM);
     after_header = header;
     inside = !slice_starts_with(line, SLICE_LIT(END));
   }
-  return NULL;
+  return nullptr;
 }
 
 const char *pem_open(const char *path, size_t bytes_max, BIO **ret_in) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   int err = value_read_file(path, bytes_max, &text, &len);
   if (err < 0) return err_words(err);
@@ -72,19 +72,19 @@ const char *pem_open(const char *path, size_t bytes_max, BIO **ret_in) {
   }
   BIO_set_mem_eof_return(in, 0);
   *ret_in = in;
-  return NULL;
+  return nullptr;
 }
 
 const char *pem_trust(X509_STORE *store, const char *path) {
-  BIO *in = NULL;
+  BIO *in = nullptr;
   const char *fault = pem_open(path, PEM_CA_FILE_BYTES_MAX, &in);
   if (fault) return fault;
   char no_passphrase[] = "";
-  STACK_OF(X509_INFO) *blocks = PEM_X509_INFO_read_bio(in, NULL, NULL, no_passphrase);
+  STACK_OF(X509_INFO) *blocks = PEM_X509_INFO_read_bio(in, nullptr, nullptr, no_passphrase);
   fault = blocks ? "holds no certificate in PEM form" : "a certificate is damaged or cut short";
   for (int i = 0; i < sk_X509_INFO_num(blocks); i++) {
     X509 *cert = sk_X509_INFO_value(blocks, i)->x509;
-    if (cert && X509_STORE_add_cert(store, cert)) fault = NULL;
+    if (cert && X509_STORE_add_cert(store, cert)) fault = nullptr;
   }
   sk_X509_INFO_pop_free(blocks, X509_INFO_free);
   BIO_free(in);

@@ -128,7 +128,7 @@ static void relay_start(struct http_exchange *ex, int fd) {
   r->to_server.done = on_request_written;
   r->to_client.done = on_answer_written;
   r->callbacks_owed = 1;
-  ex->req.gone = NULL;
+  ex->req.gone = nullptr;
   list_remove(&conn->wake_link);
   conn->transport.events = &client_events;
   if (transport_tcp.open(&r->server, env_uv_loop(conn->server->env_uv), fd) < 0 ||

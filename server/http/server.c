@@ -54,7 +54,7 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
     s->spare_exchange_count--;
   } else {
     ex = calloc(1, sizeof *ex);
-    if (!ex) return NULL;
+    if (!ex) return nullptr;
   }
   struct byte_writer out = ex->req.out, head_out = ex->head_out;
   uint8_t *head = ex->head;
@@ -108,7 +108,7 @@ static struct http_conn *conn_new(struct http_server *s, const struct transport_
     memset(conn, 0, sizeof *conn);
   } else {
     conn = calloc(1, sizeof *conn);
-    if (!conn) return NULL;
+    if (!conn) return nullptr;
   }
   conn->server = s;
   conn->transport.ops = transport;
@@ -134,7 +134,7 @@ void http_conn_release(struct http_conn *conn) {
   } else {
     free(conn);
   }
-  if (s->draining && s->conns_open == 0) http_server_wake(s, NULL);
+  if (s->draining && s->conns_open == 0) http_server_wake(s, nullptr);
 }
 
 static struct http_origin origin_of_socket(int fd) {
@@ -191,7 +191,7 @@ static int conn_accept(struct http_server *s, const struct transport_ops *transp
 
 static int on_connection(struct listener *l, int fd) {
   struct http_port *port = container_of(l, struct http_port, listener);
-  return conn_accept(port->server, port->transport, fd, NULL);
+  return conn_accept(port->server, port->transport, fd, nullptr);
 }
 
 int http_server_adopt(struct http_server *s, int fd, const struct http_origin *origin) {
@@ -316,7 +316,7 @@ void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *
   s->limits.idle_timeout_ms = MIN(s->limits.idle_timeout_ms, (uint64_t)HTTP_NOTICE_MS);
   s->sweep_ms = sweep_interval(&s->limits);
   env_timer_start(s->env, &s->sweep, s->sweep_ms);
-  http_server_wake(s, NULL);
+  http_server_wake(s, nullptr);
 }
 
 void http_server_abort(struct http_server *s) {

@@ -10,7 +10,7 @@ static inline bool http_is_digit(uint8_t c) {
 
 static inline bool http_is_token(uint8_t c) {
   if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || http_is_digit(c)) return true;
-  return c && strchr("!#$%&'*+-.^_`|~", c) != NULL;
+  return c && strchr("!#$%&'*+-.^_`|~", c) != nullptr;
 }
 
 /* A byte of a field value: visible, blank, tab, or obs-text (UTF-8 in user metadata). */

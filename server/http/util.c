@@ -277,7 +277,7 @@ struct slice http_header_find(const struct http_request *req, const char *name) 
   struct slice wanted = slice_str(name);
   for (unsigned i = 0; i < req->header_count; i++)
     if (slice_eq(req->headers[i].name, wanted)) return req->headers[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 unsigned http_header_count(const struct http_request *req, const char *name) {

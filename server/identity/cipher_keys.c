@@ -78,7 +78,7 @@ const struct config_cipher_key *cipher_key_moved(struct slice fingerprint) {
   for (unsigned i = 0; i < table.moved_count; i++)
     if (slice_eq(fingerprint, slice_str(table.moved[i].fingerprint.hex)))
       return &table.moved[i].key;
-  return NULL;
+  return nullptr;
 }
 
 bool cipher_key_name_is_moved(struct slice name) {

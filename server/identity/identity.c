@@ -9,7 +9,7 @@
 
 struct s3_identity *s3_identity_new(struct principal *principal) {
   struct s3_identity *i = calloc(1, sizeof *i);
-  if (!i) return NULL;
+  if (!i) return nullptr;
   i->refs = 1;
   i->principal = principal_ref(principal);
   return i;
@@ -17,7 +17,7 @@ struct s3_identity *s3_identity_new(struct principal *principal) {
 
 struct s3_identity *s3_identity_derive(const struct s3_identity *parent) {
   struct s3_identity *i = s3_identity_new(parent->principal);
-  if (!i) return NULL;
+  if (!i) return nullptr;
   memcpy(i->parent_key, parent->access_key, sizeof i->parent_key);
   i->life = parent->life;
   i->expires_ms = parent->expires_ms;
@@ -58,8 +58,8 @@ int s3_key_policy_parse(const char *text, enum dialect dialect, struct key_polic
 }
 
 struct s3_identity *s3_identity_unchecked(void) {
-  struct principal *p = principal_new("anonymous", NULL);
-  if (!p) return NULL;
+  struct principal *p = principal_new("anonymous", nullptr);
+  if (!p) return nullptr;
   p->is_root = true;
   struct s3_identity *i = s3_identity_new(p);
   principal_unref(p);
@@ -136,7 +136,7 @@ static bool limit_stops(const struct policy *limit, enum reason_source source, b
   unsigned statement = 0;
   enum policy_verdict verdict = limit ? policy_judge(limit, r, &statement) : POLICY_ALLOW;
   if (verdict == POLICY_ALLOW || (verdict == POLICY_NOTHING && only_by_deny)) return false;
-  *reason = (struct reason){source, false, verdict == POLICY_DENY ? limit : NULL, statement};
+  *reason = (struct reason){source, false, verdict == POLICY_DENY ? limit : nullptr, statement};
   return true;
 }
 

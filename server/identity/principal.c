@@ -23,7 +23,7 @@ void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1])
 
 struct principal *principal_new(const char *name, const char *canonical_id) {
   struct principal *p = calloc(1, sizeof *p);
-  if (!p) return NULL;
+  if (!p) return nullptr;
   p->refs = 1;
   snprintf(p->name, sizeof p->name, "%s", name);
   snprintf(p->display_name, sizeof p->display_name, "%s", name);
@@ -68,7 +68,7 @@ int principal_add_grant(struct principal *p, struct policy *policy, const char *
   struct principal_grant *grants = realloc(p->grants, (p->grant_count + 1) * sizeof *grants);
   if (!grants) return -ENOMEM;
   p->grants = grants;
-  char *copy = name ? strdup(name) : NULL;
+  char *copy = name ? strdup(name) : nullptr;
   if (name && !copy) return -ENOMEM;
   grants[p->grant_count++] = (struct principal_grant){policy_ref(policy), copy, group};
   p->condition_keys |= policy_keys_used(policy);

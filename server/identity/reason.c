@@ -11,7 +11,7 @@ static const struct {
     [REASON_NO_ALLOW] = {"default", "no policy, ownership or ACL allows"},
     [REASON_NO_POLICY] = {"default", "no policy allows"},
     [REASON_NAMED_POLICY] = {"policy", "policy "},
-    [REASON_UNREADABLE] = {"unreadable", NULL},
+    [REASON_UNREADABLE] = {"unreadable", nullptr},
     [REASON_KEY_POLICY] = {"key policy", "the access key's inline policy"},
     [REASON_SESSION_POLICY] = {"session policy", "the session policy"},
     [REASON_BUCKET_POLICY] = {"bucket policy", "the bucket's policy"},

@@ -61,7 +61,7 @@ static struct known *known_find(struct rights *r, const char *key, uint64_t age_
   if (SITE_MUTANT(policy_cached_for_ever)) age_max_ms = UINT64_MAX;
   struct known *const *at = cache_find(r->cache, slice_str(key), env_now_ms(r->o->env), age_max_ms);
   if (at) (*at)->refs++;
-  return at ? *at : NULL;
+  return at ? *at : nullptr;
 }
 
 static int known_parse(struct known *k, bool is_group, struct slice text) {
@@ -124,7 +124,7 @@ static void lookup_done(void *arg, int err, struct slice text, const char *etag)
 
 static void lookup_start(struct lookup *l, const struct principal *p) {
   struct rights *r = l->rights;
-  l->wait = FIBER_WAIT(NULL);
+  l->wait = FIBER_WAIT(nullptr);
   users_key(l->is_group ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX, l->link->name, l->key);
   if (!needs_document(l, p) || (l->known = known_find(r, l->key, RIGHTS_REUSE_MS))) {
     fiber_done(&l->wait, 0);
@@ -174,7 +174,7 @@ static int lookup_apply(const struct lookup *l, struct principal *p, struct look
   }
   const char *group = principal_add_group(p, link->name);
   if (!group) return -ENOMEM;
-  if (k->unreadable) return principal_add_grant(p, NULL, NULL, group);
+  if (k->unreadable) return principal_add_grant(p, nullptr, nullptr, group);
   lookups_add(inherited, l->rights, &k->group->policies, false, group);
   return 0;
 }
@@ -197,10 +197,10 @@ _waits_ int rights_load(struct rights *r, struct principal *p, const struct user
                         const struct users_links *groups) {
   _cleanup_(lookups_free) struct lookups own = {0}, inherited = {0};
   INVARIANT(p->refs == 1); /* No request may be judged by a part of the policies. */
-  lookups_add(&own, r, policies, false, NULL);
-  lookups_add(&own, r, groups, true, NULL);
+  lookups_add(&own, r, policies, false, nullptr);
+  lookups_add(&own, r, groups, true, nullptr);
   const int err = lookups_run(&own, p, &inherited);
-  return err < 0 ? err : lookups_run(&inherited, p, NULL);
+  return err < 0 ? err : lookups_run(&inherited, p, nullptr);
 }
 
 int rights_new(struct object_layer *o, struct rights **ret_rights) {

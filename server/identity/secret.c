@@ -18,11 +18,11 @@ void secret_fingerprint(const uint8_t key[CIPHER_KEY_LEN], char out[SECRET_FINGE
 }
 
 const struct config_cipher_key *secret_key_current(const struct config *s) {
-  return s->encryption.key_count ? &s->encryption.keys[s->encryption.default_key] : NULL;
+  return s->encryption.key_count ? &s->encryption.keys[s->encryption.default_key] : nullptr;
 }
 
 const struct config_cipher_key *secret_key_in_force(const struct config *s) {
-  return cipher_keys_are_pending() ? NULL : secret_key_current(s);
+  return cipher_keys_are_pending() ? nullptr : secret_key_current(s);
 }
 
 const struct config_cipher_key *secret_key_find(const struct config *s, struct slice fingerprint) {
@@ -65,7 +65,7 @@ int secret_seal(const struct config_cipher_key *key, const char *context, const 
   subkey_derive(key, "kofn salt of a secret", context, subkey);
   hmac_sha256(slice_of(subkey, sizeof subkey), text, salt);
   explicit_bzero(subkey, sizeof subkey);
-  _cleanup_(seal_end) struct seal s = {NULL};
+  _cleanup_(seal_end) struct seal s = {nullptr};
   const int err = sealer_begin(&s, key, context, salt);
   if (err < 0) return err;
   _cleanup_free_ uint8_t *bytes = xcalloc(total, 1);
@@ -98,13 +98,13 @@ int secret_open(const struct config *s, const char *context, const char *sealed,
                 size_t cap) {
   if (!secret_is_sealed(sealed)) return ERR_CORRUPT;
   const struct config_cipher_key *key =
-      s ? secret_key_find(s, slice_of(sealed, SECRET_FINGERPRINT_LEN)) : NULL;
+      s ? secret_key_find(s, slice_of(sealed, SECRET_FINGERPRINT_LEN)) : nullptr;
   if (!key) return ERR_UNAVAILABLE;
   const struct slice hex = slice_of(sealed + HEX_AT, digits_len(sealed + HEX_AT));
   const size_t total = hex.len / 2, len = total - SALT_LEN - SEAL_TAG_LEN;
   _cleanup_free_ uint8_t *bytes = xcalloc(total, 1);
   if (len >= cap || hex_decode(hex, bytes, total) < 0) return ERR_CORRUPT;
-  _cleanup_(seal_end) struct seal sealer = {NULL};
+  _cleanup_(seal_end) struct seal sealer = {nullptr};
   const int err = sealer_begin(&sealer, key, context, bytes);
   if (err < 0) return err;
   const struct seal_unit unit = unit_of(bytes, len);

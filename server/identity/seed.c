@@ -27,14 +27,14 @@ int seed_open(const struct config *s, struct slice text, struct seed *seed) {
 static _waits_ void seed_create(struct object_layer *o, const struct config *s, struct slice name) {
   if (cipher_keys_await_current(s) < 0) return;
   const struct config_cipher_key *key =
-      object_layer_level(o) >= LEVEL_SECRETS ? secret_key_in_force(s) : NULL;
+      object_layer_level(o) >= LEVEL_SECRETS ? secret_key_in_force(s) : nullptr;
   _cleanup_(seed_wipe) struct seed seed;
   uint8_t bytes[SECRETS_SEED_LEN];
   env_random(o->env, bytes, sizeof bytes);
   hex_encode(bytes, sizeof bytes, seed.plain);
   explicit_bzero(bytes, sizeof bytes);
   if (key && secret_seal(key, SEED_DOCUMENT, seed.plain, seed.sealed) < 0) return;
-  await_doc_write(o, &users_set, name, slice_str(key ? seed.sealed : seed.plain), NULL);
+  await_doc_write(o, &users_set, name, slice_str(key ? seed.sealed : seed.plain), nullptr);
 }
 
 /* The seed may need a moved key, which only the check of the configured keys loads. */

@@ -46,7 +46,7 @@ struct users_read {
 
 static struct principal *configured_principal(const struct config_user *from) {
   struct principal *p = principal_new(from->name, from->canonical_id);
-  if (!p) return NULL;
+  if (!p) return nullptr;
   if (from->display_name)
     snprintf(p->display_name, sizeof p->display_name, "%s", from->display_name);
   snprintf(p->email, sizeof p->email, "%s", from->email ? from->email : "");
@@ -57,7 +57,7 @@ static struct principal *configured_principal(const struct config_user *from) {
 
 static struct s3_identity *configured_new(struct principal *p, const struct config_key *key) {
   struct s3_identity *i = s3_identity_new(p);
-  if (!i) return NULL;
+  if (!i) return nullptr;
   snprintf(i->access_key, sizeof i->access_key, "%s", key->access_key);
   snprintf(i->secret_key, sizeof i->secret_key, "%s", key->secret_key);
   const char *why;
@@ -66,7 +66,7 @@ static struct s3_identity *configured_new(struct principal *p, const struct conf
     return i;
   log_error("server", "user %s, key %s: policy: %s", p->name, i->access_key, why);
   s3_identity_unref(i);
-  return NULL;
+  return nullptr;
 }
 
 static int configured_fill(struct users *u, const struct config *s) {
@@ -93,7 +93,7 @@ static int policy_check(const char *access_key, const char *policy, int line, co
                         const struct config *s, struct config_error *err) {
   const char *why;
   struct key_policy words;
-  struct policy *json = NULL;
+  struct policy *json = nullptr;
   int ret = policy ? s3_key_policy_parse(policy, DIALECT_AWS, &words, &json, &why) : 0;
   policy_flaw_warn(json, "key", access_key);
   policy_free(json);
@@ -123,7 +123,7 @@ static struct principal *configured_find(const struct users *u, const char *name
     struct principal *c = u->configured[i]->principal;
     if (strcmp(c->name, name_or_id) == 0 || strcmp(c->canonical_id, name_or_id) == 0) return c;
   }
-  return NULL;
+  return nullptr;
 }
 
 const struct principal *users_configured(const struct users *u, const char *name_or_id) {
@@ -135,7 +135,7 @@ const struct principal *users_configured_email(const struct users *u, struct sli
     const struct principal *c = u->configured[i]->principal;
     if (slice_eq(email, slice_str(c->email))) return c;
   }
-  return NULL;
+  return nullptr;
 }
 
 bool users_configured_key(const struct users *u, struct slice access_key) {
@@ -147,18 +147,19 @@ bool users_configured_key(const struct users *u, struct slice access_key) {
 static struct s3_identity **configured_key_find(const struct users *u, struct slice access_key) {
   for (unsigned i = 0; i < u->configured_count; i++)
     if (slice_eq(access_key, slice_str(u->configured[i]->access_key))) return &u->configured[i];
-  return NULL;
+  return nullptr;
 }
 
 const char *users_configured_secret(const struct users *u, const char *access_key) {
   struct s3_identity **at = configured_key_find(u, slice_str(access_key));
-  return at ? (*at)->secret_key : NULL;
+  return at ? (*at)->secret_key : nullptr;
 }
 
 /* Requests in progress keep the old identity, and temporary keys notice that there is a new one. */
 static void secret_reload(struct users *u, const char *user, const char *access_key,
                           const char *secret_key) {
-  struct s3_identity **at = configured_key_find(u, slice_str(access_key)), *old = at ? *at : NULL;
+  struct s3_identity **at = configured_key_find(u, slice_str(access_key)),
+                     *old = at ? *at : nullptr;
   if (!old || strcmp(old->principal->name, user) != 0 || strcmp(old->secret_key, secret_key) == 0)
     return;
   struct s3_identity *i = alloc_checked(s3_identity_new(old->principal));
@@ -294,7 +295,7 @@ static _waits_ int principal_read(struct users *u, const char *name, bool *disab
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret) {
   if (!user_name_valid(name)) return ERR_NOT_FOUND;
   struct principal *configured = configured_find(u, name);
-  if (!configured) return u->o ? principal_read(u, name, NULL, ret) : ERR_NOT_FOUND;
+  if (!configured) return u->o ? principal_read(u, name, nullptr, ret) : ERR_NOT_FOUND;
   *ret = principal_ref(configured);
   return 0;
 }
@@ -332,7 +333,7 @@ static void wait_answer(struct users *u, struct users_wait *w, int err,
                         struct s3_identity *identity) {
   if (err == 0 && identity->expires_ms && env_wall_ms(u->o->env) >= identity->expires_ms)
     err = ERR_NOT_FOUND;
-  w->found(w, err, err == 0 ? s3_identity_ref(identity) : NULL);
+  w->found(w, err, err == 0 ? s3_identity_ref(identity) : nullptr);
 }
 
 /* Caches the result, and reports it to all waiting requests. */
@@ -347,12 +348,12 @@ static void read_report(struct env_timer *timer) {
   if (err == 0 && r->unseen) users_cache_read_found(u->cache);
   if (err == 0 && !r->configured) users_cache_store(u->cache, identity, r->began_ms);
   struct users_refusal *refusal =
-      err == ERR_NOT_FOUND ? users_cache_store_absent(u->cache, key, r->began_ms) : NULL;
+      err == ERR_NOT_FOUND ? users_cache_store_absent(u->cache, key, r->began_ms) : nullptr;
   if (refusal) *refusal = r->refusal;
   list_remove(&r->link);
   u->reading--;
   u->o->running--;
-  struct s3_identity *stale = NULL;
+  struct s3_identity *stale = nullptr;
   if (err < 0 && err != ERR_NOT_FOUND) {
     stale = users_cache_find(u->cache, key, env_now_ms(u->o->env), USERS_CACHE_STALE_MS);
     if (stale) s3_identity_ref(stale);
@@ -424,7 +425,7 @@ static int read_enqueue(struct users_read *r) {
 /* Another host may have the encryption key, so the client is told to try again. */
 static int read_open(struct users_read *r) {
   if (key_record_open(&r->key, r->u->config) == 0) return 0;
-  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "encryption",
+  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "encryption",
               "cannot decrypt the secret of the access key %s, which needs the encryption key %s",
               r->key.access_key, secret_key_name(r->key.sealed_secret));
   return ERR_UNAVAILABLE;
@@ -480,7 +481,7 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     return;
   }
   if (!u->o) {
-    wait_answer(u, w, ERR_NOT_FOUND, NULL);
+    wait_answer(u, w, ERR_NOT_FOUND, nullptr);
     return;
   }
   uint64_t now_ms = env_now_ms(u->o->env);
@@ -491,7 +492,7 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
   }
   if ((!configured && !access_key_valid(access_key)) ||
       users_cache_absent(u->cache, access_key, now_ms)) {
-    wait_answer(u, w, ERR_NOT_FOUND, NULL);
+    wait_answer(u, w, ERR_NOT_FOUND, nullptr);
     return;
   }
   for (struct list *l = u->reads.next; l != &u->reads; l = l->next) {
@@ -500,10 +501,10 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     list_push_back(&r->waiting, &w->link);
     return;
   }
-  bool seen = configured || users_cache_find(u->cache, access_key, now_ms, UINT64_MAX) != NULL;
+  bool seen = configured || users_cache_find(u->cache, access_key, now_ms, UINT64_MAX) != nullptr;
   bool room = seen || (u->reading < USERS_READS_MAX && users_cache_may_read(u->cache, now_ms));
   int err = room ? read_start(u, access_key, !seen, w) : ERR_SLOW_DOWN;
-  if (err < 0) wait_answer(u, w, err, NULL);
+  if (err < 0) wait_answer(u, w, err, nullptr);
 }
 
 struct users_refusal users_refusal_of(struct users *u, struct slice access_key) {

@@ -51,11 +51,11 @@ void users_cache_free(struct users_cache *cache) {
 struct s3_identity *users_cache_find(struct users_cache *cache, struct slice access_key,
                                      uint64_t now_ms, uint64_t age_max_ms) {
   const struct present *p = cache_find(cache->present, access_key, now_ms, age_max_ms);
-  return p ? p->identity : NULL;
+  return p ? p->identity : nullptr;
 }
 
 bool users_cache_absent(const struct users_cache *cache, struct slice access_key, uint64_t now_ms) {
-  return cache_find(cache->absent, access_key, now_ms, USERS_CACHE_FRESH_MS) != NULL;
+  return cache_find(cache->absent, access_key, now_ms, USERS_CACHE_FRESH_MS) != nullptr;
 }
 
 void users_cache_store(struct users_cache *cache, struct s3_identity *identity, uint64_t read_ms) {
@@ -72,7 +72,7 @@ void users_cache_store(struct users_cache *cache, struct s3_identity *identity, 
 
 struct users_refusal *users_cache_store_absent(struct users_cache *cache, struct slice access_key,
                                                uint64_t read_ms) {
-  if (!cache_drop_as_of(cache->present, access_key, read_ms)) return NULL;
+  if (!cache_drop_as_of(cache->present, access_key, read_ms)) return nullptr;
   return cache_store(cache->absent, access_key, read_ms);
 }
 

@@ -105,8 +105,8 @@ static uint32_t take_times_disabled(const json_t *doc) {
 }
 
 static json_t *load(struct slice text) {
-  if (text.len > USERS_TEXT_BYTES_MAX) return NULL;
-  return json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  if (text.len > USERS_TEXT_BYTES_MAX) return nullptr;
+  return json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
 }
 
 int user_record_parse(struct slice text, struct user_record *ret) {
@@ -167,7 +167,7 @@ int group_record_parse(struct slice text, struct group_record *ret) {
 }
 
 int policy_record_parse(struct slice text, struct policy_record *ret) {
-  json_auto_t *doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
   uint64_t id, created_ms;
   bool ok = take_number(json_object_get(doc, "id"), &id) &&
             take_number(json_object_get(doc, "created"), &created_ms) &&
@@ -196,7 +196,7 @@ static void write_doc(json_t *doc, uint32_t times_disabled, enum dialect dialect
                       struct byte_writer *w) {
   if (dialect == DIALECT_MINIO) add(doc, "dialect", json_string(dialect_name(dialect)), w);
   if (times_disabled) add(doc, "times_disabled", json_integer(times_disabled), w);
-  char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+  char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : nullptr;
   json_decref(doc);
   if (!text) {
     w->failed = true;
@@ -251,7 +251,7 @@ int key_record_open(struct key_record *r, const struct config *s) {
 }
 
 int key_record_seal(struct key_record *r, const struct config *s, unsigned level) {
-  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_in_force(s) : NULL;
+  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_in_force(s) : nullptr;
   r->sealed_secret[0] = 0;
   return key ? secret_seal(key, r->access_key, r->secret_key, r->sealed_secret) : 0;
 }

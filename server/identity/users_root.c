@@ -40,7 +40,7 @@ void key_record_random(struct env *env, struct key_record *r) {
 static _waits_ int record_create(struct object_layer *o, const char *key, struct byte_writer *w) {
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (w->failed) return -ENOMEM;
-  return await_doc_write(o, &users_set, slice_str(key), slice_of(w->data, w->len), NULL);
+  return await_doc_write(o, &users_set, slice_str(key), slice_of(w->data, w->len), nullptr);
 }
 
 /* Returns ERR_CONFLICT if another host was first. After a failed write the stored record decides,
@@ -110,7 +110,7 @@ static _waits_ void root_main(void *u) {
 }
 
 int users_root_start(struct users *u) {
-  return fiber_start(users_layer(u)->env, NULL, "first user", root_main, u);
+  return fiber_start(users_layer(u)->env, nullptr, "first user", root_main, u);
 }
 
 /* ---- a configured root ---- */
@@ -123,7 +123,7 @@ static const char *root_key_at(const struct users *users, unsigned k) {
     if (strcmp(u->name, S3_ROOT_NAME) == 0 && k <= u->key_count)
       return k == 0 ? u->access_key : u->keys[k - 1].access_key;
   }
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ int key_reserve(struct users *users, const char *access_key) {
@@ -147,7 +147,7 @@ static _waits_ int key_reserve(struct users *users, const char *access_key) {
 }
 
 bool root_keys_are_granted(const struct users *users, struct slice text) {
-  struct policy *policy = NULL;
+  struct policy *policy = nullptr;
   const char *why, *access_key;
   bool granted = policy_parse(text, DIALECT_AWS, &policy, &why) == -ENOMEM;
   for (unsigned k = 0; !granted && (access_key = root_key_at(users, k)); k++)

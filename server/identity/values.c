@@ -28,7 +28,7 @@ static bool make_room(struct s3_values *v) {
   if (!v->items) v->items = v->first;
   if (v->count < S3_VALUES_INLINE) return true;
   const bool moves = v->items == v->first;
-  struct policy_value *items = realloc(moves ? NULL : v->items, (v->count + 1) * sizeof *items);
+  struct policy_value *items = realloc(moves ? nullptr : v->items, (v->count + 1) * sizeof *items);
   if (!items) return false;
   if (moves) memcpy(items, v->first, sizeof v->first);
   v->items = items;
@@ -40,7 +40,7 @@ void s3_values_append(struct s3_values *v, struct slice key, struct slice suffix
                       struct slice value) {
   const size_t key_len = key.len + suffix.len, len = key_len + value.len;
   const bool fits = len < sizeof v->text - v->text_len;
-  uint8_t *text = !make_room(v) ? NULL : fits ? v->text + v->text_len : malloc(len);
+  uint8_t *text = !make_room(v) ? nullptr : fits ? v->text + v->text_len : malloc(len);
   if (!text) {
     v->err = ERR_SLOW_DOWN;
     return;
@@ -72,7 +72,7 @@ void s3_values_free(struct s3_values *v) {
   for (unsigned i = 0; i < v->count; i++)
     if (!is_inline(v, v->items[i].key.data)) free((void *)(uintptr_t)v->items[i].key.data);
   if (v->items != v->first) free(v->items);
-  v->items = NULL;
+  v->items = nullptr;
   v->count = 0;
   v->err = 0;
   v->text_len = 0;
@@ -135,7 +135,7 @@ static void from_groups(const struct lookup *l) {
 
 static void from_claims(const struct lookup *l) {
   const char *name;
-  json_t *claims = l->who ? l->who->claims : NULL, *claim;
+  json_t *claims = l->who ? l->who->claims : nullptr, *claim;
   json_object_foreach(claims, name, claim) {
     const size_t count = json_is_array(claim) ? json_array_size(claim) : 1;
     for (size_t i = 0; i < count; i++) {
@@ -156,7 +156,7 @@ static const struct {
 /* A user's own key has the user's name, and every other key counts as an assumed role. A provider
  * chooses the names of its people, who must not pass for the user of that name. */
 static void minio_user(struct s3_values *v, const struct s3_identity *caller) {
-  const struct principal *who = caller ? caller->principal : NULL;
+  const struct principal *who = caller ? caller->principal : nullptr;
   const char *type = "Anonymous";
   if (who) {
     const bool own_key = !caller->access_key[0] || strcmp(caller->access_key, who->name) == 0;
@@ -168,7 +168,7 @@ static void minio_user(struct s3_values *v, const struct s3_identity *caller) {
   }
   s3_values_add(v, POLICY_MINIO_VIEW "aws:principaltype", slice_str(type));
   const char *claim;
-  json_t *claims = who ? who->claims : NULL, *value;
+  json_t *claims = who ? who->claims : nullptr, *value;
   json_object_foreach(claims, claim, value) { /* MinIO ignores all lists but that of groups. */
     if (json_is_string(value))
       s3_values_append(v, SLICE_LIT(POLICY_MINIO_VIEW POLICY_KEY_CLAIM), slice_str(claim),
@@ -206,7 +206,7 @@ static void minio_origin(struct s3_values *v, const struct http_request *req, ui
 
 void s3_values_of_caller(struct s3_values *v, uint64_t keys, const struct s3_identity *caller,
                          const struct http_request *req, uint64_t wall_ms) {
-  const struct principal *who = caller ? caller->principal : NULL;
+  const struct principal *who = caller ? caller->principal : nullptr;
   if (keys & POLICY_SET_MINIO_USER) minio_user(v, caller);
   if (keys & POLICY_SET_MINIO_ORIGIN) minio_origin(v, req, wall_ms);
   for (keys &= (UINT64_C(1) << ARRAY_LEN(sources)) - 1; keys; keys &= keys - 1) {

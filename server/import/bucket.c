@@ -64,7 +64,7 @@ static bool is_spare_action(const struct xml_node *node) {
 static unsigned unknown_name(struct import_bucket *b, const struct catalog_shape *shape,
                              const char *what, const struct xml_node *node) {
   unsigned count = 0;
-  for (const struct xml_node *n = node ? node->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = node ? node->child : nullptr; n; n = n->next) {
     if (shape_knows(shape, n->name)) {
       count += unknown_name(b, shape, what, n);
     } else if (!says_nothing(n) && !xml_is(n, "ObjectLockEnabled") && !xml_is(n, OLD_KEEP)) {
@@ -93,7 +93,7 @@ static void rule_add(struct import_bucket *b, const char *field, const char *wha
     return;
   }
   if (!json_object_get(b->entry, field)) set(b, field, json_array());
-  import_put(b->found, json_object_get(b->entry, field), NULL, json_incref(rule));
+  import_put(b->found, json_object_get(b->entry, field), nullptr, json_incref(rule));
 }
 
 /* ---- the settings ---- */
@@ -134,10 +134,10 @@ static void encryption_read(struct import_bucket *b, const char *field,
 static bool kept_versions_read(struct import_bucket *b, const char *what,
                                const struct xml_node *node, json_t *rule) {
   const struct xml_node *action = xml_child(node, "NoncurrentVersionExpiration");
-  const struct xml_node *old = action ? xml_child(action, OLD_KEEP) : NULL;
+  const struct xml_node *old = action ? xml_child(action, OLD_KEEP) : nullptr;
   if (old) {
     const struct slice text = xml_trimmed(old);
-    json_auto_t *count = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, NULL);
+    json_auto_t *count = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, nullptr);
     if (!json_is_integer(count)) {
       LEAVE_MINOR(b, "%s is left out: " OLD_KEEP " is not a number", what);
       return false;
@@ -180,7 +180,7 @@ static json_t *events_read(struct import_bucket *b, const struct xml_node *rule,
   for (const struct xml_node *n = xml_child(rule, "Event"); n; n = xml_next(n, "Event")) {
     const struct slice event = xml_trimmed(n);
     if (s3_event_types(event))
-      import_put(b->found, events, NULL, string_of(event));
+      import_put(b->found, events, nullptr, string_of(event));
     else
       LEAVE_MINOR(b, "%s has %.*s, which kofn does not send", what, TEXT(event));
   }
@@ -190,14 +190,14 @@ static json_t *events_read(struct import_bucket *b, const struct xml_node *rule,
 static void notification_read(struct import_bucket *b, const struct xml_node *node,
                               const char *kind, struct slice target) {
   const struct xml_node *filter = xml_child(node, "Filter");
-  const struct xml_node *keys = filter ? xml_child(filter, "S3Key") : NULL;
+  const struct xml_node *keys = filter ? xml_child(filter, "S3Key") : nullptr;
   const struct slice id = xml_child_text(node, "Id");
   char what[300];
   snprintf(what, sizeof what, "the notification to %.*s", TEXT(target));
   _cleanup_(catalog_unrefp) json_t *rule =
       json_pack("{s:o, s:o, s:s, s:o}", "id", string_of(id), "webhook", string_of(target), "kind",
                 kind, "events", events_read(b, node, what));
-  for (const struct xml_node *n = keys ? keys->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = keys ? keys->child : nullptr; n; n = n->next) {
     const struct slice name = xml_child_text(n, "Name");
     const struct xml_node *value = xml_child(n, "Value");
     const bool prefix = name.len > 0 && (name.data[0] == 'p' || name.data[0] == 'P');
@@ -237,10 +237,10 @@ static void ownership_read(struct import_bucket *b, const char *field,
 static json_t *grant_read(const struct import_bucket *b, const struct xml_node *grant,
                           struct slice owner) {
   const struct xml_node *to = xml_child(grant, "Grantee");
-  const struct slice none = {NULL, 0};
+  const struct slice none = {nullptr, 0};
   const struct slice uri = to ? xml_child_text(to, "URI") : none;
   struct slice who = to ? xml_child_text(to, "ID") : none;
-  const uint8_t *slash = uri.len ? memrchr(uri.data, '/', uri.len) : NULL;
+  const uint8_t *slash = uri.len ? memrchr(uri.data, '/', uri.len) : nullptr;
   if (slash)
     who = slice_of(slash + 1, (size_t)(uri.data + uri.len - slash - 1));
   else if (slice_eq(who, owner))
@@ -261,7 +261,7 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
   const struct xml_node *list = xml_child(root, "AccessControlList");
   _cleanup_(catalog_unrefp) json_t *grants = json_array();
   char others[128] = "";
-  for (const struct xml_node *n = list && owner ? list->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = list && owner ? list->child : nullptr; n; n = n->next) {
     json_t *grant = grant_read(b, n, xml_child_text(owner, "ID"));
     const char *permission = catalog_text(grant, "permission");
     const size_t len = strlen(others);
@@ -269,7 +269,7 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
         strcmp(permission, "FULL_CONTROL") != 0)
       snprintf(others + len, sizeof others - len, "%s %s ", catalog_text(grant, "group"),
                permission);
-    import_put(b->found, grants, NULL, grant);
+    import_put(b->found, grants, nullptr, grant);
   }
   size_t i = 0;
   while (i < ARRAY_LEN(canned) && strcmp(others, canned[i][1]) != 0) i++;
@@ -318,18 +318,18 @@ const struct import_document import_documents[] = {
     {"object-lock", "object-lock.xml", true, "object_lock", lock_read},
     {"encryption", "bucket-encryption.xml", true, "encryption", encryption_read},
     {"tagging", "tagging.xml", false, "tags", field_read},
-    {"policy", "policy.json", false, "policy", NULL, policy_read},
+    {"policy", "policy.json", false, "policy", nullptr, policy_read},
     {"lifecycle", "lifecycle.xml", false, "lifecycle", lifecycle_read},
     {"notification", "notification.xml", false, "notifications", notifications_read},
     {"replication", "replication.xml", false, "replication", replication_read},
-    {NULL, "quota.json", false, "quota", NULL, quota_read},
-    {"acl", NULL, false, "acl", acl_read},
-    {"cors", NULL, false, "cors", field_read},
-    {"logging", NULL, false, "logging", field_read},
-    {"ownershipControls", NULL, false, "ownership", ownership_read},
-    {"publicAccessBlock", NULL, false, "public_access_block", field_read},
-    {"website", NULL, false, "website", website_read},
-    {"requestPayment", NULL, false, "payment", payment_read},
+    {nullptr, "quota.json", false, "quota", nullptr, quota_read},
+    {"acl", nullptr, false, "acl", acl_read},
+    {"cors", nullptr, false, "cors", field_read},
+    {"logging", nullptr, false, "logging", field_read},
+    {"ownershipControls", nullptr, false, "ownership", ownership_read},
+    {"publicAccessBlock", nullptr, false, "public_access_block", field_read},
+    {"website", nullptr, false, "website", website_read},
+    {"requestPayment", nullptr, false, "payment", payment_read},
     {0},
 };
 
@@ -343,11 +343,12 @@ bool import_document_read(struct import_bucket *b, const struct import_document 
                           struct slice text) {
   if (text.len == 0 || is_bucket_list(text)) return true;
   if (d->read_json) {
-    _cleanup_(catalog_unrefp) json_t *json = json_loadb((const char *)text.data, text.len, 0, NULL);
+    _cleanup_(catalog_unrefp) json_t *json =
+        json_loadb((const char *)text.data, text.len, 0, nullptr);
     if (json_is_object(json)) d->read_json(b, json, text);
     return json_is_object(json);
   }
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (xml_read(text, ELEMENTS_MAX, &doc) < 0) return false;
   d->read(b, d->field, doc.root);
   return true;

@@ -98,8 +98,8 @@ json_t *import_entry_settle(enum catalog_section section, const char *name, cons
   *ret_fault = (struct import_fault){"", "out of memory"};
   if (json_object_set(catalog_entries(alone, section), name, (json_t *)entry) < 0 ||
       catalog_write(alone, true, &text) < 0)
-    return NULL;
-  if (catalog_parse(slice_of(text.data, text.len), NULL, &parsed) == 0)
+    return nullptr;
+  if (catalog_parse(slice_of(text.data, text.len), nullptr, &parsed) == 0)
     return json_incref(catalog_entry(parsed.catalog, section, name));
   const json_t *problem = json_array_get(parsed.problems, 0);
   const char *where = catalog_text(problem, "where");
@@ -109,7 +109,7 @@ json_t *import_entry_settle(enum catalog_section section, const char *name, cons
              where + at);
   if (problem)
     snprintf(ret_fault->words, sizeof ret_fault->words, "%s", catalog_text(problem, "cause"));
-  return NULL;
+  return nullptr;
 }
 
 static bool is_builtin(enum catalog_section section, const char *name) {
@@ -138,13 +138,13 @@ static const char *lacked_by(const struct import_found *f, const json_t *entry,
   }
   *ret_section = CATALOG_USERS;
   const bool there = !user[0] || strcmp(user, S3_ROOT_NAME) == 0;
-  return there || catalog_entry(f->catalog, CATALOG_USERS, user) ? NULL : user;
+  return there || catalog_entry(f->catalog, CATALOG_USERS, user) ? nullptr : user;
 }
 
 static bool leave_if_lacking(struct import_found *f, enum catalog_section section, const char *name,
                              const json_t *entry) {
   enum catalog_section of;
-  const char *lacked = section == CATALOG_POLICIES ? NULL : lacked_by(f, entry, &of);
+  const char *lacked = section == CATALOG_POLICIES ? nullptr : lacked_by(f, entry, &of);
   if (lacked)
     import_leave(f, section, name, "it needs the %s %s, which is left out", catalog_entry_nouns[of],
                  lacked);
@@ -174,7 +174,7 @@ static bool setting_remove(struct import_found *f, const char *name, json_t *buc
                            const char *field) {
   static const char block[] = "public_access_block";
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
-  const json_t *policy = strcmp(field, "policy") == 0 ? json_object_get(bucket, field) : NULL;
+  const json_t *policy = strcmp(field, "policy") == 0 ? json_object_get(bucket, field) : nullptr;
   if (policy && catalog_document_write(policy, &text) < 0) f->err = -ENOMEM;
   if (text.len && memmem(text.data, text.len, "Deny", strlen("Deny")) &&
       catalog_dialect(bucket) != DIALECT_MINIO) {
@@ -189,7 +189,7 @@ static bool setting_remove(struct import_found *f, const char *name, json_t *buc
 void import_add(struct import_found *f, enum catalog_section section, const char *name,
                 json_t *entry) {
   struct import_fault fault;
-  json_t *settled = NULL;
+  json_t *settled = nullptr;
   if (!entry) f->err = -ENOMEM;
   while (entry && !(settled = import_entry_settle(section, name, entry, &fault))) {
     field_leave(f, section, name, fault.field, fault.words);
@@ -226,7 +226,7 @@ static bool is_spared(const struct import_found *f, const json_t *spared, const 
         return false;
     }
   }
-  return is != NULL;
+  return is != nullptr;
 }
 
 static void entry_remove(struct import_found *f, enum catalog_section section, const char *name) {
@@ -262,7 +262,7 @@ bool import_drop_problem(struct import_found *f, const json_t *problem, bool any
     snprintf(name, sizeof name, "%s", where + len + 1);
     char *dot = strrchr(name, '.');
     if (dot) *dot = 0;
-    json_t *entry = dot ? catalog_entry(f->catalog, s, name) : NULL;
+    json_t *entry = dot ? catalog_entry(f->catalog, s, name) : nullptr;
     if (dot && !json_object_get(entry, dot + 1) && catalog_entry(f->named, s, where + len + 1))
       *TAKE(dot) = '.';
     if (!catalog_entry(f->named, s, name)) return false;
@@ -273,7 +273,7 @@ bool import_drop_problem(struct import_found *f, const json_t *problem, bool any
     } else if (s == CATALOG_BUCKETS && !anyway) {
       return false;
     } else if (catalog_entry(f->catalog, s, name)) {
-      import_drop(f, s, name, NULL, cause);
+      import_drop(f, s, name, nullptr, cause);
     }
     return true;
   }

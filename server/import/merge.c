@@ -17,13 +17,13 @@
 
 /* The fields that a source can have. kofn keeps its own value of any other. */
 static const char *const *const fields[CATALOG_SECTIONS] = {
-    (const char *const[]){DOCUMENT, NULL}, (const char *const[]){"enabled", "policies", NULL},
-    (const char *const[]){"dialect", "enabled", "create_buckets", "groups", "policies", NULL},
+    (const char *const[]){DOCUMENT, nullptr}, (const char *const[]){"enabled", "policies", nullptr},
+    (const char *const[]){"dialect", "enabled", "create_buckets", "groups", "policies", nullptr},
     (const char *const[]){"dialect", "user", "name", "description", "secret_key", "enabled",
-                          "expires", "policy", NULL},
+                          "expires", "policy", nullptr},
     (const char *const[]){"dialect", "versioning", "object_lock", "retention", "encryption",
                           "ownership", "quota", "tags", "acl", "grants", "public_access_block",
-                          "policy", "lifecycle", "cors", "notifications", "logging", NULL}};
+                          "policy", "lifecycle", "cors", "notifications", "logging", nullptr}};
 
 /* One entry in its three states, of which each may be NULL. */
 struct sides {
@@ -54,7 +54,7 @@ static json_t *hash_of(const struct sides *s, const json_t *value) {
 }
 
 static json_t *field_hash_of(const struct sides *s, const char *field, const json_t *value) {
-  if (!value) return NULL;
+  if (!value) return nullptr;
   if (!s->m->base_key || strcmp(field, "secret_key") != 0) return hash_of(s, value);
   _cleanup_(catalog_unrefp) json_t *keyed = json_pack("[s, o]", s->m->base_key, hash_of(s, value));
   return hash_of(s, keyed);
@@ -63,7 +63,7 @@ static json_t *field_hash_of(const struct sides *s, const char *field, const jso
 /* The base may be from a run that had no key. */
 static bool equals_base(const struct sides *s, json_t *entry, const char *field) {
   const json_t *value = value_of(entry, field);
-  _cleanup_(catalog_unrefp) json_t *hash = value ? hash_of(s, value) : NULL;
+  _cleanup_(catalog_unrefp) json_t *hash = value ? hash_of(s, value) : nullptr;
   if (same(hash, json_object_get(s->base, field))) return true;
   _cleanup_(catalog_unrefp) json_t *keyed = field_hash_of(s, field, value);
   return same(keyed, json_object_get(s->base, field));
@@ -71,7 +71,7 @@ static bool equals_base(const struct sides *s, json_t *entry, const char *field)
 
 /* A migration in place only writes the record, because its base is part of the host's state. */
 static const json_t *record_of(const struct sides *s) {
-  return s->m->in_place ? NULL : catalog_entry(s->m->recorded, s->section, s->name);
+  return s->m->in_place ? nullptr : catalog_entry(s->m->recorded, s->section, s->name);
 }
 
 static bool has_base(const struct sides *s, const char *field) {
@@ -134,12 +134,12 @@ static bool is_operators(const struct sides *s, const char *field) {
  * must not come under another dialect than the one that it was written for. */
 static const char *held_by(const struct sides *s, const char *field) {
   if (is_operators(s, field)) return field;
-  if (!field_differs(s, field)) return NULL;
+  if (!field_differs(s, field)) return nullptr;
   if (strcmp(field, "dialect") == 0 && value_of(s->cluster, "policy") && is_operators(s, "policy"))
     return "policy";
   if (strcmp(field, "policy") == 0 && value_of(s->source, "policy") && is_operators(s, "dialect"))
     return "dialect";
-  return NULL;
+  return nullptr;
 }
 
 static void held_name(const struct sides *s, const char *field, const char *by) {
@@ -285,7 +285,7 @@ static void entry_gone(const struct sides *s) {
                       : !deletes && s->m->in_place ? "kofn still has it"
                       : !deletes                   ? "--delete removes it"
                       : !unchanged && !s->m->force ? "it was changed in kofn, so it needs --force"
-                                                   : NULL;
+                                                   : nullptr;
   if (s->cluster && stays)
     import_leave(s->f, s->section, s->name, "the source no longer has it; %s", stays);
   else
@@ -309,7 +309,7 @@ static const char *holder_only_in_kofn(const struct sides *s) {
       if (has_policy(s, catalog_entry(s->m->cluster, CATALOG_GROUPS, group))) return name;
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Deals with kofn's overrides of built-in policies that the source has in their default form. To
@@ -320,7 +320,7 @@ static void overrides_reset(struct import_merge *m, struct import_found *f) {
   json_object_foreach(catalog_entries(m->cluster, s.section), s.name, s.cluster) {
     if (builtin_policy_find(s.name) < 0 || catalog_entry(f->named, s.section, s.name)) continue;
     s.base = catalog_entry(m->base, s.section, s.name);
-    const char *holder = m->force || !has_base(&s, DOCUMENT) ? NULL : holder_only_in_kofn(&s);
+    const char *holder = m->force || !has_base(&s, DOCUMENT) ? nullptr : holder_only_in_kofn(&s);
     if (holder) {
       char why[256];
       snprintf(why, sizeof why,

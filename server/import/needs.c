@@ -29,7 +29,7 @@ struct check {
 
 /* Returns the text before the first `end`, and moves `rest` behind that. */
 static struct slice cut(struct slice *rest, char end) {
-  const uint8_t *at = rest->len ? memchr(rest->data, end, rest->len) : NULL;
+  const uint8_t *at = rest->len ? memchr(rest->data, end, rest->len) : nullptr;
   const struct slice head = slice_of(rest->data, at ? (size_t)(at - rest->data) : rest->len);
   *rest = at ? slice_of(at + 1, rest->len - head.len - 1) : SLICE_LIT("");
   return head;
@@ -81,7 +81,7 @@ static const char *variable(const struct check *c, const char *name) {
 /* ---- the snippet ---- */
 
 static _printf_(3, 4) void line_put(struct check *c, const char *section, const char *fmt, ...) {
-  char *line = NULL;
+  char *line = nullptr;
   va_list args;
   if (section && strcmp(section, c->section) != 0) {
     put_bytes(c->yaml, slice_str(section));
@@ -115,12 +115,12 @@ static void text_put(struct check *c, const char *section, const char *field, co
 
 static void key_put(struct check *c, const char *name, bool first) {
   if (first) line_put(c, "encryption", "  keys:");
-  line_put(c, NULL,
+  line_put(c, nullptr,
            "    # Create the file once, back it up, and give it to kofn's user on every host:");
-  line_put(c, NULL, "    # (umask 077; set -C; head -c 32 /dev/urandom | base64 >" FOLDER "%s.key)",
-           name);
-  text_put(c, NULL, "    - name", name);
-  line_put(c, NULL, "      file: " FOLDER "%s.key", name);
+  line_put(c, nullptr,
+           "    # (umask 077; set -C; head -c 32 /dev/urandom | base64 >" FOLDER "%s.key)", name);
+  text_put(c, nullptr, "    - name", name);
+  line_put(c, nullptr, "      file: " FOLDER "%s.key", name);
 }
 
 static void encryption_check(struct check *c) {
@@ -166,13 +166,14 @@ static void webhook_put(struct check *c, const char *name) {
   const bool usable = !strchr(endpoint, '@') && !url_parse(endpoint, &url);
   text_put(c, "webhooks", "  - name", name);
   if (usable)
-    text_put(c, NULL, "    url", endpoint);
+    text_put(c, nullptr, "    url", endpoint);
   else
-    line_put(c, NULL, "    url: https://receiver.invalid/ # Replace this with the receiver's URL.");
-  if (c->needs->of_minio) line_put(c, NULL, "    format: minio");
+    line_put(c, nullptr,
+             "    url: https://receiver.invalid/ # Replace this with the receiver's URL.");
+  if (c->needs->of_minio) line_put(c, nullptr, "    format: minio");
   if (!webhook_variable(c, name, "AUTH_TOKEN")[0]) return;
-  line_put(c, NULL, "    # Put the auth_token of MinIO's target into this file:");
-  line_put(c, NULL, "    secret_file: " FOLDER "%s.secret", name);
+  line_put(c, nullptr, "    # Put the auth_token of MinIO's target into this file:");
+  line_put(c, nullptr, "    secret_file: " FOLDER "%s.secret", name);
 }
 
 /* bucket.c has named the rules whose webhook is missing. */
@@ -189,7 +190,7 @@ static void webhooks_check(struct check *c) {
            "the webhook %s lacks `format: minio`, so its receiver gets S3's messages in place "
            "of MinIO's",
            name);
-      line_put(c, NULL, "# Add this to the existing webhook %s:\n#   format: minio", name);
+      line_put(c, nullptr, "# Add this to the existing webhook %s:\n#   format: minio", name);
     }
   }
 }

@@ -17,7 +17,7 @@ struct search {
 
 /* In a policy, one value may stand for a list of one. Returns NULL behind the last. */
 static json_t *item_at(json_t *list, size_t i) {
-  return json_is_array(list) ? json_array_get(list, i) : i == 0 ? list : NULL;
+  return json_is_array(list) ? json_array_get(list, i) : i == 0 ? list : nullptr;
 }
 
 /* Every variable becomes the user's name, which is right for the usual ones. */
@@ -25,7 +25,7 @@ static void pattern_add(const struct search *s, const char *pattern) {
   _cleanup_(byte_writer_free) struct byte_writer key = {.max = KEY_BYTES_MAX};
   size_t prefix_len = SIZE_MAX;
   for (const char *at = pattern; at && *at; at++) {
-    const char *end = at[0] == '$' && at[1] == '{' ? strchr(at, '}') : NULL;
+    const char *end = at[0] == '$' && at[1] == '{' ? strchr(at, '}') : nullptr;
     if (end) {
       put_bytes(&key, end == at + 3 ? slice_of(at + 2, 1) : slice_str(s->user));
       at = end;
@@ -52,7 +52,8 @@ static bool resources_search(const struct search *s, json_t *resources) {
     if (strncmp(arn, ARN_S3, strlen(ARN_S3)) == 0) arn += strlen(ARN_S3);
     const size_t len = strcspn(arn, "/");
     const bool by_name = memchr(arn, '$', len) && strstr(s->bucket, s->user);
-    if (!by_name && !policy_fits(slice_of(arn, len), slice_str(s->bucket), NULL, false)) continue;
+    if (!by_name && !policy_fits(slice_of(arn, len), slice_str(s->bucket), nullptr, false))
+      continue;
     found = true;
     if (arn[len]) pattern_add(s, arn + len + 1);
   }
@@ -91,7 +92,8 @@ static void holder_search(const struct search *s, const json_t *holder) {
 
 void import_paths_find(struct import_found *f, const json_t *catalog, const char *access_key,
                        const char *bucket, json_t *paths) {
-  const json_t *key = access_key ? catalog_entry(catalog, CATALOG_KEYS, access_key) : NULL, *group;
+  const json_t *key = access_key ? catalog_entry(catalog, CATALOG_KEYS, access_key) : nullptr,
+               *group;
   const json_t *user = catalog_entry(catalog, CATALOG_USERS, catalog_text(key, "user"));
   const struct search s = {f, catalog, bucket, key ? catalog_text(key, "user") : "anonymous",
                            paths};

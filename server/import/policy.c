@@ -26,8 +26,8 @@ static void entry_warn(struct import_found *f, enum catalog_section section, con
                                                    ? catalog_policy_document(entry)
                                                    : json_incref(json_object_get(entry, "policy"));
   char words[POLICY_FLAW_BYTES];
-  struct policy *policy = NULL;
-  const char *why = NULL;
+  struct policy *policy = nullptr;
+  const char *why = nullptr;
   if (!catalog_is_document(document) ||
       catalog_policy_parse(section, document, catalog_dialect(entry), &policy, &why) < 0)
     return;

@@ -36,7 +36,7 @@ static int file_load(const struct zip *zip, const char *name, json_t **ret_file)
   snprintf(path, sizeof path, "iam-assets/%s.json", name);
   const int err = zip_read(zip, slice_str(path), &text);
   if (err == ERR_NOT_FOUND) return 0;
-  if (err == 0) *ret_file = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, NULL);
+  if (err == 0) *ret_file = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, nullptr);
   if (text.data) explicit_bzero(text.data, text.len);
   return err == -ENOMEM ? err : *ret_file ? 0 : ERR_CORRUPT;
 }
@@ -59,7 +59,7 @@ static void policy_add(struct export *e, const char *name, json_t *policy) {
   const int builtin = builtin_policy_find(name);
   if (builtin >= 0) {
     _cleanup_(catalog_unrefp) json_t *ours =
-        json_loads(builtin_policies[builtin].document, 0, NULL);
+        json_loads(builtin_policies[builtin].document, 0, nullptr);
     _cleanup_(catalog_unrefp) json_t *sorted = import_policy_sorted(ours);
     if (json_equal(sorted, policy)) {
       json_decref(policy);
@@ -78,7 +78,7 @@ static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) 
     const struct slice word = trim(slice_of(at, len));
     _cleanup_(catalog_unrefp) json_t *name = json_stringn((const char *)word.data, word.len);
     if (json_object_get(e->files[POLICIES], json_string_value(name)))
-      import_put(e->f, links, NULL, TAKE(name));
+      import_put(e->f, links, nullptr, TAKE(name));
     at += len;
   }
   return json_pack("{s:b, s:o}", "enabled", enabled, "policies", links);
@@ -93,7 +93,7 @@ static void group_add(struct export *e, const char *name, const json_t *group) {
     const char *user = json_string_value(member);
     if (!user) continue;
     if (!json_object_get(e->groups_of, user)) import_put(e->f, e->groups_of, user, json_array());
-    import_put(e->f, json_object_get(e->groups_of, user), NULL, json_string(name));
+    import_put(e->f, json_object_get(e->groups_of, user), nullptr, json_string(name));
   }
 }
 
@@ -118,7 +118,7 @@ static void user_add(struct export *e, const char *name, const json_t *record) {
 /* A key is not left out for a remark that is too long, or has several lines. */
 static void text_put(struct export *e, json_t *key, const char *field, const char *text) {
   char line[CATALOG_WORDS_BYTES], wants[CATALOG_WORDS_BYTES];
-  json_t *value = NULL;
+  json_t *value = nullptr;
   snprintf(line, sizeof line, "%s", text);
   for (char *c = line; *c; c++)
     if ((uint8_t)*c < ' ' || *c == 0x7f) *c = ' ';
@@ -134,7 +134,8 @@ static bool account_is_orphan(const struct export *e, const json_t *record) {
   const char *parent = catalog_text(record, "parent");
   const json_t *claims = json_object_get(record, "claims");
   size_t count = 0;
-  for (size_t i = 0; i < ARRAY_LEN(usual); i++) count += json_object_get(claims, usual[i]) != NULL;
+  for (size_t i = 0; i < ARRAY_LEN(usual); i++)
+    count += json_object_get(claims, usual[i]) != nullptr;
   return e->root && count > 0 && count == json_object_size(claims) &&
          !json_object_get(e->files[USERS], parent) &&
          !json_object_get(e->files[OF_OUTSIDERS], parent);
@@ -225,7 +226,7 @@ int import_users_read(struct import_found *f, struct slice archive, const char *
   struct zip zip;
   int err = zip_open(archive, &zip);
   for (unsigned i = 0; err == 0 && i < FILES; i++) {
-    json_t *file = NULL;
+    json_t *file = nullptr;
     err = file_load(&zip, file_names[i], &file);
     if (file && json_object_set_new(files, file_names[i], file) < 0) err = -ENOMEM;
   }

@@ -29,7 +29,8 @@ struct row_read {
 
 static void tally(json_t *numbers, const char *name) {
   const json_int_t before = json_integer_value(json_object_get(numbers, name));
-  if (json_object_set_new_nocheck(numbers, name, json_integer(before + 1)) < 0) alloc_checked(NULL);
+  if (json_object_set_new_nocheck(numbers, name, json_integer(before + 1)) < 0)
+    alloc_checked(nullptr);
 }
 
 /* Finds or adds the numbers of a key. What stored data says about its key may be damaged. */
@@ -59,7 +60,7 @@ static int use_find(struct key_count *c, struct slice fingerprint, struct slice 
 static int row_count(const struct row_read *r, const struct row *row, struct slice digest_key_id) {
   struct key_count *c = r->scan->count;
   struct slice fingerprint = digest_key_id, name = SLICE_LIT("");
-  struct key_use *use = NULL;
+  struct key_use *use = nullptr;
   if (!s3_sse_names_key(row_attr_find(row, S3_SSE_ATTR), &fingerprint, &name) && !fingerprint.len)
     return 0;
   const int err = use_find(c, fingerprint, name, &use);
@@ -128,7 +129,7 @@ static _waits_ int versions_count(struct bucket_scan *scan) {
 }
 
 static _waits_ int default_count(const struct bucket_scan *scan) {
-  struct s3_settings *settings = NULL;
+  struct s3_settings *settings = nullptr;
   const int err = await_settings(scan->s3, scan->bucket, &settings);
   if (err < 0) return err;
   if (settings->sse.kind != S3_SSE_NONE && !settings->sse.implied)
@@ -158,7 +159,7 @@ static _waits_ int stored_secrets_count(struct s3 *s3, struct key_count *c) {
   const json_t *number;
   const char *label;
   json_object_foreach(counts, label, number) {
-    struct key_use *use = NULL;
+    struct key_use *use = nullptr;
     const int err = use_find(c, slice_of(label, SECRET_FINGERPRINT_LEN),
                              slice_str(label + SECRET_FINGERPRINT_LEN), &use);
     if (err < 0) return err;

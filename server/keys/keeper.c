@@ -61,7 +61,7 @@ static _waits_ void counter_main(void *arg) {
     k->count = TAKE(k->counting);
     for (void *at = json_object_iter(held); at; at = json_object_iter_next(held, at))
       json_object_del(unheld, json_object_iter_key(at));
-    k->unheld = known ? TAKE(unheld) : NULL;
+    k->unheld = known ? TAKE(unheld) : nullptr;
     k->count_recorded = false;
     k->count_early = early;
     k->count_pause_ms = k->count->complete ? 0 : MAX(4 * k->count_pause_ms, (uint64_t)WATCH_MS);
@@ -80,8 +80,8 @@ int key_keeper_count(struct key_keeper *k) {
 /* Returns what the last count has found that needs a key which this host lacks. */
 static struct key_use_words missing_key_use(const struct key_keeper *k, const struct key_entry *e) {
   struct key_use use = {0};
-  const bool has_name = s3_sse_key_find(k->s3->config, slice_str(e->name)) != NULL;
-  if (k->count) key_count_add(k->count, e->fingerprint.hex, has_name ? NULL : e->name, &use);
+  const bool has_name = s3_sse_key_find(k->s3->config, slice_str(e->name)) != nullptr;
+  if (k->count) key_count_add(k->count, e->fingerprint.hex, has_name ? nullptr : e->name, &use);
   return key_use_words(&use);
 }
 
@@ -89,7 +89,7 @@ static struct key_use_words missing_key_use(const struct key_keeper *k, const st
 
 static int record_add_found(struct known_keys *r, const struct key_count *c, bool ended) {
   for (const struct key_use *use = c->uses; use < c->uses + c->use_count; use++)
-    if (use->name[0] && !known_keys_find(r, use->fingerprint.hex, NULL) &&
+    if (use->name[0] && !known_keys_find(r, use->fingerprint.hex, nullptr) &&
         known_keys_add(r, use->name, use->fingerprint, false) < 0)
       return ERR_TOO_LARGE;
   if (!ended || !c->complete) return 0;
@@ -122,7 +122,7 @@ static int record_add_seen(struct known_keys *r, const struct config *s) {
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     const char *name = s->encryption.keys[i].name;
     const struct key_fingerprint seen = cipher_keys_seen(name);
-    if (seen.hex[0] && !known_keys_find(r, seen.hex, NULL))
+    if (seen.hex[0] && !known_keys_find(r, seen.hex, nullptr))
       return known_keys_add(r, name, seen, false);
   }
   return 0;
@@ -235,7 +235,7 @@ static bool is_counted(const struct key_keeper *k) {
 
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
   return k->has_survey && cipher_key_verdict(key->key) == KEY_CHANGED &&
-         !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, NULL);
+         !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, nullptr);
 }
 
 static struct key_message problem_find(const struct key_keeper *k) {
@@ -372,8 +372,8 @@ _waits_ void key_keeper_await_first_check(struct key_keeper *k) {
 
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s) {
   return json_pack("{s:o, s:s*, s:s*}", "fingerprints", fingerprints_of(s), "problem",
-                   k->problem.text[0] ? k->problem.text : NULL, "warning",
-                   k->obstacle.text[0] ? k->obstacle.text : NULL);
+                   k->problem.text[0] ? k->problem.text : nullptr, "warning",
+                   k->obstacle.text[0] ? k->obstacle.text : nullptr);
 }
 
 void key_keeper_close(struct key_keeper *k) {

@@ -33,7 +33,7 @@ static bool entry_decode(json_t *item, struct key_entry *e) {
 }
 
 int known_keys_decode(struct slice text, struct known_keys *r) {
-  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, nullptr);
   const json_t *keys = json_object_get(doc, "keys");
   if (!json_is_array(keys) || json_array_size(keys) > CIPHER_KEYS_KNOWN_MAX) return ERR_CORRUPT;
   r->surveyed = json_is_true(json_object_get(doc, "surveyed"));
@@ -50,7 +50,7 @@ char *known_keys_encode(const struct known_keys *r) {
     if (e->wrapper.hex[0]) hex_encode((const uint8_t *)&e->wrapped, sizeof e->wrapped, wrapped);
     json_t *item =
         json_pack("[ssbss]", e->name, e->fingerprint.hex, e->provisional, e->wrapper.hex, wrapped);
-    if (json_array_append_new(keys, item) < 0) alloc_checked(NULL);
+    if (json_array_append_new(keys, item) < 0) alloc_checked(nullptr);
   }
   json_auto_t *doc =
       json_pack("{s:b, s:b, s:o}", "surveyed", r->surveyed, "in_force", r->in_force, "keys", keys);
@@ -62,13 +62,13 @@ const struct key_entry *known_keys_find(const struct known_keys *r, const char *
   for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
     if (strcmp(e->fingerprint.hex, fingerprint) == 0 && (!name || strcmp(e->name, name) == 0))
       return e;
-  return NULL;
+  return nullptr;
 }
 
 int known_keys_add(struct known_keys *r, const char *name, struct key_fingerprint fingerprint,
                    bool provisional) {
   if (r->count == CIPHER_KEYS_KNOWN_MAX) return ERR_TOO_LARGE;
-  const struct key_entry *renamed = known_keys_find(r, fingerprint.hex, NULL);
+  const struct key_entry *renamed = known_keys_find(r, fingerprint.hex, nullptr);
   struct key_entry e = {.fingerprint = fingerprint, .provisional = provisional};
   if (renamed) e = *renamed;
   snprintf(e.name, sizeof e.name, "%s", name);
@@ -80,13 +80,13 @@ const struct config_cipher_key *key_configured(const struct config *s, const cha
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (strcmp(key_fingerprint_of(s->encryption.keys[i].key).hex, fingerprint) == 0)
       return &s->encryption.keys[i];
-  return NULL;
+  return nullptr;
 }
 
 const struct config_cipher_key *key_named(const struct config *s, const char *name) {
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (strcmp(s->encryption.keys[i].name, name) == 0) return &s->encryption.keys[i];
-  return NULL;
+  return nullptr;
 }
 
 enum key_verdict known_keys_judge(const struct known_keys *r, const struct config *s,
@@ -120,7 +120,7 @@ static int entry_crypt(struct key_entry *e, const uint8_t wrapper[CIPHER_KEY_LEN
 int known_keys_move(struct known_keys *r, const uint8_t key[CIPHER_KEY_LEN],
                     const uint8_t wrapper[CIPHER_KEY_LEN], const struct id128 *salt) {
   const struct key_fingerprint old = key_fingerprint_of(key);
-  int err = known_keys_find(r, old.hex, NULL) ? 0 : ERR_NOT_FOUND;
+  int err = known_keys_find(r, old.hex, nullptr) ? 0 : ERR_NOT_FOUND;
   for (unsigned i = 0; err == 0 && i < r->count; i++) {
     struct key_entry e = r->entries[i];
     if (strcmp(e.fingerprint.hex, old.hex) == 0)
@@ -147,7 +147,7 @@ static bool key_unwrap(const struct known_keys *r, const struct config *s, const
   const struct config_cipher_key *outer;
   unsigned depth = 0;
   while (!(outer = key_configured(s, fingerprint))) {
-    const struct key_entry *e = known_keys_find(r, fingerprint, NULL);
+    const struct key_entry *e = known_keys_find(r, fingerprint, nullptr);
     if (!e || depth == ARRAY_LEN(chain)) return false;
     chain[depth++] = e;
     fingerprint = e->wrapper.hex;
@@ -182,7 +182,7 @@ void known_keys_load_moved(const struct known_keys *r, const struct config *s) {
 const struct key_entry *known_keys_outermost(const struct known_keys *r,
                                              const struct key_entry *e) {
   for (unsigned depth = 0; depth < r->count; depth++) {
-    const struct key_entry *wrapper = known_keys_find(r, e->wrapper.hex, NULL);
+    const struct key_entry *wrapper = known_keys_find(r, e->wrapper.hex, nullptr);
     if (!wrapper) break;
     e = wrapper;
   }

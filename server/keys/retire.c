@@ -27,7 +27,8 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
   if (old == current)
     return REFUSE(why, "%s is the current key; put a new key before it, and run `kofn reload`",
                   name);
-  const struct key_entry *target = known_keys_find(r, key_fingerprint_of(current->key).hex, NULL);
+  const struct key_entry *target =
+      known_keys_find(r, key_fingerprint_of(current->key).hex, nullptr);
   const bool old_accepted = known_keys_judge(r, s, old) == KEY_ACCEPTED;
   if (!old_accepted || !target || known_keys_judge(r, s, current) != KEY_ACCEPTED)
     return REFUSE(why, "the cluster has not accepted this host's key %s; see `kofn status`",
@@ -38,7 +39,7 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
                   "run `kofn reload`",
                   current->name);
   /* An offline host may depend on the wrapper that the key has already. */
-  const struct key_entry *source = known_keys_find(r, key_fingerprint_of(old->key).hex, NULL);
+  const struct key_entry *source = known_keys_find(r, key_fingerprint_of(old->key).hex, nullptr);
   if (source && known_keys_outermost(r, source) == target) return 0;
   env_random(fiber_env(), &salt, sizeof salt);
   return known_keys_move(r, old->key, current->key, &salt);
@@ -86,7 +87,7 @@ static struct key_use loss_sum(const struct known_keys *r, const struct key_coun
   for (const struct key_use *use = c->uses; use < c->uses + c->use_count; use++)
     if (known_keys_opens(r, &alone, use->fingerprint.hex) &&
         !known_keys_opens(r, next, use->fingerprint.hex))
-      key_count_add(c, use->fingerprint.hex, NULL, &sum);
+      key_count_add(c, use->fingerprint.hex, nullptr, &sum);
   json_object_foreach(c->defaults, name, number) {
     if (name[0] ? !name_is_lost(r, &alone, name) && name_is_lost(r, next, name)
                 : next->encryption.key_count == 0)
@@ -131,7 +132,7 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
     _cleanup_(key_count_free) struct key_count *c = xcalloc(1, sizeof *c);
     c->sample = pass == 0;
     c->deadline_ms = c->sample ? env_now_ms(fiber_env()) + COUNT_MS : 0;
-    c->stop = c->sample ? NULL : &k->reload_waits;
+    c->stop = c->sample ? nullptr : &k->reload_waits;
     const int err = removal_count(k, next, c, why);
     if (err != ERR_TIMEOUT) return err;
   }
@@ -144,7 +145,7 @@ _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
 static bool is_held(const struct known_keys *r, const json_t *held, const char *fingerprint) {
   for (unsigned depth = 0; depth <= r->count; depth++) {
     if (json_object_get(held, fingerprint)) return true;
-    const struct key_entry *e = known_keys_find(r, fingerprint, NULL);
+    const struct key_entry *e = known_keys_find(r, fingerprint, nullptr);
     if (!e) break;
     fingerprint = e->wrapper.hex;
   }
@@ -153,7 +154,7 @@ static bool is_held(const struct known_keys *r, const json_t *held, const char *
 
 _waits_ int key_stop_check(struct s3 *s3, const json_t *held, struct key_message *why) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  _cleanup_(key_count_free) struct key_count *c = NULL;
+  _cleanup_(key_count_free) struct key_count *c = nullptr;
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   const int err = known_keys_read(s3->objects, &doc, r);
   if (err < 0) return REFUSE(why, "the record of the keys cannot be read: %s", err_words(err));
@@ -168,7 +169,7 @@ _waits_ int key_stop_check(struct s3 *s3, const json_t *held, struct key_message
     }
     struct key_use use = {0};
     key_count_add(c, fingerprint, e->name, &use);
-    if (json_object_size(held) == 0) key_count_add(c, NULL, "", &use);
+    if (json_object_size(held) == 0) key_count_add(c, nullptr, "", &use);
     const struct key_use_words words = key_use_words(&use);
     if (words.text[0] || !c->complete)
       return REFUSE(why,

@@ -94,8 +94,8 @@ static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
                     &attrs);
     if (s3_history_write(s->s3->objects, &s->bucket, k->key, stored, &attrs) < 0) return false;
   }
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, k->key), &v->id, NULL,
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
+  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, k->key), &v->id, nullptr,
                                                            false, await_kill_done, &wait)));
   return true;
 }

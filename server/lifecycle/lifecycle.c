@@ -81,7 +81,7 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
   struct s3_lifecycle_object object = object_of(s, item);
   struct s3_tags tags;
   if (!object_is_due(s, &object) || !scan_refresh(s)) return;
-  if (rules_need_tags(s) && !tags_read(s, NULL, &object, &tags)) return;
+  if (rules_need_tags(s) && !tags_read(s, nullptr, &object, &tags)) return;
   if (!object_is_due(s, &object)) return;
   struct object_put_args args = {.bucket = &s->bucket,
                                  .key = item->key,
@@ -92,7 +92,7 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
                                                 .has_if_mtime = true,
                                                 .if_mtime_ms = item->mtime_ms}};
   if (SITE_MUTANT(expiry_unconditional)) args.conditions = (struct write_conditions){0};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct object_put *put;
   scan_note_deletion(s, fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args,
                                                          await_put_done, &wait, &put)));
@@ -140,14 +140,15 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
   struct s3_tags tags;
   INVARIANT(v.newer > 0 || v.marker);
   if (!version_is_due(s, &v) || !scan_refresh(s)) return;
-  scan_note_read(s, await_head(s->s3->objects, &s->bucket, v.object.key, NULL, &current));
+  scan_note_read(s, await_head(s->s3->objects, &s->bucket, v.object.key, nullptr, &current));
   if (!current.found || id128_eq(&current.row.op_id, &v.id.op_id) != (v.newer == 0)) return;
   if (!v.marker && rules_need_tags(s) && !tags_read(s, &v.id, &v.object, &tags)) return;
   if (!version_is_due(s, &v)) return;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, NULL,
-                                                           SITE_MUTANT(governance_bypassed),
-                                                           await_kill_done, &wait)));
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
+  scan_note_deletion(
+      s, fiber_await(&wait,
+                     s3_version_kill(expiry_of(s, v.object.key), &v.id, nullptr,
+                                     SITE_MUTANT(governance_bypassed), await_kill_done, &wait)));
 }
 
 static _waits_ void due_expire(struct scan *s, void *arg) {
@@ -225,7 +226,7 @@ static _waits_ void uploads_abort(struct scan *s, struct slice prefix) {
   _cleanup_(iter_free) struct iter it = {s->s3->objects, &s->bucket, .prefix = prefix};
   for (const struct upload_item *item; clocks_await() && (item = iter_next_upload(&it));) {
     if (!scan_refresh(s) || !upload_is_due(s, item) || SITE_MUTANT(uploads_skipped)) continue;
-    struct fiber_wait wait = FIBER_WAIT(NULL);
+    struct fiber_wait wait = FIBER_WAIT(nullptr);
     scan_note_deletion(s, fiber_await(&wait, upload_abort_start(it.o, &s->bucket, item->key,
                                                                 &item->upload, fiber_done, &wait)));
   }
@@ -246,7 +247,8 @@ static _waits_ void prefixes_visit(struct scan *s, enum s3_lifecycle_of kind,
                                    void (*visit)(struct scan *s, struct slice prefix)) {
   _cleanup_(s3_settings_unrefp) struct s3_settings *settings = s->settings;
   settings->refs++; /* A visit replaces s->settings. */
-  for (const struct slice *p = NULL; (p = s3_lifecycle_next_prefix(settings->lifecycle, kind, p));)
+  for (const struct slice *p = nullptr;
+       (p = s3_lifecycle_next_prefix(settings->lifecycle, kind, p));)
     if (p->len <= OBJECT_KEY_BYTES_MAX) visit(s, *p);
   fiber_join(&s->jobs);
 }
@@ -293,7 +295,7 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
 static _waits_ bool rules_may_exist(struct s3 *s3) {
   _cleanup_(iter_free) struct iter it = {s3->objects};
   for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
-    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
     if (!bucket_is_ours(s3->objects, bucket)) continue;
     if (await_settings(s3, bucket, &settings) < 0 || settings->lifecycle) return true;
   }
@@ -339,7 +341,7 @@ static _waits_ void lifecycle_run(void *arg) {
 
 int lifecycle_start(struct lifecycle *l, struct s3 *s3) {
   *l = (struct lifecycle){s3, .has_rules = true}; /* until a round shows otherwise */
-  return fiber_start(s3->objects->env, NULL, "lifecycle", lifecycle_run, l);
+  return fiber_start(s3->objects->env, nullptr, "lifecycle", lifecycle_run, l);
 }
 
 struct work_stall lifecycle_stall(struct lifecycle *l) {

@@ -66,6 +66,6 @@ int scan_note_deletion(const struct scan *s, int err) {
 }
 
 struct s3_change expiry_of(const struct scan *s, struct slice key) {
-  return (struct s3_change){s->s3,           NULL, &s->bucket, s->settings, key, S3_EVENT_EXPIRED,
-                            "kofn:lifecycle"};
+  return (struct s3_change){s->s3, nullptr,          &s->bucket,      s->settings,
+                            key,   S3_EVENT_EXPIRED, "kofn:lifecycle"};
 }

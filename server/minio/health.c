@@ -18,9 +18,9 @@ static bool has_credentials(const struct http_request *req) {
 }
 
 static _waits_ struct admin_reply maintenance_serve(struct admin_call *call) {
-  json_auto_t *words = NULL;
+  json_auto_t *words = nullptr;
   const int status = admin_check_stop(call->worker, &words) == STOP_APPROVED ? 200 : 412;
-  http_respond(call->req, status, (struct slice){NULL, 0});
+  http_respond(call->req, status, (struct slice){nullptr, 0});
   return ADMIN_ANSWERED;
 }
 
@@ -35,7 +35,7 @@ bool minio_health_takes(struct worker *w, struct http_request *req) {
     return false;
   if (cluster && w->host->config->server.metrics_auth && !req->origin.local) return false;
   const bool maintenance = cluster && admin_param_is_true(req, "maintenance");
-  json_auto_t *obstacle = cluster ? admin_quorum_obstacle(w, writes) : NULL;
+  json_auto_t *obstacle = cluster ? admin_quorum_obstacle(w, writes) : nullptr;
   int status = !obstacle ? 200 : maintenance ? 412 : 503;
   if (status == 200 && !slice_eq(check, SLICE_LIT("live")) && admin_is_starting(w)) status = 503;
   if (status == 200 && maintenance &&
@@ -45,6 +45,6 @@ bool minio_health_takes(struct worker *w, struct http_request *req) {
     admin_enqueue(
         &(struct admin_call){w, req, QUEUE_HEALTH, "maintenance check", maintenance_serve});
   else
-    http_respond(req, status, (struct slice){NULL, 0});
+    http_respond(req, status, (struct slice){nullptr, 0});
   return true;
 }

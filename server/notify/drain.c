@@ -161,8 +161,8 @@ static void window_list(struct drain *d) {
 
 struct drain_entry *drain_take(struct drain *d) {
   const uint64_t now = drain_now(d);
-  struct drain_entry *best = NULL;
-  if (!lease_held(&d->lease) || d->removals >= DRAIN_REMOVALS_MAX) return NULL;
+  struct drain_entry *best = nullptr;
+  if (!lease_held(&d->lease) || d->removals >= DRAIN_REMOVALS_MAX) return nullptr;
   list_foreach(it, &d->window) {
     struct drain_entry *e = entry_of(it);
     if (!e->ripe || e->busy || e->delivered || e->ahead > 0 || e->due_ms > now) continue;

@@ -24,7 +24,7 @@ struct notify_consumer notify_consumer(const char *webhook) {
 const struct config_webhook *notify_webhook(const struct config *config, const char *name) {
   for (unsigned i = 0; i < config->webhook_count; i++)
     if (strcmp(config->webhooks[i].name, name) == 0) return &config->webhooks[i];
-  return NULL;
+  return nullptr;
 }
 
 bool notify_is_minio(const struct config_webhook *hook) {
@@ -106,7 +106,7 @@ static _waits_ void announce_to_webhook(void *arg) {
   struct announcement *a = arg;
   const struct config *config = a->o->announce_config;
   char name[CONFIG_NAME_BYTES_MAX + 1];
-  _cleanup_free_ char *json = NULL;
+  _cleanup_free_ char *json = nullptr;
   struct queue_place place = {.sequencer = a->change.sequencer};
   queue_place_key(&place, a->change.bucket_name, a->change.key);
   int err =
@@ -130,7 +130,7 @@ static _waits_ void announce(void *arg) {
   fiber_sleep(0); /* The callback must not run inside notify_announce. */
   fiber_join(&webhooks);
   if (a.err < 0)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "cannot queue an event: %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify", "cannot queue an event: %s",
                 err_words(a.err));
   a.cb(a.arg, a.err);
 }
@@ -139,5 +139,5 @@ int notify_announce(struct object_layer *o, struct slice key, const struct row *
                     void (*cb)(void *arg, int err), void *arg) {
   struct announcement a = {o, cb, arg};
   const int err = feed_change_of(key, row, &a.change, &a.wants);
-  return err < 0 ? err : fiber_start(o->env, NULL, "event", announce, &a);
+  return err < 0 ? err : fiber_start(o->env, nullptr, "event", announce, &a);
 }

@@ -69,7 +69,7 @@ _waits_ int queue_read(const struct queue *q, const struct queue_place *place,
 
 int queue_remove(const struct queue *q, const struct queue_place *place, object_put_cb cb,
                  void *arg) {
-  return entry_write(q, place, NULL, cb, arg);
+  return entry_write(q, place, nullptr, cb, arg);
 }
 
 /* ---- adding an entry ---- */
@@ -90,7 +90,7 @@ _waits_ int queue_add(const struct queue *q, struct queue_place place, struct sl
     err = cursor_read(q, &cursor);
     if (err < 0) continue;
     const uint64_t closed_ms = cursor.marks[QUEUE_CLOSED];
-    struct fiber_wait wait = FIBER_WAIT(NULL);
+    struct fiber_wait wait = FIBER_WAIT(nullptr);
     if (sent && load_be64(place.time_ms) < closed_ms) {
       /* If the removal fails, the entry is at worst delivered twice. */
       fiber_await(&wait, queue_remove(q, &place, await_put_done, &wait));

@@ -76,14 +76,15 @@ static void sender_wake(void *arg) {
 
 static _waits_ bool post(struct slot *slot, struct slice body, bool is_retry) {
   struct sender *s = slot->sender;
-  const struct fetch_request request = {.url = s->hook->url,
-                                        .method = "POST",
-                                        .ca_file = s->hook->ca_file,
-                                        .authorization = s->hook->secret ? s->authorization : NULL,
-                                        .content_type = "application/json",
-                                        .body = body,
-                                        .timeout_ms = s->hook->timeout_ms,
-                                        .grace_ms = SENDER_STOP_MS};
+  const struct fetch_request request = {
+      .url = s->hook->url,
+      .method = "POST",
+      .ca_file = s->hook->ca_file,
+      .authorization = s->hook->secret ? s->authorization : nullptr,
+      .content_type = "application/json",
+      .body = body,
+      .timeout_ms = s->hook->timeout_ms,
+      .grace_ms = SENDER_STOP_MS};
   _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
   const int status = fetch(slot->session, &request, &answer);
   if (status >= 200 && status < 300) {
@@ -97,13 +98,13 @@ static _waits_ bool post(struct slot *slot, struct slice body, bool is_retry) {
   const bool refused_again = status > 0 && is_retry;
   if (s->failures == 0 || (!refused_again && sender_now(s) >= s->resume_ms)) s->failures++;
   s->resume_ms = sender_now(s) + sender_pause_ms(s, s->failures);
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify", "events wait for webhook %s: %s",
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify", "events wait for webhook %s: %s",
               s->hook->name, answer.words);
   return false;
 }
 
 static bool load_failed(const struct slot *slot, int err) {
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify",
               "cannot load an event for webhook %s: %s", slot->sender->hook->name, err_words(err));
   return slot->change && err == ERR_CORRUPT; /* A retry cannot repair a damaged note. */
 }
@@ -112,7 +113,7 @@ static bool drop_if_old(struct sender *s, uint64_t time_ms) {
   const uint64_t limit_ms = s->hook->drop_after_ms;
   if (!limit_ms || wall_clock_sure_ms() < time_ms + limit_ms) return false;
   s->stats.dropped++;
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify",
               "dropping events of webhook %s that are older than its drop_after", s->hook->name);
   return true;
 }
@@ -122,7 +123,7 @@ static _waits_ bool post_change(struct slot *slot) {
   const struct feed_change *c = slot->change;
   if (drop_if_old(slot->sender, c->time_ms)) return true;
   if (drain_holds(s->drain, c->bucket_name, c->key)) return false;
-  _cleanup_free_ char *json = NULL;
+  _cleanup_free_ char *json = nullptr;
   const int err = notify_message(s->config, s->hook, c, &json);
   return err < 0 ? load_failed(slot, err) : post(slot, slice_str(json), c->failures > 0);
 }
@@ -155,7 +156,7 @@ static _waits_ void deliver(void *arg) {
 /* Returns a slot with the next event, or NULL if none may be sent now. */
 static struct slot *sender_take(struct sender *s) {
   const unsigned width = s->failures ? 1 : s->hook->connections;
-  if (s->paused || sender_now(s) < s->resume_ms || s->deliveries.count >= width) return NULL;
+  if (s->paused || sender_now(s) < s->resume_ms || s->deliveries.count >= width) return nullptr;
   struct slot *slot = s->slots;
   while (slot->change || slot->entry) slot++;
   /* An old event that is refused again and again must not take every turn. */
@@ -163,7 +164,7 @@ static struct slot *sender_take(struct sender *s) {
   if (s->feed_first) slot->change = feed_take(s->feed);
   if (!slot->change) slot->entry = drain_take(s->drain);
   if (!slot->change && !slot->entry) slot->change = feed_take(s->feed);
-  return slot->change || slot->entry ? slot : NULL;
+  return slot->change || slot->entry ? slot : nullptr;
 }
 
 static void sender_free(struct sender *s) {
@@ -211,7 +212,7 @@ int sender_start(struct object_layer *o, const struct config *config,
   int err =
       feed_open(o, &(struct feed_args){consumer.text, hook->delay_ms, sender_wake, s}, &s->feed);
   s->drain = drain_open(o, hook, sender_wake, s);
-  if (err == 0) err = fiber_start(o->env, NULL, "webhook", sender_main, s);
+  if (err == 0) err = fiber_start(o->env, nullptr, "webhook", sender_main, s);
   if (err < 0)
     sender_free(s);
   else

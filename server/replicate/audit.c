@@ -29,7 +29,7 @@ static struct target *target_find(struct shipper *s, const char *bucket) {
     struct target *t = container_of(it, struct target, link);
     if (!t->tracker.closed && strcmp(t->to.bucket, bucket) == 0) return t;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* ---- filling again ---- */
@@ -137,7 +137,7 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   const struct bucket_info bucket = t->bucket;
   const bool may_refuse = t->seemed_empty || t->tracker.record.failed.count;
   json_auto_t *known = json_incref(t->witness), *found = alloc_checked(json_array());
-  json_t *witness = NULL;
+  json_t *witness = nullptr;
   int err = known ? witness_check(s, target, known) : ERR_NO_SUCH_KEY;
   if (err != ERR_NO_SUCH_KEY) return err;
 
@@ -156,7 +156,7 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   t = target_find(s, target);
   if (!t) return 0;
   json_decref(t->witness);
-  t->witness = err == 0 ? json_incref(witness) : NULL;
+  t->witness = err == 0 ? json_incref(witness) : nullptr;
   /* The witnesses may be among the keys that the target has refused. */
   if (err < 0 && t->tracker.record.failed.count && !known) return 0;
   if (err < 0 && !t->seemed_empty) sample->refills |= copy_refill(t);
@@ -247,7 +247,7 @@ static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const j
   if (!summary || SITE_MUTANT(copies_not_audited)) return 0;
   if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
   receipts_load(json_object_get(entry, "sent"), point_get(summary, "cut_ms"), &sent);
-  if (site_probe(&s->site, &call, bucket, NULL, &versioned))
+  if (site_probe(&s->site, &call, bucket, nullptr, &versioned))
     lacks =
         tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &sent, &t, why) &&
         snapshot_check(&place, slice_str(bucket), summary, &t, why) &&
@@ -314,7 +314,7 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
   const int err = await_bucket_lookup_anew(s->site.o, slice_str(name), &bucket);
   if (err == 0 ? bucket_is_same(&bucket.uuid, &r.copy.sender) : err != ERR_NO_SUCH_BUCKET)
     return false;
-  if (!site_probe(&s->site, &call, target, NULL, &versioned)) return call.status == 404;
+  if (!site_probe(&s->site, &call, target, nullptr, &versioned)) return call.status == 404;
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history || target_find(s, target)) return true;
   /* What a restore has given the bucket may still have the lost one as its sender. */

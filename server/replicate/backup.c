@@ -31,7 +31,7 @@ static _waits_ int plans_load(struct object_layer *o, struct doc_copy *doc, json
                       : await_doc_read(o, &backup_docs, PLANS, doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   *ret_plans =
-      err < 0 ? json_object() : json_loadb((const char *)doc->text.data, doc->text.len, 0, NULL);
+      err < 0 ? json_object() : json_loadb((const char *)doc->text.data, doc->text.len, 0, nullptr);
   return *ret_plans ? 0 : ERR_CORRUPT;
 }
 
@@ -46,7 +46,7 @@ static _waits_ int plan_change(struct object_layer *o, const char *remote, json_
   int err = ERR_CONFLICT;
   for (unsigned i = 0; i < PLAN_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++) {
     _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-    json_auto_t *plans = NULL;
+    json_auto_t *plans = nullptr;
     err = plans_load(o, &doc, &plans);
     if (err < 0) return err;
     if (creates) json_object_set_new(plans, remote, json_object());
@@ -124,15 +124,15 @@ struct job {
 
 static int rule_edit(void *arg, struct slice document, struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   char id[sizeof S3_BACKUP_RULE + S3_REPLICATION_TARGET_BYTES];
   struct job *j = arg;
   const int err = document.len ? s3_settings_parse(document, j->bucket.dialect, &settings) : 0;
   if (err < 0) return err;
-  const struct s3_replication *old = settings ? settings->replication : NULL;
+  const struct s3_replication *old = settings ? settings->replication : nullptr;
   if (!j->removes && s3_replication_backup_find(old, j->to.remote)) return ERR_PRECONDITION;
   snprintf(id, sizeof id, S3_BACKUP_RULE "%s:%s", j->to.remote, j->pass->prefix);
-  s3_replication_edit_backup(old, j->to.name, j->removes ? NULL : id, &xml);
+  s3_replication_edit_backup(old, j->to.name, j->removes ? nullptr : id, &xml);
   return s3_replication_replace(j->pass->s3, document, old, &xml, j->why, ret);
 }
 
@@ -150,7 +150,7 @@ static _waits_ bool was_made_before(struct site *site, const struct remote_call 
   bool versioned;
   return strcmp(creation->code, "BucketAlreadyOwnedByYou") == 0 ||
          (strcmp(creation->code, "BucketAlreadyExists") == 0 &&
-          site_probe(site, &call, bucket, NULL, &versioned));
+          site_probe(site, &call, bucket, nullptr, &versioned));
 }
 
 _waits_ bool backup_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
@@ -159,7 +159,7 @@ _waits_ bool backup_make_bucket(struct site *site, struct remote_call *call, con
   if (!made && lock && site_lacks_feature(call))
     made = site_make_backup_bucket(site, call, bucket, false);
   if (!made && !was_made_before(site, call, bucket)) return false;
-  if (site_probe(site, call, bucket, NULL, &versioned) && versioned) return true;
+  if (site_probe(site, call, bucket, nullptr, &versioned) && versioned) return true;
   return site_enable_versioning(site, call, bucket) || site_lacks_feature(call);
 }
 
@@ -229,8 +229,8 @@ static _waits_ int target_create(struct job *j, bool lock) {
 }
 
 static _waits_ int bucket_enroll(struct job *j) {
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
-  json_auto_t *plans = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
+  json_auto_t *plans = nullptr;
   struct pass *p = j->pass;
   struct object_layer *o = p->s3->objects;
   struct bucket_info now;
@@ -249,7 +249,7 @@ static _waits_ int bucket_enroll(struct job *j) {
     return rule_remove(j);
   }
   log_info("replicate", "bucket %s: its backup is %s", j->bucket.name, j->to.name);
-  reservation_set(o, &j->bucket, p->remote, NULL);
+  reservation_set(o, &j->bucket, p->remote, nullptr);
   return 0;
 }
 
@@ -310,7 +310,7 @@ void backup_enroll(struct enroller *e, struct site *site, const struct watch *w)
 
 _waits_ int backup_stop(struct watch *w, const char *remote, unsigned *ret_removed) {
   struct pass p = {w->s3, w, remote};
-  const int deleted = plan_change(w->s3->objects, remote, NULL, false);
+  const int deleted = plan_change(w->s3->objects, remote, nullptr, false);
   const int err = deleted < 0 && deleted != ERR_NOT_FOUND ? deleted : watch_refresh(w);
   if (err < 0) return err;
   _cleanup_free_ struct job *jobs = xcalloc(REMOVALS_MAX, sizeof *jobs);

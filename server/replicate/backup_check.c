@@ -60,7 +60,7 @@ static bool fail(struct check *c, const char *doing, const char *bucket, const c
 static _waits_ int locks_find(struct check *c) {
   _cleanup_(iter_free) struct iter it = {c->site->o};
   for (const struct bucket_info *b; !c->locked[0] && (b = iter_next_bucket(&it));) {
-    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+    _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
     if (b->versioning != VERSIONING_ENABLED || s3_is_backup_id(b->owner)) continue;
     const int err = await_settings(c->site->s3, b, &settings);
     if (err < 0 && err != ERR_NO_SUCH_BUCKET && err != ERR_CORRUPT) return err;
@@ -91,7 +91,7 @@ static void kind_headers(enum write_kind kind, struct remote_call *call) {
 
 /* Leaves the answer to the part, or the failure, in c->call. */
 static _waits_ bool write_try(struct check *c, const char *bucket, enum write_kind kind) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   _cleanup_(remote_call_reset) struct remote_call end = {slice_str(bucket),
                                                          .timeout_ms = BACKUP_REQUEST_MS};
   call_begin(c, bucket);
@@ -150,7 +150,7 @@ static _waits_ char *deletion_check(struct check *c, const char *bucket) {
   await_remote_write(c->site->remote, REMOTE_DELETE, &c->call);
   if (is_denied(&c->call)) right_report(c, "deletions would not be copied", "s3:DeleteObject");
   const struct slice marker = remote_call_answer(&c->call, "x-amz-version-id");
-  return marker.len ? xmemdup(marker.data, marker.len) : NULL;
+  return marker.len ? xmemdup(marker.data, marker.len) : nullptr;
 }
 
 /* Only a denial counts, because the object does not exist, and a store may lack tags or locks. */
@@ -184,7 +184,7 @@ static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
   struct bucket_info own;
   bool versioned;
   const bool has_own = await_bucket_lookup_anew(c->site->o, slice_str(bucket), &own) == 0;
-  const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : NULL, &versioned);
+  const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : nullptr, &versioned);
   *ret_prepared = remote_call_answer(&c->call, S3_BACKUP_HEADER).len > 0;
   if (!exists && strcmp(c->call.code, "NoSuchBucket") != 0)
     return fail(c, "read", bucket, "s3:Get* and s3:List*");
@@ -196,7 +196,7 @@ static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
 static _waits_ bool trial_use(struct check *c, const char *bucket) {
   const char *remote = c->site->config->name;
   bool versioned = false;
-  if (!site_probe(c->site, &c->call, bucket, NULL, &versioned))
+  if (!site_probe(c->site, &c->call, bucket, nullptr, &versioned))
     return fail(c, "read", bucket, "s3:Get*");
   json_array_append_new(
       c->found->notes,

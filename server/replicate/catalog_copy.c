@@ -83,9 +83,9 @@ static void metadata_add(const struct site *site, uint64_t previous_ms, const ch
  * before and after the export, so that no copy shows a cluster that is half restored. */
 static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_record *record,
                                       json_t **ret_restore) {
-  json_auto_t *before = NULL;
+  json_auto_t *before = nullptr;
   int err = restore_record_read(c->site->o, &before);
-  json_auto_t *report = err == 0 ? catalog_export(c->site->s3, true) : NULL;
+  json_auto_t *report = err == 0 ? catalog_export(c->site->s3, true) : nullptr;
   if (err == 0) err = restore_record_read(c->site->o, ret_restore);
   const bool unfinished = err == 0 && json_object_get(*ret_restore, "unfinished");
   if (unfinished) c->refused_ms = c->began_wall_ms;
@@ -97,7 +97,7 @@ static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_rec
     error_copy(record->error, catalog_text(report, "error"));
   else
     return TAKE(report);
-  return NULL;
+  return nullptr;
 }
 
 /* Creates the bucket if it is missing. */
@@ -126,11 +126,11 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   _cleanup_(remote_call_reset) struct remote_call metadata = {0};
-  json_auto_t *restore = NULL;
+  json_auto_t *restore = nullptr;
   json_auto_t *report = content_export(c, record, &restore);
   if (!report) return;
   _cleanup_(iter_free) struct iter imports = {c->site->o, .set = &import_docs, .page_items = 1};
-  const bool has_imports = iter_next_object(&imports) != NULL;
+  const bool has_imports = iter_next_object(&imports) != nullptr;
   struct hand_back last = {0};
   int err =
       imports.err < 0 ? imports.err : hand_back_read(c->site->o, c->site->config->name, &last);

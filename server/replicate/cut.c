@@ -138,7 +138,7 @@ static const struct feed_change *change_next(struct site *site) {
 const struct feed_change *cut_take(struct site *site) {
   struct cut *cut = &site->cut;
   const struct feed_change *c = change_next(site);
-  if (!c) return NULL;
+  if (!c) return nullptr;
   cut->running++;
   cut->started++;
   cut->newest_ms = MAX(cut->newest_ms, change_date(site, c));
@@ -210,7 +210,7 @@ static void reading_done(struct feed_scan *s, int err) {
 
 static _waits_ int feed_read(struct reading *r) {
   const struct s3_remote_consumer consumer = s3_remote_consumer(r->site->config->name);
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   cut_view_free(r->view);
   r->view->time_ms = env_date_ms(fiber_env());
   r->wait = &wait;
@@ -218,8 +218,8 @@ static _waits_ int feed_read(struct reading *r) {
                                FEED_SCAN_PAGE_LEN, .found = reading_found,
                                .gap = reading_gap, .done = reading_done};
   const int err = fiber_await(&wait, feed_scan_start(&r->scan));
-  r->wait = NULL;
-  r->scan.consumer = NULL;
+  r->wait = nullptr;
+  r->scan.consumer = nullptr;
   return err;
 }
 
@@ -290,7 +290,7 @@ _waits_ int cut_make(struct site *site, const json_t *living, struct cut_view *r
   cut->read_ms = cut->stalled_ms = 0;
   cut->living = living;
   const int err = cut_reach(site, ret);
-  cut->living = NULL;
+  cut->living = nullptr;
   return err;
 }
 

@@ -10,11 +10,11 @@
 static bool has_catalogs(const struct site *site) {
   const struct site *at = site;
   while (!at->config->catalog_bucket && at->next != site) at = at->next;
-  return at->config->catalog_bucket != NULL;
+  return at->config->catalog_bucket != nullptr;
 }
 
 static _waits_ int lineage_load(struct site *site) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   struct hand_back choice = {0};
   struct lineage l = {""};
   const uint64_t began_ms = env_now_ms(site->o->env);

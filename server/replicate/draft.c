@@ -75,7 +75,7 @@ static json_t *entries_new(const struct shipper *s) {
   }
   for (size_t i = 0; i < known->pending_count; i++)
     if (strcmp(known->pending[i].to.remote, s->site.config->name) == 0)
-      entry_add(all, &known->pending[i].of.bucket, NULL);
+      entry_add(all, &known->pending[i].of.bucket, nullptr);
   return all;
 }
 
@@ -156,7 +156,7 @@ static void gap_record(struct target *t, json_t *entry) {
 /* Adds the receipts to `entry`. `old` is the target's entry in the last point, or NULL. */
 static void sent_end_cut(struct target *t, const json_t *old, uint64_t cut_ms, json_t *entry) {
   const bool has_same_scan = point_get(old, "scan") == point_get(entry, "scan");
-  const json_t *inherited = has_same_scan ? json_object_get(old, "sent") : NULL;
+  const json_t *inherited = has_same_scan ? json_object_get(old, "sent") : nullptr;
   struct receipts receipts;
   scan_follow(t);
   receipts_load(t->sent.spans ? t->sent.spans : inherited,
@@ -205,7 +205,7 @@ static _waits_ int remote_clock_read(struct draft *d) {
 /* Returns the bucket's entry in the last point, if that has the same target. */
 static json_t *entry_before(const struct draft *d, const char *hex, const char *target) {
   json_t *old = json_object_get(json_object_get(d->last, "buckets"), hex);
-  return strcmp(catalog_text(old, "target"), target) == 0 ? old : NULL;
+  return strcmp(catalog_text(old, "target"), target) == 0 ? old : nullptr;
 }
 
 static void receipts_add(struct draft *d, json_t *ready) {
@@ -281,7 +281,7 @@ static _waits_ int bucket_prepare(struct draft *d) {
   bool versioned;
   const int err = catalog_add(d);
   if (err < 0) return err;
-  if (site_probe(site, &call, site->config->catalog_bucket, NULL, &versioned) && !versioned)
+  if (site_probe(site, &call, site->config->catalog_bucket, nullptr, &versioned) && !versioned)
     site_enable_versioning(site, &call, site->config->catalog_bucket);
   return call.err < 0 || remote_call_may_pass(&call) ? ERR_PEER_DOWN : 0;
 }

@@ -247,7 +247,7 @@ static _waits_ bool remote_fence(struct site *site, json_t *replaced, struct rem
   const char *id;
   json_t *unused;
   if (site->fence.count == json_object_size(replaced)) return true;
-  json_object_foreach(site->config->catalog_bucket ? replaced : NULL, id, unused) {
+  json_object_foreach(site->config->catalog_bucket ? replaced : nullptr, id, unused) {
     bool unread = false;
     const bool ok = predecessor_stop(site, id, call, &unread);
     if (!ok && is_silent(call)) return false;
@@ -359,7 +359,7 @@ static _waits_ bool predecessors_fence(struct target *t, json_t *replaced, bool 
 }
 
 _waits_ bool fence_place(struct target *t, struct remote_call *call) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const bool is_routine = t->health == TARGET_GOOD && !t->fence.is_outdated;
   const uint64_t requests = t->fence.requests;
   if (is_routine && !fence_wants_look(t)) return true;

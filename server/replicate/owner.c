@@ -149,7 +149,7 @@ bool is_silent(const struct remote_call *call) {
  * for the bucket that was restored, and wherever else the owner has a claim. After --trial, or
  * for an owner without claims, it holds everywhere. */
 static _waits_ bool trial_read(struct site *site, struct remote_call *call, struct claim *ret) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   struct point_place owner = site_point_place(site);
   struct claim claim;
   *ret = (struct claim){""};
@@ -169,7 +169,7 @@ static _waits_ bool trial_read(struct site *site, struct remote_call *call, stru
 
 /* Without this, a remote that loses the claim would make the cluster a trial again. */
 static _waits_ int trial_end(struct site *site) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const int err = restore_record_read(site->o, &record);
   if (err < 0 || !json_object_get(record, "owner")) return err;
   if (!json_object_get(record, "taken")) json_object_set_new(record, "taken", json_object());
@@ -332,7 +332,7 @@ _waits_ bool owner_trial_check(struct site *site, struct remote_call *call, bool
 
 /* Returns 1 if the restore had taken the backup over unattended, 0, or an error. */
 static _waits_ int confirmation_record(struct site *site) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   int err = restore_record_read(site->o, &record);
   if (err < 0 || !json_is_false(json_object_get(record, "confirmed"))) return err;
   json_object_del(record, "confirmed");
@@ -356,7 +356,7 @@ static _waits_ bool choice_record(struct site *site, struct remote_call *call) {
 static _waits_ bool predecessors_stop(struct site *site, struct point_place place,
                                       struct remote_call *call) {
   const struct point_place own = site_point_place(site);
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   if (!call_set_result(call, restore_record_read(site->o, &record)) ||
       !successor_become(place, own.cluster, site->remote, call, record))
     return false;
@@ -367,7 +367,7 @@ static _waits_ bool predecessors_stop(struct site *site, struct point_place plac
 /* Stops those that this cluster would yield to. A loss may have erased a hand-back to any. */
 static _waits_ bool predecessors_stop_again(struct site *site, bool is_lost,
                                             struct remote_call *call) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   struct point_place place = site_point_place(site);
   const char *id;
   json_t *unused;
@@ -447,7 +447,7 @@ _waits_ bool owner_return(struct site *site, struct remote_call *call, bool has_
     err = hand_back_record(at); /* The other cluster may have written to every remote. */
   /* The new date must pause no host. A pause may end only after the write. */
   if (err == 0 && !is_lost) err = renew_date_write(site, 0);
-  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, NULL) ||
+  if (!call_set_result(call, err) || !successor_replace(&own, site->remote, call, nullptr) ||
       ((is_missing || is_lost) &&
        !successor_write(&own, is_lost ? DOUBT_SETTLED : "", site->remote, call)) ||
       !call_set_result(call, renew_date_write(site, 0)))

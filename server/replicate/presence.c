@@ -23,7 +23,7 @@ static bool is_in_contact(const struct site *site) {
 /* Returns false if the remote is silent. A bucket that cannot be listed may have copies. */
 static _waits_ bool bucket_inspect(struct site *site, const char *bucket, struct remote_call *call,
                                    bool *ret_has_copies) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   remote_call_reset(call);
   *call = (struct remote_call){slice_str(bucket), .timeout_ms = POINT_REQUEST_MS};
   remote_call_param(call, "max-keys", SLICE_LIT("1"));
@@ -83,7 +83,7 @@ static uint64_t versions_sent(const struct site *site) {
 }
 
 _waits_ bool presence_heed(struct site *site, uint64_t timeout_ms, struct remote_call *call) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const char *cluster;
   json_t *unused;
   const uint64_t versions = versions_sent(site);
@@ -216,7 +216,7 @@ uint64_t presence_returns(const struct site *site) {
 const struct site *presence_find_lost(const struct site *site) {
   const struct site *at = site;
   while (!at->presence.is_lost && at->next != site) at = at->next;
-  return at->presence.is_lost ? at : NULL;
+  return at->presence.is_lost ? at : nullptr;
 }
 
 bool presence_refuse(const struct site *site, struct remote_call *call) {

@@ -82,11 +82,11 @@ bool change_checks_fence(const struct feed_change *change) {
 static _waits_ int doc_replace(const struct site *site, const struct doubt *d, struct slice name,
                                struct slice text, const char *etag, bool noted) {
   _cleanup_(byte_writer_free) struct byte_writer note = {.max = FEED_NOTE_BYTES_MAX};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (noted) note_put(site, d, &note);
   if (note.failed) return -ENOMEM;
   return fiber_await(
-      &wait, doc_write_noted_start(site->o, &recheck_docs, name, text, etag[0] ? etag : NULL,
+      &wait, doc_write_noted_start(site->o, &recheck_docs, name, text, etag[0] ? etag : nullptr,
                                    slice_of(note.data, note.len), fiber_done, &wait));
 }
 
@@ -131,7 +131,7 @@ void recheck_add(struct site *site, const struct bucket_info *bucket, struct sli
   struct rechecks *r = &site->rechecks;
   if (key.len > OBJECT_KEY_BYTES_MAX) return; /* Only the target can have such a key. */
   if (r->unstored_count >= UNSTORED_MAX) {
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
                 "bucket %s: cannot record all writes that may reach remote %s late; run "
                 "`kofn replicate verify` once the cluster is healthy",
                 bucket->name, site->config->name);

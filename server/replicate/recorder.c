@@ -116,7 +116,7 @@ static void last_set(struct recorder *r, json_t *point) {
  * Once the point is in memory a HEAD is enough, so the traffic does not grow with the buckets. */
 static _waits_ int last_point_check(struct shipper *s, char *why) {
   struct point_record *record = &s->recorder.record;
-  json_auto_t *point = NULL;
+  json_auto_t *point = nullptr;
   const struct point_place place = site_point_place(&s->site);
   const struct point_key key = point_key(&place, "points", record->number);
   REQUEST head = {place.bucket, slice_str(key.text), .head_only = true};
@@ -129,8 +129,8 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   const bool found = await_remote_read(place.remote, &get);
   if (!found && get.status != 404) return call_error(&get, why);
   if (found && catalog_key_unseal(get.answer.data, get.answer.len, &s->recorder.key, &text) == 0)
-    point = json_loadb((const char *)text.data, text.len, 0, NULL);
-  last_set(&s->recorder, point_get(point, "number") >= record->number ? point : NULL);
+    point = json_loadb((const char *)text.data, text.len, 0, nullptr);
+  last_set(&s->recorder, point_get(point, "number") >= record->number ? point : nullptr);
   if (s->recorder.last) return 0;
   if (!audit_refill(s)) return ERR_BUSY;
   log_warn("replicate", "remote %s lacks the last recovery point; comparing all buckets with it",
@@ -155,7 +155,7 @@ static void names_record(const json_t *point, const json_t *counts, struct point
     /* The bucket is being listed, or has changed so that its summary cannot tell. */
     const bool is_unknown =
         summary ? !json_object_get(summary, "lost") && !json_object_get(summary, "sizes")
-                : json_object_get(counts, hex) != NULL;
+                : json_object_get(counts, hex) != nullptr;
     if (is_unknown ? !key_filter_may_have(&lacked, name) : !point_get(summary, "lost")) continue;
     key_filter_add(&record->lacking_names, name);
     record->lacking++;
@@ -235,7 +235,7 @@ static bool waits_for_bucket(struct shipper *s, bool asked) {
 
 static _waits_ int point_write(struct shipper *s, char *why) {
   struct recorder *r = &s->recorder;
-  json_auto_t *last = json_incref(r->last), *point = NULL;
+  json_auto_t *last = json_incref(r->last), *point = nullptr;
   /* Even a PUT that fails may arrive, so no two drafts get the same number. */
   const uint64_t number = r->record.drafts = MAX(r->record.drafts, point_get(last, "number")) + 1;
   int err = record_store(&s->site, &r->record, false);
@@ -261,7 +261,7 @@ static _waits_ int point_write(struct shipper *s, char *why) {
 static _waits_ int remote_visit(struct shipper *s, bool asked, bool due, char *why) {
   struct recorder *r = &s->recorder;
   const bool checks = asked || env_now_ms(fiber_env()) >= r->check_ms;
-  if (!r->record.time_ms || point_get(r->last, "number") < r->record.number) last_set(r, NULL);
+  if (!r->record.time_ms || point_get(r->last, "number") < r->record.number) last_set(r, nullptr);
   int err = !r->last || (checks && !due) ? last_point_check(s, why) : 0;
   if (err == 0 && checks && audit_sample(s, asked)) {
     r->recount_ms = r->behind_ms = 0;

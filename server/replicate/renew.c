@@ -17,8 +17,8 @@
 
 bool renew_is_due(const struct remote_call *call, uint64_t now_ms) {
   const struct slice header = remote_call_answer(call, "x-amz-expiration");
-  _cleanup_free_ char *text = header.len ? xmemdup(header.data, header.len) : NULL;
-  const char *date = text ? strstr(text, EXPIRY_FIELD) : NULL;
+  _cleanup_free_ char *text = header.len ? xmemdup(header.data, header.len) : nullptr;
+  const char *date = text ? strstr(text, EXPIRY_FIELD) : nullptr;
   uint64_t expires_ms;
   if (!date) return false;
   date += strlen(EXPIRY_FIELD);
@@ -61,7 +61,7 @@ _waits_ int renew_note(struct site *site, const char *cluster) {
 _waits_ int renew_date_read(struct site *site, uint64_t *ret_ms) {
   char text[ID128_HEX_LEN + 1] = "";
   const int found = successor_record_read(site->o, seen_name(site, "date").text, text);
-  *ret_ms = strtoull(text, NULL, 10);
+  *ret_ms = strtoull(text, nullptr, 10);
   return MIN(found, 0);
 }
 
@@ -178,7 +178,7 @@ static _waits_ bool successor_renew(struct site *site, const char *cluster,
 }
 
 _waits_ bool renew_successors(struct site *site, struct remote_call *call) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const char *cluster;
   json_t *unused;
   if (!site->config->catalog_bucket) return true;

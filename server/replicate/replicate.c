@@ -148,7 +148,7 @@ void replicator_free(struct replicator *r) {
 
 struct site *replicator_site(struct replicator *r, const char *remote) {
   const struct config_remote *found = s3_remote_find(r->s3->config, remote);
-  return found ? &r->remotes[found - r->s3->config->remotes].site : NULL;
+  return found ? &r->remotes[found - r->s3->config->remotes].site : nullptr;
 }
 
 struct replicator *replicator_of(struct site *site) {

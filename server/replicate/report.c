@@ -27,7 +27,7 @@ uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
 
 const struct point_record *report_point(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
-  if (!site->has_points || !r->watch.buckets.plans) return NULL;
+  if (!site->has_points || !r->watch.buckets.plans) return nullptr;
   return &watch_record(&r->watch, recorder_key(site->config))->point;
 }
 
@@ -47,7 +47,7 @@ uint64_t report_point_age(const struct replicator *r, unsigned remote) {
 
 json_t *report_point_json(const struct replicator *r, unsigned remote) {
   const struct point_record *p = report_point(r, remote);
-  if (!p) return NULL;
+  if (!p) return nullptr;
   return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b}", "remote",
                    r->remotes[remote].site.config->name, "time_ms", (json_int_t)p->time_ms,
                    "age_seconds", (json_int_t)report_point_age(r, remote), "outdated_ms",
@@ -58,7 +58,7 @@ json_t *report_point_json(const struct replicator *r, unsigned remote) {
 
 json_t *report_successor_json(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
-  if (!site->config->catalog_bucket || !r->watch.buckets.count) return NULL;
+  if (!site->config->catalog_bucket || !r->watch.buckets.count) return nullptr;
   const struct cluster_map *map = site->o->map;
   const char *error = site->successor.error;
   char warning[RECORD_ERROR_BYTES + 320] = "";
@@ -123,7 +123,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->failures = watched->failures;
   t->error = remote ? p->error : NO_SUCH_REMOTE;
   /* The record says so only after the serving host has noticed. */
-  const struct site *lost = r->remote_count ? presence_find_lost(&r->remotes[0].site) : NULL;
+  const struct site *lost = r->remote_count ? presence_find_lost(&r->remotes[0].site) : nullptr;
   if (t->to->enabled && r->remote_count && (lost || successor_of(&r->remotes[0].site)[0])) {
     if (!owner_has_refused(t->error)) t->error = lost ? OWNER_DOUBTED : OWNER_REPLACED;
     t->refused_ms = env_date_ms(r->s3->objects->env);
@@ -134,7 +134,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   const struct point_record *point =
       remote && t->to->backup && t->to->enabled
           ? report_point(r, (unsigned)(remote - r->s3->config->remotes))
-          : NULL;
+          : nullptr;
   t->lacks_versions =
       point && key_filter_may_have(&point->lacking_names, slice_str(t->of->bucket.name));
   if (t->lacks_versions && !t->error[0]) t->error = LACKS_VERSIONS;

@@ -26,7 +26,7 @@ _printf_(3, 4) static int refuse(struct rule_change *c, int err, const char *for
   va_list args;
   va_start(args, format);
   free(c->refusal);
-  if (vasprintf(&c->refusal, format, args) < 0) c->refusal = NULL;
+  if (vasprintf(&c->refusal, format, args) < 0) c->refusal = nullptr;
   va_end(args);
   return err;
 }
@@ -60,7 +60,7 @@ static int rules_write(const struct edit *e, const struct s3_replication *old,
                   "%s gets all of bucket %s as part of the site's backup; `kofn replicate rm --all "
                   "%s` ends that",
                   c->to.name, c->bucket.name, c->to.remote);
-  s3_replication_edit(old, c->to.name, e->verb == ADD ? &c->rule : NULL, &xml);
+  s3_replication_edit(old, c->to.name, e->verb == ADD ? &c->rule : nullptr, &xml);
   if (xml.failed) return ERR_TOO_LARGE;
   if (xml.len == 0) return 0;
   const int err = s3_replication_parse(slice_of(xml.data, xml.len), words, &rules);
@@ -77,13 +77,13 @@ static int rules_write(const struct edit *e, const struct s3_replication *old,
 static int rules_edit(void *arg, struct slice document, struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
   const struct edit *e = arg;
-  struct s3_settings *old = NULL;
+  struct s3_settings *old = nullptr;
   rule_change_free(e->change);
   if (e->verb == ADD && env_now_ms(e->s3->objects->env) + WRITE_MS >= e->claimed_ms + CLAIM_MS)
     return refuse(e->change, ERR_TIMEOUT,
                   "reading the rules of all buckets took too long; try again");
   int err = document.len ? s3_settings_parse(document, e->change->bucket.dialect, &old) : 0;
-  if (err == 0) err = rules_write(e, old ? old->replication : NULL, &text);
+  if (err == 0) err = rules_write(e, old ? old->replication : nullptr, &text);
   s3_settings_unref(old);
   if (err < 0 || text.failed) return err < 0 ? err : ERR_TOO_LARGE;
   return s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len), ret);

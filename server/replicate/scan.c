@@ -200,8 +200,8 @@ static bool scan_will_delete(const struct tracker *tr) {
 _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_walk) {
   struct target *t = container_of(copy, struct target, copy);
   struct tracker *tr = &t->tracker;
-  struct task *task = of_walk ? NULL : task_find(t, key);
-  const struct feed_change *c = task && !task->rechecks ? task->change : NULL;
+  struct task *task = of_walk ? nullptr : task_find(t, key);
+  const struct feed_change *c = task && !task->rechecks ? task->change : nullptr;
   if (!orders_deletions(t) || (c && is_deletion(c))) return 0;
   if (!task && SITE_MUTANT(scan_deletes_first)) return 0;
   /* The deletion's own change follows that of a write. */

@@ -26,10 +26,10 @@ static struct target *target_get(struct shipper *s, const struct bucket_info *bu
                                  struct s3_settings *settings, unsigned index) {
   const struct s3_target_key key =
       s3_target_key_of(bucket, settings->replication->targets[index].name);
-  if (!s->serves) return NULL;
+  if (!s->serves) return nullptr;
   list_foreach(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
-    if (strcmp(t->key.text, key.text) == 0) return t->tracker.closed ? NULL : t;
+    if (strcmp(t->key.text, key.text) == 0) return t->tracker.closed ? nullptr : t;
   }
   struct target *t = target_new(&s->site, bucket, settings, index);
   list_push_back(&s->targets, &t->link);
@@ -90,7 +90,7 @@ static void plan_follow(struct shipper *s, bool has_plan) {
 
 /* After a start, the feed may be ready long before the watch, which needs every pool. */
 static _waits_ bool plan_is_known(struct shipper *s) {
-  json_auto_t *plans = NULL;
+  json_auto_t *plans = nullptr;
   if (s->knows_plan || SITE_MUTANT(plan_not_awaited)) return true;
   const int err = backup_plans_read(s->site.o, &plans);
   /* Damaged plans must neither stop replication, nor the order of its deletions. */
@@ -103,7 +103,7 @@ static _waits_ bool plan_is_known(struct shipper *s) {
  * first change after a cut is recorded before it can leave the feed. */
 static _waits_ const struct feed_change *change_take(struct shipper *s) {
   struct cut *cut = &s->site.cut;
-  if (!plan_is_known(s)) return NULL;
+  if (!plan_is_known(s)) return nullptr;
   if (!cut->oldest_ms) s->point_marked = false;
   const struct feed_change *c = cut_take(&s->site);
   if (!c || !s->site.has_points || s->point_marked) return c;
@@ -112,7 +112,7 @@ static _waits_ const struct feed_change *change_take(struct shipper *s) {
   if (s->point_marked) return c;
   feed_retry(s->site.feed, c, RETRY_MS);
   cut_change_ended(&s->site);
-  return NULL;
+  return nullptr;
 }
 
 struct job {
@@ -136,7 +136,7 @@ static _waits_ void standby_probe(void *arg) {
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   struct shipper *s = arg;
   bool versioned;
-  const bool answers = site_probe(&s->site, &call, s->probe.to.bucket, NULL, &versioned) ||
+  const bool answers = site_probe(&s->site, &call, s->probe.to.bucket, nullptr, &versioned) ||
                        (call.err == 0 && !remote_call_may_pass(&call));
   if (answers && !SITE_MUTANT(cut_off_for_ever)) s->cut_off = false;
   s->probe.due_ms = env_now_ms(fiber_env()) + PROBE_EVERY_MS;
@@ -244,7 +244,7 @@ static _waits_ void shipper_run(void *arg) {
       tick_ms = now_ms + TICK_MS;
       shipper_tick(s, now_ms);
     }
-    struct job job = {s, shipper_may_take(s) ? change_take(s) : NULL};
+    struct job job = {s, shipper_may_take(s) ? change_take(s) : nullptr};
     if (!job.change) {
       fiber_cond_wait(&s->wake, tick_ms - now_ms);
       continue;

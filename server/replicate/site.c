@@ -20,8 +20,8 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   const bool known = !rules->targets[target].wants_tags || !version->tags.len ||
                      s3_tags_from_query(&tags, version->tags) == 0;
-  const struct s3_replication_object object = {version->key, known ? &tags : NULL, version->marker,
-                                               version->time_ms < since_ms};
+  const struct s3_replication_object object = {version->key, known ? &tags : nullptr,
+                                               version->marker, version->time_ms < since_ms};
   return s3_replication_selects(rules, target, &object);
 }
 
@@ -59,7 +59,7 @@ static void call_reuse(struct remote_call *call) {
 
 _waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
                         const struct bucket_info *source, bool *ret_versioned) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   char uuid[ID128_HEX_LEN + 1];
   const struct id128 identity = source ? bucket_identity(&source->uuid) : (struct id128){0};
   id128_hex(&identity, uuid);

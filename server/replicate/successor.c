@@ -109,13 +109,13 @@ static _waits_ bool successors_follow(struct point_place *place, const char *own
 
 _waits_ bool successor_find(struct point_place *place, const char *own, struct remote_call *call) {
   struct point_place last;
-  return successors_follow(place, own, call, NULL, &last);
+  return successors_follow(place, own, call, nullptr, &last);
 }
 
 _waits_ bool successor_become(struct point_place place, const char *own,
                               struct remote_writable *remote, struct remote_call *call,
                               json_t *record) {
-  struct point_place last = {NULL};
+  struct point_place last = {nullptr};
   if (!successors_follow(&place, own, call, record, &last)) return false;
   if (strcmp(place.cluster, own) != 0) return successor_write(&place, own, remote, call);
   /* An earlier attempt may have failed between the two writes. */
@@ -202,7 +202,7 @@ static _waits_ bool cache_update(struct site *site, const struct claim *answer) 
 
 /* A hand-back empties the object. If it is missing where it has been seen, it is only lost. */
 static _waits_ void absence_note(struct site *site, const char *own, bool has_bucket) {
-  if ((!site->successor.is_stored || site->successor.id[0]) && !cache_update(site, NULL)) return;
+  if ((!site->successor.is_stored || site->successor.id[0]) && !cache_update(site, nullptr)) return;
   if (site->successor.id[0] ? renew_has_seen(site, own) == 0 : has_bucket)
     cache_update(site, &(struct claim){""});
 }
@@ -252,14 +252,14 @@ static _waits_ bool cache_refresh(struct site *site, uint64_t timeout_ms,
   if (known && site->successor.is_missing)
     absence_note(site, place.cluster, has_bucket);
   else
-    cache_update(site, known ? &next : NULL);
+    cache_update(site, known ? &next : nullptr);
   site->presence.is_lost &= !site->successor.id[0];
   if (known && site->presence.is_lost) known = presence_refuse(site, call);
   if (known && !site->successor.id[0]) presence_keep(site, call);
   site->successor.reading = false;
   site->successor.failing = !known && is_silent(call);
   site->successor.due_ms = began_ms + OWNER_POLL_MS;
-  result_note(site, began_ms, timeout_ms, known ? NULL : call);
+  result_note(site, began_ms, timeout_ms, known ? nullptr : call);
   fiber_cond_broadcast(&site->successor.read);
   return !site->successor.failing;
 }

@@ -36,7 +36,7 @@ struct task *task_find(struct target *t, struct slice key) {
     struct task *task = container_of(it, struct task, link);
     if (slice_eq(task->key, key)) return task;
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool adds_version(const struct feed_change *c) {
@@ -105,7 +105,7 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
                                       [HIDDEN_CLIENT_OBJECT] = HIDES_ANYTHING};
   struct target *t = container_of(copy, struct target, copy);
   struct task *task = task_find(t, version->key);
-  const struct feed_change *change = task ? task->change : NULL;
+  const struct feed_change *change = task ? task->change : nullptr;
   /* The deletion may have come from the target, where a client has written the key again. */
   if (is_of_replica(change) && version->hides.exact && !version->hides.imported) return false;
   const struct plan_checks checks = checks_of(t, task, version);
@@ -155,7 +155,7 @@ static uint64_t *ahead_find(struct target *t, uint64_t hash, uint64_t value) {
     t->ahead.used_ms = now_of(t);
     return slot;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* A version that is forgotten costs a list of its key's whole history, so the table grows. */
@@ -200,7 +200,7 @@ static void key_written(struct copy *copy, struct slice key, bool in_doubt) {
   const struct task *task = task_find(t, key);
   if (task && task->rechecks)
     log_limited(
-        LOG_INFO, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+        LOG_INFO, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
         "bucket %s: %.*s is out of date at %s, perhaps after a late write; sending it again",
         t->bucket.name, (int)key.len, (const char *)key.data, t->to.name);
   if ((in_doubt && !SITE_MUTANT(doubt_forgotten)) ||
@@ -324,7 +324,7 @@ static _waits_ void scan_interrupt(struct target *t) {
   _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = POINT_REQUEST_MS};
   bool versioned;
   if (t->tracker.scan.running && fence_is_due(t) &&
-      site_probe(t->site, &call, t->to.bucket, NULL, &versioned) && t->health != TARGET_GOOD)
+      site_probe(t->site, &call, t->to.bucket, nullptr, &versioned) && t->health != TARGET_GOOD)
     t->tracker.closed = true; /* It is opened again. */
 }
 
@@ -390,7 +390,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
 static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
   if (SITE_MUTANT(gap_forgotten) || change_checks_fence(c)) return true;
   if (change_is_recheck(c)) { /* A scan would replace what clients have written at the target. */
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
                 "bucket %s: cannot check %s for late writes; run `kofn replicate verify` once it "
                 "accepts requests again",
                 t->bucket.name, t->to.name);
@@ -485,7 +485,7 @@ static _waits_ void apply_run(void *arg) {
 
 /* The work runs in a fiber of the target, so that target_stop cancels it and nothing else. */
 _waits_ bool target_apply(struct target *t, const struct feed_change *change) {
-  struct apply a = {t, change, FIBER_WAIT(NULL)};
+  struct apply a = {t, change, FIBER_WAIT(nullptr)};
   INVARIANT(bucket_is_same(&t->bucket.uuid, &change->bucket));
   return fiber_await(&a.wait,
                      fiber_start(fiber_env(), &t->fibers, "replicate key", apply_run, &a)) == 0;

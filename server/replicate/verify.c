@@ -135,5 +135,5 @@ json_t *verify_poll(struct replicator *r, const char *id) {
     fiber_cond_broadcast(&v->polled);
     return doc;
   }
-  return NULL;
+  return nullptr;
 }

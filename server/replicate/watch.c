@@ -39,7 +39,8 @@ static _waits_ int feed_read(struct object_layer *o, const char *consumer,
   const uint64_t asked_ms = env_date_ms(o->env);
   struct feed_backlog backlog;
   struct fiber_wait wait = FIBER_WAIT(&backlog);
-  const int err = fiber_await(&wait, feed_backlog_start(o, consumer, NULL, backlog_counted, &wait));
+  const int err =
+      fiber_await(&wait, feed_backlog_start(o, consumer, nullptr, backlog_counted, &wait));
   if (err < 0) return err;
   /* A change whose date is ahead may have been made at any time. */
   const bool ahead = s3_date_is_ahead(backlog.newest_ms, asked_ms);
@@ -97,10 +98,10 @@ static int record_cmp(const void *key, const void *item) {
 }
 
 static struct watched_record *record_find(const struct watch *w, struct slice key) {
-  struct watched_record **found = NULL;
+  struct watched_record **found = nullptr;
   if (w->records.count)
     found = bsearch(&key, w->records.items, w->records.count, sizeof(void *), record_cmp);
-  return found ? *found : NULL;
+  return found ? *found : nullptr;
 }
 
 const struct watched_record *watch_record(const struct watch *w, struct s3_target_key key) {
@@ -119,7 +120,7 @@ uint64_t watched_failure_count(const struct watched_record *r) {
 /* The stored record names an unfinished restore until the catalog's next round. */
 static _waits_ void catalog_load(struct object_layer *o, struct watched_record *r,
                                  struct slice text) {
-  json_auto_t *restore = NULL;
+  json_auto_t *restore = nullptr;
   r->catalog = catalog_record_decode(text);
   r->follows_restore = strcmp(r->catalog.error, RESTORE_UNFINISHED) == 0;
   if (r->follows_restore && restore_record_read(o, &restore) == 0 &&
@@ -199,9 +200,9 @@ static _waits_ int bucket_add(struct watch *w, const struct bucket_info *bucket,
   const struct watched_buckets *known = &w->buckets;
   const struct watched *old =
       known->count ? bsearch(bucket->name, known->items, known->count, sizeof *old, bucket_cmp)
-                   : NULL;
+                   : nullptr;
   const bool same = old && id128_eq(&old->settings->id, &bucket->settings);
-  struct s3_settings *read = NULL;
+  struct s3_settings *read = nullptr;
   char id[ID128_HEX_LEN + 1];
   id128_hex(&bucket->settings, id);
   if (id128_is_zero(&bucket->settings)) return 0;
@@ -267,7 +268,7 @@ static _waits_ int buckets_read(struct watch *w, uint64_t generation) {
   for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
     const size_t at = list.count;
     it.err = bucket_add(w, bucket, &list);
-    gaps_add(bucket, list.count > at ? list.items[at].settings->replication : NULL, &list);
+    gaps_add(bucket, list.count > at ? list.items[at].settings->replication : nullptr, &list);
     names -= s3_key_hash(slice_str(bucket->name));
   }
   /* A bucket that has come between the two lists could go again without a change of the hash. */
@@ -307,7 +308,7 @@ static int hashes_sort(void *arg) {
 static void board_replace(struct watch *w, const struct s3_board_remote *feeds,
                           struct watched_records records) {
   struct s3_board *b = w->s3->board;
-  struct s3_board_record *all = records.count ? xcalloc(records.count, sizeof *all) : NULL;
+  struct s3_board_record *all = records.count ? xcalloc(records.count, sizeof *all) : nullptr;
   for (size_t i = 0; i < records.count; i++) {
     const struct record *r = &records.items[i]->record;
     const struct watched_failures *f = records.items[i]->failures;

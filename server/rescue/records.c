@@ -46,7 +46,7 @@ static int version_found(void *arg, const struct rescue_version *v) {
   if (v->row.kind != ROW_PUT) return 0;
   byte_writer_free(&w->text);
   w->text = (struct byte_writer){.max = BUCKET_SETTINGS_BYTES_MAX};
-  int err = v->row.size ? rescue_object_read(w->r->reader, v, NULL, text_append, &w->text) : 0;
+  int err = v->row.size ? rescue_object_read(w->r->reader, v, nullptr, text_append, &w->text) : 0;
   if (err < 0 && err != ERR_UNAVAILABLE) return err;
   if (err < 0) w->text.len = 0;
   w->settled = err == 0 || v->decided;
@@ -88,7 +88,8 @@ static int bucket_take(struct walk *w, const struct rescue_version *v) {
   const struct slice named = row_attr_find(&v->row, "pool");
   struct walk settings = {w->r};
   struct bucket_row b;
-  if (bucket_row_parse(NULL, v->key, &v->row, &b) < 0 || b.info.state == BUCKET_DELETED) return 0;
+  if (bucket_row_parse(nullptr, v->key, &v->row, &b) < 0 || b.info.state == BUCKET_DELETED)
+    return 0;
   snprintf(pool, sizeof pool, "%.*s", (int)named.len, named.len ? (const char *)named.data : "");
   id128_hex(&b.info.settings, id);
   int err = id128_is_zero(&b.info.settings) ? 0 : set_walk(&settings, &bucket_settings_set, id);

@@ -38,7 +38,7 @@ static int cipher_key_find(struct rescue *r, const struct row *row, struct s3_ss
   struct config config = {.encryption = {.keys = r->opt->keys, .key_count = r->opt->key_count}};
   struct slice text = row_attr_find(row, S3_SSE_ATTR);
   struct s3_sse client = {S3_SSE_NONE};
-  const char *words = NULL;
+  const char *words = nullptr;
   enum s3_error refused = s3_sse_open(&config, text, &client, sse, &words);
   for (unsigned i = 0; refused && s3_sse_is_client(text) && i < r->opt->key_count; i++) {
     client.kind = S3_SSE_CLIENT;
@@ -72,7 +72,7 @@ static int file_write(struct rescue *r, struct report_line *line) {
     err = rescue_lose(&r->reader, "its attributes fail authentication");
   if (err == 0) err = target_begin(&r->target);
   if (err == 0)
-    err = rescue_object_read(&r->reader, v, sse.kind == S3_SSE_NONE ? NULL : &key, target_write,
+    err = rescue_object_read(&r->reader, v, sse.kind == S3_SSE_NONE ? nullptr : &key, target_write,
                              &r->target);
   if (err == 0) err = target_keep(&r->target, wanted, v->row.mtime_ms);
   target_end(&r->target);

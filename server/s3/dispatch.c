@@ -40,7 +40,7 @@ static enum s3_error route_path(struct s3_op *op) {
   if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
   struct slice rest = slice_of(path.data + 1, path.len - 1);
   if (op->host_bucket.data) return rest.len ? route_key(op, rest) : S3E_NONE;
-  const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : NULL;
+  const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : nullptr;
   struct slice bucket = slice_of(rest.data, slash ? (size_t)(slash - rest.data) : rest.len);
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   int len = http_percent_decode(bucket, name, S3_BUCKET_NAME_MAX);
@@ -104,7 +104,7 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
 
 /* DeleteBucket also finds a bucket that another gateway left half deleted, and finishes the job. */
 static void route_register_read(void *arg, int err, const struct bucket_row *row) {
-  route_bucket_found(arg, err, err < 0 ? NULL : &row->info);
+  route_bucket_found(arg, err, err < 0 ? nullptr : &row->info);
 }
 
 static void route_read_register(struct s3_op *op) {
@@ -164,7 +164,7 @@ static void route_authenticated_leniently(struct s3_op *op) {
 static void route_authenticate(struct s3_op *op, enum dialect dialect) {
   const bool lenient = s3_behaviour(dialect)->is_lenient;
   /* A request that fails to sign in is not reported under its bucket and key. */
-  op->key = (struct slice){NULL, 0};
+  op->key = (struct slice){nullptr, 0};
   if (!op->host_bucket.data) op->bucket_name[0] = 0;
   if (lenient) s3_lenient_begin(op);
   s3_authenticate(op, lenient ? route_authenticated_leniently : route_authenticated);
@@ -213,8 +213,8 @@ static struct s3_op *s3_op_begin(struct s3 *s3, struct http_request *req) {
   if (!op) {
     http_header_add(req, "Retry-After", "1");
     s3_refused(s3, req, 503, s3_error_code(S3E_SLOW_DOWN), "out of memory", 0);
-    http_respond(req, 503, (struct slice){NULL, 0});
-    return NULL;
+    http_respond(req, 503, (struct slice){nullptr, 0});
+    return nullptr;
   }
   STAT_ADD(s3->running, 1);
   op->s3 = s3;
@@ -274,7 +274,7 @@ void s3_handle(void *arg, struct http_request *req) {
 
 static void s3_describe(void *arg, int status, const char *code, const char *message,
                         const char *request_id, struct byte_writer *body) {
-  struct slice none = {NULL, 0};
+  struct slice none = {nullptr, 0};
   s3_error_body(body, code, message, none, request_id, none);
 }
 

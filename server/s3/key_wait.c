@@ -57,7 +57,7 @@ static void wait_poll(struct env_timer *timer) {
 }
 
 void s3_wait_for_keys(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  struct key_wait *w = is_ready(op) ? NULL : malloc(sizeof *w);
+  struct key_wait *w = is_ready(op) ? nullptr : malloc(sizeof *w);
   if (!w) {
     next(op);
     return;

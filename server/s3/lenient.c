@@ -13,7 +13,7 @@
 #include "server/s3/routes.h"
 
 /* In these lists, a name that ends in a hyphen is a prefix. */
-#define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define NAMES(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 /* An ACL that is not signed gets this name, which no client can send and no handler reads. */
 #define UNSIGNED_ACL ":unsigned-acl"
@@ -76,7 +76,7 @@ static struct slice signed_names(const struct http_request *req,
   if (!starts_like(value, "aws4"))
     return http_query_sole(req->query, "X-Amz-SignedHeaders", buf, SIGV4_TEXT_BYTES_MAX, &used);
   const uint8_t *at = memmem(value.data, value.len, field, strlen(field));
-  if (!at) return (struct slice){NULL, 0};
+  if (!at) return (struct slice){nullptr, 0};
   at += strlen(field);
   while (at + used < value.data + value.len && at[used] != ',') used++;
   return http_trim(slice_of(at, used));

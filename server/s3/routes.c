@@ -28,16 +28,16 @@
 #define BARE false, false
 #define FIND true, false
 #define FRESH true, true
-#define NOT_BUILT BARE, NULL
+#define NOT_BUILT BARE, nullptr
 
 static const struct s3_route routes[] = {
-    {GET, SERVICE, NULL, "ListBuckets", "s3:ListAllMyBuckets", BARE, s3_service_list},
+    {GET, SERVICE, nullptr, "ListBuckets", "s3:ListAllMyBuckets", BARE, s3_service_list},
 
-    {PUT, BUCKET, NULL, "CreateBucket", "s3:CreateBucket", BARE, s3_bucket_put},
-    {HEAD, BUCKET, NULL, "HeadBucket", "s3:ListBucket", FIND, s3_bucket_head},
-    {DELETE, BUCKET, NULL, "DeleteBucket", "s3:DeleteBucket", FRESH, s3_bucket_delete},
-    {GET, BUCKET, NULL, "ListObjects", "s3:ListBucket", FIND, s3_bucket_list},
-    {POST, BUCKET, NULL, "PostObject", "s3:PutObject", FRESH, s3_object_post, NULL, true},
+    {PUT, BUCKET, nullptr, "CreateBucket", "s3:CreateBucket", BARE, s3_bucket_put},
+    {HEAD, BUCKET, nullptr, "HeadBucket", "s3:ListBucket", FIND, s3_bucket_head},
+    {DELETE, BUCKET, nullptr, "DeleteBucket", "s3:DeleteBucket", FRESH, s3_bucket_delete},
+    {GET, BUCKET, nullptr, "ListObjects", "s3:ListBucket", FIND, s3_bucket_list},
+    {POST, BUCKET, nullptr, "PostObject", "s3:PutObject", FRESH, s3_object_post, nullptr, true},
     {GET, BUCKET, "location", "GetBucketLocation", "s3:GetBucketLocation", FIND,
      s3_bucket_location},
     {GET, BUCKET, "versions", "ListObjectVersions", "s3:ListBucketVersions", FIND,
@@ -48,7 +48,7 @@ static const struct s3_route routes[] = {
      s3_bucket_versioning_put},
     {GET, BUCKET, "uploads", "ListMultipartUploads", "s3:ListBucketMultipartUploads", FIND,
      s3_bucket_uploads},
-    {POST, BUCKET, "delete", "DeleteObjects", NULL, FRESH, s3_objects_delete},
+    {POST, BUCKET, "delete", "DeleteObjects", nullptr, FRESH, s3_objects_delete},
 
     {GET, BUCKET, "abac", "GetBucketAbac", "s3:GetBucketAbac", NOT_BUILT},
     {PUT, BUCKET, "abac", "PutBucketAbac", "s3:PutBucketAbac", NOT_BUILT},
@@ -110,11 +110,12 @@ static const struct s3_route routes[] = {
      s3_upload_abort},
     {POST, OBJECT, "uploads", "CreateMultipartUpload", "s3:PutObject", FRESH, s3_upload_create},
 
-    {PUT, OBJECT, NULL, "CopyObject", "s3:PutObject", FRESH, s3_object_copy, "x-amz-copy-source"},
-    {PUT, OBJECT, NULL, "PutObject", "s3:PutObject", FRESH, s3_object_put},
-    {GET, OBJECT, NULL, "GetObject", "s3:GetObject", FIND, s3_object_get},
-    {HEAD, OBJECT, NULL, "HeadObject", "s3:GetObject", FIND, s3_object_get},
-    {DELETE, OBJECT, NULL, "DeleteObject", "s3:DeleteObject", FRESH, s3_object_delete},
+    {PUT, OBJECT, nullptr, "CopyObject", "s3:PutObject", FRESH, s3_object_copy,
+     "x-amz-copy-source"},
+    {PUT, OBJECT, nullptr, "PutObject", "s3:PutObject", FRESH, s3_object_put},
+    {GET, OBJECT, nullptr, "GetObject", "s3:GetObject", FIND, s3_object_get},
+    {HEAD, OBJECT, nullptr, "HeadObject", "s3:GetObject", FIND, s3_object_get},
+    {DELETE, OBJECT, nullptr, "DeleteObject", "s3:DeleteObject", FRESH, s3_object_delete},
     {GET, OBJECT, "acl", "GetObjectAcl", "s3:GetObjectAcl", FIND, s3_get_object_acl},
     {PUT, OBJECT, "acl", "PutObjectAcl", "s3:PutObjectAcl", FRESH, s3_put_object_acl},
     {GET, OBJECT, "annotation", "GetObjectAnnotation", "s3:GetObjectAnnotation", NOT_BUILT},
@@ -149,7 +150,7 @@ const char *s3_route_sub_resource(struct slice name) {
   if (setting) return setting->sub_resource;
   for (size_t i = 0; i < ARRAY_LEN(routes); i++)
     if (routes[i].param && slice_eq(name, slice_str(routes[i].param))) return routes[i].param;
-  return NULL;
+  return nullptr;
 }
 
 /* Returns the first sub-resource in the query that is not `besides`, or NULL. */
@@ -158,12 +159,12 @@ static const char *route_named(const struct s3_op *op, const char *besides) {
     const char *sub = s3_route_sub_resource(op->params.items[i].name);
     if (sub && (!besides || strcmp(sub, besides) != 0)) return sub;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Returns the sub-resource that the request selects, or NULL. */
 static const char *route_selected(const struct s3_op *op) {
-  const char *named = route_named(op, NULL);
+  const char *named = route_named(op, nullptr);
   if (named) return named;
   /* A part is read, and a version is read or deleted, through the object's own routes. Any other
    * use of these two matches no row, so that it cannot change the whole object by mistake. */
@@ -171,7 +172,7 @@ static const char *route_selected(const struct s3_op *op) {
   bool takes_version = op->key.len > 0 && (reads || op->req->method == HTTP_M_DELETE);
   if (!reads && s3_param(op, "partNumber").data) return "partNumber";
   if (!takes_version && s3_param(op, "versionId").data) return "versionId";
-  return NULL;
+  return nullptr;
 }
 
 /* Compares two names but for case, '-' and '_'. */
@@ -192,7 +193,7 @@ const char *s3_route_param_like(struct slice name) {
   for (const struct s3_setting *s = s3_settings_table;
        s < s3_settings_table + s3_settings_table_count; s++)
     if (names_alike(name, s->sub_resource)) return s->sub_resource;
-  return NULL;
+  return nullptr;
 }
 
 /* Without the parameter that was meant, a request would hit the whole bucket or current object. */
@@ -212,7 +213,7 @@ static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s)
   const struct s3_route made[] = {
       {GET, BUCKET, sub, s->get.name, s->get.action, FIND, s3_bucket_setting_get},
       {PUT, BUCKET, sub, s->put.name, s->put.action, FRESH,
-       s->parse ? s3_bucket_setting_put : NULL},
+       s->parse ? s3_bucket_setting_put : nullptr},
       {DELETE, BUCKET, sub, s->remove.name, s->remove.action, FRESH, s3_bucket_setting_delete}};
   for (size_t i = 0; i < ARRAY_LEN(made); i++) {
     if (made[i].method != op->req->method || !made[i].name) continue;
@@ -234,12 +235,12 @@ enum s3_error s3_route_find(struct s3_op *op) {
   if (misspelled) return misspelled;
   const char *sub = route_selected(op);
   bool other_method = false;
-  const char *second = sub ? route_named(op, sub) : NULL;
+  const char *second = sub ? route_named(op, sub) : nullptr;
   if (second)
     return s3_refuse(op, S3E_INVALID_ARGUMENT, "Conflicting query string parameters: %s, %s", sub,
                      second);
   const struct s3_setting *setting =
-      sub && on == S3_ON_BUCKET ? s3_setting_find(slice_str(sub)) : NULL;
+      sub && on == S3_ON_BUCKET ? s3_setting_find(slice_str(sub)) : nullptr;
   if (setting) return route_setting(op, setting);
   for (size_t i = 0; i < ARRAY_LEN(routes); i++) {
     const struct s3_route *r = &routes[i];

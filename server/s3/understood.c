@@ -46,10 +46,10 @@ static const struct {
     {"if-unmodified-since", "DeleteObject"},
     {"x-amz-copy-source-range", "CopyObject"},
     {"x-amz-if-match-initiated-time", "AbortMultipartUpload"},
-    {"x-amz-rename-source", NULL},
-    {"x-minio-extract", NULL},
+    {"x-amz-rename-source", nullptr},
+    {"x-minio-extract", nullptr},
     {"x-minio-force-delete", "DeleteObject"},
-    {"x-minio-source-deletemarker", NULL},
+    {"x-minio-source-deletemarker", nullptr},
 };
 
 /* AWS ignores these headers of a write and parameters of a list, and MinIO acts on them. */
@@ -150,7 +150,7 @@ static bool header_is_on(const struct s3_op *op, const char *name) {
 
 enum s3_error s3_understood_in_bucket(struct s3_op *op) {
   if (!s3_behaviour(op->bucket.dialect)->refuses_extensions || op->import.on) return S3E_NONE;
-  const char *name = NULL;
+  const char *name = nullptr;
   if (strcmp(op->route->name, "PutObject") == 0 && header_is_on(op, EXTRACT)) name = EXTRACT;
   for (size_t i = 0; op->route->write && i < ARRAY_LEN(extension_headers); i++)
     if (header_is_on(op, extension_headers[i])) name = extension_headers[i];

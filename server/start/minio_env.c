@@ -137,7 +137,7 @@ static const take_fn takers[MINIO_EFFECTS] = {
 
 static const struct {
   const char *key, *field;
-} webhook_keys[] = {{"ENABLE", NULL}, {"ENDPOINT", "url"}, {"AUTH_TOKEN", "secret"}};
+} webhook_keys[] = {{"ENABLE", nullptr}, {"ENDPOINT", "url"}, {"AUTH_TOKEN", "secret"}};
 
 static const char *webhook_text(const struct translation *t, const char *name) {
   const char *text = minio_env_text(name);
@@ -170,11 +170,11 @@ static int webhook_add(struct translation *t, const char *enable, const char *su
 
 /* Returns what follows the key in the name of a webhook's variable, or NULL. */
 static const char *webhook_suffix(const char *name, const char *key) {
-  if (strncmp(name, WEBHOOK, strlen(WEBHOOK)) != 0) return NULL;
+  if (strncmp(name, WEBHOOK, strlen(WEBHOOK)) != 0) return nullptr;
   name += strlen(WEBHOOK);
-  if (strncmp(name, key, strlen(key)) != 0) return NULL;
+  if (strncmp(name, key, strlen(key)) != 0) return nullptr;
   name += strlen(key);
-  return !name[0] || name[0] == '_' ? name : NULL;
+  return !name[0] || name[0] == '_' ? name : nullptr;
 }
 
 /* Unlike a variable, a stored target that kofn cannot take does not stop the start. */
@@ -212,24 +212,24 @@ int minio_env_add_webhooks(struct raw *raw, json_t *stored, struct start_notes *
 
 static bool has_files(const char *dir) {
   DIR *listing = opendir(dir);
-  const struct dirent *entry = NULL;
+  const struct dirent *entry = nullptr;
   while (listing && (entry = readdir(listing)) && entry->d_name[0] == '.') continue;
-  const bool found = entry != NULL;
+  const bool found = entry != nullptr;
   if (listing) closedir(listing);
   return found;
 }
 
 static int volume_add_buckets(struct translation *t, const char *volume) {
-  struct dirent **entries = NULL;
+  struct dirent **entries = nullptr;
   char path[PATH_MAX];
   int err = 0;
-  const int count = scandir(volume, &entries, NULL, alphasort);
+  const int count = scandir(volume, &entries, nullptr, alphasort);
   for (int i = 0; i < count; i++) {
     const char *name = entries[i]->d_name;
     const int len = snprintf(path, sizeof path, "%s/%s/.", volume, name);
     if (err == 0 && len < (int)sizeof path && s3_bucket_name_valid(slice_str(name)) &&
         access(path, F_OK) == 0) {
-      err = bucket_add(t, name, "none", NULL);
+      err = bucket_add(t, name, "none", nullptr);
       /* The notes on root's key come later, and need room. */
       if (t->notes->count < START_NOTES_MAX / 2 && has_files(path))
         start_note(t->notes,
@@ -263,7 +263,7 @@ int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes) {
       smallest = MIN(smallest, (uint64_t)fs.f_blocks * fs.f_frsize);
   if (smallest == SMALL_DISK_BYTES) return 0;
   snprintf(text, sizeof text, "%llu", (unsigned long long)(smallest / 20));
-  return set(&t, SECTION_DRIVE, &raw->singles[SECTION_DRIVE], "reserve_bytes", text, NULL);
+  return set(&t, SECTION_DRIVE, &raw->singles[SECTION_DRIVE], "reserve_bytes", text, nullptr);
 }
 
 /* ACLs have no effect in the dialect minio, so a host that asks for them keeps kofn's default. */
@@ -274,7 +274,7 @@ static int dialect_set(struct translation *t) {
   int err = minio_value_read("KOFN_SERVER_ACLS", &acls, t->raw->error);
   if (err < 0) return err;
   if (!acls.text || value_parse_bool(acls.text, &on) < 0 || !on)
-    return set_server(t, "dialect", "minio", NULL);
+    return set_server(t, "dialect", "minio", nullptr);
   start_note(t->notes,
              "KOFN_SERVER_ACLS keeps server.dialect at aws: an ACL such as public-read takes "
              "effect in root's new buckets. Remove the variable for MinIO's access rules");
@@ -283,11 +283,11 @@ static int dialect_set(struct translation *t) {
 
 static int defaults_set(struct translation *t) {
   int err = dialect_set(t);
-  if (err == 0) err = set_server(t, "cors_origins", "*", NULL);
+  if (err == 0) err = set_server(t, "cors_origins", "*", nullptr);
   /* No name ends so. Under kofn's default, minio.localhost would address a bucket. */
-  if (err == 0) err = set_server(t, "domain", "invalid", NULL);
+  if (err == 0) err = set_server(t, "domain", "invalid", nullptr);
   struct raw_item *drive = &t->raw->singles[SECTION_DRIVE];
-  return err < 0 ? err : set(t, SECTION_DRIVE, drive, "allow_any_filesystem", "true", NULL);
+  return err < 0 ? err : set(t, SECTION_DRIVE, drive, "allow_any_filesystem", "true", nullptr);
 }
 
 int minio_env_translate(struct raw *raw, struct start_notes *notes) {

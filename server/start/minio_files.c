@@ -108,7 +108,7 @@ uint64_t tree_disk_bytes(const char *dir) {
 /* ---- which files are MinIO's ---- */
 
 static json_t *format_load(const char *volume) {
-  return json_load_file(path_in(volume, FORMAT_FILE).text, 0, NULL);
+  return json_load_file(path_in(volume, FORMAT_FILE).text, 0, nullptr);
 }
 
 static bool format_is(const json_t *format, const char *value) {

@@ -31,13 +31,13 @@ static const struct setting {
   const char *field; /* that must accept the value; or NULL */
 } settings[] = {
     {PARITY},
-    {"MINIO_SITE_REGION", NULL, SECTION_SERVER, "region"},
-    {"MINIO_REGION_NAME", NULL, SECTION_SERVER, "region"},
+    {"MINIO_SITE_REGION", nullptr, SECTION_SERVER, "region"},
+    {"MINIO_REGION_NAME", nullptr, SECTION_SERVER, "region"},
     {CORS, "*", SECTION_SERVER, "cors_origins"},
     {WEBHOOK "ENABLE*", "off"},
-    {WEBHOOK "ENDPOINT*", NULL, SECTION_WEBHOOKS, "url"},
-    {WEBHOOK "AUTH_TOKEN*", NULL, SECTION_WEBHOOKS, "secret"},
-    {MINIO_STORED_ROOT_USER, NULL, SECTION_USERS, "access_key"},
+    {WEBHOOK "ENDPOINT*", nullptr, SECTION_WEBHOOKS, "url"},
+    {WEBHOOK "AUTH_TOKEN*", nullptr, SECTION_WEBHOOKS, "secret"},
+    {MINIO_STORED_ROOT_USER, nullptr, SECTION_USERS, "access_key"},
     {MINIO_STORED_ROOT_PASSWORD, "minioadmin", SECTION_USERS, "secret_key"},
 };
 
@@ -54,7 +54,7 @@ static bool is_given(const char *name) {
 /* ---- what kofn can apply ---- */
 
 static const char *setting_fault(const struct setting *row, const char *name, const char *text) {
-  const char *fault = row->field ? schema_text_fault(row->section, row->field, text) : NULL;
+  const char *fault = row->field ? schema_text_fault(row->section, row->field, text) : nullptr;
   if (fault || fnmatch(WEBHOOK "ENDPOINT*", name, 0) != 0) return fault;
   const char *target = name + strlen(WEBHOOK "ENDPOINT");
   if (*target && schema_text_fault(SECTION_WEBHOOKS, "name", target + 1))
@@ -106,7 +106,7 @@ static void differences_note(json_t *old, json_t *now, const char *words,
 static unsigned parity_of(const struct minio_stored *stored, unsigned drives) {
   const char *text = text_in(stored->variables, PARITY);
   if (!text || is_given(PARITY) || fnmatch("EC:[0-9]*", text, 0) != 0) return 0;
-  const unsigned long parity = strtoul(text + strlen("EC:"), NULL, 10);
+  const unsigned long parity = strtoul(text + strlen("EC:"), nullptr, 10);
   return parity <= MIN(drives, SET_DRIVES_MAX) / 2 ? (unsigned)parity : 0;
 }
 
@@ -132,7 +132,7 @@ static json_t *variables_seal(json_t *variables, const struct config_cipher_key 
     _cleanup_free_ char *text = xcalloc(SECRET_SEALED_BYTES(json_string_length(value)), 1);
     if (secret_seal(key, name, json_string_value(value), text) < 0 ||
         json_object_set_new(stored, name, json_pack("{s:s}", "sealed", text)) < 0)
-      return NULL;
+      return nullptr;
   }
   return TAKE(stored);
 }
@@ -140,7 +140,7 @@ static json_t *variables_seal(json_t *variables, const struct config_cipher_key 
 /* This precedes the configuration, which reports a malformed key. A secret that cannot be decrypted
  * stays as it is stored. */
 static void variables_open(json_t *variables, struct start_notes *notes) {
-  struct config_cipher_key key = {NULL};
+  struct config_cipher_key key = {nullptr};
   struct config keys = {.encryption = {.keys = &key}};
   struct minio_value given = {""};
   struct config_error unused;
@@ -199,7 +199,7 @@ void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start
   struct minio_stored s = {0};
   for (unsigned i = 0; i < volumes->count; i++) copy_take_if_newer(volumes->paths[i], &s);
   if (s.variables) variables_open(s.variables, notes);
-  json_auto_t *now = found ? settings_choose(found, notes) : NULL;
+  json_auto_t *now = found ? settings_choose(found, notes) : nullptr;
   if (!now && !served && !s.variables) now = json_object();
   if (now && !json_equal(now, s.variables)) {
     const bool applies = !served || s.variables;
@@ -215,7 +215,7 @@ void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start
     pool_choose(&s, volumes->count);
   }
   if (!s.applies)
-    differences_note(NULL, s.variables,
+    differences_note(nullptr, s.variables,
                      "this store has served without these stored settings of MinIO, so they take "
                      "effect only if you set them as variables",
                      notes);
@@ -234,7 +234,7 @@ int minio_stored_save(const struct minio_stored *stored, const struct config *s)
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct path drive = path_in(self->drives[i].path, "");
     const char *dir = dirname(drive.text);
-    json_auto_t *there = json_load_file(path_in(dir, COPY_FILE).text, 0, NULL);
+    json_auto_t *there = json_load_file(path_in(dir, COPY_FILE).text, 0, nullptr);
     const int err = json_equal(there, doc) ? 0 : json_file_replace_as(dir, COPY_FILE, doc, 0600);
     if (result < 0) result = err;
   }
@@ -248,13 +248,13 @@ void minio_stored_free(struct minio_stored *stored) {
 /* ---- the fields ---- */
 
 json_t *minio_stored_variables(const struct minio_stored *stored) {
-  return stored->applies ? stored->variables : NULL;
+  return stored->applies ? stored->variables : nullptr;
 }
 
 /* The order is MinIO's. */
 static const char *region_of(const json_t *variables) {
   const char *of_site = text_in(variables, "MINIO_SITE_REGION");
-  if (is_given("MINIO_REGION") || is_given("MINIO_SITE_REGION")) return NULL;
+  if (is_given("MINIO_REGION") || is_given("MINIO_SITE_REGION")) return nullptr;
   if (of_site || is_given("MINIO_REGION_NAME")) return of_site;
   return text_in(variables, "MINIO_REGION_NAME");
 }
@@ -262,16 +262,16 @@ static const char *region_of(const json_t *variables) {
 static int pool_put(struct raw *raw, const char *field, int number) {
   char text[16];
   snprintf(text, sizeof text, "%d", number);
-  return raw_put(raw->lists[SECTION_POOLS].items, SECTION_POOLS, field, text, NULL);
+  return raw_put(raw->lists[SECTION_POOLS].items, SECTION_POOLS, field, text, nullptr);
 }
 
 int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
   const json_t *variables = minio_stored_variables(stored);
   const char *region = region_of(variables), *origins = text_in(variables, CORS);
   struct raw_item *server = &raw->singles[SECTION_SERVER];
-  int err = region ? raw_put(server, SECTION_SERVER, "region", region, NULL) : 0;
+  int err = region ? raw_put(server, SECTION_SERVER, "region", region, nullptr) : 0;
   if (err == 0 && origins && !is_given(CORS))
-    err = raw_put(server, SECTION_SERVER, "cors_origins", origins, NULL);
+    err = raw_put(server, SECTION_SERVER, "cors_origins", origins, nullptr);
   if (err == 0 && stored->k) err = pool_put(raw, "k", stored->k);
   if (err == 0 && stored->k) err = pool_put(raw, "m", stored->m);
   return err;

@@ -48,7 +48,7 @@ static int value_keep(struct minio_value *v, const char *text, struct config_err
 
 const char *minio_env_text(const char *name) {
   const char *text = getenv(name);
-  return text && trim(slice_str(text)).len > 0 ? text : NULL;
+  return text && trim(slice_str(text)).len > 0 ? text : nullptr;
 }
 
 bool minio_name_next(char *const **at, char name[MINIO_NAME_BYTES]) {

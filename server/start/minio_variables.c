@@ -129,7 +129,7 @@ const struct minio_variable minio_variables[] = {
     /* What only the scripts around MinIO read. */
     {"MINIO_APACHE_*"}, {"MINIO_CERTS_DIR"}, {"MINIO_DATA_DIR"}, {"MINIO_FORCE_NEW_KEYS"},
     {"MINIO_HTTP_TRACE"}, {"MINIO_OPTS"}, {"MINIO_SKIP_CLIENT"}, {"MINIO_STARTUP_TIMEOUT"},
-    {NULL},
+    {nullptr},
 };
 /* clang-format on */
 
@@ -145,7 +145,7 @@ static bool found_next(char *const **at, struct found *f) {
     f->plain[strlen(f->plain) - strlen(MINIO_FILE_SUFFIX)] = 0;
   for (f->row = minio_variables; f->row->name; f->row++)
     if (fnmatch(f->row->name, f->plain, 0) == 0) return true;
-  f->row = NULL;
+  f->row = nullptr;
   return true;
 }
 
@@ -168,7 +168,7 @@ static bool value_stops(enum minio_effect effect, const char *text, const struct
     case STOP_UNLESS_ON:
       return strcmp(text, "on") != 0; /* MinIO takes no other spelling here. */
     case STOP_IF_URL:
-      return strstr(text, "://") != NULL;
+      return strstr(text, "://") != nullptr;
     case STOP_IF_MORE_PARITY:
       return !parity_is_met(text, s);
     case STOP_IF_NO_TLS:

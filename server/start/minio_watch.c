@@ -37,7 +37,7 @@ static const char *change_find(struct minio_watch *w) {
     if (minio_files_state(volume) == MINIO_FILES_PRESENT) return volume;
     w->is_gone[i] = true;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Looks again under the lock, because a removal may just be retiring the volume. A record without
@@ -78,7 +78,7 @@ static void *watch_run(void *arg) {
     if (suspect) change_confirm(w);
     if (w->changed) w->changed = minio_files_state(w->changed_volume) == MINIO_FILES_PRESENT;
   }
-  return NULL;
+  return nullptr;
 }
 
 void minio_watch_start(struct minio_watch *w, const struct dirs *volumes, bool has_surveyed) {
@@ -91,8 +91,8 @@ void minio_watch_start(struct minio_watch *w, const struct dirs *volumes, bool h
   sigset_t all, before; /* The signals are for the main thread. */
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
-  const int err = -pthread_create(&w->thread, NULL, watch_run, w);
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
+  const int err = -pthread_create(&w->thread, nullptr, watch_run, w);
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
   w->runs = err == 0;
   if (err < 0) log_warn("move", "cannot watch MinIO's files for changes: %s", err_words(err));
 }
@@ -100,7 +100,7 @@ void minio_watch_start(struct minio_watch *w, const struct dirs *volumes, bool h
 void minio_watch_stop(struct minio_watch *w) {
   if (w->runs) {
     sem_post(&w->stop);
-    pthread_join(w->thread, NULL);
+    pthread_join(w->thread, nullptr);
   }
   move_record_free(&w->record);
 }

@@ -56,7 +56,7 @@ bool hash_set_has(const json_t *set, uint64_t hash) {
 
 static void record_take_if_newer(const char *volume, struct move_record *newest) {
   const struct path path = path_in(volume, VOLUME_BESIDE_MINIO "/" MOVE_RECORD_FILE);
-  json_auto_t *doc = json_load_file(path.text, 0, NULL);
+  json_auto_t *doc = json_load_file(path.text, 0, nullptr);
   struct stat st;
   struct move_record r = {0};
   int served, concluded;

@@ -35,7 +35,7 @@ struct start {
 
 /* Drives that look new may be those of an earlier start, whose disks are not mounted. */
 static bool state_remembers(const struct dirs *dirs) {
-  struct config *s = NULL;
+  struct config *s = nullptr;
   struct config_error unused;
   char path[PATH_MAX] = "";
   if (config_for_dirs(dirs->paths, dirs->count, &s, &unused) == 0 &&
@@ -105,7 +105,7 @@ static int start_dirs(struct start *st) {
     use = state_remembers(&st->dirs) ? DIRS_DRIVES : DIRS_VOLUMES;
   /* A shell may have these variables for its clients. They must not change an older store's key. */
   st->ignores_minio = use == DIRS_DRIVES && !st->container;
-  minio_variables_note(st->ignores_minio ? "these drives were first started without them" : NULL,
+  minio_variables_note(st->ignores_minio ? "these drives were first started without them" : nullptr,
                        st->notes);
   st->minio &= !st->ignores_minio;
   return use == DIRS_VOLUMES ? volumes_open(&st->dirs, &st->drives, st->error) : 0;
@@ -113,14 +113,14 @@ static int start_dirs(struct start *st) {
 
 static void start_stored(struct start *st) {
   const struct start_options *o = st->options;
-  json_auto_t *found = o->read_stored ? o->read_stored(st->minio_volumes) : NULL;
+  json_auto_t *found = o->read_stored ? o->read_stored(st->minio_volumes) : nullptr;
   minio_stored_settle(st->minio_volumes, found, st->notes, &st->stored);
 }
 
 /* ---- before the KOFN_* variables ---- */
 
 static int server_put(struct raw *raw, const char *field, const char *text) {
-  return raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, NULL);
+  return raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, nullptr);
 }
 
 /* Like MinIO, a host without a certificate serves HTTP. MINIO_SCHEME=https refuses that. */
@@ -136,12 +136,12 @@ static int put_certificate(struct raw *raw, const char *dir, struct start_notes 
     start_note(notes, "--certs-dir %s does not exist, so it gives no certificate for HTTPS", dir);
     return 0;
   }
-  struct raw_item *pair = NULL;
+  struct raw_item *pair = nullptr;
   for (size_t i = 0; i < ARRAY_LEN(files); i++) {
     snprintf(path, sizeof path, "%s/%s", whole, files[i][1]);
     if (i == 0 && access(path, F_OK) < 0 && errno == ENOENT) return 0;
     if (!pair) pair = raw_list_add(&raw->lists[SECTION_TLS], 0);
-    if (!pair || raw_put(pair, SECTION_TLS, files[i][0], path, NULL) < 0) return -ENOMEM;
+    if (!pair || raw_put(pair, SECTION_TLS, files[i][0], path, nullptr) < 0) return -ENOMEM;
   }
   return 0;
 }

@@ -66,12 +66,12 @@ static bool place_find(struct place *p, const struct config_host *self) {
   enum drive_state state = DRIVE_EMPTY;
   struct drive_identity id;
   struct drive_error why;
-  struct dirent **names = NULL;
+  struct dirent **names = nullptr;
   bool found = false;
   for (unsigned i = 0; state != DRIVE_FORMATTED && i < self->drive_count; i++)
     if (drive_probe(self->drives[i].path, &state, &id, &why) < 0) state = DRIVE_EMPTY;
   p->name[0] = 0;
-  int count = state == DRIVE_FORMATTED ? scandir(p->path, &names, NULL, alphasort) : 0;
+  int count = state == DRIVE_FORMATTED ? scandir(p->path, &names, nullptr, alphasort) : 0;
   for (int i = 0; i < count; i++) {
     if (!found && strlen(names[i]->d_name) == NAME_LEN) {
       memcpy(p->name, names[i]->d_name, NAME_LEN + 1);

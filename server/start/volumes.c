@@ -35,7 +35,8 @@ static bool range_find(const char *word, struct range *r) {
     if (!left || !right || MAX(left, right) > RANGE_DIGITS_MAX) continue;
     if (dots < 2 || dots > 3 || last[right] != '}') continue;
     *r = (struct range){(int)(open - word), open[1] == '0' && left > 1 ? (int)MAX(left, right) : 1,
-                        strtoul(open + 1, NULL, 10), strtoul(last, NULL, 10), last + right + 1};
+                        strtoul(open + 1, nullptr, 10), strtoul(last, nullptr, 10),
+                        last + right + 1};
     return true;
   }
   return false;
@@ -62,7 +63,7 @@ static int dirs_expand(struct dirs *dirs, unsigned at, const struct range *r,
   for (unsigned i = at; i < dirs->count; i++) dirs->paths[i] = dirs->paths[i + 1];
   int err = 0;
   for (unsigned long n = r->first; err == 0 && n <= r->last; n++) {
-    if (asprintf(&path, "%.*s%0*lu%s", r->before, word, r->width, n, r->after) < 0) path = NULL;
+    if (asprintf(&path, "%.*s%0*lu%s", r->before, word, r->width, n, r->after) < 0) path = nullptr;
     err = dirs_insert(dirs, at++, path, e);
   }
   free(word);
@@ -105,7 +106,7 @@ static const char *first_holding(const struct dirs *dirs, const char *name) {
   struct stat st;
   for (unsigned i = 0; i < dirs->count; i++)
     if (holds(dirs->paths[i], name, &st)) return dirs->paths[i];
-  return NULL;
+  return nullptr;
 }
 
 /* Finds MinIO's data in `dir`, which may be still to make, or in a directory above it. */
@@ -213,7 +214,7 @@ int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,
   for (unsigned i = 0; i < volumes->count; i++) {
     char *path;
     if (!volumes->paths[i][0]) return start_refuse(ret_error, "a directory's name is empty");
-    if (asprintf(&path, "%s/" VOLUME_DRIVE, volumes->paths[i]) < 0) path = NULL;
+    if (asprintf(&path, "%s/" VOLUME_DRIVE, volumes->paths[i]) < 0) path = nullptr;
     int err = path ? drive_dir_make(path) : 0;
     if (dirs_insert(ret_drives, i, path, ret_error) < 0) return ERR_CONFIG;
     if (err < 0 && !in_use) return refuse_volume(ret_error, volumes->paths[i], err);
@@ -233,8 +234,8 @@ char *volumes_state_dir(const struct dirs *volumes) {
     chosen = volumes->paths[i];
   }
   if (!chosen) chosen = first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
-  char *dir = realpath(chosen ? chosen : volumes->paths[0], NULL), *path = NULL;
-  if (dir && asprintf(&path, "%s/" VOLUME_STATE, dir) < 0) path = NULL;
+  char *dir = realpath(chosen ? chosen : volumes->paths[0], nullptr), *path = nullptr;
+  if (dir && asprintf(&path, "%s/" VOLUME_STATE, dir) < 0) path = nullptr;
   free(dir);
   return path;
 }

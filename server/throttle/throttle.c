@@ -114,7 +114,7 @@ int throttle_new(const struct config *config, unsigned connections_max,
   if (!t) return -ENOMEM;
   t->seed = seed;
   t->set_count = MAX(SETS_MIN, connections_max);
-  for (size_t i = 0; i < LOCKS; i++) pthread_mutex_init(&t->locks[i], NULL);
+  for (size_t i = 0; i < LOCKS; i++) pthread_mutex_init(&t->locks[i], nullptr);
   for (size_t i = 0; i < THROTTLE_LIMITS; i++) {
     struct table *table = &t->tables[i];
     memcpy(&table->max, (const char *)config + limits[i].offset, sizeof table->max);
@@ -175,7 +175,7 @@ bool throttle_spend(struct throttle *t, enum throttle_limit limit, struct thrott
 }
 
 bool throttle_refuses_unknown_keys(struct throttle *t, const struct ip *from, uint64_t now_ms) {
-  return !throttle_allows(t, THROTTLE_SIGN_INS, (struct throttle_client){from, NULL}, now_ms);
+  return !throttle_allows(t, THROTTLE_SIGN_INS, (struct throttle_client){from, nullptr}, now_ms);
 }
 
 const char *throttle_field(enum throttle_limit limit) {

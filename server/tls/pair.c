@@ -36,26 +36,26 @@ static bool seconds_of(const ASN1_TIME *time, int64_t *ret_s) {
 
 static const char *read_certs(BIO *in, struct tls_pair *pair) {
   bool asked = false;
-  pair->cert = PEM_read_bio_X509_AUX(in, NULL, no_passphrase, &asked);
+  pair->cert = PEM_read_bio_X509_AUX(in, nullptr, no_passphrase, &asked);
   if (!pair->cert) return "holds no certificate in PEM form";
   if (!seconds_of(X509_get0_notBefore(pair->cert), &pair->not_before_s) ||
       !seconds_of(X509_get0_notAfter(pair->cert), &pair->not_after_s))
     return "the certificate's dates are malformed";
   pair->chain = sk_X509_new_null();
   if (!pair->chain) return err_words(-ENOMEM);
-  for (X509 *next; (next = PEM_read_bio_X509_AUX(in, NULL, no_passphrase, &asked));) {
+  for (X509 *next; (next = PEM_read_bio_X509_AUX(in, nullptr, no_passphrase, &asked));) {
     if (sk_X509_push(pair->chain, next) > 0) continue;
     X509_free(next);
     return err_words(-ENOMEM);
   }
   bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  return at_end ? NULL : "a certificate of the chain is damaged or cut short";
+  return at_end ? nullptr : "a certificate of the chain is damaged or cut short";
 }
 
 static const char *read_key(BIO *in, struct tls_pair *pair) {
   bool asked = false;
-  pair->key = PEM_read_bio_PrivateKey(in, NULL, no_passphrase, &asked);
-  if (pair->key) return NULL;
+  pair->key = PEM_read_bio_PrivateKey(in, nullptr, no_passphrase, &asked);
+  if (pair->key) return nullptr;
   return asked ? "the key has a passphrase (`openssl pkey` writes a copy without one)"
                : "holds no private key in PEM form";
 }
@@ -66,7 +66,7 @@ static const char *read_file(const char *path, const char *(*parse)(BIO *, struc
   if (stat(path, &st) < 0) return err_words(-errno);
   if (!S_ISREG(st.st_mode)) return "is not a regular file";
   if (st.st_size > TLS_FILE_BYTES_MAX) return "is larger than 1 MiB";
-  BIO *in = NULL;
+  BIO *in = nullptr;
   const char *fault = pem_open(path, TLS_FILE_BYTES_MAX, &in);
   if (!fault) fault = parse(in, pair);
   BIO_free(in);
@@ -77,7 +77,7 @@ static const char *read_file(const char *path, const char *(*parse)(BIO *, struc
 /* OpenSSL loads a key on any curve, and fails only in each handshake. */
 static bool curve_is_served(const EVP_PKEY *key) {
   char name[64];
-  if (!EVP_PKEY_get_group_name(key, name, sizeof name, NULL)) return false;
+  if (!EVP_PKEY_get_group_name(key, name, sizeof name, nullptr)) return false;
   const int curve = OBJ_txt2nid(name);
   return curve == NID_X9_62_prime256v1 || curve == NID_secp384r1 || curve == NID_secp521r1;
 }
@@ -91,7 +91,7 @@ static const char *try_out(SSL_CTX *ctx, const struct tls_pair *pair) {
   SSL *ssl = SSL_new(ctx);
   bool ok = ssl && SSL_use_cert_and_key(ssl, pair->cert, pair->key, pair->chain, 1) == 1;
   SSL_free(ssl);
-  return ok ? NULL : tls_error_take();
+  return ok ? nullptr : tls_error_take();
 }
 
 static void say_fault(const char *path, const char *fault, char why[TLS_WORDS_BYTES]) {
@@ -128,8 +128,8 @@ void tls_pair_free(struct tls_pair *pair) {
 }
 
 enum tls_match tls_pair_match(const struct tls_pair *pair, const char *hostname) {
-  if (X509_check_host(pair->cert, hostname, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) != 1)
+  if (X509_check_host(pair->cert, hostname, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, nullptr) != 1)
     return TLS_MATCH_NONE;
-  bool exact = X509_check_host(pair->cert, hostname, 0, X509_CHECK_FLAG_NO_WILDCARDS, NULL) == 1;
+  bool exact = X509_check_host(pair->cert, hostname, 0, X509_CHECK_FLAG_NO_WILDCARDS, nullptr) == 1;
   return exact ? TLS_MATCH_EXACT : TLS_MATCH_WILDCARD;
 }

@@ -36,8 +36,8 @@ bool tls_name_valid(const char *name) {
 
 static bool add_extension(X509 *cert, int nid, const char *value) {
   X509V3_CTX ctx = {0};
-  X509V3_set_ctx(&ctx, cert, cert, NULL, NULL, 0);
-  X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
+  X509V3_set_ctx(&ctx, cert, cert, nullptr, nullptr, 0);
+  X509_EXTENSION *extension = X509V3_EXT_conf_nid(nullptr, &ctx, nid, value);
   bool ok = extension && X509_add_ext(cert, extension, -1);
   X509_EXTENSION_free(extension);
   return ok;
@@ -72,8 +72,8 @@ int tls_self_signed(const char *const *names, unsigned count, int64_t not_before
                     int64_t not_after_s, struct tls_pair *ret_pair) {
   assert(count > 0);
   X509 *cert = X509_new();
-  EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
-  struct tls_pair pair = {cert, NULL, key, not_before_s, not_after_s};
+  EVP_PKEY *key = EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256");
+  struct tls_pair pair = {cert, nullptr, key, not_before_s, not_after_s};
   bool ok = cert && key && X509_set_version(cert, X509_VERSION_3) && add_subject(cert) &&
             ASN1_TIME_set(X509_getm_notBefore(cert), (time_t)not_before_s) &&
             ASN1_TIME_set(X509_getm_notAfter(cert), (time_t)not_after_s) &&
@@ -94,7 +94,8 @@ static int store_file(const struct tls_pair *pair, const char *path, bool is_key
   int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_key ? 0600 : 0644);
   if (fd < 0) return -errno;
   BIO *out = BIO_new_fd(fd, BIO_NOCLOSE);
-  bool ok = out && (is_key ? PEM_write_bio_PrivateKey(out, pair->key, NULL, NULL, 0, NULL, NULL)
+  bool ok = out && (is_key ? PEM_write_bio_PrivateKey(out, pair->key, nullptr, nullptr, 0, nullptr,
+                                                      nullptr)
                            : PEM_write_bio_X509(out, pair->cert));
   int err = 0;
   if (!ok || fsync(fd) < 0) err = errno ? -errno : -EIO;

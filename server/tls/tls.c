@@ -24,7 +24,7 @@ static int on_certificate(SSL *ssl, void *arg) {
 static int on_alpn(SSL *ssl, const uint8_t **out, uint8_t *out_len, const uint8_t *offer,
                    unsigned offer_len, void *arg) {
   static const uint8_t ours[] = "\x08http/1.1\x08http/1.0";
-  uint8_t *chosen = NULL;
+  uint8_t *chosen = nullptr;
   if (SSL_select_next_proto(&chosen, out_len, ours, sizeof ours - 1, offer, offer_len) !=
       OPENSSL_NPN_NEGOTIATED)
     return SSL_TLSEXT_ERR_ALERT_FATAL;
@@ -49,7 +49,7 @@ static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *ciphe
   if (memcmp(name, key.name, sizeof key.name) != 0)
     result = TICKET_UNKNOWN;
   else if ((sealing && RAND_bytes(iv, EVP_MAX_IV_LENGTH) != 1) ||
-           !EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), NULL, key.cipher, iv, sealing) ||
+           !EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), nullptr, key.cipher, iv, sealing) ||
            !EVP_MAC_init(mac, key.mac, sizeof key.mac, params))
     result = TICKET_ERROR;
   else if (old || (!sealing && SSL_version(ssl) >= TLS1_3_VERSION))
@@ -78,7 +78,7 @@ static bool context_set_up(struct tls *tls, bool kernel) {
   SSL_CTX_set_timeout(ctx, TLS_SESSION_S);
   SSL_CTX_sess_set_cache_size(ctx, TLS_SESSIONS_MAX);
   SSL_CTX_set_cert_cb(ctx, on_certificate, tls);
-  SSL_CTX_set_alpn_select_cb(ctx, on_alpn, NULL);
+  SSL_CTX_set_alpn_select_cb(ctx, on_alpn, nullptr);
   /* The system's openssl.cnf may ask for more. */
   long version_min = MAX(SSL_CTX_get_min_proto_version(ctx), TLS1_2_VERSION);
   return SSL_CTX_set_app_data(ctx, tls) && SSL_CTX_set_min_proto_version(ctx, version_min) &&
@@ -89,12 +89,12 @@ static bool context_set_up(struct tls *tls, bool kernel) {
 
 int tls_new(const struct config *config, struct tls **ret_tls, struct config_error *ret_error) {
   if (config->server.tls_count == 0) {
-    *ret_tls = NULL;
+    *ret_tls = nullptr;
     return 0;
   }
   struct tls *tls = calloc(1, sizeof *tls);
   if (!tls) return -ENOMEM;
-  pthread_mutex_init(&tls->tickets.lock, NULL);
+  pthread_mutex_init(&tls->tickets.lock, nullptr);
   tls->ctx = SSL_CTX_new(TLS_server_method());
   int err = ERR_CONFIG;
   if (tls->ctx && context_set_up(tls, config->server.kernel_tls))

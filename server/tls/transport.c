@@ -98,7 +98,7 @@ static void errors_forget(void) {
 /* ---- writing ---- */
 
 static struct queued_write *write_first(struct tls_stream *s) {
-  return list_empty(&s->writes) ? NULL : container_of(s->writes.next, struct queued_write, link);
+  return list_empty(&s->writes) ? nullptr : container_of(s->writes.next, struct queued_write, link);
 }
 
 static void write_free(struct queued_write *q) {
@@ -237,7 +237,7 @@ static void on_handle_closed(uv_handle_t *handle) {
   for (struct list *link; (link = list_pop_front(&s->writes));)
     write_finish(container_of(link, struct queued_write, link), UV_ECANCELED);
   if (s->t) {
-    s->t->state = NULL;
+    s->t->state = nullptr;
     transport_tcp.close(s->t, s->reset);
   }
   free(s);
@@ -256,7 +256,7 @@ static void stream_become_plain(struct tls_stream *s) {
   struct transport *t = TAKE(s->t);
   stream_close(s);
   t->ops = &transport_tcp;
-  t->state = NULL;
+  t->state = nullptr;
   t->handshaking = false;
   t->tls_missing = !s->port->plain_allowed;
   int err = s->reading ? t->ops->read_start(t) : 0;
@@ -429,7 +429,7 @@ static uint8_t tls_version(const struct transport *t) {
 
 static const char *tls_cipher(const struct transport *t) {
   const struct tls_stream *s = t->state;
-  return tls_version(t) ? SSL_get_cipher_name(s->ssl) : NULL;
+  return tls_version(t) ? SSL_get_cipher_name(s->ssl) : nullptr;
 }
 
 struct tls_transport tls_transport_of(SSL_CTX *ctx, struct tls_stats *stats, bool plain_allowed) {

@@ -31,7 +31,7 @@ static void reader_refuse(struct xml_reader *r) {
 
 /* Appends text. Returns NULL if it does not fit, which the document's length rules out. */
 static uint8_t *reader_copy(struct xml_reader *r, const char *text, size_t len) {
-  if (r->used + len > r->cap) return NULL;
+  if (r->used + len > r->cap) return nullptr;
   uint8_t *to = r->doc->text + r->used;
   if (len) memcpy(to, text, len);
   r->used += len;
@@ -107,7 +107,7 @@ static int reader_parse(struct xml_reader *r, struct slice xml) {
 }
 
 int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc) {
-  struct xml_doc doc = {NULL};
+  struct xml_doc doc = {nullptr};
   struct xml_reader r = {.doc = &doc, .cap = xml.len};
   if (xml.len == 0 || xml.len > INT_MAX) return ERR_INVALID;
   for (size_t i = 0; i < xml.len && r.max < elements_max; i++) r.max += xml.data[i] == '<';
@@ -126,7 +126,7 @@ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc) {
 void xml_doc_free(struct xml_doc *doc) {
   free(doc->nodes);
   free(doc->text);
-  *doc = (struct xml_doc){NULL};
+  *doc = (struct xml_doc){nullptr};
 }
 
 bool xml_is(const struct xml_node *node, const char *name) {
@@ -159,7 +159,7 @@ struct slice xml_trimmed(const struct xml_node *node) {
 
 struct slice xml_child_text(const struct xml_node *node, const char *name) {
   const struct xml_node *child = xml_child(node, name);
-  return child ? xml_trimmed(child) : (struct slice){NULL, 0};
+  return child ? xml_trimmed(child) : (struct slice){nullptr, 0};
 }
 
 int xml_number(struct slice text, uint64_t max, uint64_t *ret) {
@@ -246,7 +246,7 @@ int xml_timestamp(struct slice s, uint64_t *ret_wall_ms) {
 
 int xml_timestamp_exact(struct slice text, uint64_t *ret_wall_ms) {
   int err = xml_timestamp(text, ret_wall_ms);
-  const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : NULL;
+  const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : nullptr;
   if (!point) return err;
   const uint8_t *digit = point + 1, *end = text.data + text.len;
   for (uint64_t ms = 100; ms > 0 && digit < end && *digit >= '0' && *digit <= '9'; ms /= 10)

@@ -84,7 +84,7 @@ static const char *xml_escape_of(uint8_t c) {
     case '\t':
       return "&#9;";
     default:
-      return NULL;
+      return nullptr;
   }
 }
 
@@ -99,7 +99,7 @@ static void xml_escape(struct byte_writer *w, struct slice s, bool references) {
     }
     unsigned n = utf8_sequence(slice_of(at, s.len - plain));
     bool allowed = n > 0 && xml_char_allowed(at, n);
-    const char *instead = !allowed ? "\xef\xbf\xbd" : n == 1 ? xml_escape_of(*at) : NULL;
+    const char *instead = !allowed ? "\xef\xbf\xbd" : n == 1 ? xml_escape_of(*at) : nullptr;
     if (!instead) {
       plain += n;
       continue;
@@ -122,13 +122,13 @@ void xml_escaped(struct byte_writer *w, struct slice text) {
 }
 
 void xml_text_exact(struct byte_writer *w, const char *name, struct slice text) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   xml_escape(w, text, true);
   xml_close(w, name);
 }
 
 void xml_text(struct byte_writer *w, const char *name, struct slice text) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   xml_escaped(w, text);
   xml_close(w, name);
 }
@@ -148,7 +148,7 @@ void put_url(struct byte_writer *w, struct slice text, bool bare_slash) {
 }
 
 void xml_text_url(struct byte_writer *w, const char *name, struct slice text) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   put_url(w, text, true);
   xml_close(w, name);
 }
@@ -161,7 +161,7 @@ static char *digits_before(char *end, uint64_t value, int width) {
 }
 
 static void xml_plain(struct byte_writer *w, const char *name, const char *begin, const char *end) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   put_bytes(w, slice_of(begin, (size_t)(end - begin)));
   xml_close(w, name);
 }
@@ -198,7 +198,7 @@ void xml_time(struct byte_writer *w, const char *name, uint64_t wall_ms) {
 }
 
 void xml_etag(struct byte_writer *w, const char *name, struct slice etag) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   xml_raw(w, "&quot;");
   xml_escaped(w, etag);
   xml_raw(w, "&quot;");

@@ -11,7 +11,7 @@ static struct slice slice_dup(struct slice s) {
 }
 
 void await_bucket_done(void *wait, int err, const struct bucket_info *info) {
-  done_with(wait, err, err == 0 || err == ERR_BUCKET_EXISTS ? info : NULL, sizeof *info);
+  done_with(wait, err, err == 0 || err == ERR_BUCKET_EXISTS ? info : nullptr, sizeof *info);
 }
 
 void await_put_done(void *wait, const struct object_put_result *result) {
@@ -146,8 +146,8 @@ _waits_ int await_bucket_settings_read(struct object_layer *o, const struct id12
 
 _waits_ int await_doc_write(struct object_layer *o, const struct id128 *set, struct slice key,
                             struct slice text, const char *if_match) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
-  if (if_match && !if_match[0]) if_match = NULL;
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
+  if (if_match && !if_match[0]) if_match = nullptr;
   return fiber_await(&wait, doc_write_start(o, set, key, text, if_match, fiber_done, &wait));
 }
 
@@ -167,7 +167,7 @@ static void call_cancel(void *call) {
 }
 
 _waits_ int await_peer(struct peer *peer, struct peer_call *call) {
-  struct peer_wait p = {FIBER_WAIT(NULL, call_cancel, &p.call), {call->req, .done = call_done}};
+  struct peer_wait p = {FIBER_WAIT(nullptr, call_cancel, &p.call), {call->req, .done = call_done}};
   peer_send(peer, &p.call);
   const int err = fiber_await(&p.wait, 0);
   *call = (struct peer_call){p.call.req, p.call.reply, .peer = peer};
@@ -178,7 +178,7 @@ _waits_ void await_peers(struct peer_call *calls, size_t count) {
   _cleanup_free_ struct peer_wait *p = xcalloc(count, sizeof *p);
   for (size_t i = 0; i < count; i++) {
     if (!calls[i].peer) continue;
-    p[i].wait = FIBER_WAIT(NULL, call_cancel, &p[i].call);
+    p[i].wait = FIBER_WAIT(nullptr, call_cancel, &p[i].call);
     p[i].call = (struct peer_call){calls[i].req, .done = call_done};
     peer_send(calls[i].peer, &p[i].call);
   }
@@ -210,7 +210,7 @@ static void work_done(struct env_work *work) {
 }
 
 _waits_ int await_work(int (*fn)(void *arg), void *arg, size_t cost_bytes) {
-  struct work_wait w = {FIBER_WAIT(NULL), {work_run, work_done, cost_bytes}, fn, arg};
+  struct work_wait w = {FIBER_WAIT(nullptr), {work_run, work_done, cost_bytes}, fn, arg};
   env_work(fiber_env(), &w.work);
   return fiber_await(&w.wait, 0);
 }

@@ -33,7 +33,7 @@ static void string_keep(struct iter *it, struct slice *s) {
 
 static void undecided_keep(struct iter *it, struct slice key) {
   free((void *)it->undecided.data);
-  it->undecided = slice_of(key.len ? xmemdup(key.data, key.len) : NULL, key.len);
+  it->undecided = slice_of(key.len ? xmemdup(key.data, key.len) : nullptr, key.len);
 }
 
 /* `list` starts the list of the page behind `last`, which is NULL at first. */
@@ -43,11 +43,12 @@ static _waits_ const void *iter_next(struct iter *it, size_t item_size,
   if (it->err == 0 && fiber_cancelled()) it->err = ERR_CANCELLED;
   if (it->err == 0 && it->next == it->count && !it->last_page) {
     struct fiber_wait wait = FIBER_WAIT(it);
-    const void *last = it->count ? (char *)it->items + (it->count - 1) * item_size : NULL;
+    const void *last = it->count ? (char *)it->items + (it->count - 1) * item_size : nullptr;
     if (!it->page_items) it->page_items = ITER_PAGE_ITEMS;
     it->err = fiber_await(&wait, list(it, last, &wait));
   }
-  return it->err < 0 || it->next == it->count ? NULL : (char *)it->items + it->next++ * item_size;
+  return it->err < 0 || it->next == it->count ? nullptr
+                                              : (char *)it->items + it->next++ * item_size;
 }
 
 /* ---- buckets ---- */
@@ -92,7 +93,7 @@ static int objects_list(struct iter *it, const void *last_item, struct fiber_wai
   const struct object_list_item *last = last_item;
   const struct object_list_args args = {
       it->bucket, it->prefix, .from = last ? last->key : it->after, .limit = it->page_items};
-  struct object_list *list = NULL;
+  struct object_list *list = nullptr;
   const int err = it->set ? doc_list_start(it->o, it->set, args.prefix, args.from, args.limit,
                                            objects_listed, wait, &list)
                           : object_list_start(it->o, &args, objects_listed, wait, &list);
@@ -129,11 +130,11 @@ static int versions_list(struct iter *it, const void *last_item, struct fiber_wa
   const struct object_versions_args args = {.bucket = it->bucket,
                                             .prefix = it->prefix,
                                             .key_marker = last ? last->key : it->after,
-                                            .has_id_marker = op_id != NULL,
+                                            .has_id_marker = op_id != nullptr,
                                             .id_marker = op_id ? *op_id : (struct id128){{0}},
                                             .limit = it->page_items,
                                             .shows_undecided = it->shows_undecided};
-  struct object_versions *list = NULL;
+  struct object_versions *list = nullptr;
   const int err = object_versions_start(it->o, &args, versions_listed, wait, &list);
   wait->cancel = versions_cancel;
   wait->op = list;

@@ -9,7 +9,7 @@ static void layout_report(struct object_layer *o, uint32_t number, struct slice 
 
 /* Returns ERR_CONFLICT if the register is newer than `base`. A missing one leaves `doc` empty. */
 static _waits_ int layout_read(struct object_layer *o, uint32_t base, struct doc_copy *doc) {
-  struct placement *found = NULL;
+  struct placement *found = nullptr;
   int err = await_doc_read(o, &doc_layout_set, LAYOUT_KEY, doc);
   if (err == 0) err = layout_get(doc->text, &found);
   if (err != 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
@@ -23,7 +23,7 @@ static _waits_ int layout_read(struct object_layer *o, uint32_t base, struct doc
 static int layout_prepare(struct object_layer *o, const struct placement *next,
                           struct byte_writer *w) {
   if (object_layer_level(o) < LEVEL_REPAIR) return ERR_REFUSED;
-  struct placement *again = NULL;
+  struct placement *again = nullptr;
   layout_put(w, next);
   const int err = w->failed ? ERR_TOO_LARGE : layout_get(slice_of(w->data, w->len), &again);
   placement_free(again);

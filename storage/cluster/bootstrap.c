@@ -198,7 +198,7 @@ static _waits_ int coordinate(struct boot *b) {
     struct config_error why;
     struct id128 id;
     if (!all_are_empty(b)) return BOOT_WAITS;
-    if (spread_check(b->c->map, NULL, b->c->config, &why) < 0)
+    if (spread_check(b->c->map, nullptr, b->c->config, &why) < 0)
       return error_words(b->e, ERR_CONFIG, "%s", why.text);
     if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return BOOT_WAITS;
     founding_mark(&id, all_know_even_table(b));
@@ -277,7 +277,7 @@ static _waits_ void boot_main(void *arg) {
 
   /* Everything closes at once, so that no INIT or layout arrives after the result. */
   struct fiber_wait closed[MAP_HOSTS_MAX + 1];
-  for (size_t i = 0; i < ARRAY_LEN(closed); i++) closed[i] = FIBER_WAIT(NULL);
+  for (size_t i = 0; i < ARRAY_LEN(closed); i++) closed[i] = FIBER_WAIT(nullptr);
   unsigned count = 0;
   fibers_stop(fiber_env());
   for (struct boot_host *h = b->hosts; h < b->hosts + MAP_HOSTS_MAX; h++)
@@ -290,7 +290,7 @@ static _waits_ void boot_main(void *arg) {
 static int boot_run(struct boot *b) {
   int err = uv_loop_init(&b->loop);
   if (err < 0) return error_words(b->e, err, "no event loop: %s", err_words(err));
-  err = env_uv_open(&b->loop, NULL, BOOT_BUFFER_BYTES, &b->env);
+  err = env_uv_open(&b->loop, nullptr, BOOT_BUFFER_BYTES, &b->env);
   if (err < 0) {
     uv_loop_close(&b->loop);
     return error_words(b->e, err, "no event loop: %s", err_words(err));

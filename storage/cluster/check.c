@@ -116,10 +116,10 @@ static int check_state(struct cluster *c, struct drive_error *e) {
   } else if (strcmp(s->cluster_name, c->map->name) != 0) {
     err = error_words(e, ERR_CONFIG,
                       "state directory %s belongs to cluster %s, this is cluster %s%s", path,
-                      s->cluster_name, c->map->name, next_step_words(NEXT_OWN_STATE, NULL).text);
+                      s->cluster_name, c->map->name, next_step_words(NEXT_OWN_STATE, nullptr).text);
   } else if (strcmp(s->host_id, host) != 0) {
     err = error_words(e, ERR_CONFIG, "state directory %s belongs to host %s, this is host %s%s",
-                      path, s->host_id, host, next_step_words(NEXT_OWN_STATE, NULL).text);
+                      path, s->host_id, host, next_step_words(NEXT_OWN_STATE, nullptr).text);
   } else if (strcmp(s->canonical, c->canonical) != 0) {
     err = membership_differs(c, s->canonical, path, e);
   }
@@ -137,17 +137,17 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
   if (strcmp(id->cluster_name, map->name) != 0)
     return error_words(
         e, ERR_CONFIG, "drive directory %s belongs to another cluster: %s; this is cluster %s%s",
-        own_path(o), id->cluster_name, map->name, next_step_words(NEXT_DISKS, NULL).text);
+        own_path(o), id->cluster_name, map->name, next_step_words(NEXT_DISKS, nullptr).text);
   if (strcmp(id->host_id, host) != 0)
     return error_words(
         e, ERR_CONFIG, "drive directory %s is drive %s of host %s, not a drive of this host (%s)%s",
-        own_path(o), id->drive_name, id->host_id, host, next_step_words(NEXT_DISKS, NULL).text);
+        own_path(o), id->drive_name, id->host_id, host, next_step_words(NEXT_DISKS, nullptr).text);
   if (strcmp(id->drive_name, own_first_name(o)) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is drive %s, but the configuration says that it is %s: "
                        "directories are swapped%s",
                        own_path(o), id->drive_name, own_name(o),
-                       next_step_words(NEXT_DISKS, NULL).text);
+                       next_step_words(NEXT_DISKS, nullptr).text);
   return 0;
 }
 
@@ -162,7 +162,7 @@ static int check_id(struct own_drive *o, const struct state *s, const struct id1
                        "drive directory %s belongs to another cluster of the name %s: its id is "
                        "%s, this cluster's is %s%s",
                        own_path(o), o->cluster->map->name, theirs, ours,
-                       next_step_words(NEXT_DISKS, NULL).text);
+                       next_step_words(NEXT_DISKS, nullptr).text);
   }
   const struct state_drive *known = state_drive((struct state *)s, own_first_name(o), false);
   const uint64_t term = term_of(&o->identity.drive_id);
@@ -278,14 +278,14 @@ int cluster_check_file_system(const struct cluster *c, const char *path, struct 
   return error_words(e, ERR_CONFIG,
                      "drive directory %s is on %s: use a local disk, or set "
                      "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)%s",
-                     path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, NULL).text);
+                     path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, nullptr).text);
 }
 
 /* Runs before the first drive is formatted, so that a refusal leaves every directory empty. */
 static int check_file_systems(struct cluster *c, struct drive_error *e) {
   for (unsigned i = 0; i < c->own_count; i++) {
     struct own_drive *o = &c->own[i];
-    o->risk = o->trouble.text[0] ? NULL : file_system_risk_at(own_path(o));
+    o->risk = o->trouble.text[0] ? nullptr : file_system_risk_at(own_path(o));
     if (!o->risk) continue;
     if (o->state == DRIVE_EMPTY && cluster_check_file_system(o->cluster, own_path(o), e) < 0)
       return ERR_CONFIG;
@@ -354,12 +354,12 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   if (memcmp(digest, id->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s: its placement table does not match its own digest%s",
-                       own_path(o), next_step_words(NEXT_RESCUE, NULL).text);
+                       own_path(o), next_step_words(NEXT_RESCUE, nullptr).text);
   if (!c->table) {
     int err = placement_decode(table, c->first, &c->table);
     if (err < 0)
       return error_words(e, err, "drive directory %s: its placement table cannot be used: %s%s",
-                         own_path(o), err_words(err), next_step_words(NEXT_RESCUE, NULL).text);
+                         own_path(o), err_words(err), next_step_words(NEXT_RESCUE, nullptr).text);
     memcpy(c->table_digest, digest, SHA256_LEN);
     c->epoch = id->epoch;
   }
@@ -367,12 +367,13 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is at epoch %u of the placement table, another drive of "
                        "this host at %u: it missed a change%s",
-                       own_path(o), id->epoch, c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
+                       own_path(o), id->epoch, c->epoch,
+                       next_step_words(NEXT_RESCUE, nullptr).text);
   if (memcmp(digest, c->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s holds another placement table than the other drives of "
                        "this host, for the same epoch %u%s",
-                       own_path(o), c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
+                       own_path(o), c->epoch, next_step_words(NEXT_RESCUE, nullptr).text);
   return 0;
 }
 

@@ -13,8 +13,9 @@
 /* The time comes first, so that of two runs the older one normally has the lower id. */
 static uint64_t run_id_new(void) {
   uint32_t random;
-  if (uv_random(NULL, NULL, &random, sizeof random, 0, NULL) < 0) random = (uint32_t)uv_hrtime();
-  return (uint64_t)time(NULL) << 32 | random | 1;
+  if (uv_random(nullptr, nullptr, &random, sizeof random, 0, nullptr) < 0)
+    random = (uint32_t)uv_hrtime();
+  return (uint64_t)time(nullptr) << 32 | random | 1;
 }
 
 /* Returns false for a machine that has no disk yet, or only disks that are being replaced. Such a

@@ -76,8 +76,8 @@ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, ui
 }
 
 static int format_all(struct cluster *c, const struct id128 *id, struct drive_error *e) {
-  struct placement *placement = NULL;
-  uint8_t *table = NULL;
+  struct placement *placement = nullptr;
+  uint8_t *table = nullptr;
   size_t table_len = 0;
   int err = founding_table(id, c->first, &placement);
   if (err == 0) err = placement_encode(placement, c->map, &table, &table_len);
@@ -143,7 +143,7 @@ struct opening {
 static void *opening_main(void *arg) {
   struct opening *p = arg;
   p->err = own_open(p->own, p->options, &p->conflict, &p->why);
-  return NULL;
+  return nullptr;
 }
 
 /* Returns false for a drive that has failed before, and waits for its check. */
@@ -185,7 +185,7 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
   enum config_switch rotational[MAP_DRIVES_MAX];
   _cleanup_free_ struct opening *all = xcalloc(c->own_count, sizeof *all);
   for (unsigned i = 0; i < c->own_count; i++)
-    paths[i] = c->own[i].trouble.text[0] ? NULL : own_path(&c->own[i]);
+    paths[i] = c->own[i].trouble.text[0] ? nullptr : own_path(&c->own[i]);
   spin_up_drives(paths, c->own_count, c->config->drive.rotational, rotational);
   for (unsigned i = 0; i < c->own_count; i++) {
     if (!paths[i])
@@ -197,7 +197,7 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
   }
   int err = 0;
   for (struct opening *p = all; p < all + c->own_count; p++) {
-    if (p->has_thread) pthread_join(p->thread, NULL);
+    if (p->has_thread) pthread_join(p->thread, nullptr);
     if (p->err < 0 && !p->conflict) *failed += opening_failed(p->own, p->err, p->why);
     if (!p->conflict || err < 0) continue;
     err = p->err;
@@ -209,7 +209,7 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
 /* A host whose drives have all failed or are empty must run to check or replace them. It builds the
  * first slot table again. Its peers compare the digest, and so does drive.id if there is one. */
 static bool table_without_index(struct cluster *c, const struct own_drive *o) {
-  uint8_t *table = NULL;
+  uint8_t *table = nullptr;
   size_t len = 0;
   if (!c->table && founding_table(&c->id, c->first, &c->table) < 0) return false;
   if (placement_encode(c->table, c->first, &table, &len) < 0) return false;
@@ -288,7 +288,7 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
                        next_file_error(err, c->config->server.state_dir).text);
   err = openings_run(c, &failed, e);
   if (err < 0) return err;
-  for (unsigned i = 0; i < c->own_count; i++) usable += c->own[i].open != NULL;
+  for (unsigned i = 0; i < c->own_count; i++) usable += c->own[i].open != nullptr;
   if (usable || ((failed || waits) && table_without_index(c, formatted))) return 0;
   *e = formatted->trouble;
   return ERR_CONFIG;
@@ -397,7 +397,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
 
 int cluster_open(const struct config *s, const struct cluster_map *map, unsigned drive_readers,
                  struct cluster **ret_cluster, struct drive_error *ret_error) {
-  struct cluster *c = NULL;
+  struct cluster *c = nullptr;
   bool first_start = false;
   ret_error->text[0] = 0;
   int err = cluster_new(s, map, &c, ret_error);
@@ -420,7 +420,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
 
 int stored_check_start(const struct config *s, const struct cluster_map *file,
                        struct config_error *ret_error) {
-  struct cluster *c = NULL;
+  struct cluster *c = nullptr;
   struct drive_error e = {""};
   bool first_start = false;
   int err = cluster_new(s, file, &c, &e);
@@ -462,7 +462,7 @@ const struct placement *cluster_placement(const struct cluster *c) {
   return c->table;
 }
 const uint64_t *cluster_first_sizes(const struct cluster *c) {
-  return c->founder ? c->first_sizes : NULL;
+  return c->founder ? c->first_sizes : nullptr;
 }
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;
@@ -493,12 +493,12 @@ bool cluster_drives_share_disk(const struct cluster *c) {
 struct own_drive *own_find(struct cluster *c, unsigned drive) {
   for (unsigned i = 0; i < c->own_count; i++)
     if (c->own[i].drive == drive) return &c->own[i];
-  return NULL;
+  return nullptr;
 }
 
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive) {
   struct own_drive *o = own_find(c, drive);
-  return o ? o->lanes : NULL;
+  return o ? o->lanes : nullptr;
 }
 
 uint64_t cluster_drive_device(struct cluster *c, uint16_t drive) {
@@ -513,7 +513,7 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
   state_lock(c->dir);
   copy = o->trouble;
   state_unlock(c->dir);
-  const struct drive *d = o->lanes ? lanes_drive(o->lanes) : NULL;
+  const struct drive *d = o->lanes ? lanes_drive(o->lanes) : nullptr;
   if (copy.text[0] || !d || drive_votes(d)) return copy.text;
   return drive_failed(d) ? drive_failure(d) : err_words(ERR_NO_VOTE);
 }

@@ -29,12 +29,12 @@ static const struct file_system_risk risks[] = {
 const struct file_system_risk *file_system_risk_of(uint32_t magic) {
   for (size_t i = 0; i < ARRAY_LEN(risks); i++)
     if (risks[i].magic == magic) return &risks[i];
-  return NULL;
+  return nullptr;
 }
 
 const struct file_system_risk *file_system_risk_at(const char *path) {
   struct statfs fs;
-  return statfs(path, &fs) == 0 ? file_system_risk_of((uint32_t)fs.f_type) : NULL;
+  return statfs(path, &fs) == 0 ? file_system_risk_of((uint32_t)fs.f_type) : nullptr;
 }
 
 uint8_t file_system_mount_depth(const char *path) {

@@ -82,7 +82,7 @@ void cluster_drive_set_keeps(struct cluster *c, unsigned drive, bool keeps) {
 
 static int job_renew(struct own_drive *o, const struct drive_options *opt, struct drive_error *e) {
   struct cluster *c = o->cluster;
-  uint8_t *table = NULL;
+  uint8_t *table = nullptr;
   size_t len = 0;
   if (!drive_is_replaceable(c->map, o->drive))
     return error_words(e, ERR_CORRUPT,
@@ -141,7 +141,7 @@ static int job_salvage(struct own_drive *o, const struct drive_options *opt, int
                        struct drive_error *e) {
   /* Bad sectors look like a passing error, so only a person gives up records for them. */
   const bool commits = opt->trusted || (!opt->irreplaceable && cause == ERR_CORRUPT);
-  char *report = NULL;
+  char *report = nullptr;
   int err = salvage_run(opt, serves_redundant_pool(o->cluster->map, o->drive), commits, &report);
   if (err == ERR_CORRUPT || (err < 0 && (cause != ERR_CORRUPT || opt->rebuilds))) return cause;
   if (err < 0) return error_words(e, err, "%s: salvaging its log: %s", own_path(o), err_words(err));
@@ -222,7 +222,7 @@ static bool job_run(struct own_drive *o) {
   if (o->runs)
     lanes_retire(o->runs->lanes, compacts ? "its index is being compacted" : "it is being checked");
   struct drive_options opt = own_options(o);
-  job_set_losses(o, NULL);
+  job_set_losses(o, nullptr);
   state_lock(c->dir);
   own_note_consent(o);
   bool intact = compacts && !o->trouble.text[0];
@@ -259,7 +259,7 @@ static bool job_run(struct own_drive *o) {
 
 static void *job_main(void *arg) {
   while (job_run(arg)) continue;
-  return NULL;
+  return nullptr;
 }
 
 static int job_replace(struct own_drive *o, struct drive_error *e) {
@@ -295,7 +295,7 @@ static void *job_release_main(void *arg) {
   state_lock(o->cluster->dir);
   o->job.action = DRIVE_ASK;
   state_unlock(o->cluster->dir);
-  return NULL;
+  return nullptr;
 }
 
 static void *job_replace_main(void *arg) {
@@ -314,20 +314,20 @@ static void *job_replace_main(void *arg) {
   }
   o->job.action = DRIVE_ASK;
   state_unlock(o->cluster->dir);
-  return NULL;
+  return nullptr;
 }
 
 int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
   sigset_t old;
   thread_signals_block(&old);
-  int err = -pthread_create(thread, NULL, main, arg);
+  int err = -pthread_create(thread, nullptr, main, arg);
   thread_signals_restore(&old);
   return err;
 }
 
 /* The caller holds the state's lock, and no job of this drive runs. */
 static void job_start(struct own_drive *o, enum drive_action action) {
-  if (o->job.joinable) pthread_join(o->job.thread, NULL);
+  if (o->job.joinable) pthread_join(o->job.thread, nullptr);
   o->job.action = action;
   int err = cluster_thread_start(&o->job.thread,
                                  action == DRIVE_REPLACE   ? job_replace_main
@@ -473,7 +473,7 @@ static void *keeper_main(void *arg) {
     (void)uv_cond_timedwait(&c->keeper.wake, &c->keeper.mutex, KEEPER_TICK_NS);
   }
   uv_mutex_unlock(&c->keeper.mutex);
-  return NULL;
+  return nullptr;
 }
 
 int keeper_start(struct cluster *c) {
@@ -495,9 +495,9 @@ void keeper_stop(struct cluster *c) {
   c->keeper.stop = true;
   uv_cond_signal(&c->keeper.wake);
   uv_mutex_unlock(&c->keeper.mutex);
-  pthread_join(c->keeper.thread, NULL);
+  pthread_join(c->keeper.thread, nullptr);
   uv_cond_destroy(&c->keeper.wake);
   uv_mutex_destroy(&c->keeper.mutex);
   for (unsigned i = 0; i < c->own_count; i++)
-    if (c->own[i].job.joinable) pthread_join(c->own[i].job.thread, NULL);
+    if (c->own[i].job.joinable) pthread_join(c->own[i].job.thread, nullptr);
 }

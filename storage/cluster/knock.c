@@ -31,7 +31,7 @@ static void *knock_main(void *arg) {
   free(k);
   if (wrote) (void)send(answer, "", 1, MSG_NOSIGNAL);
   close(answer);
-  return NULL;
+  return nullptr;
 }
 
 /* Returns the socket of the answer, or -1 if the drive cannot be asked. */

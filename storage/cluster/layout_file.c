@@ -18,7 +18,7 @@
 
 static int file_check(const struct layout_file *f) {
   const struct placement *p = f->layout;
-  struct cluster_map *first = NULL, *map = NULL;
+  struct cluster_map *first = nullptr, *map = nullptr;
   int err = cluster_map_parse(f->canonical, &first);
   if (err == 0 && p->members) err = layout_members(p, &map);
   if (err == 0 && (!layout_fits(p, map ? map : first) || (map && !cluster_map_follows(map, first))))
@@ -95,7 +95,7 @@ int layout_file_read(const char *dir, struct layout_file **ret_file) {
   if (fd < 0) return -errno;
   uint8_t *bytes = malloc(FILE_BYTES_MAX);
   ssize_t len = bytes ? read(fd, bytes, FILE_BYTES_MAX) : -1;
-  struct layout_file *padded = NULL;
+  struct layout_file *padded = nullptr;
   int err = len < 0 ? -errno : layout_file_get(slice_of(bytes, (size_t)len), &padded);
   if (padded)
     err =

@@ -39,13 +39,13 @@ bool layouts_offer(struct cluster *c, struct layout_file *f) {
 }
 
 static bool layout_unusable(int err) {
-  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "cluster", "a new layout cannot be used: %s",
-              err_words(err));
+  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "cluster",
+              "a new layout cannot be used: %s", err_words(err));
   return false;
 }
 
 bool cluster_offer_layout(struct cluster *c, struct slice layout) {
-  struct layout_file *f = NULL;
+  struct layout_file *f = nullptr;
   int err = layout_file_make(&c->id, c->canonical, layout, &f);
   return err < 0 ? layout_unusable(err) : layouts_offer(c, f);
 }
@@ -60,7 +60,7 @@ void layouts_put(struct cluster *c, uint32_t their_number, struct byte_writer *w
 }
 
 uint32_t layouts_take(struct cluster *c, struct byte_reader *r) {
-  struct layout_file *f = NULL;
+  struct layout_file *f = nullptr;
   uint32_t number = get_u32(r);
   if (number <= hello_layout_number(&c->policy) || !byte_reader_left(r)) return number;
   int err = layout_file_get(get_bytes(r, byte_reader_left(r)), &f);
@@ -76,7 +76,7 @@ uint32_t layouts_take(struct cluster *c, struct byte_reader *r) {
 static int store_in(const struct layout_file *f, const char *dir, const char *beside) {
   int err = layout_file_write(f, dir, beside);
   if (err < 0)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "cluster",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "cluster",
                 "cannot write %s/" LAYOUT_FILE ": %s", dir, err_words(err));
   return err;
 }
@@ -89,7 +89,7 @@ static void spares_add(const struct cluster *c, size_t layout_bytes) {
 
 int layouts_store(struct cluster *c, const struct layout_file *f) {
   if (!f || f->layout->number <= c->layouts.stored) return 0;
-  int err = store_in(f, c->config->server.state_dir, NULL);
+  int err = store_in(f, c->config->server.state_dir, nullptr);
   if (err == 0) c->layouts.stored = f->layout->number;
   if (err == 0) spares_add(c, f->len);
   return err;
@@ -139,12 +139,12 @@ static void follow(struct cluster *c,
 
 static void *adopter_main(void *arg) {
   follow(arg, step_adopt);
-  return NULL;
+  return nullptr;
 }
 
 static void *copier_main(void *arg) {
   follow(arg, step_copy);
-  return NULL;
+  return nullptr;
 }
 
 int layouts_start(struct cluster *c) {
@@ -165,7 +165,7 @@ void layouts_stop(struct cluster *c) {
   l->stop = true;
   uv_cond_broadcast(&l->wake);
   uv_mutex_unlock(&l->mutex);
-  for (unsigned i = 0; i < l->thread_count; i++) pthread_join(l->threads[i], NULL);
+  for (unsigned i = 0; i < l->thread_count; i++) pthread_join(l->threads[i], nullptr);
 }
 
 void layouts_close(struct cluster *c) {

@@ -34,7 +34,7 @@ const char *members_file_address(const struct cluster *c, const struct cluster_m
 /* Adds what this host knows better, and keeps the map until the end, or frees it on failure. */
 static int map_keep(struct cluster *c, struct cluster_map *map, int self) {
   const struct config_host *own = config_self(c->config);
-  struct kept_map *kept = self < 0 ? NULL : malloc(sizeof *kept);
+  struct kept_map *kept = self < 0 ? nullptr : malloc(sizeof *kept);
   if (!kept) {
     cluster_map_free(map);
     return self < 0 ? self : -ENOMEM;
@@ -85,7 +85,7 @@ static void publish(struct cluster *c, const struct cluster_map *map, const stru
   c->map = map;
   cluster_bound_rounds(c);
   placement_free(c->placement);
-  c->placement = p ? placement_hold(p) : NULL;
+  c->placement = p ? placement_hold(p) : nullptr;
   for (unsigned d = 0; d < map->drive_count; d++) {
     if (map->drives[d].host != map->self || own_find(c, d)) continue;
     struct own_drive *o = &c->own[c->own_count];
@@ -111,12 +111,13 @@ static void say_directory_difference(const struct cluster *c) {
 }
 
 static void say_file_difference(const struct cluster *c) {
-  struct cluster_map *wanted = NULL;
+  struct cluster_map *wanted = nullptr;
   struct config_error why;
   char words[DIFFERENCE_BYTES_MAX];
   if (partitions_check(c->map, c->config, &why) < 0) return; /* The host will not start. */
   int err = cluster_map_merge(c->map, c->config, &wanted, &why);
-  char *file = err < 0 ? NULL : cluster_map_describe(wanted), *runs = cluster_map_describe(c->map);
+  char *file = err < 0 ? nullptr : cluster_map_describe(wanted),
+       *runs = cluster_map_describe(c->map);
   bool differs = file && runs && strcmp(file, runs) != 0;
   if (differs)
     canonical_difference(file, runs, "the file has", DIFFERENCE_LINES_MAX, words, sizeof words);
@@ -137,7 +138,7 @@ static void say_file_difference(const struct cluster *c) {
 
 int members_adopt(struct cluster *c, const struct placement *p) {
   const struct cluster_map *had = c->map;
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   const bool applied = members_differ(c, p);
   const bool resized = p->n[MAP_POOL_SYSTEM] != had->pools[MAP_POOL_SYSTEM].n;
   if (applied || resized || gone_differ(had, p)) {
@@ -180,7 +181,7 @@ static int settle(struct cluster *c, const struct cluster_map *first, const stru
 
 int members_settle(struct cluster *c) {
   const struct layout_file *f = c->layouts.newest;
-  struct cluster_map *first = NULL, *map = NULL;
+  struct cluster_map *first = nullptr, *map = nullptr;
   if (!f || !f->layout->members) return ERR_NOT_FOUND;
   int err = map_of(f->layout, &map);
   if (err == 0) err = map_keep(c, map, cluster_map_match_host(map, config_self(c->config)));
@@ -198,7 +199,7 @@ int members_settle(struct cluster *c) {
 }
 
 static bool file_only_adds(const struct cluster *c, const struct cluster_map *first) {
-  struct cluster_map *wanted = NULL;
+  struct cluster_map *wanted = nullptr;
   struct config_error why;
   const bool grows =
       c->file->drive_count > first->drive_count || c->file->pool_count > first->pool_count;
@@ -233,13 +234,13 @@ static int settle_file(struct cluster *c, const struct cluster_map *first, const
 }
 
 int members_settle_older(struct cluster *c) {
-  return settle_file(c, NULL, c->older.canonical, c->placement);
+  return settle_file(c, nullptr, c->older.canonical, c->placement);
 }
 
 /* Settles on the members of the first start, or returns ERR_NOT_FOUND if the file lacks some. */
 static int settle_first(struct cluster *c, const char *canonical) {
-  const struct placement *p = c->layouts.newest ? c->layouts.newest->layout : NULL;
-  struct cluster_map *first = NULL;
+  const struct placement *p = c->layouts.newest ? c->layouts.newest->layout : nullptr;
+  struct cluster_map *first = nullptr;
   if (p && p->members) return ERR_NOT_FOUND;
   if (!canonical || strcmp(canonical, c->canonical) == 0) return settle(c, c->file, c->file, p);
   int err = cluster_map_parse(canonical, &first);
@@ -267,7 +268,7 @@ static int peek_canonical(void *arg, struct drive *d) {
 static char *recall_first(struct cluster *c) {
   const struct state *s = state_lock(c->dir);
   c->id = s->cluster_id;
-  char *canonical = id128_is_zero(&c->id) ? NULL : strdup(s->canonical);
+  char *canonical = id128_is_zero(&c->id) ? nullptr : strdup(s->canonical);
   const bool begun = !id128_is_zero(&s->init_id);
   if (begun && !canonical && strcmp(s->canonical, c->older.canonical) == 0)
     canonical = strdup(s->canonical);
@@ -276,7 +277,7 @@ static char *recall_first(struct cluster *c) {
     struct drive_identity id;
     struct drive_error why;
     enum drive_state state;
-    struct drive *d = NULL;
+    struct drive *d = nullptr;
     if (own_is_silent(o)) continue;
     if (drive_probe(own_path(o), &state, &id, &why) < 0 || state != DRIVE_FORMATTED) continue;
     c->id = id.cluster_id;
@@ -292,7 +293,7 @@ static char *recall_first(struct cluster *c) {
 }
 
 static void recall_layout(struct cluster *c, const char *dir) {
-  struct layout_file *f = NULL;
+  struct layout_file *f = nullptr;
   int err = layout_file_read(dir, &f);
   if (err == 0) layouts_offer(c, f);
   if (err == ERR_CORRUPT || err == -EIO)
@@ -300,7 +301,7 @@ static void recall_layout(struct cluster *c, const char *dir) {
 }
 
 static int older_make(struct cluster *c) {
-  struct cluster_map *map = cluster_map_as_founded(c->file, c->config, NULL);
+  struct cluster_map *map = cluster_map_as_founded(c->file, c->config, nullptr);
   c->older.canonical = cluster_map_canonical(map);
   cluster_map_free(map);
   if (!c->older.canonical) return -ENOMEM;
@@ -310,7 +311,7 @@ static int older_make(struct cluster *c) {
 
 int members_open(struct cluster *c) {
   int err = older_make(c);
-  if (err == 0) err = settle(c, c->file, c->file, NULL);
+  if (err == 0) err = settle(c, c->file, c->file, nullptr);
   if (err < 0) return err;
   char *canonical = recall_first(c);
   if (!id128_is_zero(&c->id)) {

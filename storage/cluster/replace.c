@@ -93,7 +93,7 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
   struct cluster *c = o->cluster;
   const struct incarnation t = cluster_incarnation(c, o->drive);
   const uint64_t now = wall_clock_ms(), least = MAX(t.term + 1, t.ordered_ms);
-  uint8_t *table = NULL;
+  uint8_t *table = nullptr;
   size_t len = 0;
   int err = placement_encode(c->table, c->first, &table, &len);
   if (err < 0) return error_words(e, err, "cannot encode the placement table: %s", err_words(err));

@@ -17,7 +17,7 @@
 /* Returns the variable's value or NULL. A host starts with no value but ROLLBACK_RELEASE. */
 static inline const char *rollback_release(void) {
   const char *release = getenv(ROLLBACK_VARIABLE);
-  return release && release[0] ? release : NULL;
+  return release && release[0] ? release : nullptr;
 }
 
 /* Returns the highest level that this host announces, in a cluster that has reached `level`. */

@@ -37,7 +37,7 @@ static uint32_t record_crc(const struct serials *s, unsigned drive, const uint8_
 }
 
 void serials_init(struct serials *s, const struct cluster_map *map) {
-  pthread_mutex_init(&s->mutex, NULL);
+  pthread_mutex_init(&s->mutex, nullptr);
   s->map = map;
   s->fd = -1;
 }
@@ -154,7 +154,7 @@ int serials_save(struct serials *s, const char *state_dir) {
 
 static void error_log(int err) {
   if (err < 0)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "state",
                 "cannot write the file `serials`: %s", err_words(err));
 }
 
@@ -186,7 +186,7 @@ void activity_on_commit(void (*fn)(void *arg), void *arg) {
   hook.fn = fn;
   hook.arg = arg;
   hook.started = false;
-  hook.pending = fn != NULL;
+  hook.pending = fn != nullptr;
   pthread_mutex_unlock(&hook.lock);
 }
 
@@ -205,14 +205,14 @@ void activity_committed(void) {
   pthread_t thread;
   if (!hook.pending) return;
   if (!atomic_exchange(&hook.started, true)) {
-    if (cluster_thread_start(&thread, hook_main, NULL) == 0)
+    if (cluster_thread_start(&thread, hook_main, nullptr) == 0)
       pthread_detach(thread);
     else
-      hook_main(NULL);
+      hook_main(nullptr);
   }
   for (unsigned polls = 0; polls < HOOK_POLLS_MAX; polls++) {
     if (!hook.pending) return;
-    nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = HOOK_POLL_NS}, nullptr);
   }
   hook.pending = false; /* A state disk that hangs must not stop the drives. */
 }

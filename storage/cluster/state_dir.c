@@ -73,7 +73,7 @@ static int damaged(struct drive_error *e, const struct state_dir *dir, const cha
 /* ---- JSON ---- */
 
 static json_t *json_text(const char *text) {
-  json_t *j = strncmp(text, HEX_PREFIX, sizeof HEX_PREFIX - 1) == 0 ? NULL : json_string(text);
+  json_t *j = strncmp(text, HEX_PREFIX, sizeof HEX_PREFIX - 1) == 0 ? nullptr : json_string(text);
   if (j) return j;
   size_t len = strlen(text);
   _cleanup_free_ char *hex = xcalloc(1, sizeof HEX_PREFIX + 2 * len);
@@ -85,7 +85,7 @@ static json_t *json_text(const char *text) {
 /* Returns a copy that the caller frees, or NULL if `j` is not a valid text. */
 static char *json_text_get(const json_t *j) {
   const char *s = json_string_value(j);
-  if (!s || strlen(s) != json_string_length(j)) return NULL;
+  if (!s || strlen(s) != json_string_length(j)) return nullptr;
   if (strncmp(s, HEX_PREFIX, sizeof HEX_PREFIX - 1) != 0) return strdup(s);
   struct slice hex = slice_str(s + sizeof HEX_PREFIX - 1);
   char *text = calloc(1, hex.len / 2 + 1);
@@ -212,7 +212,7 @@ static char *state_to_json(const struct state *s) {
   unsigned written = (unsigned)json_array_size(drives);
   json_object_set_new(root, "drives", drives);
   bool whole = written == s->drive_count && incarnations_to_json(s, root);
-  char *text = whole ? json_dumps(root, JSON_INDENT(2)) : NULL;
+  char *text = whole ? json_dumps(root, JSON_INDENT(2)) : nullptr;
   json_decref(root);
   return text;
 }
@@ -229,7 +229,7 @@ static bool drive_from_json(const json_t *j, struct state *s) {
   char *name = json_text_get(json_object_get(j, "name"));
   const json_t *boot = json_object_get(j, "boot_counter"), *failed = json_object_get(j, "failed");
   bool fresh = name && !state_drive(s, name, false);
-  struct state_drive *d = fresh ? state_drive(s, name, true) : NULL;
+  struct state_drive *d = fresh ? state_drive(s, name, true) : nullptr;
   free(name);
   if (!d || !json_is_integer(boot) || json_integer_value(boot) < 0) return false;
   d->boot_counter = (uint64_t)json_integer_value(boot);
@@ -286,7 +286,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   json_array_foreach(drives, i, drive) {
     if (!drive_from_json(drive, s)) return "an entry of drives";
   }
-  return incarnations_from_json(root, s) ? NULL : "an entry of tenures or moves";
+  return incarnations_from_json(root, s) ? nullptr : "an entry of tenures or moves";
 }
 
 /* ---- the state ---- */
@@ -300,9 +300,9 @@ static void state_clear(struct state *s) {
 struct state_drive *state_drive(struct state *s, const char *name, bool add) {
   for (unsigned i = 0; i < s->drive_count; i++)
     if (strcmp(s->drives[i].name, name) == 0) return &s->drives[i];
-  if (!add || s->drive_count == MAP_DRIVES_MAX) return NULL;
+  if (!add || s->drive_count == MAP_DRIVES_MAX) return nullptr;
   char *copy = strdup(name);
-  if (!copy) return NULL;
+  if (!copy) return nullptr;
   struct state_drive *d = &s->drives[s->drive_count++];
   *d = (struct state_drive){.name = copy};
   return d;
@@ -345,7 +345,7 @@ int state_save(struct state_dir *dir) {
   state_unlock(dir);
   pthread_mutex_unlock(&dir->write_lock);
   if (err < 0)
-    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "state",
                 "cannot write %s/" STATE_FILE ": %s", dir->path, err_words(err));
   return err;
 }
@@ -375,7 +375,7 @@ static void *writer_main(void *arg) {
     pthread_mutex_lock(&dir->lock);
   }
   pthread_mutex_unlock(&dir->lock);
-  return NULL;
+  return nullptr;
 }
 
 /* ---- opening ---- */
@@ -403,7 +403,7 @@ static int lock_dir(struct state_dir *dir, struct drive_error *e) {
     pid[n > 0 ? n : 0] = 0;
     pid[strspn(pid, "0123456789")] = 0;
     return error_words(e, ERR_BUSY, "another kofn uses state directory %s, pid %s%s", dir->path,
-                       pid[0] ? pid : "unknown", next_step_words(NEXT_HOSTS_RUNNING, NULL).text);
+                       pid[0] ? pid : "unknown", next_step_words(NEXT_HOSTS_RUNNING, nullptr).text);
   }
   int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
   /* The pid only serves the error message of a second process. The lock works without it. */
@@ -418,7 +418,7 @@ static int read_state(struct state_dir *dir, struct drive_error *e) {
   if (fd < 0 && errno == ENOENT) return 0;
   if (fd < 0) return fail(e, -errno, dir, "cannot open " STATE_FILE);
   struct stat st;
-  char *text = NULL;
+  char *text = nullptr;
   ssize_t len = -1;
   if (fstat(fd, &st) == 0 && st.st_size <= (off_t)STATE_FILE_BYTES_MAX) {
     text = malloc((size_t)st.st_size + 1);
@@ -448,7 +448,7 @@ static int open_dir(struct state_dir *dir, struct drive_error *e) {
   if (err < 0) return err;
   sigset_t old;
   thread_signals_block(&old);
-  int failed = pthread_create(&dir->thread, NULL, writer_main, dir);
+  int failed = pthread_create(&dir->thread, nullptr, writer_main, dir);
   thread_signals_restore(&old);
   if (failed) return fail(e, -failed, dir, "cannot start a thread");
   pthread_setname_np(dir->thread, "kofn-state");
@@ -469,8 +469,8 @@ static int state_dir_new(const char *path, bool read_only, struct state_dir **re
   struct state_dir *dir = xcalloc(1, sizeof *dir);
   memcpy(dir->path, path, strlen(path) + 1);
   dir->dir_fd = dir->lock_fd = -1;
-  pthread_mutex_init(&dir->lock, NULL);
-  pthread_mutex_init(&dir->write_lock, NULL);
+  pthread_mutex_init(&dir->lock, nullptr);
+  pthread_mutex_init(&dir->write_lock, nullptr);
   pthread_condattr_t attr;
   pthread_condattr_init(&attr);
   pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -496,13 +496,13 @@ int state_dir_read(const char *path, struct state_dir **ret_dir, struct drive_er
 static json_t *state_peek(const char *path) {
   char file[CONFIG_PATH_BYTES_MAX + sizeof "/" STATE_FILE];
   snprintf(file, sizeof file, "%s/" STATE_FILE, path);
-  return json_load_file(file, 0, NULL);
+  return json_load_file(file, 0, nullptr);
 }
 
 char *state_dir_canonical(const char *path) {
   json_auto_t *root = state_peek(path);
   const json_t *canonical = json_object_get(root, "canonical");
-  return canonical ? json_text_get(canonical) : NULL;
+  return canonical ? json_text_get(canonical) : nullptr;
 }
 
 bool state_dir_is_of(const char *path, const struct id128 *cluster_id) {
@@ -520,7 +520,7 @@ void state_dir_close(struct state_dir *dir) {
     dir->stop = true;
     pthread_cond_signal(&dir->wake);
     pthread_mutex_unlock(&dir->lock);
-    pthread_join(dir->thread, NULL);
+    pthread_join(dir->thread, nullptr);
     if (dir->dirty || dir->state.room_unsaved) {
       int err = state_save(dir); /* logs its error */
       (void)err;

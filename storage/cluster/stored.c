@@ -18,17 +18,17 @@ static struct cluster_map *if_ours(struct cluster_map *map, const struct config 
       cluster_map_match_host(map, config_self(s)) >= 0)
     return map;
   cluster_map_free(map);
-  return NULL;
+  return nullptr;
 }
 
 static struct cluster_map *from_layouts(const struct config *s, unsigned drive_count,
                                         const struct placement **ret_layout) {
   const struct config_host *self = config_self(s);
-  struct cluster_map *newest = NULL;
-  const struct placement *layout = NULL;
+  struct cluster_map *newest = nullptr;
+  const struct placement *layout = nullptr;
   for (unsigned i = 0; i <= drive_count; i++) {
-    struct layout_file *f = NULL;
-    struct cluster_map *map = NULL;
+    struct layout_file *f = nullptr;
+    struct cluster_map *map = nullptr;
     if (layout_file_read(i ? self->drives[i - 1].path : s->server.state_dir, &f) < 0) continue;
     const struct placement *p = f->layout;
     int err = layout && layout->number >= p->number ? ERR_NOT_FOUND
@@ -47,17 +47,17 @@ static struct cluster_map *from_layouts(const struct config *s, unsigned drive_c
 }
 
 static struct cluster_map *from_state(const struct config *s) {
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   char *canonical = state_dir_canonical(s->server.state_dir);
   int err = canonical ? cluster_map_parse(canonical, &map) : ERR_NOT_FOUND;
   free(canonical);
-  return err < 0 ? NULL : if_ours(map, s);
+  return err < 0 ? nullptr : if_ours(map, s);
 }
 
 /* Returns the map if a drive was formatted for it, and otherwise frees it. It accepts NULL. */
 static struct cluster_map *if_on_drives(struct cluster_map *map, const struct config *s) {
   const struct config_host *self = config_self(s);
-  char *canonical = map ? cluster_map_canonical(map) : NULL;
+  char *canonical = map ? cluster_map_canonical(map) : nullptr;
   uint8_t digest[SHA256_LEN];
   bool found = false;
   if (canonical) map_digest(canonical, digest);
@@ -70,7 +70,7 @@ static struct cluster_map *if_on_drives(struct cluster_map *map, const struct co
   }
   free(canonical);
   if (!found) cluster_map_free(map);
-  return found ? map : NULL;
+  return found ? map : nullptr;
 }
 
 /* Without a drive that tells the cluster's id, this takes the older table. It has the same caps. */
@@ -88,7 +88,7 @@ static int first_table(const struct config *s, const struct cluster_map *map,
 }
 
 struct cluster_map *stored_members(const struct config *s) {
-  const struct placement *layout = NULL;
+  const struct placement *layout = nullptr;
   struct cluster_map *map = from_layouts(s, 0, &layout);
   placement_free(layout);
   return map ? map : from_state(s);
@@ -96,12 +96,12 @@ struct cluster_map *stored_members(const struct config *s) {
 
 int stored_layout(const struct config *s, const struct cluster_map *file,
                   struct cluster_map **ret_map, const struct placement **ret_layout) {
-  const struct placement *layout = NULL;
-  struct placement *first = NULL;
+  const struct placement *layout = nullptr;
+  struct placement *first = nullptr;
   struct cluster_map *map = from_layouts(s, config_self(s)->drive_count, &layout);
   if (!map) map = from_state(s);
   if (!map) map = if_on_drives(cluster_map_as_founded(file, s, file), s);
-  if (!map) map = if_on_drives(cluster_map_as_founded(file, s, NULL), s);
+  if (!map) map = if_on_drives(cluster_map_as_founded(file, s, nullptr), s);
   int err = !map ? ERR_NOT_FOUND : layout ? 0 : first_table(s, map, &first);
   if (err < 0) {
     cluster_map_free(map);

@@ -58,7 +58,7 @@ static int measure_directory(struct cluster *c, const char *name, const char *pa
 static uint8_t measure(struct cluster *c, const char *name, const char *path,
                        struct byte_writer *w) {
   const int drive = cluster_ready(c) ? cluster_map_find_drive(c->map, name) : ERR_NOT_FOUND;
-  const struct own_drive *o = drive < 0 ? NULL : own_find(c, (unsigned)drive);
+  const struct own_drive *o = drive < 0 ? nullptr : own_find(c, (unsigned)drive);
   struct drive_stats stats = {0};
   struct drive_error e = {""};
   int err = 0;
@@ -174,7 +174,7 @@ static _waits_ void host_connect_and_ask(struct survey *s, unsigned host) {
     host_ask(s, host, peer);
   else
     host_failed(s, host, peer_host_trouble(peer));
-  struct fiber_wait closed = FIBER_WAIT(NULL);
+  struct fiber_wait closed = FIBER_WAIT(nullptr);
   peer_host_close(peer, fiber_done_ok, &closed);
   fiber_await(&closed, 0);
 }

@@ -74,7 +74,7 @@ struct read_call {
 
 static void read_run(void *arg) {
   struct read_call *c = arg;
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   const unsigned verb = c->req->verb;
   if (verb == PEER_FETCH) {
     drive_fetch(c->d, c->req, c->reply);
@@ -110,7 +110,7 @@ static void batch_begin_run(void *arg) {
   struct drive_batch *b = &d->batch;
   b->err = store_begin(d->store, true, &b->txn);
   if (b->err < 0) {
-    b->txn = NULL;
+    b->txn = nullptr;
     return;
   }
   b->counters = d->counters;
@@ -207,7 +207,7 @@ void drive_batch_apply_appended(struct drive *d, const struct peer_request *req,
                                 struct pending_entry *entry, struct peer_reply *reply) {
   if (entry && appender_entry_is_intact(entry)) d->batch.offered = entry;
   drive_batch_apply(d, req, reply);
-  d->batch.offered = NULL;
+  d->batch.offered = nullptr;
 }
 
 /* A busy drive drops what the batch's flags supersede while their pages are dirty anyway. Flag and

@@ -65,7 +65,7 @@ static void fetch_regions(struct drive *d, struct store_file *file, const struct
 /* Asks for the units before the trailer is read, so that the disk takes both in one pass. */
 static void fetch_ahead_of_open(struct drive *d, const struct chunk_name *name,
                                 const struct peer_request *req) {
-  struct store_file *file = NULL;
+  struct store_file *file = nullptr;
   uint64_t size;
   if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0) return;
   if (name->in_segment && !request_is_of_client(req) && region_is_in_demand(d, name))
@@ -211,7 +211,7 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
 
 bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
   drive_visit_begin(d);
-  struct cached_chunk *chunk = drive_failed(d) ? NULL
+  struct cached_chunk *chunk = drive_failed(d) ? nullptr
                                                : chunk_cache_get(&d->cache, &req->chunk.data_id,
                                                                  req->slot, drive_steady_ms(d));
   bool served = chunk && fetch_span(d, chunk, req, take, arg);

@@ -75,7 +75,7 @@ static int id_print(const struct drive_identity *id, char out[ID_FILE_BYTES_MAX]
 
 /* Reads the rest of the next line, which must start with `name` and a space. */
 static bool id_line(struct slice *at, const char *name, struct slice *ret_value) {
-  const uint8_t *end = at->len ? memchr(at->data, '\n', at->len) : NULL;
+  const uint8_t *end = at->len ? memchr(at->data, '\n', at->len) : nullptr;
   size_t name_len = strlen(name);
   if (!end) return false;
   struct slice line = slice_of(at->data, (size_t)(end - at->data));
@@ -239,7 +239,8 @@ static int lock_take(int dir_fd, const char *path, struct drive_error *e) {
     while (digits < n && pid[digits] >= '0' && pid[digits] <= '9') digits++;
     pid[digits] = 0;
     return say(e, ERR_BUSY, "%s: in use by another process%s%s: a drive belongs to one host%s",
-               path, digits ? ", pid " : "", pid, next_step_words(NEXT_HOSTS_RUNNING, NULL).text);
+               path, digits ? ", pid " : "", pid,
+               next_step_words(NEXT_HOSTS_RUNNING, nullptr).text);
   }
   int n = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
   /* The pid only serves the error message of a second process. The lock works without it. */
@@ -283,7 +284,7 @@ static int format_run(const char *path, int fd, const struct drive_identity *ide
   if (err < 0) return err;
   int id_fd = openat(fd, ID_FILE_NEW, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (id_fd < 0) return -errno;
-  struct store *store = NULL;
+  struct store *store = nullptr;
   if (ftruncate(id_fd, 0) != 0 || fsync(id_fd) != 0 || fsync(fd) != 0) err = -errno;
   if (err == 0) err = format_index(path, fd, map_bytes, &store);
   if (err == 0) err = drive_format_sys(store, identity, canonical, table);
@@ -470,7 +471,7 @@ int drive_check_access(struct drive *d) {
 /* The store checks its files whenever a transaction begins. Only a sound index is trimmed. */
 static void index_check(void *arg) {
   struct drive *d = arg;
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   (void)drive_store_err(d, "beginning a transaction", store_begin(d->store, true, &txn));
   store_abort(txn);
   if (txn && d->store->ops->trim) d->store->ops->trim(d->store, d->stats.reserve_bytes);
@@ -636,7 +637,7 @@ static int index_set_aside(int fd) {
 int drive_index_renew(const struct drive_options *opt, const char *canonical, struct slice table,
                       struct drive_error *ret_error) {
   struct drive_identity id;
-  struct store *store = NULL;
+  struct store *store = nullptr;
   int fd = dir_open(opt->path, ret_error);
   if (fd < 0) return fd;
   int lock_fd = lock_take(fd, opt->path, ret_error);

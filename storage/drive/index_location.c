@@ -85,7 +85,7 @@ static int file_copy(int from_dir, const char *file, int to_dir) {
   if (from < 0) return -errno;
   int to = openat(to_dir, file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   ssize_t n = to < 0 ? -1 : 1;
-  while (n > 0) n = sendfile(to, from, NULL, COPY_BYTES);
+  while (n > 0) n = sendfile(to, from, nullptr, COPY_BYTES);
   int err = n < 0 || fsync(to) != 0 ? -errno : 0;
   if (to >= 0) close(to);
   close(from);

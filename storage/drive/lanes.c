@@ -134,7 +134,7 @@ static void *reader_main(void *arg);
 /* The caller holds the mutex. */
 static int reader_add(struct drive_lanes *l) {
   struct lane_reader *r = &l->readers[l->reader_threads];
-  int rc = pthread_create(&r->thread, NULL, reader_main, r);
+  int rc = pthread_create(&r->thread, nullptr, reader_main, r);
   if (rc == 0) l->reader_threads++;
   return -rc;
 }
@@ -176,7 +176,7 @@ static void *reader_main(void *arg) {
       (void)reader_add(l);
   }
   pthread_mutex_unlock(&l->mutex);
-  return NULL;
+  return nullptr;
 }
 
 /* ---- submitting ---- */
@@ -242,7 +242,7 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
 void lanes_submit_all(struct drive_lanes *l, struct list *jobs) {
   list_foreach(it, jobs) {
     job_of(it)->lane = job_lane(l, job_of(it));
-    job_of(it)->entry = NULL;
+    job_of(it)->entry = nullptr;
   }
   pthread_mutex_lock(&l->mutex);
   for (struct list *it; !l->stopping && (it = list_pop_front(jobs));) submit(l, job_of(it));
@@ -339,18 +339,18 @@ static void *sweeper_main(void *arg) {
   if (stats.orphans_swept > 0)
     log_info("drive", "%s: removed %llu chunk files that no metadata refers to", l->stall.name,
              (unsigned long long)stats.orphans_swept);
-  return NULL;
+  return nullptr;
 }
 
 static void lanes_join_readers(struct drive_lanes *l) {
   l->sweep_stop = true;
-  if (l->sweeps) pthread_join(l->sweeper, NULL);
+  if (l->sweeps) pthread_join(l->sweeper, nullptr);
   pthread_mutex_lock(&l->mutex);
   l->stopping = true;
   const unsigned count = l->reader_threads;
   for (unsigned i = 0; i < count; i++) pthread_cond_signal(&l->readers[i].wake);
   pthread_mutex_unlock(&l->mutex);
-  for (unsigned i = 0; i < count; i++) pthread_join(l->readers[i].thread, NULL);
+  for (unsigned i = 0; i < count; i++) pthread_join(l->readers[i].thread, nullptr);
 }
 
 static void lanes_free(struct drive_lanes *l) {
@@ -376,10 +376,10 @@ static int lanes_create_threads(struct drive_lanes *l) {
   pthread_mutex_lock(&l->mutex);
   while (err == 0 && l->reader_threads < l->reader_count) err = reader_add(l);
   pthread_mutex_unlock(&l->mutex);
-  if (err == 0) err = -pthread_create(&l->writer, NULL, lanes_writer_main, l);
+  if (err == 0) err = -pthread_create(&l->writer, nullptr, lanes_writer_main, l);
   if (err < 0) lanes_join_readers(l);
   /* Without this thread, the next start sweeps. */
-  l->sweeps = err == 0 && pthread_create(&l->sweeper, NULL, sweeper_main, l) == 0;
+  l->sweeps = err == 0 && pthread_create(&l->sweeper, nullptr, sweeper_main, l) == 0;
   return err;
 }
 
@@ -387,7 +387,7 @@ static int lanes_start_threads(struct drive_lanes *l) {
   sigset_t old;
   lanes_block_signals(&old);
   int err = lanes_create_threads(l);
-  pthread_sigmask(SIG_SETMASK, &old, NULL);
+  pthread_sigmask(SIG_SETMASK, &old, nullptr);
   return err;
 }
 
@@ -404,7 +404,7 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
   pthread_cond_init(&l->writer_wake, &monotonic);
   pthread_condattr_destroy(&monotonic);
-  pthread_mutex_init(&l->mutex, NULL);
+  pthread_mutex_init(&l->mutex, nullptr);
   list_init(&l->shared);
   list_init(&l->writes);
   list_init(&l->lazy);
@@ -422,7 +422,7 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   for (unsigned i = 0; i < most; i++) {
     l->readers[i].lanes = l;
     list_init(&l->readers[i].queue);
-    pthread_cond_init(&l->readers[i].wake, NULL);
+    pthread_cond_init(&l->readers[i].wake, nullptr);
   }
   int err = lanes_start_threads(l);
   if (err < 0) {
@@ -440,7 +440,7 @@ void lanes_retire(struct drive_lanes *l, const char *why) {
   l->readers_gone = true;
   pthread_cond_signal(&l->writer_wake);
   pthread_mutex_unlock(&l->mutex);
-  pthread_join(l->writer, NULL);
+  pthread_join(l->writer, nullptr);
   drive_finish(l->drive);
   lanes_check_failed(l);
   atomic_store(&l->failed_told, true);

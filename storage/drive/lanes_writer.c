@@ -301,5 +301,5 @@ void *lanes_writer_main(void *arg) {
     if (small > 1) writer_linger(l, small, began_us);
   }
   pthread_mutex_unlock(&l->mutex);
-  return NULL;
+  return nullptr;
 }

@@ -71,7 +71,7 @@ struct latch_reply latches_serve(struct latches *table, const struct peer_reques
   asker.granted = op == LATCH_RENEW || reply.ahead == 0;
   asker.next = *chain;
   const bool stays = op == LATCH_WAIT || (op != LATCH_RELEASE && asker.granted);
-  struct latch_entry *e = stays && table->count < LATCHES_MAX ? malloc(sizeof *e) : NULL;
+  struct latch_entry *e = stays && table->count < LATCHES_MAX ? malloc(sizeof *e) : nullptr;
   if (e) {
     *e = asker;
     *chain = e;

@@ -222,7 +222,7 @@ static int stage_drop(struct drive *d, const struct peer_request *req) {
   struct stage *stage = stage_find(t, &req->chunk.data_id, req->slot);
   if (stage && stage->busy) {
     stage->dropped = true;
-    stage = NULL;
+    stage = nullptr;
   }
   if (stage) stage->busy = true;
   pthread_mutex_unlock(&t->mutex);
@@ -253,7 +253,7 @@ static int stage_complete(struct stage *stage, const struct row *row) {
   if (info->unit_count + 1 == g.stripe_count && stripe_unit_len(&g, info->unit_count, index) == 0) {
     int err = stage_grow(stage, 1);
     if (err < 0) return err;
-    info->crcs[info->unit_count] = unit_crc(&info->data_id, index, info->unit_count, NULL, 0);
+    info->crcs[info->unit_count] = unit_crc(&info->data_id, index, info->unit_count, nullptr, 0);
     info->unit_count++;
   }
   if (info->unit_count != g.stripe_count || info->len != stripe_chunk_len(&g, index))
@@ -336,9 +336,9 @@ struct pending_entry *drive_append(struct drive *d, const struct peer_request *r
   uint32_t crcs[PEER_UNITS_MAX];
   struct row row;
   if (drive_failed(d) || !appender_accepts(d, 0) || drive_refuses_data(d, req->pool, false))
-    return NULL;
-  if (row_decode(req->row, &req->bucket, req->key, &row) < 0 || !row_has_data(&row)) return NULL;
-  if (!profile_has_slot(&row.profile, req->slot) || inline_check(req, &row) < 0) return NULL;
+    return nullptr;
+  if (row_decode(req->row, &req->bucket, req->key, &row) < 0 || !row_has_data(&row)) return nullptr;
+  if (!profile_has_slot(&row.profile, req->slot) || inline_check(req, &row) < 0) return nullptr;
   const struct chunk_info info = carried_chunk_info(req, &row, crcs);
-  return appender_write(d, &info, req, NULL);
+  return appender_write(d, &info, req, nullptr);
 }

@@ -59,7 +59,7 @@ static void fiber_free(struct fiber *f) {
 
 static void fiber_resume(struct env_timer *timer) {
   struct fiber *f = container_of(timer, struct fiber, timer), *caller = *running_slot();
-  f->waits_in = NULL;
+  f->waits_in = nullptr;
   *running_slot() = f;
   const bool outer = origin_set_background(f->background);
   const bool ended = stack_enter(f->stack);

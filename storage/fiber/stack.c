@@ -79,17 +79,17 @@ static void stack_unmap(struct stack *s) {
 }
 
 static struct stack *stack_map(void) {
-  if (mapped >= FIBERS_MAX) return NULL;
-  uint8_t *mapping = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_NONE,
+  if (mapped >= FIBERS_MAX) return nullptr;
+  uint8_t *mapping = mmap(nullptr, GUARD_BYTES + STACK_BYTES, PROT_NONE,
                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-  if (mapping == MAP_FAILED) return NULL;
+  if (mapping == MAP_FAILED) return nullptr;
   struct stack *s = xcalloc(1, sizeof *s);
   s->mapping = mapping;
   IF_TSAN(s->tsan_own = __tsan_create_fiber(0));
   mapped++;
   if (mprotect(mapping + GUARD_BYTES, STACK_BYTES, PROT_READ | PROT_WRITE) == 0) return s;
   stack_unmap(s);
-  return NULL;
+  return nullptr;
 }
 
 struct stack *stack_new(void (*fn)(void *arg), void *arg) {
@@ -97,7 +97,7 @@ struct stack *stack_new(void (*fn)(void *arg), void *arg) {
   struct list *spare = list_pop_front(&spares);
   pthread_mutex_unlock(&spares_mutex);
   struct stack *s = spare ? container_of(spare, struct stack, spare_link) : stack_map();
-  if (!s) return NULL;
+  if (!s) return nullptr;
   s->fn = fn;
   s->arg = arg;
   return s;
@@ -105,14 +105,14 @@ struct stack *stack_new(void (*fn)(void *arg), void *arg) {
 
 /* Adds `freed` unless it is NULL, and unmaps one old spare. */
 static void spares_update(struct stack *freed) {
-  const time_t now_s = time(NULL);
+  const time_t now_s = time(nullptr);
   pthread_mutex_lock(&spares_mutex);
   if (freed) {
     freed->freed_s = now_s;
     list_push_front(&spares, &freed->spare_link);
   }
   struct stack *oldest =
-      list_empty(&spares) ? NULL : container_of(spares.prev, struct stack, spare_link);
+      list_empty(&spares) ? nullptr : container_of(spares.prev, struct stack, spare_link);
   const bool expired = oldest && llabs(now_s - oldest->freed_s) > SPARE_SECONDS;
   if (expired) list_remove(&oldest->spare_link);
   pthread_mutex_unlock(&spares_mutex);
@@ -124,10 +124,10 @@ static void spares_update(struct stack *freed) {
 static void stack_main(void) {
   struct stack *s = starting;
   s->started = true;
-  IF_ASAN(__sanitizer_finish_switch_fiber(NULL, &s->caller_bottom, &s->caller_size));
+  IF_ASAN(__sanitizer_finish_switch_fiber(nullptr, &s->caller_bottom, &s->caller_size));
   for (;;) {
     s->fn(s->arg);
-    s->fn = NULL;
+    s->fn = nullptr;
     stack_leave(s);
   }
 }
@@ -136,7 +136,7 @@ __attribute__((no_sanitize("address", "thread"))) static void stack_start(struct
   ucontext_t first;
   INVARIANT(getcontext(&first) == 0);
   first.uc_stack = (stack_t){.ss_sp = s->mapping + GUARD_BYTES, .ss_size = STACK_BYTES};
-  first.uc_link = NULL;
+  first.uc_link = nullptr;
   makecontext(&first, stack_main, 0);
   starting = s;
   setcontext(&first);
@@ -157,18 +157,18 @@ __attribute__((no_sanitize("address", "thread"))) static void context_switch(str
 }
 
 bool stack_enter(struct stack *s) {
-  [[maybe_unused]] void *fake_stack = NULL;
+  [[maybe_unused]] void *fake_stack = nullptr;
   IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, s->mapping + GUARD_BYTES, STACK_BYTES));
   IF_TSAN(s->tsan_caller = __tsan_get_current_fiber(); __tsan_switch_to_fiber(s->tsan_own, 0));
   context_switch(s, &s->caller, &s->own);
-  IF_ASAN(__sanitizer_finish_switch_fiber(fake_stack, NULL, NULL));
+  IF_ASAN(__sanitizer_finish_switch_fiber(fake_stack, nullptr, nullptr));
   const bool ended = !s->fn;
-  spares_update(ended ? s : NULL);
+  spares_update(ended ? s : nullptr);
   return ended;
 }
 
 void stack_leave(struct stack *s) {
-  [[maybe_unused]] void *fake_stack = NULL;
+  [[maybe_unused]] void *fake_stack = nullptr;
   IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, s->caller_bottom, s->caller_size));
   IF_TSAN(__tsan_switch_to_fiber(s->tsan_caller, 0));
   context_switch(s, &s->own, &s->caller);

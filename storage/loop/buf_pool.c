@@ -158,7 +158,7 @@ static void cache_add_huge(struct buf_pool *p, unsigned class) {
   if (each < HUGE_PAGE_BYTES / 2 || p->out < each) return;
   while (bytes % HUGE_PAGE_BYTES) bytes += each;
   if (p->held + 2 * bytes > p->budget) return;
-  uint8_t *map = mmap(NULL, bytes + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE,
+  uint8_t *map = mmap(nullptr, bytes + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE,
                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (map == MAP_FAILED) return;
   size_t before = -(uintptr_t)map % HUGE_PAGE_BYTES;
@@ -184,7 +184,7 @@ static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   } else {
     if (p->out + charge > p->budget + p->loan) return ERR_UNAVAILABLE;
     while (p->held + charge > p->budget + p->loan) evict_oldest(p);
-    data = mmap(NULL, charge, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    data = mmap(nullptr, charge, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (data == MAP_FAILED) return p->out > 0 ? ERR_UNAVAILABLE : ERR_SLOW_DOWN;
     held_add(p, (int64_t)charge);
   }
@@ -302,7 +302,7 @@ void buf_pool_deliver(struct buf_pool *p) {
   for (struct list *l; (l = list_pop_front(&batch));) {
     struct env_buf_wait *w = container_of(l, struct env_buf_wait, link);
     int err = (int)(intptr_t)w->priv[1];
-    w->priv[0] = w->priv[1] = NULL;
+    w->priv[0] = w->priv[1] = nullptr;
     w->ready(w, err);
   }
 }

@@ -32,7 +32,7 @@ void thread_signals_block(void *ret_old_sigset) {
 }
 
 void thread_signals_restore(const void *old_sigset) {
-  pthread_sigmask(SIG_SETMASK, old_sigset, NULL);
+  pthread_sigmask(SIG_SETMASK, old_sigset, nullptr);
 }
 
 static uint64_t hashes_due_us(const struct cpu_lanes *lanes) {
@@ -100,7 +100,7 @@ static void *lane_main(void *arg) {
   }
   pthread_cond_signal(&lanes->wake); /* Another thread may have slept on works that are done now. */
   pthread_mutex_unlock(&lanes->lock);
-  return NULL;
+  return nullptr;
 }
 
 static uint64_t monotonic_ns(void) {
@@ -118,7 +118,7 @@ int cpu_lanes_start(unsigned threads, struct cpu_lanes **ret_lanes) {
   if (threads > CPU_LANES_THREADS_MAX) threads = CPU_LANES_THREADS_MAX;
   struct cpu_lanes *lanes = calloc(1, sizeof *lanes);
   if (!lanes) return -ENOMEM;
-  pthread_mutex_init(&lanes->lock, NULL);
+  pthread_mutex_init(&lanes->lock, nullptr);
   pthread_condattr_t monotonic;
   pthread_condattr_init(&monotonic);
   pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -131,7 +131,7 @@ int cpu_lanes_start(unsigned threads, struct cpu_lanes **ret_lanes) {
   thread_signals_block(&old);
   int err = 0;
   while (lanes->count < threads && err == 0) {
-    err = pthread_create(&lanes->threads[lanes->count], NULL, lane_main, lanes);
+    err = pthread_create(&lanes->threads[lanes->count], nullptr, lane_main, lanes);
     if (err != 0) break;
     pthread_setname_np(lanes->threads[lanes->count], "kofn-cpu");
     lanes->count++;
@@ -151,7 +151,7 @@ void cpu_lanes_stop(struct cpu_lanes *lanes) {
   lanes->stopping = true;
   pthread_cond_broadcast(&lanes->wake);
   pthread_mutex_unlock(&lanes->lock);
-  for (unsigned i = 0; i < lanes->count; i++) pthread_join(lanes->threads[i], NULL);
+  for (unsigned i = 0; i < lanes->count; i++) pthread_join(lanes->threads[i], nullptr);
   pthread_cond_destroy(&lanes->wake);
   pthread_mutex_destroy(&lanes->lock);
   free(lanes);

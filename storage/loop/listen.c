@@ -74,8 +74,8 @@ static int bind_address(const char *address, bool reuse_port) {
   snprintf(service, sizeof service, "%u", port);
   struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
   hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-  struct addrinfo *all = NULL;
-  int gai = getaddrinfo(host[0] ? host : NULL, service, &hints, &all);
+  struct addrinfo *all = nullptr;
+  int gai = getaddrinfo(host[0] ? host : nullptr, service, &hints, &all);
   if (gai != 0) return resolve_error(gai);
   int fd = -EADDRNOTAVAIL;
   /* ":port" means all addresses. The IPv6 wildcard also accepts IPv4. */
@@ -120,12 +120,12 @@ static void port_free(struct port *p) {
 
 static struct port *port_find(const char *address) {
   const char *number = strrchr(address, ':');
-  if (!number || strcmp(number, ":0") == 0) return NULL;
+  if (!number || strcmp(number, ":0") == 0) return nullptr;
   list_foreach(it, &ports) {
     struct port *p = container_of(it, struct port, link);
     if (strcmp(p->address, address) == 0) return p;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Stops listening but stays bound, so that clients and health checks are refused and do not hang.

@@ -32,7 +32,7 @@ static struct list groups = {&groups, &groups};
 /* ---- what the loops share ---- */
 
 static void group_join(struct listener *l) {
-  struct listener_group *g = NULL;
+  struct listener_group *g = nullptr;
   pthread_mutex_lock(&lock);
   list_foreach(it, &groups) {
     struct listener_group *other = container_of(it, struct listener_group, link);
@@ -137,7 +137,7 @@ static int accept_one(struct listener *l, bool from_backlog) {
   if (fd < 0 && !from_backlog) return -EAGAIN;
   int err = fd >= 0 && l->for_clients ? fd_admit(&fd, FD_CLIENT) : 0;
   while (fd < 0) {
-    fd = FD_OPEN(accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    fd = FD_OPEN(accept4(l->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (fd < 0) return errno == EINTR || errno == ECONNABORTED ? 0 : -errno;
     if (l->for_clients) err = fd_admit(&fd, FD_CLIENT);
     if (err == 0 && pass_on(l, fd)) fd = -1;
@@ -160,7 +160,7 @@ static void pause_accepting(struct listener *l, int err) {
   if (err == -EMFILE || err == -ENFILE)
     fd_limit_note(err, l->action);
   else
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot %s: %s", l->action,
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "server", "cannot %s: %s", l->action,
                 err_words(err));
   pause_as(l, STATE_OUT, LISTENER_PAUSE_MS);
 }

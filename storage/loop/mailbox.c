@@ -48,7 +48,7 @@ int mailbox_open(uv_loop_t *loop, struct mailbox **ret_box) {
     free(box);
     return err;
   }
-  pthread_mutex_init(&box->lock, NULL);
+  pthread_mutex_init(&box->lock, nullptr);
   list_init(&box->queue);
   *ret_box = box;
   return 0;

@@ -64,7 +64,7 @@ static void find_watcher(struct standby *s) {
     return;
   }
   struct standby_thread *t = malloc(sizeof *t);
-  if (t && pthread_create(&t->thread, NULL, thread_main, s) == 0)
+  if (t && pthread_create(&t->thread, nullptr, thread_main, s) == 0)
     list_push_back(&s->threads, &t->link);
   else
     free(t);
@@ -102,7 +102,7 @@ static void *thread_main(void *arg) {
   pthread_mutex_lock(&s->mutex);
   stand_by(s);
   pthread_mutex_unlock(&s->mutex);
-  return NULL;
+  return nullptr;
 }
 
 void standby_run(enum standby_turn (*turn)(struct standby *s, void *arg), void *arg) {
@@ -118,7 +118,7 @@ void standby_run(enum standby_turn (*turn)(struct standby *s, void *arg), void *
   pthread_mutex_unlock(&s.mutex);
   list_foreach_safe(l, &s.threads) {
     struct standby_thread *t = container_of(l, struct standby_thread, link);
-    pthread_join(t->thread, NULL);
+    pthread_join(t->thread, nullptr);
     free(t);
   }
   pthread_cond_destroy(&s.spare_wake);

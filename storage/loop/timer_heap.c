@@ -5,7 +5,7 @@
 #include "storage/loop/timer_heap.h"
 
 static struct env_timer *timer_of(struct list *l) {
-  return l ? container_of(l, struct env_timer, link) : NULL;
+  return l ? container_of(l, struct env_timer, link) : nullptr;
 }
 
 static struct env_timer *child_of(const struct env_timer *t) {
@@ -28,38 +28,38 @@ static struct env_timer *meld(struct env_timer *a, struct env_timer *b) {
   }
   struct env_timer *child = child_of(a);
   b->link.prev = &a->link;
-  b->link.next = child ? &child->link : NULL;
+  b->link.next = child ? &child->link : nullptr;
   if (child) child->link.prev = &b->link;
   a->priv[0] = b;
-  a->link.prev = a->link.next = NULL;
+  a->link.prev = a->link.next = nullptr;
   return a;
 }
 
 /* Melds a list of siblings: in pairs from the left, then all pairs from the right. */
 static struct env_timer *meld_siblings(struct env_timer *first) {
-  struct env_timer *pairs = NULL; /* a stack through link.next */
+  struct env_timer *pairs = nullptr; /* a stack through link.next */
   while (first) {
     struct env_timer *a = first, *b = timer_of(a->link.next);
-    first = b ? timer_of(b->link.next) : NULL;
-    a->link.prev = a->link.next = NULL;
-    if (b) b->link.prev = b->link.next = NULL;
+    first = b ? timer_of(b->link.next) : nullptr;
+    a->link.prev = a->link.next = nullptr;
+    if (b) b->link.prev = b->link.next = nullptr;
     struct env_timer *pair = meld(a, b);
-    pair->link.next = pairs ? &pairs->link : NULL;
+    pair->link.next = pairs ? &pairs->link : nullptr;
     pairs = pair;
   }
-  struct env_timer *root = NULL;
+  struct env_timer *root = nullptr;
   while (pairs) {
     struct env_timer *pair = pairs;
     pairs = timer_of(pair->link.next);
-    pair->link.next = NULL;
+    pair->link.next = nullptr;
     root = meld(root, pair);
   }
   return root;
 }
 
 void timer_heap_add(struct timer_heap *h, struct env_timer *t) {
-  t->link.prev = t->link.next = NULL;
-  t->priv[0] = NULL;
+  t->link.prev = t->link.next = nullptr;
+  t->priv[0] = nullptr;
   t->priv[1] = (void *)(uintptr_t)h->sequence++;
   h->root = meld(h->root, t);
 }
@@ -78,6 +78,6 @@ void timer_heap_remove(struct timer_heap *h, struct env_timer *t) {
     if (next) next->link.prev = &prev->link;
     h->root = meld(h->root, rest);
   }
-  t->priv[0] = NULL;
-  t->link.prev = t->link.next = NULL;
+  t->priv[0] = nullptr;
+  t->link.prev = t->link.next = nullptr;
 }

@@ -16,7 +16,7 @@ static const struct task_type *const tasks[] = {
     &task_first_plan, /* One host of a new cluster plans for the sizes of the drives. */
     &task_rebalance,  /* One host moves slots until the layout has reached its target. */
     &task_migrate,    /* The same host moves buckets to other pools. */
-    NULL,
+    nullptr,
 };
 
 int maintenance_start(struct object_layer *o, const struct runner_options *options,

@@ -58,7 +58,7 @@ int block_pool_get(struct block_pool *p, size_t bytes, struct block **ret_block)
   make_room(p, size);
   struct block *b = malloc(sizeof *b);
   if (!b) return -ENOMEM;
-  void *data = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  void *data = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (data == MAP_FAILED) {
     free(b);
     return -ENOMEM;

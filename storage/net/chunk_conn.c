@@ -32,7 +32,7 @@ static void call_end(struct chunk_call *call) {
   struct chunk_conn *c = call->conn;
   list_remove(&call->link);
   c->call_count--;
-  if (c->receiving == call) c->receiving = NULL;
+  if (c->receiving == call) c->receiving = nullptr;
   chunk_server_block_put(c->server, call);
   peer_call_release(&call->call);
   free(call->reply_bytes);
@@ -63,7 +63,7 @@ static void drop_done(struct peer_call *call) {
  * again. */
 static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
   struct peer *peer = c->server->local[stage->drive];
-  struct drop *drop = peer ? calloc(1, sizeof *drop) : NULL;
+  struct drop *drop = peer ? calloc(1, sizeof *drop) : nullptr;
   if (drop) {
     drop->conn = c;
     drop->call.req.verb = PEER_DROP;
@@ -137,7 +137,7 @@ static struct chunk_stage *stage_find(struct chunk_conn *c, uint16_t drive, uint
     struct chunk_stage *st = container_of(l, struct chunk_stage, link);
     if (st->drive == drive && st->slot == slot && id128_eq(&st->data_id, data_id)) return st;
   }
-  return NULL;
+  return nullptr;
 }
 
 static int stage_note(struct chunk_conn *c, const struct chunk_call *call) {
@@ -306,7 +306,7 @@ static void submit(struct chunk_call *call) {
 static int check_request(struct chunk_conn *c, struct chunk_call *call) {
   const struct chunk_server *s = c->server;
   const struct peer_request *req = &call->call.req;
-  const char *why = NULL;
+  const char *why = nullptr;
   int err = frame_request_check(req, &why);
   /* The sender may have a newer layout, so this is not worth a line in the log. */
   if (err == 0 && call->drive >= s->map->drive_count) return ERR_PROTOCOL;
@@ -315,7 +315,7 @@ static int check_request(struct chunk_conn *c, struct chunk_call *call) {
     err = ERR_PROTOCOL;
   }
   if (err < 0) {
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "host %s sent %s with %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "host %s sent %s with %s",
                 conn_host(c), peer_verb_name(req->verb), why);
     return err;
   }
@@ -354,7 +354,7 @@ static void memory_settled(struct chunk_call *call) {
       stream_bulk_into(c->stream, call->call.req.units, call->call.req.unit_count);
     return;
   }
-  c->receiving = NULL;
+  c->receiving = nullptr;
   if (call->refused)
     reply(call);
   else
@@ -516,13 +516,13 @@ static void conn_ended(struct stream *stream) {
   struct chunk_conn *c = stream->owner;
   const char *host = conn_host(c), *from = stream->from, *why = stream->why;
   if (stream->end == STREAM_WE_REFUSED)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "refused host %s from %s: %s", host,
-                from, why);
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "refused host %s from %s: %s",
+                host, from, why);
   else if (stream->end == STREAM_REFUSED_US)
-    log_limited(stream->err == ERR_SHUTDOWN ? LOG_DEBUG : LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL,
+    log_limited(stream->err == ERR_SHUTDOWN ? LOG_DEBUG : LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr,
                 "peer", "host %s at %s refused us: %s", host, from, why);
   else if (stream->end == STREAM_NONSENSE)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
                 "closed the connection from %s (host %s): it sent %s", from, host, why);
   else
     log_debug("peer", "the connection from %s (host %s) has ended: %s", from, host, why);
@@ -531,7 +531,7 @@ static void conn_ended(struct stream *stream) {
 
 static void conn_closed(struct stream *stream) {
   struct chunk_conn *c = stream->owner;
-  c->stream = NULL;
+  c->stream = nullptr;
   conn_advance(c);
 }
 
@@ -545,8 +545,8 @@ static const struct stream_ops conn_ops = {
 
 /* Resets a connection that exceeds a limit, so that the other host does not wait for it. */
 static int refuse_connection(int fd, const char *why) {
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "a connection was closed at once: %s",
-              why);
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
+              "a connection was closed at once: %s", why);
   struct linger reset = {.l_onoff = 1};
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
   close(fd);
@@ -581,7 +581,7 @@ int chunk_conn_accept(struct chunk_server *s, int fd) {
 }
 
 static void conn_give_up(struct chunk_conn *c, const char *why) {
-  log_limited(LOG_WARN, LOG_LIMIT_EVENT_MS, NULL, "peer",
+  log_limited(LOG_WARN, LOG_LIMIT_EVENT_MS, nullptr, "peer",
               "closed the connection of host %s (%s): %s", conn_host(c), c->stream->from, why);
   stream_reset(c->stream);
   conn_gone(c);

@@ -36,7 +36,7 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
 #define READ_IS_LATCH 0x20 /* a flag of READ; see PEER_LATCH */
 
 const struct frame_type_info *frame_type_info(uint8_t type) {
-  return type < FRAME_TYPE_END && types[type].name ? &types[type] : NULL;
+  return type < FRAME_TYPE_END && types[type].name ? &types[type] : nullptr;
 }
 
 void frame_header_encode(const struct frame_header *h, uint8_t bytes[FRAME_HEADER_BYTES]) {
@@ -53,7 +53,7 @@ void frame_header_encode(const struct frame_header *h, uint8_t bytes[FRAME_HEADE
 
 int frame_header_decode(const uint8_t bytes[FRAME_HEADER_BYTES], struct frame_header *ret_header,
                         const char **ret_why) {
-  const char *why = NULL;
+  const char *why = nullptr;
   struct frame_header h = {
       .type = bytes[4],
       .stream = load_be32(bytes + 8),
@@ -112,7 +112,7 @@ static unsigned get_units(struct byte_reader *r, struct peer_unit units[PEER_UNI
     return 0;
   }
   for (unsigned i = 0; i < count; i++) {
-    units[i].data = NULL;
+    units[i].data = nullptr;
     units[i].len = get_u32(r);
     units[i].crc = get_u32(r);
     if (units[i].len > PEER_UNIT_BYTES_MAX) r->failed = true;
@@ -219,7 +219,7 @@ static const char *check_ranges(const struct peer_request *req) {
   if (req->unit_count > PEER_UNITS_MAX) return "too many units";
   for (unsigned i = 0; i < req->unit_count; i++)
     if (req->units[i].len > PEER_UNIT_BYTES_MAX) return "a unit that is too long";
-  return NULL;
+  return nullptr;
 }
 
 static const char *check_chunk(const struct peer_request *req) {
@@ -230,7 +230,7 @@ static const char *check_chunk(const struct peer_request *req) {
   if (!profile_has_slot(p, req->slot)) return "a slot beyond its profile";
   for (unsigned i = 0; req->verb == PEER_STAGE && i < req->unit_count; i++)
     if (req->units[i].len > p->unit_bytes) return "a unit longer than its profile's";
-  return NULL;
+  return nullptr;
 }
 
 int frame_request_check(const struct peer_request *req, const char **ret_why) {
@@ -238,7 +238,7 @@ int frame_request_check(const struct peer_request *req, const char **ret_why) {
   bool known = req->verb > 0 && req->verb < PEER_VERB_END && req->verb != PEER_REPAIR;
   unsigned traits = peer_verb_traits(req->verb);
   bool may_have_units = (traits & VERB_CHUNK) || req->verb == PEER_ACCEPT;
-  const char *why = NULL;
+  const char *why = nullptr;
   if (!known)
     why = "an unknown verb";
   else if (req->to_segment && req->verb != PEER_ACCEPT)

@@ -84,7 +84,7 @@ static void refused_deliver(struct mail *m) {
 
 static void refuse(struct peer_local *p, struct peer_call *call, int err) {
   call->reply.err = err;
-  call->priv[0] = NULL;
+  call->priv[0] = nullptr;
   list_push_back(&p->refused, &call->link);
   if (p->refused_posted) return;
   p->refused_posted = true;
@@ -164,7 +164,7 @@ static void op_deliver(struct mail *m) {
   call_stats_end(&p->stats, call->req.verb, now_ns - op->started_ns);
   list_remove(&call->link);
   p->answered_ms = local_now_ms(p);
-  call->priv[0] = NULL;
+  call->priv[0] = nullptr;
   if (p->peer.suspect) watch_look(p);
   peer_local_refresh(&p->peer, p->lanes);
   if (call->req.verb == PEER_READ) call->reply.latch = op->latch;
@@ -220,7 +220,7 @@ static void here_run(void *arg) {
 }
 
 static void here_end(struct peer_local *p, struct local_op *op) {
-  p->here = NULL;
+  p->here = nullptr;
   op->mail.deliver = op_deliver;
   if (op->served)
     op_deliver(&op->mail);
@@ -341,7 +341,7 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
 }
 
 void peer_local_pipe(struct peer *peer, struct peer_call *call, struct span_bulk *bulk) {
-  struct local_op *op = peer->ops == &peer_local_ops ? call->priv[0] : NULL;
+  struct local_op *op = peer->ops == &peer_local_ops ? call->priv[0] : nullptr;
   if (op) op->bulk = bulk;
 }
 

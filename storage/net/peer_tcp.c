@@ -67,7 +67,7 @@ static void wake(struct peer_host *h) {
 static void call_finish(struct peer_host *h, struct peer_call *call, int err) {
   call->reply.err = err;
   call->state = CALL_FINISHED;
-  call->priv[0] = NULL;
+  call->priv[0] = nullptr;
   list_push_back(&h->finished, &call->link);
   wake(h);
 }
@@ -114,7 +114,7 @@ static void slot_give(struct peer_host *h, struct flight *f) {
   uint32_t i = SLOT_INDEX(f->stream);
   struct flight_slot *slot = &h->slots[i];
   assert(slot->flight == f);
-  slot->flight = NULL;
+  slot->flight = nullptr;
   slot->generation++;
   slot->free_next = h->slot_free;
   h->slot_free = i;
@@ -122,7 +122,7 @@ static void slot_give(struct peer_host *h, struct flight *f) {
 
 struct flight *flight_find(struct peer_host *h, uint32_t stream) {
   uint32_t i = SLOT_INDEX(stream);
-  if (i >= h->slot_count || h->slots[i].generation != stream >> 16) return NULL;
+  if (i >= h->slot_count || h->slots[i].generation != stream >> 16) return nullptr;
   return h->slots[i].flight;
 }
 
@@ -143,7 +143,7 @@ void flight_end(struct flight *f, int err) {
   f->err = err;
   slot_give(h, f);
   if (h->rx == f) {
-    h->rx = NULL;
+    h->rx = nullptr;
     if (h->stream) stream_bulk_drop(h->stream);
   }
   if (f->call) note_latency(f);
@@ -226,7 +226,7 @@ static struct flight *flight_start(struct peer_host *h, struct byte_writer *w, u
 fail:
   byte_writer_free(w);
   free(f);
-  return NULL;
+  return nullptr;
 }
 
 /* ---- struct peer ---- */
@@ -418,7 +418,7 @@ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned ho
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive) {
   for (unsigned i = 0; i < h->drive_count; i++)
     if (h->drives[i]->peer.drive == drive) return &h->drives[i]->peer;
-  return NULL;
+  return nullptr;
 }
 
 const struct call_stats *peer_host_stats(const struct peer_host *h) {
@@ -465,16 +465,16 @@ static void control_fail(struct peer_host *h, struct flight *f, int err) {
 
 bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg) {
-  struct flight *f = NULL;
+  struct flight *f = nullptr;
   int err = ERR_PEER_DOWN;
   if (peer_host_connected(h)) {
     struct byte_writer w = {0};
     frame_begin(&w, FRAME_CONTROL);
     put_bytes(&w, request);
     err = w.failed ? ERR_TOO_LARGE : -ENOMEM;
-    f = flight_start(h, &w, FRAME_CONTROL, NULL, timeout_ms);
+    f = flight_start(h, &w, FRAME_CONTROL, nullptr, timeout_ms);
   }
-  bool sent = f != NULL;
+  bool sent = f != nullptr;
   if (!f) f = calloc(1, sizeof *f);
   if (!f) abort(); /* without a flight the callback could never run */
   f->control_cb = cb;

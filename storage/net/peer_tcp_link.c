@@ -68,15 +68,15 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
   h->refusal = end == STREAM_REFUSED_US || err == REFUSED_SECRET ? err : 0;
   if (end == STREAM_REFUSED_US && err != ERR_SHUTDOWN) {
     snprintf(h->trouble, sizeof h->trouble, "host %s refused us: %s", host_id(h), why);
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "host %s (%s) refused us: %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "host %s (%s) refused us: %s",
                 host_id(h), host_address(h), why);
   } else if (end == STREAM_WE_REFUSED) {
     snprintf(h->trouble, sizeof h->trouble, "we refused host %s: %s", host_id(h), why);
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "refused host %s (%s): %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "refused host %s (%s): %s",
                 host_id(h), host_address(h), why);
   } else if (end == STREAM_NONSENSE) {
     snprintf(h->trouble, sizeof h->trouble, "host %s sent %s", host_id(h), why);
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
                 "host %s (%s) sent %s; the connection is closed", host_id(h), host_address(h), why);
   } else {
     snprintf(h->trouble, sizeof h->trouble, "%s", why);
@@ -91,7 +91,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
 }
 
 static void link_lost(struct peer_host *h, enum stream_end end, int err, const char *why) {
-  h->stream = NULL;
+  h->stream = nullptr;
   h->ping_out = false;
   flights_end_all(h, ERR_PEER_DOWN);
   host_update_up(h);
@@ -109,7 +109,7 @@ void link_drop(struct peer_host *h, const char *why) {
 static struct hello_drive *hello_drive_find(struct hello *h, unsigned drive) {
   for (unsigned i = 0; i < h->drive_count; i++)
     if (h->drives[i].drive == drive) return &h->drives[i];
-  return NULL;
+  return nullptr;
 }
 
 /* Returns true if a drive's id or boot counter differs from what the policy has checked. */
@@ -138,7 +138,7 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   peer_host_trade(h);
   if (h->role == PEER_VISITOR) return;
   free(TAKE(h->hello_bytes));
-  if (h->hello) h->hello->canonical = NULL;
+  if (h->hello) h->hello->canonical = nullptr;
   if (from->level >= LEVEL_REPAIR) free(TAKE(h->hello)); /* drives_differ was its last user. */
 }
 
@@ -220,7 +220,7 @@ static void link_ready(struct stream *s) {
   log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected%s", host_id(h),
               host_address(h), s->hs.tls ? " under TLS" : "");
   if (s->hs.tls_wanted && !s->hs.tls)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
                 "host %s (%s) runs a release without TLS, so its traffic is not encrypted",
                 host_id(h), host_address(h));
   h->away_logged = false;
@@ -266,7 +266,7 @@ static void link_open(struct peer_host *h, const struct sockaddr *address) {
 
 static void link_resolve(struct peer_host *h, const char *hostname, uint16_t port) {
   struct sockaddr_storage address;
-  const char *why = NULL;
+  const char *why = nullptr;
   char words[RESOLVE_WORDS_BYTES];
   struct resolver_question *name = h->move.address[0] ? &h->moved_name : &h->name;
   int err = resolver_ask(name, hostname, port, &address, &why);

@@ -60,7 +60,7 @@ bool link_tell_serials(struct peer_host *h) {
   p->put_pong(p, &w);
   const bool sent =
       w.len && !w.failed &&
-      peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, NULL);
+      peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, serials_told, nullptr);
   byte_writer_free(&w);
   if (sent && once && peer_host_connected(h)) h->stream->hs.edition = edition;
   return sent;

@@ -94,7 +94,7 @@ static int key_find(SSL *ssl, const uint8_t *identity, size_t len, SSL_SESSION *
 /* Hosts connect rarely, so each session has a context of its own and loops share nothing. */
 static SSL *ssl_new(void) {
   SSL_CTX *context = SSL_CTX_new(TLS_method());
-  SSL *ssl = NULL;
+  SSL *ssl = nullptr;
   if (context && SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) &&
       SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) &&
       SSL_CTX_set_ciphersuites(context, SUITE_NAME) &&
@@ -220,7 +220,7 @@ int psk_tls_write(struct psk_tls *t, struct slice plain) {
 int psk_tls_binding(struct psk_tls *t, uint8_t ret_binding[SHA256_LEN]) {
   static const char label[] = "EXPORTER-Channel-Binding"; /* RFC 9266 */
   const int result = SSL_export_keying_material(t->ssl, ret_binding, SHA256_LEN, label,
-                                                sizeof label - 1, NULL, 0, 0);
+                                                sizeof label - 1, nullptr, 0, 0);
   ERR_clear_error();
   return result == 1 ? 0 : ERR_PROTOCOL;
 }

@@ -36,7 +36,7 @@ static struct entry *entry_of(const char *hostname) {
   struct entry *e = calloc(1, sizeof *e);
   if (!e || !(e->hostname = strdup(hostname))) {
     free(e);
-    return NULL;
+    return nullptr;
   }
   e->next = entries;
   entries = e;
@@ -54,16 +54,16 @@ static void take_addresses(struct entry *e, const struct addrinfo *all) {
 
 static void *lookup_run(void *arg) {
   struct entry *e = arg;
-  struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *all = NULL;
-  int gai = lookup_fn(e->hostname, NULL, &hints, &all); /* the name is never changed */
+  struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *all = nullptr;
+  int gai = lookup_fn(e->hostname, nullptr, &hints, &all); /* the name is never changed */
   pthread_mutex_lock(&entries_lock);
   e->gai = gai;
-  take_addresses(e, gai == 0 ? all : NULL);
+  take_addresses(e, gai == 0 ? all : nullptr);
   if (gai == 0 && e->count == 0) e->gai = EAI_NONAME;
   e->finished = e->begun;
   pthread_mutex_unlock(&entries_lock);
   if (gai == 0) freeaddrinfo(all);
-  return NULL;
+  return nullptr;
 }
 
 /* The thread is detached, so it does not delay the exit of the process. It blocks signals, which
@@ -78,7 +78,7 @@ static int lookup_start(struct entry *e) {
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &old);
   err = pthread_create(&thread, &attr, lookup_run, e);
-  pthread_sigmask(SIG_SETMASK, &old, NULL);
+  pthread_sigmask(SIG_SETMASK, &old, nullptr);
   pthread_attr_destroy(&attr);
   if (err == 0) e->begun++;
   return err == EAGAIN ? -ENOMEM : -err; /* -EAGAIN would mean "still running" */

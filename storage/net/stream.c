@@ -108,7 +108,7 @@ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
                struct hello_policy *policy, const struct cluster_map *map, enum hello_role role,
                int expect_host, struct stream **ret_stream) {
   uint8_t challenge[HELLO_CHALLENGE_BYTES];
-  int err = uv_random(NULL, NULL, challenge, sizeof challenge, 0, NULL);
+  int err = uv_random(nullptr, nullptr, challenge, sizeof challenge, 0, nullptr);
   if (err < 0) return err;
   struct stream *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
@@ -212,7 +212,7 @@ static void write_done(uv_write_t *req, int status) {
 }
 
 static struct stream_tx *outbox_first(struct stream *s) {
-  return list_empty(&s->outbox) ? NULL : container_of(s->outbox.next, struct stream_tx, link);
+  return list_empty(&s->outbox) ? nullptr : container_of(s->outbox.next, struct stream_tx, link);
 }
 
 static void outbox_take(struct stream *s, struct stream_tx *tx) {

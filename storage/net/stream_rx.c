@@ -60,7 +60,7 @@ void stream_bulk_into(struct stream *s, const struct peer_unit *units, unsigned 
 }
 
 void stream_bulk_drop(struct stream *s) {
-  s->bulk = NULL;
+  s->bulk = nullptr;
 }
 
 /* Copies bulk from the inbox into the owner's units. */
@@ -207,7 +207,7 @@ static void take_meta(struct stream *s) {
   if (!s->meta) s->inbox_at += meta.len;
   s->rx = s->head.bulk_len ? STREAM_RX_BULK : STREAM_RX_HEADER;
   s->bulk_left = s->head.bulk_len;
-  s->bulk = NULL;
+  s->bulk = nullptr;
   /* dispatch may end the stream, but it is freed by the loop's next turn at the earliest. */
   dispatch(s, meta);
   free(TAKE(s->meta));
@@ -229,7 +229,7 @@ static bool step(struct stream *s) {
       take_bulk(s);
       if (!bulk_finished(s)) return false;
       s->rx = STREAM_RX_HEADER;
-      s->bulk = NULL;
+      s->bulk = nullptr;
       s->why[0] = 0;
       int err = s->ops->bulk_done(s);
       if (err < 0) nonsense(s, s->why[0] ? s->why : err_words(err));

@@ -33,7 +33,7 @@ static void text_toggle(const struct digest_key *key, unsigned stream, struct sl
       hmac_sha256(slice_of(key->bytes, sizeof key->bytes), slice_of(counter, sizeof counter),
                   block);
     }
-    const char *digit = text[i] ? strchr(digits, text[i]) : NULL;
+    const char *digit = text[i] ? strchr(digits, text[i]) : nullptr;
     if (digit) text[i] = digits[((size_t)(digit - digits) ^ block[i % sizeof block]) & (base - 1)];
   }
 }
@@ -205,7 +205,7 @@ struct slice digests_etag(const struct digest_keys *keys, struct slice stored,
   if (!form_of(stored)) return stored;
   const struct digests_head head = head_of(stored);
   const bool found = head.text[1] == 'e' && digest_key_find(keys, digests_key_id(&head), &key);
-  return etag_open(found ? &key : NULL, &head, stored, room);
+  return etag_open(found ? &key : nullptr, &head, stored, room);
 }
 
 bool digests_head_is_locked(const struct digest_keys *keys, const struct digests_head *head) {
@@ -247,7 +247,7 @@ struct digests_head digests_open_found(const struct digest_keys *keys, struct ro
   struct digest_key key;
   if (!head.text[0]) return head;
   const bool found = id.len && digest_key_find(keys, id, &key);
-  row->etag = etag_open(found ? &key : NULL, &head, row->etag, (char *)row->etag.data);
+  row->etag = etag_open(found ? &key : nullptr, &head, row->etag, (char *)row->etag.data);
   if (found)
     sums_toggle(&key, &head, row);
   else if (id.len)

@@ -84,7 +84,7 @@ struct manifest *manifest_cache_find(struct manifest_cache *cache, const struct 
     list_remove(it);
     return ref_as_newest(cache, m);
   }
-  return NULL;
+  return nullptr;
 }
 
 struct manifest *manifest_cache_add(struct manifest_cache *cache, const struct manifest_key *key,

@@ -96,10 +96,10 @@ static struct assign *assign_open(const struct cluster_map *map, const struct ma
   assert(mp->n > 0);
   const unsigned total = p->partitions * mp->n;
   struct assign *a = malloc(sizeof *a);
-  uint16_t *table = a ? malloc(total * sizeof *table) : NULL;
+  uint16_t *table = a ? malloc(total * sizeof *table) : nullptr;
   if (!table) {
     free(a);
-    return NULL;
+    return nullptr;
   }
   *a = (struct assign){map, mp, caps_of(map, mp), mp->n, total, p->slots[pool], table};
   memset(table, 0xff, total * sizeof *table);
@@ -135,7 +135,7 @@ static void assign_close(struct assign *a, struct placement *p, unsigned pool) {
 static void set_quotas(struct assign *a) {
   struct crowd all = {0};
   for (unsigned given = 0; given < a->total; given++) {
-    struct share *best = NULL;
+    struct share *best = nullptr;
     for (unsigned i = 0; i < a->pool->drive_count; i++) {
       struct share *s = &a->drives[a->pool->drives[i]];
       int64_t more = best ? fuller(s, s->quota, best, best->quota) : -1;
@@ -318,7 +318,7 @@ int assign_all(const struct cluster_map *map, struct placement *next) {
 }
 
 int assign_first(const struct cluster_map *map, struct placement **ret_table) {
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   int err = placement_build(map, &p);
   if (err == 0) err = assign_pools(map, p, true);
   if (err < 0) {

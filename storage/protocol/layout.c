@@ -25,16 +25,16 @@ static size_t table_count(const struct placement *p, unsigned pool) {
 }
 
 static void *copy_of(const void *from, size_t len, bool *failed) {
-  void *to = from && len ? malloc(len) : NULL;
+  void *to = from && len ? malloc(len) : nullptr;
   if (to) return memcpy(to, from, len);
   *failed = *failed || (from && len);
-  return NULL;
+  return nullptr;
 }
 
 struct placement *layout_next(const struct placement *p) {
   struct placement *next = calloc(1, sizeof *next);
   bool failed = false;
-  if (!next) return NULL;
+  if (!next) return nullptr;
   memcpy(next, p, offsetof(struct placement, holds));
   next->number++;
   if (!next->pools_open) next->pools_open = p->pool_count;
@@ -46,7 +46,7 @@ struct placement *layout_next(const struct placement *p) {
   }
   if (!failed) return next;
   placement_discard(next);
-  return NULL;
+  return nullptr;
 }
 
 static bool drive_is_plain(const struct placed_drive *d) {
@@ -78,9 +78,9 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
   for (unsigned i = 0; i < p->pool_count; i++) {
     put_u8(w, (uint8_t)p->n[i]);
     table_put(w, p->slots[i], table_count(p, i));
-    put_u8(w, placement_is_removed(p, i) ? TARGET_REMOVED : p->target[i] != NULL);
+    put_u8(w, placement_is_removed(p, i) ? TARGET_REMOVED : p->target[i] != nullptr);
     table_put(w, p->target[i], table_count(p, i));
-    put_u8(w, p->moves[i] != NULL);
+    put_u8(w, p->moves[i] != nullptr);
     for (unsigned part = 0; p->moves[i] && part < p->partitions; part++) {
       const struct slot_move *m = &p->moves[i][part];
       put_u8(w, m->runs ? m->slot + 1 : 0);
@@ -113,7 +113,7 @@ static int table_get(struct byte_reader *r, size_t count, unsigned n, const uint
 static int pool_get(struct byte_reader *r, struct placement *p, unsigned pool) {
   unsigned n = p->n[pool] = get_u8(r);
   if (n == 0 || n > MAP_SLOTS_MAX) return ERR_CORRUPT;
-  int err = table_get(r, table_count(p, pool), n, NULL, &p->slots[pool]);
+  int err = table_get(r, table_count(p, pool), n, nullptr, &p->slots[pool]);
   const uint8_t target = get_u8(r);
   if (target == TARGET_REMOVED)
     p->pools_removed |= 1u << pool;

@@ -101,7 +101,7 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
                           const bool absent[MAP_DRIVES_MAX]) {
   struct map_pool mp = map->pools[pool];
   struct outlook o = outlook_moves(map, &mp, p, pool, absent);
-  struct placement *then = pool == MAP_POOL_SYSTEM && p->copies ? layout_next(p) : NULL;
+  struct placement *then = pool == MAP_POOL_SYSTEM && p->copies ? layout_next(p) : nullptr;
   if (!then) return o;
   enum drive_part parts[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) parts[d] = absent[d] ? PART_NONE : PART_TAKES;

@@ -107,7 +107,7 @@ static int rows_get_killed(struct byte_reader *r, struct peer_rows *rows) {
 }
 
 int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body, size_t *ret_len) {
-  bool has_inline = rows->inline_chunk.data != NULL;
+  bool has_inline = rows->inline_chunk.data != nullptr;
   const bool is_long = rows->count > PEER_ROWS_MAX;
   assert(rows->count <= PEER_ROWS_LONG_MAX && rows->inline_unit_count <= PEER_UNITS_MAX);
   assert(rows->killed_count <= PEER_KILLED_MAX);
@@ -168,7 +168,7 @@ static int rows_get_row(struct byte_reader *r, const struct id128 *bucket, struc
 
 int peer_rows_decode(struct slice body, const struct id128 *bucket, struct slice key,
                      struct peer_rows *rows) {
-  return peer_rows_decode_long(body, bucket, key, rows, NULL);
+  return peer_rows_decode_long(body, bucket, key, rows, nullptr);
 }
 
 int peer_rows_decode_long(struct slice body, const struct id128 *bucket, struct slice key,

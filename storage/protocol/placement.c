@@ -99,7 +99,7 @@ int placement_build(const struct cluster_map *map, struct placement **ret_placem
     const struct map_pool *pool = &map->pools[i];
     if (pool->n == 0 || pool->n > MAP_SLOTS_MAX || pool->n > pool->drive_count) return ERR_INVALID;
   }
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   int err = placement_new(map, &p);
   if (err < 0) return err;
   for (unsigned i = 0; i < map->pool_count; i++) {
@@ -228,7 +228,7 @@ int placement_decode(struct slice bytes, const struct cluster_map *map,
   int err = decode_names(&r, map, index, &drive_count);
   if (err < 0) return err;
 
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   err = placement_new(map, &p);
   if (err < 0) return err;
   p->epoch = epoch;

@@ -100,7 +100,7 @@ static inline const uint16_t *placement_slots(const struct placement *p, unsigne
 /* Returns the partition's move, or NULL. */
 static inline const struct slot_move *placement_move(const struct placement *p, unsigned pool,
                                                      unsigned partition) {
-  return p->moves[pool] && p->moves[pool][partition].runs ? &p->moves[pool][partition] : NULL;
+  return p->moves[pool] && p->moves[pool][partition].runs ? &p->moves[pool][partition] : nullptr;
 }
 
 static inline bool placement_is_removed(const struct placement *p, unsigned pool) {

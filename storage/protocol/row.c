@@ -298,7 +298,7 @@ static struct row_sum attr_sum(const struct attr *attr) {
       attr->name.len + attr->value.len > ATTR_SUM_BYTES_MAX ||
       checksum_kind_of(slice_of(attr->name.data + skip, attr->name.len - skip), &kind) < 0)
     return (struct row_sum){.known = false};
-  return (struct row_sum){true, memchr(attr->value.data, '-', attr->value.len) != NULL,
+  return (struct row_sum){true, memchr(attr->value.data, '-', attr->value.len) != nullptr,
                           (uint8_t)kind};
 }
 

@@ -42,7 +42,7 @@ void rescue_reader_close(struct rescue_reader *r) {
 }
 
 static int reader_prepare(struct rescue_reader *r, const struct profile *p) {
-  const struct profile *last = r->codec ? codec_profile(r->codec) : NULL;
+  const struct profile *last = r->codec ? codec_profile(r->codec) : nullptr;
   if (last && last->technique == p->technique && last->k == p->k && last->m == p->m &&
       last->unit_bytes == p->unit_bytes)
     return 0;

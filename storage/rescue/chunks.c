@@ -123,7 +123,7 @@ static bool chunk_sum(struct rescue_chunk *c, const struct stripe_geometry *g, u
   c->info.unit_count = g->stripe_count;
   c->info.len = stripe_chunk_len(g, c->info.index);
   c->info.crcs = calloc(g->stripe_count, sizeof *c->info.crcs);
-  bool ok = c->info.crcs != NULL;
+  bool ok = c->info.crcs != nullptr;
   for (uint64_t i = 0; ok && i < g->stripe_count; i++) ok = unit_load(c, i, unit, &c->info.crcs[i]);
   return ok;
 }
@@ -196,7 +196,7 @@ static bool tail_fits(const struct rescue_chunks *chunks, const struct profile *
 }
 
 bool rescue_chunks_describe(const struct rescue_chunks *chunks, struct rescue_leftover *ret) {
-  const struct rescue_chunk *longest = NULL;
+  const struct rescue_chunk *longest = nullptr;
   for (const struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++)
     if (c->fd >= 0 && c->info.crcs && (!longest || c->info.len > longest->info.len)) longest = c;
   if (!longest || !trailer_names(longest, ret)) return false;

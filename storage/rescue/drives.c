@@ -154,11 +154,11 @@ const struct rescue_drive *rescue_drive_above(const struct rescue_drives *drives
   char given[PATH_MAX], real[PATH_MAX];
   struct stat st;
   snprintf(given, sizeof given, "%s", path);
-  if (!realpath(given, real) && !realpath(dirname(given), real)) return NULL;
+  if (!realpath(given, real) && !realpath(dirname(given), real)) return nullptr;
   for (char *at = real; stat(at, &st) == 0; at = dirname(at)) {
     for (unsigned i = 0; i < drives->count; i++)
       if (same_file(&st, &drives->all[i].stat)) return &drives->all[i];
     if (strcmp(at, "/") == 0) break;
   }
-  return NULL;
+  return nullptr;
 }

@@ -74,10 +74,10 @@ bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset) {
 static const uint8_t *node_at(const struct index_file *f, const struct index_level *l, unsigned i,
                               struct slice *ret_key) {
   size_t at = load_le(l->page + PAGE_HEAD_BYTES + 2 * (size_t)i, 2);
-  if (at < PAGE_HEAD_BYTES || at + NODE_HEAD_BYTES > f->page_bytes) return NULL;
+  if (at < PAGE_HEAD_BYTES || at + NODE_HEAD_BYTES > f->page_bytes) return nullptr;
   size_t len = load_le(l->page + at + 6, 2);
   bool keyless = !l->leaf && i == 0; /* a branch's first child takes all lower keys */
-  if (at + NODE_HEAD_BYTES + len > f->page_bytes || (len == 0 && !keyless)) return NULL;
+  if (at + NODE_HEAD_BYTES + len > f->page_bytes || (len == 0 && !keyless)) return nullptr;
   *ret_key = slice_of(l->page + at + NODE_HEAD_BYTES, keyless ? 0 : len);
   return l->page + at;
 }
@@ -134,7 +134,7 @@ void index_seek(struct index_cursor *c, struct index_file *f, enum index_table t
                 struct slice key) {
   c->file = f;
   c->holds = false;
-  c->node = f->logged ? memtable_seek(f->logged, log_tables[table], key, ALL_RECORDS) : NULL;
+  c->node = f->logged ? memtable_seek(f->logged, log_tables[table], key, ALL_RECORDS) : nullptr;
   cursor_seek(c, f->page_bytes ? f->roots[table] : PAGE_NONE, key);
 }
 

@@ -109,7 +109,7 @@ static int list_dir(struct inventory *c, struct rescue_drive *d, unsigned drive,
   char path[PATH_BYTES_MAX];
   snprintf(path, sizeof path, "data/%02x", number);
   int fd = openat(d->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0;
-  DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+  DIR *dir = fd < 0 ? nullptr : fdopendir(fd);
   if (!dir) {
     if (errno == EACCES) d->denied = true;
     if (fd >= 0) close(fd);

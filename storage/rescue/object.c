@@ -103,7 +103,7 @@ static int parts_find(struct rescue_reader *r, const struct rescue_version *v,
                       const struct object_key *key, struct upload_part **ret_parts,
                       unsigned *ret_count) {
   _cleanup_(byte_writer_free) struct byte_writer manifest = {.max = MANIFEST_BYTES_MAX};
-  int err = rescue_blob_read(r, &v->bucket, &v->row, NULL, 0, manifest_sink, &manifest);
+  int err = rescue_blob_read(r, &v->bucket, &v->row, nullptr, 0, manifest_sink, &manifest);
   if (err < 0 && err != ERR_UNAVAILABLE) return err;
   if (!manifest_fits(&manifest, v, key)) err = manifest_from_rows(r, v, &manifest);
   if (err == 0 && !manifest_fits(&manifest, v, key)) err = ERR_CORRUPT;
@@ -123,7 +123,7 @@ static int part_digests(void *arg, const struct rescue_version *v) {
 int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
                        const struct object_key *key, rescue_sink sink, void *arg) {
   if (!v->row.manifest_len) return rescue_blob_read(r, &v->bucket, &v->row, key, 0, sink, arg);
-  struct upload_part *parts = NULL;
+  struct upload_part *parts = nullptr;
   unsigned count = 0;
   int err = parts_find(r, v, key, &parts, &count);
   for (unsigned i = 0; i < count && err == 0; i++) {

@@ -16,7 +16,7 @@ struct merge {
 };
 
 static const struct rescue_rows *merge_first(const struct merge *m) {
-  const struct rescue_rows *first = NULL;
+  const struct rescue_rows *first = nullptr;
   for (const struct rescue_rows *d = m->drives; d < m->drives + m->count; d++) {
     if (d->depth == 0) continue;
     int order = first ? slice_cmp(d->key, first->key) : -1;

@@ -19,7 +19,7 @@ int main(int argc, char **argv) {
   static struct http_request req;
   static struct s3_op op = {.route = &route};
   static struct call_stats calls[CALLS_MAX];
-  unsigned long count = argc == 2 ? strtoul(argv[1], NULL, 10) : 0;
+  unsigned long count = argc == 2 ? strtoul(argv[1], nullptr, 10) : 0;
   if (count == 0 || count > CALLS_MAX) {
     fprintf(stderr, "usage: kofn-count-cost CALLS\n");
     return 2;

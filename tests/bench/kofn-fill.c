@@ -58,7 +58,7 @@ static int learn_object(struct fill *f, struct store_txn *txn, uint64_t number) 
 }
 
 static void learn(struct fill *f) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   struct index_key at = {0};
   struct slice v;
   check(store_begin(f->drive->store, false, &txn), "reading the index");
@@ -93,7 +93,7 @@ static void accept_object(struct fill *f, uint64_t number) {
   struct peer_request req = request_of(f, number);
   struct row row = f->model;
   struct stripe_geometry g = row_geometry(&row);
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   if (row.size > sizeof zeros) check(ERR_TOO_LARGE, "object 0");
   row.ver = req.ver;
   row.op_id = version_as_id(&row.ver);
@@ -108,7 +108,7 @@ static void accept_object(struct fill *f, uint64_t number) {
     chunk_digest_end(&digest, &row.digests[slot]);
     if (slot == req.slot) req.units[req.unit_count++] = unit;
   }
-  check(row_encode(&row, NULL, 0, &f->bucket, req.key, &bytes, &req.row.len), f->key);
+  check(row_encode(&row, nullptr, 0, &f->bucket, req.key, &bytes, &req.row.len), f->key);
   req.row.data = bytes;
   req.verb = PEER_ACCEPT;
   apply(f, &req);
@@ -134,9 +134,9 @@ int main(int argc, char **argv) {
   static struct fill f;
   struct drive_error error = {""};
   if (argc == 5) {
-    f.first = strtoull(argv[2], NULL, 10);
-    f.end = strtoull(argv[3], NULL, 10);
-    f.folder_keys = strtoull(argv[4], NULL, 10);
+    f.first = strtoull(argv[2], nullptr, 10);
+    f.end = strtoull(argv[3], nullptr, 10);
+    f.folder_keys = strtoull(argv[4], nullptr, 10);
   }
   if (!f.first || !f.end || !f.folder_keys) {
     fputs("usage: kofn-fill DRIVE FIRST END FOLDER_KEYS\n", stderr);

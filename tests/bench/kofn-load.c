@@ -190,14 +190,14 @@ static void conn_open(struct conn *c) {
   if (connect(c->fd, (const struct sockaddr *)c->address, sizeof *c->address) != 0)
     die("connect", strerror(errno));
   setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-  c->ssl = opt->tls ? load_tls_open(opt->tls, c->fd) : NULL;
+  c->ssl = opt->tls ? load_tls_open(opt->tls, c->fd) : nullptr;
   if (opt->tls && !c->ssl) die("TLS", "no session");
   c->events = 0;
 }
 
 static void conn_close(struct conn *c) {
   SSL_free(c->ssl);
-  c->ssl = NULL;
+  c->ssl = nullptr;
   if (c->fd >= 0) close(c->fd);
   c->fd = -1;
   c->events = 0;
@@ -315,13 +315,13 @@ static int conn_parse(struct conn *c) {
   char *end = strstr(c->head, "\r\n\r\n");
   if (!end) return c->answer_len + 1 < sizeof c->head ? 0 : -1;
   if (strncmp(c->head, "HTTP/1.1 ", 9) != 0) return -1;
-  c->status = (int)strtol(c->head + 9, NULL, 10);
+  c->status = (int)strtol(c->head + 9, nullptr, 10);
   c->body_left = 0;
   c->close_after = false;
   end[2] = '\0';
   for (char *line = strstr(c->head, "\r\n"); line && line[2]; line = strstr(line + 2, "\r\n")) {
     if (strncasecmp(line + 2, "content-length:", 15) == 0)
-      c->body_left = strtoull(line + 17, NULL, 10);
+      c->body_left = strtoull(line + 17, nullptr, 10);
     if (strncasecmp(line + 2, "connection: close", 17) == 0) c->close_after = true;
     if (strncasecmp(line + 2, "transfer-encoding:", 18) == 0 && c->status != 204) return -1;
   }
@@ -431,7 +431,7 @@ static void *thread_main(void *arg) {
     if (t->conns[i].busy) t->unfinished++;
     conn_close(&t->conns[i]);
   }
-  return NULL;
+  return nullptr;
 }
 
 static uint8_t *pattern_new(void) {
@@ -528,13 +528,16 @@ static void parse_basic(struct options *opt, const char *pair) {
 
 static void parse(struct options *opt, int argc, char **argv) {
   static const struct option longs[] = {
-      {"url", 1, NULL, 'u'},     {"method", 1, NULL, 'm'},      {"size", 1, NULL, 's'},
-      {"bytes", 1, NULL, 'b'},   {"connections", 1, NULL, 'c'}, {"threads", 1, NULL, 't'},
-      {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
-      {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
-      {"sign", 0, NULL, 'g'},    {"token", 1, NULL, 'T'},       {"first", 1, NULL, 'f'},
-      {"scatter", 1, NULL, 'x'}, {"folder-keys", 1, NULL, 'F'}, {"among", 1, NULL, 'a'},
-      {NULL, 0, NULL, 0}};
+      {"url", 1, nullptr, 'u'},         {"method", 1, nullptr, 'm'},
+      {"size", 1, nullptr, 's'},        {"bytes", 1, nullptr, 'b'},
+      {"connections", 1, nullptr, 'c'}, {"threads", 1, nullptr, 't'},
+      {"seconds", 1, nullptr, 'S'},     {"keys", 1, nullptr, 'k'},
+      {"user", 1, nullptr, 'U'},        {"rate", 1, nullptr, 'r'},
+      {"once", 0, nullptr, 'o'},        {"reconnect", 0, nullptr, 'R'},
+      {"sign", 0, nullptr, 'g'},        {"token", 1, nullptr, 'T'},
+      {"first", 1, nullptr, 'f'},       {"scatter", 1, nullptr, 'x'},
+      {"folder-keys", 1, nullptr, 'F'}, {"among", 1, nullptr, 'a'},
+      {nullptr, 0, nullptr, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -542,7 +545,7 @@ static void parse(struct options *opt, int argc, char **argv) {
                           .seconds = 5,
                           .connections = 1,
                           .threads = 1};
-  for (int o; (o = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
+  for (int o; (o = getopt_long(argc, argv, "", longs, nullptr)) != -1;) {
     if (o == 'u') parse_url(opt, optarg);
     if (o == 'm') opt->method = optarg;
     if (o == 's') opt->size = parse_number("size", optarg, 1, SIZE_BYTES_MAX);
@@ -595,12 +598,12 @@ int main(int argc, char **argv) {
   begin_us = now_us();
   end_us = begin_us + (uint64_t)(opt.seconds * 1e6);
   for (unsigned i = 0; i < opt.threads; i++)
-    if (pthread_create(&threads[i].thread, NULL, thread_main, &threads[i]) != 0)
+    if (pthread_create(&threads[i].thread, nullptr, thread_main, &threads[i]) != 0)
       die("pthread_create", strerror(errno));
   uint64_t requests = 0, bytes = 0, errors = 0, reconnects = 0, unfinished = 0;
   const char *error = "";
   for (unsigned i = 0; i < opt.threads; i++) {
-    pthread_join(threads[i].thread, NULL);
+    pthread_join(threads[i].thread, nullptr);
     hist_merge(&all, &threads[i].hist);
     requests += threads[i].requests;
     bytes += threads[i].bytes;

@@ -73,7 +73,7 @@ static double now(void) {
 }
 
 static long number(const char *text) {
-  return strtol(text, NULL, 10);
+  return strtol(text, nullptr, 10);
 }
 
 static void watch(struct conn *c, uint32_t events) {
@@ -102,12 +102,12 @@ static void dial(struct conn *c) {
 static void hang_up(struct conn *c) {
   SSL_free(c->ssl);
   if (c->fd >= 0) close(c->fd);
-  c->ssl = NULL, c->fd = -1, c->events = 0;
+  c->ssl = nullptr, c->fd = -1, c->events = 0;
 }
 
 static void finish(struct conn *c, const char *error) {
   if (error && errors++ == 0) {
-    const char *code = c->in_len ? memmem(c->in, c->in_len, "<Code>", 6) : NULL;
+    const char *code = c->in_len ? memmem(c->in, c->in_len, "<Code>", 6) : nullptr;
     snprintf(error_text, sizeof error_text, "%s (status %d) %.160s", error, c->status,
              code ? code : "");
     for (char *p = error_text; *p; p++)
@@ -116,7 +116,7 @@ static void finish(struct conn *c, const char *error) {
   last_done = now();
   if (!error) done++;
   if (error || c->closes) hang_up(c);
-  c->r = NULL;
+  c->r = nullptr;
   busy--;
 }
 
@@ -208,8 +208,8 @@ static const char *verdict(const struct conn *c) {
   size_t len = c->in_len - c->head_len;
   if (c->status != c->r->status) return "another status";
   if (c->r->proof >= 0)
-    return memcmp(body, blob + c->r->proof, MIN(len, PROOF_BYTES)) ? "other bytes" : NULL;
-  return c->status < 300 && memmem(body, len, "<Error>", 7) ? "an error in the body" : NULL;
+    return memcmp(body, blob + c->r->proof, MIN(len, PROOF_BYTES)) ? "other bytes" : nullptr;
+  return c->status < 300 && memmem(body, len, "<Error>", 7) ? "an error in the body" : nullptr;
 }
 
 static void receive(struct conn *c) {
@@ -223,7 +223,7 @@ static void receive(struct conn *c) {
     size_t room = c->head_len ? sizeof sink - 1 : RECORD;
     long n = tls ? tls_result(c, SSL_read(c->ssl, to, (int)room))
                  : plain_result(c,
-                                drops ? recv(c->fd, NULL, (size_t)c->left, MSG_TRUNC)
+                                drops ? recv(c->fd, nullptr, (size_t)c->left, MSG_TRUNC)
                                       : recv(c->fd, to, room, 0),
                                 EPOLLIN);
     if (n == AGAIN) return;
@@ -282,11 +282,11 @@ int main(int argc, char **argv) {
   signal(SIGPIPE, SIG_IGN);
   read_plan(argv[1]);
   int fd = open(argv[2], O_RDONLY);
-  if ((blob = mmap(NULL, (size_t)lseek(fd, 0, SEEK_END), PROT_READ, MAP_SHARED | MAP_POPULATE, fd,
-                   0)) == MAP_FAILED)
+  if ((blob = mmap(nullptr, (size_t)lseek(fd, 0, SEEK_END), PROT_READ, MAP_SHARED | MAP_POPULATE,
+                   fd, 0)) == MAP_FAILED)
     die(argv[2]);
   if (number(argv[3]) && !(tls = load_tls_context())) die("TLS");
-  seconds = strtod(argv[5], NULL);
+  seconds = strtod(argv[5], nullptr);
   address = argv[6];
   epoll_fd = epoll_create1(0);
   for (int i = 0; i < conn_count; i++) {

@@ -76,7 +76,7 @@ static double lookup_ns(const struct placement *p) {
 
 /* With 0 partitions it takes as many as the first start would, before the last host is added. */
 static bool print_row(unsigned hosts, unsigned each, unsigned partitions) {
-  struct placement *p = NULL, *first = NULL;
+  struct placement *p = nullptr, *first = nullptr;
   map = (struct cluster_map){
 
       .pool_count = 2,

@@ -29,7 +29,7 @@ struct load_signer {
 
 static inline bool load_sign_mac(struct load_signer *s, const char *text, uint8_t *ret_digest) {
   size_t len;
-  return EVP_MAC_init(s->mac, NULL, 0, NULL) &&
+  return EVP_MAC_init(s->mac, nullptr, 0, nullptr) &&
          EVP_MAC_update(s->mac, (const uint8_t *)text, strlen(text)) &&
          EVP_MAC_final(s->mac, ret_digest, &len, SHA256_DIGEST_LENGTH);
 }
@@ -45,8 +45,8 @@ static inline void load_sign_hex(const uint8_t *digest, char *ret_hex) {
 /* `pair` is ACCESS:SECRET and must outlive the signer, which lives until the program ends.
  * `token` may be NULL. */
 static inline bool load_sign_open(struct load_signer *s, const char *pair, const char *token) {
-  const char *colon = pair ? strchr(pair, ':') : NULL;
-  EVP_MAC *hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+  const char *colon = pair ? strchr(pair, ':') : nullptr;
+  EVP_MAC *hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
   if (!colon || !hmac) return false;
   if (token && strlen(token) + 32 > LOAD_SIGN_TOKEN_BYTES) return false;
   if (token) {
@@ -58,9 +58,9 @@ static inline bool load_sign_open(struct load_signer *s, const char *pair, const
   s->access_key_len = (int)(colon - pair);
   s->hash = EVP_MD_CTX_new();
   s->mac = EVP_MAC_CTX_new(hmac);
-  if (!s->hash || !s->mac || !EVP_DigestInit_ex2(s->hash, EVP_sha256(), NULL)) return false;
+  if (!s->hash || !s->mac || !EVP_DigestInit_ex2(s->hash, EVP_sha256(), nullptr)) return false;
 
-  time_t now = time(NULL);
+  time_t now = time(nullptr);
   struct tm utc;
   char day[9], secret[LOAD_SIGN_TEXT_BYTES], sha256[] = "SHA256";
   strftime(s->time, sizeof s->time, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
@@ -71,7 +71,7 @@ static inline bool load_sign_open(struct load_signer *s, const char *pair, const
   const char *scope[] = {day, "us-east-1", "s3", "aws4_request"};
   for (size_t i = 0; i < sizeof scope / sizeof *scope; i++) {
     uint8_t key[SHA256_DIGEST_LENGTH];
-    if (!load_sign_mac(s, scope[i], key) || !EVP_MAC_init(s->mac, key, sizeof key, NULL))
+    if (!load_sign_mac(s, scope[i], key) || !EVP_MAC_init(s->mac, key, sizeof key, nullptr))
       return false;
   }
   return true;
@@ -86,13 +86,14 @@ static inline const char *load_sign(struct load_signer *s, const char *method, c
            "%s\n%s\n\nhost:%s\nx-amz-content-sha256:UNSIGNED-PAYLOAD\n"
            "x-amz-date:%s\n%s\n" LOAD_SIGN_HEADERS "%s\nUNSIGNED-PAYLOAD",
            method, path, host, s->time, s->token_signed, s->token_name);
-  if (!EVP_DigestInit_ex2(s->hash, NULL, NULL) || !EVP_DigestUpdate(s->hash, text, strlen(text)) ||
-      !EVP_DigestFinal_ex(s->hash, digest, NULL))
-    return NULL;
+  if (!EVP_DigestInit_ex2(s->hash, nullptr, nullptr) ||
+      !EVP_DigestUpdate(s->hash, text, strlen(text)) ||
+      !EVP_DigestFinal_ex(s->hash, digest, nullptr))
+    return nullptr;
   load_sign_hex(digest, hex);
   snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%.8s/" LOAD_SIGN_SCOPE "\n%s", s->time,
            s->time, hex);
-  if (!load_sign_mac(s, text, digest)) return NULL;
+  if (!load_sign_mac(s, text, digest)) return nullptr;
   load_sign_hex(digest, hex);
   snprintf(s->lines, sizeof s->lines,
            "x-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s\r\n%s"

@@ -13,7 +13,7 @@
 
 static inline SSL_CTX *load_tls_context(void) {
   SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-  if (!context) return NULL;
+  if (!context) return nullptr;
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
   SSL_CTX_set1_groups_list(context, "X25519");
@@ -27,7 +27,7 @@ static inline SSL *load_tls_open(SSL_CTX *context, int fd) {
   SSL *ssl = SSL_new(context);
   if (!ssl || !SSL_set_fd(ssl, fd) || fcntl(fd, F_SETFL, O_NONBLOCK) != 0) {
     SSL_free(ssl);
-    return NULL;
+    return nullptr;
   }
   SSL_set_connect_state(ssl);
   return ssl;

@@ -48,7 +48,7 @@ static void run_file(const char *path) {
 static void run_directory(const char *path) {
   char name[PATH_BYTES_MAX];
   struct dirent **entries;
-  int count = scandir(path, &entries, NULL, alphasort);
+  int count = scandir(path, &entries, nullptr, alphasort);
   for (int i = 0; i < count; i++) {
     if (entries[i]->d_name[0] != '.') {
       snprintf(name, sizeof name, "%s/%s", path, entries[i]->d_name);

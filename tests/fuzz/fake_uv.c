@@ -49,7 +49,7 @@ static struct {
 static struct handle *find(const void *at) {
   for (unsigned i = 0; i < HANDLES_MAX; i++)
     if (uv.handles[i].at == at && at) return &uv.handles[i];
-  return NULL;
+  return nullptr;
 }
 
 static struct handle *add(void *at, enum kind kind) {
@@ -60,7 +60,7 @@ static struct handle *add(void *at, enum kind kind) {
     return &uv.handles[i];
   }
   FUZZ_CHECK(!"room for a handle");
-  return NULL;
+  return nullptr;
 }
 
 static struct handle *get(const void *at) {
@@ -76,7 +76,7 @@ void fake_uv_begin(uint64_t seed) {
   memset(uv.handles, 0, sizeof uv.handles);
   memset(uv.timers, 0, sizeof uv.timers);
   uv.sent = (struct byte_writer){0};
-  uv.sent_by = NULL;
+  uv.sent_by = nullptr;
   uv.rand = (struct fuzz_rand){seed};
   uv.now = 1000;
   uv.sent.max = SENT_BYTES_MAX;
@@ -97,7 +97,7 @@ size_t fake_uv_feed(uv_stream_t *stream, struct slice bytes) {
   uv_buf_t buf = {0};
   if (!h || !h->reading || h->closing || bytes.len == 0) return 0;
   h->alloc((uv_handle_t *)stream, 65536, &buf);
-  if (buf.base == NULL || buf.len == 0) {
+  if (buf.base == nullptr || buf.len == 0) {
     h->read(stream, UV_ENOBUFS, &buf);
     return 0;
   }
@@ -112,7 +112,7 @@ bool fake_uv_feed_end(uv_stream_t *stream, int err) {
   uv_buf_t buf = {0};
   if (!h || !h->reading || h->closing) return false;
   h->alloc((uv_handle_t *)stream, 65536, &buf); /* libuv does not know yet, either */
-  if (buf.base == NULL || buf.len == 0) {
+  if (buf.base == nullptr || buf.len == 0) {
     h->read(stream, UV_ENOBUFS, &buf);
     return false;
   }
@@ -131,7 +131,7 @@ bool fake_uv_reads(const void *handle) {
 
 struct slice fake_uv_sent(const uv_stream_t *stream) {
   FUZZ_CHECK(!uv.sent.failed);
-  return stream == uv.sent_by ? slice_of(uv.sent.data, uv.sent.len) : (struct slice){NULL, 0};
+  return stream == uv.sent_by ? slice_of(uv.sent.data, uv.sent.len) : (struct slice){nullptr, 0};
 }
 
 void fake_uv_advance(uint64_t ms) {
@@ -170,7 +170,7 @@ static bool end_close(struct handle *h) {
   }
   void *at = h->at;
   uv_close_cb cb = h->close;
-  h->at = NULL;
+  h->at = nullptr;
   if (cb) cb(at);
   return true;
 }
@@ -203,14 +203,14 @@ bool fake_uv_turn(void) {
   for (unsigned i = 0; i < TIMERS_MAX; i++) {
     struct env_timer *t = uv.timers[i];
     if (!t || t->due_ms > uv.now) continue;
-    uv.timers[i] = NULL;
+    uv.timers[i] = nullptr;
     t->armed = false;
     t->fire(t);
     any = true;
   }
   for (unsigned i = 0; i < HANDLES_MAX; i++)
     if (uv.handles[i].at && turn_handle(&uv.handles[i])) any = true;
-  if (fuzz_below(&uv.rand, 2) && end_write(NULL, 0)) any = true;
+  if (fuzz_below(&uv.rand, 2) && end_write(nullptr, 0)) any = true;
   return any || uv.write_count > 0;
 }
 
@@ -230,7 +230,7 @@ static void fake_random(struct env *env, void *dst, size_t len) {
 
 static void fake_timer_stop(struct env *env, struct env_timer *t) {
   for (unsigned i = 0; i < TIMERS_MAX; i++)
-    if (uv.timers[i] == t) uv.timers[i] = NULL;
+    if (uv.timers[i] == t) uv.timers[i] = nullptr;
   t->armed = false;
 }
 

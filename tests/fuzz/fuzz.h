@@ -95,7 +95,7 @@ static inline struct slice fuzz_take(struct slice *in, size_t len) {
 
 /* Up to the next byte `end`, which is dropped; the rest where there is none. */
 static inline struct slice fuzz_until(struct slice *in, uint8_t end) {
-  const uint8_t *at = in->len ? memchr(in->data, end, in->len) : NULL;
+  const uint8_t *at = in->len ? memchr(in->data, end, in->len) : nullptr;
   struct slice s = fuzz_take(in, at ? (size_t)(at - in->data) : in->len);
   if (at) (void)fuzz_u8(in);
   return s;

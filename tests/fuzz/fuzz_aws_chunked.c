@@ -35,7 +35,7 @@ static struct decoded decode(struct slice text, enum aws_chunked_kind kind, uint
     size_t left = text.len - d.consumed, got = 0;
     size_t n = cuts ? fuzz_piece(cuts, left) : left;
     size_t room = cuts ? 1 + fuzz_below(cuts, 300) : text.len - d.len;
-    uint8_t *piece = in_place ? NULL : fuzz_copy(slice_of(text.data + d.consumed, n));
+    uint8_t *piece = in_place ? nullptr : fuzz_copy(slice_of(text.data + d.consumed, n));
     struct slice in = slice_of(in_place ? d.bytes + d.consumed : piece, n);
     d.c->mark_base = d.len;
     d.err = aws_chunked_decode(d.c, &in, d.bytes + d.len, MIN(room, text.len - d.len), &got);
@@ -94,7 +94,7 @@ static void frame_again(const struct decoded *d, enum aws_chunked_kind kind) {
   put_bytes(&w, SLICE_LIT("\r\n"));
   FUZZ_CHECK(!w.failed);
   if (d->c->trailer_len + 2 * AWS_CHUNK_TRAILERS_MAX < AWS_CHUNK_TRAILER_BYTES_MAX) {
-    struct decoded again = decode(slice_of(w.data, w.len), kind, d->len, NULL, false);
+    struct decoded again = decode(slice_of(w.data, w.len), kind, d->len, nullptr, false);
     FUZZ_CHECK(again.err == 0 && again.len == d->len);
     FUZZ_CHECK(again.len == 0 || memcmp(again.bytes, d->bytes, d->len) == 0);
     FUZZ_CHECK(again.c->trailer_count == d->c->trailer_count);
@@ -111,9 +111,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   uint64_t length = fuzz_u8(&in);
   length = length << 8 | fuzz_u8(&in);
   struct fuzz_rand cuts = fuzz_rand_of(in, 5);
-  struct decoded whole = decode(in, kind, length, NULL, false);
+  struct decoded whole = decode(in, kind, length, nullptr, false);
   struct decoded pieces = decode(in, kind, length, &cuts, false);
-  struct decoded place = decode(in, kind, length, NULL, true);
+  struct decoded place = decode(in, kind, length, nullptr, true);
   same(&whole, &pieces);
   same(&whole, &place);
   if (whole.err == 0) frame_again(&whole, kind);

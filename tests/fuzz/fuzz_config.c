@@ -35,7 +35,7 @@ int __wrap_open(const char *path, int flags, ...) {
 
 /* The text with every "(set)" made a secret again. */
 static char *printed(const struct config *s, size_t *ret_len) {
-  char *text = NULL, *out = NULL;
+  char *text = nullptr, *out = nullptr;
   size_t len, out_len = 0;
   FILE *f = open_memstream(&text, &len), *g = open_memstream(&out, &out_len);
   FUZZ_CHECK(f && g);
@@ -59,7 +59,7 @@ static char *printed(const struct config *s, size_t *ret_len) {
 
 static void check_numbers(enum section section, const void *base) {
   const struct field *f;
-  for (unsigned i = 0; (f = schema_field_at(section, i)) != NULL; i++) {
+  for (unsigned i = 0; (f = schema_field_at(section, i)) != nullptr; i++) {
     const void *at = (const char *)base + f->offset;
     uint64_t v;
     if (f->type == FIELD_UINT)
@@ -161,15 +161,15 @@ static void check_taken(struct config *s) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
-  static char *nothing[] = {NULL};
-  char *variables[ENVIRONMENT_MAX + 1] = {NULL}, **before = environ;
+  static char *nothing[] = {nullptr};
+  char *variables[ENVIRONMENT_MAX + 1] = {nullptr}, **before = environ;
   struct config_error error = {""};
-  struct config *s = NULL;
+  struct config *s = nullptr;
   struct slice in = slice_of(data, len);
   unsigned count = 0;
   yaml = fuzz_until(&in, 0xff);
   struct slice lines = fuzz_until(&in, 0xff);
-  secret = in.len ? in : (struct slice){NULL, 0};
+  secret = in.len ? in : (struct slice){nullptr, 0};
   if (!yaml.data) yaml = SLICE_LIT("");
   while (lines.len > 0 && count < ENVIRONMENT_MAX)
     variables[count++] = fuzz_text(fuzz_until(&lines, '\n'));

@@ -145,7 +145,7 @@ static void chunk(struct slice in, bool repair) {
     memcpy(name.data_id.bytes, in.data + 12, 16);
     name.index = in.data[28];
   }
-  struct store_file *file = NULL;
+  struct store_file *file = nullptr;
   struct chunk_info info = {0};
   int err = chunk_file_open(&f.store, &name, &file, &info);
   if (err == 0) {

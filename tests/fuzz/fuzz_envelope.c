@@ -18,7 +18,7 @@ static bool opens(const struct envelope_key *key, struct slice envelope, struct 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   static const uint8_t nonce[ENVELOPE_NONCE_LEN] = {1};
-  const struct slice in = slice_of(data, size), any = {NULL, 0};
+  const struct slice in = slice_of(data, size), any = {nullptr, 0};
   struct fuzz_rand rand = fuzz_rand_of(in, 0);
   struct envelope_key key = {.suite = size % ENVELOPE_SUITES};
   if (envelope_head(in, &key) == 0) FUZZ_CHECK(key.suite < ENVELOPE_SUITES);

@@ -15,7 +15,7 @@ static void header(struct slice in) {
   bool repair = fuzz_u8(&in) & 1;
   uint8_t bytes[FRAME_HEADER_BYTES] = {0}, again[FRAME_HEADER_BYTES];
   struct frame_header h = {.type = 99};
-  const char *why = NULL;
+  const char *why = nullptr;
   memcpy(bytes, in.data, MIN(in.len, sizeof bytes));
   if (repair) {
     store_be32(bytes, FRAME_MAGIC);
@@ -58,7 +58,7 @@ static void request(struct slice in) {
   uint8_t *meta = fuzz_copy(in);
   struct peer_request req = {.verb = 77};
   uint16_t drive = 4711;
-  const char *why = NULL;
+  const char *why = nullptr;
   if (frame_get_request(slice_of(meta, in.len), &drive, &req) == 0) {
     /* The first pass drops the columns that the verb does not use, and the second nothing. */
     struct byte_writer w = {.max = in.len + sizeof(struct id128)}, again = w;

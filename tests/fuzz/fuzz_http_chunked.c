@@ -39,7 +39,7 @@ static void decode_pieces(struct slice text, const struct decoded *whole, bool d
   int err = 0;
   while (err == 0 && at < text.len && c.state != HTTP_CHUNK_DONE) {
     size_t n = fuzz_piece(cuts, text.len - at), room = 1 + fuzz_below(cuts, 300), got;
-    uint8_t *bytes = fuzz_copy(slice_of(text.data + at, n)), *dst = drop ? NULL : malloc(room);
+    uint8_t *bytes = fuzz_copy(slice_of(text.data + at, n)), *dst = drop ? nullptr : malloc(room);
     struct slice in = slice_of(bytes, n);
     err = http_chunked_decode(&c, &in, dst, drop ? SIZE_MAX : room, &got);
     FUZZ_CHECK(drop || got <= room);
@@ -118,7 +118,7 @@ static size_t ref_end(struct slice text) {
     if (!ref_line(&in, &line)) return 0;
     for (; digits < line.len && digits < 17; digits++) {
       static const char hex[] = "0123456789abcdef";
-      const char *at = line.data[digits] ? strchr(hex, http_lower(line.data[digits])) : NULL;
+      const char *at = line.data[digits] ? strchr(hex, http_lower(line.data[digits])) : nullptr;
       if (!at) break;
       size = size << 4 | (uint64_t)(at - hex);
     }

@@ -211,7 +211,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   struct slice in = slice_of(data, len);
   struct byte_writer whole = {.max = 64u << 20}, cut = {.max = 64u << 20};
   struct fuzz_rand cuts = fuzz_rand_of(in, 0);
-  run(in, NULL, 1, &whole);
+  run(in, nullptr, 1, &whole);
   run(in, &cuts, fuzz_next(&cuts), &cut);
   bed_logs_agree(&whole, &cut);
   byte_writer_free(&whole);

@@ -109,7 +109,7 @@ static void write_again(const struct head *h, struct byte_writer *w) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   struct slice text = slice_of(data, len);
   struct fuzz_rand cuts = fuzz_rand_of(text, 0);
-  struct head whole = head_of(text, NULL), cut = head_of(text, &cuts);
+  struct head whole = head_of(text, nullptr), cut = head_of(text, &cuts);
   FUZZ_CHECK(whole.len == cut.len);
   /* Beyond that length the first limit that is noticed may be another one. */
   if (whole.len < 0 && len <= HTTP_TARGET_BYTES_MAX) FUZZ_CHECK(whole.why.status == cut.why.status);
@@ -118,7 +118,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     check_same(&whole, &cut);
     struct byte_writer w = {.max = 2 * HTTP_HEAD_BYTES_MAX};
     write_again(&whole, &w);
-    struct head again = head_of(slice_of(w.data, w.len), NULL);
+    struct head again = head_of(slice_of(w.data, w.len), nullptr);
     FUZZ_CHECK(again.len == (int)w.len);
     check_same(&whole, &again);
     head_free(&again);

@@ -185,7 +185,7 @@ static void config_values(struct slice in) {
   }
   if (config_parse_address(text, host, &port) == 0) {
     FUZZ_CHECK(strlen(host) < sizeof host && strlen(host) < strlen(text));
-    FUZZ_CHECK(strpbrk(host, "/[] \t\"'\\") == NULL);
+    FUZZ_CHECK(strpbrk(host, "/[] \t\"'\\") == nullptr);
   }
   if (value_clean_path(text, path) == 0) {
     FUZZ_CHECK(path[0] == '/' && !strstr(path, "//") && strlen(path) <= strlen(text));

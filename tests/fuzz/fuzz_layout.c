@@ -10,7 +10,7 @@
 static void check_copy(const struct placement *p) {
   _cleanup_(byte_writer_free) struct byte_writer first = {.max = PLACEMENT_BYTES_MAX};
   _cleanup_(byte_writer_free) struct byte_writer second = {.max = PLACEMENT_BYTES_MAX};
-  struct placement *next = layout_next(p), *again = NULL;
+  struct placement *next = layout_next(p), *again = nullptr;
   bool used[MAP_DRIVES_MAX], used_again[MAP_DRIVES_MAX];
   FUZZ_CHECK(next);
   layout_put(&first, next);
@@ -27,7 +27,7 @@ static void check_copy(const struct placement *p) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   for (struct slice in = slice_of(data, len); in.len;) {
     uint8_t head = fuzz_u8(&in);
     struct slice piece = fuzz_take(&in, head & ~REPEATED);

@@ -11,8 +11,9 @@ static void check_line(struct slice text) {
   const struct log_event e = {LOG_AUDIT, "s3", "changed", fields, ARRAY_LEN(fields)};
   size_t len = log_format(&e, false, line, sizeof line);
   FUZZ_CHECK(memchr(line, '\n', len) == line + len - 1);
-  json_t *parsed = json_loadb(line, log_format(&e, true, line, sizeof line), JSON_ALLOW_NUL, NULL);
-  FUZZ_CHECK(parsed != NULL);
+  json_t *parsed =
+      json_loadb(line, log_format(&e, true, line, sizeof line), JSON_ALLOW_NUL, nullptr);
+  FUZZ_CHECK(parsed != nullptr);
   json_decref(parsed);
 }
 
@@ -22,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   const char *words;
   check_line(slice_of(data, size));
   if (s3_logging_read(slice_of(data, size), &sent, &w, &words) || !sent.target[0]) return 0;
-  FUZZ_CHECK(s3_logging_read(slice_of(w.data, w.len), &stored, NULL, &words) == S3E_NONE);
+  FUZZ_CHECK(s3_logging_read(slice_of(w.data, w.len), &stored, nullptr, &words) == S3E_NONE);
   FUZZ_CHECK(strcmp(sent.target, stored.target) == 0 && strcmp(sent.prefix, stored.prefix) == 0);
   FUZZ_CHECK(sent.keys == stored.keys);
   return 0;

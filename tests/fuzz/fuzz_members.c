@@ -5,7 +5,7 @@
 #include "tests/fuzz/fuzz.h"
 
 static void check_bytes(struct slice in) {
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   uint8_t *bytes;
   size_t len;
   if (cluster_map_decode(in, &map) < 0) return;
@@ -16,9 +16,9 @@ static void check_bytes(struct slice in) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   char *text = strndup(len ? (const char *)data : "", len);
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   check_bytes(slice_of(data, len));
   if (cluster_map_parse(text, &map) == 0 && cluster_map_encode(map, &bytes, &len) == 0)
     check_bytes(slice_of(bytes, len));

@@ -91,7 +91,7 @@ static void found_check(struct import_found *f) {
   import_policies_warn(f);
   if (import_merge(&m, f) < 0) return;
   FUZZ_CHECK(catalog_write(m.wanted, true, &text) == 0);
-  FUZZ_CHECK(catalog_parse(slice_of(text.data, text.len), NULL, &parsed) == 0);
+  FUZZ_CHECK(catalog_parse(slice_of(text.data, text.len), nullptr, &parsed) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

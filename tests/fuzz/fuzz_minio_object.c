@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   volume.fs_mode = size && data[0] == '{';
   metadata = object = slice_of(data, size);
   if (volume.fs_mode) metadata = fuzz_until(&object, 0);
-  struct minio_key *key = minio_key_load(&volume, "b/k", NULL);
+  struct minio_key *key = minio_key_load(&volume, "b/k", nullptr);
   for (size_t i = 0; i < key->count; i++) {
     FUZZ_CHECK(i == 0 || key->versions[i].time_ns <= key->versions[i - 1].time_ns);
     FUZZ_CHECK(minio_key_version(key, slice_str(key->versions[i].id)) == &key->versions[i]);

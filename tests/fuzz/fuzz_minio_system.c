@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct minio_secrets secrets = {.has_master_key = true};
-  json_auto_t *doc = NULL, *variables = json_object();
+  json_auto_t *doc = nullptr, *variables = json_object();
   struct minio_format f;
   struct slice text;
   for (uint8_t i = 0; i < MINIO_KEY_LEN; i++) secrets.master_key[i] = i;

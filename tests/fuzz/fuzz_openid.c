@@ -37,7 +37,7 @@ static void put_part(struct byte_writer *token, struct slice part) {
 
 static void check_token(struct slice text, const struct jwks *brought) {
   struct jwt jwt;
-  struct jwks *keys = NULL;
+  struct jwks *keys = nullptr;
   struct claims_caller caller;
   if (!jwt_parse(text, &jwt)) {
     FUZZ_CHECK(!jwks_parse(SLICE_LIT(KEYS), &keys) && jwks_verify(keys, &jwt) != JWKS_SIGNED);
@@ -59,7 +59,7 @@ static void check_token(struct slice text, const struct jwks *brought) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct slice in = slice_of(data, size);
   struct byte_writer token = {.max = 2 * size + 16};
-  struct jwks *brought = NULL;
+  struct jwks *brought = nullptr;
   struct discovery d;
   for (int i = 0; i < 3; i++) {
     if (i > 0) put_u8(&token, '.');
@@ -68,7 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!discovery_parse(&provider, in, &d)) FUZZ_CHECK(strncasecmp(d.jwks_url, "https://", 8) == 0);
   (void)jwks_parse(in, &brought);
   check_token(slice_of(token.data, token.len), brought);
-  check_token(in, NULL);
+  check_token(in, nullptr);
   jwks_free(brought);
   byte_writer_free(&token);
   return 0;

@@ -18,7 +18,7 @@ static void page_check(struct slice input) {
   struct page page;
   uint8_t md5[MD5_LEN];
   if (page_parse(input, false, &page) < 0) return;
-  FUZZ_CHECK(page.truncated == (page.next.key != NULL));
+  FUZZ_CHECK(page.truncated == (page.next.key != nullptr));
   list_foreach(it, &page.versions) {
     const struct copy_version *v = version_of(it);
     FUZZ_CHECK(v->key.len > 0 && v->key.len <= PAGE_TEXT_BYTES_MAX && v->id.len > 0);
@@ -39,7 +39,7 @@ static void parts_check(struct slice input) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   const struct slice input = slice_of(data, size);
-  struct byte_writer facts = {NULL}, again = {NULL}, xml = {.max = 1u << 20};
+  struct byte_writer facts = {nullptr}, again = {nullptr}, xml = {.max = 1u << 20};
   page_check(input);
   parts_check(input);
   if (facts_add_tags_xml(&facts, input) && !facts.failed) {

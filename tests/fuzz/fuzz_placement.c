@@ -71,7 +71,7 @@ static void check_again(const struct placement *p) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   struct slice in = slice_of(data, len);
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   prepare();
   uint8_t *bytes = fuzz_copy(slice_of(table, table_len));
   size_t at = 0, used = table_len;

@@ -36,13 +36,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   for (int kind = 0; kind < 4; kind++) {
     const bool identity = kind % 2;
     const enum dialect dialect = kind < 2 ? DIALECT_AWS : DIALECT_MINIO;
-    struct policy *p = NULL;
-    const char *why = NULL;
+    struct policy *p = nullptr;
+    const char *why = nullptr;
     struct slice own = slice_of(text, json.len);
     int err = identity ? policy_parse_identity(own, dialect, &p, &why)
                        : policy_parse(own, dialect, &p, &why);
     FUZZ_CHECK(err == 0 || err == ERR_INVALID || err == ERR_TOO_LARGE);
-    FUZZ_CHECK((err == 0) == (p != NULL));
+    FUZZ_CHECK((err == 0) == (p != nullptr));
     if (err < 0) {
       FUZZ_CHECK(why && why[0]);
       continue;

@@ -49,7 +49,7 @@ static void check_row(const struct row *row, struct slice bytes, struct slice ke
     attrs[count++] = attr;
   }
   FUZZ_CHECK(count == row->attr_count && at == row->attrs_raw.len);
-  FUZZ_CHECK(row_encode(row, NULL, 0, &bucket, key, &again, &len) == 0);
+  FUZZ_CHECK(row_encode(row, nullptr, 0, &bucket, key, &again, &len) == 0);
   FUZZ_CHECK(slice_eq(slice_of(again, len), bytes));
   free(again);
   FUZZ_CHECK(row_encode(row, attrs, count, &bucket, key, &again, &len) == 0);
@@ -94,7 +94,7 @@ static void rows(struct slice in, bool repair) {
   uint8_t *bytes = fuzz_copy(in), *again;
   size_t len;
   if (repair) fix_rows(bytes, in.len, key);
-  struct peer_row *room = NULL;
+  struct peer_row *room = nullptr;
   int err = peer_rows_decode_long(slice_of(bytes, in.len), &bucket, key, &decoded, &room);
   if (err == 0) {
     FUZZ_CHECK((room || decoded.count <= PEER_ROWS_MAX) &&

@@ -95,7 +95,7 @@ static bool turn(void *arg) {
 /* ---- the answers ---- */
 
 static void check_xml(struct slice body) {
-  XML_Parser parser = XML_ParserCreate(NULL);
+  XML_Parser parser = XML_ParserCreate(nullptr);
   FUZZ_CHECK(parser);
   char *text = malloc(body.len + 1);
   FUZZ_CHECK(text);
@@ -113,7 +113,7 @@ static void check_xml(struct slice body) {
 
 static struct slice header_of(struct slice head, const char *name) {
   const uint8_t *at = memmem(head.data, head.len, name, strlen(name));
-  if (!at) return (struct slice){NULL, 0};
+  if (!at) return (struct slice){nullptr, 0};
   at += strlen(name);
   const uint8_t *end = memmem(at, (size_t)(head.data + head.len - at), "\r\n", 2);
   return slice_of(at, (size_t)(end - at));
@@ -121,7 +121,7 @@ static struct slice header_of(struct slice head, const char *name) {
 
 /* One answer off the front; false at the end, or where the connection broke within it. */
 static bool take_answer(struct slice *in, bool is_head, unsigned *ret_status) {
-  const uint8_t *end = in->len ? memmem(in->data, in->len, "\r\n\r\n", 4) : NULL;
+  const uint8_t *end = in->len ? memmem(in->data, in->len, "\r\n\r\n", 4) : nullptr;
   if (!end) return false;
   struct slice head = fuzz_take(in, (size_t)(end - in->data) + 4);
   FUZZ_CHECK(head.len > 13 && memcmp(head.data, "HTTP/1.1 ", 9) == 0);
@@ -158,7 +158,7 @@ static void run(struct slice in, struct fuzz_rand *cuts, uint64_t seed, struct b
   FUZZ_CHECK(w);
   w->s3.objects = &objects;
   w->s3.config = &config;
-  FUZZ_CHECK(users_new(NULL, &config, &w->s3.users) == 0);
+  FUZZ_CHECK(users_new(nullptr, &config, &w->s3.users) == 0);
   w->log = log;
   w->handler = s3_handler(&w->s3);
   struct bed_run bed = {.in = in,
@@ -188,7 +188,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   expand(in, &text);
   if (text.failed) goto out;
   struct slice all = slice_of(text.data, text.len);
-  run(all, NULL, 1, &whole);
+  run(all, nullptr, 1, &whole);
   run(all, &cuts, fuzz_next(&cuts), &cut);
   bed_logs_agree(&whole, &cut);
 out:

@@ -23,7 +23,7 @@ static void node_check(const struct xml_doc *doc, const struct xml_node *node, s
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   uint8_t *own = fuzz_copy(slice_of(data, size));
-  struct xml_doc doc = {NULL};
+  struct xml_doc doc = {nullptr};
   int err = xml_read(slice_of(own, size), ELEMENTS_MAX, &doc);
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = 1u << 24};
   const char *element;

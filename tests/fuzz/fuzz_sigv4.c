@@ -26,7 +26,7 @@ static bool read_request(uint8_t *text, size_t len, struct input *q) {
   q->r.headers = q->headers;
   q->r.method = fuzz_until(&line, ' ');
   q->r.path = fuzz_until(&line, '?');
-  q->r.query = line.len ? line : (struct slice){NULL, 0};
+  q->r.query = line.len ? line : (struct slice){nullptr, 0};
   if (q->r.path.len + q->r.query.len > HTTP_TARGET_BYTES_MAX) return false;
   while (in.len > 0 && q->r.header_count < LINES_MAX) {
     line = fuzz_until(&in, '\n');
@@ -101,7 +101,7 @@ static void version2(const struct input *q) {
   struct sigv2 *a = calloc(1, sizeof *a);
   struct byte_writer w = {.max = SIGV4_CANONICAL_BYTES_MAX};
   FUZZ_CHECK(a);
-  struct slice bucket = q->r.header_count % 2 ? SLICE_LIT("bucket") : (struct slice){NULL, 0};
+  struct slice bucket = q->r.header_count % 2 ? SLICE_LIT("bucket") : (struct slice){nullptr, 0};
   enum sigv4_fault f = q->authorization.data
                            ? sigv2_parse_header(&q->r, q->authorization, s3_route_sub_resource, a)
                            : sigv2_parse_query(&q->r, s3_route_sub_resource, a);
@@ -121,7 +121,7 @@ static void version2(const struct input *q) {
 
 /* The first headers are the fields of a form. */
 static void policy(const struct input *q) {
-  struct slice v[7] = {{NULL, 0}}, key;
+  struct slice v[7] = {{nullptr, 0}}, key;
   for (unsigned i = 0; i < q->r.header_count && i < ARRAY_LEN(v); i++)
     if (q->headers[i].value.len) v[i] = q->headers[i].value;
   struct sigv4_policy p = {.policy = v[0],

@@ -214,7 +214,7 @@ static void on_ended(struct stream *s) {
 
 static void on_closed(struct stream *s) {
   struct owner *o = s->owner;
-  o->stream = NULL;
+  o->stream = nullptr;
 }
 
 static const struct stream_ops ops = {on_ready, on_frame, on_bulk_done, on_ended, on_closed};
@@ -278,7 +278,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   w.role = mode & 1 ? HELLO_CONNECTOR : HELLO_LISTENER;
   for (unsigned i = 0; in.len > 0 && i < FRAMES_MAX; i++) wire_frame(&w, &in);
   FUZZ_CHECK(!w.bytes.failed);
-  run(&w, mode & 2, NULL, 1, &whole);
+  run(&w, mode & 2, nullptr, 1, &whole);
   run(&w, mode & 2, &cuts, fuzz_next(&cuts), &cut);
   if (!slice_eq(slice_of(whole.data, whole.len), slice_of(cut.data, cut.len))) {
     fprintf(stderr, "---- whole:\n%.*s\n---- in pieces:\n%.*s\n", (int)whole.len,

@@ -29,9 +29,10 @@ static void check_token(const struct sts_params *p, struct fuzz_rand *r) {
   struct token_pair pair;
   if (!token_seal(key, &token, text, &pair)) return;
   const size_t len = strlen(text), at = fuzz_below(r, len);
-  FUZZ_CHECK(opens(slice_of(text, len), &token, &pair) && !opens(slice_of(text, at), NULL, NULL));
+  FUZZ_CHECK(opens(slice_of(text, len), &token, &pair) &&
+             !opens(slice_of(text, at), nullptr, nullptr));
   text[at] = (char)(text[at] ^ (int)(1 + fuzz_below(r, 127)));
-  FUZZ_CHECK(!opens(slice_of(text, len), NULL, NULL));
+  FUZZ_CHECK(!opens(slice_of(text, len), nullptr, nullptr));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -39,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct fuzz_rand r = fuzz_rand_of(form, 0);
   struct sts_params *p = calloc(1, sizeof *p);
   char words[STS_WORDS_BYTES] = "";
-  FUZZ_CHECK(p && !opens(form, NULL, NULL));
+  FUZZ_CHECK(p && !opens(form, nullptr, nullptr));
   const struct slice query = fuzz_until(&form, '\n');
   if (sts_params_parse(query, form, p, words)) {
     FUZZ_CHECK(words[0]);

@@ -30,14 +30,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   static struct group_record group;
   static struct policy_record policy;
   const struct slice text = slice_of(data, size);
-  json_t *doc = size ? json_loadb((const char *)data, size, 0, NULL) : NULL;
+  json_t *doc = size ? json_loadb((const char *)data, size, 0, nullptr) : nullptr;
   if (user_record_parse(text, &user) == 0) {
     check_links(doc, "policies", &user.policies);
     check_links(doc, "groups", &user.groups);
     ROUND_TRIP(user, user);
   }
   if (key_record_parse(text, &key) == 0) {
-    FUZZ_CHECK((json_object_get(doc, "expires") != NULL) == (key.expires_ms != 0));
+    FUZZ_CHECK((json_object_get(doc, "expires") != nullptr) == (key.expires_ms != 0));
     ROUND_TRIP(key, key);
   }
   if (group_record_parse(text, &group) == 0) {

@@ -143,7 +143,7 @@ void bed_logs_agree(const struct byte_writer *whole, const struct byte_writer *c
   struct slice a = slice_of(whole->data, whole->len), b = slice_of(cut->data, cut->len);
   struct slice shorter = a.len < b.len ? a : b, longer = a.len < b.len ? b : a;
   if (slice_eq(a, b)) return;
-  const uint8_t *mark = shorter.len ? memrchr(shorter.data, 1, shorter.len) : NULL;
+  const uint8_t *mark = shorter.len ? memrchr(shorter.data, 1, shorter.len) : nullptr;
   struct slice last = mark ? slice_of(mark, (size_t)(shorter.data + shorter.len - mark)) : shorter;
   if (slice_starts_with(longer, shorter) && slice_starts_with(last, SLICE_LIT(CHUNKED_MARK)))
     return;

@@ -140,7 +140,7 @@ void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bu
                    void *arg) {
   s3_objects_note("lookup", name, (struct slice){0}, for_write);
   if (world.bucket) { /* one at a time here: of many deletes of versions the others are refused */
-    cb(arg, -ENOMEM, NULL);
+    cb(arg, -ENOMEM, nullptr);
     return;
   }
   bucket_start(name, arg)->cb = cb;
@@ -205,7 +205,7 @@ void bucket_settings_forget(struct object_layer *o, const struct id128 *settings
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
                             bucket_settings_edit edit, bucket_cb cb, void *arg) {
   struct byte_writer document = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  int err = edit(arg, (struct slice){NULL, 0}, &document);
+  int err = edit(arg, (struct slice){nullptr, 0}, &document);
   s3_objects_note("configure", slice_str(bucket->name), (struct slice){0}, document.len);
   byte_writer_free(&document);
   if (!arg) return; /* The caller does not wait for it. */
@@ -225,9 +225,9 @@ static void bucket_turn(void) {
   if (t->list_cb)
     t->list_cb(t->arg, 0, &t->info, 1, t->limit == 1);
   else if (t->row_cb)
-    t->row_cb(t->arg, t->err, t->err == 0 ? &(struct bucket_row){.info = t->info} : NULL);
+    t->row_cb(t->arg, t->err, t->err == 0 ? &(struct bucket_row){.info = t->info} : nullptr);
   else
-    t->cb(t->arg, t->err, t->err == 0 || t->err == ERR_BUCKET_EXISTS ? &t->info : NULL);
+    t->cb(t->arg, t->err, t->err == 0 || t->err == ERR_BUCKET_EXISTS ? &t->info : nullptr);
   free(t);
 }
 
@@ -286,7 +286,7 @@ static void put_turn(struct object_put *p) {
     p->args.body->ops->read(p->args.body, p->buf, p->buf_len, put_read, p);
     return;
   }
-  world.put = NULL;
+  world.put = nullptr;
   if (p->err == 0) s3_objects_note("body", (struct slice){0}, (struct slice){0}, p->got);
   struct object_put_result r = {.err = p->err, .etag = "0123456789abcdef", .size = p->got};
   p->cb(p->arg, &r);
@@ -299,7 +299,7 @@ static void put_turn(struct object_put *p) {
 int object_get_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      bool want_data, const struct object_get_ops *ops, void *arg,
                      struct object_get **ret_get) {
-  return object_get_version_start(o, bucket, key, NULL, want_data, ops, arg, ret_get);
+  return object_get_version_start(o, bucket, key, nullptr, want_data, ops, arg, ret_get);
 }
 
 int object_get_version_start(struct object_layer *o, const struct bucket_info *bucket,
@@ -337,7 +337,7 @@ int object_get_version_start(struct object_layer *o, const struct bucket_info *b
 
 static void get_free(struct object_get *g) {
   FUZZ_CHECK(!g->writing && g == world.get);
-  world.get = NULL;
+  world.get = nullptr;
   free(g->row_bytes);
   free(g);
 }
@@ -395,7 +395,7 @@ static void get_turn(struct object_get *g) {
     int err = g->err;
     get_free(g);
     struct row marker = {.kind = ROW_TOMB, .keep = true, .marker = true, .op_id = {{7}}};
-    ops->found(arg, NULL, err, err == ERR_DELETE_MARKER ? &marker : NULL);
+    ops->found(arg, nullptr, err, err == ERR_DELETE_MARKER ? &marker : nullptr);
     return;
   }
   if (!g->reads) return;
@@ -470,7 +470,7 @@ static void list_turn(struct object_list *l) {
                                  .truncated = l->args.limit <= 2,
                                  .count = MIN(l->args.limit, 2u),
                                  .items = items};
-  world.list = NULL;
+  world.list = nullptr;
   l->cb(l->arg, &r);
   free(l);
 }
@@ -508,7 +508,7 @@ static void versions_turn(struct object_versions *l) {
                                      .truncated = l->limit <= 3,
                                      .count = MIN(l->limit, 3u),
                                      .items = items};
-  world.versions = NULL;
+  world.versions = nullptr;
   l->cb(l->arg, &r);
   free(l);
 }

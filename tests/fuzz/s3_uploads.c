@@ -58,7 +58,7 @@ int upload_create_start(struct object_layer *o, const struct bucket_info *bucket
   key_check(key);
   s3_objects_note("create", key, (struct slice){0}, attr_count);
   s3_objects_note_attrs(attrs, attr_count);
-  task_new(CREATE, NULL, arg)->cb.create = cb;
+  task_new(CREATE, nullptr, arg)->cb.create = cb;
   return 0;
 }
 
@@ -123,14 +123,14 @@ int upload_list_start(struct object_layer *o, const struct upload_list_args *arg
   FUZZ_CHECK(args->key_marker.len <= OBJECT_KEY_BYTES_MAX);
   FUZZ_CHECK(args->key_marker.len > 0 || !args->upload_marker);
   s3_objects_note("uploads", args->prefix, args->key_marker, args->limit);
-  struct task *t = task_new(LIST, NULL, arg);
+  struct task *t = task_new(LIST, nullptr, arg);
   t->cb.list = cb;
   t->limit = args->limit;
   return 0;
 }
 
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
-  task_new(OBJECT_PARTS, NULL, arg)->cb.object_parts = cb;
+  task_new(OBJECT_PARTS, nullptr, arg)->cb.object_parts = cb;
 }
 
 struct slice object_get_digest_key_id(const struct object_get *get) {
@@ -171,7 +171,7 @@ static void find_turn(struct task *t) {
   FUZZ_CHECK(row_encode(&row, attrs, ARRAY_LEN(attrs), &some_id, key, &bytes, &len) == 0);
   FUZZ_CHECK(row_decode(slice_of(bytes, len), &some_id, key, &row) == 0);
   if (t->kind == FIND) {
-    t->cb.find(t->arg, t->err, t->err == 0 ? &row : NULL);
+    t->cb.find(t->arg, t->err, t->err == 0 ? &row : nullptr);
   } else {
     struct upload_complete_result r = {.err = t->err, .etag = "0123456789abcdef-1"};
     struct upload_part parts[3];

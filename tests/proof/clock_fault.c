@@ -29,7 +29,7 @@ __attribute__((constructor)) static void clock_fault_open(void) {
   const char *file = getenv("CLOCK_FAULT_CONTROL");
   int fd = file ? open(file, O_RDWR | O_CLOEXEC) : -1;
   if (fd < 0) return;
-  void *map = mmap(NULL, sizeof *offset_ms, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  void *map = mmap(nullptr, sizeof *offset_ms, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (map != MAP_FAILED) offset_ms = map;
   close(fd);
 }

@@ -98,7 +98,7 @@ static void __attribute__((constructor)) cut_at_start(void) {
   if (!path) return;
   int fd = open(path, O_RDWR | O_CLOEXEC);
   if (fd < 0) abort();
-  struct cut_at *c = mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  struct cut_at *c = mmap(nullptr, sizeof *c, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   close(fd);
   if (c == MAP_FAILED || c->magic != CUT_AT_MAGIC || stat(c->roots[0], &st) != 0) abort();
   cut_device = st.st_dev;

@@ -72,7 +72,7 @@ __attribute__((constructor)) static void io_fault_load(void) {
   if (!file) return;
   int fd = REAL(open)(file, O_RDWR | O_CLOEXEC);
   if (fd < 0) return;
-  void *map = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  void *map = mmap(nullptr, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   close(fd);
   if (map == MAP_FAILED) return;
   struct io_fault *c = map;

@@ -46,7 +46,7 @@ __attribute__((constructor)) static void slow_clock_open(void) {
   const char *file = getenv("SLOW_CLOCK_CONTROL");
   const int fd = file ? open(file, O_RDONLY | O_CLOEXEC) : -1;
   if (fd < 0) abort();
-  control = mmap(NULL, sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
+  control = mmap(nullptr, sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
   if (control == MAP_FAILED) abort();
   close(fd);
 }

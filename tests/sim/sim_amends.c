@@ -71,7 +71,7 @@ void amend_start(struct sim_op *op, const struct sim_version *v) {
 static const struct sim_op *amend_of(const struct sim_op *op, const struct row *row) {
   struct slice text = row_attr_find(row, AMEND_ATTR);
   unsigned id = 0;
-  if (!text.data) return NULL;
+  if (!text.data) return nullptr;
   for (size_t i = 0; i < text.len; i++) id = id * 10 + (unsigned)(text.data[i] - '0');
   SIM_CHECK(id < op->sim->op_count);
   return op->sim->ops[id];

@@ -56,7 +56,7 @@ unsigned client_value_of_etag(const struct sim *s, struct slice etag) {
 
 struct hist_op *client_hist(struct sim_op *op, unsigned key) {
   struct history *h = &op->sim->hist[key];
-  if (h->count == SIM_HISTORY_MAX) return NULL;
+  if (h->count == SIM_HISTORY_MAX) return nullptr;
   struct hist_op *e = &h->ops[h->count++];
   *e = (struct hist_op){.inv = op->inv, .kind = op->kind, .op = op->id};
   return e;
@@ -82,10 +82,10 @@ void client_end(struct sim_op *op, int err) {
   op->ended = true;
   op->running = false;
   op->err = err;
-  op->put = NULL;
-  op->get = NULL;
-  op->list = NULL;
-  op->versions = NULL;
+  op->put = nullptr;
+  op->get = nullptr;
+  op->list = nullptr;
+  op->versions = nullptr;
   sim_stop(s, &op->page_event);
   SIM_TRACE(s, "op%u %s %s ends%s: %s", op->id, op_name(op->kind), s->keys[op->key],
             op->dead ? " unseen" : "", err ? err_name(err) : "ok");
@@ -120,7 +120,7 @@ static void body_fire(struct sim_event *e) {
   else if (op->body_at == end)
     body_end(op, op->body_fail_at != UINT64_MAX ? op->body_err : 0);
   else
-    sim_after(s, e, NULL, op->body_delay_us, body_fire);
+    sim_after(s, e, nullptr, op->body_delay_us, body_fire);
 }
 
 static void sim_body_read(struct body *b, uint8_t *dst, size_t len, body_cb cb, void *arg) {
@@ -132,7 +132,7 @@ static void sim_body_read(struct body *b, uint8_t *dst, size_t len, body_cb cb, 
   op->read_got = 0;
   op->read_cb = cb;
   op->read_arg = arg;
-  sim_after(op->sim, &op->body_event, NULL, op->dead ? 0 : op->body_delay_us, body_fire);
+  sim_after(op->sim, &op->body_event, nullptr, op->dead ? 0 : op->body_delay_us, body_fire);
 }
 
 static void sim_body_cancel(struct body *b) {
@@ -140,7 +140,7 @@ static void sim_body_cancel(struct body *b) {
   if (!op->reading || op->read_cancelled) return;
   op->read_cancelled = true;
   sim_stop(op->sim, &op->body_event);
-  sim_after(op->sim, &op->body_event, NULL, 0, body_fire);
+  sim_after(op->sim, &op->body_event, nullptr, 0, body_fire);
 }
 
 static const struct body_ops sim_body_ops = {.read = sim_body_read, .cancel = sim_body_cancel};
@@ -201,7 +201,7 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
 const struct object_key *client_cipher_key(const struct sim *s) {
   static const struct object_key keys[] = {{.bytes = "the clients' own"},
                                            {.bytes = "the clients' own", .sealed = true}};
-  return s->seed % 2 ? &keys[s->seed / 2 % 2] : NULL;
+  return s->seed % 2 ? &keys[s->seed / 2 % 2] : nullptr;
 }
 
 static void write_start(struct sim_op *op) {
@@ -271,7 +271,7 @@ static void sim_sink_write(struct sink *sink, const struct slice *slices, unsign
   op->slice_count = count;
   op->written_cb = cb;
   op->written_arg = arg;
-  sim_after(op->sim, &op->sink_event, NULL, op->dead ? 0 : op->body_delay_us, sink_fire);
+  sim_after(op->sim, &op->sink_event, nullptr, op->dead ? 0 : op->body_delay_us, sink_fire);
 }
 
 static const struct sink_ops sim_sink_ops = {.write = sim_sink_write};
@@ -403,7 +403,7 @@ static void cancel_fire(struct sim_event *e) {
 }
 
 struct sim_op *client_op(struct sim *s, enum op_kind kind, unsigned key) {
-  if (s->op_count == SIM_OPS_MAX) return NULL;
+  if (s->op_count == SIM_OPS_MAX) return nullptr;
   struct sim_op *op = calloc(1, sizeof *op);
   SIM_CHECK(op);
   op->sim = s;
@@ -436,7 +436,7 @@ void client_start(struct sim_op *op, struct sim_host *at) {
     read_start(op);
   progress_disturb(op);
   if (op->running && !op->final && sim_chance(s, 0.03))
-    sim_after(s, &op->cancel, NULL, sim_below(s, 60 * SIM_MS), cancel_fire);
+    sim_after(s, &op->cancel, nullptr, sim_below(s, 60 * SIM_MS), cancel_fire);
 }
 
 void client_gateway_died(struct sim_gateway *gw) {

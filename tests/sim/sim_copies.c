@@ -9,7 +9,7 @@ const struct cluster_map *copies_map(struct sim *s, const struct placement *p) {
   const unsigned n = p->n[MAP_POOL_SYSTEM];
   struct cluster_map **map = &s->layout->maps[n];
   if (*map) return *map;
-  SIM_CHECK((*map = malloc(sizeof **map)) != NULL);
+  SIM_CHECK((*map = malloc(sizeof **map)) != nullptr);
   **map = *s->layout->map;
   pool_set_copies(&(*map)->pools[MAP_POOL_SYSTEM], n);
   return *map;

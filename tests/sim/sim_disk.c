@@ -132,7 +132,8 @@ const char *disk_waste(const struct disk *d) {
       return "a segment whose holes are not its dead entries";
   }
   if (named != blobs->count) return "a record without its file";
-  return entries == d->tables[STORE_EXTENT].count ? NULL : "extents that differ from its records";
+  return entries == d->tables[STORE_EXTENT].count ? nullptr
+                                                  : "extents that differ from its records";
 }
 
 /* ---- crashes ---- */

@@ -47,7 +47,7 @@ static struct {
 } fed;
 
 void consumers_plan(struct sim *s) {
-  const bool wanted = sim_bias[0] ? strstr(sim_bias, "feed") != NULL : s->seed % 7 == 3;
+  const bool wanted = sim_bias[0] ? strstr(sim_bias, "feed") != nullptr : s->seed % 7 == 3;
   byte_writer_free(&fed.note);
   memset(&fed, 0, sizeof fed);
   if (!wanted || s->script) return;
@@ -204,7 +204,7 @@ static int drive_with(const struct sim *s, enum store_table table) {
 /* A row that cannot be decided holds up its key, and the lease needs the system pool. */
 static bool feed_may_stand_still(struct sim *s) {
   const struct map_pool *system = &copies_map(s, s->placement)->pools[MAP_POOL_SYSTEM];
-  unsigned out = s->placement->moves[MAP_POOL_SYSTEM] != NULL || s->placement->resize;
+  unsigned out = s->placement->moves[MAP_POOL_SYSTEM] != nullptr || s->placement->resize;
   for (unsigned i = 0; i < s->drive_count; i++) out += s->drives[i].out;
   if (out > system->n - system->w) return true;
   return (s->bucket_touched || !repair_can_finish(s)) && drive_with(s, STORE_UNDECIDED) >= 0;

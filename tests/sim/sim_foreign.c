@@ -22,13 +22,13 @@ struct sim_op *foreign_plan(struct sim_op *op, bool beneath) {
   struct sim *s = op->sim;
   if ((op->kind != OP_PUT && op->kind != OP_DELETE) || (op->in_parts && !beneath) ||
       sim_chance(s, 0.2))
-    return NULL;
+    return nullptr;
   op->foreign = op->id + 1;
   op->null = false;
   op->sinks = beneath && sim_chance(s, 0.5);
   op->cond_etag[0] = 0;
-  struct sim_op *twin = sim_chance(s, 0.5) ? client_op(s, op->kind, op->key) : NULL;
-  if (!twin) return NULL;
+  struct sim_op *twin = sim_chance(s, 0.5) ? client_op(s, op->kind, op->key) : nullptr;
+  if (!twin) return nullptr;
   op->twinned = twin->twinned = true;
   twin->foreign = op->foreign;
   twin->sinks = beneath && sim_chance(s, 0.5);
@@ -68,7 +68,7 @@ void foreign_write(struct sim_op *op, struct object_put_args *args) {
   args->attrs = &op->foreign_attr;
   args->attr_count = 1;
   args->foreign = true;
-  args->beneath = op->upper ? &op->upper_name : NULL;
+  args->beneath = op->upper ? &op->upper_name : nullptr;
 }
 
 unsigned foreign_listed(struct sim_op *op, const struct object_version_item *item) {

@@ -592,11 +592,11 @@ static uint64_t number(const char *text) {
 
 static void parse(int argc, char **argv) {
   static const struct option options[] = {
-      {"seeds", 1, NULL, 'n'},   {"from", 1, NULL, 'f'},   {"jobs", 1, NULL, 'j'},
-      {"seed", 1, NULL, 's'},    {"trace", 0, NULL, 't'},  {"twice", 0, NULL, '2'},
-      {"mutants", 0, NULL, 'm'}, {"mutant", 1, NULL, 'M'}, {"keep-going", 0, NULL, 'k'},
-      {"bias", 1, NULL, 'b'},    {"record", 0, NULL, 'r'}, {NULL, 0, NULL, 0}};
-  for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+      {"seeds", 1, nullptr, 'n'},   {"from", 1, nullptr, 'f'},   {"jobs", 1, nullptr, 'j'},
+      {"seed", 1, nullptr, 's'},    {"trace", 0, nullptr, 't'},  {"twice", 0, nullptr, '2'},
+      {"mutants", 0, nullptr, 'm'}, {"mutant", 1, nullptr, 'M'}, {"keep-going", 0, nullptr, 'k'},
+      {"bias", 1, nullptr, 'b'},    {"record", 0, nullptr, 'r'}, {nullptr, 0, nullptr, 0}};
+  for (int c; (c = getopt_long(argc, argv, "", options, nullptr)) != -1;) {
     if (c == 'n')
       opts.seeds = number(optarg);
     else if (c == 'f')
@@ -625,7 +625,7 @@ static void parse(int argc, char **argv) {
 }
 
 int main(int argc, char **argv) {
-  log_setup(LOG_ERROR, NULL);
+  log_setup(LOG_ERROR, nullptr);
   parse(argc, argv);
   signal(SIGABRT, on_abort);
   signal(SIGSEGV, on_abort);

@@ -96,7 +96,8 @@ void migrate_order(struct sim_host *h) {
   migrate_look(s);
   unsigned pool = !s->script && sim_chance(s, 0.15) ? s->bucket.pool : 3 - s->bucket.pool;
   struct move_order order = {h, pool};
-  if (h->gateway) SIM_CHECK(fiber_start(h->gateway->o.env, NULL, "order", order_main, &order) == 0);
+  if (h->gateway)
+    SIM_CHECK(fiber_start(h->gateway->o.env, nullptr, "order", order_main, &order) == 0);
 }
 
 /* Only a drive that is out for good can keep the move from ending, and then not the writes. */

@@ -49,7 +49,7 @@ static void layout_record(struct sim *s, struct placement *p, struct slice bytes
 
 void moves_chosen(struct object_layer *o, struct slice bytes) {
   struct sim_gateway *gw = container_of(o, struct sim_gateway, o);
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   SIM_CHECK(layout_get(bytes, &p) == 0 && layout_fits(p, copies_map(gw->sim, p)) &&
             p->number < SIM_LAYOUTS_MAX);
   uint32_t number = p->number;
@@ -86,7 +86,7 @@ static _waits_ void propose_main(void *arg) {
 void moves_propose(struct sim_host *h, struct placement *next) {
   struct proposal proposal = {h, next};
   SIM_CHECK(layout_change_check(&h->gateway->o, next) == 0);
-  SIM_CHECK(fiber_start(h->gateway->o.env, NULL, "plan", propose_main, &proposal) == 0);
+  SIM_CHECK(fiber_start(h->gateway->o.env, nullptr, "plan", propose_main, &proposal) == 0);
   placement_free(next);
 }
 

@@ -8,7 +8,7 @@
 const char *sim_bias = "";
 
 static bool biased(const char *what) {
-  return strstr(sim_bias, what) != NULL;
+  return strstr(sim_bias, what) != nullptr;
 }
 
 static bool plans_foreign(void) {
@@ -134,12 +134,12 @@ static void plan_op(struct sim *s, uint64_t at_us) {
   if (op->in_parts && sim_chance(s, 0.5)) rivals_plan(op, at_us);
   op->range = sim_chance(s, 0.3);
   if ((kind == OP_LIST || kind == OP_LISTV) && sim_chance(s, 0.3)) op->list_limit = 1;
-  sim_after(s, &op->start, NULL, at_us - s->now_us, op_fire);
+  sim_after(s, &op->start, nullptr, at_us - s->now_us, op_fire);
   struct sim_op *twin =
-      s->versioned && plans_foreign() ? foreign_plan(op, biased("beneath")) : NULL;
+      s->versioned && plans_foreign() ? foreign_plan(op, biased("beneath")) : nullptr;
   if (!twin) return;
   const uint64_t later_us = sim_below(s, (sim_chance(s, 0.5) ? 20 : 8000) * SIM_MS);
-  sim_after(s, &twin->start, NULL, at_us + later_us - s->now_us, op_fire);
+  sim_after(s, &twin->start, nullptr, at_us + later_us - s->now_us, op_fire);
 }
 
 static void bucket_made(void *arg, int err, const struct bucket_info *info) {
@@ -154,16 +154,16 @@ static void bucket_fire(struct sim_event *e) {
   struct sim_gateway *gw = s->hosts[0].gateway;
   if (gw)
     bucket_create(&gw->o, slice_str("bucket"), s->bucket.pool, slice_str("me"),
-                  (struct slice){NULL, 0}, DIALECT_UNSET, bucket_made, s);
+                  (struct slice){nullptr, 0}, DIALECT_UNSET, bucket_made, s);
 }
 
 /* A bucket that comes from its register, and a few who try to delete it. */
 static void plan_bucket(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
-  sim_after(s, &s->bucket_event, NULL, 600 * SIM_MS, bucket_fire);
+  sim_after(s, &s->bucket_event, nullptr, 600 * SIM_MS, bucket_fire);
   for (unsigned i = (unsigned)sim_between(s, 1, 4); i > 0; i--) {
     struct sim_op *op = client_op(s, OP_RMBUCKET, 0);
     uint64_t at = bursts[sim_below(s, burst_count)] + sim_below(s, 60 * SIM_MS);
-    if (op) sim_after(s, &op->start, NULL, at - s->now_us, op_fire);
+    if (op) sim_after(s, &op->start, nullptr, at - s->now_us, op_fire);
   }
 }
 
@@ -256,7 +256,8 @@ void nemesis_fire(struct sim_event *e) {
     case NEMESIS_GATEWAY:
       if (h->gateway) gateway_die(TAKE(h->gateway));
       if (h->up && s->gateway_start[h->index].heap_at == 0)
-        sim_after(s, &s->gateway_start[h->index], NULL, sim_below(s, 2000 * SIM_MS), gateway_again);
+        sim_after(s, &s->gateway_start[h->index], nullptr, sim_below(s, 2000 * SIM_MS),
+                  gateway_again);
       return;
     case NEMESIS_PAUSE:
       if (!h->up) return;
@@ -299,14 +300,14 @@ void nemesis_fire(struct sim_event *e) {
 
 static struct sim_nemesis *plan_nemesis(struct sim *s, enum nemesis_kind kind, uint64_t at_us,
                                         unsigned at, uint64_t length_us) {
-  if (s->nemesis_count == SIM_NEMESES_MAX) return NULL;
+  if (s->nemesis_count == SIM_NEMESES_MAX) return nullptr;
   struct sim_nemesis *n = &s->nemeses[s->nemesis_count++];
   n->sim = s;
   n->kind = kind;
   n->at = at;
   n->other = (unsigned)sim_below(s, SIM_HOSTS_MAX);
   n->length_us = length_us;
-  sim_after(s, &n->event, NULL, at_us - s->now_us, nemesis_fire);
+  sim_after(s, &n->event, nullptr, at_us - s->now_us, nemesis_fire);
   return n;
 }
 

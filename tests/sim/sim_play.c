@@ -134,7 +134,7 @@ int outcome(int started) {
 
 void make_bucket(void) {
   bucket_create(layer(A), SLICE_LIT("bucket"), play.s->bucket.pool, SLICE_LIT("me"),
-                (struct slice){0}, DIALECT_UNSET, bucket_made, NULL);
+                (struct slice){0}, DIALECT_UNSET, bucket_made, nullptr);
   play.s->bucket_real = outcome(0) == 0;
 }
 
@@ -151,15 +151,15 @@ static void traced(void *arg, int err, bool maybe) {
 struct slice begin_upload(void) {
   struct slice key = slice_str(play.s->keys[0]);
   play.s->uploads = true;
-  expect(
-      outcome(upload_create_start(layer(A), &play.s->bucket, key, NULL, 0, upload_made, NULL)) == 0,
-      "no upload begins");
+  expect(outcome(upload_create_start(layer(A), &play.s->bucket, key, nullptr, 0, upload_made,
+                                     nullptr)) == 0,
+         "no upload begins");
   return key;
 }
 
 bool upload_may_have_trace(void) {
   (void)outcome(upload_trace_start(layer(A), &play.s->bucket, slice_str(play.s->keys[0]),
-                                   &play.upload, &play.upload, traced, NULL));
+                                   &play.upload, &play.upload, traced, nullptr));
   return play.maybe;
 }
 
@@ -170,7 +170,7 @@ static const struct sim_script *script_at(size_t i) {
       scripts_of_keys,    scripts_of_drives, scripts_of_holders,
       scripts_of_copies,  scripts_of_scrub,  scripts_of_clocks,
       scripts_of_outages, scripts_of_reads,  scripts_of_guard};
-  const struct sim_script *at = NULL;
+  const struct sim_script *at = nullptr;
   for (size_t t = 0; t < ARRAY_LEN(tables); t++)
     for (at = tables[t]; at->name; at++)
       if (i-- == 0) return at;

@@ -5,7 +5,7 @@ bool sim_prefers_races;
 
 void progress_choose(struct sim *s) {
   const bool usual = !sim_prefers_races && !s->script;
-  s->progress = sim_bias[0] ? strstr(sim_bias, "progress") != NULL : usual && s->seed % 11 == 10;
+  s->progress = sim_bias[0] ? strstr(sim_bias, "progress") != nullptr : usual && s->seed % 11 == 10;
   /* Hosts of 0.4.0 neither take latches nor keep them. */
   static const uint32_t upgraded[] = {0, 0x55, 0xff, 0xff};
   s->latching = usual ? upgraded[s->seed / 13 % ARRAY_LEN(upgraded)] : 0;
@@ -30,7 +30,7 @@ void progress_disturb(const struct sim_op *op) {
   struct sim *s = op->sim;
   if (!s->progress || op->final || !sim_chance(s, 0.05)) return;
   SIM_CHECK(object_resolve_start(&op->gw->o, s->bucket.pool, &s->bucket.uuid,
-                                 slice_str(s->keys[op->key]), resolved, NULL) == 0);
+                                 slice_str(s->keys[op->key]), resolved, nullptr) == 0);
 }
 
 void progress_check(const struct sim_op *op, int err) {

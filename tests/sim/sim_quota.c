@@ -158,7 +158,7 @@ static void race_limit(struct id128 bucket, enum quota_kind kind, uint64_t most)
   struct limits_edit edit = {.bucket = bucket};
   edit.sets[kind] = true;
   edit.most.of[kind] = most;
-  SIM_CHECK(limits_change_start(race_at(race.s->hosts), RACE_OWNER, &edit, race_limited, NULL) ==
+  SIM_CHECK(limits_change_start(race_at(race.s->hosts), RACE_OWNER, &edit, race_limited, nullptr) ==
             0);
   race_wait();
 }
@@ -173,7 +173,7 @@ static void race_write(struct sim_host *h, unsigned bucket) {
   memory_body_init(body, o->env, SLICE_LIT(RACE_BODY));
   struct object_put_args args = {
       .bucket = &race.buckets[bucket], .key = slice_str(key), .kind = ROW_PUT, .body = &body->body};
-  SIM_CHECK(object_put_start(o, &args, race_written, NULL, &put) == 0);
+  SIM_CHECK(object_put_start(o, &args, race_written, nullptr, &put) == 0);
 }
 
 static void race_storm(struct sim *s) {
@@ -205,7 +205,7 @@ void quota_race(void) {
   sim_run_until(s, s->now_us + 5000 * SIM_MS);
   for (unsigned i = 0; i < 2; i++)
     held[i] = (struct measured){.uuid = race.buckets[i].uuid, .pool = s->bucket.pool};
-  SIM_CHECK(measure_start(race_at(s->hosts), held, 2, race_measured, NULL) == 0);
+  SIM_CHECK(measure_start(race_at(s->hosts), held, 2, race_measured, nullptr) == 0);
   race_wait();
   uint64_t first = held[0].used.objects, both = first + held[1].used.objects;
   if (race.err != ERR_USER_QUOTA || first > of_first || both != of_owner)

@@ -12,7 +12,7 @@ struct catching_seed catching_seed_load(const char *path, const char *mutant) {
   if (!file) return c;
   for (char line[128]; fgets(line, sizeof line, file);)
     if (strncmp(line, mutant, len) == 0 && line[len] == ' ')
-      c.seed = strtoull(line + len, NULL, 10);
+      c.seed = strtoull(line + len, nullptr, 10);
   fclose(file);
   return c;
 }

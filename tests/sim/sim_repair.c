@@ -130,7 +130,7 @@ static _waits_ void poll_whole(void *answer) {
 bool repair_says_whole(struct sim *s) {
   static int answer;
   answer = 0;
-  SIM_CHECK(fiber_start(s->hosts[0].gateway->o.env, NULL, "poll", poll_whole, &answer) == 0);
+  SIM_CHECK(fiber_start(s->hosts[0].gateway->o.env, nullptr, "poll", poll_whole, &answer) == 0);
   while (!answer && sim_next(s)) continue;
   return answer > 0;
 }
@@ -166,7 +166,7 @@ void repair_check_whole(struct sim *s) {
     sim_run_until(s, s->now_us + REPAIR_TICK_US);
   }
   for (unsigned i = 0; i < s->drive_count && !s->failed; i++)
-    rows_each(&s->drives[i], row_check_whole, NULL);
+    rows_each(&s->drives[i], row_check_whole, nullptr);
 }
 
 /* ---- purged ---- */
@@ -199,7 +199,7 @@ static const char *drive_leftover(struct sim_drive *d) {
   struct leftover left = {0};
   if (tables[STORE_ASIDE].count) return "a chunk of its former life";
   rows_each(d, row_check_purged, &left);
-  if (left.completing) return NULL;
+  if (left.completing) return nullptr;
   if (left.what) return left.what;
   /* The records of an upload stay as long as its register, which may be open for good. */
   for (size_t i = 0; i < tables[STORE_PROMISED].count; i++) {
@@ -209,7 +209,7 @@ static const char *drive_leftover(struct sim_drive *d) {
     if (!upload_is_needed(d, slice_of(e->key + KEYS_CTX_BYTES, PARTS_PREFIX_LEN), true))
       return "the end or trace of an upload";
   }
-  return !d->sim->uploads && tables[STORE_PURGE].count ? "an entry of the purge queue" : NULL;
+  return !d->sim->uploads && tables[STORE_PURGE].count ? "an entry of the purge queue" : nullptr;
 }
 
 void repair_check_purged(struct sim *s) {

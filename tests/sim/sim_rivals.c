@@ -124,7 +124,7 @@ static void rival_fire(struct sim_event *e) {
   } else if (owner->ended || ++op->polls > RIVAL_POLLS_MAX) {
     op->ended = true; /* there is no upload */
   } else {
-    sim_after(s, e, NULL, 1 + sim_below(s, RIVAL_POLL_US), rival_fire);
+    sim_after(s, e, nullptr, 1 + sim_below(s, RIVAL_POLL_US), rival_fire);
   }
 }
 
@@ -140,7 +140,7 @@ void rivals_plan(struct sim_op *owner, uint64_t at_us) {
     op->patient = sim_chance(s, 0.8);
     memcpy(op->cond_etag, owner->cond_etag, sizeof op->cond_etag);
     uint64_t late = sim_below(s, sim_chance(s, 0.3) ? 3000 * SIM_MS : 40 * SIM_MS);
-    sim_after(s, &op->start, NULL, at_us + late - s->now_us, rival_fire);
+    sim_after(s, &op->start, nullptr, at_us + late - s->now_us, rival_fire);
   }
 }
 

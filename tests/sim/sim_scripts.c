@@ -236,7 +236,7 @@ static void dead_row_above_marks(void) {
   kill_version(1);
   const struct bucket_info *bucket = &play.s->bucket;
   const struct slice key = slice_str(play.s->keys[0]);
-  outcome(object_resolve_start(layer(A), bucket->pool, &bucket->uuid, key, told, NULL));
+  outcome(object_resolve_start(layer(A), bucket->pool, &bucket->uuid, key, told, nullptr));
   pass(500);
   expect(!drive(C)->disk->tables[STORE_UNDECIDED].count, "a dead row has outlived RESOLVE");
 }
@@ -326,7 +326,7 @@ static bool object_is_proposed(void) {
 }
 
 static void completed_again(void *arg, const struct upload_complete_result *result) {
-  told(NULL, result->err);
+  told(nullptr, result->err);
 }
 
 /* The register stays, and no drive drops the parts. The client asks again after a later write. */
@@ -426,17 +426,17 @@ static void kill_of_locked_version(void) {
   s->bucket.versioning = VERSIONING_ENABLED;
   ask(OP_PUT, A);
   struct slice key = slice_of(bytes, upload_key(slice_str(s->keys[0]), &s->versions[0].id, bytes));
-  (void)outcome(doc_write_start(layer(A), &set, key, SLICE_LIT("lock"), NULL, told, NULL));
+  (void)outcome(doc_write_start(layer(A), &set, key, SLICE_LIT("lock"), nullptr, told, nullptr));
   fail(PEER_ACCEPT, ALL);
   play.gates[0].spares_system = true;
   kill_first_version();
   ungate(1);
   pass(PURGE_MS);
-  expect(outcome(doc_read_start(layer(A), &set, key, register_found, NULL)) == 0,
+  expect(outcome(doc_read_start(layer(A), &set, key, register_found, nullptr)) == 0,
          "a version that lives has lost its lock");
   kill_first_version();
   pass(PURGE_MS);
-  expect(outcome(doc_read_start(layer(A), &set, key, register_found, NULL)) == ERR_NO_SUCH_KEY,
+  expect(outcome(doc_read_start(layer(A), &set, key, register_found, nullptr)) == ERR_NO_SUCH_KEY,
          "the register of a killed version stays");
 }
 
@@ -450,9 +450,9 @@ static void part_after_purge(void) {
   struct object_put *put;
   struct upload_part_args part = {
       .bucket = &play.s->bucket, .key = begin_upload(), .upload = &play.upload, .number = 1};
-  (void)outcome(upload_abort_start(layer(A), part.bucket, part.key, part.upload, told, NULL));
+  (void)outcome(upload_abort_start(layer(A), part.bucket, part.key, part.upload, told, nullptr));
   pass(PURGE_MS);
-  expect(outcome(upload_part_start(layer(A), &part, part_put, NULL, &put)) < 0,
+  expect(outcome(upload_part_start(layer(A), &part, part_put, nullptr, &put)) < 0,
          "a part of an aborted upload is acknowledged");
 }
 

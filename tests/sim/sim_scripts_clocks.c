@@ -123,7 +123,7 @@ static void upload_after_leap(void) {
 
 static void end_of_upload_is_read(void) {
   const struct slice key = begin_upload();
-  (void)outcome(upload_abort_start(layer(A), &play.s->bucket, key, &play.upload, told, NULL));
+  (void)outcome(upload_abort_start(layer(A), &play.s->bucket, key, &play.upload, told, nullptr));
   expect(upload_may_have_trace(), "the gateway has not read the end of the upload");
   expect(succeeds(ask(OP_PUT, A)), "the end of an upload has used up the versions");
 }
@@ -150,11 +150,11 @@ static void absent_version_far_ahead(void) {
   const struct object_kill_note note = {slice_of(w.data, w.len), .absent_counts = true};
   fail(PEER_ACCEPT, B | C);
   (void)outcome(object_kill_noted_start(layer(A), &s->bucket, slice_str(s->keys[0]), &version, note,
-                                        killed, NULL));
+                                        killed, nullptr));
   ungate(1);
   byte_writer_free(&w);
   expect(entries(A, STORE_FEED) > 0, "the deletion has left no entry in the feed");
-  const struct feed_args args = {"consumer", 0, change_is_ready, NULL};
+  const struct feed_args args = {"consumer", 0, change_is_ready, nullptr};
   SIM_CHECK(feed_open(layer(A), &args, &feed) == 0);
   pass(PURGE_MS);
   feed_close(feed);

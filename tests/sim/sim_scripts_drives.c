@@ -439,7 +439,7 @@ static void lose(unsigned names) {
 }
 
 static void written_off(struct peer_call *call) {
-  told(NULL, call->reply.err);
+  told(nullptr, call->reply.err);
   peer_call_release(call);
 }
 

@@ -108,11 +108,13 @@ static void holder_refuses_promise(void) {
   put_dies(C);
   gate(GATE_HOLD, PEER_PROMISE, B, ALL);
   const struct slice key = slice_str(s->keys[0]);
-  SIM_CHECK(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid, key, told, NULL) == 0);
+  SIM_CHECK(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid, key, told, nullptr) ==
+            0);
   pass(100);
   ungate(1);
   gate(GATE_FAIL, PEER_PROMISE, C, A | B);
-  (void)outcome(object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid, key, told, NULL));
+  (void)outcome(
+      object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid, key, told, nullptr));
   ungate(1);
   fail(PEER_ACCEPT, C);
   release(B);
@@ -132,7 +134,7 @@ static void confirmation_after_delete(void) {
   struct sim_op *put = put_confirms_late();
   fail(PEER_SURVEY, ALL);
   fail(PEER_WORK, ALL);
-  bucket_delete(layer(C), SLICE_LIT("bucket"), bucket_deleted, NULL);
+  bucket_delete(layer(C), SLICE_LIT("bucket"), bucket_deleted, nullptr);
   int err = outcome(0);
   release(A);
   expect(err < 0 || put->err < 0, "a PUT is acknowledged in a bucket that was deleted as empty");
@@ -224,7 +226,7 @@ static void old_row_on_survivors(void) {
 static void resolve_at(unsigned name) {
   const struct sim *s = play.s;
   SIM_CHECK(object_resolve_start(layer(name), s->bucket.pool, &s->bucket.uuid,
-                                 slice_str(s->keys[0]), told, NULL) == 0);
+                                 slice_str(s->keys[0]), told, nullptr) == 0);
   pass(200);
 }
 

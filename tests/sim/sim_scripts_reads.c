@@ -97,9 +97,9 @@ static void expect_past_marks(void) {
   }
   if (play.s->seed % 4 == 0) {
     const struct slice key = slice_str(play.s->keys[0]);
-    expect(
-        outcome(object_resolve_start(layer(C), bucket->pool, &bucket->uuid, key, told, NULL)) == 0,
-        "RESOLVE fails");
+    expect(outcome(object_resolve_start(layer(C), bucket->pool, &bucket->uuid, key, told,
+                                        nullptr)) == 0,
+           "RESOLVE fails");
     return;
   }
   gate(GATE_HOLD, PEER_ACCEPT, C, C);

@@ -19,7 +19,7 @@ static void propose_again(void) {
   SIM_CHECK(row_peek(slice_of(stored->value, stored->value_len), &peek) == 0);
   const struct object_amend_args args = {
       .bucket = &play.s->bucket, .key = slice_str(play.s->keys[0]), .op_id = peek.op_id};
-  expect(outcome(object_amend_start(layer(A), &args, told, NULL)) == 0, "the amendment fails");
+  expect(outcome(object_amend_start(layer(A), &args, told, nullptr)) == 0, "the amendment fails");
 }
 
 /* The check precedes the run's last reads, which could find the damage themselves. */

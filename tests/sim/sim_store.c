@@ -266,7 +266,7 @@ static struct disk_file *file_find(struct disk *d, const struct chunk_name *name
     struct disk_file *f = container_of(it, struct disk_file, link);
     if (!f->unlinked && names_eq(&f->name, name)) return f;
   }
-  return NULL;
+  return nullptr;
 }
 
 static struct store_file *handle_new(struct store *s, struct disk_file *f) {

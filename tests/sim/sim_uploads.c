@@ -57,7 +57,7 @@ static void again_fire(struct sim_event *e) {
   struct sim_host *h = &op->sim->hosts[sim_below(op->sim, op->sim->host_count)];
   if (op->dead || !h->gateway) {
     op->unsure = true;
-    upload_op_end(op, ERR_UNKNOWN_OUTCOME, NULL);
+    upload_op_end(op, ERR_UNKNOWN_OUTCOME, nullptr);
     return;
   }
   op->gw = h->gateway;
@@ -76,7 +76,7 @@ static void completed(void *arg, const struct upload_complete_result *r) {
   progress_check(op, op->contested ? r->err : err);
   bool retry = err == ERR_UNKNOWN_OUTCOME || err == ERR_UNAVAILABLE || err == ERR_CONFLICT;
   if (retry && !op->dead && op->tries < COMPLETES_MAX)
-    sim_after(s, &op->again, NULL, sim_below(s, 300 * SIM_MS), again_fire);
+    sim_after(s, &op->again, nullptr, sim_below(s, 300 * SIM_MS), again_fire);
   else
     upload_op_end(op, err, r);
 }
@@ -86,7 +86,7 @@ int upload_complete_by(struct sim_op *op, struct sim_op *owner, upload_complete_
   struct upload_complete_args args = {.bucket = client_bucket(s),
                                       .key = slice_str(s->keys[op->key]),
                                       .upload = &owner->upload,
-                                      .beneath = owner->upper ? &owner->upper_name : NULL,
+                                      .beneath = owner->upper ? &owner->upper_name : nullptr,
                                       .choose = choose};
   if (owner->foreign) op->cond_etag[0] = 0; /* A rival has copied it before. */
   if (op->cond_etag[0] == '!')
@@ -102,16 +102,16 @@ int upload_complete_by(struct sim_op *op, struct sim_op *owner, upload_complete_
 
 static void complete_start(struct sim_op *op) {
   op->tries++;
-  if (upload_complete_by(op, op, completed) < 0) upload_op_end(op, ERR_UNAVAILABLE, NULL);
+  if (upload_complete_by(op, op, completed) < 0) upload_op_end(op, ERR_UNAVAILABLE, nullptr);
 }
 
 static void part_done(void *arg, const struct object_put_result *r) {
   struct sim_op *op = arg;
   struct sim *s = op->sim;
-  op->put = NULL;
+  op->put = nullptr;
   SIM_TRACE(s, "op%u part %u: %s", op->id, op->part + 1, r->err ? err_name(r->err) : "ok");
   if (r->err < 0 || op->dead) {
-    upload_op_end(op, r->err < 0 ? r->err : ERR_UNAVAILABLE, NULL);
+    upload_op_end(op, r->err < 0 ? r->err : ERR_UNAVAILABLE, nullptr);
     return;
   }
   bool twice = op->part_etags[op->part][0] == 0 && sim_chance(s, 0.2);
@@ -147,7 +147,7 @@ static void part_start(struct sim_op *op) {
 static void created(void *arg, int err, const struct id128 *upload) {
   struct sim_op *op = arg;
   if (err < 0 || op->dead) {
-    upload_op_end(op, err < 0 ? err : ERR_UNAVAILABLE, NULL);
+    upload_op_end(op, err < 0 ? err : ERR_UNAVAILABLE, nullptr);
     return;
   }
   op->upload = *upload;

@@ -17,7 +17,7 @@
 struct sim_version *version_by_id(struct sim *s, unsigned key, const struct id128 *id) {
   for (unsigned i = 0; i < s->version_count; i++)
     if (s->versions[i].key == key && id128_eq(&s->versions[i].id, id)) return &s->versions[i];
-  return NULL;
+  return nullptr;
 }
 
 /* A PUT or DELETE was answered. */
@@ -191,14 +191,14 @@ static void versions_judge(struct sim_op *op) {
 
 static void versions_done(void *arg, const struct object_versions_result *r) {
   struct sim_op *op = arg;
-  op->versions = NULL;
+  op->versions = nullptr;
   if (r->err == 0) versions_page(op, r);
   if (r->err == 0 && r->truncated && r->count > 0 && !op->dead && !op->sim->failed &&
       ++op->pages < VERSIONS_PAGES_MAX) {
     op->marker = r->items[r->count - 1].op_id;
     op->null = !r->items[r->count - 1].keep;
     op->null_paged = op->null_paged || op->null;
-    sim_after(op->sim, &op->page_event, NULL, 1, versions_start);
+    sim_after(op->sim, &op->page_event, nullptr, 1, versions_start);
     return;
   }
   if (r->err == 0 && !op->dead && !op->sim->failed) versions_judge(op);
@@ -226,7 +226,7 @@ void versions_start(struct sim_event *e) {
 static struct sim_version *version_pick(struct sim_op *op) {
   struct sim *s = op->sim;
   unsigned count = 0;
-  struct sim_version *picked = NULL;
+  struct sim_version *picked = nullptr;
   for (unsigned i = 0; i < s->version_count; i++)
     if (s->versions[i].key == op->key && sim_below(s, ++count) == 0) picked = &s->versions[i];
   return picked;
@@ -348,7 +348,7 @@ void version_op_start(struct sim_op *op, const struct object_get_ops *get_ops) {
 void version_current(struct sim_op *op, unsigned value) {
   struct sim *s = op->sim;
   uint64_t now = s->stamp;
-  struct sim_version *got = NULL;
+  struct sim_version *got = nullptr;
   if (!s->versioned || op->dead) return;
   for (unsigned i = 0; i < s->version_count; i++)
     if (s->versions[i].key == op->key && value && s->versions[i].value == value)

@@ -114,9 +114,10 @@ _waits_ void request_must(enum site site, const char *method, const char *target
 
 _waits_ void bucket_make(const struct bucket *b) {
   const struct text target = text("/%s", b->name);
-  const char *headers = b->locks ? "x-amz-bucket-object-lock-enabled:true\n" : NULL;
+  const char *headers = b->locks ? "x-amz-bucket-object-lock-enabled:true\n" : nullptr;
   TRACE("%s/%s has %s", site_names[b->site], b->name, b->versioned ? "versions" : "no versions");
-  if (request_repeat(&(struct request){b->site, "PUT", target.s, .headers = headers}, NULL) != 200)
+  if (request_repeat(&(struct request){b->site, "PUT", target.s, .headers = headers}, nullptr) !=
+      200)
     run_fail("cannot make the bucket %s", b->name);
   if (b->versioned)
     request_must(b->site, "PUT", text("/%s?versioning", b->name).s,
@@ -225,7 +226,7 @@ _waits_ void write_send(struct bucket *b, struct write *w) {
 static _waits_ void timed_send(struct timing *timing, const struct request *r) {
   if (timing->began_ms != NEVER) return;
   timing->began_ms = now_ms();
-  if (request_once(r, NULL) / 100 == 2) timing->acked_ms = now_ms();
+  if (request_once(r, nullptr) / 100 == 2) timing->acked_ms = now_ms();
 }
 
 _waits_ void write_retag(struct bucket *b, struct write *w) {

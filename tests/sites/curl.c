@@ -46,7 +46,7 @@ static CURLcode transfer_connect(struct easy *e) {
   struct connection *c = e->connection =
       wire_connect(e->multi->process, text("%.*s", (int)(target - host), host).s, easy_wake, e);
   if (!c) return CURLE_COULDNT_CONNECT;
-  if (OPTION(e, PREREQFUNCTION).ask(OPTION(e, PREREQDATA).pointer, NULL, NULL, 0, 0))
+  if (OPTION(e, PREREQFUNCTION).ask(OPTION(e, PREREQDATA).pointer, nullptr, nullptr, 0, 0))
     return CURLE_ABORTED_BY_CALLBACK;
   if (!method) method = OPTION(e, NOBODY).number ? "HEAD" : "GET";
   wire_send(c, slice_str(text("%s %s HTTP/1.0\r\n", method, target).s));
@@ -207,7 +207,7 @@ static CURLMsg *multi_info_read(CURLM *multi, int *ret_count) {
     list_remove(it);
     return &e->message;
   }
-  return NULL;
+  return nullptr;
 }
 
 static struct curl_slist *slist_append(struct curl_slist *list, const char *line) {

@@ -91,7 +91,7 @@ static int refuse(struct call *c, int status, const char *code) {
 static struct store_bucket *bucket_find(const char *name) {
   for (unsigned i = 0; i < BUCKETS_MAX; i++)
     if (strcmp(buckets[i].name.s, name) == 0) return &buckets[i];
-  return NULL;
+  return nullptr;
 }
 
 /* An empty id means the newest. */
@@ -99,7 +99,7 @@ static struct object *object_find(struct list *list, const char *key, const char
   FOR_OBJECTS(o, list) {
     if (strcmp(o->key.s, key) == 0 && (!id[0] || strcmp(o->id.s, id) == 0)) return o;
   }
-  return NULL;
+  return nullptr;
 }
 
 static void object_drop(struct object *o) {
@@ -180,7 +180,7 @@ static void key_write(struct call *c, const char *element, const struct object *
 
 static void entry_write(struct call *c, const struct object *o, bool versions, bool latest) {
   const char *element = !versions ? "Contents" : o->marker ? "DeleteMarker" : "Version";
-  xml_open(&c->out, element, NULL);
+  xml_open(&c->out, element, nullptr);
   key_write(c, "Key", o, false);
   if (versions) xml_text(&c->out, "VersionId", slice_str(o->id.s));
   if (versions) xml_bool(&c->out, "IsLatest", latest);
@@ -193,8 +193,8 @@ static int objects_list(struct call *c, bool versions) {
   const char *root = versions ? "ListVersionsResult" : "ListBucketResult", *previous = "";
   const struct text prefix = param(c, "prefix"), after_id = param(c, "version-id-marker");
   const struct text after = param(c, versions ? "key-marker" : "continuation-token");
-  unsigned long room = has(c, "max-keys") ? strtoul(param(c, "max-keys").s, NULL, 10) : 1000;
-  const struct object *last = NULL;
+  unsigned long room = has(c, "max-keys") ? strtoul(param(c, "max-keys").s, nullptr, 10) : 1000;
+  const struct object *last = nullptr;
   bool truncated = false;
   if (shows(c, HABIT_SHORT_PAGES) && room > 3) room = 1 + below(3);
   xml_open(&c->out, root, XML_S3_NAMESPACE);
@@ -266,7 +266,7 @@ static int condition_check(struct call *c) {
   if (shows(c, HABIT_REFUSES_CONDITIONS))
     return if_absent ? refuse(c, 501, "NotImplemented") : refuse(c, 412, "PreconditionFailed");
   if (!if_absent && !exists) return refuse(c, 404, "NoSuchKey");
-  const bool holds = if_absent ? !exists : strstr(match.s, o->etag.s) != NULL;
+  const bool holds = if_absent ? !exists : strstr(match.s, o->etag.s) != nullptr;
   return holds ? 0 : refuse(c, 412, "PreconditionFailed");
 }
 
@@ -302,7 +302,7 @@ static int upload_serve(struct call *c) {
     object_drop(o);
     return 204;
   }
-  const unsigned number = (unsigned)strtoul(param(c, "partNumber").s, NULL, 10);
+  const unsigned number = (unsigned)strtoul(param(c, "partNumber").s, nullptr, 10);
   if (number < 1 || number > PARTS_MAX) return refuse(c, 400, "InvalidArgument");
   o->part_count = MAX(o->part_count, number);
   o->parts[number - 1].len = 0;
@@ -313,7 +313,7 @@ static int upload_serve(struct call *c) {
 
 static int object_read(struct call *c, const struct object *o) {
   const struct text range = header(c, "range"), match = header(c, "if-match");
-  const unsigned long part = o->part_count ? strtoul(param(c, "partNumber").s, NULL, 10) : 0;
+  const unsigned long part = o->part_count ? strtoul(param(c, "partNumber").s, nullptr, 10) : 0;
   size_t from = 0, end = o->bytes.len;
   char date[30], *dash;
   if (match.s[0] && !strstr(match.s, o->etag.s)) return refuse(c, 412, "PreconditionFailed");
@@ -324,7 +324,7 @@ static int object_read(struct call *c, const struct object *o) {
     http_header_addf(c->req, "x-amz-mp-parts-count", "%u", o->part_count);
   } else if (range.s[0]) {
     from = strtoul(range.s + strlen("bytes="), &dash, 10);
-    if (dash[1]) end = MIN(end, strtoul(dash + 1, NULL, 10) + 1);
+    if (dash[1]) end = MIN(end, strtoul(dash + 1, nullptr, 10) + 1);
     if (from >= end) return refuse(c, 416, "InvalidRange");
   }
   http_date_format(o->time_ms, date);
@@ -409,7 +409,7 @@ static _waits_ void request_serve(void *arg) {
   struct http_request *req = arg;
   _cleanup_free_ uint8_t *body = xcalloc(req->body.length + 1, 1);
   struct call c = {req, .body = {body, req->body.length}, .out.max = BODY_BYTES_MAX};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (req->has_body) req->body.ops->read(&req->body, body, c.body.len, body_done, &wait);
   if (req->has_body && fiber_await(&wait, 0) < 0) {
     http_reset(req);
@@ -429,7 +429,7 @@ static _waits_ void request_serve(void *arg) {
 }
 
 static void request_handle(void *arg, struct http_request *req) {
-  SIM_CHECK(fiber_start(store_env, NULL, "foreign", request_serve, req) == 0);
+  SIM_CHECK(fiber_start(store_env, nullptr, "foreign", request_serve, req) == 0);
 }
 
 static void refusal_describe(void *arg, int status, const char *code, const char *message,

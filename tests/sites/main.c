@@ -124,13 +124,13 @@ static int file_remove(const char *path, const struct stat *stat, int kind, stru
 static struct seed_outcome seed_run(uint64_t seed, const char *bias, const struct mutant *mutant) {
   struct text directory = text("%s/kofn-sites-XXXXXX", getenv("TMPDIR") ?: "/tmp");
   struct seed_outcome *shared =
-      mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+      mmap(nullptr, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   int status;
   SIM_CHECK(shared != MAP_FAILED && mkdtemp(directory.s));
   const pid_t pid = fork();
   if (pid == 0) {
     SIM_CHECK(chdir(directory.s) == 0 && clearenv() == 0 && setenv("HOME", ".", 1) == 0);
-    site_mutant = mutant ? mutant->name : NULL;
+    site_mutant = mutant ? mutant->name : nullptr;
     world_run(seed, bias, opts.trace, shared);
     shared->passed = true;
     exit(0);
@@ -185,7 +185,7 @@ enum trial { TRIAL_MISSED, TRIAL_CAUGHT, TRIAL_FAILED };
 static enum trial mutant_try(const struct mutant *m, uint64_t seed) {
   const struct seed_outcome o = seed_run(seed, bias_of(m), m);
   if (!o.died && (o.passed || !strstr(o.why, m->finding))) return TRIAL_MISSED;
-  const bool caught = !o.died && seed_run(seed, bias_of(m), NULL).passed;
+  const bool caught = !o.died && seed_run(seed, bias_of(m), nullptr).passed;
   const char *fault = o.died ? " DIED" : " FAILS WITHOUT IT TOO";
   printf("%s: seed %llu%s: %s\n", m->name, (unsigned long long)seed, caught ? "" : fault, o.why);
   return caught ? TRIAL_CAUGHT : TRIAL_FAILED;
@@ -225,18 +225,18 @@ static const struct mutant *mutant_find(const char *name) {
 }
 
 static void options_parse(int argc, char **argv) {
-  static const struct option options[] = {{"seeds", 1, NULL, 'n'},
-                                          {"from", 1, NULL, 'f'},
-                                          {"seed", 1, NULL, 's'},
-                                          {"bias", 1, NULL, 'b'},
-                                          {"mutant", 1, NULL, 'm'},
+  static const struct option options[] = {{"seeds", 1, nullptr, 'n'},
+                                          {"from", 1, nullptr, 'f'},
+                                          {"seed", 1, nullptr, 's'},
+                                          {"bias", 1, nullptr, 'b'},
+                                          {"mutant", 1, nullptr, 'm'},
                                           {"trace", 0, &opts.trace, 1},
                                           {"twice", 0, &opts.twice, 1},
                                           {"mutants", 0, &opts.mutants, 1},
                                           {"record", 0, &opts.record, 1},
                                           {"keep-going", 0, &opts.keep_going, 1},
                                           {0}};
-  for (int c; (c = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
+  for (int c; (c = getopt_long(argc, argv, ":", options, nullptr)) != -1;) {
     if (c == 'n' || c == 's') opts.seeds = c == 's' ? 1 : number_parse(optarg);
     if (c == 'f' || c == 's') opts.from = number_parse(optarg);
     if (c == 'b') opts.bias = optarg;

@@ -31,7 +31,7 @@ static bool is_noncurrent(struct bucket *b, const struct write *w) {
 
 _waits_ void mirror_change(struct mirror *m) {
   struct bucket *b = &m->source;
-  struct write *w = b->count ? &b->writes[below(b->count)] : NULL;
+  struct write *w = b->count ? &b->writes[below(b->count)] : nullptr;
   if (b->versioned && w && w->id[0] && !w->is_delete && chance(0.2)) {
     if (is_noncurrent(b, w) && chance(0.4))
       write_erase(b, w);
@@ -98,8 +98,8 @@ static _waits_ const struct write *original_find(const struct check *c, const st
   const struct text target = object_target(&m->target, e->key, e->id);
   struct bucket *journal = strcmp(e->key, TARGET_OWN_KEY) == 0 ? &m->target : &m->source;
   ANSWER a = {0};
-  if (request_repeat(&(struct request){m->target.site, "GET", target.s}, &a) == 404) return NULL;
-  const unsigned long serial = strtoul(head_find(a.head, "x-amz-meta-serial").s, NULL, 10);
+  if (request_repeat(&(struct request){m->target.site, "GET", target.s}, &a) == 404) return nullptr;
+  const unsigned long serial = strtoul(head_find(a.head, "x-amz-meta-serial").s, nullptr, 10);
   const bool tagged = head_find(a.head, "x-amz-tagging-count").s[0] == '1';
   FOR_WRITES(w, journal) {
     if (w->serial != serial || strcmp(w->key, e->key) != 0) continue;
@@ -130,7 +130,7 @@ static void history_check(const struct check *c, const struct write *w) {
 /* The target must show `w`, or a write that does not precede it. */
 static void current_check(const struct check *c, const struct write *w) {
   struct mirror *m = c->m;
-  const struct write *current = NULL;
+  const struct write *current = nullptr;
   bool may_be_deleted = false;
   for (unsigned i = 0; i < c->target.count; i++)
     if (c->target.entries[i].latest && strcmp(c->target.entries[i].key, w->key) == 0)

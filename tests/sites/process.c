@@ -60,11 +60,11 @@ static struct process *process_find(const struct sim_host *host, const struct en
     struct process *p = container_of(it, struct process, link);
     if (p->gw->host == host || &p->gw->env.env == env) return p;
   }
-  return NULL;
+  return nullptr;
 }
 
 struct process *process_current(void) {
-  return process_find(world.at, NULL);
+  return process_find(world.at, nullptr);
 }
 
 /* ---- output, time and randomness ---- */
@@ -85,13 +85,13 @@ static ssize_t output_write(void *cookie, const char *bytes, size_t len) {
 }
 
 void output_capture(void) {
-  stdout = stderr = fopencookie(NULL, "w", (cookie_io_functions_t){.write = output_write});
+  stdout = stderr = fopencookie(nullptr, "w", (cookie_io_functions_t){.write = output_write});
   setlinebuf(stdout);
 }
 
 typeof(write) __real_write;
 REPLACE(ssize_t, write, int fd, const void *bytes, size_t len) {
-  return fd == STDERR_FILENO ? output_write(NULL, bytes, len) : __real_write(fd, bytes, len);
+  return fd == STDERR_FILENO ? output_write(nullptr, bytes, len) : __real_write(fd, bytes, len);
 }
 
 /* The rounds would take most of a seed's time. */
@@ -165,7 +165,7 @@ REPLACE(_waits_ int, uv_run, uv_loop_t *loop, uv_run_mode mode) {
 }
 
 REPLACE(int, cpu_lanes_start, unsigned count, struct cpu_lanes **ret_lanes) {
-  *ret_lanes = NULL;
+  *ret_lanes = nullptr;
   return 0;
 }
 
@@ -186,7 +186,7 @@ REPLACE(struct env *, env_uv_env, struct env_uv *e) {
 }
 
 REPLACE(struct env_uv *, env_uv_of, struct env *env) {
-  return process_loop(process_find(NULL, env));
+  return process_loop(process_find(nullptr, env));
 }
 
 REPLACE(uv_loop_t *, env_uv_loop, struct env_uv *e) {
@@ -227,11 +227,11 @@ REPLACE(bool, cluster_upgrade_is_pending, struct cluster *c) {
 REPLACE(void, cluster_set_work, struct cluster *c, const struct work_report *work) {}
 
 REPLACE(const uint64_t *, cluster_first_sizes, const struct cluster *c) {
-  return NULL;
+  return nullptr;
 }
 
 REPLACE(struct erase_guard *, erase_guard_new, struct worker *w) {
-  return NULL;
+  return nullptr;
 }
 
 REPLACE(int, worker_adopt, struct worker *w) {
@@ -293,7 +293,7 @@ static void server_start(struct sim_gateway *gw) {
 }
 
 static void server_kill(struct sim_gateway *gw) {
-  struct process *p = process_find(NULL, &gw->env.env);
+  struct process *p = process_find(nullptr, &gw->env.env);
   wire_kill(p);
   fiber_cond_broadcast(&p->server->killed);
 }
@@ -400,7 +400,7 @@ static _waits_ int admin_ask(const char *address, const char *method, const char
   if (!request_once(&(struct request){SITE_MAIN, method, path, slice_str(body), .address = address},
                     &a))
     return ERR_PEER_DOWN;
-  *ret_doc = json_loadb((const char *)a.body.data, a.body.len, 0, NULL);
+  *ret_doc = json_loadb((const char *)a.body.data, a.body.len, 0, nullptr);
   return a.status;
 }
 
@@ -410,8 +410,8 @@ REPLACE(_waits_ int, cmd_ask, const char *address, const char *method, const cha
 }
 
 REPLACE(_waits_ json_t *, cmd_ask_ok, const char *address, const char *method, const char *path) {
-  json_auto_t *doc = NULL;
-  return admin_ask(address, method, path, NULL, &doc) == 200 ? TAKE(doc) : NULL;
+  json_auto_t *doc = nullptr;
+  return admin_ask(address, method, path, nullptr, &doc) == 200 ? TAKE(doc) : nullptr;
 }
 
 struct command {

@@ -36,7 +36,8 @@ static _waits_ void backup_damage(void) {
   const struct bucket copy = {far, buckets[0].name, .versioned = true};
   LISTING(l);
   const char *key = biased("large") ? "recent" : "old";
-  if (request_repeat(&(struct request){far, "GET", text("/plain/%s", key).s}, NULL) != 200) return;
+  if (request_repeat(&(struct request){far, "GET", text("/plain/%s", key).s}, nullptr) != 200)
+    return;
   listing_read(&copy, "versions", l);
   FOR_ENTRIES(e, l) {
     if (strcmp(e->key, key) == 0)
@@ -46,13 +47,13 @@ static _waits_ void backup_damage(void) {
 }
 
 static _waits_ bool backup_has(const char *path) {
-  return request_repeat(&(struct request){far, "HEAD", path}, NULL) == 200;
+  return request_repeat(&(struct request){far, "HEAD", path}, nullptr) == 200;
 }
 
 /* Takes the current version of a random key with this prefix from a copy. */
 static _waits_ void version_lose(const struct bucket *b, const char *prefix) {
   const struct bucket copy = {far, b->name, .versioned = !has_no_history()};
-  const struct entry *chosen = NULL;
+  const struct entry *chosen = nullptr;
   unsigned count = 0;
   LISTING(l);
   if (!backup_has(text("/%s", b->name).s)) return;
@@ -94,7 +95,7 @@ static _waits_ unsigned points_count(void) {
   LISTING(l);
   listing_read(&(struct bucket){far, "catalogs", .versioned = true}, "versions&prefix=.points", l);
   unsigned count = 0;
-  FOR_ENTRIES(e, l) count += strstr(e->key, "/points/") != NULL;
+  FOR_ENTRIES(e, l) count += strstr(e->key, "/points/") != nullptr;
   return count;
 }
 
@@ -116,9 +117,9 @@ static _waits_ void audit_check(void) {
   backup_damage();
   SIM_CHECK(damaged);
   for (uint64_t waited_ms = 0;
-       request_repeat(&(struct request){far, "GET", "/plain/old"}, NULL) != 200;)
+       request_repeat(&(struct request){far, "GET", "/plain/old"}, nullptr) != 200;)
     retry_pause(&waited_ms, "the repair of a single loss");
-  damaged = NULL;
+  damaged = nullptr;
 }
 
 /* A scan meets a deleted key, and its host may die. With the bias "overflow", the feed has dropped
@@ -208,7 +209,7 @@ static _waits_ void changes_make(void *arg) {
 /* Without this, most points would fall into a pause of the changes. */
 static _waits_ void points_ask(void *arg) {
   while (fiber_sleep(below(8 * SECOND_MS)) == 0 && now_ms() < fire_ms)
-    request_once(&(struct request){SITE_MAIN, "GET", "/admin/v1/replication?point=true"}, NULL);
+    request_once(&(struct request){SITE_MAIN, "GET", "/admin/v1/replication?point=true"}, nullptr);
 }
 
 static _waits_ void fire_play(void *arg) {
@@ -221,8 +222,8 @@ static _waits_ void fire_play(void *arg) {
   }
   for (size_t i = 0; i < ARRAY_LEN(buckets); i++)
     fiber_spawn(&writers, ARRAY_LEN(buckets), changes_make, &buckets[i]);
-  if (chance(0.6)) fiber_spawn(&writers, ARRAY_LEN(buckets) + 1, points_ask, NULL);
-  if (biased("any_loss")) fiber_spawn(&writers, ARRAY_LEN(buckets) + 2, loss_plant, NULL);
+  if (chance(0.6)) fiber_spawn(&writers, ARRAY_LEN(buckets) + 1, points_ask, nullptr);
+  if (biased("any_loss")) fiber_spawn(&writers, ARRAY_LEN(buckets) + 2, loss_plant, nullptr);
   fiber_sleep(fire_ms - MIN(fire_ms, now_ms()));
   TRACE("the fire cuts the main site off");
   world.lines[far].cuts++;
@@ -237,11 +238,11 @@ static const char *said(const char *words) {
 
 /* Returns the time in the line of the restore's output that has these words, or 0. */
 static uint64_t time_said(const char *words) {
-  const char *line = said(words), *at = line ? strchr(line, '@') : NULL;
+  const char *line = said(words), *at = line ? strchr(line, '@') : nullptr;
   char *dot;
   if (!at) return 0;
   const uint64_t seconds = strtoull(at + 1, &dot, 10);
-  return seconds * SECOND_MS + strtoull(dot + 1, NULL, 10);
+  return seconds * SECOND_MS + strtoull(dot + 1, nullptr, 10);
 }
 
 /* `w` is NULL for the time before the key's first write. */
@@ -258,7 +259,7 @@ static bool was_replaced(struct bucket *b, const char *key, const struct write *
 static unsigned count_said(const struct bucket *b, const char *words) {
   const struct text lead = text("%s: %s", b->name, words);
   const char *line = said(lead.s);
-  return line ? (unsigned)strtoul(line + strlen(lead.s), NULL, 10) : 0;
+  return line ? (unsigned)strtoul(line + strlen(lead.s), nullptr, 10) : 0;
 }
 
 static bool said_of(const struct bucket *b, const char *words) {
@@ -269,7 +270,7 @@ static bool said_of(const struct bucket *b, const char *words) {
 static bool state_fits(struct bucket *b, const char *key, const struct answer *a, uint64_t from_ms,
                        uint64_t to_ms) {
   const bool exists = a->status == 200;
-  bool right = !exists && !was_replaced(b, key, NULL, from_ms);
+  bool right = !exists && !was_replaced(b, key, nullptr, from_ms);
   FOR_WRITES(w, b) {
     if (strcmp(w->key, key) != 0 || w->timing.began_ms > to_ms || w->is_delete == exists) continue;
     right |= (!exists || write_has_bytes(w, a->body)) && !was_replaced(b, key, w, from_ms);

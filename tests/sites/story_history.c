@@ -48,7 +48,7 @@ static _waits_ void version_change(const struct bucket *b, const struct entry *e
       text("%s%s", headers, b == &backup && kind < 2 ? S3_HISTORY_LOST ":true\n" : "");
   request_once(&(struct request){b->site, kind < 2 ? "DELETE" : "PUT",
                                  text("%s%s", target.s, resource).s, slice_str(body.s), all.s},
-               NULL);
+               nullptr);
 }
 
 static _waits_ void changes_make(unsigned count) {
@@ -60,7 +60,7 @@ static _waits_ void changes_make(unsigned count) {
                chance(0.6) ? "Suspended" : "Enabled");
       const struct text target = text("/%s?versioning", source.name);
       while (request_repeat(&(struct request){SITE_MAIN, "PUT", target.s, slice_str(body.s)},
-                            NULL) != 200)
+                            nullptr) != 200)
         fiber_sleep(SECOND_MS);
       source.versioned = true;
     } else if (l->count && chance(0.55)) {
@@ -154,7 +154,7 @@ static _waits_ bool copy_run(const struct bucket *b, uint64_t at_ms, struct copy
                       slice_str(backup.name),
                       slice_str(b->name),
                       .mode = COPY_WRITE,
-                      .deletes = repair != NULL,
+                      .deletes = repair != nullptr,
                       .fits_target = true,
                       .repair = repair};
   if (at_ms == NEVER)
@@ -192,7 +192,7 @@ static _waits_ int spare_make(void *arg, size_t i) {
 }
 
 static _waits_ struct byte_writer restore(struct bucket *b, uint64_t at_ms) {
-  for (uint64_t waited_ms = 0; !copy_run(b, at_ms, NULL);) retry_pause(&waited_ms, "a restore");
+  for (uint64_t waited_ms = 0; !copy_run(b, at_ms, nullptr);) retry_pause(&waited_ms, "a restore");
   COUNT(restores);
   return state_read(b, false);
 }
@@ -232,7 +232,7 @@ static _waits_ void history_prepare(void) {
   source = (struct bucket){SITE_MAIN, "original", kind < 2, kind == 0};
   suspends = kind == 1 || kind == 2;
   bucket_make(&source);
-  fiber_for_each(ARRAY_LEN(spares), ARRAY_LEN(spares), spare_make, NULL);
+  fiber_for_each(ARRAY_LEN(spares), ARRAY_LEN(spares), spare_make, nullptr);
   request_must(SITE_BACKUP, "POST", "/admin/v1/catalog/apply",
                text("{\"users\": {\"site\": {\"canonical_id\": \"%s%042d\"}}, \"buckets\": "
                     "{\"kept\": {\"owner\": \"site\", \"object_lock\": true}}}",
@@ -256,7 +256,7 @@ static _waits_ void thief_play(void) {
     const struct text headers = text(FORGED "x-kofn-import-version-id:%s\n", i ? "null" : "forged");
     request_once(&(struct request){SITE_BACKUP, chance(0.7) ? "PUT" : "DELETE",
                                    object_target(&backup, PICK(keys), "").s, .headers = headers.s},
-                 NULL);
+                 nullptr);
   }
   fiber_sleep(2 * SECOND_MS); /* for a pass of the lifecycle task */
 }
@@ -321,7 +321,7 @@ static _waits_ void theft_play(void) {
   STATE restored = restore(&source, at_ms);
   state_demand(&restored, &wanted, "a restore to before the theft gives");
   unfinished_restore_wait();
-  if (!copy_run(&source, NEVER, NULL)) run_fail("the end of the restore fails");
+  if (!copy_run(&source, NEVER, nullptr)) run_fail("the end of the restore fails");
   replicate_must("resync", "");
   replicate_must("wait", "");
 }

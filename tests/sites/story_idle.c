@@ -44,7 +44,7 @@ static _waits_ unsigned long long reads_beside_writes(void) {
 }
 
 static _waits_ void copy_await(const char *target) {
-  for (unsigned s = 0; request_once(&(struct request){SITE_BACKUP, "GET", target}, NULL) != 200;
+  for (unsigned s = 0; request_once(&(struct request){SITE_BACKUP, "GET", target}, nullptr) != 200;
        s++) {
     if (s == 30) run_fail("%s is not copied after a rest", target);
     fiber_sleep(SECOND_MS);

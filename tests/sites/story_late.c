@@ -38,7 +38,7 @@ static _waits_ struct write *key_change(bool deletes, const char *address) {
   w->in_parts = !deletes && !address && chance(0.2);
   w->address = address;
   write_send(&source, w);
-  w->address = NULL;
+  w->address = nullptr;
   return w;
 }
 
@@ -55,7 +55,7 @@ static bool target_has_conditions(void) {
 
 /* Makes a change whose copy is held back, and returns the host that has sent that copy. */
 static _waits_ unsigned late_write_begin(bool deletes) {
-  const struct write *w = key_change(deletes, NULL);
+  const struct write *w = key_change(deletes, nullptr);
   wire_hold(deletes       ? SLICE_LIT("DELETE /late/" KEY " ")
             : w->in_parts ? SLICE_LIT("POST /late/" KEY "?uploadId")
                           : SLICE_LIT("PUT /late/" KEY " "));
@@ -77,7 +77,7 @@ static _waits_ void late_finish(void) {
   if (!biased("delayed") && !chance(0.4)) return;
   pair_make();
   const bool passes_deletes = source.versioned || target.versioned, exists = chance(0.6);
-  if (exists) key_change(false, NULL);
+  if (exists) key_change(false, nullptr);
   copies_await();
 
   const unsigned sender = late_write_begin(exists && passes_deletes && chance(0.3));

@@ -79,7 +79,7 @@ static _waits_ void rules_send(void) {
   }
   put_bytes(&xml, SLICE_LIT("</LifecycleConfiguration>"));
   const struct request put = {SITE_MAIN, "PUT", "/expiring?lifecycle", {xml.data, xml.len}};
-  for (uint64_t waited_ms = 0; request_once(&put, NULL) != 200; rules_in_doubt = true)
+  for (uint64_t waited_ms = 0; request_once(&put, nullptr) != 200; rules_in_doubt = true)
     retry_pause(&waited_ms, put.target);
   for (struct rule *r = rules; r < rules + RULES; r++)
     if (!r->enabled && !rules_in_doubt) r->until_ms = MIN(r->until_ms, now_ms());
@@ -225,7 +225,7 @@ static _waits_ const char *pending_find(void) {
   }
   for (const struct upload *u = uploads; u < uploads + upload_count; u++)
     if (!u->gone && rule_of(u->key.s) == UPLOADS) return u->key.s;
-  return NULL;
+  return nullptr;
 }
 
 /* ---- the client ---- */
@@ -250,7 +250,7 @@ static _waits_ void client_act(void) {
     struct upload *u = &uploads[upload_count];
     u->key = text("%s/%u", chance(0.6) ? "up" : "age", upload_count);
     u->began_ms = now_ms();
-    u->id = upload_begin(&bucket, u->key.s, NULL);
+    u->id = upload_begin(&bucket, u->key.s, nullptr);
     upload_count += u->id.s[0] != 0;
   } else {
     object_write();

@@ -28,7 +28,7 @@ static _waits_ int pair_prepare(void *arg, size_t i) {
 }
 
 static _waits_ void replicate_prepare(void) {
-  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_prepare, NULL);
+  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_prepare, nullptr);
 }
 
 /* A copy is denied, then damaged, and then lost. mirror_command fails the run if `wait` or
@@ -47,7 +47,7 @@ static _waits_ void damage_play(struct mirror *m, const char *wait, const char *
   listing_read(&m->target, "versions", target);
   FOR_ENTRIES(e, target) {
     if (strcmp(e->key, key) == 0)
-      request_must(m->target.site, "DELETE", object_target(&m->target, key, e->id).s, NULL);
+      request_must(m->target.site, "DELETE", object_target(&m->target, key, e->id).s, nullptr);
   }
   if (!mirror_command(m, PROGRESS_MS, verify)) COUNT(damages);
   if (command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s) != 0)
@@ -64,7 +64,7 @@ static _waits_ void folded_key_remove(struct mirror *m, const char *wait) {
     listing_read(&m->source, "versions", source);
     FOR_ENTRIES(e, source) {
       if (strcmp(e->key, FOLDED_KEY) == 0)
-        request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, NULL);
+        request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, nullptr);
     }
     command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
     waited_ms = now_ms() - began_ms;
@@ -91,7 +91,7 @@ static _waits_ void late_versions_remove(struct mirror *m) {
     const bool is_named = strstr(said, text(" %s: the target lacks it but", e->key).s) ||
                           strstr(said, text("%s): the target lacks it", e->id).s);
     if (!is_named || e->latest || !is_of_failed_write(&m->source, e)) continue;
-    request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, NULL);
+    request_must(SITE_MAIN, "DELETE", object_target(&m->source, e->key, e->id).s, nullptr);
     command_run(PROGRESS_MS, text("replicate resync %s", m->source.name).s);
   }
 }
@@ -142,7 +142,7 @@ static _waits_ int pair_play(void *arg, size_t i) {
 }
 
 static _waits_ void replicate_play(void *arg) {
-  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_play, NULL);
+  fiber_for_each(ARRAY_LEN(mirrors), ARRAY_LEN(mirrors), pair_play, nullptr);
 }
 
 static _waits_ int backlog_put(void *arg, size_t i) {
@@ -156,17 +156,17 @@ static _waits_ void backlog_play(void) {
   struct line *line = &world.lines[SITE_BACKUP];
   if (!biased("backlog")) return;
   line->cuts++;
-  fiber_for_each(FEED_WINDOW + 300, 32, backlog_put, NULL);
+  fiber_for_each(FEED_WINDOW + 300, 32, backlog_put, nullptr);
   clock_set(SITE_MAIN, 1, 25 * SECOND_MS);
   request_repeat(
       &(struct request){SITE_MAIN, "PUT", "/to-backup/x/last", slice_of(bytes, sizeof bytes),
                         .address = text("main-1.invalid:%d", S3_PORT).s},
-      NULL);
+      nullptr);
   clock_set(SITE_MAIN, 1, 0);
   *line = (struct line){.delay_ms = 20, .segment_bytes = 8192};
   if (command_run(PROGRESS_MS, "replicate wait to-backup --timeout 90s") != 0)
     run_fail("`replicate wait` fails behind a backlog");
-  if (request_repeat(&(struct request){SITE_BACKUP, "GET", "/to-backup/x/last?tagging"}, NULL) !=
+  if (request_repeat(&(struct request){SITE_BACKUP, "GET", "/to-backup/x/last?tagging"}, nullptr) !=
       200)
     run_fail("`replicate wait` succeeds, but the last change of a backlog is not at the target");
 }

@@ -19,7 +19,7 @@ static struct text key_name(unsigned index) {
 }
 
 static struct write *current_write(const char *key) {
-  struct write *current = NULL;
+  struct write *current = nullptr;
   FOR_WRITES(w, &source) {
     if (strcmp(w->key, key) == 0 && w->erase.began_ms == NEVER) current = w;
   }

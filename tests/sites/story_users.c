@@ -80,7 +80,7 @@ static struct text filled(const char *pattern, const struct user *u) {
 
 static _waits_ int step_send(const struct user *u, struct step s) {
   const struct text target = text("/admin/v1/%s", filled(s.path, u).s), body = filled(s.body, u);
-  return request_once(&(struct request){SITE_MAIN, s.method, target.s, slice_str(body.s)}, NULL);
+  return request_once(&(struct request){SITE_MAIN, s.method, target.s, slice_str(body.s)}, nullptr);
 }
 
 static _waits_ void step_must(const struct user *u, struct step s) {
@@ -96,7 +96,7 @@ static _waits_ int probe(const struct user *u, bool writes) {
   const uint64_t effect_ms = !writes && world.faulty ? STALE_READ_MS : EFFECT_MS;
   const struct text target = text("/guarded/%s", u->name.s);
   const struct request r = {SITE_MAIN, writes ? "PUT" : "GET", target.s, .access_key = u->name.s};
-  const int status = request_once(&r, NULL);
+  const int status = request_once(&r, nullptr);
   if (status == 403 && u->revoked.began_ms == NEVER)
     run_fail("%s is denied a right that was not revoked", u->name.s);
   if (u->revoked.acked_ms > began_ms - effect_ms) return status;
@@ -108,7 +108,7 @@ static _waits_ int probe(const struct user *u, bool writes) {
 }
 
 static _waits_ void users_prepare(void) {
-  request_must(SITE_MAIN, "PUT", "/guarded", NULL);
+  request_must(SITE_MAIN, "PUT", "/guarded", nullptr);
   for (struct user *u = users; u < users + USERS; u++) {
     *u = (struct user){text("user%d", (int)(u - users)), &PICK(ways), NOT_SENT};
     step_must(u, (struct step){"PUT", "policies?name=@", POLICY("Allow")});
@@ -154,7 +154,7 @@ static _waits_ int user_play(void *arg, size_t i) {
 }
 
 static _waits_ void users_play(void *arg) {
-  fiber_for_each(USERS, USERS, user_play, NULL);
+  fiber_for_each(USERS, USERS, user_play, nullptr);
 }
 
 const struct story story_users = {"users", users_prepare, users_play};

@@ -46,7 +46,7 @@ static struct {
 } held;
 
 static struct sim_host *host_of(const struct process *p) {
-  return p->killed ? NULL : p->gw->host;
+  return p->killed ? nullptr : p->gw->host;
 }
 
 static void connection_release(struct connection *c) {
@@ -76,7 +76,7 @@ static void serve_fire(struct sim_event *e) {
     t->events->received(t, c->reset ? UV_ECONNRESET : UV_EOF);
   if (!c->closing) return;
   sim_stop(OUTSIDE, e);
-  c->transport = NULL;
+  c->transport = nullptr;
   t->events->closed(t);
   connection_release(c);
 }
@@ -106,7 +106,7 @@ static void carry_fire(struct sim_event *e) {
   struct connection *c = container_of(e, struct connection, carry);
   if (c->reset || c == held.connection) return;
   if (c->line->cuts && !(c->line->spared && c->line->spared == host_of(c->client))) {
-    sim_after(OUTSIDE, e, NULL, below(CUT_POLL_MS * SIM_MS), carry_fire);
+    sim_after(OUTSIDE, e, nullptr, below(CUT_POLL_MS * SIM_MS), carry_fire);
     return;
   }
   if (chance(c->line->breaks)) {
@@ -115,13 +115,13 @@ static void carry_fire(struct sim_event *e) {
   } else {
     const bool more = stream_advance(&c->request, c->line->segment_bytes);
     if (stream_advance(&c->answer, c->line->segment_bytes) || more)
-      sim_after(OUTSIDE, e, NULL, line_delay_us(c->line), carry_fire);
+      sim_after(OUTSIDE, e, nullptr, line_delay_us(c->line), carry_fire);
   }
   ends_wake(c);
 }
 
 static void carry_soon(struct connection *c) {
-  if (!c->carry.heap_at) sim_after(OUTSIDE, &c->carry, NULL, line_delay_us(c->line), carry_fire);
+  if (!c->carry.heap_at) sim_after(OUTSIDE, &c->carry, nullptr, line_delay_us(c->line), carry_fire);
 }
 
 static void stream_write(struct connection *c, struct stream *s, struct slice bytes) {
@@ -207,7 +207,7 @@ const struct transport_ops wire_transport = {
 REPLACE(int, listener_start, struct listener *l, struct env_uv *loop, const char *address) {
   struct port *port = xcalloc(1, sizeof *port);
   port->process = process_of_loop(loop);
-  port->number = strtoul(strrchr(address, ':') + 1, NULL, 10);
+  port->number = strtoul(strrchr(address, ':') + 1, nullptr, 10);
   port->http = container_of(l, struct http_port, listener);
   port->http->transport = &wire_transport;
   port->http->server->waker.data = port;
@@ -252,9 +252,9 @@ REPLACE(void, uv_close, uv_handle_t *handle, uv_close_cb cb) {}
 
 static struct port *port_find(const char *address) {
   const struct slice site = slice_of(address, strcspn(address, "-."));
-  const unsigned long number = strtoul(strrchr(address, ':') + 1, NULL, 10);
+  const unsigned long number = strtoul(strrchr(address, ':') + 1, nullptr, 10);
   const int host = address[site.len] == '-' ? address[site.len + 1] - '0' : -1;
-  struct port *found = NULL;
+  struct port *found = nullptr;
   unsigned count = 0;
   list_foreach(it, &ports) {
     struct port *port = container_of(it, struct port, link);
@@ -268,8 +268,8 @@ static struct port *port_find(const char *address) {
 
 struct connection *wire_connect(struct process *from, const char *address, void (*wake)(void *arg),
                                 void *arg) {
-  const struct port *port = from && !from->killed ? port_find(address) : NULL;
-  if (!port) return NULL;
+  const struct port *port = from && !from->killed ? port_find(address) : nullptr;
+  if (!port) return nullptr;
   const bool near = from == world.story || port->number == ADMIN_PORT;
   struct connection *c = accepting = xcalloc(1, sizeof *c);
   *c = (struct connection){.client = from,
@@ -298,12 +298,12 @@ void wire_hold(struct slice beginning) {
 }
 
 struct process *wire_held_sender(void) {
-  return held.connection ? held.connection->client : NULL;
+  return held.connection ? held.connection->client : nullptr;
 }
 
 void wire_release(void) {
   carry_soon(held.connection);
-  held.connection = NULL;
+  held.connection = nullptr;
   held.beginning.len = 0;
 }
 
@@ -322,15 +322,16 @@ struct text head_find(struct slice head, const char *name) {
 
 struct arrival wire_arrival(const struct connection *c) {
   const uint8_t *bytes = c->answer.sent.data;
-  const uint8_t *end = bytes ? memmem(bytes, c->answer.arrived, "\r\n\r\n", 4) : NULL;
+  const uint8_t *end = bytes ? memmem(bytes, c->answer.arrived, "\r\n\r\n", 4) : nullptr;
   struct arrival a = {0};
   if (end) {
     a.head = slice_of(bytes, (size_t)(end + 4 - bytes));
     a.body = slice_of(end + 4, c->answer.arrived - a.head.len);
-    a.status = (int)strtol((const char *)bytes + strlen("HTTP/1.1 "), NULL, 10);
+    a.status = (int)strtol((const char *)bytes + strlen("HTTP/1.1 "), nullptr, 10);
     const struct text length = head_find(a.head, "content-length");
-    a.whole = c->request.sent.data[0] == 'H' || a.status == 204 ||
-              (length.s[0] ? a.body.len == strtoull(length.s, NULL, 10) : c->answer.close_arrived);
+    a.whole =
+        c->request.sent.data[0] == 'H' || a.status == 204 ||
+        (length.s[0] ? a.body.len == strtoull(length.s, nullptr, 10) : c->answer.close_arrived);
   }
   a.broken = !a.whole && (c->reset || c->answer.close_arrived);
   return a;
@@ -339,7 +340,7 @@ struct arrival wire_arrival(const struct connection *c) {
 static void connection_trace(const struct connection *c) {
   const struct arrival a = wire_arrival(c);
   const char *line = (const char *)c->request.sent.data;
-  const char *end = line ? memmem(line, c->request.sent.len, " HTTP/", 6) : NULL;
+  const char *end = line ? memmem(line, c->request.sent.len, " HTTP/", 6) : nullptr;
   const struct text from = c->client->server ? text("main-%u", c->client->gw->host->index)
                                              : text(c->client == world.story ? "story" : "command");
   if (!end) return;
@@ -352,7 +353,7 @@ static void connection_trace(const struct connection *c) {
 void wire_close(struct connection *c) {
   if (!c) return;
   if (OUTSIDE->trace) connection_trace(c);
-  c->wake = NULL;
+  c->wake = nullptr;
   c->request.closed = !c->outlives_client;
   carry_soon(c);
   connection_release(c);

@@ -35,12 +35,12 @@ struct text text(const char *format, ...) {
 }
 
 bool biased(const char *word) {
-  return strstr(world.bias, word) != NULL;
+  return strstr(world.bias, word) != nullptr;
 }
 
 bool story_is_chosen(const char *bias, const char *name) {
   for (size_t i = 0; i < ARRAY_LEN(stories); i++)
-    if (strstr(bias, stories[i]->name)) return strstr(bias, name) != NULL;
+    if (strstr(bias, stories[i]->name)) return strstr(bias, name) != nullptr;
   return true;
 }
 
@@ -57,14 +57,14 @@ static _waits_ void world_main(void *arg) {
       biased("history") || biased("delayed") || biased("idle"))
     cluster_open_site(SITE_BACKUP);
   foreign_open();
-  fiber_spawn(&clocks, 1, clocks_run, NULL);
+  fiber_spawn(&clocks, 1, clocks_run, nullptr);
   fiber_sleep(2 * SECOND_MS);
-  fiber_for_each(ARRAY_LEN(stories), ARRAY_LEN(stories), story_prepare, NULL);
+  fiber_for_each(ARRAY_LEN(stories), ARRAY_LEN(stories), story_prepare, nullptr);
 
   world.faulty = true;
   for (size_t i = 0; i < ARRAY_LEN(stories); i++)
     if (stories[i]->play && story_is_chosen(world.bias, stories[i]->name))
-      fiber_spawn(&playing, ARRAY_LEN(stories), stories[i]->play, NULL);
+      fiber_spawn(&playing, ARRAY_LEN(stories), stories[i]->play, nullptr);
   faults_run(FAULTS_MS);
   world.faulty = false;
   TRACE("all faults have ended");
@@ -79,7 +79,7 @@ static _waits_ void world_main(void *arg) {
 
 /* Fires the earliest event of all sites. */
 static void world_step(void) {
-  struct sim *next = NULL;
+  struct sim *next = nullptr;
   for (struct sim *s = world.sites; s < world.sites + SITES; s++)
     if (s->heap_count && (!next || s->heap[0]->due_us < next->heap[0]->due_us)) next = s;
   if (!next || next->now_us > RUN_MS_MAX * SIM_MS) run_fail("the run never ends");
@@ -120,6 +120,6 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome 
                       : biased("skew")                 ? 20000
                                                        : PICK(skews_ms);
   world.story = process_open_outside();
-  SIM_CHECK(fiber_start(&world.story->gw->env.env, &main_fiber, "story", world_main, NULL) == 0);
+  SIM_CHECK(fiber_start(&world.story->gw->env.env, &main_fiber, "story", world_main, nullptr) == 0);
   while (main_fiber.count) world_step();
 }

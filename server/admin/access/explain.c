@@ -70,7 +70,7 @@ static _waits_ struct admin_reply judge_s3(struct explain *e) {
 
 static struct admin_reply judge_operator(struct explain *e) {
   e->action = directory_action_for(e->identity, e->action);
-  const struct operator_asks asks = {e->identity, NULL, env_wall_ms(e->worker->objects.env),
+  const struct operator_asks asks = {e->identity, nullptr, env_wall_ms(e->worker->objects.env),
                                      &e->given};
   struct reason why;
   if (strncmp(e->action, "sts:", strlen("sts:")) != 0)

@@ -8,7 +8,7 @@
 static const char *param(const struct http_request *req, const char *name, char *out, size_t cap) {
   size_t len = 0;
   const int err = admin_param(req, name, (uint8_t *)out, cap, &len);
-  if (err == ERR_NOT_FOUND) return NULL;
+  if (err == ERR_NOT_FOUND) return nullptr;
   return err == 0 && strlen(out) == len ? out : "/";
 }
 
@@ -25,7 +25,7 @@ static _waits_ struct admin_reply input_read(struct http_request *req,
   const size_t body_max = is_policy ? ADMIN_POLICY_BODY_BYTES_MAX : ADMIN_BODY_BYTES_MAX;
   _cleanup_(admin_body_free) struct slice body = {0};
   char text[8];
-  const char *dialect = is_policy ? param(req, "dialect", text, sizeof text) : NULL;
+  const char *dialect = is_policy ? param(req, "dialect", text, sizeof text) : nullptr;
   if (dialect && dialect_parse(slice_str(dialect), &r->dialect) < 0)
     return admin_message(400, "dialect: aws or minio");
   if (r->verb == DIRECTORY_LIST || r->verb == DIRECTORY_REMOVE) return ADMIN_CONTINUE;

@@ -47,7 +47,7 @@ static bool public_acls_apply(const struct access_scan *scan) {
 }
 
 static unsigned anonymous_grants(struct slice acl) {
-  return s3_grants_of(acl, &(struct s3_grants_asker){.canonical_id = NULL});
+  return s3_grants_of(acl, &(struct s3_grants_asker){.canonical_id = nullptr});
 }
 
 static json_t *causes_json(const struct access_scan *scan) {
@@ -111,12 +111,13 @@ static _waits_ void version_check(void *arg) {
 
 static _waits_ int page_scan(struct access_scan *scan) {
   const struct scanned_version *from = &scan->from;
-  _cleanup_(iter_free) struct iter it = {scan->s3->objects,
-                                         &scan->bucket,
-                                         .after = slice_of(from->cursor.key, from->key_len),
-                                         .after_op_id = from->key_len ? &from->cursor.op_id : NULL,
-                                         .page_items = (unsigned)scan->limit,
-                                         .shows_undecided = true};
+  _cleanup_(iter_free) struct iter it = {
+      scan->s3->objects,
+      &scan->bucket,
+      .after = slice_of(from->cursor.key, from->key_len),
+      .after_op_id = from->key_len ? &from->cursor.op_id : nullptr,
+      .page_items = (unsigned)scan->limit,
+      .shows_undecided = true};
   struct fiber_group reads = {0};
   const struct object_version_item *item;
   for (unsigned i = 0; i < scan->limit && !scan->found && (item = iter_next_version(&it)); i++) {
@@ -152,7 +153,7 @@ _waits_ struct admin_reply admin_bucket_access(struct worker *w, struct http_req
     return admin_message(400,
                          "the parameters are bucket, and optionally versions (0 to 1000) and from "
                          "(the last answer's `next`)");
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   int err = await_bucket_lookup_anew(&w->objects, slice_of(name, len), &scan.bucket);
   if (err == 0) err = await_settings(&w->s3, &scan.bucket, &settings);
   if (err != 0) return admin_bucket_failure(err);

@@ -13,7 +13,7 @@ static _waits_ int deny_check(const struct deny_scope *s, const char *action, st
   s3_values_add(&values, "s3:prefix", prefix);
   if (values.err < 0) return values.err;
   struct s3_op op = {.s3 = s->s3, .identity = (struct s3_identity *)s->caller}; /* has no request */
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   const struct s3_may may = {.op = &op,
                              .bucket = *s->bucket,
                              .key = key,
@@ -30,14 +30,14 @@ static _waits_ int deny_check(const struct deny_scope *s, const char *action, st
 
 _waits_ int deny_check_listing(const struct deny_scope *scope, struct slice prefix) {
   const struct slice no_key = {0};
-  const int err = deny_check(scope, "s3:ListBucket", no_key, NULL, prefix);
-  return err < 0 ? err : deny_check(scope, "s3:ListBucketVersions", no_key, NULL, prefix);
+  const int err = deny_check(scope, "s3:ListBucket", no_key, nullptr, prefix);
+  return err < 0 ? err : deny_check(scope, "s3:ListBucketVersions", no_key, nullptr, prefix);
 }
 
 _waits_ int deny_check_restore(const struct deny_scope *scope, struct slice key,
                                const struct object_version *version) {
   const struct slice no_prefix = {0};
-  if (!version) return deny_check(scope, "s3:DeleteObject", key, NULL, no_prefix);
+  if (!version) return deny_check(scope, "s3:DeleteObject", key, nullptr, no_prefix);
   const int err = deny_check(scope, "s3:GetObjectVersion", key, version, no_prefix);
-  return err < 0 ? err : deny_check(scope, "s3:PutObject", key, NULL, no_prefix);
+  return err < 0 ? err : deny_check(scope, "s3:PutObject", key, nullptr, no_prefix);
 }

@@ -75,12 +75,12 @@ static _waits_ struct admin_reply make_for(struct worker *w, struct http_request
 
 _waits_ struct admin_reply admin_bucket_make(struct worker *w, struct http_request *req) {
   _cleanup_(admin_body_free) struct slice body = {0};
-  json_auto_t *in = NULL;
+  json_auto_t *in = nullptr;
   if (admin_body_read(req, ADMIN_BODY_BYTES_MAX, &body) < 0)
     http_close_after(req);
   else
-    in = json_loadb((const char *)body.data, body.len, JSON_REJECT_DUPLICATES, NULL);
-  const char *name, *owner = "", *pool = "", *dialect = NULL;
+    in = json_loadb((const char *)body.data, body.len, JSON_REJECT_DUPLICATES, nullptr);
+  const char *name, *owner = "", *pool = "", *dialect = nullptr;
   int versioning = false, lock = false;
   if (json_unpack(in, "{s:s, s?s, s?s, s?b, s?b, s?s !}", "name", &name, "owner", &owner, "pool",
                   &pool, "versioning", &versioning, "lock", &lock, "dialect", &dialect) < 0)
@@ -125,7 +125,7 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
       drops && s3_slashes_are_held(&w->s3, &b) != 0
           ? "keys with a leading slash may remain, and a stored /x hides x from requests for /x. "
             "Rename them, or go back with --leading-slashes keep"
-          : NULL;
+          : nullptr;
   return admin_json(200, json_pack("{s:s, s:s, s:s*}", "name", name, "leading_slashes", text,
                                    "warning", warning));
 }
@@ -177,7 +177,7 @@ _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_reques
   struct bucket_info b;
   int err = await_bucket_lookup_anew(o, slice_of(name, name_len), &b);
   if (err < 0) return admin_bucket_failure(err);
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   err =
       fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, false, await_bucket_done, &wait));
   if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
@@ -197,7 +197,7 @@ _waits_ struct admin_reply admin_bucket_remove(struct worker *w, struct http_req
   if (err == ERR_NOT_FOUND) return admin_message(400, "the parameter `bucket` is missing");
   if (err < 0 || !s3_bucket_name_valid(slice_of(name, len)))
     return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   bucket_delete(&w->objects, slice_of(name, len), await_bucket_done, &wait);
   err = fiber_await(&wait, 0);
   if (err == ERR_BUCKET_NOT_EMPTY)

@@ -71,7 +71,7 @@ static _waits_ int page_list(struct restore *r, struct page *p) {
                                          .prefix = r->prefix, .after = r->from,
                                          .page_items = PAGE_VERSIONS + 1};
   const struct object_version_item *item;
-  struct restore_key *k = NULL;
+  struct restore_key *k = nullptr;
   p->keys = xcalloc(PAGE_VERSIONS, sizeof *p->keys);
   for (size_t listed = 0; (item = iter_next_version(&it)); listed++) {
     const bool same_key = k && slice_eq(k->key, item->key);
@@ -113,7 +113,7 @@ static _waits_ void key_restore(void *arg) {
   s3_version_text(&k->then.name, id);
   json_t *change = json_pack(
       "{s:o, s:s, s:s*, s:I, s:s*}", "key", admin_text((const char *)k->key.data), "outcome",
-      names[result.outcome], "version", k->then.kind == VERSION_OBJECT ? id : NULL, "bytes",
+      names[result.outcome], "version", k->then.kind == VERSION_OBJECT ? id : nullptr, "bytes",
       (json_int_t)k->then.size, "why", result.why);
   json_array_append_new(r->changes, change);
 }
@@ -142,7 +142,7 @@ static _waits_ unsigned keys_restore(struct restore *r, const struct page *p) {
 }
 
 static _waits_ struct admin_reply page_restore(struct restore *r) {
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   _cleanup_(page_free) struct page page = {0};
   int err = await_settings(r->scope.s3, &r->scope.bucket, &settings);
   if (err == 0) err = page_list(r, &page);
@@ -178,7 +178,7 @@ static void client_gone(struct http_request *req) {
 }
 
 static _waits_ void client_write(struct http_request *req, struct slice text) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   req->sink.ops->write(&req->sink, &text, 1, fiber_done, &wait);
   if (fiber_await(&wait, 0) < 0) client_gone(req);
 }
@@ -202,7 +202,7 @@ static _waits_ struct admin_reply page_answer(struct restore *r, struct http_req
   while (blank_is_due(r));
   fiber_join(&r->page_fiber);
   json_auto_t *doc = r->reply.doc;
-  _cleanup_free_ char *text = doc && !r->client_gone ? json_dumps(doc, JSON_COMPACT) : NULL;
+  _cleanup_free_ char *text = doc && !r->client_gone ? json_dumps(doc, JSON_COMPACT) : nullptr;
   if (text) client_write(req, slice_str(text));
   if (text && !r->client_gone)
     http_end(req);
@@ -219,7 +219,7 @@ static const char *obstacle_of(const struct restore *r) {
     return "the bucket's versioning is suspended, so a restore could not be undone; enable it "
            "first";
   if (r->at_ms > env_date_ms(fiber_env()) + CLOCK_SLACK_MS) return "that time is in the future";
-  return NULL;
+  return nullptr;
 }
 
 static int param_number(const struct http_request *req, const char *name, uint64_t *ret_number) {

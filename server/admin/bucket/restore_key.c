@@ -24,7 +24,7 @@
 
 static struct s3_change change_of(const struct restore_key *k, enum s3_event_type type) {
   const struct restore_scope *s = k->scope;
-  return (struct s3_change){s->s3, NULL, &s->bucket, s->settings, k->key, type, "kofn:restore"};
+  return (struct s3_change){s->s3, nullptr, &s->bucket, s->settings, k->key, type, "kofn:restore"};
 }
 
 static struct write_conditions if_unchanged(const struct restore_key *k) {
@@ -86,15 +86,15 @@ static const char *source_unlock(struct source *s, const struct restore_key *k,
   static const struct s3_sse no_client_key;
   const struct restore_scope *scope = k->scope;
   const struct slice text = row_attr_find(row, S3_SSE_ATTR);
-  const char *words = NULL;
+  const char *words = nullptr;
   if (s3_sse_is_client(text))
     return "it is encrypted with a client's key (SSE-C); copy that version with the key";
   if (s3_sse_open(scope->s3->config, text, &no_client_key, &s->sse, &words) != S3E_NONE)
     return "its encryption key is not among this host's encryption.keys";
-  if (s->sse.kind == S3_SSE_NONE && !row->sealed) return NULL;
+  if (s->sse.kind == S3_SSE_NONE && !row->sealed) return nullptr;
   if (s3_seal_open(&s->sse, &scope->bucket.uuid, k->key, row, &s->cipher) < 0)
     return "its stored attributes fail authentication";
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ int source_read(const struct restore_key *k, const struct object_version *version,
@@ -233,7 +233,7 @@ static _waits_ int copy_run(struct copy *c) {
                                     .ended = copy_ended,
                                     .done = copy_done,
                                     .arg = c};
-  c->wait = FIBER_WAIT(NULL, copy_cancel, c);
+  c->wait = FIBER_WAIT(nullptr, copy_cancel, c);
   const int err = fiber_await(&c->wait, s3_copy_start(k->scope->s3, &args, &c->op));
   return c->source_replaced ? ERR_NO_SUCH_VERSION : err;
 }
@@ -319,7 +319,7 @@ static _waits_ int upload_finish(struct rewrite *r, const struct id128 *upload) 
   const struct restore_key *k = r->k;
   const struct upload_complete_args args = {&k->scope->bucket, k->key, upload, if_unchanged(k),
                                             .choose = upload_choose};
-  struct fiber_wait wait = FIBER_WAIT(NULL, .op = r);
+  struct fiber_wait wait = FIBER_WAIT(nullptr, .op = r);
   return fiber_await(
       &wait, s3_change_complete(change_of(k, S3_EVENT_COPY), &args, upload_completed, &wait));
 }
@@ -335,7 +335,7 @@ static _waits_ int rewrite_in_parts(struct rewrite *r) {
   err = parts_copy(r, &upload);
   if (err == 0) err = upload_finish(r, &upload);
   if (err == 0) return 0;
-  wait = FIBER_WAIT(NULL);
+  wait = FIBER_WAIT(nullptr);
   fiber_await(&wait, upload_abort_start(o, bucket, r->k->key, &upload, fiber_done, &wait));
   return err;
 }
@@ -360,7 +360,7 @@ static _waits_ int version_write(const struct restore_key *k, const struct sourc
 static _waits_ int marker_write(const struct restore_key *k) {
   const struct object_put_args args = {
       .bucket = &k->scope->bucket, .key = k->key, .kind = ROW_TOMB, .conditions = if_unchanged(k)};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct object_put *put;
   INVARIANT(!k->scope->dry_run);
   return fiber_await(
@@ -392,7 +392,7 @@ _waits_ struct restore_result restore_key_run(const struct restore_key *k) {
       return (struct restore_result){RESTORE_UNCHANGED};
   }
 
-  err = deny_check_restore(&scope->deny, k->key, existed ? &k->then.name : NULL);
+  err = deny_check_restore(&scope->deny, k->key, existed ? &k->then.name : nullptr);
   if (err == ERR_REFUSED)
     return (struct restore_result){RESTORE_FAILED, "a policy denies this access key the change"};
   if (err < 0) return (struct restore_result){RESTORE_FAILED, err_words(err)};

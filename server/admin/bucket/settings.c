@@ -22,7 +22,7 @@ _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_r
   struct bucket_info bucket;
   if (admin_param_text(req, "bucket", name, sizeof name) < 0)
     return admin_message(400, "the parameter bucket is missing or not valid");
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   int err = await_bucket_lookup_anew(&w->objects, slice_str(name), &bucket);
   if (err == 0) err = await_settings(&w->s3, &bucket, &settings);
   if (err != 0) return admin_bucket_failure(err);

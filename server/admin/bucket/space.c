@@ -104,7 +104,7 @@ _waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_requ
   _cleanup_(iter_free) struct iter it = {scan.o,
                                          &scan.bucket,
                                          .after = slice_of(from.at.key, from.key_len),
-                                         .after_op_id = from.key_len ? &from.at.id : NULL,
+                                         .after_op_id = from.key_len ? &from.at.id : nullptr,
                                          .page_items = uploads ? PAGE_UPLOADS : PAGE_VERSIONS,
                                          .shows_undecided = true};
   if (uploads)

@@ -18,7 +18,7 @@ static void limit_read_done(void *wait, int err, struct limits *limits) {
   struct limit_entry *e = ((struct fiber_wait *)wait)->result;
   if (err == 0) {
     const struct bucket_limit *found = limits_find(limits, &e->bucket->uuid);
-    e->exists = found != NULL;
+    e->exists = found != nullptr;
     e->most = found ? found->most : QUOTA_UNLIMITED;
     e->owner_has_quota = quota_is_set(&limits->most);
     free(limits);
@@ -32,7 +32,7 @@ static _waits_ int limit_read(struct object_layer *o, const char *owner, struct 
 }
 
 static _waits_ int limit_edit(struct object_layer *o, const char *owner, struct limits_edit edit) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(&wait, limits_change_start(o, owner, &edit, fiber_done, &wait));
 }
 
@@ -72,7 +72,7 @@ _waits_ int bucket_transfer(struct object_layer *o, const struct bucket_info *b,
   int err = limit_read(o, b->owner, &old);
   if (err == 0) err = limit_enter(o, owner, &old);
   if (err < 0) return err;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   bucket_set_owner(o, b, owner, await_bucket_done, &wait);
   err = fiber_await(&wait, 0);
   /* A change of the new owner's limits just before the swap may have dropped the entry. */

@@ -26,13 +26,14 @@ static _waits_ void record_read(void *arg) {
   const int err = await_doc_read(b->objects, &import_docs, slice_str(name), &doc);
   if (err == ERR_NO_SUCH_KEY) return;
   if (err < 0 && err != ERR_CORRUPT) b->err = err;
-  json_t *record = err < 0 ? NULL : json_loadb((const char *)doc.text.data, doc.text.len, 0, NULL);
+  json_t *record =
+      err < 0 ? nullptr : json_loadb((const char *)doc.text.data, doc.text.len, 0, nullptr);
   if (json_object_set_new(b->answer, name, record ? record : json_object()) < 0) b->err = -ENOMEM;
 }
 
 /* Returns the new text, which the caller frees, or NULL. */
 static char *record_merge(struct slice old, json_t *changes) {
-  json_auto_t *record = json_loadb((const char *)old.data, old.len, 0, NULL);
+  json_auto_t *record = json_loadb((const char *)old.data, old.len, 0, nullptr);
   const char *member;
   json_t *value;
   if (!record) record = json_object();
@@ -42,7 +43,7 @@ static char *record_merge(struct slice old, json_t *changes) {
     if (json_is_null(value))
       json_object_del(record, member);
     else if (json_object_set(record, member, value) < 0)
-      return NULL;
+      return nullptr;
   }
   return json_dumps(record, JSON_COMPACT);
 }
@@ -83,9 +84,9 @@ static bool batch_is_valid(json_t *asked) {
 static _waits_ struct admin_reply batch_run(struct worker *w, struct http_request *req,
                                             fiber_fn *fn) {
   _cleanup_(admin_body_free) struct slice body = {0};
-  json_auto_t *asked = NULL, *answer = json_object();
+  json_auto_t *asked = nullptr, *answer = json_object();
   if (admin_body_read(req, ADMIN_BODY_BYTES_MAX, &body) >= 0)
-    asked = json_loadb((const char *)body.data, body.len, 0, NULL);
+    asked = json_loadb((const char *)body.data, body.len, 0, nullptr);
   if (!batch_is_valid(asked))
     return admin_message(400, "the body maps up to 64 names to JSON objects or null, in 16 KiB");
   struct batch b = {&w->objects, asked, answer};

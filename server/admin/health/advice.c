@@ -203,10 +203,10 @@ static void set_rescue(json_t *variables, const struct worker *w, const struct h
     json_object_set_new(variables, "rescue",
                         admin_words("stop the host%s, and in a directory with enough room run "
                                     "`kofn rescue%s --leftovers --to rescued`",
-                                    with_command(PLATFORM_STOP, NULL).text, arguments.text));
+                                    with_command(PLATFORM_STOP, nullptr).text, arguments.text));
     json_object_set_new(
         variables, "start_after_rescue",
-        admin_words("start the host again%s", with_command(PLATFORM_START, NULL).text));
+        admin_words("start the host again%s", with_command(PLATFORM_START, nullptr).text));
     return;
   }
   struct next_text keys = {""};
@@ -240,7 +240,7 @@ static void set_drive(json_t *variables, const struct health *health, unsigned d
   const struct cluster_map *map = health->poll->map;
   const struct drive_detail *detail = &health->reports->drives[d].detail;
   const char *id = map->hosts[map->drives[d].host].id;
-  const char *host = map->drives[d].host == map->self ? NULL : id;
+  const char *host = map->drives[d].host == map->self ? nullptr : id;
   const bool machine = !platform_is_container();
   set_text(variables, "drive", shell_word(map->drives[d].name).text);
   set_text(variables, "host", id);
@@ -318,17 +318,17 @@ static json_t *expand(const char *text, const json_t *variables) {
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = STEP_BYTES_MAX};
   for (const char *open; (open = strchr(text, '{')); text = strchr(open, '}') + 1) {
     const json_t *value = json_object_getn(variables, open + 1, strcspn(open + 1, "}"));
-    if (!value) return NULL;
+    if (!value) return nullptr;
     put_bytes(&out, slice_of(text, (size_t)(open - text)));
     put_bytes(&out, slice_str(json_string_value(value)));
   }
   put_bytes(&out, slice_of(text, strlen(text) + 1));
-  return out.failed ? NULL : admin_text((const char *)out.data);
+  return out.failed ? nullptr : admin_text((const char *)out.data);
 }
 
 /* Splits off the command with which the sentence ends, if it does. */
 static json_t *step_json(const char *sentence, bool alternative) {
-  const char *last = sentence + strlen(sentence) - 1, *command = NULL;
+  const char *last = sentence + strlen(sentence) - 1, *command = nullptr;
   for (const char *at = sentence; *last == '`' && (at = strstr(at, " `")); at++) command = at;
   if (!command)
     return json_pack("{s:s, s:n, s:b}", "action", sentence, "next", "alternative", alternative);
@@ -340,7 +340,7 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
                     unsigned drive) {
   const bool at_risk = problem == PROBLEM_NO_REDUNDANCY || data_is_at_risk(health, problem);
   json_t *variables = json_object(), *steps = json_array();
-  set_text(variables, "kofn", platform_command(PLATFORM_KOFN, NULL).text);
+  set_text(variables, "kofn", platform_command(PLATFORM_KOFN, nullptr).text);
   set_drive(variables, health, drive);
   set_clone(variables);
   set_at_stake(variables, advice_bytes_at_stake(health));
@@ -353,7 +353,7 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
     if (sentence) json_array_append_new(steps, step_json(json_string_value(sentence), alternative));
   }
   json_t *risk =
-      at_risk && remedies[problem].risk ? expand(remedies[problem].risk, variables) : NULL;
+      at_risk && remedies[problem].risk ? expand(remedies[problem].risk, variables) : nullptr;
   const json_t *first = json_array_get(steps, 0);
   json_decref(variables);
   return json_pack("{s:s, s:o?, s:O?, s:O?, s:o}", "code", remedies[problem].code, "risk", risk,

@@ -80,7 +80,7 @@ void admin_evidence(const struct worker *w, const struct state_poll *c, struct e
     of->full = polled->heard && (polled->state.full || polled->state.index_full);
     of->unverified = (polled->state.scrub.flags & verifying) == verifying;
     of->votes = state_poll_votes(c, d);
-    of->unknown = of->votes ? polled_drive_unknown(polled) : NULL;
+    of->unknown = of->votes ? polled_drive_unknown(polled) : nullptr;
     of->tallies = of->votes ? polled->state.tallies : SLICE_LIT("");
   }
 }
@@ -126,7 +126,7 @@ _waits_ struct health *admin_health_query(struct worker *w, enum state_poll_kind
 _waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_kind kind) {
   struct health *p = health_query(w, kind, true);
   const struct cluster_map *map = p->poll->map;
-  const int err = cluster_control(w->host->cluster, NULL, drive_reports_request(), REPORT_MS,
+  const int err = cluster_control(w->host->cluster, nullptr, drive_reports_request(), REPORT_MS,
                                   &p->reports->hosts[map->self].bytes);
   report_parse(p->reports, map, map->self, err);
   p->stranded = admin_stranded_count(p->poll);

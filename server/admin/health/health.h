@@ -62,7 +62,7 @@ int64_t admin_pool_whole(const struct health *health, unsigned pool);
 
 /* Returns what a drive has answered, or NULL. The drive may be one of a later map. */
 static inline const struct peer_state *state_of(const struct state_poll *c, unsigned drive) {
-  return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
+  return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : nullptr;
 }
 
 static inline json_t *count_or_null(bool known, uint64_t count) {

@@ -85,15 +85,15 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
     return "does not answer, and the system pool may need it for a copy of the metadata";
   if (changes_n && s && m->p->copies > m->p->n[MAP_POOL_SYSTEM] && (s->full || s->index_full))
     return "is full";
-  if (!m->used[d]) return NULL;
+  if (!m->used[d]) return nullptr;
   if (!s && md->gets)
     return "does not answer, and has not received its data yet; bring it back, or see `kofn "
            "status`";
   if (!s && !md->slots && md->will_get)
     return "has not joined; start its host with the new configuration file";
-  if (!s) return kept ? "does not answer, and no more data moves without it" : NULL;
+  if (!s) return kept ? "does not answer, and no more data moves without it" : nullptr;
   if ((md->gets || md->will_get) && (s->full || s->index_full)) return "is full";
-  return md->aside ? "cannot rebuild some chunks; `kofn heal list` says why" : NULL;
+  return md->aside ? "cannot rebuild some chunks; `kofn heal list` says why" : nullptr;
 }
 
 static json_t *waits_json(const struct worker *w, const struct moves *m) {
@@ -135,7 +135,7 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
         "some data of %s cannot move by itself, because too few other drives answer; bring drives "
         "back, or see `kofn drive destroyed %s`",
         name, name);
-  if (m->p->copies) return NULL; /* The system pool gets its target when it has its N. */
+  if (m->p->copies) return nullptr; /* The system pool gets its target when it has its N. */
   if (md->kept && m->map->drives[d].removed)
     return admin_words("%s is removed, but no move is planned for it; run " APPLY_AGAIN, name);
   if (md->kept && m->p->drives[d].status != PLACED_IN)
@@ -144,7 +144,7 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
         name, name);
   if (!m->used[d] && !m->map->drives[d].removed && state_of(m->c, d))
     return admin_words("%s holds no data; " APPLY_AGAIN " rebalances data onto it", name);
-  return NULL;
+  return nullptr;
 }
 
 json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
@@ -152,7 +152,7 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   unsigned receivers = 0;
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     /* Below this level a poll does not hear other hosts. */
-    json_t *warning = object_layer_level(&w->objects) < LEVEL_REPAIR ? NULL : warning_of(m, d);
+    json_t *warning = object_layer_level(&w->objects) < LEVEL_REPAIR ? nullptr : warning_of(m, d);
     if (warning) json_array_append_new(warnings, warning);
     receivers += m->drives[d].gets || m->drives[d].will_get;
   }

@@ -149,7 +149,7 @@ static enum problem problem_of_drive(const struct scene *s, unsigned d) {
 json_t *admin_drive_advice(const struct worker *w, const struct health *health,
                            const struct moves *m, unsigned drive) {
   const struct scene s = {w, health, m, health->poll->map};
-  return is_missed(&s, drive) ? advice_for(&s, problem_of_drive(&s, drive), drive) : NULL;
+  return is_missed(&s, drive) ? advice_for(&s, problem_of_drive(&s, drive), drive) : nullptr;
 }
 
 struct subject {
@@ -198,7 +198,7 @@ static json_t *find_down(const struct scene *s) {
     first = d;
     most = problem;
   }
-  return most == PROBLEMS ? NULL : problem_json(s, most, first, down_words(s, first));
+  return most == PROBLEMS ? nullptr : problem_json(s, most, first, down_words(s, first));
 }
 
 /* ---- clones ---- */
@@ -216,7 +216,7 @@ static json_t *clone_words(const struct scene *s, unsigned host) {
   struct clone_sighting clone;
   if (host == s->map->self && is_refused_as_clone(s))
     return admin_words(RUN_CLONE_WORDS " %s, and this one is refused", id);
-  if (!cluster_find_clone(s->worker->host->cluster, host, &clone)) return NULL;
+  if (!cluster_find_clone(s->worker->host->cluster, host, &clone)) return nullptr;
   if (!clone.address[0]) return admin_words(RUN_CLONE_WORDS " %s", id);
   return admin_words(
       RUN_CLONE_WORDS " %s: the one at %s is refused%s", id, clone.address,
@@ -228,7 +228,7 @@ static json_t *find_clone(const struct scene *s) {
     json_t *words = clone_words(s, s->map->drives[d].host);
     if (words) return problem_json(s, PROBLEM_HOST_CLONED, d, words);
   }
-  return NULL;
+  return nullptr;
 }
 
 /* ---- the rest ---- */
@@ -243,7 +243,7 @@ static json_t *find_shortage(const struct scene *s) {
         admin_words("host %s is short of file descriptors (limit %llu), so requests wait or fail",
                     s->map->hosts[h].id, limit));
   }
-  return NULL;
+  return nullptr;
 }
 
 static json_t *find_unsaved(const struct scene *s) {
@@ -253,7 +253,7 @@ static json_t *find_unsaved(const struct scene *s) {
       return problem_json(s, PROBLEM_STATE_UNSAVED, d,
                           admin_words("host %s cannot save its state", s->map->hosts[h].id));
   }
-  return NULL;
+  return nullptr;
 }
 
 static json_t *find_only_copy(const struct scene *s) {
@@ -262,13 +262,13 @@ static json_t *find_only_copy(const struct scene *s) {
       return problem_json(
           s, PROBLEM_ONLY_COPY, d,
           admin_words("drive %s may hold the only copy of some data", s->map->drives[d].name));
-  return NULL;
+  return nullptr;
 }
 
 static json_t *find_unreadable(const struct scene *s) {
   unsigned long long count = 0;
   for (unsigned i = 0; i < s->map->pool_count; i++) count += s->health->pools[i].unreadable;
-  if (!count) return NULL;
+  if (!count) return nullptr;
   return problem_json(s, PROBLEM_OBJECTS_UNREADABLE, 0,
                       admin_words("%llu %s too few intact chunks", count,
                                   count == 1 ? "object has" : "objects have"));
@@ -281,17 +281,17 @@ static json_t *find_missing_key(const struct scene *s) {
     if (seen[h] || s->map->hosts[h].gone) continue;
     seen[h] = true;
     const struct slice told = s->health->reports->hosts[h].config_summary;
-    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, NULL);
+    json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, nullptr);
     const json_t *words = json_object_get(json_object_get(summary, "keys"), "problem");
     if (json_is_string(words))
       return problem_json(s, PROBLEM_KEY_MISSING, d,
                           admin_words("host %s %s", s->map->hosts[h].id, json_string_value(words)));
   }
-  return NULL;
+  return nullptr;
 }
 
 static json_t *find_full(const struct scene *s) {
-  const char *name = NULL;
+  const char *name = nullptr;
   bool of_index = false;
   unsigned count = 0, first = 0;
   for (unsigned d = 0; d < s->map->drive_count; d++) {
@@ -301,7 +301,7 @@ static json_t *find_full(const struct scene *s) {
     first = d;
     of_index = !state->full;
   }
-  if (!count) return NULL;
+  if (!count) return nullptr;
   return problem_json(
       s, PROBLEM_DRIVE_FULL, first,
       count > 1 ? admin_words("drive %s and %u more are full", name, count - 1)
@@ -329,7 +329,7 @@ static int drive_that_lacks(const struct scene *s) {
 
 static json_t *find_lack(const struct scene *s) {
   const int drive = drive_that_lacks(s);
-  if (drive < 0) return NULL;
+  if (drive < 0) return nullptr;
   json_auto_t *obstacle = admin_heal_obstacle(s->worker, s->health);
   return problem_json(s, s->health->aside || obstacle ? PROBLEM_HEAL_BLOCKED : PROBLEM_HEALING,
                       (unsigned)drive,
@@ -345,7 +345,7 @@ static json_t *find_doubt(const struct scene *s) {
           admin_words("drive %s may lack data, and is being compared with the others",
                       s->map->drives[d].name));
   }
-  return NULL;
+  return nullptr;
 }
 
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
@@ -353,7 +353,7 @@ json_t *admin_problem(const struct worker *w, const struct health *health, const
       find_clone, find_down,     find_only_copy, find_unreadable, find_missing_key,
       find_full,  find_shortage, find_unsaved,   find_lack,       find_doubt};
   const struct scene s = {w, health, m, health->poll->map};
-  json_t *found = NULL;
+  json_t *found = nullptr;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);
   return found;
 }

@@ -16,7 +16,7 @@
 static bool room_measure(struct cluster *cluster, const struct health *health, unsigned drive,
                          uint64_t *ret_bytes) {
   const struct peer_state *s = state_of(health->poll, drive);
-  const struct drive_report *r = health->reports ? &health->reports->drives[drive] : NULL;
+  const struct drive_report *r = health->reports ? &health->reports->drives[drive] : nullptr;
   if (!s || !s->total_bytes || !r || !r->heard) return false;
   if (r->fault != FAULT_NONE && r->fault != FAULT_SYNCING) return false;
   *ret_bytes = s->full || s->index_full ? 0 : r->room_bytes / r->sharers;
@@ -111,8 +111,8 @@ static void count_bucket(struct pool_space *s, const struct measured *b) {
 
 void space_count(struct cluster *cluster, const struct health *health, struct space *s) {
   const struct use_report *use = health->use;
-  *s = (struct space){.all.counted = use != NULL};
-  for (unsigned i = 0; i < MAP_POOLS_MAX; i++) s->pools[i].counted = use != NULL;
+  *s = (struct space){.all.counted = use != nullptr};
+  for (unsigned i = 0; i < MAP_POOLS_MAX; i++) s->pools[i].counted = use != nullptr;
   for (unsigned i = 0; use && i < use->catalogue->buckets; i++) {
     count_bucket(&s->all, &use->of[i]);
     if (use->of[i].pool < MAP_POOLS_MAX) count_bucket(&s->pools[use->of[i].pool], &use->of[i]);
@@ -126,5 +126,5 @@ void space_describe(const struct health *health, const struct pool_space *s, jso
   json_object_set_new(out, "used_bytes", count_or_null(s->counted, s->used.bytes));
   json_object_set_new(out, "free_bytes", json_integer((json_int_t)s->free_bytes));
   json_object_set_new(out, "objects", count_or_null(s->counted, s->used.objects));
-  json_object_set_new(out, "buckets", count_or_null(health->use != NULL, s->buckets));
+  json_object_set_new(out, "buckets", count_or_null(health->use != nullptr, s->buckets));
 }

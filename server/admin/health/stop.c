@@ -15,7 +15,7 @@ static json_t *stop_words(const struct evidence *e, struct stop_verdict v) {
                                        [STOP_DRIVE_FULL] = "is full",
                                        [STOP_DRIVE_OFFLINE] = "is offline"};
   const char *pool = e->map->pools[v.pool].name, *drive = e->map->drives[v.drive].name;
-  if (v.finding == STOP_SAFE) return NULL;
+  if (v.finding == STOP_SAFE) return nullptr;
   if (v.finding <= STOP_INTERRUPTS_READS)
     return admin_words("pool %s always needs this host, so its %s fail until the host is back",
                        pool, v.finding == STOP_INTERRUPTS_READS ? "reads and writes" : "writes");
@@ -60,7 +60,7 @@ static _waits_ enum stop_answer drives_check(struct worker *w, json_t **ret_word
 
 _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words) {
   const enum stop_answer answer = drives_check(w, ret_words);
-  json_t *obstacle = answer == STOP_APPROVED ? restart_obstacle(w) : NULL;
+  json_t *obstacle = answer == STOP_APPROVED ? restart_obstacle(w) : nullptr;
   if (!obstacle) return answer;
   json_decref(*ret_words);
   *ret_words = obstacle;

@@ -53,7 +53,7 @@ json_t *admin_stranded_obstacle(const struct state_poll *c) {
           "rescue",
           drive->name, shell_word(drive->name).text, c->map->hosts[drive->host].id);
   }
-  return NULL;
+  return nullptr;
 }
 
 json_t *admin_stranded_drives(const struct state_poll *c) {

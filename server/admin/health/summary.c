@@ -10,7 +10,7 @@ json_t *admin_summary(const struct worker *w, const struct health *health, const
                       const struct space *space) {
   const struct survived s = protection_of_cluster(&health->evidence, health->pools);
   json_t *out = admin_problem(w, health, m);
-  const char *verdict = verdicts[protection_verdict(s, out != NULL)];
+  const char *verdict = verdicts[protection_verdict(s, out != nullptr)];
   if (!out)
     out = json_pack("{s:n, s:n, s:n, s:n, s:n, s:[]}", "problem", "code", "risk", "action", "next",
                     "steps");

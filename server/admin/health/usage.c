@@ -57,7 +57,7 @@ static void limits_read_done(void *wait, int err, struct limits *limits) {
 
 static _waits_ int catalogue_add_quotas(struct object_layer *o, struct catalogue_entry *user,
                                         struct catalogue **c) {
-  _cleanup_free_ struct limits *limits = NULL;
+  _cleanup_free_ struct limits *limits = nullptr;
   struct fiber_wait wait = FIBER_WAIT(&limits);
   const int err = fiber_await(&wait, limits_read_start(o, user->owner, limits_read_done, &wait));
   if (err < 0) return err;
@@ -87,14 +87,14 @@ static _waits_ int catalogue_read(struct object_layer *o, const char *owner,
   }
   if (err == 0) err = it.err;
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
-  *ret_catalogue = err == 0 ? TAKE(c) : NULL;
+  *ret_catalogue = err == 0 ? TAKE(c) : nullptr;
   return err;
 }
 
 /* ---- reports ---- */
 
 _waits_ int buckets_measure(struct object_layer *o, struct measured *buckets, unsigned count) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(&wait, measure_start(o, buckets, count, fiber_done_ok, &wait));
 }
 
@@ -120,11 +120,11 @@ void use_report_freep(struct use_report **report) {
 static _waits_ struct use_report *use_report_of(struct object_layer *o, const struct catalogue *c) {
   _cleanup_(use_report_freep) struct use_report *r = malloc(sizeof *r + c->count * sizeof *r->of);
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not know _cleanup_. */
-  if (!r || !(r->catalogue = malloc(catalogue_size(c->count)))) return NULL;
+  if (!r || !(r->catalogue = malloc(catalogue_size(c->count)))) return nullptr;
   c = memcpy(r->catalogue, c, catalogue_size(c->count));
   for (unsigned i = 0; i < c->buckets; i++)
     r->of[i] = (struct measured){.uuid = c->entries[i].uuid, .pool = c->entries[i].pool};
-  if (buckets_measure(o, r->of, c->buckets) < 0) return NULL;
+  if (buckets_measure(o, r->of, c->buckets) < 0) return nullptr;
   for (unsigned i = c->buckets; i < c->count; i++)
     r->of[i] = use_report_owner(r, c->entries[i].owner);
   return TAKE(r);
@@ -132,7 +132,7 @@ static _waits_ struct use_report *use_report_of(struct object_layer *o, const st
 
 _waits_ int use_report_read(struct object_layer *o, const char *owner,
                             struct use_report **ret_report) {
-  _cleanup_free_ struct catalogue *c = NULL;
+  _cleanup_free_ struct catalogue *c = nullptr;
   const int err = catalogue_read(o, owner, &c);
   if (err != 0) return err;
   *ret_report = use_report_of(o, c);
@@ -143,7 +143,7 @@ static _waits_ void catalogue_refresh(void *arg) {
   origin_set_background(true);
   struct worker *w = arg;
   struct catalogue *c;
-  catalogue_read(&w->objects, NULL, &c);
+  catalogue_read(&w->objects, nullptr, &c);
   free(w->catalogue);
   w->catalogue = c;
 }
@@ -154,7 +154,7 @@ _waits_ struct use_report *use_report_polled(struct worker *w, bool healing) {
   struct fiber_group *reader = &w->catalogue_reader;
   if (object_layer_level(o) < LEVEL_REPAIR ||
       admin_pool_up(w, MAP_POOL_SYSTEM) < o->map->pools[MAP_POOL_SYSTEM].r)
-    return NULL;
+    return nullptr;
   const bool has_buckets = cached && cached->buckets > 0;
   uint64_t lasts_ms = cached ? (uint64_t)cached->buckets * CATALOGUE_MS_PER_BUCKET : 0;
   if (healing && has_buckets && w->catalogue_healing) lasts_ms += CATALOGUE_HEALING_MS;
@@ -164,8 +164,9 @@ _waits_ struct use_report *use_report_polled(struct worker *w, bool healing) {
   if (starts) w->catalogue_healing = healing;
   const bool late = (starts || !has_buckets) && reader->count > 0 &&
                     fiber_cond_wait(&reader->member_ended, CATALOGUE_WAIT_MS) < 0;
-  if (late && !has_buckets) return NULL; /* An old, empty list would say that all data is gone. */
-  return w->catalogue ? use_report_of(o, w->catalogue) : NULL;
+  if (late && !has_buckets)
+    return nullptr; /* An old, empty list would say that all data is gone. */
+  return w->catalogue ? use_report_of(o, w->catalogue) : nullptr;
 }
 
 /* ---- weights ---- */

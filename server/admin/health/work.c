@@ -24,7 +24,7 @@ static const struct work_stall *stall_of_kind(const struct health *health, enum 
 json_t *admin_stall_words(const struct worker *w, const struct health *health,
                           enum work_kind kind) {
   const struct work_stall *s = stall_of_kind(health, kind);
-  if (s->ms < w->stalled_after_ms) return NULL;
+  if (s->ms < w->stalled_after_ms) return nullptr;
   return admin_words("the %s task has not advanced for %llu min%s%s%s", work_kind_name(kind),
                      (unsigned long long)s->ms / 60000, s->cause[0] ? " (" : "", s->cause,
                      s->cause[0] ? ")" : "");
@@ -51,7 +51,7 @@ static bool host_is_paused(const struct health *health, unsigned host) {
 const char *admin_paused_host(const struct health *health) {
   for (unsigned h = 0; h < health->poll->map->host_count; h++)
     if (host_is_paused(health, h)) return health->poll->map->hosts[h].id;
-  return NULL;
+  return nullptr;
 }
 
 json_t *admin_paused_hosts(const struct health *health) {

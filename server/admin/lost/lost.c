@@ -54,13 +54,13 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
 static _waits_ int lost_note(struct lost_scan *scan, const struct bucket_info *bucket,
                              struct slice key, struct byte_writer *ret) {
   struct s3 *s3 = &container_of(scan, struct lost_search, scan)->worker->s3;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   _cleanup_(s3_note_free) struct s3_note note = {0};
   struct slice bytes = {0};
   if (await_settings(s3, bucket, &settings) < 0) return 0;
   struct s3_settings local = *settings;
-  local.replication = NULL;
-  const struct s3_change change = {s3, NULL, bucket, &local, key, S3_EVENT_DELETE, "kofn:lost"};
+  local.replication = nullptr;
+  const struct s3_change change = {s3, nullptr, bucket, &local, key, S3_EVENT_DELETE, "kofn:lost"};
   const int err = s3_change_note(&change, FEED_KILLED, &note, &bytes);
   if (bytes.len) put_bytes(ret, bytes);
   return ret->failed ? -ENOMEM : err;
@@ -84,7 +84,7 @@ static json_t *position_json(const struct scan_position *at) {
   store_be16(next + 1, (uint16_t)at->drive);
   memcpy(next + 3, at->cursor, at->cursor_len);
   hex_encode(next, 3 + at->cursor_len, hex);
-  return at->pool < SEARCHES_OVER ? alloc_checked(json_string(hex)) : NULL;
+  return at->pool < SEARCHES_OVER ? alloc_checked(json_string(hex)) : nullptr;
 }
 
 static void search_set_poll(struct lost_search *s, const struct state_poll *poll) {
@@ -119,7 +119,7 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
                               .losses_max = LOST_ANSWER_ENTRIES,
                               .found = lost_add,
                               .note = lost_note,
-                              .substitute = closes ? s3_closed_settings : NULL,
+                              .substitute = closes ? s3_closed_settings : nullptr,
                               .at.pool = MAP_POOL_SYSTEM};
   if (!position_read(req, &s.scan.at))
     return admin_message(400, "`from` must be the `next` value of an earlier response");

@@ -192,7 +192,7 @@ static _waits_ void access_key_check(struct lost_search *s, struct slice name) {
 
   /* This read also succeeds with a tombstone, which shows that the user was removed on purpose. */
   char user[USERS_KEY_BYTES_MAX];
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct key_read *read;
   users_key(USER_KEY_PREFIX, key.user, user);
   err = fiber_await(&wait, key_read_newest_start(o, MAP_POOL_SYSTEM, &users_set, slice_str(user),

@@ -13,7 +13,7 @@ static void metrics_entries(const struct use_report *use, bool users, struct byt
       {"kofn_bucket_quota_objects", "kofn_user_quota_objects",
        "The quota of objects, if one is set"},
   };
-  const struct catalogue *c = use ? use->catalogue : NULL;
+  const struct catalogue *c = use ? use->catalogue : nullptr;
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
     metric_head(out, rows[r][users], "gauge", rows[r][2]);
     for (unsigned i = 0; c && i < c->count; i++) {
@@ -127,7 +127,7 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   metrics_free(w, p, out);
   metric_head(out, "kofn_heal_whole", "gauge",
               "1 when every drive has all its metadata and chunks");
-  metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);
+  metric_sample(out, "kofn_heal_whole", nullptr, nullptr, p->whole);
   metric_head(out, "kofn_task_stalled_seconds", "gauge",
               "How long background work that is due on this host has not advanced");
   for (enum work_kind kind = 0; kind < WORK_KINDS; kind++)

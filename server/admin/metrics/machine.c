@@ -34,7 +34,7 @@ static void process_memory(struct byte_writer *out) {
       size_t len = strlen(rows[i].start);
       if (strncmp(line, rows[i].start, len) != 0) continue;
       metric_single(out, rows[i].name, "gauge", rows[i].help,
-                    strtoull(line + len, NULL, 10) * rows[i].unit);
+                    strtoull(line + len, nullptr, 10) * rows[i].unit);
     }
   }
   fclose(f);

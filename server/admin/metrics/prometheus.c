@@ -75,7 +75,7 @@ static const char *seconds_text(uint64_t ns, char out[NUMBER_BYTES]) {
 void metric_labelled(struct byte_writer *out, const char *name, const char *const *labels,
                      uint64_t value) {
   char number[NUMBER_BYTES];
-  put_sample(out, name, "", labels, NULL, count_text(value, number));
+  put_sample(out, name, "", labels, nullptr, count_text(value, number));
 }
 
 void metric_sample(struct byte_writer *out, const char *name, const char *label, const char *text,
@@ -86,19 +86,19 @@ void metric_sample(struct byte_writer *out, const char *name, const char *label,
 void metric_single(struct byte_writer *out, const char *name, const char *type, const char *help,
                    uint64_t value) {
   metric_head(out, name, type, help);
-  metric_labelled(out, name, NULL, value);
+  metric_labelled(out, name, nullptr, value);
 }
 
 void metric_seconds(struct byte_writer *out, const char *name, uint64_t ns) {
   char number[NUMBER_BYTES];
-  put_sample(out, name, "", NULL, NULL, seconds_text(ns, number));
+  put_sample(out, name, "", nullptr, nullptr, seconds_text(ns, number));
 }
 
 void metric_signed(struct byte_writer *out, const char *name, const char *const *labels,
                    double value) {
   char number[NUMBER_BYTES];
   snprintf(number, sizeof number, "%.15g", value);
-  put_sample(out, name, "", labels, NULL, number);
+  put_sample(out, name, "", labels, nullptr, number);
 }
 
 void metric_histogram(struct byte_writer *out, const char *name, const char *const *labels,
@@ -110,6 +110,6 @@ void metric_histogram(struct byte_writer *out, const char *name, const char *con
     put_sample(out, name, "_bucket", labels, seconds_text(histogram_bounds_ns[i], le),
                count_text(count, number));
   }
-  put_sample(out, name, "_sum", labels, NULL, seconds_text(h->sum_ns, number));
-  put_sample(out, name, "_count", labels, NULL, count_text(count, number));
+  put_sample(out, name, "_sum", labels, nullptr, seconds_text(h->sum_ns, number));
+  put_sample(out, name, "_count", labels, nullptr, count_text(count, number));
 }

@@ -8,7 +8,7 @@
 #include "config/base/histogram.h"
 
 /* Makes a list of labels from names and values in turn. */
-#define LABELS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define LABELS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 /* Writes the HELP and TYPE lines of a metric. `type` is "counter", "gauge" or "histogram". */
 void metric_head(struct byte_writer *out, const char *name, const char *type, const char *help);

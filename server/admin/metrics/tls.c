@@ -35,5 +35,5 @@ void admin_tls_metrics(struct worker *w, struct byte_writer *out) {
   metric_sample(out, "kofn_tls_handshakes_total", "result", "failed", stats->failed);
   metric_head(out, "kofn_tls_kernel_connections_total", "counter",
               "Connections whose responses the kernel encrypts");
-  metric_sample(out, "kofn_tls_kernel_connections_total", NULL, NULL, stats->kernel);
+  metric_sample(out, "kofn_tls_kernel_connections_total", nullptr, nullptr, stats->kernel);
 }

@@ -86,24 +86,24 @@ static const struct call_stats *drive_calls(const struct worker *w, unsigned d,
                                             const char **ret_name) {
   const struct map_drive *drive = &cluster_members(w->host->cluster)->drives[d];
   *ret_name = drive->name;
-  return w->local[d] && !drive->gone ? peer_local_stats(w->local[d]) : NULL;
+  return w->local[d] && !drive->gone ? peer_local_stats(w->local[d]) : nullptr;
 }
 
 static const struct call_stats *peer_calls(const struct worker *w, unsigned h,
                                            const char **ret_name) {
   const struct map_host *host = &cluster_members(w->host->cluster)->hosts[h];
   *ret_name = host->id;
-  return w->peer_hosts[h] && !host->gone ? peer_host_stats(w->peer_hosts[h]) : NULL;
+  return w->peer_hosts[h] && !host->gone ? peer_host_stats(w->peer_hosts[h]) : nullptr;
 }
 
 /* Returns the name of the callee, or NULL if it is none. */
 static const char *calls_sum(const struct host *h, const struct callees *c, unsigned index,
                              struct call_stats *sum) {
-  const char *name = NULL;
+  const char *name = nullptr;
   memset(sum, 0, sizeof *sum);
   for (unsigned i = 0; i < h->worker_count; i++) {
     const struct call_stats *one = c->stats(&h->workers[i], index, &name);
-    if (!one) return NULL;
+    if (!one) return nullptr;
     sum->running += __atomic_load_n(&one->running, __ATOMIC_RELAXED);
     for (unsigned k = 0; k < CALL_KINDS; k++) histogram_add(&sum->took[k], &one->took[k]);
   }

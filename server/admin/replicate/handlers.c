@@ -68,7 +68,7 @@ static bool flag_read(const struct http_request *req, const char *name, bool *re
 static struct admin_reply change_reply(const struct rule_change *c, int err) {
   if (err == 0)
     return admin_json(200, json_pack("{s:s, s:s*}", "bucket", c->bucket.name, "to",
-                                     c->to.name[0] ? c->to.name : NULL));
+                                     c->to.name[0] ? c->to.name : nullptr));
   const int status = err == ERR_INVALID     ? 400
                      : err == ERR_NOT_FOUND ? 404
                      : err == ERR_REFUSED   ? 409
@@ -147,7 +147,7 @@ _waits_ struct admin_reply admin_replication_remove(struct worker *w, struct htt
 _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct http_request *req) {
   _cleanup_(rule_change_free) struct rule_change c = {0};
   char name[NAME_BYTES];
-  struct admin_reply reply = names_read(req, name, NULL);
+  struct admin_reply reply = names_read(req, name, nullptr);
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
   if (!reply.status) reply = replaced_check(w->replicator);
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
@@ -188,7 +188,7 @@ _waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct 
   bool taken = false;
   (void)req;
   if (!r || !r->remote_count) return admin_message(404, "the configuration has no remotes");
-  const struct admin_reply reply = remotes_return(r, NULL, &taken);
+  const struct admin_reply reply = remotes_return(r, nullptr, &taken);
   if (reply.status) return reply;
   const int err = taken ? remotes_resync(r) : 0;
   if (err < 0) return admin_error(503, err);
@@ -226,7 +226,7 @@ static struct admin_reply remote_read(const struct http_request *req, char remot
 static _waits_ struct admin_reply prefix_read(struct worker *w, const struct http_request *req,
                                               const char *remote,
                                               char prefix[BACKUP_PREFIX_BYTES_MAX + 1]) {
-  json_auto_t *plans = NULL;
+  json_auto_t *plans = nullptr;
   char sample[NAME_BYTES];
   size_t len;
   int err = backup_plans_read(&w->objects, &plans);
@@ -277,7 +277,7 @@ static _waits_ struct admin_reply owner_check(struct replicator *r, struct site 
   if (take_over && !owner_take_over(site, &call, &taken, &confirmed))
     return remote_error(site, &call);
   const struct admin_reply reply =
-      take_over ? remotes_return(r, taken ? site : NULL, ret_returned) : ADMIN_CONTINUE;
+      take_over ? remotes_return(r, taken ? site : nullptr, ret_returned) : ADMIN_CONTINUE;
   if (reply.status) return reply;
   for (struct site *at = site->next; *ret_returned && at != site; at = at->next)
     if (!successor_reread(at, OWNER_POLL_MS, &call))
@@ -309,7 +309,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
       !flag_read(req, "take_over", &take_over))
     return admin_message(400, "the parameters force, dry_run and take_over are true or false");
   if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
-  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
+  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
   if (!site) return admin_error(503, ERR_SHUTDOWN);
   if (object_layer_level(&w->objects) < LEVEL_BACKUPS)
     return admin_message(409, "not every host runs a release that can back up all buckets");
@@ -338,7 +338,7 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
       refused ? 409 : 200,
       json_pack("{s:s, s:s, s:O, s:O, s:b, s:O*}", "remote", to.remote, "bucket_prefix", prefix,
                 "problems", problems, "notes", notes, "fatal", found.fatal, "error",
-                refused ? json_array_get(problems, 0) : NULL));
+                refused ? json_array_get(problems, 0) : nullptr));
 }
 
 _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_request *req) {
@@ -360,7 +360,7 @@ _waits_ struct admin_reply admin_backup_restored(struct worker *w, struct http_r
   struct admin_reply reply = names_read(req, name, &to);
   if (!reply.status) reply = bucket_find(w, name, &bucket);
   if (reply.status) return reply;
-  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : NULL;
+  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
   if (!site) return admin_message(400, "the configuration has no remote %s", to.remote);
   if (admin_param_text(req, "until_ms", until, sizeof until) < 0 ||
       xml_number(slice_str(until), INT64_MAX, &until_ms) < 0)
@@ -401,7 +401,7 @@ struct admin_reply admin_replication_job(struct worker *w, struct http_request *
   char id[ID128_HEX_LEN + 1];
   size_t len;
   const bool named = admin_param(req, "job", (uint8_t *)id, sizeof id, &len) == 0;
-  json_t *doc = named && w->replicator ? verify_poll(w->replicator, id) : NULL;
+  json_t *doc = named && w->replicator ? verify_poll(w->replicator, id) : nullptr;
   return doc ? admin_json(200, doc)
              : admin_message(404,
                              "this host has no such job; it may have been restarted or reloaded");
@@ -445,14 +445,14 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
   if (err < 0) return target_error(err, bucket, to.name);
   if (page.more)
     hex_encode(page.items[page.count - 1].key.data, page.items[page.count - 1].key.len, marker);
-  return admin_json(
-      200, json_pack("{s:o, s:s*}", "keys", page_json(&page), "next", page.more ? marker : NULL));
+  return admin_json(200, json_pack("{s:o, s:s*}", "keys", page_json(&page), "next",
+                                   page.more ? marker : nullptr));
 }
 
 /* ---- status ---- */
 
 static json_t *target_json(const struct target_report *t) {
-  const struct s3_replication *rules = t->of->settings ? t->of->settings->replication : NULL;
+  const struct s3_replication *rules = t->of->settings ? t->of->settings->replication : nullptr;
   const bool omits_replicas =
       rules && t->to->backup &&
       !s3_replication_passes_replicas(rules, (unsigned)(t->to - rules->targets));
@@ -483,7 +483,7 @@ static json_t *point_json(const struct replicator *r, unsigned i, const char *bu
     point_set(point, "buckets_behind", key_filter_may_have(&p->behind_names, slice_str(bucket)));
     return point;
   }
-  return NULL;
+  return nullptr;
 }
 
 static json_t *remote_json(const struct replicator *r, unsigned i, const char *bucket) {
@@ -596,7 +596,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   if (name[0] && !s3_bucket_name_valid(slice_of(name, len))) return no_such_bucket(name);
   struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
   if (reply.status) return reply;
-  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : NULL, &reply) : 0;
+  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : nullptr, &reply) : 0;
   if (reply.status) return reply;
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
@@ -619,8 +619,8 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
       200,
       json_pack("{s:I, s:I, s:O*, s:O*, s:O, s:O, s:o*, s:b}", "asked_ms", (json_int_t)asked_ms,
                 "answered_ms", (json_int_t)env_date_ms(w->objects.env), "backups",
-                r ? r->watch.buckets.plans : NULL, "uncopied",
-                r && !name[0] ? r->watch.buckets.uncopied : NULL, "remotes", remotes, "targets",
-                targets, "rechecked", rechecks ? json_integer(MAX(rechecked, -1)) : NULL,
+                r ? r->watch.buckets.plans : nullptr, "uncopied",
+                r && !name[0] ? r->watch.buckets.uncopied : nullptr, "remotes", remotes, "targets",
+                targets, "rechecked", rechecks ? json_integer(MAX(rechecked, -1)) : nullptr,
                 "scans_pending", scans_pending));
 }

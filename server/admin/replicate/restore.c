@@ -10,7 +10,7 @@ _waits_ struct admin_reply admin_restore_record_get(struct worker *w, struct htt
 
 /* The command may run on another machine, so the cluster's own clock dates its take-over. */
 static _waits_ int take_over_note(struct object_layer *o, struct slice body) {
-  json_auto_t *old = NULL, *new = json_loadb((const char *)body.data, body.len, 0, NULL);
+  json_auto_t *old = nullptr, *new = json_loadb((const char *)body.data, body.len, 0, nullptr);
   const json_t *count = json_object_get(new, "take_overs");
   const int err = count ? restore_record_read(o, &old) : 0;
   if (err < 0 || !count || json_equal(count, json_object_get(old, "take_overs"))) return err;

@@ -92,14 +92,14 @@ _waits_ void admin_successors_await(struct worker *w, bool refresh) {
 
 static json_t *target_warning(const struct target_report *t) {
   const char *bucket = t->of->bucket.name, *to = t->to->name;
-  if (!t->to->enabled) return NULL;
+  if (!t->to->enabled) return nullptr;
   if (t->error[0])
     return admin_words("bucket %s is not replicated to %s: %s", bucket, to, t->error);
   if (t->refused)
     return admin_words(
         "bucket %s has objects that are not replicated to %s; `kofn replicate status` names them",
         bucket, to);
-  if (t->lag_seconds < COPY_LAG_S) return NULL;
+  if (t->lag_seconds < COPY_LAG_S) return nullptr;
   return admin_words(
       "the replication of bucket %s to %s is %llu min behind; see `kofn replicate status`", bucket,
       to, (unsigned long long)t->lag_seconds / 60);
@@ -150,7 +150,7 @@ static json_t *authors_note(const struct replicator *r) {
     if (!t.to->enabled || t.to->backup || t.to->author.user.len) continue;
     if (count++ == 0) first = t;
   }
-  if (!count) return NULL;
+  if (!count) return nullptr;
   return admin_words(
       "bucket %s replicates to %s with an administrator's rights%s; if users stored "
       "such rules before the upgrade from 0.4.0, have them store the rules again after it",
@@ -205,7 +205,7 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
 
 /* Returns whether a take-over waits for its confirmation. */
 static _waits_ bool restore_judge(struct worker *w, json_t *summary) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const int err = restore_record_read(&w->objects, &record);
   if (err < 0) degrade_unknown(summary, "site restores", "", err);
   if (!json_is_true(json_object_get(record, "unfinished")))
@@ -232,7 +232,7 @@ static _waits_ json_t *webhooks_json(struct worker *w, json_t *summary) {
     }
     const uint64_t now_ms = env_date_ms(w->objects.env);
     const uint64_t age_s = feed.oldest_ms ? (now_ms - MIN(now_ms, feed.oldest_ms)) / 1000 : 0;
-    json_t *warning = NULL;
+    json_t *warning = nullptr;
     if (age_s >= WEBHOOK_LAG_S)
       warning = admin_words("webhook %s is %llu min behind, with a backlog of %llu", name,
                             (unsigned long long)age_s / 60, (unsigned long long)feed.waiting);

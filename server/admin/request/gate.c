@@ -109,11 +109,11 @@ static const char *credentials_parse(const struct admin_call *call, struct crede
   struct slice value = http_header_find(call->req, "authorization");
   if (take_scheme(&value, "basic ")) {
     int len = base64_decode(value, c->basic, sizeof c->basic);
-    const uint8_t *colon = len > 0 ? memchr(c->basic, ':', (size_t)len) : NULL;
+    const uint8_t *colon = len > 0 ? memchr(c->basic, ':', (size_t)len) : nullptr;
     if (!colon) return WRONG_KEY;
     c->access_key = slice_of(c->basic, (size_t)(colon - c->basic));
     c->basic_secret = slice_of(colon + 1, (size_t)len - c->access_key.len - 1);
-    return NULL;
+    return nullptr;
   }
   if (!take_scheme(&value, "aws4-hmac-sha256 "))
     return "this needs an access key, as HTTP Basic or as a signature of version 4";
@@ -123,7 +123,7 @@ static const char *credentials_parse(const struct admin_call *call, struct crede
   if (fault == SIGV4_SKEWED) return "the clocks of client and host differ by more than 15 minutes";
   if (fault != SIGV4_OK) return c->v4.words ? c->v4.words : "the signature is malformed";
   c->access_key = c->v4.access_key;
-  return NULL;
+  return nullptr;
 }
 
 static bool secret_is_proven(const struct admin_call *call, const struct credentials *c,
@@ -146,13 +146,13 @@ int admin_sign_in_check(struct worker *w, const struct http_request *req, const 
                         struct slice access_key, const struct s3_identity *key, bool proven) {
   struct throttle *throttle = w->host->throttle;
   /* All unknown access keys share one counter. */
-  const struct throttle_client client = {&req->origin.ip, key ? key->access_key : NULL};
+  const struct throttle_client client = {&req->origin.ip, key ? key->access_key : nullptr};
   const uint64_t now_ms = env_now_ms(w->objects.env);
   INVARIANT(key || !proven);
   if (!throttle_allows(throttle, THROTTLE_SIGN_INS, client, now_ms)) return ERR_SLOW_DOWN;
   if (proven) return 0;
   throttle_spend(throttle, THROTTLE_SIGN_INS, client, now_ms);
-  s3_events_sign_in(&w->report.events, port, req, access_key, key != NULL,
+  s3_events_sign_in(&w->report.events, port, req, access_key, key != nullptr,
                     key ? "SignatureDoesNotMatch" : "InvalidAccessKeyId");
   return key && throttle_refuses_unknown_keys(throttle, client.ip, now_ms) ? ERR_SLOW_DOWN
                                                                            : ERR_REFUSED;

@@ -29,7 +29,7 @@ static _waits_ void call_run(void *arg) {
 
 /* A request is dropped if its connection ends while it is queued, also at a shutdown. */
 static void client_left(struct http_request *req) {
-  req->gone = NULL;
+  req->gone = nullptr;
 }
 
 static void queue_start_calls(struct env_timer *turn) {
@@ -64,7 +64,7 @@ void admin_enqueue(const struct admin_call *wanted) {
   call->body_bytes_max = max;
   call->worker->admin_body_bytes += max;
   const bool fits = max <= SMALL_BODY_BYTES || call->worker->admin_body_bytes <= BODIES_BYTES_MAX;
-  uint8_t *body = fits ? calloc(1, max + 1) : NULL;
+  uint8_t *body = fits ? calloc(1, max + 1) : nullptr;
   call->body.data = body;
   if (!body)
     call_end(call, admin_turn_away(req, 503, "out of memory"));

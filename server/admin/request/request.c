@@ -19,7 +19,7 @@ struct admin_reply admin_message(int status, const char *fmt, ...) {
   va_start(args, fmt);
   const int len = vasprintf(&text, fmt, args);
   va_end(args);
-  if (len < 0) return admin_json(status, NULL);
+  if (len < 0) return admin_json(status, nullptr);
   json_t *string = json_string(text);
   if (!string) string = admin_text(text);
   free(text);

@@ -74,7 +74,7 @@ static json_t *field_value(const json_t *entry, const char *field) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = KEY_POLICY_BYTES_MAX};
   if (json_is_object(value))
     return catalog_document_write(value, &text) < 0 || text.failed
-               ? NULL
+               ? nullptr
                : json_stringn((const char *)text.data, text.len);
   if (value) return json_incref(value);
   if (strcmp(field, "policies") == 0 || strcmp(field, "groups") == 0) return json_array();
@@ -88,7 +88,7 @@ static void put(json_t **in, const char *field, json_t *value) {
 
 static json_t *policy_body_of(const json_t *entry) {
   _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(entry);
-  return json_is_string(document) ? json_loads(json_string_value(document), 0, NULL)
+  return json_is_string(document) ? json_loads(json_string_value(document), 0, nullptr)
                                   : TAKE(document);
 }
 
@@ -152,19 +152,19 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
   const enum catalog_section section = catalog_change_section(change);
   const bool creates = verb == DIRECTORY_CREATE;
   INVARIANT(section < ARRAY_LEN(kinds));
-  json_auto_t *in = verb == DIRECTORY_REMOVE ? NULL : body_of(a, change);
-  if (!in && verb != DIRECTORY_REMOVE) return change_report(a, change, -ENOMEM, NULL);
+  json_auto_t *in = verb == DIRECTORY_REMOVE ? nullptr : body_of(a, change);
+  if (!in && verb != DIRECTORY_REMOVE) return change_report(a, change, -ENOMEM, nullptr);
   char unadopted[USERS_KEY_BYTES_MAX];
   users_key(UNADOPTED_PREFIX, catalog_text(change, "name"), unadopted);
   const struct directory_request request = {
       .kind = kinds[section],
       .verb = verb,
-      .name = creates && section >= CATALOG_USERS ? NULL : catalog_text(change, "name"),
+      .name = creates && section >= CATALOG_USERS ? nullptr : catalog_text(change, "name"),
       .only_existing = !creates,
       .flaws_checked = true,
       .at_start = a->at_start,
       .declared_buckets = a->declared_buckets,
-      .unadopted = json_object_get(a->retired, unadopted) != NULL,
+      .unadopted = json_object_get(a->retired, unadopted) != nullptr,
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);
@@ -197,7 +197,7 @@ static _waits_ int removed_write(const void *arg, size_t index) {
   char key[USERS_KEY_BYTES_MAX];
   users_key(catalog_text(tombstone, "prefix"), catalog_text(tombstone, "name"), key);
   const int err = await_doc_write(a->s3->objects, &users_set, slice_str(key),
-                                  slice_str(catalog_text(tombstone, "text")), NULL);
+                                  slice_str(catalog_text(tombstone, "text")), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -236,11 +236,11 @@ static _waits_ int bucket_configure(struct object_layer *o, struct bucket_info *
     struct fiber_wait wait = FIBER_WAIT(bucket);
     bucket_set_versioning(o, slice_str(bucket->name),
                           enables ? VERSIONING_ENABLED : VERSIONING_SUSPENDED,
-                          enables ? NULL : &bucket->settings, await_bucket_done, &wait);
+                          enables ? nullptr : &bucket->settings, await_bucket_done, &wait);
     const int err = fiber_await(&wait, 0);
     if (err < 0) return err;
   }
-  struct settings_wait s = {FIBER_WAIT(NULL), entry, bucket->dialect};
+  struct settings_wait s = {FIBER_WAIT(nullptr), entry, bucket->dialect};
   bucket_settings_change_dialect(o, bucket, catalog_dialect(entry), settings_edit,
                                  await_bucket_done, &s.wait);
   return fiber_await(&s.wait, 0);
@@ -279,7 +279,7 @@ static _waits_ int bucket_change(const struct catalog_apply *a, const json_t *ch
   const json_t *target = change_target(a, change);
   const bool creates = catalog_change_is(change, "create");
   json_auto_t *entry =
-      target ? alloc_checked(catalog_bucket_translate(target, a->plan->ids)) : NULL;
+      target ? alloc_checked(catalog_bucket_translate(target, a->plan->ids)) : nullptr;
   struct bucket_info bucket;
   const int err =
       creates ? bucket_make(o, name, entry, &bucket) : await_bucket_lookup_anew(o, name, &bucket);
@@ -289,7 +289,7 @@ static _waits_ int bucket_change(const struct catalog_apply *a, const json_t *ch
   if (!creates && !catalog_stored_has_seen(a->stored, &bucket)) return ERR_CONFLICT;
   if (entry) return bucket_configure(o, &bucket, change, entry);
   INVARIANT(catalog_change_is(change, "delete"));
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   bucket_delete_same(o, &bucket, await_bucket_done, &wait);
   return fiber_await(&wait, 0);
 }
@@ -375,7 +375,7 @@ static bool quota_change_fill(const struct quotas *q, const json_t *change,
   }
   const size_t count = q->buckets.len / sizeof(struct bucket_info);
   const struct bucket_info *b =
-      count ? bsearch(name, q->buckets.data, count, sizeof *b, name_against_bucket) : NULL;
+      count ? bsearch(name, q->buckets.data, count, sizeof *b, name_against_bucket) : nullptr;
   if (!b) return false;
   c->edit.bucket = b->uuid;
   memcpy(c->owner, b->owner, sizeof c->owner);
@@ -403,14 +403,14 @@ static _waits_ int owner_write(const void *arg, size_t index) {
   const struct quotas *q = arg;
   const struct catalog_apply *a = q->apply;
   struct quota_owner *o = &q->owners[index];
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   const int err = fiber_await(
       &wait, limits_batch_start(a->s3->objects, o->changes->owner, &o->batch, fiber_done, &wait));
   for (unsigned i = 0; err == 0 && i < o->batch.edit_count; i++)
     a->made(a->arg, o->changes[i].change);
   o->batch.edit_count = 0; /* for the second pass */
   const char *words =
-      err == ERR_TOO_LARGE ? "the quotas of one user cover at most 1900 buckets" : NULL;
+      err == ERR_TOO_LARGE ? "the quotas of one user cover at most 1900 buckets" : nullptr;
   return err < 0 ? change_report(a, o->changes->change, err, words) : 0;
 }
 
@@ -422,7 +422,7 @@ static _waits_ int owners_write(struct quotas *q) {
   for (struct quota_owner *o = q->owners; o < q->owners + q->owner_count; o++) {
     const char *id = o->changes->owner;
     while (at < count && strcmp(buckets[at].owner, id) < 0) at++;
-    o->batch.buckets = at < count ? &buckets[at] : NULL;
+    o->batch.buckets = at < count ? &buckets[at] : nullptr;
     for (o->batch.bucket_count = 0; at < count && strcmp(buckets[at].owner, id) == 0; at++)
       o->batch.bucket_count++;
   }
@@ -471,7 +471,7 @@ static _waits_ int slashes_check(const struct catalog_apply *a, const json_t *ch
   const int err =
       await_bucket_lookup_anew(a->s3->objects, slice_str(catalog_text(change, "name")), &bucket);
   const int holds = err < 0 ? err : s3_slashes_are_held(a->s3, &bucket);
-  if (holds <= 0) return holds < 0 ? change_report(a, change, holds, NULL) : 0;
+  if (holds <= 0) return holds < 0 ? change_report(a, change, holds, nullptr) : 0;
   return change_report(a, change, ERR_INVALID,
                        "it holds keys with a leading slash. Rename them, or first run "
                        "`kofn bucket set BUCKET --leading-slashes drop`");
@@ -483,7 +483,7 @@ static _waits_ int change_apply(const void *arg, size_t index) {
   if (changes_only_quota(change)) return 0;
   if (catalog_change_section(change) != CATALOG_BUCKETS) return account_change(a, change);
   const int err = slashes_check(a, change);
-  return err < 0 ? err : change_report(a, change, bucket_change(a, change), NULL);
+  return err < 0 ? err : change_report(a, change, bucket_change(a, change), nullptr);
 }
 
 static bool is_same_stage(const json_t *a, const json_t *b) {

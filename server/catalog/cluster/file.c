@@ -44,14 +44,14 @@ static const char *file_unseal(char *file, const char *key_file, struct slice *t
               : catalog_unseal((uint8_t *)file, text->len, slice_of(secret, (size_t)len), text);
   explicit_bzero(secret, sizeof secret);
   if (err == ERR_CORRUPT) return "that is not its catalog_key, or the file is damaged";
-  if (err == 0) return NULL;
+  if (err == 0) return nullptr;
   snprintf(words, CATALOG_WORDS_BYTES, "cannot read the key in %.400s: %s", key_file,
            err_words(err));
   return words;
 }
 
 int catalog_file_read_sealed(const char *path, const char *key_file, struct catalog_parsed *ret) {
-  char *file = NULL, words[CATALOG_WORDS_BYTES];
+  char *file = nullptr, words[CATALOG_WORDS_BYTES];
   size_t len = 0;
   int err = strcmp(path, "-") == 0 ? input_read(&file, &len)
                                    : value_read_file(path, CATALOG_BYTES_MAX, &file, &len);
@@ -60,9 +60,9 @@ int catalog_file_read_sealed(const char *path, const char *key_file, struct cata
   const char *fault = err == ERR_TOO_LARGE ? "it is larger than 32 MiB"
                       : err < 0            ? err_words(err)
                       : sealed             ? file_unseal(file, key_file, &text, words)
-                                           : NULL;
+                                           : nullptr;
   if (!fault) {
-    err = catalog_parse(text, sealed ? NULL : &(struct catalog_secrets){secret_read, path}, ret);
+    err = catalog_parse(text, sealed ? nullptr : &(struct catalog_secrets){secret_read, path}, ret);
   } else {
     *ret = (struct catalog_parsed){.problems = json_array()};
     catalog_problem_add(ret->problems, "", 0, fault);
@@ -74,5 +74,5 @@ int catalog_file_read_sealed(const char *path, const char *key_file, struct cata
 }
 
 int catalog_file_read(const char *path, struct catalog_parsed *ret) {
-  return catalog_file_read_sealed(path, NULL, ret);
+  return catalog_file_read_sealed(path, nullptr, ret);
 }

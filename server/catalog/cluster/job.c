@@ -62,7 +62,7 @@ static void text_free(struct slice text) {
 static int request_parse(void *arg) {
   struct job *job = arg;
   if (job->request.file) return catalog_file_read(job->request.file, &job->parsed);
-  const int err = catalog_parse(job->request.text, NULL, &job->parsed);
+  const int err = catalog_parse(job->request.text, nullptr, &job->parsed);
   text_free(job->request.text);
   return err;
 }
@@ -211,7 +211,7 @@ static json_t *buckets_declared(const struct attempt *a) {
 static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   struct job *job = a->job;
   const struct catalog_request *request = &job->request;
-  int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : NULL, job->for_backup,
+  int err = catalog_read(job->s3, request->prune ? job->parsed.catalog : nullptr, job->for_backup,
                          &a->stored);
   if (err < 0) return err;
   if (request->verb == CATALOG_EXPORT) return await_work(export_write, a, CATALOG_BYTES_MAX);
@@ -230,7 +230,7 @@ static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   json_auto_t *declared = buckets_declared(a);
   const json_t *retired = json_object_get(job->parsed.catalog, CATALOG_RETIRED);
   return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job,
-                                               a->failure, request->file != NULL, declared,
+                                               a->failure, request->file != nullptr, declared,
                                                warnings, retired});
 }
 
@@ -318,7 +318,7 @@ int catalog_job_start(struct catalog_jobs *jobs, const struct catalog_request *r
   env_random(fiber_env(), &id, sizeof id);
   id128_hex(&id, job.id);
   id128_hex(&id, ret_id);
-  return fiber_start(fiber_env(), NULL, "catalog", job_main, &job);
+  return fiber_start(fiber_env(), nullptr, "catalog", job_main, &job);
 }
 
 static struct job *job_find(struct catalog_jobs *jobs, const char *id) {
@@ -326,16 +326,16 @@ static struct job *job_find(struct catalog_jobs *jobs, const char *id) {
     struct job *job = container_of(l, struct job, link);
     if (strcmp(job->id, id) == 0) return job;
   }
-  return NULL;
+  return nullptr;
 }
 
 _waits_ json_t *catalog_job_wait(struct catalog_jobs *jobs, const char *id, uint64_t wait_ms) {
   struct job *job = job_find(jobs, id);
-  if (!job || job->has_waiter) return NULL;
+  if (!job || job->has_waiter) return nullptr;
   job->has_waiter = true;
   if (!job->report) fiber_cond_wait(&job->ended, wait_ms);
   job = job_find(jobs, id); /* A file's job and a cancelled one do not keep their reports. */
-  if (!job) return NULL;
+  if (!job) return nullptr;
   if (job->report) {
     fiber_cond_broadcast(&job->fetched);
     return TAKE(job->report);
@@ -363,7 +363,7 @@ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *
   jobs->logs = logs;
   list_init(&jobs->all);
   if (!s3->config->server.catalog_file) return 0;
-  return fiber_start(s3->objects->env, NULL, "catalog_file", file_await, jobs);
+  return fiber_start(s3->objects->env, nullptr, "catalog_file", file_await, jobs);
 }
 
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config) {

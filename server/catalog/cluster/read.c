@@ -44,7 +44,7 @@ static _waits_ int settings_read(struct object_layer *o, struct bucket_info *buc
 }
 
 static int slashes_note(json_t *entry, enum dialect dialect, struct slice document) {
-  _cleanup_(s3_settings_unrefp) struct s3_settings *s = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *s = nullptr;
   if (!document.len || s3_settings_parse(document, dialect, &s) < 0 ||
       s->text[S3_SECTION_SLASHES].data ||
       !slice_eq(s->text[S3_SECTION_SLASHES_FOUND], SLICE_LIT("keep")))
@@ -124,13 +124,13 @@ static _waits_ int range_read(struct reader *r, struct iter *it, const char *las
 }
 
 static _waits_ int documents_read(struct reader *r, const struct id128 *set, const char *prefix) {
-  _cleanup_(iter_free) struct iter it = {r->o, NULL, set, slice_str(prefix), .page_items = PAGE};
+  _cleanup_(iter_free) struct iter it = {r->o, nullptr, set, slice_str(prefix), .page_items = PAGE};
   return range_read(r, &it, prefix);
 }
 
 /* Few documents lie between these prefixes, so one listing serves all. */
 static _waits_ int policies_and_tombstones_read(struct reader *r) {
-  _cleanup_(iter_free) struct iter it = {r->o, NULL, &users_set,
+  _cleanup_(iter_free) struct iter it = {r->o, nullptr, &users_set,
                                          .after = SLICE_LIT(POLICY_KEY_PREFIX), .page_items = PAGE};
   return range_read(r, &it, REVOCATION_PREFIX);
 }

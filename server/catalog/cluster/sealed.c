@@ -35,9 +35,9 @@ bool catalog_is_sealed(struct slice file) {
 
 static int file_seal(struct slice text, struct slice secret, int rounds, const struct id128 *salt,
                      struct byte_writer *w) {
-  _cleanup_(seal_end) struct seal s = {NULL};
+  _cleanup_(seal_end) struct seal s = {nullptr};
   const int err = sealer_begin(&s, secret, rounds, salt->bytes);
-  uint8_t *file = err == 0 ? put_space(w, TEXT_AT + text.len + SEAL_TAG_LEN) : NULL;
+  uint8_t *file = err == 0 ? put_space(w, TEXT_AT + text.len + SEAL_TAG_LEN) : nullptr;
   if (!file) return err < 0 ? err : -ENOMEM;
   memcpy(file, FIRST_LINE, SALT_AT);
   memcpy(file + SALT_AT, salt->bytes, sizeof *salt);
@@ -49,7 +49,7 @@ static int file_seal(struct slice text, struct slice secret, int rounds, const s
 
 static int file_unseal(uint8_t *file, size_t len, struct slice secret, int rounds,
                        struct slice *ret_text) {
-  _cleanup_(seal_end) struct seal s = {NULL};
+  _cleanup_(seal_end) struct seal s = {nullptr};
   if (len < TEXT_AT + SEAL_TAG_LEN) return ERR_CORRUPT;
   const int err = sealer_begin(&s, secret, rounds, file + SALT_AT);
   if (err < 0) return err;

@@ -36,7 +36,7 @@ static const char *next_step(const struct cmd_args *a, int status, const char *c
        "see `kofn help group`"},
       {"policy", "policies", "NoSuchPolicy", "`kofn policy list` shows the policies",
        "see `kofn help policy`"},
-      {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", NULL}};
+      {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", nullptr}};
   if (status >= 500 || strcmp(code, "NeedsUpgrade") == 0) return ADVICE_STATUS;
   if (strcmp(code, "NameStillGranted") == 0)
     return strcmp(a->command, "user") == 0 || strcmp(a->command, "key") == 0
@@ -66,8 +66,8 @@ void access_print_warnings(const json_t *entry, const char *name) {
 
 json_t *access_ask(const struct cmd_args *a, const char *method, const char *route,
                    const char *name, json_t *body) {
-  char path[ADMIN_PATH_BYTES_MAX], *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
-  json_auto_t *doc = NULL;
+  char path[ADMIN_PATH_BYTES_MAX], *sent = body ? json_dumps(body, JSON_COMPACT) : nullptr;
+  json_auto_t *doc = nullptr;
   json_decref(body);
   int status = -1;
   if (snprintf(path, sizeof path, "/admin/v1/%s", route) < (int)sizeof path &&
@@ -77,18 +77,18 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
     cmd_misused(a->command, "the name is too long");
   if (sent) explicit_bzero(sent, strlen(sent));
   free(sent);
-  if (status < 0) return NULL;
+  if (status < 0) return nullptr;
   const bool done = doc && status == 200;
   const bool ignored = done && a->dialect && strcasecmp(a->dialect, "minio") == 0 &&
                        !json_object_get(doc, "dialect");
-  access_print_warnings(doc, NULL);
+  access_print_warnings(doc, nullptr);
   if (done && !ignored) return TAKE(doc);
   const char *words = json_string_value(json_object_get(doc, "error"));
   if (ignored) words = "the host has stored it as aws; set the dialect once every host is upgraded";
   if (!words) words = "the answer is not understood";
   advice_print(ignored ? ADVICE_STATUS : next_step(a, status, code_of(doc), route), "kofn: %s",
                words);
-  return NULL;
+  return nullptr;
 }
 
 int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const char *name) {
@@ -134,7 +134,7 @@ json_t *access_names(char *const *words, unsigned count) {
     for (const char *at = words[i]; *at; at += *at == ',') {
       const size_t len = strcspn(at, ",");
       const struct slice name = trim(slice_of(at, len));
-      json_t *text = name.len ? json_stringn((const char *)name.data, name.len) : NULL;
+      json_t *text = name.len ? json_stringn((const char *)name.data, name.len) : nullptr;
       /* The host refuses a name that is not in UTF-8, as it does any other bad one. */
       if (name.len) json_array_append_new(names, text ? text : json_string("?"));
       at += len;
@@ -152,12 +152,13 @@ void print_names(const char *before, const json_t *names) {
 static void warn_if_missing(const char *address, struct slice bucket, json_t *asked) {
   char name[KEY_POLICY_BUCKET_BYTES_MAX + 1],
       path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets?bucket=";
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   snprintf(name, sizeof name, "%.*s", (int)bucket.len, (const char *)bucket.data);
   if (!name[0] || strpbrk(name, "*?$") || json_object_get(asked, name)) return;
   json_object_set_new(asked, name, json_true());
   if (cmd_path_append(path, sizeof path, name) &&
-      cmd_ask(address, "GET", path, NULL, &doc) == 404 && strcmp(code_of(doc), "NoSuchBucket") == 0)
+      cmd_ask(address, "GET", path, nullptr, &doc) == 404 &&
+      strcmp(code_of(doc), "NoSuchBucket") == 0)
     fprintf(stderr,
             "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "
             "lists those that do\n",

@@ -38,7 +38,7 @@ int cmd_group_leave(const struct cmd_args *a) {
 
 int cmd_group_list(const struct cmd_args *a) {
   const char *name = a->words[0];
-  json_auto_t *doc = access_ask(a, "GET", name ? "groups?name=" : "groups", name, NULL);
+  json_auto_t *doc = access_ask(a, "GET", name ? "groups?name=" : "groups", name, nullptr);
   const json_t *g;
   size_t i;
   if (!doc) return CMD_FAILED;
@@ -62,7 +62,7 @@ int cmd_group_list(const struct cmd_args *a) {
 
 int cmd_group_change(const struct cmd_args *a) {
   const bool remove = strcmp(a->verb, "rm") == 0;
-  json_t *body = remove ? NULL : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
+  json_t *body = remove ? nullptr : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
   json_t *doc =
       access_ask(a, remove ? "DELETE" : "PUT", "groups?existing=true&name=", a->words[0], body);
   return access_finish(a, doc, "group", a->words[0]);

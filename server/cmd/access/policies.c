@@ -11,14 +11,14 @@
 
 /* Returns the document of a file, or NULL after a printed error. */
 static json_t *document_read(const char *path, enum dialect dialect) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   json_error_t where;
   int err = value_read_file(strcmp(path, "-") == 0 ? "/dev/stdin" : path, POLICY_FILE_BYTES_MAX,
                             &text, &len);
   if (err < 0) {
     cmd_misused("policy", "cannot read %s: %s", path, err_words(err));
-    return NULL;
+    return nullptr;
   }
   const size_t mark = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
   json_t *doc = dialect == DIALECT_MINIO
@@ -60,7 +60,7 @@ static const char *label_of(const json_t *policy) {
 }
 
 int cmd_policy_list(const struct cmd_args *a) {
-  json_auto_t *doc = access_ask(a, "GET", "policies", NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", "policies", nullptr, nullptr);
   const json_t *p;
   size_t i;
   if (!doc) return CMD_FAILED;
@@ -74,7 +74,7 @@ int cmd_policy_list(const struct cmd_args *a) {
 }
 
 int cmd_policy_show(const struct cmd_args *a) {
-  json_auto_t *doc = access_ask(a, "GET", "policies?name=", a->words[0], NULL);
+  json_auto_t *doc = access_ask(a, "GET", "policies?name=", a->words[0], nullptr);
   json_t *entry = json_array_get(json_object_get(doc, "policies"), 0);
   json_t *document = json_object_get(entry, "document");
   const bool shown = doc && (a->json || json_is_object(document));
@@ -86,14 +86,15 @@ int cmd_policy_show(const struct cmd_args *a) {
     const bool is_stored = !flag_of(entry, "builtin") || flag_of(entry, "overridden");
     if (is_stored && strcmp(access_dialect_of(entry), "minio") == 0)
       fprintf(stderr, "dialect: minio\n");
-    access_print_warnings(entry, NULL);
+    access_print_warnings(entry, nullptr);
   }
   return shown ? CMD_OK : CMD_FAILED;
 }
 
 int cmd_policy_rm(const struct cmd_args *a) {
   const char *route = a->force ? "policies?force=true&name=" : "policies?name=";
-  return access_finish(a, access_ask(a, "DELETE", route, a->words[0], NULL), "policy", a->words[0]);
+  return access_finish(a, access_ask(a, "DELETE", route, a->words[0], nullptr), "policy",
+                       a->words[0]);
 }
 
 int cmd_policy_attach(const struct cmd_args *a) {
@@ -138,7 +139,7 @@ int cmd_policy_explain(const struct cmd_args *a) {
     if (a->given[i].option == CMD_AT(context))
       fits = route_add(route, sizeof route, "context", a->given[i].value);
   if (!fits) return cmd_misused("policy", "the arguments are too long");
-  json_auto_t *doc = access_ask(a, "GET", route, NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", route, nullptr, nullptr);
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);

@@ -18,7 +18,7 @@
 /* PUT and DELETE, of a user or of a key. */
 static int change(const struct cmd_args *a, const char *route) {
   bool remove = strcmp(a->verb, "rm") == 0;
-  json_t *body = remove ? NULL : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
+  json_t *body = remove ? nullptr : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
   return access_finish(a, access_ask(a, remove ? "DELETE" : "PUT", route, a->words[0], body),
                        a->command, a->words[0]);
 }
@@ -28,11 +28,11 @@ static int remove_keys(const struct cmd_args *a) {
   const json_t *key;
   size_t i;
   int result = CMD_OK;
-  json_auto_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
+  json_auto_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], nullptr);
   if (!doc) return CMD_FAILED;
   json_array_foreach(json_object_get(doc, "keys"), i, key) {
     json_auto_t *gone =
-        access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), NULL);
+        access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), nullptr);
     if (!gone) result = CMD_FAILED;
   }
   return result;
@@ -40,13 +40,13 @@ static int remove_keys(const struct cmd_args *a) {
 
 /* Appends the entries of all buckets, with `names_user`. Returns false after a warning. */
 static bool buckets_fetch(const struct cmd_args *a, json_t *buckets) {
-  json_auto_t *page = NULL;
+  json_auto_t *page = nullptr;
   do {
     char path[ADMIN_PATH_BYTES_MAX];
     snprintf(path, sizeof path, "/admin/v1/buckets?from=%s&user=", text_of(page, "next"));
     json_decref(TAKE(page));
     if (!cmd_path_append(path, sizeof path, a->words[0]) ||
-        cmd_ask(a->address, "GET", path, NULL, &page) != 200) {
+        cmd_ask(a->address, "GET", path, nullptr, &page) != 200) {
       fprintf(stderr, "warning: not every bucket policy could be searched for %s%s%s\n",
               a->words[0], text_of(page, "error")[0] ? ": " : "", text_of(page, "error"));
       return false;
@@ -84,7 +84,7 @@ int cmd_user_add(const struct cmd_args *a) {
   if (a->email) json_object_set_new(body, "email", json_string(a->email));
   if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
   if (a->adopt_files) json_object_set_new(body, "adopt_files", json_true());
-  json_auto_t *doc = access_ask(a, "POST", "users", NULL, body);
+  json_auto_t *doc = access_ask(a, "POST", "users", nullptr, body);
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
@@ -104,7 +104,7 @@ int cmd_user_set(const struct cmd_args *a) {
 int cmd_user_list(const struct cmd_args *a) {
   size_t i;
   const json_t *u;
-  json_auto_t *doc = access_ask(a, "GET", "users", NULL, NULL);
+  json_auto_t *doc = access_ask(a, "GET", "users", nullptr, nullptr);
   if (!doc) return CMD_FAILED;
   if (a->json) print_json(doc);
   if (prints_header(a)) printf("%-20s %-8s %-64s  DETAILS\n", "USER", "STATE", "CANONICAL ID");
@@ -125,7 +125,7 @@ int cmd_user_list(const struct cmd_args *a) {
 /* Puts the first line of a file into `body` as its secret. On an error it prints the reason and
  * returns false. */
 static bool secret_read(const char *path, json_t *body) {
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
   if (err < 0) {
@@ -136,7 +136,7 @@ static bool secret_read(const char *path, json_t *body) {
   const struct slice line =
       trim(slice_of(all.data, MIN(all.len, strcspn((const char *)all.data, "\r\n"))));
   json_t *secret =
-      line.len && !memchr(text, 0, len) ? json_stringn((const char *)line.data, line.len) : NULL;
+      line.len && !memchr(text, 0, len) ? json_stringn((const char *)line.data, line.len) : nullptr;
   if (secret && (text[0] == ' ' || line.data[line.len] == ' '))
     fprintf(stderr, "warning: the blanks around the secret in %s are not part of it\n", path);
   explicit_bzero(text, len);
@@ -147,7 +147,7 @@ static bool secret_read(const char *path, json_t *body) {
 
 /* Takes "never", a span from now such as 30d, or a point in time. */
 static bool end_set(const struct cmd_args *a, json_t *body) {
-  const int64_t now_ms = (int64_t)time(NULL) * 1000;
+  const int64_t now_ms = (int64_t)time(nullptr) * 1000;
   int64_t ms = 0;
   if (!a->expires) return true;
   if (strcasecmp(a->expires, "never") == 0)
@@ -166,7 +166,7 @@ static bool end_set(const struct cmd_args *a, json_t *body) {
 /* Returns the fields that `create` and `set` share, or NULL after a printed error. */
 static json_t *key_fields(const struct cmd_args *a) {
   enum dialect dialect;
-  if (!access_dialect(a, &dialect)) return NULL;
+  if (!access_dialect(a, &dialect)) return nullptr;
   json_t *body = json_pack("{s:s*}", "dialect", a->dialect);
   /* Without its policy the key would get all the rights of its user. */
   bool good = !a->policy ||
@@ -196,7 +196,7 @@ int cmd_key_create(const struct cmd_args *a) {
   if (!body || !access_set_text(a, body, "user", user) ||
       !access_set_text(a, body, "access_key", a->access_key))
     return CMD_REFUSED;
-  json_auto_t *doc = access_ask(a, "POST", "keys", NULL, TAKE(body));
+  json_auto_t *doc = access_ask(a, "POST", "keys", nullptr, TAKE(body));
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
@@ -236,10 +236,10 @@ static void key_print(const json_t *k, bool says_inherited) {
 
 /* Returns the set of the users whose policies or groups may allow less than reading and writing. */
 static json_t *users_restricted(const struct cmd_args *a) {
-  json_auto_t *doc = NULL, *only_readwrite = json_pack("[s]", "readwrite");
+  json_auto_t *doc = nullptr, *only_readwrite = json_pack("[s]", "readwrite");
   json_t *set = json_object(), *u;
   size_t i;
-  if (cmd_ask(a->address, "GET", "/admin/v1/users", NULL, &doc) != 200) return set;
+  if (cmd_ask(a->address, "GET", "/admin/v1/users", nullptr, &doc) != 200) return set;
   json_array_foreach(json_object_get(doc, "users"), i, u) {
     const json_t *policies = json_object_get(u, "policies");
     if (json_array_size(json_object_get(u, "groups")) ||
@@ -252,14 +252,14 @@ static json_t *users_restricted(const struct cmd_args *a) {
 int cmd_key_list(const struct cmd_args *a) {
   size_t i;
   const json_t *k;
-  json_auto_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, NULL);
+  json_auto_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, nullptr);
   if (!doc) return CMD_FAILED;
   if (a->json) {
     print_json(doc);
     return CMD_OK;
   }
   const bool terminal = prints_header(a);
-  json_auto_t *restricted = terminal ? NULL : users_restricted(a);
+  json_auto_t *restricted = terminal ? nullptr : users_restricted(a);
   if (terminal) printf("%-24s %-20s %-8s PERMISSIONS\n", "ACCESS KEY", "USER", "STATE");
   json_array_foreach(json_object_get(doc, "keys"), i, k) {
     key_print(k, terminal || json_object_get(restricted, text_of(k, "user")));
@@ -291,10 +291,10 @@ static void user_print(const json_t *u) {
 }
 
 int cmd_user_info(const struct cmd_args *a) {
-  json_auto_t *doc = access_ask(a, "GET", "users?name=", a->words[0], NULL);
+  json_auto_t *doc = access_ask(a, "GET", "users?name=", a->words[0], nullptr);
   if (!doc) return CMD_FAILED;
   json_t *u = json_array_get(json_object_get(doc, "users"), 0), *bucket;
-  json_auto_t *keys = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
+  json_auto_t *keys = access_ask(a, "GET", "keys?user=", a->words[0], nullptr);
   json_auto_t *buckets = json_array(), *owned = json_array();
   const bool listed = buckets_fetch(a, buckets);
   size_t i;
@@ -324,7 +324,7 @@ static void warn_of_owned_buckets(const json_t *buckets, const char *id) {
 
 int cmd_user_change(const struct cmd_args *a) {
   if (strcmp(a->verb, "rm") != 0) return change(a, "users?name=");
-  json_auto_t *user = access_ask(a, "DELETE", "users?name=", a->words[0], NULL);
+  json_auto_t *user = access_ask(a, "DELETE", "users?name=", a->words[0], nullptr);
   json_auto_t *buckets = json_array();
   if (access_finish(a, json_incref(user), "user", a->words[0]) != CMD_OK) return CMD_FAILED;
   const int result = remove_keys(a);

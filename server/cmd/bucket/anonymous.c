@@ -15,16 +15,16 @@
 static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t versions,
                           json_t **page) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   snprintf(path, sizeof path, "/admin/v1/buckets/access?versions=%zu&from=%s&bucket=", versions,
            text_of(*page, "next"));
   const int status = cmd_path_append(path, sizeof path, bucket)
-                         ? cmd_ask(a->address, "GET", path, NULL, &doc)
+                         ? cmd_ask(a->address, "GET", path, nullptr, &doc)
                          : -1;
   if (status == 200 && json_is_array(json_object_get(doc, "by"))) {
     json_decref(*page);
     *page = TAKE(doc);
-    return NULL;
+    return nullptr;
   }
   const char *error = text_of(doc, "error");
   return json_string(route_is_unknown(doc) ? "the host runs an older release"
@@ -36,7 +36,7 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
  * the bucket's settings stands even if the scan fails. */
 static bool bucket_check(const struct cmd_args *a, json_t *bucket, size_t budget) {
   const char *name = text_of(bucket, "name");
-  json_t *page = NULL, *why = page_fetch(a, name, 0, &page);
+  json_t *page = nullptr, *why = page_fetch(a, name, 0, &page);
   long long unreadable = 0;
   while (!why && flag_of(page, "truncated")) {
     const size_t versions = MIN(budget, (size_t)PAGE_VERSIONS);

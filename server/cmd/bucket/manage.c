@@ -15,7 +15,7 @@
 
 static int ask(const struct cmd_args *a, const char *method, const char *path, const char *body,
                json_t **ret_doc) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const int status = cmd_ask(a->address, method, path, body, &doc);
   const char *error = text_of(doc, "error");
   if (status == 200 && doc && !error[0]) {
@@ -38,7 +38,7 @@ int bucket_request(const struct cmd_args *a, const char *method, const char *rou
   snprintf(path, sizeof path, BUCKETS "%sbucket=", route);
   if (!cmd_path_append(path, sizeof path, a->words[0]))
     return cmd_misused("bucket", "the name is too long");
-  return ask(a, method, path, NULL, ret_doc);
+  return ask(a, method, path, nullptr, ret_doc);
 }
 
 /* ---- list and info ---- */
@@ -46,10 +46,10 @@ int bucket_request(const struct cmd_args *a, const char *method, const char *rou
 /* Gives each bucket its `owner_name`. That is null if the user is gone, or if the caller may not
  * list the users. */
 static void name_owners(const struct cmd_args *a, json_t *buckets) {
-  json_auto_t *users = NULL, *names = json_object();
+  json_auto_t *users = nullptr, *names = json_object();
   json_t *item;
   size_t i;
-  if (cmd_ask(a->address, "GET", "/admin/v1/users", NULL, &users) == 200)
+  if (cmd_ask(a->address, "GET", "/admin/v1/users", nullptr, &users) == 200)
     json_array_foreach(json_object_get(users, "users"), i, item) {
       json_object_set(names, text_of(item, "canonical_id"), json_object_get(item, "name"));
     }
@@ -99,7 +99,7 @@ static void print_table(const json_t *buckets) {
   int widths[COLUMNS] = {0};
   for (int prints = 0; prints < 2; prints++) {
     for (size_t i = 0; i <= json_array_size(buckets); i++) {
-      row_of(i ? json_array_get(buckets, i - 1) : NULL, row);
+      row_of(i ? json_array_get(buckets, i - 1) : nullptr, row);
       for (int c = 0; c < COLUMNS - 1; c++) {
         widths[c] = MAX(widths[c], (int)strlen(row[c].text));
         if (prints) printf("%*s  ", c == 3 || c == 4 ? widths[c] : -widths[c], row[c].text);
@@ -112,13 +112,13 @@ static void print_table(const json_t *buckets) {
 
 int cmd_bucket_list(const struct cmd_args *a) {
   json_t *all = json_pack("{s:[]}", "buckets"), *buckets = json_object_get(all, "buckets");
-  json_auto_t *page = NULL;
+  json_auto_t *page = nullptr;
   int result = CMD_OK;
   do {
     char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "?from=";
     const bool fits = cmd_path_append(path, sizeof path, text_of(page, "next"));
     json_decref(TAKE(page));
-    result = fits ? ask(a, "GET", path, NULL, &page) : CMD_FAILED;
+    result = fits ? ask(a, "GET", path, nullptr, &page) : CMD_FAILED;
     json_array_extend(buckets, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
   if (result == CMD_OK) name_owners(a, buckets);
@@ -136,9 +136,9 @@ int cmd_bucket_list(const struct cmd_args *a) {
 /* Adds the limits as `kofn quota list` has them, unless the cluster cannot tell. */
 static void add_quota(const struct cmd_args *a, json_t *b) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota?bucket=";
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (cmd_path_append(path, sizeof path, a->words[0]) &&
-      cmd_ask(a->address, "GET", path, NULL, &doc) == 200) {
+      cmd_ask(a->address, "GET", path, nullptr, &doc) == 200) {
     const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
     json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
     json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
@@ -148,9 +148,9 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
 /* Adds the bucket's `settings`, or null and a `settings_error`. */
 static void add_settings(const struct cmd_args *a, json_t *b) {
   char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?slashes=true&encryption=true&bucket=";
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
-                     cmd_ask(a->address, "GET", path, NULL, &doc) == 200 && doc;
+                     cmd_ask(a->address, "GET", path, nullptr, &doc) == 200 && doc;
   const char *why = route_is_unknown(doc) ? "the host runs an older release"
                     : doc                 ? text_of(doc, "error")
                                           : "the host does not answer";
@@ -268,7 +268,7 @@ static void print_info(const json_t *b) {
 }
 
 int cmd_bucket_info(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const int result = bucket_request(a, "GET", "?", &doc);
   if (result != CMD_OK) return result;
   json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
@@ -293,8 +293,8 @@ int cmd_bucket_create(const struct cmd_args *a) {
   json_auto_t *doc =
       json_pack("{s:s, s:s, s:s, s:b, s:b, s:s*}", "name", a->words[0], "owner",
                 a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
-                a->versioning != NULL, "lock", a->lock != NULL, "dialect", a->dialect);
-  char *body = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
+                a->versioning != nullptr, "lock", a->lock != nullptr, "dialect", a->dialect);
+  char *body = doc ? json_dumps(doc, JSON_COMPACT) : nullptr;
   json_decref(TAKE(doc));
   if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
   const int result = ask(a, "POST", BUCKETS, body, &doc);
@@ -335,7 +335,7 @@ static void print_dialect_change(const json_t *b, enum dialect dialect) {
 
 static int set_slashes(const struct cmd_args *a) {
   const bool drops = strcmp(a->leading_slashes, "drop") == 0;
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (!drops && strcmp(a->leading_slashes, "keep") != 0)
     return cmd_misused("bucket", "--leading-slashes is drop or keep");
   const int result =
@@ -354,7 +354,7 @@ static int set_slashes(const struct cmd_args *a) {
 
 static int set_owner(const struct cmd_args *a) {
   char route[4 * CONFIG_NAME_BYTES_MAX], owner[sizeof route - sizeof "?owner=&"] = "";
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (!a->owner[0] || !cmd_path_append(owner, sizeof owner, a->owner))
     return cmd_misused("bucket", "--owner is %s", a->owner[0] ? "too long" : "empty");
   snprintf(route, sizeof route, "?owner=%s&", owner);
@@ -380,7 +380,7 @@ int cmd_bucket_set(const struct cmd_args *a) {
   if (a->leading_slashes) return set_slashes(a);
   enum dialect dialect;
   char route[32];
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (dialect_parse(slice_str(a->dialect), &dialect) < 0)
     return cmd_misused("bucket", "--dialect is aws or minio");
   snprintf(route, sizeof route, "?dialect=%s&", dialect_name(dialect));
@@ -399,7 +399,7 @@ int cmd_bucket_set(const struct cmd_args *a) {
 }
 
 int cmd_bucket_remove(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const int result = bucket_request(a, "DELETE", "?", &doc);
   if (result == CMD_OK && a->json) print_json(doc);
   if (result == CMD_OK && !a->json) printf("Removed bucket %s.\n", a->words[0]);

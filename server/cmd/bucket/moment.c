@@ -208,7 +208,7 @@ static const char *local_instant(const struct typed *t, time_t as_utc, time_t *r
   }
   if (found == 2)
     return "occurred twice when the clocks were changed; add its offset, such as +02:00";
-  if (found == 1) return NULL;
+  if (found == 1) return nullptr;
   return t->zone.len
              ? "does not end with this machine's time zone; give UTC or an offset such as +02:00"
              : "was skipped when the clocks were changed; add its offset, such as +02:00";
@@ -233,11 +233,11 @@ static const char *instant_parse(const char *text, int64_t now_ms, bool is_end, 
     time_t s = as_utc - t.offset_s;
     if (!same_reading(&carried, &t.tm)) return "is not a valid date or time";
     const char *fault =
-        t.has_offset || (t.utc && !t.zone.len) ? NULL : local_instant(&t, as_utc, &s);
+        t.has_offset || (t.utc && !t.zone.len) ? nullptr : local_instant(&t, as_utc, &s);
     if (fault) return fault;
     *ret_ms = (int64_t)s * 1000 + t.ms;
   }
-  return *ret_ms < 0 ? TOO_EARLY : NULL;
+  return *ret_ms < 0 ? TOO_EARLY : nullptr;
 }
 
 static const char *trimmed_parse(const char *text, int64_t now_ms, bool is_end, int64_t *ret_ms) {
@@ -259,7 +259,7 @@ const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
 }
 
 bool moment_parse_end(const char *text, int64_t now_ms, int64_t *ret_ms) {
-  return trimmed_parse(text, now_ms, true, ret_ms) == NULL;
+  return trimmed_parse(text, now_ms, true, ret_ms) == nullptr;
 }
 
 /* ---- writing ---- */

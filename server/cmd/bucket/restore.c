@@ -35,7 +35,7 @@ static void print_key(struct restore *r, const json_t *key) {
 
 static int restore_pages(struct restore *r) {
   const struct cmd_args *a = r->a;
-  json_t *page = NULL, *key;
+  json_t *page = nullptr, *key;
   size_t i;
   do {
     char route[ADMIN_PATH_BYTES_MAX];

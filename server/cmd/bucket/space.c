@@ -19,14 +19,14 @@ static void page_add(json_t *space, const json_t *page) {
 }
 
 static bool list_add(const struct cmd_args *a, const char *query, json_t *space) {
-  json_auto_t *page = NULL;
+  json_auto_t *page = nullptr;
   for (unsigned n = 0; a->scan || n < PAGES_MAX; n++) {
     char path[ADMIN_PATH_BYTES_MAX];
     snprintf(path, sizeof path, "/admin/v1/buckets/space?%sfrom=%s&bucket=", query,
              text_of(page, "next"));
     json_decref(TAKE(page));
     if (!cmd_path_append(path, sizeof path, a->words[0]) ||
-        cmd_ask(a->address, "GET", path, NULL, &page) != 200 || !page) {
+        cmd_ask(a->address, "GET", path, nullptr, &page) != 200 || !page) {
       const char *why = route_is_unknown(page) ? "the host runs an older release"
                         : page                 ? text_of(page, "error")
                                                : "the host does not answer";

@@ -22,7 +22,7 @@
 
 json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
                         const char *body) {
-  json_auto_t *report = NULL;
+  json_auto_t *report = nullptr;
   int status = cmd_ask(address, method, path, body, &report);
   while (status == 202) {
     char again[128];
@@ -30,7 +30,7 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
     if (number_of(report, "made") && isatty(STDERR_FILENO))
       fprintf(stderr, "%lld changes so far\n", number_of(report, "made"));
     json_decref(TAKE(report));
-    status = cmd_ask(address, "GET", again, NULL, &report);
+    status = cmd_ask(address, "GET", again, nullptr, &report);
   }
   if (status < 0 || text_of(report, "state")[0]) return TAKE(report);
   const bool old = route_is_unknown(report);
@@ -39,7 +39,7 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
                old                           ? "that host runs a release without catalogs"
                : text_of(report, "error")[0] ? text_of(report, "error")
                                              : "not understood");
-  return NULL;
+  return nullptr;
 }
 
 static bool report_is(const json_t *report, const char *state) {
@@ -66,8 +66,9 @@ int cmd_catalog_file_replace(const char *path, const char *text) {
 }
 
 int cmd_catalog_export(const struct cmd_args *a) {
-  _cleanup_(catalog_unrefp) json_t *report = cmd_catalog_job(
-      a->address, "GET", a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", NULL);
+  _cleanup_(catalog_unrefp) json_t *report =
+      cmd_catalog_job(a->address, "GET",
+                      a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", nullptr);
   const bool to_file = a->output && strcmp(a->output, "-") != 0;
   if (!report) return CMD_FAILED;
   if (!report_is(report, "done")) {

@@ -39,12 +39,12 @@ struct comparison {
 /* ---- real objects ---- */
 
 static json_t *sample_parse(const struct page *page) {
-  const struct copy_version *chosen = NULL;
+  const struct copy_version *chosen = nullptr;
   list_foreach(it, &page->versions) {
     const struct copy_version *v = version_of(it);
     if (!v->marker && (!chosen || (v->latest && !chosen->latest))) chosen = v;
   }
-  if (!chosen) return NULL;
+  if (!chosen) return nullptr;
   return json_pack("{s:s%, s:s%, s:b}", "key", chosen->key.data, chosen->key.len, "version_id",
                    chosen->id.data, chosen->id.len, "latest", chosen->latest);
 }
@@ -55,7 +55,7 @@ static _waits_ const json_t *sample_of(struct comparison *c, const char *bucket,
   if (json_object_get(c->samples, prefix)) return json_object_get(c->samples, prefix);
   CALL call = {.bucket = slice_str(bucket)};
   struct page page;
-  json_t *sample = NULL;
+  json_t *sample = nullptr;
   remote_call_param(&call, "versions", SLICE_LIT(""));
   remote_call_param(&call, "encoding-type", SLICE_LIT("url"));
   remote_call_param(&call, "max-keys", SLICE_LIT("100"));
@@ -88,7 +88,7 @@ static bool is_first(struct comparison *c, json_t *seen, const char *name) {
 }
 
 static _waits_ void lists_compare(struct comparison *c, struct probe probe, const char *prefix) {
-  probe.prefix = prefix[0] ? prefix : NULL;
+  probe.prefix = prefix[0] ? prefix : nullptr;
   query_send(c, probe, LIST);
   query_send(c, probe, LIST_VERSIONS);
   probe.prefix = prefix;
@@ -98,11 +98,11 @@ static _waits_ void lists_compare(struct comparison *c, struct probe probe, cons
 static _waits_ void object_compare(struct comparison *c, struct probe probe, const json_t *sample) {
   probe.key = text_of(sample, "key");
   if (flag_of(sample, "latest")) {
-    query_send(c, probe, NULL);
+    query_send(c, probe, nullptr);
     query_send(c, probe, "tagging=");
   }
   probe.version_id = text_of(sample, "version_id");
-  query_send(c, probe, NULL);
+  query_send(c, probe, nullptr);
 }
 
 static _waits_ void paths_compare(struct comparison *c, struct probe probe) {
@@ -147,7 +147,7 @@ static _waits_ void bucket_compare(struct comparison *c, const char *bucket) {
   const char *access_key;
   json_t *secret;
   json_object_clear(c->samples);
-  if (bucket[0]) caller_compare(c, (struct remote_caller){NULL, NULL}, bucket);
+  if (bucket[0]) caller_compare(c, (struct remote_caller){nullptr, nullptr}, bucket);
   json_object_foreach(c->secrets, access_key, secret) {
     caller_compare(c, (struct remote_caller){access_key, json_string_value(secret)}, bucket);
   }

@@ -115,7 +115,7 @@ void import_drives_users_read(struct import_run *r) {
                  "MinIO has root access disabled, so root's keys are not imported. A kofn host "
                  "that is started with these credentials accepts them, so give it a root password "
                  "that no application knows");
-    root = NULL;
+    root = nullptr;
   }
   if (minio_iam_read(r->volume, files, &e) < 0) {
     import_leave(&r->found, CATALOG_USERS, "*", "no users are imported: %s", e.text);
@@ -125,7 +125,7 @@ void import_drives_users_read(struct import_run *r) {
   for (const struct builtin_policy *p = builtin_policies; p < builtin_policies + BUILTIN_POLICIES;
        p++)
     if (!json_object_get(policies, p->name))
-      json_object_set_new(policies, p->name, json_loads(p->document, 0, NULL));
+      json_object_set_new(policies, p->name, json_loads(p->document, 0, nullptr));
   r->knows_users =
       import_users_take(&r->found, files, root, text_of(r->profile, "secret_key")) == 0;
   if (!root && !root_is_disabled(r))
@@ -137,7 +137,7 @@ void import_drives_users_read(struct import_run *r) {
 /* A forgotten key must stop the run, because the versions that it skips could not be put beneath
  * newer ones later. */
 int import_drives_config_read(struct import_run *r) {
-  json_auto_t *config = NULL;
+  json_auto_t *config = nullptr;
   char name[MINIO_NAME_BYTES];
   struct config_error e;
   const int err = minio_system_read_json(r->volume, "config/config.json", &config, &e);

@@ -186,7 +186,7 @@ static void literal_put(struct byte_writer *pattern, struct slice text) {
 }
 
 static uint64_t end_of(struct slice key, size_t len) {
-  const char *at = len ? memchr(ends, key.data[len - 1], sizeof ends - 1) : NULL;
+  const char *at = len ? memchr(ends, key.data[len - 1], sizeof ends - 1) : nullptr;
   return at ? 1ull << (at - ends) : END_OTHER;
 }
 

@@ -100,7 +100,7 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes, json_t 
   struct sentence s = {""};
   size_t i;
   json_array_foreach(changes, i, change) import_report_change(r, change, false);
-  if (import_walk(r, COPY_COUNT, false, NULL, &whole) != CMD_OK) return CMD_FAILED;
+  if (import_walk(r, COPY_COUNT, false, nullptr, &whole) != CMD_OK) return CMD_FAILED;
   const long long held = bytes_held(r), room = number_of(summary, "free_bytes");
   const long long needed = MAX((long long)whole.bytes - held, 0);
   const bool is_upper_bound = json_is_null(json_object_get(summary, "usable_bytes")) &&
@@ -135,7 +135,7 @@ static void change_name(struct import_run *r, const json_t *change) {
   sentence_add(&s, lacks                                 ? "kofn lacks it"
                    : catalog_change_is(change, "delete") ? "an import would remove it"
                                                          : "an import would change");
-  json_array_foreach(lacks ? NULL : json_object_get(change, "fields"), i, field) {
+  json_array_foreach(lacks ? nullptr : json_object_get(change, "fields"), i, field) {
     sentence_add(&s, "%s %s", i ? "," : "", text_of(field, "field"));
   }
   import_report_finding(r, lacks ? "missing" : "differs",
@@ -152,8 +152,8 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes, json_
   size_t i;
   json_array_foreach(changes, i, change) change_name(r, change);
   int status = import_target_open(r);
-  if (status == CMD_OK && has_bar) status = import_walk(r, COPY_COUNT, true, NULL, &whole);
-  if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : NULL, &sum);
+  if (status == CMD_OK && has_bar) status = import_walk(r, COPY_COUNT, true, nullptr, &whole);
+  if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : nullptr, &sum);
   if (status == CMD_OK && !r->a->objects_only && !r->volume)
     status = import_access_compare(r, totals);
   if (status != CMD_OK) return status;
@@ -175,16 +175,16 @@ static _waits_ int run_watched_plan(struct import_run *r, const json_t *changes,
   json_t *entry;
   size_t i;
   int status = CMD_OK;
-  json_array_foreach(r->a->verify ? changes : NULL, i, entry) change_name(r, entry);
+  json_array_foreach(r->a->verify ? changes : nullptr, i, entry) change_name(r, entry);
   if (r->watch->scope == IMPORT_PLAN_ALL) {
     status = import_target_open(r);
-    if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, NULL, &sum);
+    if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, nullptr, &sum);
   }
   if (status != CMD_OK) return status;
   json_object_foreach(catalog_entries(r->found.catalog, CATALOG_BUCKETS), name, entry) {
     if (r->watch->bucket_ended) r->watch->bucket_ended(r->watch, name);
   }
-  return verdict(r, NULL, NULL, NULL, totals);
+  return verdict(r, nullptr, nullptr, nullptr, totals);
 }
 
 /* ---- the import ---- */
@@ -194,16 +194,16 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes, json_
   const bool counts = may_refuse || (!r->watch && isatty(STDERR_FILENO));
   struct copy_progress whole = {0}, sum;
   struct sentence s = {""};
-  int status = counts ? import_walk(r, COPY_COUNT, true, NULL, &whole) : CMD_OK;
+  int status = counts ? import_walk(r, COPY_COUNT, true, nullptr, &whole) : CMD_OK;
   if (status == CMD_OK) keys_check(r, &whole);
-  if (r->refusal[0]) return refuse(r, NULL, totals);
+  if (r->refusal[0]) return refuse(r, nullptr, totals);
   if (status == CMD_OK && may_refuse && r->report.findings)
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because the unreadable data may be encrypted");
   if (status == CMD_OK) status = import_target_open(r);
   if (status == CMD_OK) status = import_base_check(r, changes);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
-  if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : NULL, &sum);
+  if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : nullptr, &sum);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
   if (status != CMD_OK) return status;
   sum_words(&s, COPY_WRITE, &sum, totals);
@@ -242,20 +242,20 @@ static void on_signal(int number) {
 
 void import_signals_catch(void) {
   const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
-  sigaction(SIGINT, &stop, NULL);
-  sigaction(SIGTERM, &stop, NULL);
+  sigaction(SIGINT, &stop, nullptr);
+  sigaction(SIGTERM, &stop, nullptr);
 }
 
 static _waits_ void run_steps(void *arg) {
   struct import_run *r = arg;
-  _cleanup_(catalog_unrefp) json_t *changes = NULL;
+  _cleanup_(catalog_unrefp) json_t *changes = nullptr;
   json_t *totals = json_object();
   r->began_ms = env_now_ms(fiber_env());
   int status = import_target_ask(r);
   if (status == CMD_OK) status = import_settings_read(r);
   if (status == CMD_OK) status = import_source_read(r);
   if (status == CMD_OK) status = import_settings_plan(r, &changes);
-  if (status == CMD_OK && r->refusal[0] && !r->a->plan) status = refuse(r, NULL, totals);
+  if (status == CMD_OK && r->refusal[0] && !r->a->plan) status = refuse(r, nullptr, totals);
   /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
   import_signals_catch();
   if (status == CMD_OK)
@@ -269,7 +269,7 @@ static _waits_ void run_steps(void *arg) {
 }
 
 static int run_on_loop(struct import_run *r, void (*steps)(void *r)) {
-  struct cpu_lanes *lanes = NULL;
+  struct cpu_lanes *lanes = nullptr;
   uv_loop_t loop;
   struct env_uv *env;
   signal(SIGPIPE, SIG_IGN);
@@ -316,5 +316,5 @@ int import_watched(const struct cmd_args *a, struct import_watch *watch) {
 }
 
 int cmd_import(const struct cmd_args *a) {
-  return import_watched(a, NULL);
+  return import_watched(a, nullptr);
 }

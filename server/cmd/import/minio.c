@@ -40,8 +40,8 @@ static _waits_ bool encrypted_read(struct import_run *r, const char *path,
 
 static _waits_ json_t *json_read(struct import_run *r, const char *path) {
   CALL call = {0};
-  if (import_minio_ask(r, path, &call) != 200) return NULL;
-  return json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
+  if (import_minio_ask(r, path, &call) != 200) return nullptr;
+  return json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
 }
 
 /* ---- the configuration ---- */
@@ -103,7 +103,7 @@ static bool service_is_used(const struct service *s, json_t *variables, bool exp
 static bool console_has_hsts(const json_t *variables) {
   bool on;
   if (minio_parse_bool(text_of(variables, "MINIO_BROWSER"), &on) == 0 && !on) return false;
-  return strtol(text_of(variables, "MINIO_BROWSER_HSTS_SECONDS"), NULL, 10) > 0;
+  return strtol(text_of(variables, "MINIO_BROWSER_HSTS_SECONDS"), nullptr, 10) > 0;
 }
 
 /* kofn's image gives root a public password if no variable has one. */
@@ -179,8 +179,8 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 
 static _waits_ json_t *attachments_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
-  if (!encrypted_read(r, "admin/v3/idp/builtin/policy-entities", &text)) return NULL;
-  return json_loadb((const char *)text.data, text.len, 0, NULL);
+  if (!encrypted_read(r, "admin/v3/idp/builtin/policy-entities", &text)) return nullptr;
+  return json_loadb((const char *)text.data, text.len, 0, nullptr);
 }
 
 /* Its list of policies fails for the same reason, so only those that are attached can be named. */

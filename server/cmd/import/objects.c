@@ -129,7 +129,7 @@ static void progress_show(struct walk *w, uint64_t now_ms) {
 /* ---- one bucket ---- */
 
 static json_t *words_of(struct slice text) {
-  return text.len ? catalog_words("%.*s", (int)text.len, (const char *)text.data) : NULL;
+  return text.len ? catalog_words("%.*s", (int)text.len, (const char *)text.data) : nullptr;
 }
 
 static void walk_found(struct copy *copy, const struct copy_finding *found) {

@@ -41,7 +41,7 @@ static void aws_file_read(const char *path, const char *name, json_t *profile) {
                                            {"region", "region"},
                                            {"ca_bundle", "ca_file"}};
   FILE *file = fopen(path, "re");
-  char *text = NULL;
+  char *text = nullptr;
   size_t cap = 0;
   bool inside = false;
   while (file && getline(&text, &cap, file) > 0) {
@@ -76,7 +76,7 @@ static bool mc_read(const char *name, json_t *profile) {
                                            {"sessionToken", "token"}};
   char dir[PATH_MAX], path[PATH_MAX + 16];
   snprintf(path, sizeof path, "%s/config.json", path_of("MC_CONFIG_DIR", ".mc", dir));
-  _cleanup_(catalog_unrefp) json_t *config = json_load_file(path, 0, NULL);
+  _cleanup_(catalog_unrefp) json_t *config = json_load_file(path, 0, nullptr);
   const json_t *aliases = json_object_get(config, "aliases");
   const json_t *alias = json_object_getn(aliases, name, strcspn(name, "/"));
   for (size_t i = 0; i < ARRAY_LEN(members); i++)

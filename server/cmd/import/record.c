@@ -29,7 +29,7 @@
 /* A host of an earlier release keeps no records. */
 static int batch_send(struct import_run *r, const char *method, const json_t *batch, json_t *into) {
   _cleanup_free_ char *body = json_dumps(batch, JSON_COMPACT);
-  json_auto_t *answer = NULL;
+  json_auto_t *answer = nullptr;
   int status = body ? cmd_ask(r->a->address, method, ROUTE, body, &answer) : -ENOMEM;
   if (status == 200 && into && json_object_update(into, answer) < 0) status = -ENOMEM;
   if (status == 200 || route_is_unknown(answer)) return CMD_OK;
@@ -46,7 +46,7 @@ static int records_send(struct import_run *r, const char *method, json_t *record
   json_t *record;
   json_object_foreach(records, name, record) {
     json_object_set(batch, name, record);
-    bytes += strlen(name) + json_dumpb(record, NULL, 0, JSON_COMPACT);
+    bytes += strlen(name) + json_dumpb(record, nullptr, 0, JSON_COMPACT);
     if (--left && json_object_size(batch) < BATCH_RECORDS && bytes < BATCH_BYTES) continue;
     if (batch_send(r, method, batch, into) != CMD_OK) return CMD_FAILED;
     json_object_clear(batch);
@@ -86,8 +86,8 @@ int import_recorded_read(struct import_run *r) {
   json_auto_t *names = json_object(), *records = json_object();
   const char *path;
   json_t *record;
-  entries_add(names, r->found.catalog, NULL, true);
-  entries_add(names, r->base, NULL, true);
+  entries_add(names, r->found.catalog, nullptr, true);
+  entries_add(names, r->base, nullptr, true);
   if (records_send(r, "POST", names, records) != CMD_OK) return CMD_FAILED;
   json_decref(r->recorded);
   r->recorded = catalog_new();
@@ -103,7 +103,7 @@ int import_recorded_write(struct import_run *r, const json_t *next) {
   json_auto_t *records = json_object();
   entries_add(records, r->recorded, next, true);
   entries_add(records, next, r->recorded, false);
-  return records_send(r, "PUT", records, NULL);
+  return records_send(r, "PUT", records, nullptr);
 }
 
 /* ---- objects ---- */
@@ -115,7 +115,7 @@ bool import_ledger_has_stamp(struct ledger *l, const char *stamp) {
 /* Returns 0 if the stamp is no lease. */
 static uint64_t stamp_expiry_ms(const char *stamp) {
   const char *plus = strchr(stamp, '+');
-  return plus ? strtoull(plus + 1, NULL, 10) : 0;
+  return plus ? strtoull(plus + 1, nullptr, 10) : 0;
 }
 
 static void stamp_add(json_t *changes, const char *source, uint64_t expiry_ms,
@@ -174,7 +174,7 @@ static int runs_find(struct import_run *r, const char *bucket, uint64_t created_
   snprintf(runs->name, sizeof runs->name, "objects/%s/%llu", bucket,
            (unsigned long long)created_ms);
   if (runs_read(r, runs, ret_record) != CMD_OK) return CMD_FAILED;
-  runs->is_recorded = *ret_record != NULL;
+  runs->is_recorded = *ret_record != nullptr;
   runs->newest_ms = (uint64_t)number_of(*ret_record, "newest_ms");
   runs->restored_ms = (uint64_t)number_of(*ret_record, "restored_ms");
   return CMD_OK;
@@ -185,12 +185,12 @@ static int runs_write(struct import_run *r, const struct import_runs *runs, json
   json_object_set_new(changes, "newest_ms", json_integer((json_int_t)runs->newest_ms));
   json_object_set_new(changes, "restored_ms", json_integer((json_int_t)runs->restored_ms));
   json_auto_t *records = json_pack("{s:o}", runs->name, changes);
-  return batch_send(r, "PUT", records, NULL);
+  return batch_send(r, "PUT", records, nullptr);
 }
 
 int import_runs_begin(struct import_run *r, const char *bucket, uint64_t created_ms,
                       struct ledger *l, struct import_runs *runs) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const char *stamp;
   json_t *source;
   if (runs_find(r, bucket, created_ms, runs, &record) != CMD_OK) return CMD_FAILED;
@@ -208,19 +208,19 @@ int import_runs_begin(struct import_run *r, const char *bucket, uint64_t created
 /* A failure stops no copy, because the lease outlasts several attempts. */
 void import_runs_renew(struct import_run *r, struct import_runs *runs, struct ledger *l) {
   if (!runs->missed || env_wall_ms(fiber_env()) - runs->renewed_ms < LEASE_RENEW_MS) return;
-  json_auto_t *records = json_pack("{s:o}", runs->name, stamps_renew(r, runs, l, NULL, true));
-  json_auto_t *answer = NULL;
+  json_auto_t *records = json_pack("{s:o}", runs->name, stamps_renew(r, runs, l, nullptr, true));
+  json_auto_t *answer = nullptr;
   _cleanup_free_ char *body = json_dumps(records, JSON_COMPACT);
   if (body) (void)!cmd_ask(r->a->address, "PUT", ROUTE, body, &answer);
 }
 
 int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledger *l,
                     bool has_caught_up) {
-  json_auto_t *missed = TAKE(runs->missed), *record = NULL;
+  json_auto_t *missed = TAKE(runs->missed), *record = nullptr;
   const char *stamp;
   json_t *source;
   if (!missed) return CMD_OK;
-  json_object_foreach(has_caught_up ? missed : NULL, stamp, source) {
+  json_object_foreach(has_caught_up ? missed : nullptr, stamp, source) {
     if (stamp_expiry_ms(stamp) < runs->began_ms)
       ledger_mark(l, LEDGER_STAMP, &(struct copy_candidate){slice_str(stamp)});
   }
@@ -229,7 +229,7 @@ int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledge
 }
 
 int import_runs_add(struct import_run *r, const char *bucket, uint64_t newest_ms, bool is_restore) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   struct import_runs runs;
   const char *stamp;
   if (runs_find(r, bucket, import_bucket_created_ms(r, bucket), &runs, &record) != CMD_OK)
@@ -246,7 +246,7 @@ int import_runs_add(struct import_run *r, const char *bucket, uint64_t newest_ms
 }
 
 int import_bucket_was_restored(struct import_run *r, const char *bucket, bool *ret_restored) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   struct import_runs runs;
   if (runs_find(r, bucket, import_bucket_created_ms(r, bucket), &runs, &record) != CMD_OK)
     return CMD_FAILED;

@@ -63,7 +63,7 @@ static int kept_load(struct version_repair *v) {
   hex_encode(sum, NAME_HASH_BYTES, hex);
   minio_path(v->kept_path, "%s-%s.repair", v->repair->ledger_path, hex);
   if (access(v->kept_path, F_OK) < 0) return errno == ENOENT ? 0 : -errno;
-  json_auto_t *doc = json_load_file(v->kept_path, 0, NULL);
+  json_auto_t *doc = json_load_file(v->kept_path, 0, nullptr);
   const struct slice facts = slice_str(text_of(doc, "facts"));
   v->job.kept =
       (struct byte_writer){xmemdup(facts.data, facts.len), facts.len, facts.len, facts.len};
@@ -167,7 +167,7 @@ static int walk_step(void *arg) {
   struct repair *p = arg;
   struct ledger ledger = {p->ledger.fd}; /* The fibers change the other's error meanwhile. */
   for (unsigned n = 0; n < KEYS_PER_STEP && !p->key; n++) {
-    _cleanup_(minio_key_unrefp) struct minio_key *key = NULL;
+    _cleanup_(minio_key_unrefp) struct minio_key *key = nullptr;
     const int more = minio_walk_next(p->walk, &key, &p->error);
     if (more <= 0) return more;
     p->keys++;

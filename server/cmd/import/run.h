@@ -223,7 +223,7 @@ void import_bar_clear(struct import_run *r);
 
 static inline const char *import_env(const char *name) {
   const char *text = getenv(name);
-  return text && text[0] ? text : NULL;
+  return text && text[0] ? text : nullptr;
 }
 
 static inline bool import_only_reads(const struct import_run *r) {
@@ -235,7 +235,7 @@ static inline struct slice answer_of(const struct remote_call *call) {
 }
 
 static inline const char *text_or_null(const json_t *o, const char *name) {
-  return text_of(o, name)[0] ? text_of(o, name) : NULL;
+  return text_of(o, name)[0] ? text_of(o, name) : nullptr;
 }
 
 #endif

@@ -50,10 +50,10 @@ static bool state_path(const struct import_run *r, const char *end, char out[PAT
 
 static json_t *base_load(struct import_run *r) {
   char path[PATH_MAX];
-  json_t *base = state_path(r, ".json", path) ? json_load_file(path, 0, NULL) : NULL;
+  json_t *base = state_path(r, ".json", path) ? json_load_file(path, 0, nullptr) : nullptr;
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
     if (!json_is_object(catalog_entries(base, (enum catalog_section)s))) json_decref(TAKE(base));
-  r->has_base_file = base != NULL;
+  r->has_base_file = base != nullptr;
   return base ? base : catalog_new();
 }
 
@@ -101,10 +101,10 @@ static int base_keep(struct import_run *r, json_t *next) {
 /* Returns what the admin port says of kofn's bucket, or NULL. */
 static json_t *bucket_ask(const struct import_run *r, const char *bucket) {
   char path[PATH_MAX] = "/admin/v1/buckets?bucket=";
-  _cleanup_(catalog_unrefp) json_t *report = NULL;
+  _cleanup_(catalog_unrefp) json_t *report = nullptr;
   if (!cmd_path_append(path, sizeof path, bucket) ||
-      cmd_ask(r->a->address, "GET", path, NULL, &report) != 200)
-    return NULL;
+      cmd_ask(r->a->address, "GET", path, nullptr, &report) != 200)
+    return nullptr;
   return json_incref(json_array_get(json_object_get(report, "buckets"), 0));
 }
 
@@ -138,12 +138,12 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
 int import_cluster_read(struct import_run *r) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(catalog_unrefp) json_t *report =
-      cmd_catalog_job(r->a->address, "GET", "/admin/v1/catalog?secrets=true", NULL);
+      cmd_catalog_job(r->a->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
   if (!report) return CMD_FAILED;
   if (strcmp(text_of(report, "state"), "done") != 0)
     return import_report_error(r, CMD_FAILED, "cannot read kofn's users and buckets: %s",
                                text_of(report, "error"));
-  if (catalog_parse(slice_str(text_of(report, "catalog")), NULL, &parsed) < 0) {
+  if (catalog_parse(slice_str(text_of(report, "catalog")), nullptr, &parsed) < 0) {
     const json_t *problem = json_array_get(parsed.problems, 0);
     return import_report_error(r, CMD_FAILED, "cannot read kofn's catalog: %s: %s",
                                text_of(problem, "where"), text_of(problem, "cause"));
@@ -176,7 +176,7 @@ static json_t *merge_send(struct import_run *r, struct import_merge *m, const ch
   if (err < 0 || text.failed) {
     import_report_error(r, CMD_FAILED, "cannot write the catalog: %s",
                         err_words(err < 0 ? err : ERR_TOO_LARGE));
-    return NULL;
+    return nullptr;
   }
   json_t *report = cmd_catalog_job(r->a->address, "POST", path, (const char *)text.data);
   explicit_bzero(text.data, text.len);
@@ -430,7 +430,7 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
     *found |= has_pair;
     if (!*found) status = import_bucket_was_restored(r, name, found);
-    if (status == CMD_OK && !*found && !import_is_of_other_sources(r, name, NULL))
+    if (status == CMD_OK && !*found && !import_is_of_other_sources(r, name, nullptr))
       status = bucket_has_imports(r, name, found);
   }
   return status;
@@ -452,7 +452,7 @@ static _waits_ int ledgers_check(struct import_run *r, bool lacks_base) {
       return import_report_error(r, CMD_FAILED, "the bucket %s: %s", name, err_words(err));
     if (err == 0 && access(path, R_OK | W_OK) == 0 && stat(path, &st) == 0 && st.st_size > 0)
       continue;
-    if (import_is_of_other_sources(r, name, NULL)) continue;
+    if (import_is_of_other_sources(r, name, nullptr)) continue;
     if (bucket_has_imports(r, name, &is_late) != CMD_OK) return CMD_FAILED;
     if (!is_late) continue;
     json_object_set_new(r->late, name, json_true());
@@ -512,7 +512,7 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
     if (has_path) (void)base_write(r->base, path);
     return CMD_OK;
   }
-  r->discards_base = r->a->bucket != NULL; /* The other buckets have not been checked. */
+  r->discards_base = r->a->bucket != nullptr; /* The other buckets have not been checked. */
   if (r->a->force) return CMD_OK;
   if (r->a->bucket && !r->knows_users) { /* Only this bucket's settings can come back. */
     has_traces = false;
@@ -542,14 +542,14 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
 static int deletion_make(struct import_run *r, struct import_merge *m, const json_t *change) {
   const enum catalog_section section = catalog_change_section(change);
   const char *name = text_of(change, "name");
-  _cleanup_(catalog_unrefp) json_t *answer = NULL;
+  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
   char path[ADMIN_PATH_BYTES_MAX];
   /* A built-in policy stays attached when its override is removed. */
   const bool is_override = section == CATALOG_POLICIES && builtin_policy_find(name) >= 0;
   snprintf(path, sizeof path, "/admin/v1/%s?%s%s=", catalog_section_names[section],
            is_override ? "force=true&" : "", section == CATALOG_KEYS ? "access_key" : "name");
   const int status = cmd_path_append(path, sizeof path, name)
-                         ? cmd_ask(r->a->address, "DELETE", path, NULL, &answer)
+                         ? cmd_ask(r->a->address, "DELETE", path, nullptr, &answer)
                          : ERR_TOO_LARGE;
   if (status < 0) return CMD_FAILED;
   if (status / 100 == 2 || status == 404) {

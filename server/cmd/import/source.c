@@ -52,13 +52,13 @@ static int source_failed(struct import_run *r, const char *what, const struct re
 
 bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_writer *token,
                               bool *of_minio) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (xml_read(xml, LIST_ELEMENTS_MAX, &doc) < 0 || !xml_is(doc.root, "ListAllMyBucketsResult"))
     return false;
   const struct xml_node *owner = xml_child(doc.root, "Owner");
   const struct xml_node *buckets = xml_child(doc.root, "Buckets");
   if (owner && slice_eq(xml_child_text(owner, "ID"), SLICE_LIT(MINIO_OWNER))) *of_minio = true;
-  for (const struct xml_node *n = buckets ? buckets->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = buckets ? buckets->child : nullptr; n; n = n->next) {
     const struct slice name = xml_child_text(n, "Name");
     if (name.len && json_object_setn_new(names, (const char *)name.data, name.len, json_true()) < 0)
       return false;
@@ -216,7 +216,7 @@ static _waits_ int cors_probe(struct import_run *r, const struct import_bucket *
     return CMD_OK;
   CALL call = {.bucket = slice_str(b->name), .head_only = true};
   remote_call_header(&call, "origin", SLICE_LIT("https://kofn-import.invalid"));
-  if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
+  if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, nullptr, &call);
   r->needs.cors_open = remote_call_answer(&call, "access-control-allow-origin").len > 0;
   r->needs.cors_restricted = !r->needs.cors_open;
   return CMD_OK;
@@ -323,7 +323,7 @@ static _waits_ int users_read(struct import_run *r) {
   }
   const bool temporary = json_object_get(r->profile, "token");
   const int err = import_users_read(&r->found, answer_of(&call),
-                                    temporary ? NULL : text_of(r->profile, "access_key"),
+                                    temporary ? nullptr : text_of(r->profile, "access_key"),
                                     text_of(r->profile, "secret_key"));
   r->knows_users = err == 0;
   root_keys_spare(r);
@@ -346,7 +346,7 @@ static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
   const char **sorted = catalog_sorted_keys(names);
   if (!sorted) r->found.err = -ENOMEM;
   for (const char **name = sorted; name && *name && status == CMD_OK; name++)
-    status = bucket_read(r, *name, call.answer.len ? &export : NULL, users);
+    status = bucket_read(r, *name, call.answer.len ? &export : nullptr, users);
   free(sorted);
   return status;
 }
@@ -381,7 +381,8 @@ _waits_ int import_source_connect(struct import_run *r) {
   const int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
     CALL call = {.head_only = true};
-    if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
+    if (!await_remote_read(r->source, &call) && call.err < 0)
+      return source_failed(r, nullptr, &call);
   }
   return status == CMD_OK ? source_open(r, 0) : status;
 }

@@ -20,7 +20,7 @@
 
 int import_target_ask(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->a->address, "GET", "/admin/v1/cluster");
-  r->status = cluster ? cmd_ask_ok(r->a->address, "GET", "/admin/v1/status") : NULL;
+  r->status = cluster ? cmd_ask_ok(r->a->address, "GET", "/admin/v1/status") : nullptr;
   r->s3 = json_incref(json_object_get(cluster, "s3"));
   if (!r->status) return CMD_FAILED;
   if (text_of(r->s3, "own_url")[0]) return CMD_OK;
@@ -68,9 +68,9 @@ bool import_key_is_temporary(const json_t *key) {
 
 static void key_remove(const struct import_run *r, const char *access_key) {
   char path[ADMIN_PATH_BYTES_MAX] = KEYS "?access_key=";
-  _cleanup_(catalog_unrefp) json_t *answer = NULL;
+  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
   if (cmd_path_append(path, sizeof path, access_key) &&
-      cmd_ask(r->a->address, "DELETE", path, NULL, &answer) < 0)
+      cmd_ask(r->a->address, "DELETE", path, nullptr, &answer) < 0)
     fprintf(stderr, "kofn: the key %s of root stays until the next import from this machine\n",
             access_key);
 }
@@ -81,7 +81,7 @@ static void stale_keys_remove(const struct import_run *r, const char *prefix) {
   json_object_foreach(catalog_entries(r->cluster, CATALOG_KEYS), access_key, key) {
     const char *name = text_of(key, "name");
     if (strncmp(name, prefix, strlen(prefix)) != 0) continue;
-    const pid_t pid = (pid_t)strtol(name + strlen(prefix), NULL, 10);
+    const pid_t pid = (pid_t)strtol(name + strlen(prefix), nullptr, 10);
     if (pid > 0 && (pid == getpid() || (kill(pid, 0) < 0 && errno == ESRCH)))
       key_remove(r, access_key);
   }
@@ -89,7 +89,7 @@ static void stale_keys_remove(const struct import_run *r, const char *prefix) {
 
 static int key_make(struct import_run *r) {
   char machine[256] = "", prefix[128];
-  _cleanup_(catalog_unrefp) json_t *answer = NULL;
+  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
   gethostname(machine, sizeof machine - 1);
   snprintf(prefix, sizeof prefix, KEY_NAME, machine);
   stale_keys_remove(r, prefix);

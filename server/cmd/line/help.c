@@ -46,7 +46,7 @@ void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bo
 /* ---- the document ---- */
 
 static void add_usage(json_t *doc, const struct cmd *c, const struct cmd_form *f) {
-  _cleanup_free_ char *rest = NULL;
+  _cleanup_free_ char *rest = nullptr;
   size_t len;
   FILE *out = open_memstream(&rest, &len);
   if (!out) return;
@@ -180,7 +180,7 @@ void cmd_help_print(const struct cmd *c, const char *verb) {
     return;
   }
   part.forms = forms;
-  part.about = NULL; /* It is often about other verbs. */
+  part.about = nullptr; /* It is often about other verbs. */
   print_help(&part);
   printf("\n`kofn help %s` has the overview and the other verbs.\n", c->name);
 }
@@ -196,13 +196,13 @@ int cmd_help(const struct cmd_args *a) {
     cmd_help_print(c, cmd_verb_find(c, a->words[1]));
   } else if (a->json) {
     json_auto_t *all = json_array();
-    for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
+    for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c))
       json_array_append_new(all, describe(c));
     print_json(all);
   } else {
     printf("kofn " KOFN_VERSION ": an erasure-coded S3 object store\n\n");
     printf("usage: kofn COMMAND [ARGUMENT...]\n\n");
-    for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
+    for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c))
       printf("  %-10s %s\n", c->name, c->summary);
     printf("\nRun `kofn help COMMAND` for details.\n");
   }

@@ -58,7 +58,7 @@ static const struct minio_option *option_find(const char *word) {
   const struct slice name = slice_of(word + dashes, strcspn(word + dashes, "="));
   for (size_t i = 0; (dashes == 1 || dashes == 2) && i < ARRAY_LEN(options); i++)
     if (slice_eq(name, slice_str(options[i].name))) return &options[i];
-  return NULL;
+  return nullptr;
 }
 
 static int option_take(const struct minio_option *o, const char *value, struct cmd_args *a) {
@@ -87,10 +87,10 @@ int cmd_minio_options_take(struct cmd_args *a) {
       a->words[a->word_count++] = *word;
       continue;
     }
-    const char *equals = strchr(*word, '='), *value = equals ? equals + 1 : NULL;
+    const char *equals = strchr(*word, '='), *value = equals ? equals + 1 : nullptr;
     if (!value && !o->flag && word[1] && !option_find(word[1])) value = *++word;
     if (option_take(o, value, a) != CMD_OK) return CMD_REFUSED;
   }
-  a->words[a->word_count] = NULL;
+  a->words[a->word_count] = nullptr;
   return CMD_OK;
 }

@@ -7,15 +7,15 @@
 #include "server/cmd/line/table.h"
 
 const struct cmd *cmd_find(const char *name) {
-  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c))
+  for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c))
     if (strcmp(c->name, name) == 0) return c;
-  return NULL;
+  return nullptr;
 }
 
 const struct cmd_option *cmd_option_of(const struct cmd *c, size_t at) {
   for (const struct cmd_option *o = c->options; o && o->name; o++)
     if (o->at == at) return o;
-  return NULL;
+  return nullptr;
 }
 
 bool cmd_form_lists(const struct cmd_form *f, size_t at) {
@@ -34,7 +34,7 @@ static const struct cmd_option *option_named(const struct cmd_option *o, const c
     const size_t len = o->value ? strcspn(arg, "=") : strlen(arg);
     if (slice_eq(slice_of(arg, len), slice_str(o->name))) return o;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Takes the options of `list` out of the words, or only the option `one` if that is not NULL. */
@@ -54,24 +54,24 @@ static int take(const struct cmd_option *list, const struct cmd_option *one, str
     *cmd_member_of(a, o->at) = value;
     a->given[a->given_count++] = (struct cmd_given){o->at, value};
   }
-  a->words[a->word_count] = NULL;
+  a->words[a->word_count] = nullptr;
   return CMD_OK;
 }
 
 /* Flags go first, so that an option whose value was forgotten does not get a flag in its place. */
 static int take_options(const struct cmd *c, struct cmd_args *a) {
   if (c->minio_options && cmd_minio_options_take(a) != CMD_OK) return CMD_REFUSED;
-  if (c->admin && take(cmd_admin_options, NULL, a) != CMD_OK) return CMD_REFUSED;
-  if (c->any_values) return take(c->options, NULL, a);
+  if (c->admin && take(cmd_admin_options, nullptr, a) != CMD_OK) return CMD_REFUSED;
+  if (c->any_values) return take(c->options, nullptr, a);
   for (int valued = 0; valued < 2; valued++)
     for (const struct cmd_option *o = c->options; o && o->name; o++)
-      if ((o->value != NULL) == valued && take(c->options, o, a) != CMD_OK) return CMD_REFUSED;
+      if ((o->value != nullptr) == valued && take(c->options, o, a) != CMD_OK) return CMD_REFUSED;
   return CMD_OK;
 }
 
 static unsigned either_count(const struct cmd_form *f, struct cmd_args *a) {
   unsigned count = 0;
-  for (const size_t *at = f->either; *at; at++) count += *cmd_member_of(a, *at) != NULL;
+  for (const size_t *at = f->either; *at; at++) count += *cmd_member_of(a, *at) != nullptr;
   return count;
 }
 
@@ -81,13 +81,13 @@ static bool same_verb(const struct cmd_form *f, const struct cmd_form *other) {
 
 /* Takes the verb out of the words. Returns NULL if no form has it. */
 static const struct cmd_form *choose_form(const struct cmd *c, struct cmd_args *a) {
-  const struct cmd_form *chosen = NULL;
+  const struct cmd_form *chosen = nullptr;
   const char *verb = cmd_verb_find(c, a->words[0]);
   for (const struct cmd_form *f = c->forms; f->verb; f++) {
     if (f->verb[0] && (!verb || strcmp(f->verb, verb) != 0)) continue;
     if (!chosen || (f->needed ? either_count(f, a) : !either_count(chosen, a))) chosen = f;
   }
-  if (!chosen) return NULL;
+  if (!chosen) return nullptr;
   a->verb = chosen->verb;
   a->words += a->verb[0] != 0;
   a->word_count -= a->verb[0] != 0;
@@ -111,7 +111,7 @@ static bool asks_for_help(const struct cmd_form *f, const struct cmd_args *a) {
 
 /* Prints "`a`, `b` or `c`": the verbs, or only those that list `option` unless that is 0. */
 static void print_verbs(const struct cmd *c, size_t option) {
-  const struct cmd_form *held = NULL;
+  const struct cmd_form *held = nullptr;
   bool first = true;
   for (const struct cmd_form *f = c->forms; f->verb; f++) {
     if ((option && !cmd_form_lists(f, option)) || (held && same_verb(f, held))) continue;
@@ -199,12 +199,12 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
       return cmd_misused(c->name, "`%s` needs %s, which has no colon, not `%s`", f->verb, w->name,
                          word);
     else if (!(w->traits & WORD_OPTIONAL))
-      return refuse_form(c, f, NULL);
+      return refuse_form(c, f, nullptr);
   }
   if (f->surplus && a->words[taken] && !is_address(a->words[taken]))
     return cmd_misused(c->name, "`%s` is one argument too many for `%s`; %s", a->words[taken],
                        f->verb, f->surplus);
-  if (a->word_count > taken + (c->admin != NULL)) {
+  if (a->word_count > taken + (c->admin != nullptr)) {
     fprintf(stderr, "kofn %s: too many arguments for `%s ", c->name, c->name);
     cmd_form_print(stderr, c, f, true);
     fputs("`\n", stderr);
@@ -221,7 +221,7 @@ static int check_and_run(const struct cmd *c, struct cmd_args *a) {
     cmd_help_print(c, a->verb);
     return CMD_OK;
   }
-  if (!f) return refuse_form(c, NULL, a->words[0]);
+  if (!f) return refuse_form(c, nullptr, a->words[0]);
   if (check_options(c, f, a) != CMD_OK || check_words(c, f, a) != CMD_OK) return CMD_REFUSED;
   return f->run(a);
 }

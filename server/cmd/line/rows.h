@@ -8,7 +8,7 @@
 #define FORMS(...) ((const struct cmd_form[]){__VA_ARGS__, {0}})
 #define OPTIONS(...) ((const struct cmd_option[]){__VA_ARGS__, {0}})
 #define NEEDS(...) .either = {__VA_ARGS__}, .needed = true
-#define JSON {AT(json), "--json", NULL, "prints JSON"}
+#define JSON {AT(json), "--json", nullptr, "prints JSON"}
 #define ANY_HOST "any host"
 #define OWN_HOST "a host on this machine; run the command as kofn's user or as root"
 

@@ -5,7 +5,7 @@ static const struct cmd_option account_options[] = {
     {AT(display_name), "--display-name", "TEXT", .repeats = true},
     {AT(email), "--email", "TEXT", .repeats = true},
     {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
-    {AT(adopt_files), "--adopt-files", NULL,
+    {AT(adopt_files), "--adopt-files", nullptr,
      "gives the user the files that are already in its ${aws:username} folders"},
     {AT(policy), "--policy", "POLICY",
      "the key's inline policy: readwrite (all of the user's rights; the default), readonly, or a "
@@ -104,7 +104,7 @@ const struct cmd cmd_rows_access[] = {
             "gets server.dialect, and a replaced one keeps its own."},
            {AT(context), "--context", "KEY=VALUE",
             "gives a condition key a value, such as aws:SourceIp=192.0.2.7; may be repeated", true},
-           {AT(force), "--force", NULL,
+           {AT(force), "--force", nullptr,
             "also detaches the policy everywhere, so its Deny statements no longer apply."},
            JSON),
    "A Deny in any policy overrides every Allow. readwrite, readonly, writeonly, diagnostics and "

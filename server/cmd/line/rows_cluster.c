@@ -27,8 +27,8 @@ const struct cmd cmd_rows_cluster[] = {
             "the listen address of the console."},
            {AT(certs_dir), "--certs-dir", "DIR",
             "serves HTTPS if DIR has public.crt and private.key."},
-           {AT(quiet), "--quiet", NULL, "logs only warnings and errors."},
-           {AT(json), "--json", NULL, "logs JSON."}),
+           {AT(quiet), "--quiet", nullptr, "logs only warnings and errors."},
+           {AT(json), "--json", nullptr, "logs JSON."}),
    .minio_options = true,
    .notes = {"In a container, S3 and the console listen on all addresses, and the host keeps its "
              "state in a DIR. MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and other variables of MinIO "
@@ -54,9 +54,10 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(pool), "--pool", "K+M", "uses this pool instead of the recommended one."},
            {AT(cluster_name), "--name", "NAME", "the cluster's name (kofn unless given)"},
            {AT(dir), "--dir", "DIR", "where the files go (/etc/kofn unless given)"},
-           {AT(force), "--force", NULL,
+           {AT(force), "--force", nullptr,
             "replaces an existing configuration, and keeps it as kofn.yaml.old."},
-           {AT(dry_run), "--dry-run", NULL, "prints the pools and the file, and writes nothing."}),
+           {AT(dry_run), "--dry-run", nullptr,
+            "prints the pools and the file, and writes nothing."}),
    "Recommends a pool, and writes kofn.yaml, secret and root.key, which are the same for all "
    "hosts. On a terminal it asks for what is missing. Existing secrets are kept.",
    .example = "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
@@ -83,7 +84,7 @@ const struct cmd cmd_rows_cluster[] = {
             "confirms the removal of this encryption key, which must be moved or unused. Without "
             "a move, the reload first reads the metadata of every version. It may be repeated.",
             .repeats = true},
-           {AT(force), "--force", NULL, "drops the key even if that makes data unreadable."},
+           {AT(force), "--force", nullptr, "drops the key even if that makes data unreadable."},
            {AT(pid), "--pid", "PID",
             "sends SIGHUP to this process instead of using the admin port."},
            JSON),
@@ -108,11 +109,11 @@ const struct cmd cmd_rows_cluster[] = {
 
   {"status", "show the health of the cluster",
    FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}}),
-   OPTIONS({AT(check), "--check", NULL,
+   OPTIONS({AT(check), "--check", nullptr,
             "prints one line for a monitoring system. It exits 0 if the cluster is healthy, 1 if "
             "it is degraded or has a warning, and 2 if reads or writes fail or the host does not "
             "respond."},
-           {AT(verbose), "--verbose", NULL,
+           {AT(verbose), "--verbose", nullptr,
             "shows the details of every drive, pool, release, certificate and background task."},
            JSON),
    "Shows whether the cluster is healthy, degraded, read-only or has data unavailable, how many "
@@ -133,7 +134,7 @@ const struct cmd cmd_rows_cluster[] = {
          {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
-   OPTIONS({AT(strict), "--strict", NULL, "exits 5 instead of warning."}),
+   OPTIONS({AT(strict), "--strict", nullptr, "exits 5 instead of warning."}),
    .about = "For health checks and scripts that wait. Unless it exits 0, it says what is lacking.",
    .admin = "the host"},
 
@@ -157,7 +158,7 @@ const struct cmd cmd_rows_cluster[] = {
          {"status", cmd_scrub_status, .options = {AT(json)},
           "shows each drive's progress, and the result of its latest scrub."}),
    OPTIONS({AT(drive), "--drive", "DRIVE", "only the drive that `kofn status` calls DRIVE"},
-           {AT(wait), "--wait", NULL, "returns when the drives have finished."}, JSON),
+           {AT(wait), "--wait", nullptr, "returns when the drives have finished."}, JSON),
    "A scrub reads all chunks and metadata of a drive, compares the metadata with the other drives, "
    "and repairs what is damaged or missing. Each drive is scrubbed automatically within "
    "repair.scrub_every.",
@@ -184,23 +185,23 @@ const struct cmd cmd_rows_cluster[] = {
           "risks and asks for confirmation, unless --yes is given."},
          {"list", cmd_drive_list, .options = {AT(json)},
           "shows every host and drive with its state and space."}),
-   OPTIONS({AT(rebuild), "--rebuild", NULL,
+   OPTIONS({AT(rebuild), "--rebuild", nullptr,
             "also replaces an index that is unreadable because of bad sectors, and creates missing "
             "chunk directories. A returning drive that keeps data which no other drive has then "
             "erases that data."},
-           {AT(trust), "--trust", NULL,
+           {AT(trust), "--trust", nullptr,
             "returns a drive that has lost writes to service with the data that it still has. Use "
             "it only if the other drives cannot rebuild it: deleted objects can come back. If its "
             "log is damaged, the command first lists what is lost, and may ask for confirmation "
             "unless --yes is given. Drives that have lost their indexes then erase all data "
             "that is unknown to the drives in service. Run `kofn rescue` first."},
-           {AT(wait), "--wait", NULL,
+           {AT(wait), "--wait", nullptr,
             "returns when the drive is replaced and every drive has all its metadata and chunks, "
             "or when the data of a destroyed drive has moved."},
-           {AT(force), "--force", NULL,
+           {AT(force), "--force", nullptr,
             "uses the directory even if no disk is mounted where the old one was. With `check`, it "
             "trusts the drive even if its redundant pools may lose writes too."},
-           {AT(cancel), "--cancel", NULL,
+           {AT(cancel), "--cancel", nullptr,
             "cancels the pending replacement."}, {AT(yes), "--yes"}, JSON),
    "The drive is out of service during check and compact, and heals what it has missed afterwards.",
    .admin = ANY_HOST},
@@ -208,12 +209,13 @@ const struct cmd cmd_rows_cluster[] = {
   {"host", "replace a lost machine with a new one",
    FORMS({"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force)}},
          {"replace", cmd_replace, {{"HOST"}}, NEEDS(AT(cancel))}),
-   OPTIONS({AT(wait), "--wait", NULL, "returns when every drive has all its metadata and chunks."},
+   OPTIONS({AT(wait), "--wait", nullptr,
+            "returns when every drive has all its metadata and chunks."},
            {AT(peer_address), "--address", "NAME:PORT",
             "tells the running hosts the new machine's peer address, if it has changed."},
-           {AT(force), "--force", NULL,
+           {AT(force), "--force", nullptr,
             "uses the directories even if no disks are mounted where the old ones were."},
-           {AT(cancel), "--cancel", NULL, "cancels the pending replacement."}),
+           {AT(cancel), "--cancel", nullptr, "cancels the pending replacement."}),
    "Replaces HOST, which must be out of service, with a new machine. Start the new machine before "
    "this command or within a day, with HOST's configuration, empty drives and an empty state "
    "directory. Its data is rebuilt from the other hosts, and the old machine's drives are rejected "
@@ -238,10 +240,10 @@ const struct cmd cmd_rows_cluster[] = {
           "prints the current hosts and pools, as a FILE to edit and apply."},
          {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
           "shows how much data remains to be rebalanced, and what blocks it."}),
-   OPTIONS({AT(own), "--own", NULL,
+   OPTIONS({AT(own), "--own", nullptr,
             "uses the configuration that the host at ADMIN was started with."},
-           {AT(wait), "--wait", NULL, "returns when everything has moved."},
-           {AT(force), "--force", NULL,
+           {AT(wait), "--wait", nullptr, "returns when everything has moved."},
+           {AT(force), "--force", nullptr,
             "applies the file even if the data does not seem to fit, a new drive is missing, too "
             "few drives are online for a higher write_quorum, or a pool is removed while a host is "
             "offline or changes are pending. It also lets data without redundancy spread over more "
@@ -268,8 +270,8 @@ const struct cmd cmd_rows_cluster[] = {
          {"mend", cmd_lost_mend, .help =
           "repairs the bucket records that are listed as `outdated`, because they missed the "
           "bucket's move to another pool. It deletes no object."}),
-   OPTIONS({AT(json), "--json", NULL, "prints each entry as one line of JSON."},
-           {AT(yes), "--yes", NULL, "skips the confirmation."}),
+   OPTIONS({AT(json), "--json", nullptr, "prints each entry as one line of JSON."},
+           {AT(yes), "--yes", nullptr, "skips the confirmation."}),
    .admin = ANY_HOST},
 
   {"where", "show which drives store an object",
@@ -295,7 +297,8 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(min_duration), "--min-duration", "TIME",
             "only requests that took at least this long, such as 500ms"},
            {AT(timeout), "--timeout", "TIME", "stops after this time, such as 30s."},
-           {AT(json), "--json", NULL, "prints all fields of the access log, one object a line."}),
+           {AT(json), "--json", nullptr,
+            "prints all fields of the access log, one object a line."}),
    "Prints each request when it ends, with the reason for each 403, until you press Ctrl-C. "
    "Standard error names the hosts that are not traced and counts dropped records. The exit status "
    "is 1 if anything may be missing.",
@@ -318,11 +321,11 @@ const struct cmd cmd_rows_cluster[] = {
             "a new or empty directory; it gets BUCKET/KEY, _report.jsonl and _catalog.yaml"},
            {AT(bucket), "--bucket", "NAME", "only this bucket"},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT"},
-           {AT(versions), "--versions", NULL, "older versions too, into _versions/"},
-           {AT(leftovers), "--leftovers", NULL,
+           {AT(versions), "--versions", nullptr, "older versions too, into _versions/"},
+           {AT(leftovers), "--leftovers", nullptr,
             "older versions, and the data of all other chunk files, into _leftovers/"},
-           {AT(secrets), "--secrets", NULL, "the secret keys too, into the catalog"},
-           {AT(catalog_only), "--catalog-only", NULL,
+           {AT(secrets), "--secrets", nullptr, "the secret keys too, into the catalog"},
+           {AT(catalog_only), "--catalog-only", nullptr,
             "no objects, but only the catalog of users and buckets"},
            {AT(config), "--config", "FILE",
             "decrypts objects and secrets with the encryption.keys of a configuration", true},

@@ -34,7 +34,7 @@ const struct cmd cmd_rows_tools[] = {
 
   {"help", "show the usage of a command",
    FORMS({"", cmd_help, {{"COMMAND", WORD_OPTIONAL}, IGNORED}, {AT(json)}}),
-   OPTIONS({AT(json), "--json", NULL, "without COMMAND, describes all commands as JSON."}),
+   OPTIONS({AT(json), "--json", nullptr, "without COMMAND, describes all commands as JSON."}),
    "Shows the usage of a command, as --help or -h after the command does."},
   {0},
 };

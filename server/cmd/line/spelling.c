@@ -33,7 +33,7 @@ static const char *const *synonyms_of(const char *word) {
   for (size_t i = 0; i < ARRAY_LEN(synonyms); i++)
     for (const char *const *one = synonyms[i]; *one; one++)
       if (strcmp(*one, word) == 0) return synonyms[i];
-  return NULL;
+  return nullptr;
 }
 
 static bool has_verb(const struct cmd *c, const char *verb) {
@@ -46,7 +46,7 @@ const char *cmd_verb_find(const struct cmd *c, const char *typed) {
   if (!typed || has_verb(c, typed)) return typed;
   for (const char *const *one = synonyms_of(typed); one && *one; one++)
     if (has_verb(c, *one)) return *one;
-  return NULL;
+  return nullptr;
 }
 
 /* ---- suggestions ---- */
@@ -102,7 +102,7 @@ static bool suggest_elsewhere(const char *command, const char *typed) {
 void cmd_suggest_command(const char *typed) {
   struct nearest n = {without_dashes(typed)};
   if (suggest_elsewhere("", typed)) return;
-  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c)) consider(&n, c->name);
+  for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c)) consider(&n, c->name);
   if (n.word) fprintf(stderr, "Did you mean `kofn %s`?\n", n.word);
 }
 

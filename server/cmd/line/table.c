@@ -18,9 +18,9 @@ const char cmd_admin_note[] =
 const struct cmd *cmd_next(const struct cmd *after) {
   static const struct cmd *const parts[] = {cmd_rows_cluster, cmd_rows_access, cmd_rows_data,
                                             cmd_rows_tools};
-  const struct cmd *previous = NULL;
+  const struct cmd *previous = nullptr;
   for (size_t i = 0; i < ARRAY_LEN(parts); i++)
     for (const struct cmd *c = parts[i]; c->name; previous = c++)
       if (previous == after) return c;
-  return NULL;
+  return nullptr;
 }

@@ -12,7 +12,7 @@ static _waits_ bool api_send(struct mc *m, enum remote_method method, struct rem
   remote_call_header(call, "user-agent", SLICE_LIT("kofn/" KOFN_VERSION " (like madmin-go)"));
   request_set_body(call, body);
   if (mc_try(m, method, call)) return true;
-  json_auto_t *error = json_loadb((const char *)call->answer.data, call->answer.len, 0, NULL);
+  json_auto_t *error = json_loadb((const char *)call->answer.data, call->answer.len, 0, nullptr);
   if (strcmp(text_of(error, "Code"), "XMinioAdminPolicyChangeAlreadyApplied") == 0) return true;
   return error ? mc_fail("%s", text_of(error, "Message")) : mc_fail_call(m, call);
 }
@@ -45,7 +45,7 @@ _waits_ bool mc_user_add(struct mc *m) {
 }
 
 _waits_ bool mc_policy_create(struct mc *m) {
-  _cleanup_free_ char *policy = NULL;
+  _cleanup_free_ char *policy = nullptr;
   REQUEST call = {.key = SLICE_LIT("admin/v3/add-canned-policy")};
   remote_call_param(&call, "name", slice_str(m->words[1]));
   return mc_open(m, m->words[0]) && mc_read_document(m->words[2], &policy) &&

@@ -56,10 +56,10 @@ static char *config_dir_writable(const struct mc *m) {
 static json_t *config_read(const char *dir) {
   _cleanup_free_ char *path = mc_format("%s/config.json", dir);
   if (access(path, F_OK) < 0) return json_pack("{s:s, s:{}}", "version", "10", "aliases");
-  json_auto_t *config = json_load_file(path, 0, NULL);
+  json_auto_t *config = json_load_file(path, 0, nullptr);
   if (json_is_object(json_object_get(config, "aliases"))) return TAKE(config);
   mc_fail("cannot read the aliases of %s", path);
-  return NULL;
+  return nullptr;
 }
 
 static bool config_update(const char *dir, int dir_fd, const char *name, json_t *alias) {
@@ -88,7 +88,7 @@ static bool alias_save(const struct mc *m, const char *name) {
 /* Parses SCHEME://[KEY:SECRET[:TOKEN]@]HOST. MinIO's client does not percent-decode it either. */
 static json_t *alias_from_url(const char *url) {
   _cleanup_free_ char *copy = mc_format("%s", url);
-  char *rest = strstr(copy, "://"), *at = rest ? strrchr(rest, '@') : NULL;
+  char *rest = strstr(copy, "://"), *at = rest ? strrchr(rest, '@') : nullptr;
   if (!at) return json_pack("{s:s}", "url", url);
   *rest = *at = 0;
   rest += strlen("://");
@@ -127,12 +127,12 @@ static bool alias_find(struct mc *m, const char *name) {
 static int authorities_open(const struct mc *m) {
   _cleanup_free_ char *dir = config_dir(m), *pattern = mc_format("%s/certs/CAs/*", dir);
   _cleanup_(globfree) glob_t found = {0};
-  if (glob(pattern, GLOB_MARK, NULL, &found) != 0) return -1;
+  if (glob(pattern, GLOB_MARK, nullptr, &found) != 0) return -1;
   const char *system = minio_env_text("SSL_CERT_FILE");
-  (void)glob(system ? system : "/etc/ssl/certs/ca-certificates.crt", GLOB_APPEND, NULL, &found);
+  (void)glob(system ? system : "/etc/ssl/certs/ca-certificates.crt", GLOB_APPEND, nullptr, &found);
   const int fd = memfd_create("authorities", MFD_CLOEXEC);
   for (size_t i = 0; fd >= 0 && i < found.gl_pathc; i++) {
-    _cleanup_free_ char *pem = NULL;
+    _cleanup_free_ char *pem = nullptr;
     if (!mc_is_folder(found.gl_pathv[i]) && mc_read_document(found.gl_pathv[i], &pem))
       dprintf(fd, "%s\n", pem);
   }
@@ -143,14 +143,14 @@ static bool store_open(struct mc *m, uint64_t patience_ms) {
   char words[REMOTE_WORDS_BYTES];
   const char *url = text_of(m->alias, "url");
   const int fd = strncasecmp(url, "https:", 6) == 0 ? authorities_open(m) : -1;
-  _cleanup_free_ char *ca_file = fd < 0 ? NULL : mc_format("/proc/self/fd/%d", fd);
+  _cleanup_free_ char *ca_file = fd < 0 ? nullptr : mc_format("/proc/self/fd/%d", fd);
   const struct remote_config config = {.url = url,
                                        .region = m->flags[MC_REGION],
                                        .access_key = text_of(m->alias, "accessKey"),
                                        .secret_key = text_of(m->alias, "secretKey"),
                                        .session_token = text_of(m->alias, "sessionToken"),
                                        .ca_file = ca_file,
-                                       .insecure = m->flags[MC_INSECURE] != NULL,
+                                       .insecure = m->flags[MC_INSECURE] != nullptr,
                                        .patience_ms = patience_ms};
   const int err = remote_open_writable(fiber_env(), &config, words, &m->store);
   if (fd >= 0) close(fd);
@@ -200,10 +200,10 @@ void mc_close(struct mc *m) {
 
 /* The admin port answers for this container's host, whatever port and certificate S3 has. */
 static bool own_host_is_ready(const struct mc *m) {
-  const char *argv[] = {"kofn", "ready", m->flags[MC_CLUSTER_READ] ? "read" : "write", NULL};
+  const char *argv[] = {"kofn", "ready", m->flags[MC_CLUSTER_READ] ? "read" : "write", nullptr};
   pid_t pid = 0;
   int status = 0;
-  const int error = posix_spawnp(&pid, argv[0], NULL, NULL, (char **)argv, environ);
+  const int error = posix_spawnp(&pid, argv[0], nullptr, nullptr, (char **)argv, environ);
   if (error) return mc_fail("cannot run `kofn ready`: %s", strerror(error));
   return waitpid(pid, &status, 0) == pid && status == 0;
 }
@@ -230,7 +230,7 @@ static _waits_ bool alias_probe(struct mc *m, const char *name) {
 
 static bool is_one_of(const char *word, const char *const *list) {
   while (*list && strcasecmp(word, *list) != 0) list++;
-  return *list != NULL;
+  return *list != nullptr;
 }
 
 _waits_ bool mc_alias_set(struct mc *m) {
@@ -239,9 +239,9 @@ _waits_ bool mc_alias_set(struct mc *m) {
   const char *path = m->flags[MC_PATH] ? m->flags[MC_PATH] : "auto";
   _cleanup_free_ char *name = path_take(&rest);
   if (!alias_name_check(*rest ? m->target : name)) return false;
-  if (api && !is_one_of(api, (const char *[]){"s3v4", "s3v2", NULL}))
+  if (api && !is_one_of(api, (const char *[]){"s3v4", "s3v2", nullptr}))
     return mc_fail("--api is S3v4 or S3v2");
-  if (!is_one_of(path, (const char *[]){"auto", "on", "off", "dns", "path", NULL}))
+  if (!is_one_of(path, (const char *[]){"auto", "on", "off", "dns", "path", nullptr}))
     return mc_fail("--path is auto, on or off");
   _cleanup_free_ char *key = m->word_count > 2 ? mc_format("%s", m->words[2]) : mc_read_line();
   _cleanup_free_ char *secret = m->word_count > 3 ? mc_format("%s", m->words[3]) : mc_read_line();
@@ -257,7 +257,7 @@ _waits_ bool mc_alias_set(struct mc *m) {
 static _waits_ int health_ask(struct mc *m, const char *check) {
   REQUEST call = {.bucket = SLICE_LIT("minio"),
                   .key = slice_str(check),
-                  .caller = &(struct remote_caller){NULL},
+                  .caller = &(struct remote_caller){nullptr},
                   .timeout_ms = READY_TIMEOUT_MS};
   if (!mc_try(m, REMOTE_GET, &call)) fprintf(stderr, "mc: /minio/%s: %s\n", check, call.words);
   return call.err < 0 ? 0 : call.status;

@@ -232,7 +232,7 @@ static _waits_ bool edit_begin(struct mc *m, const char *target, struct edit *e)
   if (!mc_open_bucket(m, target)) return false;
   remote_call_param(&call, "policy", SLICE_LIT(""));
   if (mc_try(m, REMOTE_GET, &call))
-    e->policy = json_loadb((const char *)call.answer.data, call.answer.len, 0, NULL);
+    e->policy = json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
   else if (code_is(&call, "NoSuchBucketPolicy"))
     e->policy = json_pack("{s:s, s:[]}", "Version", "2012-10-17", "Statement");
   else
@@ -255,7 +255,7 @@ _waits_ bool mc_anonymous_set(struct mc *m) {
   permission_revoke(&e);
   permission_grant(&e, permission);
   _cleanup_free_ char *text = alloc_checked(json_dumps(e.policy, JSON_COMPACT));
-  return mc_put_setting(m, "policy", json_array_size(e.statements) ? text : NULL) &&
+  return mc_put_setting(m, "policy", json_array_size(e.statements) ? text : nullptr) &&
          excess_report(&e, permission, m->target) &&
          mc_say("Access permission for `%s` is set to `%s`", m->target, permission_name(&e));
 }
@@ -268,7 +268,7 @@ _waits_ bool mc_anonymous_set_named(struct mc *m) {
 }
 
 _waits_ bool mc_anonymous_set_json(struct mc *m) {
-  _cleanup_free_ char *text = NULL;
+  _cleanup_free_ char *text = nullptr;
   return mc_open_bucket(m, m->words[1]) && mc_read_document(m->words[0], &text) &&
          mc_put_setting(m, "policy", text) &&
          mc_say("Access permission for `%s` is set from `%s`", m->target, m->words[0]);

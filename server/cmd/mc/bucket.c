@@ -18,7 +18,7 @@ static _waits_ void bucket_warn_if_unlocked(struct mc *m) {
  * only a new bucket needs MinIO's failure, so this looks first. */
 static _waits_ bool bucket_make(struct mc *m) {
   REQUEST head = {0}, put = {0};
-  _cleanup_free_ char *xml = NULL;
+  _cleanup_free_ char *xml = nullptr;
   const char *region = m->flags[MC_REGION];
   bool existed = mc_try(m, REMOTE_HEAD, &head);
   if (remote_call_may_pass(&head)) return mc_fail_call(m, &head);
@@ -69,7 +69,7 @@ _waits_ bool mc_version_suspend(struct mc *m) {
 }
 
 _waits_ bool mc_cors_set(struct mc *m) {
-  _cleanup_free_ char *xml = NULL;
+  _cleanup_free_ char *xml = nullptr;
   return mc_open_bucket(m, m->words[0]) && mc_read_document(m->words[1], &xml) &&
          mc_put_setting(m, "cors", xml) && mc_say("Set bucket CORS config successfully.");
 }

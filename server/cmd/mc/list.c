@@ -49,9 +49,9 @@ static struct remote_call list_request(const char *prefix) {
 }
 
 static _waits_ bool objects_list(struct mc *m, struct slice bucket, const char *lead) {
-  _cleanup_free_ char *token = NULL;
+  _cleanup_free_ char *token = nullptr;
   do {
-    _cleanup_(xml_doc_free) struct xml_doc page = {NULL};
+    _cleanup_(xml_doc_free) struct xml_doc page = {nullptr};
     REQUEST call = list_request(m->key);
     call.bucket = bucket;
     if (!m->flags[MC_RECURSIVE]) remote_call_param(&call, "delimiter", SLICE_LIT("/"));
@@ -68,12 +68,12 @@ static _waits_ bool objects_list(struct mc *m, struct slice bucket, const char *
 }
 
 static _waits_ bool buckets_list(struct mc *m) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   REQUEST call = {.answer_bytes_max = PAGE_BYTES_MAX};
   if (!mc_send(m, REMOTE_GET, &call) || !mc_parse_answer(&call, "ListAllMyBucketsResult", &doc))
     return false;
   const struct xml_node *buckets = xml_child(doc.root, "Buckets");
-  for (const struct xml_node *b = buckets ? buckets->child : NULL; b; b = b->next) {
+  for (const struct xml_node *b = buckets ? buckets->child : nullptr; b; b = b->next) {
     const struct slice name = xml_child_text(b, "Name");
     _cleanup_free_ char *folder = mc_format("%.*s/", (int)name.len, name.data);
     if (!m->flags[MC_RECURSIVE]) {
@@ -88,7 +88,7 @@ static _waits_ bool buckets_list(struct mc *m) {
 
 _waits_ bool mc_resolve_folder(struct mc *m) {
   if (mc_is_folder(m->key)) return true;
-  _cleanup_(xml_doc_free) struct xml_doc page = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc page = {nullptr};
   _cleanup_free_ char *folder = mc_format("%s/", m->key);
   REQUEST head = {.key = slice_str(m->key)}, call = list_request(folder);
   if (mc_try(m, REMOTE_HEAD, &head)) return true;

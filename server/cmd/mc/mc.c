@@ -22,15 +22,15 @@ static const struct {
     [MC_CONFIG_DIR] = {"config-dir", "C", true},
     [MC_HELP] = {"help", "h"},
     [MC_VERSION] = {"version", "v"},
-    [MC_API] = {"api", NULL, true},
+    [MC_API] = {"api", nullptr, true},
     [MC_PATH] = {"path", "lookup", true},
     [MC_CLUSTER_READ] = {"cluster-read"},
     [MC_IGNORE_EXISTING] = {"ignore-existing", "p"},
     [MC_WITH_LOCK] = {"with-lock", "l"},
     [MC_WITH_VERSIONING] = {"with-versioning"},
-    [MC_REGION] = {"region", NULL, true},
+    [MC_REGION] = {"region", nullptr, true},
     [MC_RECURSIVE] = {"recursive", "r"},
-    [MC_ATTR] = {"attr", NULL, true},
+    [MC_ATTR] = {"attr", nullptr, true},
     [MC_USER] = {"user", "u", true},
     [MC_GROUP] = {"group", "g", true},
 };
@@ -118,7 +118,7 @@ static bool flag_set(struct mc *m, enum mc_flag f, const char *value) {
   if (!value) return mc_fail("--%s needs a value", flags[f].name);
   if (!flags[f].has_value && minio_parse_bool(value, &on) < 0)
     return mc_fail("--%s is true or false", flags[f].name);
-  m->flags[f] = on && value[0] ? value : NULL;
+  m->flags[f] = on && value[0] ? value : nullptr;
   return true;
 }
 
@@ -192,10 +192,10 @@ static _waits_ void command_fiber(void *arg) {
 
 static bool command_run(struct run *r) {
   uv_loop_t loop;
-  struct env_uv *env = NULL;
+  struct env_uv *env = nullptr;
   signal(SIGPIPE, SIG_IGN);
   int err = uv_loop_init(&loop);
-  if (err == 0) err = env_uv_open(&loop, NULL, 0, &env);
+  if (err == 0) err = env_uv_open(&loop, nullptr, 0, &env);
   if (err < 0) return mc_fail("%s", err_words(err));
   env_uv_run_fiber(env, command_fiber, r);
   env_uv_close(env);

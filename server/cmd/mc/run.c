@@ -27,12 +27,12 @@ bool mc_say(const char *fmt, ...) {
 }
 
 char *mc_format(const char *fmt, ...) {
-  char *text = NULL;
+  char *text = nullptr;
   va_list args;
   va_start(args, fmt);
   const int len = vasprintf(&text, fmt, args);
   va_end(args);
-  return alloc_checked(len < 0 ? NULL : text);
+  return alloc_checked(len < 0 ? nullptr : text);
 }
 
 bool mc_read_document(const char *path, char **ret_text) {

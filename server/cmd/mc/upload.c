@@ -34,7 +34,7 @@ static bool headers_add(const struct mc *m, const struct upload *u, struct remot
   const char *type = s3_media_type_of(slice_str(u->path));
   for (char *left = attrs; left && *left;) {
     char *value = strsep(&left, ";");
-    const bool quoted = strpbrk(value, "\"'") != NULL;
+    const bool quoted = strpbrk(value, "\"'") != nullptr;
     const char *name = strsep(&value, "=");
     if (quoted || !value || !name[0]) return mc_fail("--attr takes NAME=VALUE;... without quotes");
     _cleanup_free_ char *header =
@@ -66,14 +66,14 @@ static struct remote_call upload_request(const struct upload *u, struct slice id
 
 static _waits_ bool parts_send(struct mc *m, struct upload *u, struct slice id) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = (size_t)PARTS_MAX * 256};
-  xml_open(&xml, "CompleteMultipartUpload", NULL);
+  xml_open(&xml, "CompleteMultipartUpload", nullptr);
   for (unsigned number = 1; !u->is_last; number++) {
     if (number > 1 && !part_read(u)) return false;
     REQUEST call = upload_request(u, id);
     request_add_number(&call, "partNumber", number);
     request_set_body(&call, slice_of(u->part, u->part_len));
     if (!mc_send(m, REMOTE_PUT, &call)) return false;
-    xml_open(&xml, "Part", NULL);
+    xml_open(&xml, "Part", nullptr);
     xml_u64(&xml, "PartNumber", number);
     xml_text(&xml, "ETag", remote_call_answer(&call, "etag"));
     xml_close(&xml, "Part");
@@ -85,7 +85,7 @@ static _waits_ bool parts_send(struct mc *m, struct upload *u, struct slice id) 
 }
 
 static _waits_ bool upload_send(struct mc *m, struct upload *u) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   REQUEST call = {.key = slice_str(u->key)};
   if (!headers_add(m, u, &call) || !part_read(u)) return false;
   if (u->is_last) {
@@ -118,7 +118,7 @@ static _waits_ bool file_copy(struct mc *m, const char *path, const char *name) 
 }
 
 static bool is_below(const char *root, const char *path) {
-  _cleanup_free_ char *real = realpath(path, NULL);
+  _cleanup_free_ char *real = realpath(path, nullptr);
   const size_t len = strlen(root);
   return real && strncmp(real, root, len) == 0 && (len == 1 || real[len] == '/');
 }
@@ -126,9 +126,9 @@ static bool is_below(const char *root, const char *path) {
 /* `dir/` copies the contents, and `dir` the directory with its name. A link to a directory must
  * stay inside it. A Kubernetes volume's link `..data` only repeats the other entries. */
 static _waits_ bool tree_copy(struct mc *m, const char *source) {
-  _cleanup_free_ char *root = realpath(source, NULL);
+  _cleanup_free_ char *root = realpath(source, nullptr);
   const int options = FTS_LOGICAL | FTS_NOCHDIR;
-  FTS *tree = root ? fts_open((char *[]){root, NULL}, options, NULL) : NULL;
+  FTS *tree = root ? fts_open((char *[]){root, nullptr}, options, nullptr) : nullptr;
   if (!tree) return fail_to_read(source, errno);
   const char *top = basename(source);
   if (strcmp(top, ".") == 0 || strcmp(top, "..") == 0) top = basename(root);
@@ -162,7 +162,7 @@ static _waits_ bool tree_copy(struct mc *m, const char *source) {
 
 static _waits_ bool source_copy(struct mc *m, const char *source) {
   struct stat st;
-  const bool recursive = m->flags[MC_RECURSIVE] != NULL;
+  const bool recursive = m->flags[MC_RECURSIVE] != nullptr;
   if (stat(source, &st) < 0)
     return mc_fail(
         "cannot read `%s`: %s. The mc of kofn's image copies only local files; copy "

@@ -22,7 +22,7 @@ void path_add(struct path *p, const char *name, const char *value) {
 int replicate_ask(const struct cmd_args *a, const char *method, const struct path *p,
                   json_t **ret_doc) {
   json_decref(TAKE(*ret_doc));
-  const int status = cmd_ask(a->address, method, p->text, NULL, ret_doc);
+  const int status = cmd_ask(a->address, method, p->text, nullptr, ret_doc);
   const char *error = text_of(*ret_doc, "error");
   const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
@@ -72,10 +72,10 @@ static struct path target_path(const char *route, const char *bucket, const char
 }
 
 int cmd_replicate_add(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = target_path("", a->words[0], a->words[1]);
-  path_add(&p, "delete_markers", a->no_deletes ? "false" : NULL);
-  path_add(&p, "existing_objects", a->new_only ? "false" : NULL);
+  path_add(&p, "delete_markers", a->no_deletes ? "false" : nullptr);
+  path_add(&p, "existing_objects", a->new_only ? "false" : nullptr);
   path_add(&p, "prefix", a->prefix);
   const int result = replicate_ask(a, "POST", &p, &doc);
   if (result != CMD_OK || a->json) {
@@ -105,7 +105,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
 }
 
 int cmd_replicate_remove(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const struct path p = target_path("", a->words[0], a->words[1]);
   const int result = replicate_ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK && a->json) print_json(doc);
@@ -118,7 +118,7 @@ int cmd_replicate_remove(const struct cmd_args *a) {
 }
 
 int cmd_replicate_resync(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = {ROUTE "/resync"};
   path_add(&p, "bucket", a->words[0]);
   const int result = replicate_ask(a, "POST", &p, &doc);
@@ -131,7 +131,7 @@ int cmd_replicate_resync(const struct cmd_args *a) {
 }
 
 int cmd_replicate_take_over(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const struct path p = {ROUTE "/take-over"};
   cmd_set_timeout(CHECK_MS);
   const int result = replicate_ask(a, "POST", &p, &doc);
@@ -164,11 +164,11 @@ static void backup_print(const char *remote, const json_t *plan) {
 }
 
 int cmd_replicate_add_all(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = {ROUTE "/all"};
-  path_add(&p, "take_over", a->take_over ? "true" : NULL);
-  path_add(&p, "force", a->force ? "true" : NULL);
-  path_add(&p, "dry_run", a->dry_run ? "true" : NULL);
+  path_add(&p, "take_over", a->take_over ? "true" : nullptr);
+  path_add(&p, "force", a->force ? "true" : nullptr);
+  path_add(&p, "dry_run", a->dry_run ? "true" : nullptr);
   path_add(&p, "bucket_prefix", a->bucket_prefix);
   path_add(&p, "remote", a->words[0]);
   cmd_set_timeout(CHECK_MS);
@@ -195,7 +195,7 @@ int cmd_replicate_add_all(const struct cmd_args *a) {
 }
 
 int cmd_replicate_remove_all(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = {ROUTE "/all"};
   path_add(&p, "remote", a->words[0]);
   int result = replicate_ask(a, "DELETE", &p, &doc);
@@ -221,8 +221,8 @@ static int status_ask(const struct cmd_args *a, long long since_ms, bool checks,
   struct path p = {ROUTE};
   if (since_ms && !a->word_count)
     snprintf(p.text, sizeof p.text, ROUTE "?catalog_since=%lld", since_ms);
-  path_add(&p, "successor", checks ? "true" : NULL);
-  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
+  path_add(&p, "successor", checks ? "true" : nullptr);
+  path_add(&p, "bucket", a->word_count ? a->words[0] : nullptr);
   return replicate_ask(a, "GET", &p, ret_doc);
 }
 
@@ -332,7 +332,7 @@ static bool is_stopped(const json_t *doc, const char *name) {
 }
 
 int cmd_replicate_status(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const int result =
       a->word_count ? replicate_targets_ask(a, 0, true, &doc) : status_ask(a, 0, true, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
@@ -413,10 +413,10 @@ static void causes_advise(const struct causes *c, const json_t *target) {
 static int target_verify(const struct cmd_args *a, const json_t *target) {
   const char *bucket = text_of(target, "bucket"), *to = text_of(target, "to");
   struct causes causes = {false};
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = target_path("/verify", bucket, to);
   long long shown = 0;
-  path_add(&p, "bytes", a->deep ? "true" : NULL);
+  path_add(&p, "bytes", a->deep ? "true" : nullptr);
   int result = replicate_ask(a, "POST", &p, &doc);
   for (; result == CMD_OK; result = replicate_ask(a, "GET", &p, &doc)) {
     const json_t *finding;
@@ -462,13 +462,13 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
 
 static int target_print_failed(const struct cmd_args *a, const json_t *target) {
   const char *bucket = text_of(target, "bucket"), *to = text_of(target, "to");
-  json_auto_t *page = NULL;
+  json_auto_t *page = nullptr;
   json_t *key;
   size_t i;
   if (!a->json) printf("%s -> %s: %lld not copied\n", bucket, to, number_of(target, "refused"));
   do {
     struct path p = target_path("/failed", bucket, to);
-    path_add(&p, "after", page ? text_of(page, "next") : NULL);
+    path_add(&p, "after", page ? text_of(page, "next") : nullptr);
     if (replicate_ask(a, "GET", &p, &page) != CMD_OK) return CMD_FAILED;
     json_array_foreach(json_object_get(page, "keys"), i, key) {
       json_object_update_new(key, json_pack("{s:s, s:s}", "bucket", bucket, "to", to));
@@ -489,7 +489,7 @@ static int target_print_failed(const struct cmd_args *a, const json_t *target) {
 
 static int targets_each(const struct cmd_args *a,
                         int (*fn)(const struct cmd_args *a, const json_t *target)) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const json_t *t;
   size_t i;
   int result = replicate_targets_ask(a, 0, false, &doc);

@@ -110,9 +110,9 @@ static int standing_tell(const struct state *s) {
 /* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
  * and sets *ret_count, which is -1 if the host is still busy with an earlier request. */
 static int rechecks_start(const struct cmd_args *a, long long *ret_count) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct path p = {ROUTE "?recheck=true"};
-  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
+  path_add(&p, "bucket", a->word_count ? a->words[0] : nullptr);
   cmd_set_timeout(CHECK_MS);
   const int result = replicate_ask(a, "GET", &p, &doc);
   *ret_count = number_of(doc, "rechecked");
@@ -161,7 +161,7 @@ static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t m
   }
   if (p->answer || !s->awaits_point) return CMD_OK;
   p->asked_ms = ms;
-  path_add(&path, "bucket", a->word_count ? a->words[0] : NULL);
+  path_add(&path, "bucket", a->word_count ? a->words[0] : nullptr);
   return replicate_ask(a, "GET", &path, &p->answer);
 }
 
@@ -192,7 +192,7 @@ static void answer_timeout_set(uint64_t ms, uint64_t timeout_ms) {
 }
 
 int cmd_replicate_wait(const struct cmd_args *a) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   const uint64_t began_ns = uv_hrtime();
   uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
   long long rechecks = -1;
@@ -207,7 +207,7 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     const json_t *targets = json_object_get(doc, "targets"), *item;
-    const json_t *remotes = a->word_count ? NULL : json_object_get(doc, "remotes");
+    const json_t *remotes = a->word_count ? nullptr : json_object_get(doc, "remotes");
     struct state s = {false};
     size_t i;
     if (!began_ms) began_ms = number_of(doc, "asked_ms");

@@ -90,7 +90,7 @@ static int plan_run(struct attempt *a) {
   char text[LOG_LINE_BYTES_MAX];
   a->move->config->drive.reserve_bytes = 0;
   a->host_output = memfd_create("log", MFD_CLOEXEC);
-  const int status = steps_run_with_host(a, (step_fn *[]){transfer_plan, NULL});
+  const int status = steps_run_with_host(a, (step_fn *[]){transfer_plan, nullptr});
   if (a->host_output < 0) return status;
   const ssize_t len = a->host_refused ? pread(a->host_output, text, sizeof text, 0) : 0;
   if (len > 0) fwrite(text, 1, (size_t)len, stderr);
@@ -102,7 +102,7 @@ static int attempt_check(struct attempt *a) {
   const uint64_t began_ns = uv_hrtime();
   const struct child count = child_start(a, "count", count_run);
   volumes_survey(a);
-  int status = step_wait(a, count, NULL);
+  int status = step_wait(a, count, nullptr);
   const double count_s = (double)(uv_hrtime() - began_ns) / 1e9;
   if (status != CMD_OK || attempt_is_stopping(a)) return CMD_REFUSED;
   const bool fits = space_suffices(a, &a->shared->to_copy);

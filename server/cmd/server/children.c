@@ -14,14 +14,14 @@
 
 struct child child_start(struct attempt *a, const char *name, step_fn *step) {
   const pid_t parent = getpid();
-  fflush(NULL);
+  fflush(nullptr);
   const pid_t pid = fork();
   if (pid < 0) log_error("move", "cannot start the %s: %s", name, err_words(-errno));
   if (pid != 0) return (struct child){name, MAX(pid, 0), CMD_FAILED};
   if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent) _exit(CMD_FAILED);
   supervisor_forget();
   const int status = step(a);
-  fflush(NULL);
+  fflush(nullptr);
   _exit(status);
 }
 
@@ -71,12 +71,12 @@ static int private_host_run(struct attempt *a) {
   s->server.s3_listen = a->s3_address;
   s->server.admin_listen = a->admin_address;
   s->server.console_listen = off;
-  s->server.s3_tls_listen = s->server.catalog_file = s->server.access_log = NULL;
+  s->server.s3_tls_listen = s->server.catalog_file = s->server.access_log = nullptr;
   s->server.tls_count = s->bucket_count = 0;
   s->server.user_requests_max = s->server.address_requests_max = 0;
   s->server.address_connections_per_second = 0;
   s->server.trusted_proxies = (struct ip_nets){0};
-  if (a->only_checks) s->server.audit_log = NULL;
+  if (a->only_checks) s->server.audit_log = nullptr;
   if (a->only_checks && a->host_output >= 0) {
     dup2(a->host_output, STDOUT_FILENO);
     dup2(a->host_output, STDERR_FILENO);

@@ -30,8 +30,8 @@ struct count {
  * beneath newer ones later. The import's own check gives way to --force. */
 int volumes_open_reader(const struct dirs *volumes, unsigned flags,
                         struct minio_volume **ret_volume, struct config_error *e) {
-  json_auto_t *config = NULL;
-  struct minio_volume *volume = NULL;
+  json_auto_t *config = nullptr;
+  struct minio_volume *volume = nullptr;
   struct minio_secrets secrets;
   struct config_error cause;
   int err = minio_secrets_from_env(&secrets, e);
@@ -71,7 +71,7 @@ static bool key_judge(const struct count *c, const struct minio_key *key, bool n
     struct config_error e;
     const unsigned wanted = v->k + !minio_version_proves_itself(v);
     const unsigned found = v->problem ? 0 : minio_shard_files_count(c->volume, key, v, wanted, &e);
-    const char *problem = v->problem ? v->problem : found < v->k ? e.text : NULL;
+    const char *problem = v->problem ? v->problem : found < v->k ? e.text : nullptr;
     is_readable &= !problem;
     if (names && problem)
       version_name(c, key, v, v->state == MINIO_UNSUPPORTED ? "unsupported" : "failed", problem);
@@ -102,7 +102,7 @@ static void key_count(struct count *c, const struct minio_key *key) {
   if (c->attempt->only_checks && !key_judge(c, key, false)) {
     if (c->settle_waits++ < SETTLE_WAITS_MAX) usleep(SETTLE_US);
     _cleanup_(minio_key_unrefp) struct minio_key *again =
-        minio_key_load(c->volume, key->path, NULL);
+        minio_key_load(c->volume, key->path, nullptr);
     key_judge(c, again, true);
   } else {
     key_judge(c, key, true);

@@ -75,7 +75,7 @@ static void state_mark_lost(struct attempt *a, enum move_original original) {
       original == ORIGINAL_SPLIT || move_state_exists(a->move->config->server.state_dir);
   const bool may_return = original == ORIGINAL_DOUBTED || (r->serial && !r->state && !has_part);
   json_decref(r->state);
-  r->state = r->served && !may_return ? json_object() : NULL;
+  r->state = r->served && !may_return ? json_object() : nullptr;
   r->state_is_lost = r->served;
   r->concluded &= r->served;
   if (r->served && has_part) record_store(a);
@@ -183,14 +183,14 @@ static int attempt_copy(struct attempt *a, struct child count) {
   r->code[0] = 0;
   if (r->state_is_lost) return attempt_without_state(a);
   if (!count.pid) count = child_start(a, "count", count_run);
-  if (step_wait(a, count, NULL) != CMD_OK || attempt_is_stopping(a)) return CMD_REFUSED;
+  if (step_wait(a, count, nullptr) != CMD_OK || attempt_is_stopping(a)) return CMD_REFUSED;
   if (!space_suffices(a, &a->shared->to_copy)) {
     refusal_keep_space(a);
     return CMD_REFUSED;
   }
   if (!record_store(a)) return CMD_FAILED;
   const int status =
-      steps_run_with_host(a, (step_fn *[]){transfer_plan, recheck_finish, transfer_run, NULL});
+      steps_run_with_host(a, (step_fn *[]){transfer_plan, recheck_finish, transfer_run, nullptr});
   if (status != CMD_OK) return status;
   record_load(a);
   findings_code(a, r->code);
@@ -201,7 +201,7 @@ static int attempt_copy(struct attempt *a, struct child count) {
 static void attempt_recheck(struct attempt *a) {
   struct move_record *r = &a->record;
   if (!move_variable_is_on(MOVE_LATER) || !r->served)
-    r->needs_recheck = steps_run_with_host(a, (step_fn *[]){recheck_run, NULL}) != CMD_OK ||
+    r->needs_recheck = steps_run_with_host(a, (step_fn *[]){recheck_run, nullptr}) != CMD_OK ||
                        attempt_is_stopping(a);
   if (!r->needs_recheck) r->uncopied = a->shared->uncopied_after_repair;
   if (!r->needs_recheck && (r->served ? attempt_state_store(a) : record_store(a))) return;
@@ -279,8 +279,8 @@ static int attempt_run(struct attempt *a) {
 
 void attempt_share(struct attempt *a) {
   a->shared =
-      mmap(NULL, sizeof *a->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (a->shared == MAP_FAILED) alloc_checked(NULL);
+      mmap(nullptr, sizeof *a->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (a->shared == MAP_FAILED) alloc_checked(nullptr);
   signal(SIGCHLD, SIG_DFL);
 }
 
@@ -326,10 +326,10 @@ static void state_spread(struct attempt *a) {
 static json_t *status_of(const struct dirs *volumes, const struct move_record *r) {
   if (r->minio_disk_bytes == 0 ||
       !(any_volume_is(volumes, MINIO_FILES_PRESENT) || any_volume_is(volumes, MINIO_FILES_RETIRED)))
-    return NULL;
+    return nullptr;
   json_t *paths = json_array();
   for (unsigned i = 0; i < volumes->count; i++) {
-    _cleanup_free_ char *whole = realpath(volumes->paths[i], NULL);
+    _cleanup_free_ char *whole = realpath(volumes->paths[i], nullptr);
     if (whole) json_array_append_new(paths, json_string(whole));
   }
   return json_pack("{s:I, s:b, s:o, s:I}", "bytes", r->minio_disk_bytes, "all_copied",

@@ -46,7 +46,7 @@ enum stage {
 static const char *port_address(const struct config *s, enum port port) {
   const char *const addresses[PORTS] = {s->server.s3_listen, s->server.s3_tls_listen,
                                         s->server.admin_listen, s->server.console_listen};
-  return addresses[port] && strcmp(addresses[port], "off") != 0 ? addresses[port] : NULL;
+  return addresses[port] && strcmp(addresses[port], "off") != 0 ? addresses[port] : nullptr;
 }
 
 static void stage_send(int channel, enum stage stage) {
@@ -77,7 +77,7 @@ static bool liveness_answered(struct http_request *req, const char *path) {
 
 static void error_describe(void *arg, int status, const char *code, const char *message,
                            const char *request_id, struct byte_writer *body) {
-  xml_open(body, "Error", NULL);
+  xml_open(body, "Error", nullptr);
   xml_text(body, "Code", slice_str(code));
   xml_text(body, "Message", slice_str(message));
   xml_close(body, "Error");
@@ -164,7 +164,7 @@ static void stage_follow(struct placeholder *p) {
     if (!p->servers[i]) continue;
     if (stage == STAGE_PAUSE) http_server_pause(p->servers[i], UINT32_MAX);
     if (stage == STAGE_RELAY) http_server_leave_ports(p->servers[i]);
-    if (stage == STAGE_END) http_server_drain(p->servers[i], NULL, NULL);
+    if (stage == STAGE_END) http_server_drain(p->servers[i], nullptr, nullptr);
   }
   if (stage == STAGE_PAUSE) stage_send(p->channel, STAGE_PAUSE);
 }
@@ -184,7 +184,7 @@ static _waits_ void placeholder_serve(void *arg) {
     fiber_sleep(POLL_MS);
     stage_follow(p);
     held_advance(p);
-    if (tls && turn % (TLS_REFRESH_MS / POLL_MS) == 0) tls_refresh(tls, time(NULL), false);
+    if (tls && turn % (TLS_REFRESH_MS / POLL_MS) == 0) tls_refresh(tls, time(nullptr), false);
   }
   _exit(CMD_OK);
 }
@@ -215,7 +215,7 @@ bool placeholder_prepare(struct move *m) {
 }
 
 static bool has_ended(struct move *m) {
-  if (m->placeholder && waitpid(m->placeholder, NULL, WNOHANG) != 0) {
+  if (m->placeholder && waitpid(m->placeholder, nullptr, WNOHANG) != 0) {
     m->placeholder = 0;
     close(m->channel[OF_PARENT]);
     close(m->channel[OF_PLACEHOLDER]);

@@ -28,14 +28,14 @@ static json_int_t context_hash(const struct attempt *a) {
   const struct move_record *r = &a->record;
   uint64_t hash = text_hash(r, "", "/proc/self/exe");
   for (unsigned i = 0; i < a->move->volumes->count; i++)
-    hash += text_hash(r, a->move->volumes->paths[i], NULL);
+    hash += text_hash(r, a->move->volumes->paths[i], nullptr);
   for (char *const *at = environ; *at; at++) {
     const struct slice variable = slice_str(*at);
     const char *file = strstr(*at, "_FILE=");
     if (slice_starts_with(variable, SLICE_LIT("KOFN_MOVE_"))) continue;
     if (slice_starts_with(variable, SLICE_LIT("KOFN_")) ||
         slice_starts_with(variable, SLICE_LIT("MINIO_")))
-      hash += text_hash(r, *at, file ? file + strlen("_FILE=") : NULL);
+      hash += text_hash(r, *at, file ? file + strlen("_FILE=") : nullptr);
   }
   return (json_int_t)(hash & 0xffff);
 }

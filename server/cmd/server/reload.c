@@ -20,7 +20,7 @@ static int reload_by_signal(const char *typed) {
     return cmd_misused("reload", "--pid is the process id of a host");
   sigemptyset(&set);
   sigaddset(&set, RELOAD_SIGNAL);
-  sigprocmask(SIG_BLOCK, &set, NULL);
+  sigprocmask(SIG_BLOCK, &set, nullptr);
   for (unsigned i = 0; i < ATTEMPTS; i++) {
     if (sigqueue((pid_t)pid, SIGHUP, (union sigval){.sival_int = RELOAD_ASKED}) < 0) {
       fprintf(stderr, "kofn reload: process %s: %s; see `kofn help reload`\n", typed,

@@ -114,7 +114,7 @@ static const char *version_objection(struct removal *r, struct ledger *migrated,
   struct copy_candidate compared = version;
   compared.key = slice_str(key->path);
   if (v->problem) return v->problem;
-  if (v->marker) return NULL;
+  if (v->marker) return nullptr;
   const bool needs_parity = !minio_version_proves_itself(v);
   if (!ledger_has(&r->this_run, &compared)) {
     if (!ledger_has(migrated, &version))
@@ -126,7 +126,7 @@ static const char *version_objection(struct removal *r, struct ledger *migrated,
   }
   if (needs_parity && !parity_agrees(r->reader, key, v))
     return "neither an ETag, a checksum nor MinIO's parity confirms its bytes";
-  return NULL;
+  return nullptr;
 }
 
 static void path_mark(struct ledger *set, enum ledger_mark mark, const char *path) {
@@ -202,7 +202,7 @@ static void key_judge(struct removal *r, struct ledger *migrated, const struct m
     return;
   }
   if (path_is_marked(&r->this_run, LEDGER_DOUBTED, key->path)) {
-    key_keep(r, key, NULL, "kofn's copy cannot be read or differs; see above");
+    key_keep(r, key, nullptr, "kofn's copy cannot be read or differs; see above");
     return;
   }
   r->removable_keys++;

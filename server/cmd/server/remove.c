@@ -100,7 +100,7 @@ static int removal_check(struct removal *r) {
         "says why, and tries again");
   struct path original;
   if (r->record.state_is_lost &&
-      move_state_find_original(&r->volumes, &r->record, NULL, &original) == ORIGINAL_FOUND)
+      move_state_find_original(&r->volumes, &r->record, nullptr, &original) == ORIGINAL_FOUND)
     return refuse(
         "the record of the migration is back in %s. First restart `kofn server`, which "
         "adds what release 0.4.0 has left out",

@@ -49,10 +49,10 @@ static void server_on_signal(int signum) {
 
 static void server_signals(void) {
   struct sigaction stop = {.sa_handler = server_on_signal};
-  sigaction(SIGINT, &stop, NULL);
-  sigaction(SIGTERM, &stop, NULL);
+  sigaction(SIGINT, &stop, nullptr);
+  sigaction(SIGTERM, &stop, nullptr);
   struct sigaction ignore = {.sa_handler = SIG_IGN};
-  sigaction(SIGPIPE, &ignore, NULL);
+  sigaction(SIGPIPE, &ignore, nullptr);
 }
 
 /* From now on SIGHUP waits for host_run, which reloads. */
@@ -60,7 +60,7 @@ static void server_hold_hangup(void) {
   sigset_t hangup;
   sigemptyset(&hangup);
   sigaddset(&hangup, SIGHUP);
-  pthread_sigmask(SIG_BLOCK, &hangup, NULL);
+  pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
 }
 
 static bool server_knows_rollback(void) {
@@ -81,7 +81,7 @@ static void server_hold_signals(void) {
   sigemptyset(&set);
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &set, NULL);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
 }
 
 /* Connections and open chunk files need more than the usual 1,024 descriptors. */
@@ -158,7 +158,7 @@ static int server_local_token(struct config *s) {
 static int server_port_failed(const char *name, const char *address, int err) {
   if (err == -EADDRINUSE)
     advice_log("%s: the port of %s is in use by another process%s", name, address,
-               next_step_words(NEXT_PORT_OWNER, NULL).text);
+               next_step_words(NEXT_PORT_OWNER, nullptr).text);
   else
     advice_log("%s: cannot listen on %s: %s", name, address, next_listen_error(err).text);
   return err;
@@ -168,14 +168,14 @@ static int server_port_failed(const char *name, const char *address, int err) {
  * notice another server, so a probe comes first for those. */
 static int server_claim_ports(const struct config *s, bool peers) {
   const char *console = s->server.console_listen;
-  if (strcmp(console, "off") == 0 || strcmp(console, CONFIG_CONSOLE_LISTEN) == 0) console = NULL;
+  if (strcmp(console, "off") == 0 || strcmp(console, CONFIG_CONSOLE_LISTEN) == 0) console = nullptr;
   const struct {
     const char *name, *address;
   } ports[] = {{"server.s3_listen", s->server.s3_listen},
                {"server.s3_tls_listen", s->server.s3_tls_listen},
                {"server.admin_listen", s->server.admin_listen},
                {"server.console_listen", console},
-               {"server.peer_listen", peers ? s->server.peer_listen : NULL}};
+               {"server.peer_listen", peers ? s->server.peer_listen : nullptr}};
   for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
     if (!ports[i].address || !preflight_port_overlaps(s, ports[i].address)) continue;
     const int err = listen_probe(ports[i].address);
@@ -233,10 +233,10 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
   struct config *s = server->move.config;
   const struct cluster_map *map = server->move.map;
   const struct capacity *capacity = server->capacity;
-  struct tls *tls = private_ready ? NULL : server->move.tls;
-  struct cluster *cluster = NULL;
-  struct cpu_lanes *cpu = NULL;
-  struct host_console *console = private_ready ? NULL : server->console;
+  struct tls *tls = private_ready ? nullptr : server->move.tls;
+  struct cluster *cluster = nullptr;
+  struct cpu_lanes *cpu = nullptr;
+  struct host_console *console = private_ready ? nullptr : server->console;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
   if (!server_save_stored(server)) return CMD_REFUSED;
@@ -292,10 +292,10 @@ static int server_start(struct server *server) {
   const struct host_console *console = server->console;
   if (console && console->optional && listen_claim(console->address, false) < 0)
     log_debug("server", "cannot claim %s for the console yet", console->address);
-  if (m->volumes->count == 0) return server_run(server, NULL);
+  if (m->volumes->count == 0) return server_run(server, nullptr);
   int result = move_run(m);
   if (result == CMD_OK && !__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST))
-    result = server_run(server, NULL);
+    result = server_run(server, nullptr);
   placeholder_stop(m);
   minio_watch_stop(&server->watch);
   json_decref(m->status);
@@ -388,7 +388,7 @@ static int server_config(struct source *source, struct start_notes *notes,
 static int server_config_again(void *arg, struct config **ret_config, struct config_error *e) {
   const struct source *source = arg;
   const struct cmd_args *a = source->args;
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   value_refuse_pipes();
   int err = a->config ? config_load(a->config, ret_config, e)
                       : start_config_again(source->running, a->certs_dir, source->minio_variables,
@@ -404,11 +404,11 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
 }
 
 int server_main(const struct cmd_args *a, const char *trial_dir) {
-  struct config *s = NULL;
-  struct cluster_map *map = NULL;
+  struct config *s = nullptr;
+  struct cluster_map *map = nullptr;
   struct config_error err = {""};
   struct capacity capacity;
-  struct tls *tls = NULL;
+  struct tls *tls = nullptr;
   struct start_notes notes = {0};
   _cleanup_(dirs_free) struct dirs minio_volumes = {0};
   struct source source = {a, .trial_dir = trial_dir};
@@ -471,5 +471,5 @@ out:
 }
 
 int cmd_server(const struct cmd_args *a) {
-  return server_main(a, NULL);
+  return server_main(a, nullptr);
 }

@@ -87,13 +87,13 @@ static bool ends_with(const char *text, const char *end) {
 /* Finds import-ID-BUCKET-CREATED.copied. Release 0.4.0 may have left several, and the last
  * counts. */
 static const char *ledger_name(json_t *names, const char *bucket) {
-  const char *name, *found = NULL;
+  const char *name, *found = nullptr;
   long long newest = -1;
   json_t *unused;
   json_object_foreach(names, name, unused) {
     const char *start = strchr(name + strlen(NAME_START), '-'), *end = strrchr(name, '-');
     if (!start || start == end || !ends_with(name, ".copied")) continue;
-    const long long created = strtoll(end + 1, NULL, 10);
+    const long long created = strtoll(end + 1, nullptr, 10);
     if (created <= newest ||
         !slice_eq(slice_of(start + 1, (size_t)(end - start - 1)), slice_str(bucket)))
       continue;
@@ -132,7 +132,7 @@ struct copy_candidate move_candidate(const struct minio_key *key, const struct m
 
 void move_state_discard(const char *state_dir) {
   const struct path work = path_in(state_dir, WORK);
-  files_remove(work.text, "", NULL);
+  files_remove(work.text, "", nullptr);
   rmdir(work.text);
 }
 
@@ -241,7 +241,7 @@ static int file_restore(const struct dirs *volumes, const char *work, const char
 int move_state_restore(const struct dirs *volumes, const struct move_record *r,
                        const char *state_dir) {
   const struct path work = path_in(state_dir, WORK);
-  json_auto_t *origin = json_load_file(path_in(work.text, ORIGIN_FILE).text, 0, NULL);
+  json_auto_t *origin = json_load_file(path_in(work.text, ORIGIN_FILE).text, 0, nullptr);
   const char *name;
   json_t *hash;
   if (r->state_is_lost) return -ENOENT;

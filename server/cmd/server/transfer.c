@@ -49,7 +49,7 @@ static ssize_t stream_log(void *level, const char *data, size_t len) {
 
 static FILE *stream_open(enum log_level *level) {
   FILE *f = alloc_checked(fopencookie(level, "w", (cookie_io_functions_t){.write = stream_log}));
-  setvbuf(f, NULL, _IOLBF, 0);
+  setvbuf(f, nullptr, _IOLBF, 0);
   return f;
 }
 

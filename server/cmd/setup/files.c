@@ -46,8 +46,8 @@ bool files_name(struct files *f, const char *dir) {
   snprintf(f->secret, sizeof f->secret, "%s/secret", f->dir);
   snprintf(f->root_key, sizeof f->root_key, "%s/root.key", f->dir);
   if (geteuid() != 0) snprintf(f->state_dir, sizeof f->state_dir, "%s/state", f->dir);
-  const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : NULL;
-  f->for_service = service != NULL;
+  const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : nullptr;
+  f->for_service = service != nullptr;
   f->group = service ? service->pw_gid : getegid();
   return true;
 }
@@ -56,7 +56,7 @@ bool files_name(struct files *f, const char *dir) {
 
 /* The package keeps its sample in share/kofn, beside the program's bin. */
 static bool is_sample(const char *path) {
-  char program[PATH_MAX], sample[PATH_MAX + 32], *texts[2] = {NULL, NULL};
+  char program[PATH_MAX], sample[PATH_MAX + 32], *texts[2] = {nullptr, nullptr};
   size_t lens[2] = {0, 0};
   if (!realpath("/proc/self/exe", program)) return false;
   *strrchr(program, '/') = 0;
@@ -73,8 +73,8 @@ bool files_need_consent(struct files *f) {
   const char *state_dir = f->state_dir[0] ? f->state_dir : SERVICE_STATE_DIR;
   struct stat st;
   char *members =
-      f->state_dir[0] || strcmp(f->dir, FILES_DIR) == 0 ? state_dir_canonical(state_dir) : NULL;
-  const bool has_run = members != NULL;
+      f->state_dir[0] || strcmp(f->dir, FILES_DIR) == 0 ? state_dir_canonical(state_dir) : nullptr;
+  const bool has_run = members != nullptr;
   free(members);
   if (has_run)
     snprintf(f->error.text, sizeof f->error.text,

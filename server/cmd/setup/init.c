@@ -69,7 +69,7 @@ static bool take_drives(struct init *in, const char *answer) {
 }
 
 static bool take_pool(struct init *in, const char *answer) {
-  char *plus, *end = NULL;
+  char *plus, *end = nullptr;
   const unsigned long k = strtoul(answer, &plus, 10);
   plus += strspn(plus, " ");
   const unsigned long m = *plus == '+' ? strtoul(plus + 1, &end, 10) : 0;
@@ -146,10 +146,10 @@ static int init_choose_pool(struct init *in) {
 static char *init_text(const struct init *in, const char *host_id, const char *secret) {
   const struct files *f = &in->files;
   bool v6 = false;
-  char *text = NULL;
+  char *text = nullptr;
   size_t len = 0;
   FILE *out = open_memstream(&text, &len);
-  if (!out) return NULL;
+  if (!out) return nullptr;
   for (size_t i = 0; i < json_array_size(in->sketch.hosts); i++)
     v6 = v6 || strchr(text_of(json_array_get(in->sketch.hosts, i), "name"), ':');
   fputs(
@@ -178,7 +178,7 @@ static char *init_text(const struct init *in, const char *host_id, const char *s
 
 /* Checks the file as `kofn config check` will on this host, before anything is written. */
 static int init_check_host(const struct init *in, const struct config_host *host) {
-  struct config *c = NULL;
+  struct config *c = nullptr;
   struct config_error e = {"out of memory"};
   char *text = init_text(in, host->id, TRIAL_SECRET);
   int result = CMD_OK;
@@ -202,8 +202,8 @@ static void print_warning(const char *words) {
 /* Reads the file as a host would, with the secrets that were there before. */
 static bool init_write(struct init *in, const struct config *c) {
   struct files *f = &in->files;
-  struct config *checked = NULL;
-  char *trial = init_text(in, c->hosts[0].id, NULL), *text = init_text(in, NULL, NULL);
+  struct config *checked = nullptr;
+  char *trial = init_text(in, c->hosts[0].id, nullptr), *text = init_text(in, nullptr, nullptr);
   snprintf(f->error.text, sizeof f->error.text, "out of memory");
   const bool ok = trial && text && files_write_secrets(f) &&
                   config_from_text(f->config, slice_str(trial), &checked, &f->error) == 0 &&
@@ -243,7 +243,8 @@ static void print_directories(const struct init *in, const struct config *c) {
 
 static void print_next(const struct init *in, const struct config *c) {
   const struct files *f = &in->files;
-  const struct config_host *own = c->host_count == 1 ? c->hosts : config_host_of_machine(c, NULL);
+  const struct config_host *own =
+      c->host_count == 1 ? c->hosts : config_host_of_machine(c, nullptr);
   const bool service = f->for_service && strcmp(f->dir, FILES_DIR) == 0;
   print_directories(in, c);
   if (c->host_count > 1) {
@@ -294,7 +295,7 @@ static int init_finish(struct init *in, const struct config *c) {
   for (unsigned i = 0; i < c->host_count; i++)
     if (init_check_host(in, &c->hosts[i]) != CMD_OK) return CMD_REFUSED;
   if (in->a->dry_run) {
-    char *text = init_text(in, NULL, NULL);
+    char *text = init_text(in, nullptr, nullptr);
     printf("A dry run writes nothing. %s would be:\n\n%s", in->files.config, text ? text : "");
     free(text);
     return CMD_OK;
@@ -309,8 +310,8 @@ static int init_finish(struct init *in, const struct config *c) {
 }
 
 static int init_run(struct init *in) {
-  struct config *c = NULL;
-  struct cluster_map *map = NULL;
+  struct config *c = nullptr;
+  struct cluster_map *map = nullptr;
   if (!files_name(&in->files, in->a->dir ? in->a->dir : FILES_DIR)) return refuse(&in->files.error);
   int result = init_consent(in);
   if (result == CMD_OK) result = init_gather(in);

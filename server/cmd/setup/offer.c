@@ -36,10 +36,10 @@ static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes,
 static bool sizes_guess(const struct config *config, const struct cluster_map *map,
                         struct placement *p, struct offer *o, uint64_t *room_bytes) {
   const struct config_host *own =
-      config->host_count == 1 ? config->hosts : config_host_of_machine(config, NULL);
+      config->host_count == 1 ? config->hosts : config_host_of_machine(config, nullptr);
   dev_t devices[MAP_DRIVES_MAX];
   uint64_t bytes[MAP_DRIVES_MAX], rooms[MAP_DRIVES_MAX], sum = 0, room_sum = 0;
-  bool known = own != NULL;
+  bool known = own != nullptr;
   for (unsigned i = 0; known && i < own->drive_count; i++)
     known = disk_find(own->drives[i].path, &devices[i], &bytes[i], &rooms[i]);
   for (unsigned i = 0; known && i < own->drive_count; i++) {
@@ -70,7 +70,7 @@ static int offer_weigh(const struct config *config, const struct cluster_map *ma
   const unsigned pool = map->pool_default;
   unsigned slots[MAP_DRIVES_MAX] = {0};
   uint64_t room_bytes[MAP_DRIVES_MAX] = {0};
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   int err = placement_build(map, &p);
   if (err < 0) return err;
   o->measured = sizes_guess(config, map, p, o, room_bytes);
@@ -94,8 +94,8 @@ static int offer_weigh(const struct config *config, const struct cluster_map *ma
 /* ---- pools ---- */
 
 int offer_make(struct sketch *s, struct shape shape, struct offer *ret_offer) {
-  struct config *config = NULL;
-  struct cluster_map *map = NULL;
+  struct config *config = nullptr;
+  struct cluster_map *map = nullptr;
   int err = sketch_build(s, shape, &config, &map);
   if (err < 0) return err;
   struct offer o = {shape, map->host_count, spread_survival(map, map->pool_default)};

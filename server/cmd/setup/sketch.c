@@ -30,7 +30,7 @@ _printf_(2, 3) static bool refuse(struct sketch *s, const char *fmt, ...) {
 /* Inserts `text` into `items` at `at`, once for each number of its first range. */
 static bool expand_range(struct sketch *s, const char *text, json_t *items, size_t at) {
   const char *open = strchr(text, '{');
-  char *dots = NULL, *close = NULL;
+  char *dots = nullptr, *close = nullptr;
   const long first = strtol(open + 1, &dots, 10);
   const size_t dot_count = strspn(dots, ".");
   const long last = strtol(dots + dot_count, &close, 10);
@@ -111,11 +111,11 @@ static json_t *host_parse(const char *text) {
     snprintf(address, sizeof address, "%s", given);
   else
     snprintf(address, sizeof address, bare_v6 ? "[%s]:%d" : "%s:%d", given, PEER_PORT);
-  if (config_parse_address(address, name, &port) < 0 || !port) return NULL;
+  if (config_parse_address(address, name, &port) < 0 || !port) return nullptr;
   if (ip_parse(slice_str(name), &ip) < 0 &&
       (!isalnum((unsigned char)name[0]) || name[strspn(name, HOST_LETTERS)] ||
        !name[strspn(name, "0123456789.")]))
-    return NULL;
+    return nullptr;
   json_t *host = json_pack("{s:s, s:i, s:[]}", "name", name, "port", (int)port, "drives");
   if (equals) json_object_set_new(host, "id", json_stringn(text, (size_t)(equals - text)));
   return host;
@@ -162,7 +162,7 @@ static bool add_item(struct sketch *s, char *item, json_t *owners) {
     json_array_clear(owners);
     ok = expand(s, item, names);
     for (size_t i = 0; ok && i < json_array_size(names); i++)
-      ok = add_host(s, json_string_value(json_array_get(names, i)), path != NULL, owners);
+      ok = add_host(s, json_string_value(json_array_get(names, i)), path != nullptr, owners);
     if (!path) json_array_clear(owners);
   }
   if (ok && path && !json_array_size(owners)) return add_drives(s, s->drives, path);
@@ -195,7 +195,7 @@ const char *sketch_host_without_drives(const struct sketch *s) {
   json_array_foreach(s->hosts, i, host) {
     if (!json_array_size(drives_of(s, host))) return text_of(host, "name");
   }
-  return NULL;
+  return nullptr;
 }
 
 /* ---- writing ---- */
@@ -250,7 +250,7 @@ void sketch_print(const struct sketch *s, struct shape pool, FILE *out) {
 }
 
 static int check_reach(struct sketch *s) {
-  const char *local = NULL, *remote = NULL;
+  const char *local = nullptr, *remote = nullptr;
   json_t *host;
   size_t i;
   json_array_foreach(s->hosts, i, host) {
@@ -264,9 +264,9 @@ static int check_reach(struct sketch *s) {
 
 int sketch_build(struct sketch *s, struct shape pool, struct config **ret_config,
                  struct cluster_map **ret_map) {
-  struct config *config = NULL;
-  struct cluster_map *map = NULL;
-  char *text = NULL;
+  struct config *config = nullptr;
+  struct cluster_map *map = nullptr;
+  char *text = nullptr;
   size_t len = 0;
   FILE *out = open_memstream(&text, &len);
   refuse(s, "out of memory");
@@ -280,7 +280,7 @@ int sketch_build(struct sketch *s, struct shape pool, struct config **ret_config
   free(text);
   if (err == 0 && !(config->server.host = strdup(config->hosts[0].id))) err = ERR_CONFIG;
   if (err == 0) err = cluster_map_build(config, &map, &s->error);
-  if (err == 0) err = spread_check(map, NULL, config, &s->error);
+  if (err == 0) err = spread_check(map, nullptr, config, &s->error);
   if (err == 0) err = cmd_check_pools(config, &s->error);
   if (err == 0) {
     *ret_config = config;

@@ -145,8 +145,8 @@ static _waits_ json_t *copy_open_sealed(struct search *s, json_t *copy) {
   if (json_object_get(copy, "catalog")) return json_object_get(copy, "catalog");
   if (!copy_read(s, copy, &call) ||
       catalog_unseal(call.answer.data, call.answer.len, s->secret, &text) < 0)
-    return NULL;
-  if (catalog_parse(text, NULL, &parsed) < 0)
+    return nullptr;
+  if (catalog_parse(text, nullptr, &parsed) < 0)
     snprintf(s->failure, sizeof s->failure, "this release cannot read %.200s: %.300s",
              text_of(copy, "name"), text_of(json_array_get(parsed.problems, 0), "cause"));
   if (memmem(text.data, text.len, "\n" CATALOG_INCOMPLETE, 1 + strlen(CATALOG_INCOMPLETE)))
@@ -193,7 +193,7 @@ static void predecessor_mark(struct search *s, const json_t *copy, const char *l
   json_object_set(last, "replaced", json_true());
   const char *name;
   json_t *copies;
-  json_object_foreach(strcmp(link, "restored") == 0 ? s->clusters : NULL, name, copies) {
+  json_object_foreach(strcmp(link, "restored") == 0 ? s->clusters : nullptr, name, copies) {
     /* With --at, a restore may reach back over an upgrade or over earlier restores. */
     if (ancestor_of(s, copies) == ancestor_of(s, cluster_of(s, earlier)) &&
         number_of(last_of(copies), "ms") < number_of(copy, "ms"))
@@ -343,7 +343,7 @@ static _waits_ json_t *rival_find(struct search *s, const json_t *copies, size_t
       return json_array_get(copies, i - 1);
     if (catalog) later = catalog;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Adds the copy that stands for a cluster, unless that cluster never had a bucket. */
@@ -601,7 +601,7 @@ static _waits_ void predecessor_add(struct search *s, const json_t *copies, json
   if (restore_is_own(s->r, copy) || flag_of(copy, "replaced") ||
       descends_from(s, copy, text_of(s->r->run.status, "cluster_id")))
     return;
-  json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : NULL, *source;
+  json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : nullptr, *source;
   bool is_read = false;
   size_t i;
   if (!catalog && began_earlier(s, copies)) {

@@ -18,7 +18,7 @@ static const json_t *entry_find(const struct restore *r, const json_t *source) {
         (!json_object_get(entry, "target") || strcmp(text_of(entry, "target"), target) == 0))
       return entry;
   }
-  return NULL;
+  return nullptr;
 }
 
 uint64_t restore_point_cut(const struct restore *r, const json_t *source) {
@@ -130,7 +130,7 @@ static _waits_ bool receipts_report(struct restore *r, const json_t *source,
 /* Returns why the point does not describe all that the copy must have, or NULL. */
 static const char *entry_doubt(const json_t *entry, const struct tally *t) {
   if (!json_object_get(entry, "summary")) return "it had not been listed yet";
-  if (point_entry_is_conclusive(entry)) return NULL;
+  if (point_entry_is_conclusive(entry)) return nullptr;
   if (point_omits_replicas(entry) && !json_object_get(json_object_get(entry, "summary"), "objects"))
     return "it has received replicas, which its backup omits";
   return point_can_cut(&t->traits)
@@ -148,7 +148,7 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
   const bool needs_all = t->traits.versioned && json_object_get(summary, "version_groups");
   /* Where the list includes later changes, an overwrite may have kept the size. */
   if (tally_matches(t, summary) && point_can_cut(&t->traits) && (t->traits.history || !needs_all))
-    return NULL;
+    return nullptr;
   /* The lists may have taken a lost delete marker for an expired version. */
   if (point_get(stored, "excused") && t->objects > point_get(summary, "objects"))
     return "its copy expires versions early, and may have lost deletions";
@@ -159,7 +159,8 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
     if (!tally_undeleted(&place, target, point_get(summary, "cut_ms"), &kept, why))
       return "its copy cannot be listed a second time";
     if (tally_versions_missing(&kept, summary)) return "its copy has too few noncurrent versions";
-    if (tally_matches(t, summary) && kept.versions == point_get(summary, "versions")) return NULL;
+    if (tally_matches(t, summary) && kept.versions == point_get(summary, "versions"))
+      return nullptr;
   }
   _cleanup_(snapshot_free) struct snapshot then = {.tally = *t};
   const struct tally_fingerprint *f = &then.tally.fingerprint;
@@ -172,7 +173,7 @@ static _waits_ const char *summary_doubt(const struct restore *r, const json_t *
     return "some of its objects have been replaced in its copy, or are lost";
   if (needs_all && (f->all != point_get(stored, "all") || point_get(stored, "pruned")))
     return "noncurrent versions have been removed from its copy";
-  return NULL;
+  return nullptr;
 }
 
 static void doubt_set(json_t *source, const char *why) {
@@ -184,7 +185,7 @@ static void doubt_set(json_t *source, const char *why) {
  * The tally of another store includes the versions that tombstones delete. */
 static void result_expect_copy(const struct restore *r, json_t *source, const struct tally *copy) {
   const json_t *bucket = catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
-  const bool versioned = json_object_get(bucket, "versioning") != NULL;
+  const bool versioned = json_object_get(bucket, "versioning") != nullptr;
   if (copy->has_tombstones || text_of(source, "prefix")[0]) return;
   json_t *expected = alloc_checked(json_object());
   point_set(expected, "listed", copy->listed);
@@ -218,7 +219,8 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
     return true;
   }
   if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &sent, &now, why) ||
-      (is_older && !tally_copy(&place, target, point_get(summary, "cut_ms"), NULL, &then, why)) ||
+      (is_older &&
+       !tally_copy(&place, target, point_get(summary, "cut_ms"), nullptr, &then, why)) ||
       !snapshot_check(&place, target, summary, is_older ? &then : &now, why)) {
     restore_report(r, "failed", bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));

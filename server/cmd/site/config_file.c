@@ -53,7 +53,7 @@ void secret_draw(char out[SECRET_HEX_BYTES]) {
 
 static bool file_load(struct config_file *f, const char *path, struct config_error *e) {
   size_t len = 0;
-  _cleanup_free_ char *bytes = NULL;
+  _cleanup_free_ char *bytes = nullptr;
   if (!path) path = CMD_CONFIG_PATH;
   const int err = realpath(path, f->path)
                       ? value_read_file(f->path, CONFIG_FILE_BYTES_MAX, &bytes, &len)
@@ -68,7 +68,7 @@ static bool file_load(struct config_file *f, const char *path, struct config_err
 
 void config_file_try(struct config_file *f) {
   struct config_error e;
-  if (!file_load(f, NULL, &e) && f->text)
+  if (!file_load(f, nullptr, &e) && f->text)
     fprintf(stderr, "kofn: warning: the configuration is not used: %s\n", e.text);
 }
 
@@ -107,14 +107,14 @@ json_t *config_file_secret(const struct config_file *f, const char *name, const 
   if (len != -ENOENT && (len < 0 || !replaces)) {
     cmd_misused("site", "%s: %s; move that file away, or choose another name",
                 path ? path : f->path, len < 0 ? err_words(len) : "it holds another secret");
-    return NULL;
+    return nullptr;
   }
   secret_draw(drawn);
   /* The server's user owns the state directory, and before its first start the drives. */
   if (stat(f->config->server.state_dir, &owner) < 0 && config_self(f->config)->drive_count)
     (void)stat(config_self(f->config)->drives[0].path, &owner);
   owner.st_mode = 0600;
-  return file_replace(path, secret ? secret : drawn, owner) ? TAKE(made) : NULL;
+  return file_replace(path, secret ? secret : drawn, owner) ? TAKE(made) : nullptr;
 }
 
 static const char *line_after(const char *line) {
@@ -138,7 +138,7 @@ static int section_indent(const char *line) {
 static char *text_with(const char *old, const char *section, const char *lines) {
   const char *found = section_find(old, section);
   const char *at = *found ? line_after(found) : section_find(old, "server");
-  char *text = NULL;
+  char *text = nullptr;
   size_t len;
   FILE *out = alloc_checked(open_memstream(&text, &len));
   fprintf(out, "%.*s%s", (int)(at - old), old, at > old && at[-1] != '\n' ? "\n" : "");
@@ -152,7 +152,7 @@ static char *text_with(const char *old, const char *section, const char *lines) 
 
 bool config_file_add(const struct config_file *f, const char *section, const char *lines) {
   _cleanup_free_ char *text = text_with(f->text, section, lines);
-  struct config *checked = NULL;
+  struct config *checked = nullptr;
   struct config_error e = {"it is gone"};
   struct stat was;
   if (stat(f->path, &was) < 0 || config_from_text(f->path, slice_str(text), &checked, &e) < 0) {

@@ -13,7 +13,7 @@
 
 static json_t *filled_of(const struct restore *r) {
   json_t *filled = json_object_get(r->record, "filled");
-  return flag_of(filled, "trial") == r->is_trial ? filled : NULL;
+  return flag_of(filled, "trial") == r->is_trial ? filled : nullptr;
 }
 
 static bool was_filled(const struct restore *r, const char *bucket) {

@@ -149,7 +149,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
 static void view_report(struct restore *r, const json_t *source, const struct view *v) {
   const char *bucket = text_of(source, "bucket");
   const json_t *entry = entry_of(r, source);
-  const bool has_tombstones = v->stamped.tombstones.filter != NULL;
+  const bool has_tombstones = v->stamped.tombstones.filter != nullptr;
   if (has_tombstones && !v->versioned)
     restore_report(r, "note", bucket,
                    catalog_words("deleted objects are left out; `kofn import` can get them from %s",
@@ -181,7 +181,7 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
 }
 
 static const char *client_write_protect(struct copy *copy, const struct copy_version *v) {
-  if (v->imported || !copy_target_traits(copy)->exact) return NULL;
+  if (v->imported || !copy_target_traits(copy)->exact) return nullptr;
   return "a client has written it during the restore, and that write stays";
 }
 
@@ -239,7 +239,7 @@ _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint
   uint32_t days = UINT32_MAX;
   remote_call_param(&call, "lifecycle", SLICE_LIT(""));
   const bool found = await_remote_read(r->run.source, &call);
-  struct s3_lifecycle *rules = found ? s3_lifecycle_parse_foreign(written(&call.answer)) : NULL;
+  struct s3_lifecycle *rules = found ? s3_lifecycle_parse_foreign(written(&call.answer)) : nullptr;
   if (!rules) {
     if (code_is(&call, "NoSuchLifecycleConfiguration")) return days;
     restore_report(
@@ -263,7 +263,7 @@ _waits_ int restore_expiry_check(struct restore *r) {
   bool expired = false;
   const json_t *source;
   size_t i;
-  json_array_foreach(age_days ? r->sources : NULL, i, source) {
+  json_array_foreach(age_days ? r->sources : nullptr, i, source) {
     const uint32_t days = restore_kept_days(r, source, UINT32_MAX);
     if (age_days < days) continue;
     expired = true;
@@ -400,7 +400,7 @@ _waits_ int restore_backup_rewind(struct restore *r) {
                         .replica = true,
                         .deletes = true,
                         .complete = true,
-                        .catalog_bucket = catalog[0] ? catalog : NULL};
+                        .catalog_bucket = catalog[0] ? catalog : nullptr};
     status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
     json_array_append(rewound, source);
   }
@@ -432,8 +432,9 @@ int restore_copies_record(struct restore *r) {
     json_auto_t *path = catalog_words(
         "/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket, target,
         until_ms, has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
-    json_auto_t *answer = NULL;
-    const int status = cmd_ask(r->run.a->address, "POST", json_string_value(path), NULL, &answer);
+    json_auto_t *answer = nullptr;
+    const int status =
+        cmd_ask(r->run.a->address, "POST", json_string_value(path), nullptr, &answer);
     may_show_claim &= status != 409;
     if (status != 200 && status != 409 && !route_is_unknown(answer))
       return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
@@ -486,7 +487,7 @@ static _waits_ const char *unreplicated_protect(struct copy *copy, const struct 
     list_init(&page);
     if (lister_fetch(&l, PLAN_WINDOW, &page, why))
       return "it stays, because its versions in the backup cannot be listed";
-    list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return NULL;
+    list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return nullptr;
   }
   return "it stays, because the backup has no copy of it; --force discards it if nothing fails";
 }
@@ -495,7 +496,8 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   int status = CMD_OK;
   json_t *source;
   size_t i;
-  *repair = (struct copy_repair){r->repair_ms, mode == COPY_WRITE ? NULL : change_print, &r->run};
+  *repair =
+      (struct copy_repair){r->repair_ms, mode == COPY_WRITE ? nullptr : change_print, &r->run};
   /* A --force that gets past a failure is no consent to discard objects. */
   if (!r->at_ms && (!r->run.a->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {

@@ -46,7 +46,7 @@ static bool is_connected(const struct restore *r) {
   const json_t *source;
   size_t i;
   json_array_foreach(r->sources, i, source) {
-    connected |= restore_remote_find(r, text_of(source, "target")) != NULL;
+    connected |= restore_remote_find(r, text_of(source, "target")) != nullptr;
   }
   return connected;
 }
@@ -298,11 +298,11 @@ static _waits_ int rules_owner_ask(struct restore *r, const char **ret_cause) {
 
 static _waits_ int ownerless_settle(struct restore *r) {
   if (!r->rebuilds) return is_foreign(r) ? foreign_bucket_settle(r) : CMD_OK;
-  const char *cause = is_ownerless_trial(r) ? "The original cluster may still be running" : NULL;
+  const char *cause = is_ownerless_trial(r) ? "The original cluster may still be running" : nullptr;
   const bool asks = asks_about_rules(r);
   const int status = asks ? rules_owner_ask(r, &cause) : CMD_OK;
   if (status != CMD_OK) return status;
-  r->is_trial = cause != NULL;
+  r->is_trial = cause != nullptr;
   if (r->is_trial) {
     trial_record(r, "ownerless");
     return trial_begin(r, cause, "starts this one's backup. Stop the other first");

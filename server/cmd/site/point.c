@@ -87,7 +87,7 @@ static _waits_ bool absence_judge(struct restore *r, const struct point_place *p
   const struct point_key key = claim_key(place);
   struct copy_store store = {&copy_store_s3, place->remote, .bucket = place->bucket};
   _cleanup_(lister_free) struct lister l = {&store, slice_str(key.text), .one_key = true};
-  json_auto_t *later = NULL;
+  json_auto_t *later = nullptr;
   if (store.ops->survey(&store, l.prefix, &store.traits, why)) return false;
   /* Without versions, a later point has overwritten the one of that time. */
   if (!store.traits.versioned && !point_find(place, (struct point_query){0}, &later, why))

@@ -68,7 +68,8 @@ static int options_read(struct prepare *p) {
   if (a->key_file && !a->encryption) return cmd_misused("site", "--key-file needs --encryption");
   p->keep_days = (long long)(keep_ms / DAY_MS);
   const bool exists = lstat(p->output, &is) == 0;
-  json_auto_t *old = exists && S_ISREG(is.st_mode) ? json_load_file(p->output, 0, NULL) : NULL;
+  json_auto_t *old =
+      exists && S_ISREG(is.st_mode) ? json_load_file(p->output, 0, nullptr) : nullptr;
   if (exists && strcmp(text_of(old, "access_key"), p->user) != 0)
     return cmd_misused("site", "%s exists and is not this site's file; choose another --output",
                        p->output);
@@ -96,7 +97,7 @@ static json_t *catalog_make(struct prepare *p, const json_t *stored) {
   hex_encode(sum, sizeof sum, hash);
   json_auto_t *id = json_sprintf(S3_BACKUP_ID_PREFIX "%s", hash + strlen(S3_BACKUP_ID_PREFIX));
   json_object_set_new(catalog_entries(wanted, CATALOG_POLICIES), p->user,
-                      json_loads(json_string_value(policy), 0, NULL));
+                      json_loads(json_string_value(policy), 0, nullptr));
   /* The cluster refuses these fields if an unrelated user, key or bucket has the name. */
   json_object_update_new(entry_add(wanted, stored, CATALOG_USERS, p->user, json_object()),
                          json_pack("{s:O, s:[s]}", "canonical_id", id, "policies", p->user));
@@ -114,7 +115,7 @@ static json_t *catalog_make(struct prepare *p, const json_t *stored) {
   json_object_foreach(catalog_entries(stored, CATALOG_BUCKETS), name, bucket) {
     if (changes_all && (strcmp(text_of(bucket, "owner"), p->user) == 0 ||
                         json_equal(json_object_get(bucket, "owner"), id)))
-      entry_add(wanted, stored, CATALOG_BUCKETS, name, NULL);
+      entry_add(wanted, stored, CATALOG_BUCKETS, name, nullptr);
   }
   json_object_foreach(catalog_entries(wanted, CATALOG_BUCKETS), name, bucket) {
     json_object_set_new(bucket, "lifecycle",
@@ -138,9 +139,9 @@ static int report_check(const json_t *report) {
 static int access_prepare(struct prepare *p) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed stored = {0};
   json_auto_t *export =
-      cmd_catalog_job(p->a->address, "GET", "/admin/v1/catalog?secrets=true", NULL);
+      cmd_catalog_job(p->a->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
   if (report_check(export) != CMD_OK) return CMD_FAILED;
-  if (catalog_parse(slice_str(text_of(export, "catalog")), NULL, &stored) < 0) {
+  if (catalog_parse(slice_str(text_of(export, "catalog")), nullptr, &stored) < 0) {
     advice_print("`kofn catalog export` shows it",
                  "kofn: this cluster's catalog is not understood");
     return CMD_FAILED;
@@ -154,7 +155,7 @@ static int access_prepare(struct prepare *p) {
   text.failed |= catalog_write(wanted, true, &text) < 0;
   put_u8(&text, 0);
   json_auto_t *report = cmd_catalog_job(p->a->address, "POST", "/admin/v1/catalog/apply",
-                                        alloc_checked(text.failed ? NULL : text.data));
+                                        alloc_checked(text.failed ? nullptr : text.data));
   const int result = report_check(report);
   if (result != CMD_OK) return result;
   json_auto_t *site =
@@ -177,7 +178,7 @@ static void field_put(struct byte_writer *w, const char *name, const json_t *val
 
 static bool lines_add(const struct config_file *f, const char *section, struct byte_writer *w) {
   put_u8(w, 0);
-  return config_file_add(f, section, alloc_checked(w->failed ? NULL : w->data));
+  return config_file_add(f, section, alloc_checked(w->failed ? nullptr : w->data));
 }
 
 /* Returns the path of NAME.key, which must be the same on all hosts, or prints why not. */
@@ -193,8 +194,8 @@ static json_t *shared_key(const struct config_file *f, const struct cmd_args *a,
                 "--key-file and a copy of that file",
                 name, f->config->hosts[0].id);
   else
-    return config_file_secret(f, name, a->key_file ? (const char *)given : NULL, false);
-  return NULL;
+    return config_file_secret(f, name, a->key_file ? (const char *)given : nullptr, false);
+  return nullptr;
 }
 
 static void next_steps_print(const struct config_file *f, const struct cmd_args *a,
@@ -219,13 +220,13 @@ static bool encryption_prepare(const struct config_file *f, const struct cmd_arg
 }
 
 static void listener_check(const struct cmd_args *a) {
-  json_auto_t *cluster = NULL;
+  json_auto_t *cluster = nullptr;
   char hostname[256];
   uint16_t port;
   struct url url;
   if (url_parse(a->url, &url) || config_parse_address(url.address, hostname, &port) < 0 ||
       value_is_loopback(hostname) ||
-      cmd_ask(a->address, "GET", "/admin/v1/cluster", NULL, &cluster) != 200 ||
+      cmd_ask(a->address, "GET", "/admin/v1/cluster", nullptr, &cluster) != 200 ||
       !flag_of(json_object_get(cluster, "s3"), "loopback_only"))
     return;
   advice_print("unless a proxy forwards that URL, change server.s3_listen and restart kofn",
@@ -261,7 +262,7 @@ int cmd_site_prepare(const struct cmd_args *a) {
 static bool remote_add(const struct config_file *f, const struct cmd_args *a, const json_t *site,
                        const json_t *key_path, const json_t *catalog_key) {
   _cleanup_(byte_writer_free) struct byte_writer lines = {.max = SIZE_MAX / 2};
-  _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, NULL) : NULL;
+  _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, nullptr) : nullptr;
   json_auto_t *name = json_string(a->words[0]), *ca = json_string(ca_path ? ca_path : a->ca_file);
   field_put(&lines, "- name", name);
   field_put(&lines, "  url", json_object_get(site, "url"));
@@ -301,12 +302,13 @@ int cmd_site_connect(const struct cmd_args *a) {
         "site", "%s has a remote %s with another url or key; edit it, or choose another name",
         f.path, name);
   const bool needs_key = !known || a->key_file;
-  json_auto_t *catalog_key = needs_key ? shared_key(&f, a, "catalog") : NULL;
+  json_auto_t *catalog_key = needs_key ? shared_key(&f, a, "catalog") : nullptr;
   if (needs_key && !catalog_key) return CMD_REFUSED;
   /* Only the file that has this remote's present secret may get its new one. */
-  json_auto_t *present = known ? config_file_secret(&f, name, known->secret_key, false) : NULL;
+  json_auto_t *present = known ? config_file_secret(&f, name, known->secret_key, false) : nullptr;
   if (known && !present) return CMD_REFUSED;
-  json_auto_t *key_path = config_file_secret(&f, name, text_of(site, "secret_key"), known != NULL);
+  json_auto_t *key_path =
+      config_file_secret(&f, name, text_of(site, "secret_key"), known != nullptr);
   if (!key_path) return CMD_FAILED;
   if (!known) return remote_add(&f, a, site, key_path, catalog_key) ? CMD_OK : CMD_FAILED;
   printf(

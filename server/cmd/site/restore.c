@@ -42,7 +42,7 @@ static int cluster_ask(struct restore *r) {
   int status = import_target_ask(&r->run);
   if (status == CMD_OK) status = import_cluster_read(&r->run);
   if (status != CMD_OK) return status;
-  if (cmd_ask(address, "GET", RECORD, NULL, &r->record) != 200)
+  if (cmd_ask(address, "GET", RECORD, nullptr, &r->record) != 200)
     return route_is_unknown(r->record)
                ? REFUSE(r, "%s runs a release without this command", address)
                : FAIL(r, "cannot read the record of restores: %s", text_of(r->record, "error"));
@@ -56,7 +56,7 @@ static int cluster_ask(struct restore *r) {
 
 static int record_write(struct restore *r) {
   _cleanup_free_ char *body = alloc_checked(json_dumps(r->record, JSON_COMPACT));
-  json_auto_t *answer = NULL;
+  json_auto_t *answer = nullptr;
   if (cmd_ask(r->run.a->address, "POST", RECORD, body, &answer) == 200) return CMD_OK;
   return FAIL(r, "cannot record the restore in the cluster: %s", text_of(answer, "error"));
 }
@@ -75,7 +75,7 @@ static int record_begin(struct restore *r) {
   json_auto_t *choice =
       json_pack("{s:s, s:s, s:I, s:I, s:b}", "copy", text_of(r->copy, "name"), "at",
                 a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms, "point",
-                (json_int_t)number_of(r->point, "number"), "latest", a->latest != NULL);
+                (json_int_t)number_of(r->point, "number"), "latest", a->latest != nullptr);
   if (!r->rebuilds || !flag_of(r->record, "unfinished"))
     json_object_set_new(choice, "began_ms", json_integer((json_int_t)r->began_ms));
   if (r->rebuilds) {
@@ -133,7 +133,7 @@ static _waits_ int record_end(struct restore *r) {
 static bool choice_is_repeated(const struct restore *r, const json_t *choice) {
   const struct cmd_args *a = r->run.a;
   return slice_starts_with(slice_str(text_of(choice, "copy")), slice_str(a->catalog)) &&
-         flag_of(choice, "latest") == (a->latest != NULL) &&
+         flag_of(choice, "latest") == (a->latest != nullptr) &&
          (r->at_ms == (uint64_t)number_of(choice, "at_ms") ||
           (a->at && strcmp(a->at, text_of(choice, "at")) == 0));
 }
@@ -189,7 +189,7 @@ static json_t *choice_find(struct restore *r, json_t *names) {
         (creates || json_object_get(names, name)))
       return deleted;
   }
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ int choice_continue(struct restore *r, const json_t *choice, json_t *names) {
@@ -215,7 +215,7 @@ static _waits_ int choice_continue(struct restore *r, const json_t *choice, json
 static bool cluster_is_new(const struct restore *r) {
   const json_t *users = catalog_entries(r->run.cluster, CATALOG_USERS);
   return !json_object_size(buckets_of(r->run.cluster)) && !json_object_get(r->record, "copy") &&
-         json_object_size(users) == (json_object_get(users, S3_ROOT_NAME) != NULL) &&
+         json_object_size(users) == (json_object_get(users, S3_ROOT_NAME) != nullptr) &&
          !restore_is_own(r, r->copy);
 }
 
@@ -225,16 +225,16 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
   if (choice) return choice_continue(r, choice, names);
   if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names)) {
     r->lacks_key = !r->key.len;
-    return r->at_ms && r->key.len ? restore_point_find(r, NULL, r->key) : CMD_OK;
+    return r->at_ms && r->key.len ? restore_point_find(r, nullptr, r->key) : CMD_OK;
   }
-  const char *filled = NULL;
+  const char *filled = nullptr;
   if (!a->bucket && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
   if (filled)
     return REFUSE(r,
                   "this cluster is in use: its bucket %s has objects. A whole site is restored "
                   "only into an empty cluster, and --bucket repairs a bucket of this one",
                   filled);
-  const int status = catalog_find(r, NULL);
+  const int status = catalog_find(r, nullptr);
   r->rebuilds = !a->bucket || cluster_is_new(r);
   return status;
 }
@@ -514,7 +514,7 @@ int cmd_site_restore(const struct cmd_args *a) {
   int64_t at_ms = 0;
   if (a->at && moment_is_split(a->address))
     return cmd_misused("site", "a TIME with spaces needs quotes: --at \"2h ago\"");
-  const char *fault = a->at ? moment_parse(a->at, now_ms, &at_ms) : NULL;
+  const char *fault = a->at ? moment_parse(a->at, now_ms, &at_ms) : nullptr;
   if (!fault && a->at && at_ms <= 0) fault = "is before any backup";
   if (!fault && at_ms > now_ms) fault = "is in the future";
   if (fault) return cmd_misused("site", "--at `%s` %s", a->at, fault);

@@ -124,7 +124,7 @@ _waits_ int restore_revived_check(struct restore *r) {
   if (json_object_get(r->record, r->rebuilds ? "done" : "copy")) return CMD_OK;
   json_auto_t *catalogs = restore_predecessors_find(r);
   const json_t *lost;
-  const char *filled = NULL;
+  const char *filled = nullptr;
   size_t i, keys = 0, users = 0;
   json_array_foreach(catalogs, i, lost) {
     keys += revoked_keys_print(r, lost);
@@ -158,7 +158,7 @@ static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *e
 /* The log bucket may have changed since logging was set up. One that only waits for its own restore
  * is not stale. */
 static void stale_logging_drop(struct restore *r, const char *bucket, json_t *entry) {
-  const char *name = text_of(json_object_get(entry, "logging"), "bucket"), *why = NULL;
+  const char *name = text_of(json_object_get(entry, "logging"), "bucket"), *why = nullptr;
   const json_t *logs = catalog_entry(r->catalog, CATALOG_BUCKETS, name);
   if (!logs)
     why = "had been deleted";
@@ -174,11 +174,11 @@ static void stale_logging_drop(struct restore *r, const char *bucket, json_t *en
 
 static bool user_is_gone(const struct restore *r, const char *name) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/users?name=";
-  json_auto_t *answer = NULL;
+  json_auto_t *answer = nullptr;
   return user_name_valid(name) && !canonical_id_valid(name) &&
          !catalog_entry(r->wanted, CATALOG_USERS, name) &&
          cmd_path_append(path, sizeof path, name) &&
-         cmd_ask(r->run.a->address, "GET", path, NULL, &answer) == 404;
+         cmd_ask(r->run.a->address, "GET", path, nullptr, &answer) == 404;
 }
 
 /* A new Deny cannot have the ARN of a user that does not exist. The bare name is accepted, and also
@@ -191,7 +191,7 @@ static void stale_denials_rename(struct restore *r, const char *bucket, const js
     if (strcmp(text_of(s, "Effect"), "Deny") != 0) continue;
     for (size_t n = 0; (arn = one_or_many(names, n)); n++) {
       const struct slice user = policy_arn_user(slice_str(json_string_value(arn)));
-      _cleanup_free_ char *name = user.len ? xmemdup(user.data, user.len) : NULL;
+      _cleanup_free_ char *name = user.len ? xmemdup(user.data, user.len) : nullptr;
       if (!name || !user_is_gone(r, name)) continue;
       restore_report(
           r, "note", bucket,
@@ -372,7 +372,7 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
   if (err < 0) return FAIL(r, "cannot write the catalog: %s", err_words(err));
   json_auto_t *report = cmd_catalog_job(r->run.a->address, "POST", path, (const char *)text.data);
   if (!report) return CMD_FAILED;
-  json_array_foreach(r->run.a->plan ? json_object_get(report, "changes") : NULL, i, item) {
+  json_array_foreach(r->run.a->plan ? json_object_get(report, "changes") : nullptr, i, item) {
     import_report_change(&r->run, item, false);
   }
   json_array_foreach(json_object_get(report, "problems"), i, item) {
@@ -388,11 +388,11 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
 /* The lost cluster has passed the checks of this remote, or its operator has accepted them. */
 static int remote_resume_all(struct restore *r, const char *remote, const char *prefix) {
   char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *answer = NULL;
+  json_auto_t *answer = nullptr;
   snprintf(path, sizeof path,
            "/admin/v1/replication/all?remote=%s&force=true&bucket_prefix=", remote);
   if (cmd_path_append(path, sizeof path, prefix) &&
-      cmd_ask(r->run.a->address, "POST", path, NULL, &answer) == 200)
+      cmd_ask(r->run.a->address, "POST", path, nullptr, &answer) == 200)
     return CMD_OK;
   restore_report(
       r, "failed", "*",

@@ -20,16 +20,16 @@ bool restore_is_source(const struct restore *r, const json_t *remote) {
 
 const struct config_remote *restore_remote_configured(const struct config *config,
                                                       const char *url) {
-  const struct config_remote *found = NULL;
+  const struct config_remote *found = nullptr;
   unsigned count = 0, catalogs = 0;
   for (unsigned i = 0; i < config->remote_count; i++) {
     const struct config_remote *remote = &config->remotes[i];
     if (!slice_eq(url_bare(remote->url), url_bare(url))) continue;
     count++;
-    catalogs += remote->catalog_key != NULL;
+    catalogs += remote->catalog_key != nullptr;
     if (!found || remote->catalog_key) found = remote;
   }
-  return count == 1 || catalogs == 1 ? found : NULL;
+  return count == 1 || catalogs == 1 ? found : nullptr;
 }
 
 const json_t *restore_remote_find(const struct restore *r, const char *target) {
@@ -38,7 +38,7 @@ const json_t *restore_remote_find(const struct restore *r, const char *target) {
   json_array_foreach(r->remotes, i, remote) {
     if (slice_eq(slice_str(text_of(remote, "name")), remote_name_of(target))) return remote;
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool is_only_remote(const struct restore *r, const char *target) {
@@ -60,7 +60,7 @@ static int target_is_there(const struct restore *r, const char *target) {
   size_t i;
   if (remote && restore_is_source(r, remote)) return 1;
   if (of_copy.len) return slice_eq(of_copy, remote_name_of(target));
-  json_array_foreach(remote ? r->remotes : NULL, i, other) {
+  json_array_foreach(remote ? r->remotes : nullptr, i, other) {
     if (restore_is_source(r, other)) return 0;
   }
   return is_only_remote(r, target) ? 1 : -1;

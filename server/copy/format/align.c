@@ -16,7 +16,7 @@ struct stamp align_stamp(const struct copy_version *original) {
 }
 
 uint64_t align_stamp_time_ms(const char *stamp) {
-  return strtoull(stamp, NULL, 10);
+  return strtoull(stamp, nullptr, 10);
 }
 
 /* The time is compared first only because that is faster. */
@@ -74,7 +74,7 @@ static void align_add_by_id(struct align *a, const struct copy_version *original
 static const struct copy_version *align_next(struct align *a, bool marker) {
   unsigned *at = &a->next[marker];
   while (*at < a->count && a->target[*at]->marker != marker) ++*at;
-  return *at < a->count ? a->target[*at] : NULL;
+  return *at < a->count ? a->target[*at] : nullptr;
 }
 
 /* Returns true once every copy has its original, in an order that the times allow. */

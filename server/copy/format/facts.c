@@ -68,7 +68,7 @@ static void encoding_add(struct byte_writer *facts, struct slice name, struct sl
     const uint8_t *comma = memchr(left.data, ',', left.len);
     const size_t len = comma ? (size_t)(comma - left.data) : left.len;
     const struct slice one = http_trim(slice_of(left.data, len));
-    left = slice_of(left.data + len + (comma != NULL), left.len - len - (comma != NULL));
+    left = slice_of(left.data + len + (comma != nullptr), left.len - len - (comma != nullptr));
     if (!one.len || http_slice_is(one, "aws-chunked")) continue;
     if (kept.len) put_u8(&kept, ',');
     put_bytes(&kept, one);
@@ -143,7 +143,7 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
   if (query.len == 0) return true;
   const size_t cap = query.len;
   uint8_t *plain = malloc(cap);
-  bool good = plain != NULL;
+  bool good = plain != nullptr;
   for (struct slice name, value; good && http_query_next(&query, &name, &value);) {
     const int name_len = http_query_decode(name, plain + used, cap - used);
     const size_t at = used + (size_t)MAX(name_len, 0);
@@ -160,12 +160,12 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
 }
 
 bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
-  struct xml_doc doc = {NULL};
+  struct xml_doc doc = {nullptr};
   struct fact_tag tags[TAGS_MAX];
   size_t count = 0;
   bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0 && xml_is(doc.root, "Tagging");
-  const struct xml_node *set = good ? xml_child(doc.root, "TagSet") : NULL;
-  for (const struct xml_node *n = set ? xml_child(set, "Tag") : NULL; good && n;
+  const struct xml_node *set = good ? xml_child(doc.root, "TagSet") : nullptr;
+  for (const struct xml_node *n = set ? xml_child(set, "Tag") : nullptr; good && n;
        n = xml_next(n, "Tag")) {
     const struct xml_node *name = xml_child(n, "Key"), *value = xml_child(n, "Value");
     good = name && count < TAGS_MAX;
@@ -186,9 +186,9 @@ static void put_decoded(struct byte_writer *w, const char *element, struct slice
 void facts_tags_xml(struct slice facts, struct byte_writer *w) {
   struct slice query = remote_headers_find(facts, FACT_TAGS);
   xml_open(w, "Tagging", XML_S3_NAMESPACE);
-  xml_open(w, "TagSet", NULL);
+  xml_open(w, "TagSet", nullptr);
   for (struct slice name, value; query.len && http_query_next(&query, &name, &value);) {
-    xml_open(w, "Tag", NULL);
+    xml_open(w, "Tag", nullptr);
     put_decoded(w, "Key", name);
     put_decoded(w, "Value", value);
     xml_close(w, "Tag");
@@ -230,11 +230,11 @@ bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml) {
       {"public-read-write", "x-amz-grant-read:uri=\"" GROUP_URI "AllUsers\"\n"
                             "x-amz-grant-write:uri=\"" GROUP_URI "AllUsers\"\n"},
       {"authenticated-read", "x-amz-grant-read:uri=\"" GROUP_URI "AuthenticatedUsers\"\n"}};
-  struct xml_doc doc = {NULL};
-  struct byte_writer grants = {NULL};
+  struct xml_doc doc = {nullptr};
+  struct byte_writer grants = {nullptr};
   bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0;
-  const struct xml_node *list = good ? xml_child(doc.root, "AccessControlList") : NULL;
-  const struct xml_node *owner = good ? xml_child(doc.root, "Owner") : NULL;
+  const struct xml_node *list = good ? xml_child(doc.root, "AccessControlList") : nullptr;
+  const struct xml_node *owner = good ? xml_child(doc.root, "Owner") : nullptr;
   for (size_t i = 0; list && i < ARRAY_LEN(permissions); i++) {
     struct byte_writer w = {.max = LINE_BYTES_MAX};
     grantees_put(&w, list, owner ? xml_child_text(owner, "ID") : SLICE_LIT(""),
@@ -353,7 +353,7 @@ struct stated_checksum facts_checksum(struct slice facts) {
 }
 
 struct slice stamp_bare(struct slice header) {
-  const uint8_t *space = header.len ? memchr(header.data, ' ', header.len) : NULL;
+  const uint8_t *space = header.len ? memchr(header.data, ' ', header.len) : nullptr;
   return space ? slice_of(header.data, (size_t)(space - header.data)) : header;
 }
 
@@ -363,7 +363,7 @@ struct slice etag_bare(struct slice etag) {
 }
 
 unsigned etag_parts(struct slice etag) {
-  const uint8_t *dash = etag.len ? memrchr(etag.data, '-', etag.len) : NULL;
+  const uint8_t *dash = etag.len ? memrchr(etag.data, '-', etag.len) : nullptr;
   uint64_t count = 0;
   if (!dash) return 0;
   const struct slice digits = slice_of(dash + 1, etag.len - (size_t)(dash + 1 - etag.data));

@@ -9,11 +9,11 @@
 #define SEALED_OVERHEAD_BYTES 32
 
 int layout_parse(struct slice xml, enum checksum_kind kind, struct layout *layout, unsigned known) {
-  struct xml_doc doc = {NULL};
+  struct xml_doc doc = {nullptr};
   unsigned count = known;
   bool good = xml_read(xml, ATTRIBUTES_ELEMENTS_MAX, &doc) == 0;
-  const struct xml_node *parts = good ? xml_child(doc.root, "ObjectParts") : NULL;
-  for (const struct xml_node *n = parts ? xml_child(parts, "Part") : NULL; good && n;
+  const struct xml_node *parts = good ? xml_child(doc.root, "ObjectParts") : nullptr;
+  for (const struct xml_node *n = parts ? xml_child(parts, "Part") : nullptr; good && n;
        n = xml_next(n, "Part")) {
     uint64_t number = 0, size = 0;
     good = count < layout->count &&
@@ -62,5 +62,5 @@ void layout_free(struct layout *layout) {
     free(layout->parts[i].etag);
   }
   free(layout->parts);
-  *layout = (struct layout){NULL, 0};
+  *layout = (struct layout){nullptr, 0};
 }

@@ -29,25 +29,25 @@ struct lineage_text lineage_format(const struct lineage *l, struct lineage_clock
 }
 
 static bool lists(const char *list, const char *id) {
-  return memmem(list, strlen(list), id, LINEAGE_DIGITS) != NULL;
+  return memmem(list, strlen(list), id, LINEAGE_DIGITS) != nullptr;
 }
 
 /* Returns the ids within *ret_copy, or NULL if the text has another form. */
 static const char *text_parse(struct slice text, struct lineage_text *ret_copy, int64_t *ret_ms) {
   const char *copy = ret_copy->text, *time = copy + ID128_HEX_LEN + 1;
   char *end;
-  if (text.len <= ID128_HEX_LEN || text.len >= sizeof ret_copy->text) return NULL;
+  if (text.len <= ID128_HEX_LEN || text.len >= sizeof ret_copy->text) return nullptr;
   memcpy(ret_copy->text, text.data, text.len);
   ret_copy->text[text.len] = 0;
-  if (strspn(copy, HEX_DIGITS) != ID128_HEX_LEN || copy[ID128_HEX_LEN] != '/') return NULL;
+  if (strspn(copy, HEX_DIGITS) != ID128_HEX_LEN || copy[ID128_HEX_LEN] != '/') return nullptr;
   *ret_ms = strtoll(time, &end, 10);
-  return end > time && *end == '/' && !end[1 + strspn(end + 1, HEX_DIGITS ",")] ? end + 1 : NULL;
+  return end > time && *end == '/' && !end[1 + strspn(end + 1, HEX_DIGITS ",")] ? end + 1 : nullptr;
 }
 
 bool lineage_is_text(struct slice text) {
   struct lineage_text copy;
   int64_t since_ms;
-  return text_parse(text, &copy, &since_ms) != NULL;
+  return text_parse(text, &copy, &since_ms) != nullptr;
 }
 
 struct slice lineage_take(struct slice *cache_control) {

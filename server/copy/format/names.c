@@ -21,7 +21,7 @@ static bool ends_with(struct slice key, const char *tail) {
 }
 
 static bool contains(struct slice key, const char *part) {
-  return memmem(key.data, key.len, part, strlen(part)) != NULL;
+  return memmem(key.data, key.len, part, strlen(part)) != nullptr;
 }
 
 static struct slice segment_at(struct slice key, size_t at) {
@@ -44,7 +44,7 @@ unsigned name_shapes(struct slice key) {
 }
 
 const char *shapes_refusal(unsigned shapes) {
-  return shapes ? shape_infos[__builtin_ctz(shapes)].refusal : NULL;
+  return shapes ? shape_infos[__builtin_ctz(shapes)].refusal : nullptr;
 }
 
 struct slice name_plain_folder(struct slice key) {
@@ -97,7 +97,7 @@ bool names_may_collide(struct slice a, struct slice b) {
 /* MinIO refuses the other shapes itself, or keeps them. */
 const char *name_unfit_for_minio(struct slice key) {
   if (ends_with(key, "__XLDIR__")) return UNFIT "MinIO takes the ending __XLDIR__ for a slash";
-  return key.data[0] == '/' ? UNFIT "MinIO drops a key's leading slash" : NULL;
+  return key.data[0] == '/' ? UNFIT "MinIO drops a key's leading slash" : nullptr;
 }
 
 const char *name_unfit_for_seaweed(struct slice key) {

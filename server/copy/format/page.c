@@ -77,7 +77,7 @@ static struct slice keep(uint8_t **at, struct slice text) {
 struct copy_version *version_clone(struct copy_version v) {
   struct copy_version *made = malloc(sizeof v + v.key.len + v.id.len + v.stored_id.len +
                                      v.etag.len + v.class.len + v.facts.len);
-  if (!made) return NULL;
+  if (!made) return nullptr;
   uint8_t *at = (uint8_t *)(made + 1);
   v.key = keep(&at, v.key);
   v.id = keep(&at, v.id);
@@ -123,9 +123,9 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
       (!v.marker && xml_number(xml_child_text(node, "Size"), INT64_MAX, &v.size) < 0))
     return ERR_INVALID;
 
-  struct byte_writer facts = {NULL};
+  struct byte_writer facts = {nullptr};
   const struct xml_node *listed = xml_child(node, "UserMetadata");
-  for (const struct xml_node *n = listed ? listed->child : NULL; n; n = n->next)
+  for (const struct xml_node *n = listed ? listed->child : nullptr; n; n = n->next)
     facts_add(&facts, n->name, n->text);
   const bool has_facts =
       listed && facts_add_tags(&facts, xml_child_text(node, "UserTags")) && !facts.failed;
@@ -145,7 +145,7 @@ static bool comes_before(const struct copy_version *a, const struct copy_version
 
 /* Some stores list all versions of a page and then all its markers, or the other way round. */
 static void runs_merge(struct list *versions) {
-  struct list *second = NULL;
+  struct list *second = nullptr;
   list_foreach(it, versions) {
     if (it == versions->next || version_of(it)->marker == version_of(it->prev)->marker) continue;
     if (second) return;
@@ -217,7 +217,7 @@ static int page_read(struct reader *r, const struct xml_node *root, bool ordered
 }
 
 int page_parse(struct slice xml, bool ordered, struct page *ret_page) {
-  struct xml_doc doc = {NULL};
+  struct xml_doc doc = {nullptr};
   struct reader r = {false, false};
   *ret_page = (struct page){.truncated = false};
   list_init(&ret_page->versions);

@@ -13,12 +13,12 @@
 #define HOST_CLOCKS_APART_MS 60000
 
 const struct copy_version *versions_newest(const struct key_versions *side) {
-  return list_empty(&side->newest) ? NULL : version_of(side->newest.next);
+  return list_empty(&side->newest) ? nullptr : version_of(side->newest.next);
 }
 
 const struct copy_version *versions_find(const struct key_versions *side, struct slice id) {
   list_foreach(it, &side->newest) if (slice_eq(version_of(it)->id, id)) return version_of(it);
-  return NULL;
+  return nullptr;
 }
 
 static struct align_rules align_rules_of(const struct plan_rules *r) {
@@ -35,7 +35,7 @@ bool plan_is_copy(const struct plan *p, const struct copy_version *original,
 const struct copy_version *plan_find_copy(const struct plan *p, const struct copy_version *v) {
   list_foreach(it,
                &p->target->newest) if (plan_is_copy(p, v, version_of(it))) return version_of(it);
-  return NULL;
+  return nullptr;
 }
 
 static unsigned originals_count(const struct plan *p, const struct copy_version *copy) {
@@ -210,7 +210,7 @@ static const char *listed_difference(const struct copy_version *a, const struct 
   if (a->marker != b->marker) return "the two differ in their kind: one is a delete marker";
   if (a->size != b->size) return "the two differ in their size";
   if (!slice_eq(a->etag, b->etag)) return "the two differ in their ETag";
-  return a->time_ms != b->time_ms ? "the two differ in their time" : NULL;
+  return a->time_ms != b->time_ms ? "the two differ in their time" : nullptr;
 }
 
 static bool can_fill_gaps(const struct plan_rules *r) {
@@ -350,7 +350,7 @@ void plan_versions(struct plan *p, const struct list *source_window) {
         plan_is_copy(p, versions_newest(p->source), theirs))
       copies[0] = theirs;
   }
-  const struct copy_version *below = NULL;
+  const struct copy_version *below = nullptr;
   for (const struct list *it = source_window->prev; left > 0 && !p->has_conflict; it = it->prev) {
     struct action action = version_action(p, version_of(it), copies[--left]);
     action.replaced_ms = version_of(left ? it->prev : it)->time_ms;
@@ -432,8 +432,8 @@ void plan_summary(struct plan *p) {
       theirs->marker
           ? "this delete marker is current at the target, and the source does not have it"
           : "this version is current at the target, and the source does not have it";
-  action_add(p, (struct action){may_be_ahead(p) ? ACTION_NOTE : ACTION_EXTRA, NULL, theirs, words,
-                                .if_no_finding = true});
+  action_add(p, (struct action){may_be_ahead(p) ? ACTION_NOTE : ACTION_EXTRA, nullptr, theirs,
+                                words, .if_no_finding = true});
 }
 
 /* ---- the whole key ---- */

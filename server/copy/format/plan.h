@@ -210,11 +210,11 @@ static inline bool keeps_ids(const struct plan_rules *r) {
 /* Returns why the target is known to take the key for another one, or NULL. */
 static inline const char *key_unfit_reason(const struct plan_rules *r) {
   if (r->target.minio) return name_unfit_for_minio(r->key);
-  return r->target.seaweed ? name_unfit_for_seaweed(r->key) : NULL;
+  return r->target.seaweed ? name_unfit_for_seaweed(r->key) : nullptr;
 }
 /* No request may name such a key at the target. */
 static inline bool key_is_unfit(const struct plan_rules *r) {
-  return key_unfit_reason(r) != NULL;
+  return key_unfit_reason(r) != nullptr;
 }
 /* SeaweedFS keeps nothing but the name of such a key, and does not list it if it has a type. */
 static inline bool key_is_bare_folder(const struct plan_rules *r) {

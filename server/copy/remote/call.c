@@ -46,8 +46,8 @@ static void call_explain_redirect(struct remote_call *call, struct slice region,
 
 /* Fills in `code` and `words`. Returns true if the call is to be signed anew. */
 static bool call_read_error(struct remote_call *call) {
-  struct xml_doc doc = {NULL};
-  struct slice code = remote_call_answer(call, "x-minio-error-code"), message = {NULL, 0};
+  struct xml_doc doc = {nullptr};
+  struct slice code = remote_call_answer(call, "x-minio-error-code"), message = {nullptr, 0};
   struct slice region = remote_call_answer(call, "x-amz-bucket-region");
   /* The completion of an upload can fail after it has answered 200. */
   if (status_is_good(call) && call->method != REMOTE_POST) return false;
@@ -165,7 +165,7 @@ void remote_got_status(struct remote_call *call, int status) {
   call->status = status;
   byte_writer_free(&call->answer_headers);
   byte_writer_free(&call->answer);
-  call->answer_headers = (struct byte_writer){NULL};
+  call->answer_headers = (struct byte_writer){nullptr};
   call->answer = (struct byte_writer){.max = ERROR_BYTES_MAX};
   if (status_is_good(call))
     call->answer.max =
@@ -200,7 +200,7 @@ void remote_got_end(struct remote_call *call, int err, const char *words) {
   if (call->status >= 300) call->err = 0; /* A refusal counts even if it is cut short. */
   if (words) snprintf(call->words, sizeof call->words, "%s", words);
   call->in_transport = false;
-  call->transport = NULL;
+  call->transport = nullptr;
   fiber_cond_broadcast(&call->changed);
 }
 
@@ -248,14 +248,14 @@ _waits_ bool await_remote_write(struct remote_writable *remote, enum remote_meth
 
 int remote_open(struct env *env, const struct remote_config *config, char words[REMOTE_WORDS_BYTES],
                 struct remote **ret_remote) {
-  struct remote_writable *writable = NULL;
+  struct remote_writable *writable = nullptr;
   const int err = remote_open_writable(env, config, words, &writable);
   if (err == 0) *ret_remote = remote_of(writable);
   return err;
 }
 
 struct remote *remote_of(struct remote_writable *writable) {
-  return writable ? &writable->remote : NULL;
+  return writable ? &writable->remote : nullptr;
 }
 
 const char *remote_region(const struct remote *remote) {

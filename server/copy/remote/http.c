@@ -250,7 +250,7 @@ static void attempt_ended(struct transfer *t, CURLcode code) {
       strstr(t->error, OPENSSL_NOT_TLS))
     err = ERR_REFUSED;
   if (code == CURLE_OK && a->call->status)
-    attempt_end(a, 0, NULL);
+    attempt_end(a, 0, nullptr);
   else
     attempt_end(a, err, t->needs_socket ? NO_ANSWER : transfer_words(t, code));
 }
@@ -269,7 +269,7 @@ static bool attempt_sign(struct attempt *a, struct slice target, struct byte_wri
   if (caller && !caller->access_key) return !lines->failed;
   r->signer.access_key = caller ? caller->access_key : r->texts[0];
   r->signer.secret_key = caller ? caller->secret_key : r->texts[1];
-  r->signer.session_token = caller ? NULL : r->texts[2];
+  r->signer.session_token = caller ? nullptr : r->texts[2];
   return sign_request(&r->signer, remote_method_name(a->call->method), target,
                       env_wall_ms(env_of(r)), lines);
 }
@@ -279,7 +279,8 @@ static bool attempt_open(struct attempt *a) {
   struct http_remote *r = a->remote;
   const struct remote_call *call = a->call;
   const bool in_host = r->virtual_host && call->bucket.len;
-  _cleanup_(byte_writer_free) struct byte_writer url = {.max = URL_TEXT_BYTES_MAX}, lines = {NULL};
+  _cleanup_(byte_writer_free) struct byte_writer url = {.max = URL_TEXT_BYTES_MAX},
+                                                 lines = {nullptr};
   put_bytes(&url, slice_str(r->url.https ? "https://" : "http://"));
   const size_t host_at = url.len;
   if (in_host) put_bytes(&url, call->bucket);
@@ -336,14 +337,14 @@ static bool attempt_start(struct attempt *a) {
 static void attempt_send(struct attempt *a, int fd) {
   if (!attempt_open(a)) {
     if (fd >= 0) close(fd);
-    attempt_end(a, ERR_TOO_LARGE, NULL);
+    attempt_end(a, ERR_TOO_LARGE, nullptr);
     return;
   }
   if (fd >= 0) {
     transfer_give_socket(&a->transfer, &a->dial, fd);
     TRANSFER_SET(&a->transfer, FRESH_CONNECT, 1L);
   }
-  if (!attempt_start(a)) attempt_end(a, -ENOMEM, NULL);
+  if (!attempt_start(a)) attempt_end(a, -ENOMEM, nullptr);
 }
 
 static void attempt_dialled(struct dial *dial, int fd) {
@@ -424,7 +425,7 @@ static void http_start(struct remote *remote, struct remote_call *call) {
   a->remote = r;
   a->call = call;
   a->dial = (struct dial){&r->client.route, attempt_dialled};
-  a->body = (struct uplink_body){body_length(call), call->give != NULL};
+  a->body = (struct uplink_body){body_length(call), call->give != nullptr};
   a->is_upload = call->key.len && a->body.bytes;
   call->transport = a;
   list_push_back(&r->queue, &a->link);
@@ -436,7 +437,7 @@ static void http_resume(struct remote *remote, struct remote_call *call) {
 }
 
 static void http_cancel(struct remote *remote, struct remote_call *call) {
-  attempt_end(call->transport, ERR_CANCELLED, NULL);
+  attempt_end(call->transport, ERR_CANCELLED, nullptr);
 }
 
 static void http_close(struct remote *remote) {

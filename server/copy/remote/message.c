@@ -12,8 +12,8 @@ const char *remote_method_name(enum remote_method method) {
 }
 
 bool remote_headers_next(struct slice *lines, struct slice *ret_name, struct slice *ret_value) {
-  const uint8_t *end = lines->len ? memchr(lines->data, '\n', lines->len) : NULL;
-  const uint8_t *colon = end ? memchr(lines->data, ':', (size_t)(end - lines->data)) : NULL;
+  const uint8_t *end = lines->len ? memchr(lines->data, '\n', lines->len) : nullptr;
+  const uint8_t *colon = end ? memchr(lines->data, ':', (size_t)(end - lines->data)) : nullptr;
   if (!colon) return false;
   *ret_name = slice_of(lines->data, (size_t)(colon - lines->data));
   *ret_value = slice_of(colon + 1, (size_t)(end - colon - 1));
@@ -25,7 +25,7 @@ struct slice remote_headers_find(struct slice lines, const char *name) {
   const struct slice wanted = slice_str(name);
   for (struct slice found, value; remote_headers_next(&lines, &found, &value);)
     if (slice_eq(found, wanted)) return value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* A store's text ends up in headers to another store, so it must not be able to add a line. */

@@ -43,7 +43,7 @@ bool sign_request(struct signer *signer, const char *method, struct slice target
                   struct byte_writer *lines) {
   struct http_header headers[SIGNED_MAX];
   struct sigv4 a = {.presigned = false};
-  char scope[128], hex[2 * SHA256_LEN + 1], *authorization = NULL;
+  char scope[128], hex[2 * SHA256_LEN + 1], *authorization = nullptr;
   sigv4_timestamp_format(wall_ms, a.timestamp);
   snprintf(scope, sizeof scope, "%.8s/%s/s3/aws4_request", a.timestamp, signer->region);
   a.scope = slice_str(scope);

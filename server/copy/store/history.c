@@ -57,7 +57,7 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       const struct place *from, unsigned count_max,
                                       struct page *ret_page, char *why) {
   struct copy_store inner = inner_of(s);
-  const struct place place = {from->key, from->id ? from->id + 1 : NULL};
+  const struct place place = {from->key, from->id ? from->id + 1 : nullptr};
   enum above above = from->id ? (enum above)from->id[0] : ABOVE_NO_NULL;
   struct slice key = slice_str(from->key);
   _cleanup_(versions_free) struct list hidden;

@@ -155,19 +155,19 @@ static void reader_cancel(void *arg) {
 
 static void reader_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct reader *r = arg;
-  r->get = err < 0 ? NULL : get;
+  r->get = err < 0 ? nullptr : get;
   r->row = row;
   fiber_done(&r->wait, err);
 }
 
 static void reader_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct reader *r = arg;
-  r->wait.cancel = NULL;
+  r->wait.cancel = nullptr;
   s3_version_now(r->object->store->arg, &r->bucket, r->object->key, get, err, row, reader_known, r);
 }
 
 static void reader_done(void *arg, int err, bool sent_any) {
-  reader_known(arg, NULL, err, NULL);
+  reader_known(arg, nullptr, err, nullptr);
 }
 
 /* Finds the object's version, or else the key's newest one. */
@@ -180,10 +180,10 @@ static _waits_ int reader_find(struct reader *r, bool newest, bool wants_data) {
   const bool named = err == 0 && !newest && o->store->traits.versioned;
   if (named) err = s3_version_parse(o->id, &version);
   if (err < 0) return err;
-  r->wait = FIBER_WAIT(NULL, .cancel = reader_cancel, .op = r);
+  r->wait = FIBER_WAIT(nullptr, .cancel = reader_cancel, .op = r);
   return fiber_await(
-      &r->wait, object_get_version_start(s3->objects, &r->bucket, o->key, named ? &version : NULL,
-                                         wants_data, &ops, r, &r->get));
+      &r->wait, object_get_version_start(s3->objects, &r->bucket, o->key,
+                                         named ? &version : nullptr, wants_data, &ops, r, &r->get));
 }
 
 /* Also checks that the version is the listed one, and sets its encryption key. */
@@ -233,7 +233,7 @@ static _waits_ int reader_read(struct reader *r, uint64_t offset, uint64_t lengt
   r->sink.ops = &ops;
   r->ring = ring;
   r->timer.fire = reader_wrote;
-  r->wait = FIBER_WAIT(NULL, .cancel = reader_cancel, .op = r);
+  r->wait = FIBER_WAIT(nullptr, .cancel = reader_cancel, .op = r);
   object_get_read(r->get, offset, length, &r->sink);
   return fiber_await(&r->wait, 0);
 }

@@ -67,7 +67,7 @@ static const char *permanent_reason(const struct copy_store *s, const struct rem
                                        "InvalidObjectName"};
   for (size_t i = 0; s->is_target && i < ARRAY_LEN(limits); i++)
     if (code_is(call, limits[i])) return "the target cannot hold it";
-  return !s->is_target && code_is(call, "InvalidObjectState") ? WHY_ARCHIVED : NULL;
+  return !s->is_target && code_is(call, "InvalidObjectState") ? WHY_ARCHIVED : nullptr;
 }
 
 enum outcome request_failure(const struct copy_store *s, const struct remote_call *call,

@@ -81,9 +81,9 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
   traits->minio = http_slice_is(server, "minio") ||
                   (!list_empty(&page.versions) && version_of(page.versions.next)->facts.data);
   traits->seaweed = slice_starts_with(server, SLICE_LIT("SeaweedFS"));
-  traits->exact = remote_call_answer(call, "x-kofn-import-list").data != NULL;
-  traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != NULL;
-  traits->rights = remote_call_answer(call, FACT_RIGHTS).data != NULL;
+  traits->exact = remote_call_answer(call, "x-kofn-import-list").data != nullptr;
+  traits->history = remote_call_answer(call, S3_HISTORY_KEPT).data != nullptr;
+  traits->rights = remote_call_answer(call, FACT_RIGHTS).data != nullptr;
   traits->kofn = traits->exact || slice_starts_with(server, SLICE_LIT("kofn"));
   if (http_date_parse(remote_call_answer(call, "date"), &date_ms) < 0) date_ms = 0;
   traits->date_ms = date_ms;
@@ -110,7 +110,7 @@ enum setting { SETTING_ABSENT, SETTING_ENABLED, SETTING_OTHER };
 /* Reads an element of a setting, and leaves *ret as it is if there is none. */
 static _waits_ enum outcome setting_read(const struct copy_store *s, const char *name,
                                          const char *element, enum setting *ret, char *why) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   REQUEST call = {0};
   const bool ok = subresource_get(s, &call, name);
   if (call.status == 400 || call.status == 404 || is_not_implemented(&call)) return OUTCOME_OK;
@@ -252,7 +252,7 @@ static _waits_ enum outcome s3_describe(struct copy_object *o, unsigned flags, c
     return explain(OUTCOME_INCONSISTENT, why, WHY_NOT_AS_LISTED);
   o->foreign_etag = true;
   o->bytes = call.answer;
-  call.answer = (struct byte_writer){NULL};
+  call.answer = (struct byte_writer){nullptr};
 
   enum outcome outcome = OUTCOME_OK;
   if (o->listed && remote_headers_find(o->listed->facts, FACT_TAGS).data)
@@ -352,7 +352,7 @@ static _waits_ enum outcome s3_read(const struct copy_object *o, uint64_t offset
     ring->get = &g.call;
     const bool resumable = request_send(o->store, REMOTE_GET, &g.call) ||
                            (g.call.streamed && remote_call_may_pass(&g.call));
-    ring->get = NULL;
+    ring->get = nullptr;
     tries = g.call.streamed ? 0 : tries + 1;
     if (g.changed)
       outcome = explain(OUTCOME_STALE, why, WHY_CHANGED);

@@ -14,7 +14,7 @@ enum outcome explain(enum outcome outcome, char *why, const char *format, ...) {
 void copy_object_clear(struct copy_object *o) {
   byte_writer_free(&o->facts);
   byte_writer_free(&o->bytes);
-  o->facts = o->bytes = (struct byte_writer){NULL};
+  o->facts = o->bytes = (struct byte_writer){nullptr};
   layout_free(&o->layout);
 }
 

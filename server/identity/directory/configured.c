@@ -65,13 +65,13 @@ static _waits_ int document_replace(struct users *users, const char *prefix, con
   users_key(prefix, name, key);
   if (slice_eq(old->text, text)) return 0;
   return await_doc_write(users_layer(users), &users_set, slice_str(key), text,
-                         old->etag[0] ? old->etag : NULL);
+                         old->etag[0] ? old->etag : nullptr);
 }
 
 static _waits_ int record_read(struct users *users, const char *name, struct record *r) {
   const int err = document_read(users, CONFIGURED_PREFIX, name, &r->doc);
   if (r->doc.text.len)
-    r->json = json_loadb((const char *)r->doc.text.data, r->doc.text.len, 0, NULL);
+    r->json = json_loadb((const char *)r->doc.text.data, r->doc.text.len, 0, nullptr);
   return err;
 }
 
@@ -147,7 +147,7 @@ static _waits_ int files_check(struct candidate *c) {
   struct old_files s = {c->users, c->user->name, .steps = &steps};
   if (c->user->canonical_id || users_admission(c->users)->upgrading) return 0;
   int found = old_files_time_read(users_layer(c->users), &s.before_ms);
-  if (found == 0) found = old_files_search(&s, NULL);
+  if (found == 0) found = old_files_search(&s, nullptr);
   if (found <= 0) return found;
   snprintf(c->refusal, sizeof c->refusal,
            "the configured user %s cannot sign in, because %s %s files of a user that was "
@@ -213,9 +213,10 @@ static _waits_ int candidate_record(const struct candidate *c) {
 _waits_ int configured_user_check(struct users *users, const struct config_user *user) {
   _cleanup_(candidate_free) struct candidate c = {users, user};
   const int err = candidate_check(&c);
-  if (c.refusal[0]) log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server", "%s", c.refusal);
+  if (c.refusal[0])
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, nullptr, "server", "%s", c.refusal);
   if (err < 0 && !c.refusal[0] && !fiber_cancelled())
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
                 "the configured user %s cannot sign in until its records can be read: %s",
                 user->name, err_words(err));
   if (err == 0) (void)!candidate_record(&c); /* Full drives must not lock the user out. */

@@ -65,7 +65,7 @@ static _waits_ bool has_predecessor(struct txn *t, const struct user_record *u) 
 /* Returns NULL for a policy that is gone, built in or damaged. None of them goes by name. */
 static _waits_ struct policy *link_policy(struct txn *t, const struct users_link *link) {
   _cleanup_free_ struct policy_record *record = xcalloc(1, sizeof *record);
-  struct policy *policy = NULL;
+  struct policy *policy = nullptr;
   struct slice text = {0};
   const char *why;
   if (txn_read(t, POLICY_KEY_PREFIX, link->name, &text) && text.data &&
@@ -126,7 +126,7 @@ _waits_ void folders_check_user(struct txn *t, const struct user_record *u, json
     struct slice text = {0};
     if (txn_read(t, GROUP_KEY_PREFIX, u->groups.items[i].name, &text) && text.data &&
         group_record_parse(text, &g) == 0)
-      policies_check(t, &g.policies, was_member ? &g.policies : NULL, u, answer);
+      policies_check(t, &g.policies, was_member ? &g.policies : nullptr, u, answer);
   }
 }
 
@@ -134,7 +134,7 @@ _waits_ void folders_check_user(struct txn *t, const struct user_record *u, json
 _waits_ void folders_check_group(struct txn *t, const struct group_record *g, json_t *answer) {
   json_auto_t *probe = alloc_checked(json_object());
   policies_warn(t, &g->policies, "", probe);
-  json_auto_t *names = json_object_size(probe) ? txn_scan(t, USER_KEY_PREFIX, NULL) : NULL;
+  json_auto_t *names = json_object_size(probe) ? txn_scan(t, USER_KEY_PREFIX, nullptr) : nullptr;
   const char *name;
   NAMES_FOREACH(name, names) {
     txn_want(t, REMOVED_PREFIX, name);

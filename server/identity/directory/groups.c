@@ -17,7 +17,7 @@ static void list_one(struct txn *t, const char *name, json_t *list, json_t *memb
 }
 
 static _waits_ bool members_find(struct txn *t, json_t *members_of) {
-  json_auto_t *names = txn_scan(t, USER_KEY_PREFIX, NULL);
+  json_auto_t *names = txn_scan(t, USER_KEY_PREFIX, nullptr);
   struct user_record u;
   const char *name;
   NAMES_FOREACH(name, names) {
@@ -28,7 +28,7 @@ static _waits_ bool members_find(struct txn *t, json_t *members_of) {
         txn_append(t, members, json_string(u.name));
     }
   }
-  return names != NULL;
+  return names != nullptr;
 }
 
 _waits_ bool groups_list(struct txn *t) {
@@ -58,7 +58,7 @@ _waits_ bool groups_change(struct txn *t) {
                                         "admin:AttachUserOrGroupPolicy",
                                         "admin:UpdatePolicyAssociation",
                                         "admin:AddUserToGroup",
-                                        NULL};
+                                        nullptr};
   struct group_record g = {txn_new_id(t), env_wall_ms(t->o->env), true};
   struct links_change policies;
   struct slice text;
@@ -99,7 +99,7 @@ _waits_ bool groups_remove(struct txn *t) {
       !txn_read(t, GROUP_KEY_PREFIX, t->r.name, &text))
     return false;
   if (!text.data) return txn_refuse(t, DIRECTORY_NO_SUCH_GROUP, "no such group");
-  txn_audit(t, "RemoveGroup", t->r.name, NULL, NULL);
+  txn_audit(t, "RemoveGroup", t->r.name, nullptr, nullptr);
   return txn_write(t, GROUP_KEY_PREFIX, t->r.name, "removed",
                    json_pack("{s:s}", "status", "removed"));
 }

@@ -50,7 +50,7 @@ static bool reaches(const struct txn *t, enum reach reach, const char *user, con
 }
 
 static bool needs_user(struct txn *t, enum reach reach, const char *user, const char *action) {
-  if (reaches(t, reach, user, NULL)) return true;
+  if (reaches(t, reach, user, nullptr)) return true;
   if (reach == REACH_OWN) return txn_needs(t, action);
   return txn_refuse(
       t, DIRECTORY_DENIED,
@@ -149,7 +149,7 @@ static bool has_name(struct txn *t) {
 _waits_ bool keys_list(struct txn *t) {
   static const char action[] = "admin:ListServiceAccounts";
   const enum reach reach = reach_of(t, action);
-  const char *user = t->r.user && t->r.user[0] ? t->r.user : NULL;
+  const char *user = t->r.user && t->r.user[0] ? t->r.user : nullptr;
   if (reach == REACH_NONE || (user && !needs_user(t, reach, user, action))) return false;
   if (user && strlen(user) > CONFIG_NAME_BYTES_MAX)
     return txn_refuse(t, DIRECTORY_INVALID, "user is not a valid name");
@@ -163,7 +163,7 @@ _waits_ bool keys_list(struct txn *t) {
     return txn_refuse(t, DIRECTORY_NO_SUCH_KEY, "no such key");
   if (t->r.secrets)
     txn_audit(t, "ListSecrets", t->r.name ? t->r.name : "*",
-              user && user_name_valid(user) ? user : NULL, NULL);
+              user && user_name_valid(user) ? user : nullptr, nullptr);
   return txn_answer_list(t, "keys", list);
 }
 
@@ -199,8 +199,8 @@ static bool list_to_json(struct txn *t, const struct key_policy *list, struct ke
 /* Checks the policy, so that a stored one can always be read back. */
 static bool take_policy(struct txn *t, struct key_record *k) {
   struct key_policy words;
-  struct policy *json = NULL;
-  const char *why = NULL;
+  struct policy *json = nullptr;
+  const char *why = nullptr;
   const bool had_document = k->policy[0] == '{';
   if (!txn_has(t, "policy") && !txn_has(t, "dialect")) return true;
   if (!txn_take_text(t, "policy", k->policy, sizeof k->policy,
@@ -333,7 +333,7 @@ static _waits_ bool has_room(struct txn *t) {
 static _waits_ bool key_new(struct txn *t, struct key_record *k) {
   static const char action[] = "admin:CreateServiceAccount";
   const enum reach reach = reach_of(t, action);
-  const struct principal *caller = t->r.caller ? t->r.caller->principal : NULL;
+  const struct principal *caller = t->r.caller ? t->r.caller->principal : nullptr;
   if (reach == REACH_NONE || !needs_no_limit(t)) return false;
   if (reach == REACH_OWN && !txn_wait_for_scan(t)) return false;
   if (caller && !caller->is_external) memcpy(k->user, caller->name, sizeof k->user);
@@ -350,7 +350,7 @@ _waits_ bool keys_create(struct txn *t) {
   k.created_ms = env_wall_ms(t->o->env);
   if (!key_new(t, &k)) return false;
   const bool brings_name = txn_has(t, "access_key") && strcmp(k.access_key, k.user) != 0;
-  if (brings_name && !tombstone_check_name(t, k.access_key, k.canonical_id, NULL)) return false;
+  if (brings_name && !tombstone_check_name(t, k.access_key, k.canonical_id, nullptr)) return false;
   INVARIANT(!t->r.caller || !s3_identity_is_limited(t->r.caller));
   json_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "access_key", k.access_key,
                              "secret_key", k.secret_key, "user", k.user, "policy", k.policy, "name",
@@ -416,7 +416,7 @@ _waits_ bool keys_change(struct txn *t) {
 }
 
 static _waits_ bool temporary_revoke(struct txn *t) {
-  _cleanup_free_ char *changed = NULL;
+  _cleanup_free_ char *changed = nullptr;
   struct slice text;
   if (object_layer_level(t->o) < LEVEL_SECRETS)
     return txn_refuse(t, DIRECTORY_NEEDS_UPGRADE,
@@ -431,7 +431,7 @@ static _waits_ bool temporary_revoke(struct txn *t) {
   if (err < 0) return txn_fail(t, err);
   if (!txn_write_ahead(t, "", REVOKED_DOCUMENT, slice_str(changed))) return false;
   if (t->too_full) return txn_fail(t, ERR_NO_SPACE);
-  txn_audit(t, "RemoveKey", t->r.name, NULL, NULL);
+  txn_audit(t, "RemoveKey", t->r.name, nullptr, nullptr);
   t->result->doc = alloc_checked(json_pack(
       "{s:s, s:[s]}", "status", "removed", "warnings",
       "temporary keys are not stored, so kofn cannot tell whether this one was ever issued"));

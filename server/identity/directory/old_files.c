@@ -31,7 +31,7 @@ struct scan {
 _waits_ int old_files_time_write(struct object_layer *o, uint64_t upgrade_ms) {
   char text[24];
   snprintf(text, sizeof text, "%" PRIu64, upgrade_ms);
-  const int err = await_doc_write(o, &users_set, TIME_KEY, slice_str(text), NULL);
+  const int err = await_doc_write(o, &users_set, TIME_KEY, slice_str(text), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -40,7 +40,7 @@ _waits_ int old_files_time_read(struct object_layer *o, uint64_t *ret_ms) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &users_set, TIME_KEY, &doc);
   if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
-  json_auto_t *ms = json_loadb((const char *)doc.text.data, doc.text.len, JSON_DECODE_ANY, NULL);
+  json_auto_t *ms = json_loadb((const char *)doc.text.data, doc.text.len, JSON_DECODE_ANY, nullptr);
   *ret_ms = json_is_integer(ms) ? (uint64_t)json_integer_value(ms) : env_wall_ms(o->env) + 1;
   return 0;
 }
@@ -157,7 +157,7 @@ _waits_ int old_files_search(struct old_files *s, const struct policy *named) {
   if (!s->before_ms || (named && json_array_size(folders) == 0)) return worst;
   it.prefix = buckets_prefix(folders);
   for (const struct bucket_info *b; !is_final(worst) && (b = iter_next_bucket(&it));) {
-    struct policy *own = NULL;
+    struct policy *own = nullptr;
     const int err = named ? 0 : tombstone_policy_read(it.o, b, &own);
     if (err == ERR_CORRUPT || err == ERR_INVALID) continue; /* A damaged policy grants nothing. */
     if (err < 0) snprintf(s->folder, sizeof s->folder, "%s", b->name);

@@ -6,8 +6,8 @@
 #define HOLDERS_NAMED_BYTES 160 /* Further holders are only counted. */
 
 json_t *txn_describe_policy(struct txn *t, json_t *entry, const char *text, enum dialect dialect) {
-  struct policy *parsed = NULL;
-  const char *why = NULL;
+  struct policy *parsed = nullptr;
+  const char *why = nullptr;
   char words[POLICY_FLAW_BYTES];
   json_object_set_new(entry, "dialect", json_string(dialect_name(dialect)));
   if (!strchr(text, '{') || policy_parse_identity(slice_str(text), dialect, &parsed, &why) < 0)
@@ -33,10 +33,10 @@ static void list_one(struct txn *t, const char *name, json_t *list) {
   const struct slice stored = txn_doc(t, POLICY_KEY_PREFIX, name);
   struct policy_record p;
   if (!stored.data && builtin < 0) return;
-  const char *text = stored.data ? NULL : builtin_policies[builtin].document;
+  const char *text = stored.data ? nullptr : builtin_policies[builtin].document;
   p.created_ms = 0;
   if (stored.data && policy_record_parse(stored, &p) == 0) text = p.document;
-  json_t *document = text ? json_loads(text, 0, NULL) : NULL;
+  json_t *document = text ? json_loads(text, 0, nullptr) : nullptr;
   json_t *entry =
       json_pack("{s:s, s:b, s:o?}", "name", name, "builtin", builtin >= 0, "document", document);
   if (p.created_ms) json_object_set_new(entry, "created", json_integer((json_int_t)p.created_ms));
@@ -98,8 +98,8 @@ static bool take_document(struct txn *t, char out[POLICY_BYTES_MAX + 1]) {
 }
 
 static bool check_document(struct txn *t, const struct policy_record *p) {
-  struct policy *parsed = NULL;
-  const char *why = NULL;
+  struct policy *parsed = nullptr;
+  const char *why = nullptr;
   const int err = policy_parse_identity(slice_str(p->document), p->dialect, &parsed, &why);
   const bool good = txn_check_policy(t, err, why, parsed);
   policy_free(parsed);
@@ -124,7 +124,7 @@ _waits_ bool policies_change(struct txn *t) {
   if ((!only_dialect && !take_document(t, p.document)) || !check_document(t, &p)) return false;
   const char *done = text.data ? "changed" : "created";
   policy_record_write(&p, &t->text);
-  txn_audit_policy(t, text.data ? "ChangePolicy" : "CreatePolicy", t->r.name, NULL, p.document,
+  txn_audit_policy(t, text.data ? "ChangePolicy" : "CreatePolicy", t->r.name, nullptr, p.document,
                    p.dialect);
   json_t *answer = json_pack("{s:s}", "status", done);
   describe_stored(t, answer, t->r.name, &p);
@@ -152,8 +152,8 @@ static void holders_add(struct txn *t, struct holders *h, const char *kind, cons
 
 /* Removing a policy lifts its Deny statements, which must not happen unseen. */
 static _waits_ bool check_unattached(struct txn *t) {
-  json_auto_t *users = txn_scan(t, USER_KEY_PREFIX, NULL);
-  json_auto_t *groups = users ? txn_scan(t, GROUP_KEY_PREFIX, NULL) : NULL;
+  json_auto_t *users = txn_scan(t, USER_KEY_PREFIX, nullptr);
+  json_auto_t *groups = users ? txn_scan(t, GROUP_KEY_PREFIX, nullptr) : nullptr;
   struct holders h = {""};
   const char *name;
   char more[40] = "";
@@ -186,6 +186,6 @@ _waits_ bool policies_remove(struct txn *t) {
   json_t *answer = json_pack("{s:s}", "status", "removed");
   if (builtin_policy_find(t->r.name) >= 0)
     json_object_set_new(answer, "warnings", json_pack("[s]", BUILTIN_RESTORE_WARNING));
-  txn_audit(t, "RemovePolicy", t->r.name, NULL, NULL);
+  txn_audit(t, "RemovePolicy", t->r.name, nullptr, nullptr);
   return txn_write(t, POLICY_KEY_PREFIX, t->r.name, "removed", answer);
 }

@@ -30,7 +30,7 @@ const char *const directory_actions[] = {"admin:AddUserToGroup",
                                          "admin:RemoveUserFromGroup",
                                          "admin:UpdatePolicyAssociation",
                                          "admin:UpdateServiceAccount",
-                                         NULL};
+                                         nullptr};
 
 /* ---- who may ---- */
 
@@ -64,7 +64,7 @@ bool directory_admits(const struct directory_request *request, uint64_t wall_ms)
   const struct operator_asks asks = {request->caller, request->req, wall_ms};
   if (!request->caller) return true;
   for (const char *const *action = directory_actions; *action; action++)
-    if (operator_judge(&asks, *action, false, NULL) == POLICY_ALLOW) return true;
+    if (operator_judge(&asks, *action, false, nullptr) == POLICY_ALLOW) return true;
   return request->kind == DIRECTORY_KEYS && directory_serves_own_keys(request->caller);
 }
 
@@ -74,7 +74,7 @@ bool txn_is_root(const struct txn *t) {
 
 static enum policy_verdict judge(const struct txn *t, const char *action, struct reason *why) {
   if (!t->r.caller) return POLICY_ALLOW;
-  _cleanup_(s3_values_free) struct s3_values given = {NULL};
+  _cleanup_(s3_values_free) struct s3_values given = {nullptr};
   const struct operator_asks asks = {t->r.caller, t->r.req, env_wall_ms(t->o->env), &given};
   if (t->r.kind == DIRECTORY_KEYS)
     directory_add_duration(&given, json_object_get(t->r.in, "expires"), asks.wall_ms);
@@ -82,7 +82,7 @@ static enum policy_verdict judge(const struct txn *t, const char *action, struct
 }
 
 enum policy_verdict txn_judge(const struct txn *t, const char *action) {
-  return judge(t, action, NULL);
+  return judge(t, action, nullptr);
 }
 
 bool txn_needs(struct txn *t, const char *action) {
@@ -121,7 +121,7 @@ bool txn_needs_level(struct txn *t, const char *what) {
 /* ---- fields ---- */
 
 bool txn_has(const struct txn *t, const char *field) {
-  return json_object_get(t->r.in, field) != NULL;
+  return json_object_get(t->r.in, field) != nullptr;
 }
 
 bool txn_take_text(struct txn *t, const char *field, char *out, size_t cap, const char *rule) {
@@ -180,7 +180,7 @@ void txn_audit_policy(struct txn *t, const char *operation, const char *subject,
                       const char *of_user, const char *text, enum dialect dialect) {
   const bool named =
       dialect == DIALECT_MINIO || t->r.dialect != DIALECT_UNSET || txn_has(t, "dialect");
-  json_auto_t *both = named ? json_sprintf("dialect %s: %s", dialect_name(dialect), text) : NULL;
+  json_auto_t *both = named ? json_sprintf("dialect %s: %s", dialect_name(dialect), text) : nullptr;
   txn_audit(t, operation, subject, of_user, both ? json_string_value(both) : text);
 }
 
@@ -194,8 +194,8 @@ void txn_audit_fields(struct txn *t, const char *operation, const char *subject)
       json_object_set(shown, fields[i], json_object_get(t->r.in, fields[i]));
   const bool plain =
       json_object_size(shown) == 0 || (json_object_size(t->r.in) == 1 && txn_has(t, "enabled"));
-  _cleanup_free_ char *text = plain ? NULL : json_dumps(shown, JSON_COMPACT);
-  txn_audit(t, operation, subject, NULL, text);
+  _cleanup_free_ char *text = plain ? nullptr : json_dumps(shown, JSON_COMPACT);
+  txn_audit(t, operation, subject, nullptr, text);
 }
 
 /* ---- links ---- */
@@ -272,7 +272,7 @@ static const json_t *names_in(struct txn *t, const char *verb, const char *field
   txn_refuse(t, DIRECTORY_INVALID,
              "%s: a list of names, each 1 to %d of A-Z a-z 0-9 . _ - @ + = :", name,
              USERS_LINK_NAME_BYTES_MAX);
-  return NULL;
+  return nullptr;
 }
 
 /* The new links have no id yet. */

@@ -117,7 +117,7 @@ static _waits_ int section_read(struct object_layer *o, const struct bucket_info
   if (id128_is_zero(&b->settings)) return 0;
   const int err = await_bucket_settings_read(o, &b->settings, &doc);
   if (err < 0) return err;
-  json_auto_t *settings = json_loadb((const char *)doc.text.data, doc.text.len, 0, NULL);
+  json_auto_t *settings = json_loadb((const char *)doc.text.data, doc.text.len, 0, nullptr);
   json_t *text = json_object_get(settings, section);
   if (json_is_string(text)) *ret_text = json_incref(text);
   return settings ? 0 : ERR_CORRUPT;
@@ -125,7 +125,7 @@ static _waits_ int section_read(struct object_layer *o, const struct bucket_info
 
 _waits_ int tombstone_policy_read(struct object_layer *o, const struct bucket_info *b,
                                   struct policy **ret_policy) {
-  json_auto_t *text = NULL;
+  json_auto_t *text = nullptr;
   const char *why;
   if (b->dialect == DIALECT_MINIO) return 0;
   const int err = section_read(o, b, "policy", &text);
@@ -136,7 +136,7 @@ _waits_ int tombstone_policy_read(struct object_layer *o, const struct bucket_in
 /* A rule copies with the rights of any user with its author's name (s3/replication/rules.h). */
 static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info *b,
                                const char *name) {
-  json_auto_t *text = NULL;
+  json_auto_t *text = nullptr;
   _cleanup_(xml_doc_free) struct xml_doc doc = {0};
   int err = section_read(o, b, "replication", &text);
   if (!text) return err;
@@ -150,7 +150,7 @@ static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info 
 
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key) {
-  struct policy *policy = NULL;
+  struct policy *policy = nullptr;
   int grants = tombstone_policy_read(o, b, &policy);
   if (policy_grants_to_name(policy, slice_str(name), of_key)) grants = GRANT_BY_POLICY;
   if (!grants && !of_key) grants = rules_grant(o, b, name);
@@ -251,7 +251,7 @@ _waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *
   const bool returns = states_id(t) || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
                        slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id);
   if (!returns) {
-    old_files_check(t, u, NULL, answer);
+    old_files_check(t, u, nullptr, answer);
   } else if (u->old_files_ms && !t->r.unadopted) {
     struct slice unadopted = {0};
     if (!txn_read(t, RETIRED_PREFIX UNADOPTED_PREFIX, u->name, &unadopted)) return false;
@@ -272,7 +272,7 @@ static _waits_ int survey_name(struct users *users, const char *name) {
   if (!exists) exists = tombstone_exists(users, RETIRED_PREFIX, name);
   if (exists) return MIN(exists, 0);
   users_key(RETIRED_PREFIX, name, key);
-  const int err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), NULL);
+  const int err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -289,7 +289,7 @@ static _waits_ int survey_policies(struct users *users, uint64_t before_ms) {
   int failure = 0;
   for (const struct object_list_item *item; (item = iter_next_object(&it));) {
     _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-    struct policy *policy = NULL;
+    struct policy *policy = nullptr;
     const char *why;
     int err = await_doc_read(it.o, &users_set, item->key, &doc);
     if (err == 0 && policy_record_parse(doc.text, p) == 0 &&
@@ -303,7 +303,7 @@ static _waits_ int survey_policies(struct users *users, uint64_t before_ms) {
 
 static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b,
                                  uint64_t before_ms) {
-  struct policy *policy = NULL;
+  struct policy *policy = nullptr;
   const char *name;
   int err = tombstone_policy_read(users_layer(users), b, &policy);
   json_auto_t *names = policy_grantees(policy);
@@ -335,7 +335,7 @@ static _waits_ int survey_keys(struct users *users) {
  * bucket must not keep all users from being created. */
 _waits_ bool tombstones_survey(struct users *users) {
   struct object_layer *o = users_layer(users);
-  json_auto_t *due = NULL;
+  json_auto_t *due = nullptr;
   uint64_t before_ms = env_wall_ms(o->env);
   unsurveyed_before_ms = before_ms;
   while (object_layer_level(o) < LEVEL_SECRETS) {
@@ -372,7 +372,7 @@ static _waits_ int survey_root(struct users *users, uint64_t before_ms) {
   _cleanup_(iter_free) struct iter it = {users_layer(users)};
   int failure = 0;
   for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
-    json_auto_t *text = NULL;
+    json_auto_t *text = nullptr;
     int err = b->created_ms <= before_ms ? section_read(it.o, b, "policy", &text) : 0;
     if (err < 0) failure = err;
     if (!text || !root_keys_are_granted(users, slice_str(json_string_value(text)))) continue;

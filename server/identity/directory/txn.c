@@ -138,7 +138,7 @@ uint64_t txn_doc_id(const struct txn *t, const char *prefix, const char *name) {
   json_t *doc = doc_find(t, prefix, name);
   if (!json_object_get(doc, "id")) {
     const struct slice text = doc_text(doc);
-    json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, nullptr);
     json_t *stored = json_object_get(record, "id");
     json_object_set(doc, "id", stored ? stored : json_null());
   }
@@ -170,7 +170,7 @@ _waits_ json_t *txn_scan(struct txn *t, const char *prefix, const char *name) {
   }
   if (it.err < 0) txn_fail(t, it.err);
   NAMES_FOREACH(name, names) txn_want(t, prefix, name);
-  return txn_fetch(t) ? TAKE(names) : NULL;
+  return txn_fetch(t) ? TAKE(names) : nullptr;
 }
 
 _waits_ bool txn_wait_for_scan(struct txn *t) {
@@ -228,7 +228,7 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
   INVARIANT(t->authorized && t->result->audit);
   INVARIANT(verb != DIRECTORY_LIST && (verb == DIRECTORY_REMOVE) == !t->text.data);
 
-  const json_t *old = verb == DIRECTORY_CREATE ? NULL : doc_find(t, prefix, name);
+  const json_t *old = verb == DIRECTORY_CREATE ? nullptr : doc_find(t, prefix, name);
   const char *etag = json_string_value(json_object_get(old, "etag"));
   if (SITE_MUTANT(update_unconditional) && etag) etag = "*";
   users_key(prefix, name, key);

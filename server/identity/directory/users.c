@@ -128,7 +128,7 @@ static _waits_ bool user_existing(struct txn *t, struct user_record *u) {
                                         "admin:RemoveUserFromGroup",
                                         "admin:UpdatePolicyAssociation",
                                         "admin:CreateUser",
-                                        NULL};
+                                        nullptr};
   struct slice text = {0};
   if (!txn_needs_any(t, actions) || !user_read(t, &text)) return false;
   return user_record_parse(text, u) == 0 || txn_fail(t, ERR_CORRUPT);
@@ -262,7 +262,7 @@ _waits_ bool users_change(struct txn *t) {
   txn_audit_fields(t, more ? "ChangeUser" : u.enabled ? "EnableUser" : "DisableUser", u.name);
   const char *done = more ? "changed" : u.enabled ? "enabled" : "disabled";
   json_t *answer = json_pack("{s:s, s:s*}", "status", idle ? "unchanged" : "changed", "dialect",
-                             txn_has(t, "dialect") ? dialect_name(u.dialect) : NULL);
+                             txn_has(t, "dialect") ? dialect_name(u.dialect) : nullptr);
   if (!idle) folders_check_user(t, &u, answer);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, done, warn_of_overrides(t, &u, answer));
 }
@@ -272,9 +272,9 @@ _waits_ bool users_remove(struct txn *t) {
   if (!txn_needs(t, "admin:DeleteUser") || !user_read(t, &text) || !tombstone_write_user(t, text))
     return false;
   struct user_record u;
-  const char *id = user_record_parse(text, &u) == 0 ? u.canonical_id : NULL;
-  txn_audit(t, "RemoveUser", t->r.name, NULL, NULL);
+  const char *id = user_record_parse(text, &u) == 0 ? u.canonical_id : nullptr;
+  txn_audit(t, "RemoveUser", t->r.name, nullptr, nullptr);
   return txn_write(t, USER_KEY_PREFIX, t->r.name, "removed",
                    json_pack("{s:s, s:s*, s:[s*]}", "status", "removed", "canonical_id", id,
-                             "warnings", tombstones_are_kept(t) ? NULL : REMOVED_WARNING));
+                             "warnings", tombstones_are_kept(t) ? nullptr : REMOVED_WARNING));
 }

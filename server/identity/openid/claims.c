@@ -18,7 +18,7 @@ static const json_t *claim_find(const json_t *at, const char *path) {
     size_t len = whole;
     while (len > 0 && ((len < whole && path[len] != '.') || !json_object_getn(at, path, len)))
       len--;
-    if (len == 0) return NULL;
+    if (len == 0) return nullptr;
     at = json_object_getn(at, path, len);
     if (len == whole) return at;
     path += len + 1;
@@ -26,7 +26,7 @@ static const json_t *claim_find(const json_t *at, const char *path) {
 }
 
 static size_t item_count(const json_t *claim) {
-  return json_is_array(claim) ? json_array_size(claim) : claim != NULL;
+  return json_is_array(claim) ? json_array_size(claim) : claim != nullptr;
 }
 
 /* Returns an item as text, or NULL for one that has no such form. */
@@ -73,7 +73,7 @@ static bool list_add_split(json_t *list, const char *text) {
 /* As in MinIO, commas separate the names in a single text, and in the items of a list of policies.
  * Nothing else is split, or a group "former,admins" would bring the rights of "admins". */
 static bool list_add_claim(json_t *list, const json_t *claims, const char *path, bool split_items) {
-  const json_t *claim = path ? claim_find(claims, path) : NULL;
+  const json_t *claim = path ? claim_find(claims, path) : nullptr;
   for (size_t i = 0; i < json_array_size(claim); i++) {
     const char *text = json_string_value(json_array_get(claim, i));
     if (!(split_items ? list_add_split(list, text) : list_add(list, slice_str(text)))) return false;
@@ -110,7 +110,7 @@ const char *claims_map(const struct config_provider *provider, json_t *claims,
     return whole ? "The token's claims give no policy and no group." : "The host is out of memory.";
   }
   *ret_caller = c;
-  return NULL;
+  return nullptr;
 }
 
 void claims_caller_free(struct claims_caller *c) {
@@ -124,7 +124,7 @@ void claims_caller_free(struct claims_caller *c) {
 /* MinIO's policies see the claim "groups" whatever groups_claim says. */
 static json_t *variables_groups(const struct claims_caller *c, enum dialect dialect,
                                 const char *known_groups) {
-  const json_t *claim = dialect == DIALECT_MINIO ? json_object_get(c->claims, "groups") : NULL;
+  const json_t *claim = dialect == DIALECT_MINIO ? json_object_get(c->claims, "groups") : nullptr;
   json_t *names = json_copy(c->groups), *list = json_array(), *unused;
   bool whole = names && json_object_size(names) == json_object_size(c->groups);
   const char *name;
@@ -150,7 +150,7 @@ static json_t *variables_claim(json_t *claims, const char *wanted, enum dialect 
   json_object_foreach(claims, name, claim) {
     if (strcasecmp(name, wanted) == 0) return claim;
   }
-  return NULL;
+  return nullptr;
 }
 
 json_t *claims_variables(const struct claims_caller *c, enum dialect dialect,

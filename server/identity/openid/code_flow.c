@@ -37,7 +37,7 @@ static _waits_ const char *endpoints_discover(struct provider *p) {
   waiting--;
   if (!provider_keys(p) || fiber_cancelled()) return UNREACHABLE;
   const bool offered = p->endpoints.authorization_url[0] && p->endpoints.token_url[0];
-  return offered ? NULL : "The provider offers no sign-in by browser.";
+  return offered ? nullptr : "The provider offers no sign-in by browser.";
 }
 
 /* ---- to the provider ---- */
@@ -74,7 +74,7 @@ _waits_ const char *code_flow_begin(const struct code_flow *flow, json_t **ret_v
   if (url.failed) return "The address of the sign-in is too long.";
   *ret_visit = json_pack("{s:s, s:s, s:s, s:s}", "url", url.data, "issuer", p->config->issuer,
                          "state", state, "verifier", verifier);
-  return NULL;
+  return nullptr;
 }
 
 /* ---- back from it ---- */
@@ -109,13 +109,13 @@ static _waits_ int code_exchange(const struct code_flow *flow, struct fetch_answ
   const struct fetch_request post = {.url = url,
                                      .method = "POST",
                                      .ca_file = p->config->ca_file,
-                                     .authorization = in_header ? basic : NULL,
+                                     .authorization = in_header ? basic : nullptr,
                                      .content_type = "application/x-www-form-urlencoded",
                                      .body = slice_of(form.data, form.len),
                                      .answer_bytes_max = PROVIDER_ANSWER_BYTES_MAX,
                                      .timeout_ms = p->config->timeout_ms};
   p->exchanges++;
-  const int status = form.failed ? ERR_SLOW_DOWN : fetch(NULL, &post, ret_answer);
+  const int status = form.failed ? ERR_SLOW_DOWN : fetch(nullptr, &post, ret_answer);
   p->exchanges--;
   explicit_bzero(basic, sizeof basic);
   return status;
@@ -129,14 +129,14 @@ _waits_ struct openid_result code_flow_finish(struct openid *o, const struct cod
   if (status == ERR_SLOW_DOWN)
     return (struct openid_result){OPENID_UNREACHABLE, "Too many sign-ins wait for the provider."};
 
-  json_auto_t *in = json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL);
+  json_auto_t *in = json_loadb((const char *)answer.body.data, answer.body.len, 0, nullptr);
   const char *token = json_string_value(json_object_get(in, "id_token"));
   const char *error = json_string_value(json_object_get(in, "error"));
   char nonce[FLOW_TOKEN_BYTES];
   derive(flow->verifier, "nonce", nonce);
   if (status == 200 && token)
     return openid_verify(o, &(struct openid_query){slice_str(token), flow->provider, nonce});
-  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "openid",
+  log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "openid",
               "provider %s gives no ID token for a sign-in: %s%s%.60s",
               flow->provider->config->name, answer.words, error ? ", " : "", error ? error : "");
   if (status < 0 || status >= 500) return (struct openid_result){OPENID_UNREACHABLE, UNREACHABLE};

@@ -36,7 +36,7 @@ const char *discovery_parse(const struct config_provider *provider, struct slice
                             struct discovery *ret_discovery) {
   const char *source = provider->discovery_url ? provider->discovery_url : provider->issuer;
   const bool tls = strncasecmp(source, "https:", 6) == 0;
-  json_auto_t *document = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *document = json_loadb((const char *)text.data, text.len, 0, nullptr);
   const char *issuer = json_string_value(json_object_get(document, "issuer"));
   const json_t *methods = json_object_get(document, "token_endpoint_auth_methods_supported");
   struct discovery d;
@@ -44,7 +44,7 @@ const char *discovery_parse(const struct config_provider *provider, struct slice
   take_url(document, "authorization_endpoint", tls, d.authorization_url);
   take_url(document, "token_endpoint", tls, d.token_url);
   d.secret_in_body = lists(methods, "client_secret_post") && !lists(methods, "client_secret_basic");
-  const char *fault = NULL;
+  const char *fault = nullptr;
   if (!issuer)
     fault = "its answer is not a discovery document";
   else if (strcmp(issuer, provider->issuer) != 0)

@@ -53,13 +53,13 @@ static size_t decoded_len(struct slice text) {
 
 /* Takes a part and its dot off the front of `left`. */
 static json_t *jwt_part(struct slice *left) {
-  const uint8_t *dot = left->len ? memchr(left->data, '.', left->len) : NULL;
-  if (!dot) return NULL;
+  const uint8_t *dot = left->len ? memchr(left->data, '.', left->len) : nullptr;
+  if (!dot) return nullptr;
   const struct slice part = slice_of(left->data, (size_t)(dot - left->data));
   *left = slice_of(dot + 1, left->len - part.len - 1);
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = part.len};
-  if (!base64url_decode(part, &text) || text.len == 0) return NULL;
-  return json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  if (!base64url_decode(part, &text) || text.len == 0) return nullptr;
+  return json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
 }
 
 const char *jwt_parse(struct slice text, struct jwt *jwt) {
@@ -82,7 +82,7 @@ const char *jwt_parse(struct slice text, struct jwt *jwt) {
   const char *subject = jwt_text(jwt, "sub");
   if (!jwt_text(jwt, "iss") || !subject || !subject[0])
     return "The token lacks its issuer or subject (iss, sub).";
-  return NULL;
+  return nullptr;
 }
 
 void jwt_free(struct jwt *jwt) {
@@ -123,11 +123,11 @@ static size_t key_number_len(const json_t *key, const char *name) {
 /* Returns the public members of a key that kofn can use, or NULL. */
 static json_t *key_public(const json_t *key) {
   const char *type = text_of(key, "kty"), *curve = text_of(key, "crv"), *use = text_of(key, "use");
-  if (use && !same(use, "sig")) return NULL;
+  if (use && !same(use, "sig")) return nullptr;
   if (same(type, "RSA") && !curve) {
     const size_t bits = 8 * key_number_len(key, "n"), e_len = key_number_len(key, "e");
     if (bits < JWKS_RSA_BITS_MIN || bits > JWKS_RSA_BITS_MAX + 8 || e_len == 0 || e_len > 8)
-      return NULL;
+      return nullptr;
     return json_pack("{s:s, s:s, s:s}", "kty", type, "n", text_of(key, "n"), "e",
                      text_of(key, "e"));
   }
@@ -138,12 +138,12 @@ static json_t *key_public(const json_t *key) {
       return json_pack("{s:s, s:s, s:s, s:s}", "kty", type, "crv", curve, "x", text_of(key, "x"),
                        "y", text_of(key, "y"));
   }
-  return NULL;
+  return nullptr;
 }
 
 static cjose_jwk_t *key_import(const json_t *key) {
   json_auto_t *members = key_public(key);
-  cjose_jwk_t *jwk = members ? cjose_jwk_import_json(members, NULL) : NULL;
+  cjose_jwk_t *jwk = members ? cjose_jwk_import_json(members, nullptr) : nullptr;
   ERR_clear_error(); /* The TLS of this thread would take the errors for its own. */
   return jwk;
 }
@@ -151,11 +151,11 @@ static cjose_jwk_t *key_import(const json_t *key) {
 const char *jwks_parse(struct slice text, struct jwks **ret_keys) {
   struct jwks *set = calloc(1, sizeof *set);
   if (!set) return "out of memory";
-  set->document = json_loadb((const char *)text.data, text.len, 0, NULL);
+  set->document = json_loadb((const char *)text.data, text.len, 0, nullptr);
   const json_t *list = json_object_get(set->document, "keys");
   const char *fault = !json_is_array(list)                    ? "its answer is not a key set"
                       : json_array_size(list) > JWKS_KEYS_MAX ? "it has more than 100 keys"
-                                                              : NULL;
+                                                              : nullptr;
   for (size_t i = 0; !fault && i < json_array_size(list); i++) {
     const json_t *key = json_array_get(list, i);
     cjose_jwk_t *jwk = key_import(key);
@@ -184,12 +184,13 @@ void jwks_free(struct jwks *keys) {
 
 static bool key_has_signed(const struct jwks_key *key, const struct jwt *jwt) {
   const struct jwt_algorithm *a = jwt->algorithm;
-  const size_t len = a->curve ? a->signature_len : DIV_UP(cjose_jwk_get_keysize(key->jwk, NULL), 8);
+  const size_t len =
+      a->curve ? a->signature_len : DIV_UP(cjose_jwk_get_keysize(key->jwk, nullptr), 8);
   if (!same(key->curve, a->curve) || (key->algorithm && !same(key->algorithm, a->name)) ||
       jwt->signature_len != len)
     return false;
-  cjose_jws_t *jws = cjose_jws_import((const char *)jwt->text.data, jwt->text.len, NULL);
-  const bool good = jws && cjose_jws_verify(jws, key->jwk, NULL);
+  cjose_jws_t *jws = cjose_jws_import((const char *)jwt->text.data, jwt->text.len, nullptr);
+  const bool good = jws && cjose_jws_verify(jws, key->jwk, nullptr);
   cjose_jws_release(jws);
   ERR_clear_error();
   return good;

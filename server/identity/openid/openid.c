@@ -17,7 +17,7 @@ struct check {
 };
 
 struct openid *openid_new(struct env *env, const struct config *config) {
-  if (config->provider_count == 0) return NULL;
+  if (config->provider_count == 0) return nullptr;
   struct openid *o = xcalloc(1, sizeof *o + config->provider_count * sizeof *o->providers);
   o->refs = 1;
   o->pin = config_pin(config);
@@ -64,7 +64,7 @@ struct openid *openid_renew(struct openid *o, struct env *env, const struct conf
 struct provider *openid_provider(struct openid *o, struct slice name) {
   for (unsigned i = 0; o && i < o->count; i++)
     if (slice_eq(slice_str(o->providers[i].config->name), name)) return &o->providers[i];
-  return NULL;
+  return nullptr;
 }
 
 static bool check_audience(struct check *c, const struct config_provider *p, bool for_client) {
@@ -100,13 +100,13 @@ static const char *check_provider(struct check *c, struct openid *o, const struc
       continue;
     fault = "The token is for another audience (aud).";
     if (!c->provider && !q->nonce && is_issued_to_client(&c->jwt, p->config)) c->provider = p;
-    if (!check_audience(c, p->config, q->nonce != NULL)) continue;
+    if (!check_audience(c, p->config, q->nonce != nullptr)) continue;
     c->provider = p;
-    return NULL;
+    return nullptr;
   }
   if (!c->provider) return fault;
   c->audience = slice_str(c->provider->config->client_id);
-  return NULL;
+  return nullptr;
 }
 
 static const char *check_sign_in(const struct check *c, const char *wanted_nonce) {
@@ -114,7 +114,7 @@ static const char *check_sign_in(const struct check *c, const char *wanted_nonce
   if (party && !slice_eq(slice_str(party), c->audience))
     return "The token is for another client (azp).";
   return nonce && strcmp(nonce, wanted_nonce) == 0
-             ? NULL
+             ? nullptr
              : "The token belongs to another sign-in (nonce).";
 }
 
@@ -148,7 +148,7 @@ static _waits_ struct openid_result check_token(struct check *c) {
 }
 
 _waits_ struct openid_result openid_verify(struct openid *o, const struct openid_query *query) {
-  struct check c = {NULL};
+  struct check c = {nullptr};
   const char *fault = jwt_parse(query->token, &c.jwt);
   if (!fault) fault = check_provider(&c, o, query);
   if (!fault && query->nonce) fault = check_sign_in(&c, query->nonce);

@@ -23,12 +23,12 @@ static _waits_ bool get(const struct provider *p, const char *url,
                                         .token_file = p->config->token_file,
                                         .answer_bytes_max = PROVIDER_ANSWER_BYTES_MAX,
                                         .timeout_ms = p->config->timeout_ms};
-  return fetch(NULL, &request, ret_answer) == 200;
+  return fetch(nullptr, &request, ret_answer) == 200;
 }
 
 static bool step_failed(const struct provider *p, const char *step, const char *fault) {
   if (!fiber_cancelled())
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "openid", "provider %s: %s failed: %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "openid", "provider %s: %s failed: %s",
                 p->config->name, step, fault);
   return false;
 }
@@ -46,7 +46,7 @@ static _waits_ bool discover(struct provider *p) {
 
 static _waits_ bool keys_fetch(struct provider *p) {
   const char *url = p->config->jwks_url ? p->config->jwks_url : p->endpoints.jwks_url;
-  struct jwks *keys = NULL;
+  struct jwks *keys = nullptr;
   _cleanup_(fetch_answer_free) struct fetch_answer a = {0};
   const char *fault =
       get(p, url, &a) ? jwks_parse(slice_of(a.body.data, a.body.len), &keys) : a.words;
@@ -81,11 +81,11 @@ static _waits_ void refresher_main(void *arg) {
 }
 
 static int refresher_start(struct provider *p) {
-  return p->refreshing ? 0 : fiber_start(p->env, NULL, "openid", refresher_main, p);
+  return p->refreshing ? 0 : fiber_start(p->env, nullptr, "openid", refresher_main, p);
 }
 
 const struct jwks *provider_keys(struct provider *p) {
-  if (!keys_usable(p)) return NULL;
+  if (!keys_usable(p)) return nullptr;
   if (env_now_ms(p->env) - p->keys_ms > p->config->refresh_ms) refresher_start(p);
   return p->keys;
 }

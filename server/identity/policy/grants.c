@@ -23,7 +23,7 @@ struct slice s3_grants_canned(struct slice name) {
   for (size_t i = 0; i < ARRAY_LEN(canned); i++)
     if (slice_eq(name, slice_str(canned[i].name)))
       return i == 0 ? SLICE_LIT("") : slice_str(canned[i].name);
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 unsigned s3_grant_permission(struct slice name) {
@@ -51,7 +51,7 @@ bool s3_grants_next(struct slice *left, struct s3_grant *ret) {
     struct slice one = slice_of(left->data, comma ? (size_t)(comma - left->data) : left->len);
     size_t used = one.len + (comma ? 1 : 0);
     *left = slice_of(left->data + used, left->len - used);
-    const uint8_t *space = one.len ? memchr(one.data, ' ', one.len) : NULL;
+    const uint8_t *space = one.len ? memchr(one.data, ' ', one.len) : nullptr;
     size_t word = space ? (size_t)(space - one.data) : 0;
     ret->permission = s3_grant_permission(slice_of(one.data, word));
     if (!ret->permission) continue; /* "-", or another version's word: it grants nothing */

@@ -67,12 +67,12 @@ static const char *const further[] = {
 static const struct replaced_action *replaced_find(struct slice action) {
   for (size_t i = 0; i < ARRAY_LEN(replaced); i++)
     if (slice_eq(action, slice_str(replaced[i].aws))) return &replaced[i];
-  return NULL;
+  return nullptr;
 }
 
 const char *minio_action_instead(struct slice action) {
   const struct replaced_action *row = replaced_find(action);
-  return row ? row->minio : NULL;
+  return row ? row->minio : nullptr;
 }
 
 bool minio_action_exists(struct slice pattern) {

@@ -204,8 +204,8 @@ const char *minio_condition_warning(const struct minio_condition *c) {
     return "has only the groups of an OpenID token, and not those of a user";
   if (c->op->kind == IS_NULL && c->key->flags & MINIO_KEY_NEVER_NULL)
     return "is never Null; a request without it has the empty value";
-  if (c->op->kind == BOOLEAN && !some_value_fits(c, SLICE_LIT("true"), NULL) &&
-      !some_value_fits(c, SLICE_LIT("false"), NULL))
+  if (c->op->kind == BOOLEAN && !some_value_fits(c, SLICE_LIT("true"), nullptr) &&
+      !some_value_fits(c, SLICE_LIT("false"), nullptr))
     return "matches only true or false, in lower case";
   for (size_t i = 0; c->op->kind <= ADDRESS && (one = one_or_many(c->values, i)); i++) {
     const char *text = json_string_value(one);
@@ -214,5 +214,5 @@ const char *minio_condition_warning(const struct minio_condition *c) {
     for (; c->op->kind == STRING && c->op->how == MINIO_EQUAL_ANY_CASE && *text; text++)
       if (!isascii(*text)) return "is compared without case only for the letters A to Z";
   }
-  return NULL;
+  return nullptr;
 }

@@ -37,7 +37,7 @@ static json_t *scan_value(struct scan *s) {
 
 /* Returns the name of an object's next field, or NULL after the last. */
 static json_t *scan_name(struct scan *s) {
-  return s->failed || scan_takes(s, '}') ? NULL : scan_value(s);
+  return s->failed || scan_takes(s, '}') ? nullptr : scan_value(s);
 }
 
 static bool name_is(const json_t *name, const char *text) {
@@ -100,7 +100,7 @@ static json_t *load_utf8(struct slice text, json_error_t *ret_why) {
                                JSON_DISABLE_EOF_CHECK | JSON_DECODE_INT_AS_REAL, &why);
   if (!checked) {
     *ret_why = why;
-    return NULL;
+    return nullptr;
   }
   json_decref(checked);
   return scan_top(&(struct scan){text});
@@ -116,5 +116,5 @@ json_t *minio_json_load(struct slice text, json_error_t *ret_why) {
     put_bytes(&w, len ? slice_of(s.left.data, len) : replacement);
     scan_skip(&s, MAX(len, 1u));
   }
-  return w.failed ? NULL : load_utf8(slice_of(w.data, w.len), ret_why);
+  return w.failed ? nullptr : load_utf8(slice_of(w.data, w.len), ret_why);
 }

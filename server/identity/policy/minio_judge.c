@@ -39,7 +39,7 @@ static bool names_action(const struct statement *s, struct slice action) {
   for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++) {
     const struct slice pattern = json_slice(one);
     if ((policy_action_is_outside_s3(pattern) || slice_starts_with(pattern, SLICE_LIT("kofn:"))) &&
-        policy_fits(pattern, action, NULL, true))
+        policy_fits(pattern, action, nullptr, true))
       return true;
   }
   return false;

@@ -23,7 +23,7 @@ static const struct minio_key keys[] = {
     {"aws:principaltype", OF_USER("aws:principaltype"), ALWAYS},
     {"aws:groups", "jwt:groups", 0, VARIABLE},
     {"ldap:groups", "jwt:groups", 0, VARIABLE},
-    {"ldap:user", NULL, 0, VARIABLE},
+    {"ldap:user", nullptr, 0, VARIABLE},
     {"aws:CurrentTime", OF_ORIGIN("aws:currenttime"), ALWAYS},
     {"aws:SourceIp", OF_ORIGIN("aws:sourceip"), ALWAYS, "aws:sourceip"},
     {"aws:EpochTime", "aws:epochtime", 0, ALWAYS},
@@ -52,7 +52,7 @@ static const struct minio_key keys[] = {
      POLICY_VERIFIED_VIEW POLICY_KEY_EXISTING_TAG},
     {"s3:RequestObjectTag", OF_TAGS("s3:requestobjecttag/")},
     {"s3:RequestObjectTagKeys", OF_TAGS("s3:requestobjecttagkeys")},
-    {"s3:LocationConstraint", NULL, 0, VARIABLE},
+    {"s3:LocationConstraint", nullptr, 0, VARIABLE},
     {"sts:DurationSeconds", "sts:durationseconds"},
     {"svc:DurationSeconds", "svc:durationseconds"},
     {CLAIM("address")},
@@ -82,7 +82,7 @@ static const struct minio_key keys[] = {
 const struct minio_key *minio_key_find(struct slice name) {
   for (size_t i = 0; i < ARRAY_LEN(keys); i++)
     if (slice_eq(name, slice_str(keys[i].name))) return &keys[i];
-  return NULL;
+  return nullptr;
 }
 
 uint64_t minio_keys_in(const char *text) {
@@ -97,7 +97,7 @@ uint64_t minio_keys_in(const char *text) {
 static size_t variable_at(struct slice text, const struct policy_request *r,
                           struct slice *ret_value) {
   const uint8_t *end =
-      slice_starts_with(text, SLICE_LIT("${")) ? memchr(text.data, '}', text.len) : NULL;
+      slice_starts_with(text, SLICE_LIT("${")) ? memchr(text.data, '}', text.len) : nullptr;
   if (!end) return 0;
   const size_t len = (size_t)(end - text.data) + 1;
   const struct minio_key *key = minio_key_find(slice_of(text.data + 2, len - 3));

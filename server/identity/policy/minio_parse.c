@@ -18,11 +18,11 @@ static const char no_memory[] = "out of memory";
 /* Returns NULL for a field that is absent, null or an empty list. */
 static json_t *field_of(const json_t *object, const char *wanted) {
   const char *name;
-  json_t *value, *found = NULL;
+  json_t *value, *found = nullptr;
   json_object_foreach((json_t *)(uintptr_t)object, name, value) {
     if (strcasecmp(name, wanted) == 0) found = value;
   }
-  return json_is_null(found) || !one_or_many(found, 0) ? NULL : found;
+  return json_is_null(found) || !one_or_many(found, 0) ? nullptr : found;
 }
 
 /* The message lasts until this thread makes the next one. */
@@ -38,10 +38,10 @@ static const char *principal_read(const json_t *principal, struct statement *s) 
   if (!names || (names == principal && !slice_eq(json_slice(names), SLICE_LIT("*"))))
     return "The bucket has the dialect minio, in which Principal is \"*\" or {\"AWS\": [\"*\"]}";
   for (size_t i = 0; (one = one_or_many(names, i)); i++) {
-    const char *text = json_string_value(one), *rest = text ? text + strspn(text, "*") : NULL;
+    const char *text = json_string_value(one), *rest = text ? text + strspn(text, "*") : nullptr;
     s->minio.for_anonymous |= rest && (!*rest || *rest == '?');
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Takes an action that MinIO would refuse. A mistyped one must not leave a Deny without effect. */
@@ -49,15 +49,15 @@ static const char *aws_action_read(const json_t *pattern, struct statement *s) {
   const struct slice text = json_slice(pattern);
   bool known = policy_action_is_lacked(text) || policy_action_is_elsewhere(text);
   for (unsigned row = 1; policy_actions[row - 1].name; row++) {
-    if (!policy_fits(text, slice_str(policy_actions[row - 1].name), NULL, true)) continue;
+    if (!policy_fits(text, slice_str(policy_actions[row - 1].name), nullptr, true)) continue;
     rows_add(s->minio.aws_rows, row);
     known = true;
   }
-  if (known) return NULL;
+  if (known) return nullptr;
   s->minio.unknown_action = pattern;
   const bool has_service =
       slice_starts_with(text, SLICE_LIT("s3")) || policy_action_is_outside_s3(text);
-  return s->allow && has_service ? NULL
+  return s->allow && has_service ? nullptr
                                  : blame("Policy has invalid action", json_string_value(pattern));
 }
 
@@ -71,7 +71,7 @@ static bool has_bucket_resource(const struct statement *s) {
 /* MinIO accepts any name in NotAction, and in a bucket's policy beside the bucket's own ARN. */
 static const char *actions_read(const struct policy *p, struct statement *s) {
   const bool checked = !s->not_action && !(p->of_bucket && has_bucket_resource(s));
-  const char *why = NULL;
+  const char *why = nullptr;
   const json_t *one;
   for (size_t i = 0; !why && (one = one_or_many(s->action, i)); i++) {
     s->minio.has_star |= checked && !p->of_bucket && slice_eq(json_slice(one), SLICE_LIT("*"));
@@ -102,16 +102,16 @@ static const char *resources_read(const struct policy *p, const json_t *json, st
       return blame("Policy has invalid resource, which must begin with " ARN_S3,
                    json_string_value(one));
   }
-  return NULL;
+  return nullptr;
 }
 
 static const char *aws_condition_read(const char *op, const char *key, json_t *values,
                                       struct statement *s) {
   json_auto_t *alone = json_pack("{s:{s:O}}", op, key, values);
   if (!s->minio.aws_conditions) s->minio.aws_conditions = json_object();
-  const char *why = alone ? policy_cond_check(alone) : NULL;
+  const char *why = alone ? policy_cond_check(alone) : nullptr;
   const int err = json_object_update_recursive(s->minio.aws_conditions, alone);
-  return err < 0 ? no_memory : why ? blame(why, key) : NULL;
+  return err < 0 ? no_memory : why ? blame(why, key) : nullptr;
 }
 
 static const char *conditions_read(struct statement *s) {
@@ -134,7 +134,7 @@ static const char *conditions_read(struct statement *s) {
       s->minio.conditions = kept;
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 static const char *statement_read(const struct policy *p, const json_t *json, struct statement *s) {
@@ -149,7 +149,7 @@ static const char *statement_read(const struct policy *p, const json_t *json, st
   if (!s->allow && !slice_eq(effect, SLICE_LIT("Deny")))
     return "Invalid effect: it is Allow or Deny, with a capital";
   if (!plain == !except) return "A statement needs either Action or NotAction";
-  const char *why = p->of_bucket ? principal_read(field_of(json, "Principal"), s) : NULL;
+  const char *why = p->of_bucket ? principal_read(field_of(json, "Principal"), s) : nullptr;
   if (!why) why = actions_read(p, s);
   if (!why) why = resources_read(p, json, s);
   return why ? why : conditions_read(s);
@@ -170,10 +170,10 @@ static const char *policy_index(struct policy *p) {
   size_t count = 1; /* An empty one ends the list. */
   for (unsigned i = 0; i < p->count; i++) count += p->statements[i].resource_count;
   struct resource *next = p->resources = calloc(count, sizeof *next);
-  char *plain = next ? json_dumps(p->json, JSON_COMPACT) : NULL;
+  char *plain = next ? json_dumps(p->json, JSON_COMPACT) : nullptr;
   if (!plain) return no_memory;
   p->keys = minio_keys_in(plain);
-  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != NULL;
+  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != nullptr;
   free(plain);
   for (struct statement *s = p->statements; s < p->statements + p->count; s++) {
     p->wants_tags |= sees_stored_tags(s);
@@ -184,7 +184,7 @@ static const char *policy_index(struct policy *p) {
       *next++ = (struct resource){slice_str(text), strcspn(text, "*?$")};
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 static const char *document_read(struct policy *p, const json_t *list) {

@@ -64,10 +64,10 @@ static unsigned resource_kinds(const struct policy *p, const struct statement *s
 
 static struct flaw action_check(const struct statement *s, struct slice action, unsigned kinds) {
   const unsigned row = policy_action_row(action);
-  const char *instead = minio_action_exists(action) ? minio_action_instead(action) : NULL;
+  const char *instead = minio_action_exists(action) ? minio_action_instead(action) : nullptr;
   if (slice_eq(action, SLICE_LIT("s3:HeadBucket"))) instead = "s3:ListBucket";
   if (!s->allow && slice_eq(action, SLICE_LIT("s3:ListBucketVersions"))) instead = "s3:ListBucket";
-  if (!s->allow && slice_eq(action, SLICE_LIT("s3:DeleteObjectVersion"))) instead = NULL;
+  if (!s->allow && slice_eq(action, SLICE_LIT("s3:DeleteObjectVersion"))) instead = nullptr;
   if (instead && !minio_action_listed(s, slice_str(instead)))
     return (struct flaw){action, "has no effect without", slice_str(instead)};
   if (row && !(policy_actions[row - 1].traits & kinds))

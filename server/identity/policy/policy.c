@@ -36,7 +36,7 @@ static const char *principal_check(const json_t *principal) {
   const char *kind;
   json_t *value;
   if (json_is_string(principal))
-    return strcmp(json_string_value(principal), "*") == 0 ? NULL : "Invalid principal in policy";
+    return strcmp(json_string_value(principal), "*") == 0 ? nullptr : "Invalid principal in policy";
   if (!json_is_object(principal) || json_object_size(principal) == 0)
     return "Invalid principal in policy";
   json_object_foreach((json_t *)(uintptr_t)principal, kind, value) {
@@ -44,7 +44,7 @@ static const char *principal_check(const json_t *principal) {
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) known |= strcmp(kind, kinds[i]) == 0;
     if (!known || !strings_ok(value)) return "Invalid principal in policy";
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool is_of_service(struct slice action, const char *prefix) {
@@ -58,7 +58,7 @@ bool policy_action_is_outside_s3(struct slice action) {
 }
 
 static size_t count_of(const json_t *value) {
-  return json_is_array(value) ? json_array_size(value) : value != NULL;
+  return json_is_array(value) ? json_array_size(value) : value != nullptr;
 }
 
 static size_t count_outside_s3(const json_t *action) {
@@ -80,7 +80,7 @@ static const char *action_check(const json_t *action, bool identity) {
                         "kms: or kofn:"
                       : "Policy has invalid action";
   }
-  return NULL;
+  return nullptr;
 }
 
 static const char *resource_check(const json_t *resource, bool identity) {
@@ -93,15 +93,15 @@ static const char *resource_check(const json_t *resource, bool identity) {
       return identity ? "Policy has invalid resource: each is * or begins with " ARN_S3
                       : "Policy has invalid resource";
   }
-  return NULL;
+  return nullptr;
 }
 
 /* The field or its Not twin, one of which there must be. */
 static const json_t *either(const json_t *from, const char *name, const char *not_name,
                             bool *ret_not) {
   const json_t *plain = json_object_get(from, name), *other = json_object_get(from, not_name);
-  *ret_not = other != NULL;
-  return plain && other ? NULL : plain ? plain : other;
+  *ret_not = other != nullptr;
+  return plain && other ? nullptr : plain ? plain : other;
 }
 
 static const char *statement_fields(const json_t *json) {
@@ -117,7 +117,7 @@ static const char *statement_fields(const json_t *json) {
     if (!known) return "Unknown field in a statement";
   }
   const json_t *sid = json_object_get(json, "Sid");
-  return sid && !json_is_string(sid) ? "Sid is a string" : NULL;
+  return sid && !json_is_string(sid) ? "Sid is a string" : nullptr;
 }
 
 static const char *statement_read(const json_t *json, bool identity, struct statement *s) {
@@ -179,13 +179,13 @@ static const char *document_check(const json_t *json, bool identity) {
   if (version &&
       (!text || (strcmp(text, VERSION_VARIABLES) != 0 && strcmp(text, "2008-10-17") != 0)))
     return "The policy must contain a valid version string";
-  return NULL;
+  return nullptr;
 }
 
 static bool some_fits(const json_t *patterns, struct slice action) {
   const json_t *one;
   for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
-    if (policy_fits(json_slice(one), action, NULL, true)) return true;
+    if (policy_fits(json_slice(one), action, nullptr, true)) return true;
   return false;
 }
 
@@ -206,7 +206,7 @@ static bool policy_index(struct policy *p) {
       *next++ = (struct resource){json_slice(one), strcspn(json_string_value(one), "*?$")};
     p->is_new |= count_outside_s3(s->action) > 0;
   }
-  return next != NULL;
+  return next != nullptr;
 }
 
 static int policy_read(struct slice text, enum dialect dialect, bool identity,
@@ -217,20 +217,20 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
     return ERR_TOO_LARGE;
   }
   if (dialect == DIALECT_MINIO) return minio_policy_read(text, identity, ret_policy, ret_why);
-  json_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
   if (!json) return ERR_INVALID;
   const char *why = document_check(json, identity);
   const json_t *list = json_object_get(json, "Statement"), *one;
   size_t count = json_is_array(list) ? json_array_size(list) : list ? 1 : 0;
   if (!why && (count == 0 || count > POLICY_STATEMENTS_MAX))
     why = "Missing required field Statement";
-  struct policy *p = why ? NULL : calloc(1, sizeof *p + count * sizeof p->statements[0]);
+  struct policy *p = why ? nullptr : calloc(1, sizeof *p + count * sizeof p->statements[0]);
   for (size_t i = 0; p && !why && (one = one_or_many(list, i)); i++) {
     why = statement_read(one, identity, &p->statements[p->count++]);
     if (why && identity) why = policy_statement_blame(one, p->count, why);
   }
   /* In this copy, no JSON escape hides the name of a key. */
-  char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : NULL;
+  char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : nullptr;
   if (!plain || !policy_index(p)) {
     json_decref(json);
     free(plain);
@@ -247,7 +247,7 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
                strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
                strcasestr(plain, "\"" POLICY_KEY_GROUPS);
   p->keys = policy_cond_keys_in(plain);
-  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != NULL;
+  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != nullptr;
   free(plain);
   p->variables = version && strcmp(version, VERSION_VARIABLES) == 0;
   *ret_policy = p;
@@ -286,13 +286,13 @@ void policy_free(struct policy *p) {
 /* ---- deciding ---- */
 
 struct slice policy_arn_user(struct slice arn) {
-  if (!slice_starts_with(arn, SLICE_LIT(ARN_IAM))) return (struct slice){NULL, 0};
+  if (!slice_starts_with(arn, SLICE_LIT(ARN_IAM))) return (struct slice){nullptr, 0};
   struct slice rest = slice_of(arn.data + strlen(ARN_IAM), arn.len - strlen(ARN_IAM));
-  const uint8_t *colon = rest.data ? memchr(rest.data, ':', rest.len) : NULL;
-  if (!colon) return (struct slice){NULL, 0};
+  const uint8_t *colon = rest.data ? memchr(rest.data, ':', rest.len) : nullptr;
+  if (!colon) return (struct slice){nullptr, 0};
   struct slice who = slice_of(colon + 1, (size_t)(rest.data + rest.len - colon - 1));
   if (slice_eq(who, SLICE_LIT("root"))) return slice_of(rest.data, (size_t)(colon - rest.data));
-  if (!slice_starts_with(who, SLICE_LIT("user/"))) return (struct slice){NULL, 0};
+  if (!slice_starts_with(who, SLICE_LIT("user/"))) return (struct slice){nullptr, 0};
   const uint8_t *slash = memrchr(who.data, '/', who.len);
   return slice_of(slash + 1, (size_t)(who.data + who.len - slash - 1));
 }
@@ -353,17 +353,18 @@ static bool covers_outside_s3(const struct statement *s, const struct policy_req
   const json_t *one;
   for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
     if (policy_action_is_outside_s3(json_slice(one)) &&
-        policy_fits(json_slice(one), r->action, NULL, true))
+        policy_fits(json_slice(one), r->action, nullptr, true))
       return true;
   if ((s->allow && r->by_service) || some_fits(s->action, r->action) == s->not_action) return false;
-  return resource_fits(s, SLICE_LIT(ANY_RESOURCE), NULL) != s->not_resource;
+  return resource_fits(s, SLICE_LIT(ANY_RESOURCE), nullptr) != s->not_resource;
 }
 
 /* Policies with "*" or NotAction are older than kofn's own action, and must not gain it. */
 static bool names_own_action(const struct statement *s, struct slice action) {
   const json_t *one;
   for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
-    if (is_of_service(json_slice(one), "kofn:") && policy_fits(json_slice(one), action, NULL, true))
+    if (is_of_service(json_slice(one), "kofn:") &&
+        policy_fits(json_slice(one), action, nullptr, true))
       return true;
   return false;
 }
@@ -389,7 +390,7 @@ static bool statement_covers(const struct policy *p, const struct statement *s,
 static bool statement_speaks(const struct policy *p, const struct statement *s,
                              const struct policy_request *r) {
   if (p->dialect == DIALECT_MINIO) return minio_statement_applies(p, s, r);
-  const struct policy_request *variables = p->variables ? r : NULL;
+  const struct policy_request *variables = p->variables ? r : nullptr;
   if (!statement_covers(p, s, r, variables)) return false;
   if (s->principal &&
       principal_fits(s->principal, &r->principal, r->by_name && s->allow) == s->not_principal)
@@ -420,8 +421,9 @@ enum dialect policy_dialect(const struct policy *p) {
 }
 
 void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w) {
-  json_auto_t *strict = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
-  char *understood = json_equal(strict, p->json) ? NULL : json_dumps(p->json, JSON_COMPACT);
+  json_auto_t *strict =
+      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
+  char *understood = json_equal(strict, p->json) ? nullptr : json_dumps(p->json, JSON_COMPACT);
   w->failed |= !strict && !understood;
   put_bytes(w, understood ? slice_str(understood) : text);
   free(understood);
@@ -503,7 +505,7 @@ bool policy_within(const struct policy *p, struct slice bucket) {
       struct slice s = json_slice(one);
       if (slice_eq(s, SLICE_LIT("*"))) continue;
       s = slice_of(s.data + strlen(ARN_S3), s.len - strlen(ARN_S3));
-      const uint8_t *slash = s.data ? memchr(s.data, '/', s.len) : NULL;
+      const uint8_t *slash = s.data ? memchr(s.data, '/', s.len) : nullptr;
       if (slash) s.len = (size_t)(slash - s.data);
       if (!policy_like(s, bucket)) return false;
     }

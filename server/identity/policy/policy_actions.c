@@ -78,7 +78,7 @@ const struct policy_action policy_actions[] = {
     {"s3:DeleteObjectVersionTagging", VERSION},
     {"s3:AbortMultipartUpload", OBJECT},
     {"s3:ListMultipartUploadParts", OBJECT},
-    {NULL, 0},
+    {nullptr, 0},
 };
 static_assert(ARRAY_LEN(policy_actions) <= 128, "a set of rows is two uint64_t");
 
@@ -214,7 +214,7 @@ static const char *const lacked[] = {
 
 bool policy_action_is_lacked(struct slice pattern) {
   for (size_t i = 0; i < ARRAY_LEN(lacked); i++)
-    if (policy_fits(pattern, slice_str(lacked[i]), NULL, true)) return true;
+    if (policy_fits(pattern, slice_str(lacked[i]), nullptr, true)) return true;
   return false;
 }
 
@@ -299,6 +299,6 @@ static const char *const elsewhere[] = {
 
 bool policy_action_is_elsewhere(struct slice pattern) {
   for (size_t i = 0; i < ARRAY_LEN(elsewhere); i++)
-    if (policy_fits(pattern, slice_str(elsewhere[i]), NULL, true)) return true;
-  return policy_fits(SLICE_LIT("kms:*"), pattern, NULL, true); /* This server has no KMS. */
+    if (policy_fits(pattern, slice_str(elsewhere[i]), nullptr, true)) return true;
+  return policy_fits(SLICE_LIT("kms:*"), pattern, nullptr, true); /* This server has no KMS. */
 }

@@ -48,8 +48,9 @@ bool policy_bound_varies(const struct statement *s, struct slice resource,
 
 static bool fits(const struct policy *p, struct slice pattern, struct slice text,
                  const struct policy_request *r) {
-  return p->dialect == DIALECT_MINIO ? minio_matches(pattern, text, MINIO_LIKE, r)
-                                     : policy_fits(pattern, text, p->variables ? r : NULL, false);
+  return p->dialect == DIALECT_MINIO
+             ? minio_matches(pattern, text, MINIO_LIKE, r)
+             : policy_fits(pattern, text, p->variables ? r : nullptr, false);
 }
 
 /* `bucket` ends with its slash. A pattern can match a key if one of its prefixes matches that. */

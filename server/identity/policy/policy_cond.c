@@ -43,10 +43,10 @@ static bool is_wild(uint8_t c) {
 
 /* The value of a key that has one; data == NULL for none, and for several. */
 static struct slice single_value(const struct policy_request *r, struct slice key) {
-  struct slice value = {NULL, 0};
+  struct slice value = {nullptr, 0};
   for (unsigned i = 0; i < r->value_count; i++) {
     if (!slice_eq(r->values[i].key, key)) continue;
-    if (value.data) return (struct slice){NULL, 0};
+    if (value.data) return (struct slice){nullptr, 0};
     value = r->values[i].value;
   }
   return value;
@@ -68,9 +68,9 @@ static struct slice key_lower(struct slice key, uint8_t *room, size_t cap) {
 static struct slice variable(struct slice name, const struct policy_request *r) {
   static const char mark[] = ", '";
   uint8_t room[128];
-  struct slice other = {NULL, 0};
+  struct slice other = {nullptr, 0};
   if (name.len == 1 && (is_wild(name.data[0]) || name.data[0] == '$')) return name;
-  const uint8_t *at = name.len ? memmem(name.data, name.len, mark, strlen(mark)) : NULL;
+  const uint8_t *at = name.len ? memmem(name.data, name.len, mark, strlen(mark)) : nullptr;
   size_t len = at ? (size_t)(at - name.data) : name.len;
   if (at && name.len > len + strlen(mark) && name.data[name.len - 1] == '\'')
     other = slice_of(at + strlen(mark), name.len - len - strlen(mark) - 1);
@@ -83,7 +83,7 @@ static int pattern_expand(struct slice pattern, const struct policy_request *r, 
                           uint16_t out[POLICY_PATTERN_MAX]) {
   int n = 0;
   for (size_t i = 0; i < pattern.len; i++) {
-    const uint8_t *at = pattern.data + i, *end = NULL;
+    const uint8_t *at = pattern.data + i, *end = nullptr;
     if (r && *at == '$' && i + 1 < pattern.len && at[1] == '{')
       end = memchr(at, '}', pattern.len - i);
     if (!end) {
@@ -109,7 +109,7 @@ bool policy_fits(struct slice pattern, struct slice text, const struct policy_re
 }
 
 bool policy_like(struct slice pattern, struct slice text) {
-  return policy_fits(pattern, text, NULL, false);
+  return policy_fits(pattern, text, nullptr, false);
 }
 
 /* ---- operators: one value of the request against one of the policy ---- */
@@ -179,7 +179,7 @@ COMPARE_OP(op_date_ge, true, c >= 0)
 
 /* Only string and ARN operators take variables. */
 static bool op_bool(struct slice want, struct slice got, const struct policy_request *r) {
-  return equal(want, got, NULL, true);
+  return equal(want, got, nullptr, true);
 }
 
 struct address {
@@ -231,7 +231,7 @@ bool policy_cond_is_network(struct slice text) {
 }
 
 bool policy_cond_in_network(struct slice network, struct slice address) {
-  return op_ip(network, address, NULL);
+  return op_ip(network, address, nullptr);
 }
 
 static const struct {
@@ -362,7 +362,7 @@ static const char *values_check(const struct cond_op *op, const json_t *values) 
     if (strncmp(operators[op->index].name, "Date", 4) == 0 && !date(text, &d))
       return "Invalid date in a condition";
   }
-  return NULL;
+  return nullptr;
 }
 
 const char *policy_cond_check(const json_t *conditions) {
@@ -379,7 +379,7 @@ const char *policy_cond_check(const json_t *conditions) {
       if (why) return why;
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool some_fits(const struct cond_op *op, const json_t *values, struct slice got,
@@ -435,7 +435,7 @@ bool policy_cond_holds(const json_t *conditions, bool allows, const struct polic
 bool policy_cond_holds_without(const char *name, const json_t *values) {
   static const struct policy_request no_values;
   struct cond_op op;
-  return cond_op_parse(name, &op) && key_holds(&op, SLICE_LIT(""), values, &no_values, NULL);
+  return cond_op_parse(name, &op) && key_holds(&op, SLICE_LIT(""), values, &no_values, nullptr);
 }
 
 bool policy_cond_truth_ok(const char *name, const json_t *values) {
@@ -479,28 +479,28 @@ static bool address_can_fit(const struct cond_op *op, struct slice want) {
   struct ip ip;
   if (operators[op->index].fits == op_ip) return true;
   if (ip_parse(want, &ip) == 0)
-    return operators[op->index].fits(want, slice_str(ip_format(&ip, text)), NULL);
+    return operators[op->index].fits(want, slice_str(ip_format(&ip, text)), nullptr);
   bool wild = memchr(want.data, '*', want.len) || memchr(want.data, '?', want.len);
   return operators[op->index].fits == op_like && wild && !memchr(want.data, '/', want.len);
 }
 
 static const char *value_mismatch(const struct cond_op *op, struct slice key, struct slice want) {
-  if (memmem(want.data, want.len, "${", 2)) return NULL;
+  if (memmem(want.data, want.len, "${", 2)) return nullptr;
   if (http_slice_is(key, "aws:sourceip") && !address_can_fit(op, want))
     return "needs the operator IpAddress or NotIpAddress to match";
   for (size_t i = 0; i < ARRAY_LEN(worded_keys); i++) {
     if (!http_slice_is(key, worded_keys[i].key)) continue;
     for (const char *const *word = worded_keys[i].words; *word; word++)
-      if (operators[op->index].fits(want, slice_str(*word), NULL)) return NULL;
+      if (operators[op->index].fits(want, slice_str(*word), nullptr)) return nullptr;
     return worded_keys[i].why;
   }
-  return NULL;
+  return nullptr;
 }
 
 const char *policy_cond_mismatch(const char *name, const char *key, const json_t *value) {
   struct cond_op op;
   char room[32];
-  if (!cond_op_parse(name, &op) || op.is_null) return NULL;
+  if (!cond_op_parse(name, &op) || op.is_null) return nullptr;
   return value_mismatch(&op, slice_str(key), value_text(value, room));
 }
 

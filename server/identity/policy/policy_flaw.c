@@ -138,13 +138,13 @@ static const char *key_lacking(const struct statement *s, unsigned traits, bool 
         return key;
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool action_matches(const json_t *patterns, const struct policy_action *a) {
   const json_t *one;
   for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
-    if (policy_fits(json_slice(one), slice_str(a->name), NULL, true)) return true;
+    if (policy_fits(json_slice(one), slice_str(a->name), nullptr, true)) return true;
   return false;
 }
 
@@ -166,7 +166,7 @@ static struct flaw action_can_hold(const struct statement *s, const json_t *patt
   unsigned kinds = resource_kinds(s);
   for (const struct policy_action *a = policy_actions; a->name; a++) {
     if (action_matches(patterns, a) == s->not_action) continue;
-    const char *why = NULL;
+    const char *why = nullptr;
     if (s->principal && a->traits & POLICY_KEY_ONLY)
       why =
           "is not checked against a bucket's policy; deny it in the inline policy of an access key";
@@ -191,7 +191,7 @@ static struct flaw conditions_can_fail(const struct statement *s) {
   if (!s->condition) return no_flaw;
   for (const struct policy_action *a = policy_actions; a->name; a++)
     if (a->traits & kinds && action_matches(s->action, a) != s->not_action) traits |= a->traits;
-  const char *key = traits ? key_lacking(s, traits, true) : NULL;
+  const char *key = traits ? key_lacking(s, traits, true) : nullptr;
   if (!key) return no_flaw;
   return (struct flaw){slice_str(key), "is a condition key of none of the statement's actions"};
 }

@@ -41,10 +41,11 @@ static bool statement_visit(const struct policy *p, const struct statement *s, s
   const char *test, *key;
   json_t *keys, *values;
   json_object_foreach((json_t *)(uintptr_t)s->condition, test, keys) {
-    if (s->allow == (strstr(test, "Not") != NULL)) continue;
+    if (s->allow == (strstr(test, "Not") != nullptr)) continue;
     json_object_foreach(keys, key, values) {
       if ((is_name_key(p, key, strlen(key)) || strcasecmp(key, "aws:PrincipalArn") == 0) &&
-          values_visit(values, (struct grantee){.any_case = strstr(test, "IgnoreCase") != NULL}, v))
+          values_visit(values, (struct grantee){.any_case = strstr(test, "IgnoreCase") != nullptr},
+                       v))
         return true;
     }
   }
@@ -78,7 +79,7 @@ static bool append_fails(void *names, struct grantee g) {
 
 json_t *policy_grantees(const struct policy *p) {
   json_auto_t *names = json_array();
-  return policy_visit(p, (struct visit){append_fails, names}) ? NULL : TAKE(names);
+  return policy_visit(p, (struct visit){append_fails, names}) ? nullptr : TAKE(names);
 }
 
 /* ---- folders ---- */
@@ -130,7 +131,7 @@ static void condition_folders(struct folders *f, const struct statement *s, cons
     name_expand(f, resource, &w);
     if (strcasecmp(key, "s3:prefix") == 0) {
       const char last = value[strlen(value) - 1];
-      const uint8_t *slash = w.len ? memchr(w.data, '/', w.len) : NULL;
+      const uint8_t *slash = w.len ? memchr(w.data, '/', w.len) : nullptr;
       if (slash) w.len = (size_t)(slash - w.data);
       put_u8(&w, '/');
       name_expand(f, value, &w);
@@ -149,7 +150,7 @@ static void statement_folders(struct folders *f, const struct statement *s) {
     if (name_expand(f, resource, &w)) folder_add(f, &w);
   }
   json_object_foreach((json_t *)(uintptr_t)s->condition, test, keys) {
-    if (s->allow == (strstr(test, "Not") != NULL)) continue;
+    if (s->allow == (strstr(test, "Not") != nullptr)) continue;
     json_object_foreach(keys, key, values) {
       for (size_t i = 0; (one = one_or_many(values, i)); i++)
         condition_folders(f, s, key, json_string_value(one));

@@ -37,62 +37,62 @@
 #define POLICY_KEYS(X) POLICY_CALLER_KEYS(X) POLICY_S3_KEYS(X)
 
 #define POLICY_CALLER_KEYS(X)                                          \
-  X("aws:currenttime", clock, NULL, POLICY_ANY)                        \
-  X("aws:epochtime", clock, NULL, POLICY_ANY)                          \
-  X(POLICY_KEY_GROUPS, groups, NULL, POLICY_ANY)                       \
-  X("aws:principalaccount", user_id, NULL, POLICY_ANY)                 \
+  X("aws:currenttime", clock, nullptr, POLICY_ANY)                     \
+  X("aws:epochtime", clock, nullptr, POLICY_ANY)                       \
+  X(POLICY_KEY_GROUPS, groups, nullptr, POLICY_ANY)                    \
+  X("aws:principalaccount", user_id, nullptr, POLICY_ANY)              \
   X("aws:principalisawsservice", signed_constant, "false", POLICY_ANY) \
-  X("aws:principaltype", principal_type, NULL, POLICY_ANY)             \
+  X("aws:principaltype", principal_type, nullptr, POLICY_ANY)          \
   X("aws:referer", http_header, "referer", POLICY_ANY)                 \
-  X("aws:securetransport", transport, NULL, POLICY_ANY)                \
-  X("aws:sourceip", address, NULL, POLICY_ANY)                         \
+  X("aws:securetransport", transport, nullptr, POLICY_ANY)             \
+  X("aws:sourceip", address, nullptr, POLICY_ANY)                      \
   X("aws:useragent", http_header, "user-agent", POLICY_ANY)            \
-  X("aws:userid", user_id, NULL, POLICY_ANY)                           \
-  X("aws:username", user_name, NULL, POLICY_ANY)                       \
-  X(POLICY_KEY_CLAIM, claims, NULL, POLICY_ANY)                        \
-  X("s3:tlsversion", tls_version, NULL, POLICY_ANY)
+  X("aws:userid", user_id, nullptr, POLICY_ANY)                        \
+  X("aws:username", user_name, nullptr, POLICY_ANY)                    \
+  X(POLICY_KEY_CLAIM, claims, nullptr, POLICY_ANY)                     \
+  X("s3:tlsversion", tls_version, nullptr, POLICY_ANY)
 
-#define POLICY_S3_KEYS(X)                                                                      \
-  X("aws:requesttag/", new_bucket, NULL, POLICY_NEW_BUCKET)                                    \
-  X("aws:resourceaccount", bucket_owner, NULL, POLICY_ANY)                                     \
-  X("aws:tagkeys", new_bucket, NULL, POLICY_NEW_BUCKET)                                        \
-  X("s3:authtype", auth_type, NULL, POLICY_ANY)                                                \
-  X("s3:delimiter", param, "delimiter", POLICY_LISTS)                                          \
-  X(POLICY_KEY_EXISTING_TAG, existing_tags, NULL, POLICY_ON_OBJECT)                            \
-  X("s3:if-match", if_match, NULL, POLICY_NEW_OBJECT | POLICY_READS | POLICY_DELETES)          \
-  X("s3:if-none-match", if_none_match, NULL, POLICY_NEW_OBJECT | POLICY_READS)                 \
-  X("s3:locationconstraint", new_bucket, "LocationConstraint", POLICY_NEW_BUCKET)              \
-  X("s3:max-keys", param, "max-keys", POLICY_LISTS)                                            \
-  X("s3:object-lock-legal-hold", legal_hold, NULL, POLICY_NEW_OBJECT | POLICY_SETS_LOCK)       \
-  X("s3:object-lock-mode", lock_mode, NULL, POLICY_NEW_OBJECT | POLICY_SETS_LOCK)              \
-  X("s3:object-lock-remaining-retention-days", lock_days, NULL,                                \
-    POLICY_NEW_OBJECT | POLICY_SETS_LOCK)                                                      \
-  X("s3:object-lock-retain-until-date", lock_date, NULL, POLICY_NEW_OBJECT | POLICY_SETS_LOCK) \
-  X("s3:objectcreationoperation", creation, NULL, POLICY_NEW_OBJECT)                           \
-  X("s3:prefix", param, "prefix", POLICY_LISTS)                                                \
-  X("s3:requestobjecttag/", request_tags, NULL, POLICY_NEW_OBJECT | POLICY_SETS_TAGS)          \
-  X("s3:requestobjecttagkeys", request_tags, NULL, POLICY_NEW_OBJECT | POLICY_SETS_TAGS)       \
-  X("s3:resourceaccount", bucket_owner, NULL, POLICY_ANY)                                      \
-  X("s3:signatureage", signature_age, NULL, POLICY_ANY)                                        \
-  X("s3:signatureversion", signature_version, NULL, POLICY_ANY)                                \
-  X("s3:versionid", version, NULL, POLICY_VERSION)                                             \
-  POLICY_HEADER_KEY(X, "x-amz-acl", POLICY_WITH_ACL)                                           \
-  POLICY_HEADER_KEY(X, "x-amz-bucket-namespace", POLICY_NEW_BUCKET)                            \
-  POLICY_HEADER_KEY(X, "x-amz-content-sha256", POLICY_ANY)                                     \
-  POLICY_HEADER_KEY(X, "x-amz-copy-source", POLICY_NEW_OBJECT | POLICY_READS)                  \
-  POLICY_HEADER_KEY(X, "x-amz-grant-full-control", POLICY_WITH_ACL)                            \
-  POLICY_HEADER_KEY(X, "x-amz-grant-read", POLICY_WITH_ACL)                                    \
-  POLICY_HEADER_KEY(X, "x-amz-grant-read-acp", POLICY_WITH_ACL)                                \
-  POLICY_HEADER_KEY(X, "x-amz-grant-write", POLICY_WITH_ACL)                                   \
-  POLICY_HEADER_KEY(X, "x-amz-grant-write-acp", POLICY_WITH_ACL)                               \
-  POLICY_HEADER_KEY(X, "x-amz-metadata-directive", POLICY_NEW_OBJECT)                          \
-  POLICY_HEADER_KEY(X, "x-amz-object-ownership", POLICY_NEW_BUCKET)                            \
-  POLICY_HEADER_KEY(X, "x-amz-server-side-encryption", POLICY_NEW_OBJECT)                      \
-  X("s3:x-amz-server-side-encryption-aws-kms-key-id", key_id, POLICY_KEY_ID_HEADER,            \
-    POLICY_NEW_OBJECT)                                                                         \
-  POLICY_HEADER_KEY(X, "x-amz-server-side-encryption-customer-algorithm",                      \
-                    POLICY_NEW_OBJECT | POLICY_READS)                                          \
-  POLICY_HEADER_KEY(X, "x-amz-storage-class", POLICY_NEW_OBJECT)                               \
+#define POLICY_S3_KEYS(X)                                                                         \
+  X("aws:requesttag/", new_bucket, nullptr, POLICY_NEW_BUCKET)                                    \
+  X("aws:resourceaccount", bucket_owner, nullptr, POLICY_ANY)                                     \
+  X("aws:tagkeys", new_bucket, nullptr, POLICY_NEW_BUCKET)                                        \
+  X("s3:authtype", auth_type, nullptr, POLICY_ANY)                                                \
+  X("s3:delimiter", param, "delimiter", POLICY_LISTS)                                             \
+  X(POLICY_KEY_EXISTING_TAG, existing_tags, nullptr, POLICY_ON_OBJECT)                            \
+  X("s3:if-match", if_match, nullptr, POLICY_NEW_OBJECT | POLICY_READS | POLICY_DELETES)          \
+  X("s3:if-none-match", if_none_match, nullptr, POLICY_NEW_OBJECT | POLICY_READS)                 \
+  X("s3:locationconstraint", new_bucket, "LocationConstraint", POLICY_NEW_BUCKET)                 \
+  X("s3:max-keys", param, "max-keys", POLICY_LISTS)                                               \
+  X("s3:object-lock-legal-hold", legal_hold, nullptr, POLICY_NEW_OBJECT | POLICY_SETS_LOCK)       \
+  X("s3:object-lock-mode", lock_mode, nullptr, POLICY_NEW_OBJECT | POLICY_SETS_LOCK)              \
+  X("s3:object-lock-remaining-retention-days", lock_days, nullptr,                                \
+    POLICY_NEW_OBJECT | POLICY_SETS_LOCK)                                                         \
+  X("s3:object-lock-retain-until-date", lock_date, nullptr, POLICY_NEW_OBJECT | POLICY_SETS_LOCK) \
+  X("s3:objectcreationoperation", creation, nullptr, POLICY_NEW_OBJECT)                           \
+  X("s3:prefix", param, "prefix", POLICY_LISTS)                                                   \
+  X("s3:requestobjecttag/", request_tags, nullptr, POLICY_NEW_OBJECT | POLICY_SETS_TAGS)          \
+  X("s3:requestobjecttagkeys", request_tags, nullptr, POLICY_NEW_OBJECT | POLICY_SETS_TAGS)       \
+  X("s3:resourceaccount", bucket_owner, nullptr, POLICY_ANY)                                      \
+  X("s3:signatureage", signature_age, nullptr, POLICY_ANY)                                        \
+  X("s3:signatureversion", signature_version, nullptr, POLICY_ANY)                                \
+  X("s3:versionid", version, nullptr, POLICY_VERSION)                                             \
+  POLICY_HEADER_KEY(X, "x-amz-acl", POLICY_WITH_ACL)                                              \
+  POLICY_HEADER_KEY(X, "x-amz-bucket-namespace", POLICY_NEW_BUCKET)                               \
+  POLICY_HEADER_KEY(X, "x-amz-content-sha256", POLICY_ANY)                                        \
+  POLICY_HEADER_KEY(X, "x-amz-copy-source", POLICY_NEW_OBJECT | POLICY_READS)                     \
+  POLICY_HEADER_KEY(X, "x-amz-grant-full-control", POLICY_WITH_ACL)                               \
+  POLICY_HEADER_KEY(X, "x-amz-grant-read", POLICY_WITH_ACL)                                       \
+  POLICY_HEADER_KEY(X, "x-amz-grant-read-acp", POLICY_WITH_ACL)                                   \
+  POLICY_HEADER_KEY(X, "x-amz-grant-write", POLICY_WITH_ACL)                                      \
+  POLICY_HEADER_KEY(X, "x-amz-grant-write-acp", POLICY_WITH_ACL)                                  \
+  POLICY_HEADER_KEY(X, "x-amz-metadata-directive", POLICY_NEW_OBJECT)                             \
+  POLICY_HEADER_KEY(X, "x-amz-object-ownership", POLICY_NEW_BUCKET)                               \
+  POLICY_HEADER_KEY(X, "x-amz-server-side-encryption", POLICY_NEW_OBJECT)                         \
+  X("s3:x-amz-server-side-encryption-aws-kms-key-id", key_id, POLICY_KEY_ID_HEADER,               \
+    POLICY_NEW_OBJECT)                                                                            \
+  POLICY_HEADER_KEY(X, "x-amz-server-side-encryption-customer-algorithm",                         \
+                    POLICY_NEW_OBJECT | POLICY_READS)                                             \
+  POLICY_HEADER_KEY(X, "x-amz-storage-class", POLICY_NEW_OBJECT)                                  \
   POLICY_HEADER_KEY(X, "x-amz-website-redirect-location", POLICY_NEW_OBJECT)
 
 #endif

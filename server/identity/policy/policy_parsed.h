@@ -67,7 +67,7 @@ static inline struct slice json_slice(const json_t *value) {
 /* A value that is one string or a list of them: the i-th, or NULL behind the last. */
 static inline const json_t *one_or_many(const json_t *value, size_t i) {
   if (json_is_array(value)) return json_array_get(value, i);
-  return i == 0 ? value : NULL;
+  return i == 0 ? value : nullptr;
 }
 
 /* Returns the user's name at the end of arn:aws:iam::ACCOUNT:user/PATH/NAME, or data == NULL. */

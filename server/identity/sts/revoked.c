@@ -18,8 +18,8 @@ bool revoked_may_name(const char *access_key) {
 
 json_t *revoked_parse(struct slice text) {
   json_auto_t *keys =
-      text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
-  return json_is_object(keys) ? TAKE(keys) : NULL;
+      text.len ? json_loadb((const char *)text.data, text.len, 0, nullptr) : json_object();
+  return json_is_object(keys) ? TAKE(keys) : nullptr;
 }
 
 int revoked_add(struct slice text, const char *access_key, uint64_t wall_ms, char **ret_text) {

@@ -71,7 +71,7 @@ _waits_ int source_principal(struct users *users, const struct config_provider *
   const char *policy_names[USERS_LINKS_MAX], *group_names[USERS_LINKS_MAX];
   json_auto_t *policies = names_of(token->fields[TOKEN_POLICIES], policy_names);
   json_auto_t *groups = names_of(token->fields[TOKEN_GROUPS], group_names);
-  json_auto_t *claims = json_loads(token->fields[TOKEN_CLAIMS], 0, NULL);
+  json_auto_t *claims = json_loads(token->fields[TOKEN_CLAIMS], 0, nullptr);
   source_names(provider, token, name, canonical_id);
   const struct users_external who = {.name = name,
                                      .canonical_id = canonical_id,
@@ -104,7 +104,7 @@ static _waits_ int candidate_check(void *arg, size_t i) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(c->o, &users_set, slice_str(key), &doc);
   if (err != ERR_NO_SUCH_KEY) return err;
-  c->names[i] = NULL;
+  c->names[i] = nullptr;
   return 0;
 }
 

@@ -108,8 +108,8 @@ static int opened_open(struct opened *o, const char access_key[TOKEN_ACCESS_KEY_
 
 static struct opened *opened_find(const struct tokens *t, struct slice access_key) {
   struct opened *const *at =
-      t->cache ? cache_find(t->cache, access_key, env_now_ms(env_of(t)), UINT64_MAX) : NULL;
-  return at ? *at : NULL;
+      t->cache ? cache_find(t->cache, access_key, env_now_ms(env_of(t)), UINT64_MAX) : nullptr;
+  return at ? *at : nullptr;
 }
 
 /* Without memory the token is opened again next time. */
@@ -147,7 +147,7 @@ static bool opened_is_younger(const struct opened *o, uint64_t age_ms) {
 
 static void lookup_end(struct lookup *l, int err) {
   struct users_wait *caller = l->caller;
-  struct s3_identity *identity = err < 0 ? NULL : s3_identity_ref(l->opened->identity);
+  struct s3_identity *identity = err < 0 ? nullptr : s3_identity_ref(l->opened->identity);
   opened_unref(l->opened);
   free(l);
   caller->found(caller, err, identity);
@@ -174,14 +174,14 @@ static void lookup_parent_found(struct users_wait *w, int err, struct s3_identit
 static void lookup_queue(struct lookup *l, struct list *waits, fiber_fn *load, void *arg) {
   const bool first = list_empty(waits);
   list_push_back(waits, &l->link);
-  if (!first || fiber_start(env_of(l->opened->tokens), NULL, "token", load, arg) == 0) return;
+  if (!first || fiber_start(env_of(l->opened->tokens), nullptr, "token", load, arg) == 0) return;
   list_remove(&l->link);
   lookup_end(l, ERR_SLOW_DOWN);
 }
 
 static _waits_ void principal_main(void *arg) {
   struct opened *o = arg;
-  struct principal *principal = NULL;
+  struct principal *principal = nullptr;
   struct config *pin = config_pin(o->tokens->keyring.config);
   int err = source_principal(o->tokens->users, o->provider, &o->token, &principal);
   config_unpin(&pin);
@@ -226,7 +226,7 @@ static _waits_ void revoked_main(void *arg) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const uint64_t began_ms = env_now_ms(env_of(t));
   const int err = await_doc_read(t->keyring.o, &users_set, SLICE_LIT(REVOKED_DOCUMENT), &doc);
-  json_t *keys = err == 0 || err == ERR_NO_SUCH_KEY ? revoked_parse(doc.text) : NULL;
+  json_t *keys = err == 0 || err == ERR_NO_SUCH_KEY ? revoked_parse(doc.text) : nullptr;
   if (keys) {
     json_decref(t->revoked.keys);
     t->revoked.keys = keys;
@@ -276,14 +276,14 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
                  struct users_wait *w) {
   const bool shaped =
       access_key.len == TOKEN_ACCESS_KEY_LEN && text.len > 0 && text.len <= TOKEN_TEXT_BYTES_MAX;
-  struct lookup *l = shaped ? malloc(sizeof *l) : NULL;
+  struct lookup *l = shaped ? malloc(sizeof *l) : nullptr;
   if (!l) {
-    w->found(w, shaped ? ERR_SLOW_DOWN : ERR_INVALID, NULL);
+    w->found(w, shaped ? ERR_SLOW_DOWN : ERR_INVALID, nullptr);
     return;
   }
   *l = (struct lookup){.caller = w};
   const bool loaded = keyring_is_current(&t->keyring);
-  struct opened *known = loaded ? opened_find(t, access_key) : NULL;
+  struct opened *known = loaded ? opened_find(t, access_key) : nullptr;
   if (known && slice_eq(text, slice_of(known->text, known->text_len))) {
     l->opened = known;
     l->opened->refs++;
@@ -330,7 +330,7 @@ static _waits_ int issue_sign(struct tokens *t, struct token *token,
                               const uint8_t source[SHA256_LEN], enum dialect dialect,
                               struct tokens_issued *issued) {
   const struct slice policy = slice_str(token->fields[TOKEN_POLICY]);
-  struct policy *parsed = NULL;
+  struct policy *parsed = nullptr;
   int err = policy.len ? policy_parse_identity(policy, dialect, &parsed, &issued->why) : 0;
   if (parsed && dialect == DIALECT_MINIO) token->dialect = dialect;
   policy_free(parsed);
@@ -392,7 +392,7 @@ static _waits_ int issue_from_provider(struct tokens *t, const struct tokens_gra
   INVARIANT(grant->proven->verdict == OPENID_PROVEN);
   const struct config_provider *provider = grant->proven->provider;
   const struct claims_caller *caller = &grant->proven->caller;
-  _cleanup_free_ char *policies = NULL, *groups = NULL, *claims = NULL;
+  _cleanup_free_ char *policies = nullptr, *groups = nullptr, *claims = nullptr;
   int err = source_existing(t->keyring.o, caller->policies, false, &policies);
   if (err == ERR_TOO_LARGE)
     return issue_refuse(issued, "The token names more than 32 policies that kofn has.");
@@ -407,7 +407,7 @@ static _waits_ int issue_from_provider(struct tokens *t, const struct tokens_gra
   token.fields[TOKEN_POLICIES] = policies;
   token.fields[TOKEN_GROUPS] = groups;
   token.fields[TOKEN_CLAIMS] = "{}"; /* until the dialect is known */
-  struct principal *principal = NULL;
+  struct principal *principal = nullptr;
   err = source_principal(t->users, provider, &token, &principal);
   if (err < 0) return err;
   const enum dialect dialect = external_dialect(principal);

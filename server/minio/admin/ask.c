@@ -97,11 +97,11 @@ _waits_ bool madmin_change(struct madmin_call *call, enum directory_kind kind, c
                            json_t *in) {
   const struct directory_request r = {kind, DIRECTORY_CHANGE, name, .only_existing = true,
                                       .in = in};
-  return madmin_ask(call, r, NULL);
+  return madmin_ask(call, r, nullptr);
 }
 
 _waits_ bool madmin_remove(struct madmin_call *call, enum directory_kind kind, const char *name) {
-  return madmin_ask(call, (struct directory_request){kind, DIRECTORY_REMOVE, name}, NULL);
+  return madmin_ask(call, (struct directory_request){kind, DIRECTORY_REMOVE, name}, nullptr);
 }
 
 _waits_ bool madmin_ask_as_root(struct madmin_call *call, struct directory_request request,
@@ -120,7 +120,7 @@ _waits_ bool madmin_peek(struct madmin_call *call, enum directory_kind kind, con
 enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action) {
   const struct operator_asks asks = {call->op->identity, call->op->req,
                                      env_wall_ms(call->worker->objects.env)};
-  return operator_judge(&asks, action, false, NULL);
+  return operator_judge(&asks, action, false, nullptr);
 }
 
 bool madmin_may(const struct madmin_call *call, const char *action) {
@@ -165,7 +165,7 @@ json_t *names_joined(const json_t *names) {
     if (i > 0) put_u8(&w, ',');
     put_bytes(&w, slice_str(names_at(sorted, i)));
   }
-  return w.failed ? NULL : json_stringn(w.len ? (const char *)w.data : "", w.len);
+  return w.failed ? nullptr : json_stringn(w.len ? (const char *)w.data : "", w.len);
 }
 
 json_t *list_or_null(json_t *list) {

@@ -10,7 +10,7 @@ static json_t *now_json(const struct madmin_call *call) {
 /* ---- attach and detach ---- */
 
 static _waits_ bool links_change(struct madmin_call *call, bool attaches) {
-  json_auto_t *holder = NULL, *due = alloc_checked(json_array());
+  json_auto_t *holder = nullptr, *due = alloc_checked(json_array());
   if (!madmin_read_encrypted(call)) return false;
   const char *user = madmin_text(call->body, "user"), *group = madmin_text(call->body, "group");
   const json_t *asked = json_object_get(call->body, "policies");
@@ -52,7 +52,7 @@ _waits_ bool madmin_policy_detach(struct madmin_call *call) {
 _waits_ bool madmin_policy_set(struct madmin_call *call) {
   const char *name = madmin_param(call, "userOrGroup");
   const bool is_group = strcmp(madmin_param(call, "isGroup"), "true") == 0;
-  json_auto_t *user = NULL;
+  json_auto_t *user = nullptr;
   if (madmin_caller_is_minio(call) && !madmin_may(call, "admin:AttachUserOrGroupPolicy"))
     return madmin_deny(call, "no policy allows admin:AttachUserOrGroupPolicy");
   if (!is_group && !madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
@@ -129,9 +129,9 @@ static json_t *policy_mappings(const json_t *users, const json_t *groups, const 
 }
 
 _waits_ bool madmin_policy_entities(struct madmin_call *call) {
-  json_auto_t *users = NULL, *groups = NULL;
-  if (!madmin_peek(call, DIRECTORY_USERS, NULL, &users)) return false;
-  if (!madmin_peek(call, DIRECTORY_GROUPS, NULL, &groups)) return false;
+  json_auto_t *users = nullptr, *groups = nullptr;
+  if (!madmin_peek(call, DIRECTORY_USERS, nullptr, &users)) return false;
+  if (!madmin_peek(call, DIRECTORY_GROUPS, nullptr, &groups)) return false;
   const json_t *of_users = json_object_get(call->query, "user");
   const json_t *of_groups = json_object_get(call->query, "group");
   const json_t *of_policies = json_object_get(call->query, "policy");

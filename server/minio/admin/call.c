@@ -113,8 +113,8 @@ static void derive_run(uv_work_t *work) {
 
 static void derive_done(uv_work_t *work, int status) {
   struct derivation *d = container_of(work, struct derivation, work);
-  d->call->op->running.cancel = NULL;
-  d->call->op->state = NULL;
+  d->call->op->running.cancel = nullptr;
+  d->call->op->state = nullptr;
   fiber_done(&d->wait, status < 0 ? ERR_CLIENT_GONE : d->err);
 }
 
@@ -123,7 +123,7 @@ static void derive_cancel(struct s3_op *op) {
 }
 
 static _waits_ bool derive(struct madmin_call *call) {
-  struct derivation d = {call, FIBER_WAIT(NULL)};
+  struct derivation d = {call, FIBER_WAIT(nullptr)};
   if (atomic_fetch_add(&derivations, 1) >= MADMIN_DERIVATIONS_MAX ||
       uv_queue_work(&call->worker->loop, &d.work, derive_run, derive_done) != 0) {
     atomic_fetch_sub(&derivations, 1);

@@ -5,7 +5,7 @@
 
 json_t *madmin_document_field(json_t *object, const char *name) {
   const char *key;
-  json_t *value, *found = NULL;
+  json_t *value, *found = nullptr;
   json_object_foreach(object, key, value) {
     if (strcasecmp(key, name) == 0 && !json_is_null(value)) found = value;
   }

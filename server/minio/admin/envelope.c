@@ -31,7 +31,7 @@ static void fragments_end(struct fragments *f) {
 static bool fragments_start(struct fragments *f, bool seals) {
   for (unsigned i = 0; i < 4; i++) f->nonce[ENVELOPE_NONCE_LEN + i] = (uint8_t)(f->number >> 8 * i);
   f->number++;
-  return EVP_CipherInit_ex(f->evp, NULL, NULL, NULL, f->nonce, seals);
+  return EVP_CipherInit_ex(f->evp, nullptr, nullptr, nullptr, f->nonce, seals);
 }
 
 static bool fragments_begin(struct fragments *f, const struct envelope_key *key,
@@ -42,8 +42,8 @@ static bool fragments_begin(struct fragments *f, const struct envelope_key *key,
   memcpy(f->nonce, nonce, ENVELOPE_NONCE_LEN);
   f->evp = EVP_CIPHER_CTX_new();
   return f->evp &&
-         EVP_EncryptInit_ex(f->evp, chacha ? EVP_chacha20_poly1305() : EVP_aes_256_gcm(), NULL,
-                            key->bytes, NULL) &&
+         EVP_EncryptInit_ex(f->evp, chacha ? EVP_chacha20_poly1305() : EVP_aes_256_gcm(), nullptr,
+                            key->bytes, nullptr) &&
          fragments_start(f, true) && EVP_CipherFinal_ex(f->evp, tag, &len) &&
          EVP_CIPHER_CTX_ctrl(f->evp, EVP_CTRL_AEAD_GET_TAG, ENVELOPE_TAG_LEN, tag);
 }
@@ -54,7 +54,7 @@ static bool fragments_next(struct fragments *f, struct slice in, bool last, uint
   int len;
   f->associated[0] = last ? LAST_FRAGMENT : 0;
   return fragments_start(f, f->seals) &&
-         EVP_CipherUpdate(f->evp, NULL, &len, f->associated, sizeof f->associated) &&
+         EVP_CipherUpdate(f->evp, nullptr, &len, f->associated, sizeof f->associated) &&
          (in.len == 0 || EVP_CipherUpdate(f->evp, out, &len, in.data, (int)in.len)) &&
          (f->seals || EVP_CIPHER_CTX_ctrl(f->evp, EVP_CTRL_AEAD_SET_TAG, ENVELOPE_TAG_LEN, tag)) &&
          EVP_CipherFinal_ex(f->evp, tag, &len) &&
@@ -107,7 +107,7 @@ int envelope_open(const struct envelope_key *key, struct slice envelope, struct 
                  MIN(envelope.len - at - sizeof tag, (size_t)ENVELOPE_FRAGMENT_BYTES_MAX));
     memcpy(tag, text.data + text.len, sizeof tag);
     at += text.len + sizeof tag;
-    uint8_t *plain = text.len ? put_space(out, text.len) : NULL;
+    uint8_t *plain = text.len ? put_space(out, text.len) : nullptr;
     if (out->failed) return -ENOMEM;
     if (!fragments_next(&f, text, at == envelope.len, plain, tag)) return ERR_INVALID;
   } while (at < envelope.len);

@@ -2,8 +2,8 @@
 #include "server/minio/admin/handlers.h"
 
 _waits_ bool madmin_group_list(struct madmin_call *call) {
-  json_auto_t *groups = NULL;
-  if (!madmin_list(call, DIRECTORY_GROUPS, NULL, &groups)) return false;
+  json_auto_t *groups = nullptr;
+  if (!madmin_list(call, DIRECTORY_GROUPS, nullptr, &groups)) return false;
   json_t *names = json_array();
   for (size_t i = 0; i < json_array_size(groups); i++)
     if (json_array_append(names, json_object_get(json_array_get(groups, i), "name")) < 0)
@@ -12,7 +12,7 @@ _waits_ bool madmin_group_list(struct madmin_call *call) {
 }
 
 _waits_ bool madmin_group_info(struct madmin_call *call) {
-  json_auto_t *group = NULL;
+  json_auto_t *group = nullptr;
   if (!madmin_list(call, DIRECTORY_GROUPS, madmin_param(call, "group"), &group)) return false;
   return madmin_answer(
       call, json_pack("{s:s, s:s, s:O, s:o}", "name", madmin_text(group, "name"), "status",
@@ -26,7 +26,7 @@ _waits_ bool madmin_group_status(struct madmin_call *call) {
 
 /* Adds or removes members. A removal that names no member removes the group, if that is empty. */
 _waits_ bool madmin_group_members(struct madmin_call *call) {
-  json_auto_t *group = NULL;
+  json_auto_t *group = nullptr;
   if (!madmin_read(call)) return false;
   const char *name = madmin_text(call->body, "group");
   const json_t *asked = json_object_get(call->body, "members");
@@ -45,7 +45,7 @@ _waits_ bool madmin_group_members(struct madmin_call *call) {
     return madmin_remove(call, DIRECTORY_GROUPS, name) && madmin_answer_empty(call, 200);
   }
   for (size_t i = 0; i < json_array_size(asked); i++) {
-    json_auto_t *user = NULL;
+    json_auto_t *user = nullptr;
     if (!madmin_peek(call, DIRECTORY_USERS, names_at(asked, i), &user)) return false;
     if (!user)
       return madmin_refuse(call, MADMIN_NO_SUCH_USER, "no such user: %s", names_at(asked, i));
@@ -53,7 +53,7 @@ _waits_ bool madmin_group_members(struct madmin_call *call) {
   if (!group) {
     const struct directory_request r = {DIRECTORY_GROUPS, DIRECTORY_CREATE, name,
                                         .in = json_object()};
-    if (!madmin_ask(call, r, NULL)) return false;
+    if (!madmin_ask(call, r, nullptr)) return false;
   }
   for (size_t i = 0; i < json_array_size(asked); i++) {
     if (names_have(members, names_at(asked, i)) != removes) continue;

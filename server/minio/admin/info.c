@@ -23,8 +23,8 @@ static json_t *drive_json(const struct state_poll *poll, unsigned d, struct driv
   const struct cluster_map *map = poll->map;
   const struct peer_state *heard = state_of(poll, d), *s = heard ? heard : &unknown;
   const int n = (int)map->pools[map->pool_default].n, at = (int)(counts->online + counts->offline);
-  counts->online += heard != NULL;
-  counts->offline += heard == NULL;
+  counts->online += heard != nullptr;
+  counts->offline += heard == nullptr;
   return json_pack("{s:o, s:s, s:b, s:I, s:I, s:I, s:i, s:i, s:i}", "endpoint",
                    admin_text(map->drives[d].name), "state", heard ? "ok" : "offline", "healing",
                    heard && !state_poll_votes(poll, d), "totalspace", (json_int_t)s->total_bytes,
@@ -92,20 +92,20 @@ _waits_ bool madmin_info(struct madmin_call *call) {
   json_t *doc = cluster_json(call->worker, poll);
   const unsigned buckets = use ? use->catalogue->buckets : 0;
   struct usage sum = {0};
-  bool known = use != NULL;
+  bool known = use != nullptr;
   for (unsigned i = 0; i < buckets; i++) {
     usage_add(&sum, &use->of[i].used);
     known = known && use->of[i].known;
   }
-  json_object_set_new(doc, "buckets", figure_json("count", buckets, use != NULL));
+  json_object_set_new(doc, "buckets", figure_json("count", buckets, use != nullptr));
   json_object_set_new(doc, "objects", figure_json("count", sum.objects, known));
   json_object_set_new(doc, "usage", figure_json("size", sum.bytes, known));
   return madmin_answer(call, doc);
 }
 
 _waits_ bool madmin_data_usage(struct madmin_call *call) {
-  _cleanup_(use_report_freep) struct use_report *use = NULL;
-  const int err = use_report_read(&call->worker->objects, NULL, &use);
+  _cleanup_(use_report_freep) struct use_report *use = nullptr;
+  const int err = use_report_read(&call->worker->objects, nullptr, &use);
   if (err < 0) return madmin_fail(call, err);
   json_auto_t *buckets = json_object();
   struct usage sum = {0};

@@ -70,7 +70,7 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
   static const struct field_names names = {"secretKey", "name",       "description",
                                            "policy",    "expiration", true};
   const struct principal *caller = call->op->identity->principal;
-  json_auto_t *taken = NULL, *key = NULL;
+  json_auto_t *taken = nullptr, *key = nullptr;
   if (caller->needs_policy && caller->grant_count == 0)
     return madmin_deny(call, "a user without a policy may do nothing");
   if (!madmin_read_encrypted(call)) return false;
@@ -109,7 +109,7 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
 /* The directory judges the rest of the caller's rights. */
 static _waits_ bool check_account_exists(struct madmin_call *call, const char *access_key) {
   const char *caller = call->op->identity->principal->name;
-  json_auto_t *key = NULL;
+  json_auto_t *key = nullptr;
   if (!madmin_peek(call, DIRECTORY_KEYS, access_key, &key)) return false;
   const bool visible = !call->only_own || strcmp(madmin_text(key, "user"), caller) == 0;
   return (visible && madmin_is_service_account(key)) ||

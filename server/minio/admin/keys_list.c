@@ -39,7 +39,7 @@ static json_t *accounts_by_user(const struct madmin_call *call, const json_t *ke
 _waits_ bool madmin_key_list(struct madmin_call *call) {
   const char *user = madmin_user_named(call, madmin_param(call, "user"));
   const struct directory_request r = {DIRECTORY_KEYS, DIRECTORY_LIST, .user = user};
-  json_auto_t *keys = NULL;
+  json_auto_t *keys = nullptr;
   if (!madmin_ask(call, r, &keys)) return false;
   json_auto_t *by_user = accounts_by_user(call, keys);
   if (!by_user) return madmin_fail(call, -ENOMEM);
@@ -64,22 +64,22 @@ _waits_ bool madmin_key_list_bulk(struct madmin_call *call) {
   const char *first = madmin_user_named(call, madmin_param(call, "users"));
   const bool is_own = json_array_size(names) <= 1 && !bulk_asks_all(call) &&
                       strcmp(first, madmin_user_named(call, "")) == 0;
-  json_auto_t *keys = NULL, *users = NULL;
+  json_auto_t *keys = nullptr, *users = nullptr;
   if (call->only_own && !is_own)
     return madmin_deny(call, "no policy allows admin:ListServiceAccounts");
   if (bulk_asks_all(call) && !madmin_may(call, "admin:ListUsers"))
     return madmin_deny(call, "no policy allows admin:ListUsers");
-  if (!madmin_list(call, DIRECTORY_KEYS, NULL, &keys)) return false;
-  if (!madmin_peek(call, DIRECTORY_USERS, NULL, &users)) return false;
+  if (!madmin_list(call, DIRECTORY_KEYS, nullptr, &keys)) return false;
+  if (!madmin_peek(call, DIRECTORY_USERS, nullptr, &users)) return false;
 
   const char *type = madmin_param(call, "listType");
   const bool only_users = strcmp(type, "users-only") == 0;
   const bool only_holders = strcmp(type, "svcacc-only") == 0;
   json_auto_t *by_user = accounts_by_user(call, keys);
-  json_t *doc = by_user ? json_object() : NULL;
+  json_t *doc = by_user ? json_object() : nullptr;
   for (size_t i = 0; strcmp(type, "sts-only") != 0 && i < json_array_size(users); i++) {
     const char *user = madmin_text(json_array_get(users, i), "name");
-    json_t *accounts = only_users ? NULL : json_object_get(by_user, user);
+    json_t *accounts = only_users ? nullptr : json_object_get(by_user, user);
     if (!bulk_asks_for(call, user) || (only_holders && !accounts)) continue;
     if (json_object_set_new(doc, madmin_user_shown(call, user),
                             json_pack("{s:O?}", "serviceAccounts", accounts)) < 0)
@@ -105,7 +105,7 @@ static json_t *statement_of(const char *bucket, bool write) {
 static json_t *inline_policy_of(const char *text) {
   struct key_policy words;
   if (key_policy_parse(text, &words) < 0 || words.kind == KEY_POLICY_JSON)
-    return json_loads(text, 0, NULL);
+    return json_loads(text, 0, nullptr);
   if (words.kind == KEY_POLICY_READONLY)
     return policy_of(json_pack("[o]", statement_of("*", false)));
   json_t *statements = json_array();
@@ -117,7 +117,7 @@ static json_t *inline_policy_of(const char *text) {
 /* Merges the policies of a user into one. A user who is disabled or gone has none. */
 static _waits_ bool inherited_policy(struct madmin_call *call, const char *user_name,
                                      json_t **ret) {
-  struct principal *user = NULL;
+  struct principal *user = nullptr;
   const int err = await_users_principal(call->worker->users, user_name, &user);
   if (err < 0 && err != ERR_NOT_FOUND) return madmin_fail(call, err);
   const bool uses_overrides = user && !user->is_root && user->dialect == DIALECT_MINIO;
@@ -129,11 +129,12 @@ static _waits_ bool inherited_policy(struct madmin_call *call, const char *user_
 
   json_auto_t *statements = json_array();
   for (size_t i = 0; i < json_array_size(names); i++) {
-    json_auto_t *policy = NULL;
+    json_auto_t *policy = nullptr;
     if (!madmin_peek(call, DIRECTORY_POLICIES, names_at(names, i), &policy)) return false;
     const int builtin = uses_overrides ? -1 : builtin_policy_find(names_at(names, i));
-    json_auto_t *document = builtin >= 0 ? json_loads(builtin_policies[builtin].document, 0, NULL)
-                                         : json_incref(json_object_get(policy, "document"));
+    json_auto_t *document = builtin >= 0
+                                ? json_loads(builtin_policies[builtin].document, 0, nullptr)
+                                : json_incref(json_object_get(policy, "document"));
     json_t *more = madmin_document_field(document, "Statement");
     if (json_is_object(more)) json_array_append(statements, more);
     if (json_is_array(more)) json_array_extend(statements, more);
@@ -143,7 +144,7 @@ static _waits_ bool inherited_policy(struct madmin_call *call, const char *user_
 }
 
 _waits_ bool madmin_key_info(struct madmin_call *call) {
-  json_auto_t *key = NULL, *policy = NULL;
+  json_auto_t *key = nullptr, *policy = nullptr;
   if (!madmin_list(call, DIRECTORY_KEYS, madmin_param(call, "accessKey"), &key)) return false;
   if (!madmin_is_service_account(key))
     return madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
@@ -152,7 +153,7 @@ _waits_ bool madmin_key_info(struct madmin_call *call) {
   else if (!inherited_policy(call, madmin_text(key, "user"), &policy))
     return false;
   _cleanup_free_ char *text = json_dumps(policy, JSON_INDENT(1));
-  json_t *doc = key_json(call, key, NULL);
+  json_t *doc = key_json(call, key, nullptr);
   if (json_object_update_new(doc, json_pack("{s:s, s:s, s:s}", "policy", text, "userType",
                                             "Service Account", "userProvider", "builtin")) < 0)
     json_decref(TAKE(doc));

@@ -2,8 +2,8 @@
 #include "server/minio/admin/handlers.h"
 
 _waits_ bool madmin_policy_list(struct madmin_call *call) {
-  json_auto_t *policies = NULL;
-  if (!madmin_list(call, DIRECTORY_POLICIES, NULL, &policies)) return false;
+  json_auto_t *policies = nullptr;
+  if (!madmin_list(call, DIRECTORY_POLICIES, nullptr, &policies)) return false;
   json_t *doc = json_object();
   for (size_t i = 0; i < json_array_size(policies); i++) {
     const json_t *policy = json_array_get(policies, i);
@@ -15,7 +15,7 @@ _waits_ bool madmin_policy_list(struct madmin_call *call) {
 
 _waits_ bool madmin_policy_info(struct madmin_call *call) {
   const char *name = madmin_param(call, "name");
-  json_auto_t *policy = NULL;
+  json_auto_t *policy = nullptr;
   if (!madmin_list(call, DIRECTORY_POLICIES, name, &policy)) return false;
   json_t *document = json_object_get(policy, "document");
   if (!madmin_param(call, "v")[0]) return madmin_answer(call, json_incref(document));
@@ -24,20 +24,20 @@ _waits_ bool madmin_policy_info(struct madmin_call *call) {
 
 _waits_ bool madmin_policy_add(struct madmin_call *call) {
   const char *name = madmin_param(call, "name");
-  json_auto_t *policy = NULL;
+  json_auto_t *policy = nullptr;
   if (!madmin_read(call) || !madmin_peek(call, DIRECTORY_POLICIES, name, &policy)) return false;
   if (madmin_entry_is_minio(policy) && json_equal(json_object_get(policy, "document"), call->body))
     return madmin_answer_empty(call, 200);
   const struct directory_request r = {DIRECTORY_POLICIES,
                                       policy ? DIRECTORY_CHANGE : DIRECTORY_CREATE, name,
                                       .in = json_incref(call->body), .dialect = DIALECT_MINIO};
-  return madmin_ask(call, r, NULL) && madmin_answer_empty(call, 200);
+  return madmin_ask(call, r, nullptr) && madmin_answer_empty(call, 200);
 }
 
 static _waits_ bool check_unattached(struct madmin_call *call, enum directory_kind kind,
                                      const char *policy) {
-  json_auto_t *entries = NULL;
-  if (!madmin_peek(call, kind, NULL, &entries)) return false;
+  json_auto_t *entries = nullptr;
+  if (!madmin_peek(call, kind, nullptr, &entries)) return false;
   for (size_t i = 0; i < json_array_size(entries); i++) {
     const json_t *entry = json_array_get(entries, i);
     if (names_have(json_object_get(entry, "policies"), policy))
@@ -49,7 +49,7 @@ static _waits_ bool check_unattached(struct madmin_call *call, enum directory_ki
 
 _waits_ bool madmin_policy_remove(struct madmin_call *call) {
   const char *name = madmin_param(call, "name");
-  json_auto_t *policy = NULL;
+  json_auto_t *policy = nullptr;
   if (!madmin_peek(call, DIRECTORY_POLICIES, name, &policy)) return false;
   if (!policy) return madmin_answer_empty(call, 200);
   return check_unattached(call, DIRECTORY_USERS, name) &&

@@ -36,7 +36,7 @@ static void limits_done(void *wait, int err, struct limits *limits) {
 
 _waits_ bool madmin_quota_get(struct madmin_call *call) {
   const struct bucket_info *bucket = &call->op->bucket;
-  _cleanup_free_ struct limits *limits = NULL;
+  _cleanup_free_ struct limits *limits = nullptr;
   if (!bucket_find(call)) return false;
   struct fiber_wait wait = FIBER_WAIT(&limits);
   const int err = fiber_await(
@@ -46,7 +46,7 @@ _waits_ bool madmin_quota_get(struct madmin_call *call) {
   const uint64_t most = limit ? limit->most.of[QUOTA_BYTES] : QUOTA_NONE;
   const json_int_t bytes = most == QUOTA_NONE ? 0 : (json_int_t)most;
   return madmin_answer(call, json_pack("{s:I, s:I, s:s*}", "quota", bytes, "size", bytes,
-                                       "quotatype", most == QUOTA_NONE ? NULL : "hard"));
+                                       "quotatype", most == QUOTA_NONE ? nullptr : "hard"));
 }
 
 _waits_ bool madmin_quota_set(struct madmin_call *call) {
@@ -67,7 +67,7 @@ _waits_ bool madmin_quota_set(struct madmin_call *call) {
   struct limits_edit edit = {.bucket = bucket->uuid, .most = QUOTA_UNLIMITED};
   edit.sets[QUOTA_BYTES] = true;
   if (bytes) edit.most.of[QUOTA_BYTES] = (uint64_t)bytes;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   const int err = fiber_await(
       &wait, limits_change_start(&call->worker->objects, bucket->owner, &edit, fiber_done, &wait));
 

@@ -20,7 +20,7 @@ static bool may_attach(const struct madmin_call *call) {
 
 _waits_ bool madmin_repair_user(struct madmin_call *call, const json_t *user) {
   const char *name = madmin_text(user, "name");
-  json_auto_t *key = NULL;
+  json_auto_t *key = nullptr;
   if (!json_is_false(json_object_get(user, "create_buckets")) || madmin_entry_is_minio(user) ||
       !may_attach(call))
     return true;
@@ -39,8 +39,8 @@ static bool same_field(const json_t *key, const json_t *asked, const char *field
 static bool same_policy(const json_t *key, const json_t *asked) {
   const char *stored = madmin_text(key, "policy"), *written = madmin_text(asked, "policy");
   if (strcmp(stored, written) == 0) return true;
-  json_auto_t *a = json_loads(stored, 0, NULL);
-  json_auto_t *b = json_loads(written, 0, NULL);
+  json_auto_t *a = json_loads(stored, 0, nullptr);
+  json_auto_t *b = json_loads(written, 0, nullptr);
   return json_equal(a, b);
 }
 

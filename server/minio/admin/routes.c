@@ -69,7 +69,7 @@ static _waits_ bool route_authorize(struct madmin_call *call) {
   /* Decrypting is costly, so it comes before the verdict only if the caller may set an expiry. */
   if (route->expiry && !s3_identity_is_limited(op->identity) && !madmin_read_encrypted(call))
     return false;
-  _cleanup_(s3_values_free) struct s3_values given = {NULL};
+  _cleanup_(s3_values_free) struct s3_values given = {nullptr};
   const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env),
                                      &given};
   if (route->expiry)
@@ -105,7 +105,7 @@ static _waits_ void route_serve(void *op) {
 static void route_has_body(struct s3_op *op, struct slice body) {
   struct madmin_call call;
   if (atomic_fetch_add(&calls, 1) < CALLS_MAX &&
-      fiber_start(op->s3->objects->env, NULL, op->route->name, route_serve, op) == 0)
+      fiber_start(op->s3->objects->env, nullptr, op->route->name, route_serve, op) == 0)
     return;
   atomic_fetch_sub(&calls, 1);
   if (madmin_call_begin(&call, op)) madmin_fail(&call, ERR_SLOW_DOWN);

@@ -74,8 +74,8 @@ static json_t *user_json(const json_t *user) {
 }
 
 _waits_ bool madmin_user_list(struct madmin_call *call) {
-  json_auto_t *users = NULL;
-  if (!madmin_list(call, DIRECTORY_USERS, NULL, &users)) return false;
+  json_auto_t *users = nullptr;
+  if (!madmin_list(call, DIRECTORY_USERS, nullptr, &users)) return false;
   json_t *doc = json_object();
   for (size_t i = 0; i < json_array_size(users); i++) {
     const json_t *user = json_array_get(users, i);
@@ -88,7 +88,7 @@ _waits_ bool madmin_user_list(struct madmin_call *call) {
 
 _waits_ bool madmin_user_info(struct madmin_call *call) {
   const char *name = name_asked(call);
-  json_auto_t *user = NULL;
+  json_auto_t *user = nullptr;
   if (call->only_own && !is_caller(call, name))
     return madmin_deny(call, "no policy allows admin:GetUser");
   if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
@@ -135,7 +135,7 @@ static _waits_ bool add_set_user(struct madmin_call *call, const char *name, con
   json_t *in = json_pack("{s:s, s:b, s:s}", "name", name, "enabled", enables, "dialect",
                          dialect_name(DIALECT_MINIO));
   return madmin_ask(call, (struct directory_request){DIRECTORY_USERS, DIRECTORY_CREATE, .in = in},
-                    NULL);
+                    nullptr);
 }
 
 /* admin:CreateUser includes the first key only of a new user. An existing one may own a bucket or
@@ -147,7 +147,8 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
       .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name, "access_key", name, "secret_key",
                       madmin_text(call->body, "secretKey"), "name",
                       is_native ? NATIVE_KEY_LABEL : "", "dialect", dialect_name(DIALECT_MINIO))};
-  return call->only_own || user ? madmin_ask(call, r, NULL) : madmin_ask_as_root(call, r, NULL);
+  return call->only_own || user ? madmin_ask(call, r, nullptr)
+                                : madmin_ask_as_root(call, r, nullptr);
 }
 
 /* admin:CreateUser includes the secret, unless the key has an inline policy. A user of the dialect
@@ -161,8 +162,8 @@ static _waits_ bool add_change_key(struct madmin_call *call, const char *name, c
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CHANGE, name,
       .in = json_pack("{s:s, s:o*}", "secret_key", secret, "enabled",
-                      call->only_own ? NULL : json_true())};
-  return included ? madmin_ask_as_root(call, r, NULL) : madmin_ask(call, r, NULL);
+                      call->only_own ? nullptr : json_true())};
+  return included ? madmin_ask_as_root(call, r, nullptr) : madmin_ask(call, r, nullptr);
 }
 
 static json_int_t created_of(const json_t *entry) {
@@ -171,13 +172,13 @@ static json_int_t created_of(const json_t *entry) {
 
 static _waits_ bool key_remove_as_root(struct madmin_call *call, const char *access_key) {
   const struct directory_request r = {DIRECTORY_KEYS, DIRECTORY_REMOVE, access_key};
-  return madmin_ask_as_root(call, r, NULL);
+  return madmin_ask_as_root(call, r, nullptr);
 }
 
 _waits_ bool madmin_user_add(struct madmin_call *call) {
   const char *name = name_asked(call);
   const struct directory_request find_key = {DIRECTORY_KEYS, DIRECTORY_LIST, name, .secrets = true};
-  json_auto_t *key = NULL, *user = NULL;
+  json_auto_t *key = nullptr, *user = nullptr;
   if (!add_check_request(call, name) || !madmin_ask_as_root(call, find_key, &key)) return false;
   if (key && (!is_stored(key) || madmin_is_service_account(key)))
     return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
@@ -209,7 +210,7 @@ _waits_ bool madmin_user_status(struct madmin_call *call) {
 _waits_ bool madmin_user_remove(struct madmin_call *call) {
   const char *name = name_asked(call), *meant = madmin_user_named(call, name);
   const struct directory_request find_keys = {DIRECTORY_KEYS, DIRECTORY_LIST, .user = name};
-  json_auto_t *user = NULL, *keys = NULL;
+  json_auto_t *user = nullptr, *keys = nullptr;
   if (is_root(meant) || is_caller(call, meant))
     return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
                          "neither root nor the caller can be removed");

@@ -91,7 +91,7 @@ int minio_drive_read_json(const struct minio_drive *d, const char *path, json_t 
   if (st.st_size > MINIO_DOCUMENT_BYTES_MAX) return ERR_TOO_LARGE;
   char *text = xcalloc((size_t)st.st_size, 1);
   const int err = st.st_size ? minio_drive_read(fd, text, (size_t)st.st_size, 0) : ERR_BODY_SHORT;
-  json_auto_t *doc = err < 0 ? NULL : json_loadb(text, (size_t)st.st_size, 0, NULL);
+  json_auto_t *doc = err < 0 ? nullptr : json_loadb(text, (size_t)st.st_size, 0, nullptr);
   free(text);
   if (err < 0) return err;
   if (!json_is_object(doc)) return ERR_INVALID;

@@ -67,7 +67,7 @@ static void inline_locate(const struct meta_file *f, uint64_t at,
     struct byte_reader in = byte_reader_of(slice_of(is_read ? f->start + at : buffer, len));
     if (i == 0 && (get_u8(&in) != 1 || msgpack_map(&in) == 0)) return;
     struct minio_record *r =
-        minio_id_parse(msgpack_bytes(&in), &id) ? minio_records_find(list, &id) : NULL;
+        minio_id_parse(msgpack_bytes(&in), &id) ? minio_records_find(list, &id) : nullptr;
     const size_t shard_len = msgpack_bytes_len(&in);
     if (in.failed) return;
     at += len - byte_reader_left(&in);
@@ -91,7 +91,7 @@ static const char *records_read(const struct minio_drive *d, const char *dir, bo
     *list = (struct minio_records){xcalloc(1, sizeof *list->items), 1};
     list->items->type = MINIO_LEGACY;
   }
-  if (fd < 0) return fd == -ENOENT ? NULL : minio_drive_error(fd);
+  if (fd < 0) return fd == -ENOENT ? nullptr : minio_drive_error(fd);
   *f = (struct meta_file){fd, (uint64_t)st.st_size,
                           .is_kept = may_keep && st.st_size <= FIRST_READ_BYTES};
   int err = start_read(f, MIN(f->size, FIRST_READ_BYTES));
@@ -112,7 +112,7 @@ static int dir_add(void *names, const char *name, int type) {
 /* MinIO deletes a version's data directory before its record. The key's directory has just been
  * searched for xl.meta, so listing it costs no seek. */
 static void shards_find(const struct minio_drive *d, const char *dir, struct minio_records *list) {
-  json_auto_t *names = NULL;
+  json_auto_t *names = nullptr;
   char name[MINIO_ID_BYTES];
   for (struct minio_record *r = list->items; r && r < list->items + list->count; r++) {
     if (r->shard.inline_offset || !minio_record_has_shards(r)) continue;
@@ -161,7 +161,7 @@ static void dispute_note(struct set_load *l, const struct minio_vote *vote,
     v->missed_locks |= FACTS_HOLD;
     missed_lock_note(l, v->id, "legal hold", "");
   }
-  if (retention->until_ms > (uint64_t)time(NULL) * 1000) {
+  if (retention->until_ms > (uint64_t)time(nullptr) * 1000) {
     v->missed_locks |= FACTS_RETENTION;
     missed_lock_note(
         l, v->id,
@@ -252,7 +252,7 @@ static void set_load(struct minio_volume *v, unsigned number, struct minio_key *
   for (unsigned i = 0; i < set->width; i++) {
     const struct minio_drive *d = &set->drives[i];
     const char *problem =
-        d->path ? records_read(d, key->dir, !key->small_files[i], &files[i], &lists[i]) : NULL;
+        d->path ? records_read(d, key->dir, !key->small_files[i], &files[i], &lists[i]) : nullptr;
     if (!problem) continue;
     minio_records_free(&lists[i]);
     problem_count(&l, d, problem);
@@ -301,7 +301,7 @@ static void fs_folder_load(struct minio_volume *v, struct minio_key *key) {
   struct minio_attr etag = {SLICE_LIT("etag"), SLICE_LIT(EMPTY_MD5)};
   struct stat st;
   if (v->flags & MINIO_PARTLY_REMOVED) return; /* The removal may have emptied it. */
-  const int err = minio_drive_list(d, key->dir, entry_found, NULL);
+  const int err = minio_drive_list(d, key->dir, entry_found, nullptr);
   key->in_doubt = err != 0 && err != -ENOENT && err != -ENOTEMPTY;
   if (err < 0 || fstatat(d->fd, key->dir, &st, 0) < 0) return;
   const struct minio_record r = {MINIO_OBJECT, .time_ns = modified_ns(&st), .attrs = &etag,
@@ -311,7 +311,7 @@ static void fs_folder_load(struct minio_volume *v, struct minio_key *key) {
 
 static void fs_file_load(struct minio_volume *v, struct minio_key *key) {
   const struct minio_drive *d = v->sets->drives;
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   char path[PATH_MAX];
   struct stat st;
   _cleanup_(minio_drive_closep) int fd =
@@ -391,11 +391,11 @@ struct minio_key *minio_key_load(struct minio_volume *v, const char *path, const
 }
 
 struct minio_version *minio_key_version(const struct minio_key *key, struct slice id) {
-  if (id.len == 0 || id.len >= MINIO_ID_BYTES) return NULL;
+  if (id.len == 0 || id.len >= MINIO_ID_BYTES) return nullptr;
   for (size_t i = 0; i < key->count; i++)
     if (key->versions[i].id[0] == (char)id.data[0] && slice_eq(slice_str(key->versions[i].id), id))
       return &key->versions[i];
-  return NULL;
+  return nullptr;
 }
 
 void minio_key_unref(struct minio_key *key) {

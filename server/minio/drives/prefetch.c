@@ -77,7 +77,7 @@ static void *jobs_run(void *arg) {
   struct prefetch *p = arg;
   for (size_t i; (i = __atomic_fetch_add(&p->next_job, 1, __ATOMIC_RELAXED)) < p->job_count;)
     job_run(p, &p->jobs[i]);
-  return NULL;
+  return nullptr;
 }
 
 static void jobs_add(struct prefetch *p, struct minio_name *name, const struct minio_set *set) {
@@ -98,10 +98,10 @@ void minio_prefetch(const struct minio_volume *v, struct slice dir, struct minio
   size_t started = 0;
   sigset_t old;
   thread_signals_block(&old);
-  while (started + 1 < wanted && pthread_create(&threads[started], NULL, jobs_run, &p) == 0)
+  while (started + 1 < wanted && pthread_create(&threads[started], nullptr, jobs_run, &p) == 0)
     started++;
   thread_signals_restore(&old);
   jobs_run(&p);
-  while (started) pthread_join(threads[--started], NULL);
+  while (started) pthread_join(threads[--started], nullptr);
   free(p.jobs);
 }

@@ -53,7 +53,7 @@ static FILE *scratch_open(void) {
   const char *dir = getenv("TMPDIR");
   int fd = open(dir ? dir : "/var/tmp", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
   if (fd < 0) fd = memfd_create("names", MFD_CLOEXEC);
-  return fd < 0 ? NULL : alloc_checked(fdopen(fd, "w"));
+  return fd < 0 ? nullptr : alloc_checked(fdopen(fd, "w"));
 }
 
 static int run_spill(struct sorter *s, struct sorter_run *run) {
@@ -92,7 +92,7 @@ void sorter_finish(struct sorter *s) {
 }
 
 const struct sorter_entry *sorter_peek(const struct sorter *s) {
-  return s->run_count ? run_first(s->runs) : NULL;
+  return s->run_count ? run_first(s->runs) : nullptr;
 }
 
 int sorter_pop(struct sorter *s) {

@@ -46,7 +46,7 @@ static struct minio_key *cache_find(struct minio_source *s, const char *path) {
     struct minio_key *key = container_of(it, struct minio_key, slot_link);
     if (strcmp(key->path, path) == 0) return key;
   }
-  return NULL;
+  return nullptr;
 }
 
 static void cache_remove(struct minio_source *s, struct minio_key *key) {
@@ -93,7 +93,7 @@ struct key_job {
 
 static int key_load_work(void *arg) {
   struct key_job *job = arg;
-  job->key = minio_key_load(job->volume, job->path, NULL);
+  job->key = minio_key_load(job->volume, job->path, nullptr);
   return 0;
 }
 

@@ -33,7 +33,7 @@ int minio_system_read(struct minio_volume *v, const char *key, struct byte_write
                       struct config_error *e) {
   char path[PATH_MAX];
   _cleanup_(minio_key_unrefp) struct minio_key *loaded =
-      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), NULL);
+      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), nullptr);
   return newest_read(v, loaded, out, e);
 }
 
@@ -56,17 +56,17 @@ int minio_system_read_json(struct minio_volume *v, const char *key, json_t **ret
 /* The secrets are read only if they are needed, because their files may be pipes. */
 json_t *minio_settings_read(const struct dirs *volumes) {
   static const char key[] = "config/config.json";
-  struct minio_volume *v = NULL;
-  json_auto_t *config = NULL;
+  struct minio_volume *v = nullptr;
+  json_auto_t *config = nullptr;
   struct config_error e;
   if (minio_volume_open(volumes->paths, volumes->count, MINIO_MAY_RUN, &(struct minio_secrets){0},
                         &v, &e) < 0)
-    return NULL;
+    return nullptr;
   int err = minio_system_read_json(v, key, &config, &e);
   if (err == -ENOKEY && minio_secrets_from_env(&v->secrets, &e) == 0)
     err = minio_system_read_json(v, key, &config, &e);
   minio_volume_close(v);
-  if (err < 0) return NULL;
+  if (err < 0) return nullptr;
   json_t *variables = json_object();
   minio_config_variables(config, variables);
   return variables;
@@ -137,7 +137,7 @@ static bool is_absent(const struct minio_volume *v, const char *key) {
 }
 
 static bool is_policy(struct slice text) {
-  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, nullptr);
   return json_object_get(doc, "Statement");
 }
 
@@ -166,7 +166,7 @@ int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *f
   minio_path(key, "buckets/%.*s/.metadata.bin", (int)bucket.len, bucket.data);
   if (is_absent(v, key)) return own_file_read(v, bucket, file, out, e);
   _cleanup_(minio_key_unrefp) struct minio_key *loaded =
-      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), NULL);
+      minio_key_load(v, minio_path(path, MINIO_SYSTEM "/%s", key), nullptr);
   /* A bucket that is half made or half deleted has a remnant of this file, which MinIO ignores. */
   if (loaded->count == 0 && loaded->in_doubt) return 0;
   const int err = newest_read(v, loaded, &metadata, e);
@@ -183,7 +183,7 @@ static int iam_entry_read(struct minio_volume *v, const struct minio_iam_kind *k
                           const char *key, json_t *section, struct config_error *e) {
   const char *name = key + strlen(kind->folder);
   const size_t len = strlen(name) - MIN(strlen(name), strlen(kind->suffix));
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   if (len == 0 || strcmp(name + len, kind->suffix) != 0) return 0;
   const int err = minio_system_read_json(v, key, &doc, e);
   if (err < 0 || json_object_setn_new(section, name, len, kind->convert(doc)) == 0) return err;

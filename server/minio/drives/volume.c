@@ -47,24 +47,24 @@ int minio_secrets_from_env(struct minio_secrets *s, struct config_error *e) {
 
 static const struct minio_drive *drive_at(const struct minio_volume *v, const char *path) {
   struct stat theirs, ours;
-  if (stat(path, &theirs) < 0) return NULL;
+  if (stat(path, &theirs) < 0) return nullptr;
   for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
     for (const struct minio_drive *d = s->drives; d < s->drives + s->width; d++)
       if (d->path && fstat(d->fd, &ours) == 0 && ours.st_dev == theirs.st_dev &&
           ours.st_ino == theirs.st_ino)
         return d;
-  return NULL;
+  return nullptr;
 }
 
 /* Resolves an argument of a process as that process would, also if it is in a container. */
 static const struct minio_drive *drive_named(const struct minio_volume *v, const char *process,
                                              const char *word) {
   _cleanup_(dirs_free) struct dirs dirs = {0};
-  const struct minio_drive *found = NULL;
+  const struct minio_drive *found = nullptr;
   struct config_error unused;
   char path[PATH_MAX];
   if (strstr(word, "://")) word = strchrnul(strstr(word, "://") + 3, '/');
-  if (!word[0] || dirs_add(&dirs, word, &unused) < 0) return NULL;
+  if (!word[0] || dirs_add(&dirs, word, &unused) < 0) return nullptr;
   for (unsigned i = 0; !found && i < dirs.count; i++)
     found = drive_at(
         v, minio_path(path, "%s/%s/%s", process, word[0] == '/' ? "root" : "cwd", dirs.paths[i]));
@@ -78,10 +78,10 @@ static const struct minio_drive *drive_served_by(const struct minio_volume *v,
   if (readlink(minio_path(path, "%s/exe", process), program, sizeof program - 1) < 0 ||
       strncmp(basename(program), "minio", strlen("minio")) != 0 ||
       readlink("/proc/self/exe", own, sizeof own - 1) < 0 || strcmp(own, program) == 0)
-    return NULL;
+    return nullptr;
   FILE *words = fopen(minio_path(path, "%s/cmdline", process), "re");
-  const struct minio_drive *found = NULL;
-  _cleanup_free_ char *word = NULL;
+  const struct minio_drive *found = nullptr;
+  _cleanup_free_ char *word = nullptr;
   for (size_t cap = 0; words && !found && getdelim(&word, &cap, 0, words) > 0;)
     found = drive_named(v, process, word);
   if (words) fclose(words);
@@ -91,7 +91,7 @@ static const struct minio_drive *drive_served_by(const struct minio_volume *v,
 /* MinIO holds no lock. One that this process cannot see is noticed only once it writes. */
 static int processes_check(const struct minio_volume *v, struct config_error *e) {
   _cleanup_(globfree) glob_t processes = {0};
-  glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &processes);
+  glob("/proc/[0-9]*", GLOB_NOSORT, nullptr, &processes);
   for (size_t i = 0; i < processes.gl_pathc; i++) {
     const struct minio_drive *d = drive_served_by(v, processes.gl_pathv[i]);
     if (d)
@@ -146,7 +146,7 @@ static int drive_place(struct minio_volume *v, json_t *pools, const struct minio
 /* A directory that is no readable drive counts as a missing one, and `skipped` says why. */
 static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
                      struct config_error *skipped, struct config_error *e) {
-  json_auto_t *doc = NULL;
+  json_auto_t *doc = nullptr;
   struct minio_format format;
   _cleanup_(minio_drive_closep) int fd =
       minio_drive_open(&(struct minio_drive){.fd = AT_FDCWD}, dir, O_DIRECTORY);
@@ -214,7 +214,7 @@ int minio_volume_open(char *const dirs[], unsigned count, unsigned flags,
   int err = 0;
   v->secrets = *secrets;
   v->flags = flags;
-  pthread_mutex_init(&v->lock, NULL);
+  pthread_mutex_init(&v->lock, nullptr);
   for (size_t i = 0; i < ARRAY_LEN(v->notices); i++) v->notices[i] = json_object();
   for (unsigned i = 0; err == 0 && i < count; i++) err = drive_add(v, pools, dirs[i], &skipped, e);
   if (err == 0) err = sets_check(v, skipped.text, e);

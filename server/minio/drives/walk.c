@@ -126,7 +126,7 @@ static void level_pop(struct minio_walk *w) {
 
 static void batch_fill(struct minio_walk *w) {
   struct level *level = w->level;
-  struct minio_name *last = NULL;
+  struct minio_name *last = nullptr;
   batch_clear(level);
   for (const struct sorter_entry *entry; w->sort_err == 0 && (entry = sorter_peek(&level->entries));
        w->sort_err = sorter_pop(&level->entries)) {
@@ -150,14 +150,14 @@ static void batch_fill(struct minio_walk *w) {
 static const struct minio_name *level_next(struct minio_walk *w) {
   struct level *level = w->level;
   if (level->batch_at == level->batch_count) batch_fill(w);
-  if (level->batch_count == 0 || w->sort_err < 0) return NULL;
+  if (level->batch_count == 0 || w->sort_err < 0) return nullptr;
   const struct minio_name *name = &level->batch[level->batch_at++];
   memcpy(w->path + level->path_len, name->text, strlen(name->text) + 1);
   return name;
 }
 
 int minio_walk_next(struct minio_walk *w, struct minio_key **ret_key, struct config_error *e) {
-  if (!w->begun) level_push(w, NULL);
+  if (!w->begun) level_push(w, nullptr);
   /* A folder may be missing, but a bucket that has vanished must not look empty. */
   if (!w->has_listed && !strchr(w->path, '/')[1]) walk_skip(w, "", "no drive can list this bucket");
   w->begun = true;

@@ -49,13 +49,14 @@ static _waits_ void pending_watch(void *s3) {
 
 int damage_watch_start(struct s3 *s3) {
   pending_damage_load(s3->config->server.state_dir);
-  return fiber_start(s3->objects->env, NULL, "watch damage", pending_watch, s3);
+  return fiber_start(s3->objects->env, nullptr, "watch damage", pending_watch, s3);
 }
 
 _waits_ int damage_record_soon(struct s3 *s3) {
   struct pending_work work = {s3->config->server.state_dir, object_layer_level(s3->objects)};
   const int err = await_work(pending_add, &work, SIZE_MAX);
-  return err < 0 ? err : fiber_start(s3->objects->env, NULL, "record damage", pending_record, s3);
+  return err < 0 ? err
+                 : fiber_start(s3->objects->env, nullptr, "record damage", pending_record, s3);
 }
 
 void damage_hear(const struct config *config) {

@@ -38,7 +38,7 @@ static _waits_ bool point_read(const struct point_place *place, const struct cop
     return false;
   }
   if (catalog_key_unseal(call.answer.data, call.answer.len, place->key, &text) < 0) return true;
-  json_auto_t *point = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *point = json_loadb((const char *)text.data, text.len, 0, nullptr);
   const char *key = json_string_value(json_object_get(point, "key"));
   if (!key || !slice_eq(slice_str(key), v->key)) return true;
   point_set(point, "stored_ms", v->time_ms);
@@ -67,7 +67,7 @@ static _waits_ bool key_search(struct search *s, const struct list *versions) {
   const uint64_t in_later_keys = s->unreadable;
   for (const struct list *it = versions->prev; it != versions; it = it->prev) {
     const struct copy_version *v = version_of(it);
-    json_auto_t *point = NULL;
+    json_auto_t *point = nullptr;
     if (v->marker || v->size > POINT_BYTES_MAX) continue;
     const bool late = s->query.stored_ms && v->time_ms > s->query.stored_ms;
     s->has_later |= late;
@@ -287,14 +287,14 @@ _waits_ bool tally_source(struct s3 *s3, const char *bucket, uint64_t time_ms,
                           struct snapshot *copy, struct tally *ret, char *why) {
   struct copy_store store = {&copy_store_local, s3, .bucket = slice_str(bucket)};
   return !store.ops->survey(&store, SLICE_LIT(""), &store.traits, why) &&
-         tally_list(&store, time_ms, NULL, copy, ret, why);
+         tally_list(&store, time_ms, nullptr, copy, ret, why);
 }
 
 _waits_ bool tally_restored(struct remote *cluster, const char *bucket, struct tally *ret,
                             char *why) {
   struct copy_store store = {&copy_store_s3, cluster, .bucket = slice_str(bucket),
                              .is_target = true, .traits = {LIST_VERSIONS, .kofn = true}};
-  return tally_list(&store, UINT64_MAX, NULL, NULL, ret, why);
+  return tally_list(&store, UINT64_MAX, nullptr, nullptr, ret, why);
 }
 
 static _waits_ bool tally_without_history(struct deletions d, struct tally *ret, char *why) {
@@ -303,8 +303,8 @@ static _waits_ bool tally_without_history(struct deletions d, struct tally *ret,
   d.why = why;
   const bool ok =
       (store->traits.kofn || !tombstones_load(&d.tombstones, store, why)) &&
-      tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, NULL, ret, why);
-  ret->has_tombstones = d.tombstones.filter != NULL;
+      tally_list(store, point_can_cut(&store->traits) ? cut_ms : UINT64_MAX, &d, nullptr, ret, why);
+  ret->has_tombstones = d.tombstones.filter != nullptr;
   ret->later_tombstones = d.tombstones.later;
   tombstones_unload(&d.tombstones);
   return ok;
@@ -328,7 +328,7 @@ static _waits_ bool tally_history(struct copy_store store, uint64_t cut_ms, stru
   struct copy_history history = {store.arg, cut_ms, .listed = replica_found, .arg = sent};
   store.ops = &copy_store_history;
   store.arg = &history;
-  const bool ok = tally_list(&store, UINT64_MAX, NULL, copy, ret, why);
+  const bool ok = tally_list(&store, UINT64_MAX, nullptr, copy, ret, why);
   ret->later = history.later_replicas;
   return ok;
 }
@@ -341,7 +341,7 @@ _waits_ bool tally_copy(const struct point_place *place, struct slice bucket, ui
   if (!store.traits.history)
     return tally_without_history(
         (struct deletions){&store, {place->bucket, .cut_ms = cut_ms}, .sent = sent}, ret, why);
-  return tally_history(store, cut_ms, NULL, sent, ret, why);
+  return tally_history(store, cut_ms, nullptr, sent, ret, why);
 }
 
 static json_t *groups_json(const uint64_t *groups) {
@@ -462,10 +462,11 @@ _waits_ void snapshot_take(struct remote *remote, struct slice bucket, struct st
   copy->filter = xcalloc(FILTER_BITS / 8, 1);
   /* In this order, the second list notices a loss between the two. */
   if (store.traits.history)
-    ok = tally_history(store, cut_ms, copy, NULL, &copy->tally, why) &&
-         (!earlier_ms || tally_history(store, earlier_ms, NULL, &copy->sent, &copy->earlier, why));
+    ok = tally_history(store, cut_ms, copy, nullptr, &copy->tally, why) &&
+         (!earlier_ms ||
+          tally_history(store, earlier_ms, nullptr, &copy->sent, &copy->earlier, why));
   else
-    ok = tally_list(&store, store.traits.exact ? point_get(at, "time_ms") : cut_ms, NULL, copy,
+    ok = tally_list(&store, store.traits.exact ? point_get(at, "time_ms") : cut_ms, nullptr, copy,
                     &copy->tally, why);
   if (!ok) snapshot_free(copy);
   copy->remote = remote;
@@ -564,7 +565,7 @@ _waits_ bool snapshot_check(const struct point_place *place, struct slice bucket
   copy->lost = point_get(summary, "lost");
   if (!snapshot_differs(copy, summary)) return true;
   if (cut_ms != point_get(summary, "cut_ms") &&
-      !tally_copy(place, bucket, cut_ms, NULL, &then, why))
+      !tally_copy(place, bucket, cut_ms, nullptr, &then, why))
     return false;
   copy->lost += snapshot_differs(&then, summary);
   return true;

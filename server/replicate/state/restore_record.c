@@ -18,7 +18,7 @@ static const struct id128 successor_docs = {
     {'k', 'o', 'f', 'n', ' ', 'r', 'e', 'p', 'l', 'a', 'c', 'e', 'd', ' ', 'b', 'y'}};
 
 static json_t *record_parse(struct slice text) {
-  json_t *record = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_t *record = json_loadb((const char *)text.data, text.len, 0, nullptr);
   if (!json_is_object(record)) json_decref(TAKE(record));
   return record;
 }
@@ -27,7 +27,7 @@ _waits_ int restore_record_read(struct object_layer *o, json_t **ret_record) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err = await_doc_read(o, &site_docs, KEY, &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
-  json_t *record = err == 0 ? record_parse(doc.text) : NULL;
+  json_t *record = err == 0 ? record_parse(doc.text) : nullptr;
   *ret_record = record ? record : alloc_checked(json_object());
   return 0;
 }
@@ -42,7 +42,7 @@ _waits_ int restore_record_write(struct object_layer *o, struct slice text) {
 }
 
 _waits_ int restore_is_filling(struct object_layer *o, const char *bucket) {
-  json_auto_t *record = NULL;
+  json_auto_t *record = nullptr;
   const int err = restore_record_read(o, &record);
   if (err < 0) return err;
   const json_t *recreated = json_object_get(json_object_get(record, "deleted"), "buckets");
@@ -70,7 +70,7 @@ _waits_ int restored_copy_add(struct object_layer *o, const struct bucket_info *
   store_be64(text, s3_key_hash(slice_str(url)));
   store_be64(text + sizeof(uint64_t), ms);
   const int err =
-      await_doc_write(o, &site_docs, slice_str(key.text), slice_of(text, sizeof text), NULL);
+      await_doc_write(o, &site_docs, slice_str(key.text), slice_of(text, sizeof text), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 

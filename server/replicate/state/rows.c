@@ -57,7 +57,7 @@ _waits_ bool rows_next(struct rows_iter *it, struct slice *ret_key) {
   const struct object_list_item *item = iter_next_object(&it->list);
   if (item)
     *ret_key = slice_of(item->key.data + ROWS_PREFIX_BYTES, item->key.len - ROWS_PREFIX_BYTES);
-  return item != NULL;
+  return item != nullptr;
 }
 
 void rows_iter_free(struct rows_iter *it) {
@@ -150,7 +150,7 @@ static _waits_ bool notes_put(struct copy_uploads *hooks, struct slice key, stru
   const struct id128 set = upload_notes_set(n->record);
   if (object_layer_level(n->o) < LEVEL_UPLOAD_NOTES) return false;
   key_filter_add(&n->filter, key);
-  return rows_write(n->o, &set, key, note, NULL) == 0;
+  return rows_write(n->o, &set, key, note, nullptr) == 0;
 }
 
 static _waits_ void notes_list(struct upload_notes *n) {

@@ -12,7 +12,7 @@
 
 static void close_on_error(struct tracker *tr, int err) {
   if (err == 0) return;
-  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
               "bucket %s: its replication state: %s", tr->bucket->name, err_words(err));
   tr->closed = true;
 }
@@ -188,7 +188,7 @@ static _waits_ void spare(struct tracker *tr, struct spared_keys *s, struct slic
   int err = id128_is_zero(&s->rows) ? 0 : ERR_CONFLICT;
   key_filter_add(&s->filter, key);
   for (unsigned i = 0; i < ROW_TRIES && err == ERR_CONFLICT; i++)
-    err = rows_write(tr->o, &s->rows, key, SLICE_LIT("spared"), NULL);
+    err = rows_write(tr->o, &s->rows, key, SLICE_LIT("spared"), nullptr);
   if (err != ERR_PRECONDITION) close_on_error(tr, err);
 }
 
@@ -218,7 +218,7 @@ _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides n
 static _waits_ bool delete_inherit(struct tracker *tr, struct slice key, struct failure *f) {
   _cleanup_(object_head_free) struct object_head head = {0};
   if (tr->bucket->versioning != VERSIONING_OFF ||
-      await_head(tr->o, tr->bucket, key, NULL, &head) == 0)
+      await_head(tr->o, tr->bucket, key, nullptr, &head) == 0)
     return false;
   const bool had = bucket_had(tr, key);
   if (!had && tr->scan.running) spare(tr, &tr->scan_spared, key);
@@ -312,7 +312,7 @@ _waits_ void tracker_recount(struct tracker *tr) {
 _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
                                    const struct failure_row *row) {
   INVARIANT(row->found);
-  const int err = row_replace(tr, key, NULL, row->etag);
+  const int err = row_replace(tr, key, nullptr, row->etag);
   if (!lost_race(err)) close_on_error(tr, err);
   tr->retry.attempts = 0;
   if (err < 0) return;
@@ -332,7 +332,7 @@ _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
 static _waits_ void legacy_migrate(struct tracker *tr, const struct failure_page *named) {
   const uint64_t now_ms = env_date_ms(tr->o->env);
   for (unsigned i = 0; i < named->count; i++) {
-    const int err = row_replace(tr, named->items[i].key, &named->items[i].failure, NULL);
+    const int err = row_replace(tr, named->items[i].key, &named->items[i].failure, nullptr);
     if (err != ERR_PRECONDITION) close_on_error(tr, err);
   }
   if (named->more)

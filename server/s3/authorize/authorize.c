@@ -19,7 +19,7 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 
-static const struct slice no_tags = {NULL, 0};
+static const struct slice no_tags = {nullptr, 0};
 
 /* Keeps the reason for the access log. Without memory the log has the error's message. */
 static void may_note(const struct s3_may *m, const char *action) {
@@ -40,7 +40,7 @@ static bool follows_minio(const struct s3_op *op, const struct bucket_info *buck
 
 /* A caller that may list a key may learn that it is missing. */
 static bool may_know(struct s3_may *m, struct slice key) {
-  struct slice whole = {NULL, 0};
+  struct slice whole = {nullptr, 0};
   if (may_keys_used(m->op, m->settings)) s3_values_add(&m->values, "s3:prefix", key);
   return m->values.err == 0 && may_action(m, "s3:ListBucket", whole);
 }
@@ -109,7 +109,7 @@ static void may_configured(void *arg, int err, struct s3_settings *settings) {
   else if (!tags && may_acls(m) != S3_ACLS_ALL && may_action(m, m->action, m->key))
     may_end(m, m->values.err);
   else if (object_get_version_start(m->op->s3->objects, &m->bucket, m->key,
-                                    m->named ? &m->version : NULL, false, &may_get_ops, m,
+                                    m->named ? &m->version : nullptr, false, &may_get_ops, m,
                                     &get) < 0)
     may_report(m, ERR_SLOW_DOWN);
 }
@@ -121,7 +121,7 @@ void may_start(const struct s3_may *asked, const struct object_version *version)
     return;
   }
   *m = *asked;
-  m->named = version != NULL;
+  m->named = version != nullptr;
   if (version) m->version = *version;
   s3_settings_get(m->op->s3, &m->bucket, may_configured, m);
 }
@@ -129,7 +129,7 @@ void may_start(const struct s3_may *asked, const struct object_version *version)
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg) {
-  s3_may_if_match(op, bucket, key, version, (struct slice){NULL, 0}, action, cb, arg);
+  s3_may_if_match(op, bucket, key, version, (struct slice){nullptr, 0}, action, cb, arg);
 }
 
 void s3_may_if_match(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
@@ -290,10 +290,10 @@ static enum s3_error authorize_further(struct s3_op *op) {
     return s3_refuse(op, S3E_INVALID_ARGUMENT,
                      "In the dialect minio, no segment of a key may be empty, . or ..");
   if (!s3_operation_is(op, "GetObjectAttributes"))
-    return authorize_more(op, needed, s3_actions_further(op, needed), NULL, no_tags);
-  enum s3_error refused = authorize_more(op, NULL, 0, attributes, no_tags);
+    return authorize_more(op, needed, s3_actions_further(op, needed), nullptr, no_tags);
+  enum s3_error refused = authorize_more(op, nullptr, 0, attributes, no_tags);
   return refused ? refused
-                 : authorize_more(op, NULL, 0, s3_action_for_version(op, attributes), no_tags);
+                 : authorize_more(op, nullptr, 0, s3_action_for_version(op, attributes), no_tags);
 }
 
 static void authorize_done(void *arg, int err) {
@@ -332,7 +332,7 @@ static void authorize_in_bucket(struct s3_op *op) {
   bool named = false;
   /* The handler refuses what is no version id. */
   if (s3_version_asked(op, &version, &named) > 0) named = false;
-  op->refusal = NULL;
+  op->refusal = nullptr;
   if (!is_expected_owner(op))
     authorize_refuse(op, "the bucket has another owner than x-amz-expected-bucket-owner names");
   else if (action)
@@ -343,7 +343,7 @@ static void authorize_in_bucket(struct s3_op *op) {
                                .is_target = true,
                                .cb = authorize_done,
                                .arg = op},
-              named ? &version : NULL);
+              named ? &version : nullptr);
   else if (!op->identity && !op->settings->policy)
     authorize_refuse(op, "the request is anonymous, and the bucket has no policy");
   else
@@ -385,7 +385,7 @@ static void authorize_begin(struct s3_op *op) {
   if (s3_values_need_body(op, may_keys_used(op, op->settings)))
     s3_body_read(op, S3_TAGS_XML_BYTES_MAX, authorize_decide);
   else
-    authorize_decide(op, (struct slice){NULL, 0});
+    authorize_decide(op, (struct slice){nullptr, 0});
 }
 
 void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
@@ -401,12 +401,12 @@ void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
 /* Answers if server.cors_origins or the bucket's dialect allows the request. */
 static bool preflight_open(struct s3_op *op) {
   if (!s3_cors_open_to(op->req->review_arg, op->req)) return false;
-  s3_answer(op, 200, (struct slice){NULL, 0});
+  s3_answer(op, 200, (struct slice){nullptr, 0});
   return true;
 }
 
 static void preflight_configured(struct s3_op *op) {
-  struct slice none = {NULL, 0};
+  struct slice none = {nullptr, 0};
   cors_default(op);
   if (!op->settings->cors && preflight_open(op)) return;
   if (!op->settings->cors)

@@ -33,6 +33,6 @@ bool s3_closed_denies(const struct s3_may *m, const struct policy_request *r) {
   if (policy.len < strlen(MARK) || memcmp(policy.data, MARK, strlen(MARK)) != 0) return false;
   if (!i || (m->bucket.versioning == VERSIONING_ENABLED && may_end_versions(r->action)))
     return true;
-  const bool of_object = memchr(r->resource.data, '/', r->resource.len) != NULL;
+  const bool of_object = memchr(r->resource.data, '/', r->resource.len) != nullptr;
   return !i->principal->is_root && (of_object || !s3_identity_owns(i, &m->bucket));
 }

@@ -42,11 +42,11 @@ _waits_ int s3_explain(struct s3 *s3, const struct s3_question *q, s3_verdict_fn
       err = s3_key_normalise(s3, &m->bucket, &m->key);
       if (err == ERR_INVALID) err = 0;
     }
-    if (err == 0) may_start(m, NULL);
+    if (err == 0) may_start(m, nullptr);
     return fiber_await(&e->wait, err);
   }
   if (q->bucket.len > 0) memcpy(m->bucket.name, q->bucket.data, q->bucket.len);
-  may_collect(m, (struct slice){NULL, 0});
+  may_collect(m, (struct slice){nullptr, 0});
   may_without_bucket(m, q->action);
   const int err = m->values.err;
   s3_values_free(&m->values);

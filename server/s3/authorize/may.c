@@ -22,7 +22,7 @@ static struct policy_principal principal_of(const struct s3_identity *i) {
   /* A token passes for its parent, or a key would escape a Deny that names it by AssumeRole. */
   const char *access_key = i->parent_key[0] ? i->parent_key : i->access_key;
   /* A provider chooses the names of its people, who must not pass for the user of that name. */
-  return (struct policy_principal){.name = slice_str(p->is_external ? NULL : p->name),
+  return (struct policy_principal){.name = slice_str(p->is_external ? nullptr : p->name),
                                    .canonical_id = slice_str(p->canonical_id),
                                    .access_key = slice_str(access_key)};
 }
@@ -64,7 +64,7 @@ enum s3_acls may_acls(const struct s3_may *m) {
 
 static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner) {
   const struct s3_identity *i = m->op->identity;
-  struct s3_grants_asker asker = {.canonical_id = i ? i->principal->canonical_id : NULL,
+  struct s3_grants_asker asker = {.canonical_id = i ? i->principal->canonical_id : nullptr,
                                   .owner = owner,
                                   .bucket_owner = asks_as_owner(m),
                                   .no_public = m->settings->ignore_acls};
@@ -85,7 +85,8 @@ bool may_acl_allows(const struct s3_may *m, const char *action) {
 /* ---- what conditions see ---- */
 
 uint64_t may_keys_used(const struct s3_op *op, const struct s3_settings *settings) {
-  return policy_keys_used(settings ? settings->policy : NULL) | s3_identity_keys_used(op->identity);
+  return policy_keys_used(settings ? settings->policy : nullptr) |
+         s3_identity_keys_used(op->identity);
 }
 
 bool may_wants_tags(const struct s3_may *m) {
@@ -96,7 +97,7 @@ bool may_wants_tags(const struct s3_may *m) {
 void may_collect(struct s3_may *m, struct slice stored_tags) {
   struct s3_subject subject = {.op = m->op,
                                .bucket = &m->bucket,
-                               .version = m->named ? &m->version : NULL,
+                               .version = m->named ? &m->version : nullptr,
                                .item_etag = m->item_etag,
                                .stored_tags = stored_tags,
                                .copied_tags = m->copied_tags,
@@ -167,7 +168,7 @@ static void question_init(struct question *q, const struct s3_may *m, const char
                                  .by_name = mends_policy(action),
                                  .any_listing = m->any_listing,
                                  .bound = m->bound};
-  q->minio = (struct s3_minio_check){NULL};
+  q->minio = (struct s3_minio_check){nullptr};
   if (!s3_identity_has_minio_policy(m->op->identity) &&
       !(m->settings && m->settings->policy_dialect == DIALECT_MINIO))
     return;

@@ -54,7 +54,7 @@ static const char *action_of_header(const struct s3_op *op, const char *action) 
     if (operation_is(op, rows[i].operation) &&
         http_slice_is(http_header_find(op->req, rows[i].header), rows[i].value))
       return rows[i].action;
-  return NULL;
+  return nullptr;
 }
 
 struct s3_minio_check s3_minio_check_for(const struct s3_op *op, const char *action) {
@@ -62,7 +62,8 @@ struct s3_minio_check s3_minio_check_for(const struct s3_op *op, const char *act
   if (operation_is(op, "GetObjectAttributes")) return attributes_check(op);
   if (is(action, "s3:GetObject")) return (struct s3_minio_check){action};
   if (operation_is(op, "DeleteBucketCors")) return (struct s3_minio_check){"s3:DeleteBucketCors"};
-  const char *instead = is(action, "s3:PutObject") ? NULL : minio_action_instead(slice_str(action));
+  const char *instead =
+      is(action, "s3:PutObject") ? nullptr : minio_action_instead(slice_str(action));
   struct s3_minio_check c = {instead ? instead : action};
   c.and_also = action_of_header(op, c.action);
   c.on_bucket = is(instead, "s3:GetBucketPolicy") || is(instead, "s3:PutBucketPolicy");
@@ -117,7 +118,7 @@ static bool has_same_value(const struct s3_op *op, struct slice key) {
 /* The id is that of the query or of a copy's source, and never that of a key in DeleteObjects. */
 static struct slice version_id(const struct s3_op *op) {
   static const char mark[] = "?versionId=";
-  const bool copies = op->route->header != NULL;
+  const bool copies = op->route->header != nullptr;
   if (!copies) return op->key.len > 0 ? s3_param(op, "versionId") : SLICE_LIT("");
   const struct slice source = http_header_find(op->req, "x-amz-copy-source");
   const uint8_t *at = memmem(source.data, source.len, mark, strlen(mark));

@@ -39,8 +39,8 @@ static bool may_read_rule(struct s3_op *op, const struct s3_replication_rule *ru
   const struct policy *others[] = {i->json, i->session, op->settings->policy};
   struct s3_may m = {
       .op = op, .bucket = op->bucket, .settings = op->settings, .action = "s3:GetObject"};
-  may_collect(&m, (struct slice){NULL, 0});
-  struct s3_values tags = {NULL};
+  may_collect(&m, (struct slice){nullptr, 0});
+  struct s3_values tags = {nullptr};
   for (const struct s3_tag *tag = rule->tags; tag < rule->tags + rule->tag_count; tag++)
     s3_values_append(&tags, SLICE_LIT(POLICY_KEY_EXISTING_TAG), tag->key, tag->value);
   s3_values_override(&m.values, &tags);
@@ -96,7 +96,7 @@ static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replica
                                uint64_t rules_ms) {
   struct users *users = r->s3->users;
   const uint64_t began_ms = env_now_ms(fiber_env());
-  struct s3_identity *found = NULL;
+  struct s3_identity *found = nullptr;
   if (r->rules_ms == rules_ms && began_ms < r->valid_ms) return 0;
   if (!users || !author->user.len) return ERR_NOT_FOUND;
   const struct slice access_key = author_key(users_config(users), author);
@@ -127,7 +127,7 @@ static int version_judge(struct s3_may *m, const struct s3_read_version *version
   const struct slice rights = version->rights;
   _cleanup_(byte_writer_free) struct byte_writer stored = {.max = S3_TAGS_XML_BYTES_MAX};
   _cleanup_free_ struct s3_tags *tags = xcalloc(1, sizeof *tags);
-  const uint8_t *end = rights.len ? memchr(rights.data, ';', rights.len) : NULL;
+  const uint8_t *end = rights.len ? memchr(rights.data, ';', rights.len) : nullptr;
   const size_t len = end ? (size_t)(end - rights.data) : 0;
   const struct slice none = {0};
   s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
@@ -156,7 +156,7 @@ _waits_ int s3_authorize_copy(struct s3_rule_reader *r, struct s3_settings *rule
   const struct s3_replication_author *author = &rules->replication->targets[target].author;
   if (!author->user.len && !author->access_key.len) return 0;
   _cleanup_(s3_settings_unrefp) struct s3_settings *held = rules;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *newest = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *newest = nullptr;
   _cleanup_free_ struct s3_op *op = xcalloc(1, sizeof *op); /* without a request */
   struct s3_may m = {.op = op, .key = version->key};
   char words[REASON_BYTES] =

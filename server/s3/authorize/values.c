@@ -46,7 +46,7 @@ static uint64_t now_ms(const struct lookup *l) {
 struct slice s3_header_or_field(const struct s3_op *op, const char *name) {
   if (strcmp(name, "x-amz-tagging") == 0 && s3_operation_is(op, "CopyObject") &&
       !slice_eq(http_header_find(op->req, "x-amz-tagging-directive"), SLICE_LIT("REPLACE")))
-    return (struct slice){NULL, 0};
+    return (struct slice){nullptr, 0};
   if (!op->authorize.fields) return http_header_find(op->req, name);
   const char *field = name;
   if (strcmp(name, "x-amz-acl") == 0) field = "acl";
@@ -54,7 +54,7 @@ struct slice s3_header_or_field(const struct s3_op *op, const char *name) {
   for (unsigned i = 0; i < op->authorize.field_count; i++)
     if (slice_eq(op->authorize.fields[i].name, slice_str(field)))
       return op->authorize.fields[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* ---- the signature ---- */
@@ -124,7 +124,7 @@ static void from_version(const struct lookup *l) {
 static void from_bucket_owner(const struct lookup *l) {
   if (!l->subject->bucket->owner[0]) {
     s3_values_add(l->out, l->key,
-                  slice_str(l->op->identity ? l->op->identity->principal->canonical_id : NULL));
+                  slice_str(l->op->identity ? l->op->identity->principal->canonical_id : nullptr));
     return;
   }
   give_text(l, l->subject->bucket->owner);
@@ -139,7 +139,7 @@ static void from_creation(const struct lookup *l) {
 
 /* Forms and DeleteObjects ignore conditional headers. */
 static struct slice condition_header(const struct s3_op *op, const char *name) {
-  if (op->route->on != S3_ON_OBJECT) return (struct slice){NULL, 0};
+  if (op->route->on != S3_ON_OBJECT) return (struct slice){nullptr, 0};
   return s3_etag_bare(http_header_find(op->req, name));
 }
 
@@ -228,7 +228,7 @@ static void give_tags(const struct lookup *l, const struct s3_tags *tags) {
 }
 
 static void give_stored_tags(const struct lookup *l, struct slice stored) {
-  struct s3_tags *tags = stored.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : NULL;
+  struct s3_tags *tags = stored.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : nullptr;
   if (!tags) return;
   if (s3_tags_decode(tags, stored) == 0)
     give_tags(l, tags);
@@ -246,7 +246,7 @@ static void from_request_tags(const struct lookup *l) {
   bool in_body = s3_operation_is(l->op, "PutObjectTagging");
   struct slice text =
       in_body ? l->op->whole_body.verified : s3_header_or_field(l->op, "x-amz-tagging");
-  struct s3_tags *tags = text.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : NULL;
+  struct s3_tags *tags = text.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : nullptr;
   if (!tags) return;
   int err = in_body || l->op->authorize.fields ? s3_tags_from_xml(tags, text)
                                                : s3_tags_from_query(tags, text);
@@ -257,7 +257,7 @@ static void from_request_tags(const struct lookup *l) {
 
 /* Gives the text of the element that the row names, or else the new bucket's tags. */
 static void from_new_bucket(const struct lookup *l) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (!s3_operation_is(l->op, "CreateBucket")) return;
   int err = xml_read(l->op->whole_body.verified, S3_NEW_BUCKET_ELEMENTS_MAX, &doc);
   if (err == -ENOMEM) l->out->err = ERR_SLOW_DOWN;
@@ -267,7 +267,7 @@ static void from_new_bucket(const struct lookup *l) {
     return;
   }
   const struct xml_node *set = xml_child(doc.root, "Tags");
-  struct s3_tags *tags = set ? tags_new(l, S3_BUCKET_TAGS_MAX) : NULL;
+  struct s3_tags *tags = set ? tags_new(l, S3_BUCKET_TAGS_MAX) : nullptr;
   if (tags && s3_tags_from_set(tags, set) == 0) give_tags(l, tags);
   free(tags);
 }

@@ -14,7 +14,7 @@ static void backup_created(void *arg, int err, const struct bucket_info *info) {
   if (err < 0)
     s3_answer_error(op, err == ERR_BUCKET_EXISTS ? S3E_BUCKET_EXISTS : s3_op_error(op, err, true));
   else
-    s3_answer(op, 200, (struct slice){NULL, 0});
+    s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 static void backup_create(struct s3_op *op) {
@@ -49,5 +49,5 @@ void s3_bucket_put_backup(struct s3_op *op) {
   if (s3_bucket_name_valid(name))
     bucket_lookup(op->s3->objects, name, false, backup_has_template, op);
   else
-    backup_has_template(op, ERR_NO_SUCH_BUCKET, NULL);
+    backup_has_template(op, ERR_NO_SUCH_BUCKET, nullptr);
 }

@@ -33,7 +33,7 @@ static void bucket_put_answer(struct s3_op *op) {
   char location[S3_BUCKET_NAME_MAX + 2] = "/";
   memcpy(location + 1, op->bucket_name, strlen(op->bucket_name) + 1);
   http_header_add(op->req, "Location", location);
-  s3_answer(op, 200, (struct slice){NULL, 0});
+  s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 /* Answers an owner that creates its bucket again. That succeeds only in us-east-1. The bucket does
@@ -126,14 +126,14 @@ static struct slice bucket_put_strange_header(const struct http_request *req) {
     bool known = global || slice_eq(h->name, SLICE_LIT("x-amz-bucket-object-lock-enabled"));
     if (slice_starts_with(h->name, SLICE_LIT("x-amz-bucket-")) && !known) return h->name;
   }
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* Does the same for the elements of the body. */
 static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
-  const struct xml_node *n = doc->root ? xml_child(doc->root, NULL) : NULL;
-  while (n && (xml_is(n, "LocationConstraint") || xml_is(n, "Tags"))) n = xml_next(n, NULL);
-  return n ? n->name : (struct slice){NULL, 0};
+  const struct xml_node *n = doc->root ? xml_child(doc->root, nullptr) : nullptr;
+  while (n && (xml_is(n, "LocationConstraint") || xml_is(n, "Tags"))) n = xml_next(n, nullptr);
+  return n ? n->name : (struct slice){nullptr, 0};
 }
 
 /* ---- what CreateBucket takes ---- */
@@ -183,7 +183,7 @@ static int bucket_put_location(struct slice body, struct xml_doc *doc, struct sl
 /* Reads <Tags> of the body into the form that GetBucketTagging returns. */
 static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   struct bucket_put *put = op->state;
-  const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
+  const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : nullptr;
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   if (!set) return S3E_NONE;
@@ -201,8 +201,8 @@ static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc
  * default. */
 static void bucket_put_body(struct s3_op *op, struct slice body) {
   struct bucket_put *put = op->state;
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  struct slice location = {NULL, 0}, asked = http_header_find(op->req, "x-kofn-pool");
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
+  struct slice location = {nullptr, 0}, asked = http_header_find(op->req, "x-kofn-pool");
   int err = bucket_put_location(body, &doc, &location);
   if (err < 0) {
     s3_answer_error(op, err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN);
@@ -283,7 +283,7 @@ void s3_bucket_head(struct s3_op *op) {
   http_header_add_slice(op->req, SLICE_LIT("x-amz-bucket-region"), s3_region_of(op, &op->bucket));
   http_header_add(op->req, "x-kofn-pool", op->s3->objects->map->pools[op->bucket.pool].name);
   http_header_add(op->req, "x-kofn-dialect", dialect_name(op->bucket.dialect));
-  s3_answer(op, 200, (struct slice){NULL, 0});
+  s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 static void bucket_delete_done(void *arg, int err, const struct bucket_info *info) {
@@ -295,7 +295,7 @@ static void bucket_delete_done(void *arg, int err, const struct bucket_info *inf
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
-    s3_answer(op, 204, (struct slice){NULL, 0});
+    s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 
 void s3_bucket_delete(struct s3_op *op) {

@@ -87,13 +87,13 @@ static enum s3_error list_query_parse(struct list_answer *a, const char **words)
     *words = "encoding-type is url, or absent.";
     return S3E_INVALID_ARGUMENT;
   }
-  q->v2 = type.data != NULL;
+  q->v2 = type.data != nullptr;
   q->fetch_owner = slice_eq(s3_param(op, "fetch-owner"), SLICE_LIT("true"));
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
   q->start = q->v2 ? s3_param(op, "start-after")
                    : s3_list_marker_read(q->url, s3_param(op, "marker"), q->marker_bytes);
-  q->token = q->v2 ? s3_param(op, "continuation-token") : (struct slice){NULL, 0};
+  q->token = q->v2 ? s3_param(op, "continuation-token") : (struct slice){nullptr, 0};
   if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) {
     *words = "max-keys is a number from 0 to 2147483647.";
     return S3E_INVALID_ARGUMENT;
@@ -122,7 +122,7 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
   for (unsigned i = 0; i < r->count; i++) {
     const struct object_list_item *item = &r->items[i];
     if (item->is_prefix) continue;
-    xml_open(w, "Contents", NULL);
+    xml_open(w, "Contents", nullptr);
     s3_list_text(w, a->q.url, "Key", item->key);
     xml_time(w, "LastModified", item->mtime_ms);
     xml_etag(w, "ETag", item->etag);
@@ -130,12 +130,12 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
     xml_u64(w, "Size", item->size);
     s3_list_class(w, item->class);
     if (!a->q.v2 || a->q.fetch_owner) s3_list_owner(w, a->op);
-    s3_list_metadata_mark(a->metadata, w, item->key, NULL);
+    s3_list_metadata_mark(a->metadata, w, item->key, nullptr);
     xml_close(w, "Contents");
   }
   for (unsigned i = 0; i < r->count; i++) {
     if (!r->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", NULL);
+    xml_open(w, "CommonPrefixes", nullptr);
     s3_list_text(w, a->q.url, "Prefix", r->items[i].key);
     xml_close(w, "CommonPrefixes");
   }
@@ -181,7 +181,7 @@ static void list_write(struct byte_writer *w, const struct list_answer *a,
 static void list_done(void *arg, const struct object_list_result *r) {
   struct list_answer *a = arg;
   struct s3_op *op = a->op;
-  op->running.list = NULL;
+  op->running.list = nullptr;
   if (r->err < 0) {
     free(a);
     s3_answer_unread(op, s3_op_error(op, r->err, true), r->undecided);

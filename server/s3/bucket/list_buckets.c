@@ -49,7 +49,7 @@ static void service_list_add(struct s3_op *op, const struct bucket_info *bucket)
   struct service_list *l = op->state;
   memcpy(l->last, bucket->name, sizeof l->last);
   l->found++;
-  xml_open(&l->out, "Bucket", NULL);
+  xml_open(&l->out, "Bucket", nullptr);
   xml_text(&l->out, "Name", slice_str(bucket->name));
   xml_time(&l->out, "CreationDate", bucket->created_ms);
   if (l->tells_region) xml_text(&l->out, "BucketRegion", s3_region_of(op, bucket));
@@ -115,7 +115,7 @@ void s3_service_list(struct s3_op *op) {
   xml_prolog(&l->out);
   xml_open(&l->out, "ListAllMyBucketsResult", XML_S3_NAMESPACE);
   s3_owner_write(&l->out, op, "Owner", op->identity->principal->canonical_id);
-  xml_open(&l->out, "Buckets", NULL);
+  xml_open(&l->out, "Buckets", nullptr);
   bool sees_all = op->identity->principal->is_root && region.len == 0;
   bucket_list(op->s3->objects, token, prefix,
               sees_all ? MIN(limit + 1, S3_LIST_KEYS_MAX) : S3_LIST_KEYS_MAX, service_list_page,

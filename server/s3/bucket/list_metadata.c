@@ -38,7 +38,7 @@ struct s3_list_metadata {
   struct mark marks[];
 };
 
-static const struct s3_route head_route = {HTTP_M_HEAD,  S3_ON_OBJECT,   NULL,
+static const struct s3_route head_route = {HTTP_M_HEAD,  S3_ON_OBJECT,   nullptr,
                                            "HeadObject", "s3:GetObject", true};
 static const struct s3_route tags_route = {HTTP_M_GET,         S3_ON_OBJECT,          "tagging",
                                            "GetObjectTagging", "s3:GetObjectTagging", true};
@@ -82,7 +82,7 @@ static int tags_write(struct byte_writer *w, struct s3_tags *tags, struct slice 
   s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
   const int err = s3_tags_decode(tags, stored);
   if (err < 0 || tags->count == 0) return err;
-  xml_open(w, "UserTags", NULL);
+  xml_open(w, "UserTags", nullptr);
   for (unsigned i = 0; i < tags->count; i++) {
     if (i > 0) put_bytes(w, SLICE_LIT("&amp;"));
     put_url(w, tags->tags[i].key, false);
@@ -107,14 +107,14 @@ static _waits_ int mark_fill(void *arg, size_t i) {
   const struct row *row = &head.row;
   if (m->op->gone) return ERR_CLIENT_GONE;
   int err = await_version_now(m->op->s3, &m->op->bucket, slice_of(mark->key, mark->key_len),
-                              mark->named ? &mark->version : NULL, &head);
+                              mark->named ? &mark->version : nullptr, &head);
   if (err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION || err == ERR_DELETE_MARKER) return 0;
   if (err < 0) return err;
   /* With SSE-C, HeadObject needs the client's key. */
   if (!s3_sse_is_client(row_attr_find(row, S3_SSE_ATTR)) &&
       may_read(&m->read, &head_route, mark, row)) {
     struct attr attr;
-    xml_open(&mark->xml, "UserMetadata", NULL);
+    xml_open(&mark->xml, "UserMetadata", nullptr);
     for (size_t at = 0; row_attr(row, &at, &attr);)
       attr_write(&mark->xml, s3_long_name_unfold(attr));
     xml_close(&mark->xml, "UserMetadata");
@@ -177,11 +177,12 @@ static _waits_ void metadata_read(void *arg) {
 struct s3_list_metadata *s3_list_metadata_new(struct s3_op *op, unsigned count_max) {
   if (count_max == 0 || !s3_behaviour(op->bucket.dialect)->lists_metadata ||
       !http_slice_is(s3_param(op, "metadata"), "true"))
-    return NULL;
+    return nullptr;
   /* Version 2 does not sign the parameter, so the holder of a URL could add it. */
-  if (op->auth.scheme == S3_SCHEME_V2 && op->auth.v2.presigned) return NULL;
+  if (op->auth.scheme == S3_SCHEME_V2 && op->auth.v2.presigned) return nullptr;
   /* An import would take this store for MinIO, and expect locks and checksums in the list. */
-  if (slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/"))) return NULL;
+  if (slice_starts_with(http_header_find(op->req, "user-agent"), SLICE_LIT("kofn/")))
+    return nullptr;
   struct s3_list_metadata *m = xcalloc(1, sizeof *m + count_max * sizeof *m->marks);
   m->op = op;
   m->read = *op;
@@ -208,6 +209,6 @@ void s3_list_metadata_answer(struct s3_op *op, struct s3_list_metadata *m,
   size_t bytes = sizeof *m + page->cap;
   for (unsigned i = 0; i < m->count; i++) bytes += sizeof *m->marks + m->marks[i].key_len;
   if (page->failed || !memory_hold(m, bytes) ||
-      fiber_start(op->s3->objects->env, NULL, "list metadata", metadata_read, m) < 0)
+      fiber_start(op->s3->objects->env, nullptr, "list metadata", metadata_read, m) < 0)
     metadata_finish(m, ERR_SLOW_DOWN);
 }

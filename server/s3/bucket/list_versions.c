@@ -75,7 +75,7 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
   char id[S3_VERSION_ID_BYTES];
   const struct object_version version = s3_version_of_item(item);
   s3_version_text(&version, id);
-  xml_open(w, element, NULL);
+  xml_open(w, element, nullptr);
   s3_list_text(w, a->q.url, "Key", item->key);
   xml_text(w, "VersionId", slice_str(id));
   xml_bool(w, "IsLatest", item->latest);
@@ -120,7 +120,7 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
     if (!r->items[i].is_prefix) versions_item(w, a, &r->items[i]);
   for (unsigned i = 0; i < r->count; i++) {
     if (!r->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", NULL);
+    xml_open(w, "CommonPrefixes", nullptr);
     s3_list_text(w, q->url, "Prefix", r->items[i].key);
     xml_close(w, "CommonPrefixes");
   }
@@ -135,7 +135,7 @@ static void versions_answer(struct versions_answer *a, const struct object_versi
   if (a->q.imports && s3_rights_are_open(op->s3))
     http_header_add(op->req, S3_RIGHTS_HEADER, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  a->metadata = a->q.imports ? NULL : s3_list_metadata_new(op, r->count);
+  a->metadata = a->q.imports ? nullptr : s3_list_metadata_new(op, r->count);
   versions_write(&w, a, r);
   s3_list_metadata_answer(op, a->metadata, &w);
 }
@@ -183,7 +183,7 @@ static _waits_ void history_answer(void *arg) {
 static void versions_done(void *arg, const struct object_versions_result *r) {
   struct versions_answer *a = arg;
   struct s3_op *op = a->op;
-  op->running.cancel = NULL;
+  op->running.cancel = nullptr;
   if (r->err < 0) {
     s3_answer_unread(op, s3_op_error(op, r->err, true), r->undecided);
     return;
@@ -195,7 +195,7 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
   a->page = *r;
   if (!r->count || !op->import.at_ms || !s3_import_keeps_history(op))
     versions_answer(a, r);
-  else if (fiber_start(op->s3->objects->env, NULL, "history list", history_answer, a) < 0)
+  else if (fiber_start(op->s3->objects->env, nullptr, "history list", history_answer, a) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 

@@ -57,13 +57,13 @@ static void check_found(void *arg, int err, const struct bucket_info *target) {
     c->target = *target;
     s3_logging_key(&c->logging, &op->bucket, op->s3->config->server.region, now_ms, now_ms, 0,
                    c->key);
-    s3_may(op, target, slice_str(c->key), NULL, "s3:PutObject", check_allowed, op);
+    s3_may(op, target, slice_str(c->key), nullptr, "s3:PutObject", check_allowed, op);
   }
 }
 
 static void check_body(struct s3_op *op, struct slice body) {
   struct target_check c = {.key = ""};
-  enum s3_error refused = s3_logging_read(body, &c.logging, NULL, &op->refusal);
+  enum s3_error refused = s3_logging_read(body, &c.logging, nullptr, &op->refusal);
   if (refused) {
     s3_answer_refusal(op, refused);
   } else if (!c.logging.target[0]) {

@@ -43,7 +43,7 @@ static void check_next(void *arg, int err, struct slice text, const char *etag) 
 
 static _waits_ void check_reserve(void *arg) {
   struct s3_op *op = arg;
-  check_next(op, root_keys_reserve(op->s3->users), SLICE_LIT(""), NULL);
+  check_next(op, root_keys_reserve(op->s3->users), SLICE_LIT(""), nullptr);
 }
 
 static void check_body(struct s3_op *op, struct slice body) {
@@ -59,8 +59,8 @@ static void check_body(struct s3_op *op, struct slice body) {
   else if (err < 0 || !op->s3->users || policy_flaw_find(c->policy, c->denied.words))
     check_end(op, 0);
   else if (!root_keys_are_granted(op->s3->users, body))
-    check_next(op, 0, SLICE_LIT(""), NULL);
-  else if (fiber_start(op->s3->objects->env, NULL, "root keys", check_reserve, op) < 0)
+    check_next(op, 0, SLICE_LIT(""), nullptr);
+  else if (fiber_start(op->s3->objects->env, nullptr, "root keys", check_reserve, op) < 0)
     check_end(op, ERR_SLOW_DOWN);
 }
 

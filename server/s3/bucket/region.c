@@ -23,7 +23,8 @@ static bool looks_like_region(struct slice name) {
 static struct slice region_meant(const struct s3_op *op, struct slice location) {
   bool pool = cluster_map_find_pool(op->s3->objects->map, location) > MAP_POOL_SYSTEM;
   if (slice_eq(location, SLICE_LIT("EU"))) return SLICE_LIT("eu-west-1");
-  if (location.len == 0 || (pool && !looks_like_region(location))) return (struct slice){NULL, 0};
+  if (location.len == 0 || (pool && !looks_like_region(location)))
+    return (struct slice){nullptr, 0};
   return location;
 }
 

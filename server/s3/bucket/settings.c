@@ -20,7 +20,7 @@ struct setting_change {
   uint8_t bytes[];
 };
 
-static const struct slice none = {NULL, 0};
+static const struct slice none = {nullptr, 0};
 
 static enum s3_section setting_section(const struct s3_op *op) {
   return (enum s3_section)(op->route->setting - s3_settings_table);
@@ -48,7 +48,7 @@ static void setting_stored(void *arg, int err, const struct bucket_info *info) {
   if (err < 0) {
     s3_answer_error(op, err == ERR_TOO_LARGE ? S3E_MAX_MESSAGE_LENGTH : s3_op_error(op, err, true));
   } else if (setting->needs_versioning && info->versioning != VERSIONING_ENABLED) {
-    bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
+    bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, nullptr,
                           setting_stored, op);
   } else {
     if (info->dialect != op->bucket.dialect)

@@ -69,7 +69,7 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
-    s3_answer(op, 200, (struct slice){NULL, 0});
+    s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 static void versioning_set(struct s3_op *op) {
@@ -81,8 +81,8 @@ static void versioning_set(struct s3_op *op) {
     return;
   }
   bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), v->to,
-                        v->to == VERSIONING_ENABLED ? NULL : &op->bucket.settings, versioning_done,
-                        op);
+                        v->to == VERSIONING_ENABLED ? nullptr : &op->bucket.settings,
+                        versioning_done, op);
 }
 
 /* Returns an element that asks for what kofn lacks, such as MfaDelete, or NULL. */
@@ -93,7 +93,7 @@ static const struct xml_node *versioning_lacked(const struct xml_node *root) {
                slice_eq(text, SLICE_LIT("false"));
     if (!xml_is(n, "Status") && (n->child || !off)) return n;
   }
-  return NULL;
+  return nullptr;
 }
 
 static enum s3_error versioning_parse(struct s3_op *op, struct slice xml,

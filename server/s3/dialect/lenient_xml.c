@@ -31,7 +31,7 @@ static const char *const extensions[] = {"ExpiredObjectAllVersions", "DelMarkerE
 static const char *extension_of(const struct xml_node *n) {
   for (size_t i = 0; i < ARRAY_LEN(extensions); i++)
     if (xml_is(n, extensions[i])) return extensions[i];
-  return NULL;
+  return nullptr;
 }
 
 static bool says_nothing(const struct xml_node *n, bool lifecycle) {
@@ -50,9 +50,9 @@ static bool says_nothing(const struct xml_node *n, bool lifecycle) {
 /* Of a rule's Prefix and Filter, returns an empty one that stands beside the other. */
 static const struct xml_node *spare_filter(const struct xml_node *rule) {
   const struct xml_node *prefix = xml_child(rule, "Prefix"), *filter = xml_child(rule, "Filter");
-  if (!prefix || !filter) return NULL;
+  if (!prefix || !filter) return nullptr;
   if (!prefix->child && prefix->text.len == 0) return prefix;
-  return !filter->child && xml_trimmed(filter).len == 0 ? filter : NULL;
+  return !filter->child && xml_trimmed(filter).len == 0 ? filter : nullptr;
 }
 
 /* Returns the child that S3 requires and MinIO does not, or "". */
@@ -81,7 +81,7 @@ static struct slice text_respelled(const struct xml_node *n) {
 /* Returns whether the element needs writing again. Its children have been handled. */
 static bool node_rewrite(struct xml_node *n, bool lifecycle) {
   const struct slice text = text_respelled(n);
-  const struct xml_node *spare = lifecycle ? spare_filter(n) : NULL;
+  const struct xml_node *spare = lifecycle ? spare_filter(n) : nullptr;
   bool changed = !slice_eq(text, n->text);
   n->text = text;
   for (struct xml_node **link = &n->child; *link;) {
@@ -118,7 +118,7 @@ static void tree_write(struct byte_writer *w, const struct xml_node *n, bool lif
 
 int s3_lenient_xml(const char *operation, struct slice body, struct byte_writer *w,
                    const char **ret_element) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   bool changed = false;
   for (; body.len > 0 && isspace(body.data[0]); changed = true)
     body = slice_of(body.data + 1, body.len - 1);

@@ -20,7 +20,7 @@ static const char *const methods[] = {"GET", "PUT", "POST", "DELETE", "HEAD"};
 
 /* At most one '*'. */
 static bool one_star(struct slice s) {
-  const uint8_t *star = s.len ? memchr(s.data, '*', s.len) : NULL;
+  const uint8_t *star = s.len ? memchr(s.data, '*', s.len) : nullptr;
   if (!star) return s.len > 0;
   size_t rest = (size_t)(s.data + s.len - star - 1);
   return !memchr(star + 1, '*', rest);
@@ -34,7 +34,7 @@ static bool header_text(struct slice s) {
 
 static int rule_check(const struct xml_node *rule) {
   unsigned origins = 0, verbs = 0;
-  for (const struct xml_node *n = xml_child(rule, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(rule, nullptr); n; n = xml_next(n, nullptr)) {
     struct slice text = xml_trimmed(n);
     bool fine = false;
     uint64_t seconds;
@@ -64,8 +64,8 @@ int s3_cors_parse(struct slice xml, struct s3_cors **ret_cors) {
   if (!cors) return -ENOMEM;
   int err = xml_read(xml, S3_CORS_ELEMENTS_MAX, &cors->doc);
   if (err == 0 && !xml_is(cors->doc.root, "CORSConfiguration")) err = ERR_INVALID;
-  const struct xml_node *rule = err == 0 ? xml_child(cors->doc.root, NULL) : NULL;
-  for (; rule && err == 0; rule = xml_next(rule, NULL), count++)
+  const struct xml_node *rule = err == 0 ? xml_child(cors->doc.root, nullptr) : nullptr;
+  for (; rule && err == 0; rule = xml_next(rule, nullptr), count++)
     err = xml_is(rule, "CORSRule") ? rule_check(rule) : ERR_INVALID;
   if (err == 0 && (count == 0 || count > S3_CORS_RULES_MAX)) err = ERR_INVALID;
   if (err < 0) {
@@ -103,7 +103,7 @@ static const struct xml_node *allowed(const struct xml_node *rule, const char *n
     struct slice pattern = xml_trimmed(n);
     if (any_case ? lower_like(pattern, text) : policy_like(pattern, text)) return n;
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool headers_allowed(const struct xml_node *rule, struct slice asked) {
@@ -114,7 +114,7 @@ static bool headers_allowed(const struct xml_node *rule, struct slice asked) {
     struct slice name = http_trim(slice_of(asked.data, len));
     if (++count > CORS_HEADERS_ASKED_MAX) return false;
     if (name.len > 0 && !allowed(rule, "AllowedHeader", name, true)) return false;
-    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){NULL, 0};
+    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){nullptr, 0};
   }
   return true;
 }
@@ -141,7 +141,7 @@ static void add_asked(struct http_request *req, struct slice asked) {
     struct slice name = http_trim(slice_of(asked.data, len));
     if (name.len > 0 && w.len > 0) put_bytes(&w, SLICE_LIT(", "));
     for (size_t i = 0; i < name.len; i++) put_u8(&w, http_lower(name.data[i]));
-    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){NULL, 0};
+    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){nullptr, 0};
   }
   if (w.len > 0 && !w.failed)
     http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Headers"), slice_of(w.data, w.len));
@@ -169,7 +169,7 @@ static void cors_headers(const struct xml_node *rule, const struct xml_node *ori
 bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool preflight) {
   struct slice origin = http_header_find(req, "origin");
   struct slice method = http_header_find(req, "access-control-request-method");
-  if (req->review == s3_cors_open_answer) req->review = NULL;
+  if (req->review == s3_cors_open_answer) req->review = nullptr;
   if (!origin.data) return false;
   if (!method.data) method = req->method_name;
   http_header_add(req, "Vary",
@@ -190,13 +190,13 @@ bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool p
 
 /* Returns the first pattern that matches, or an empty slice. */
 static struct slice open_pattern(const char *origins, const struct http_request *req) {
-  struct slice pattern, origin = {NULL, 0};
+  struct slice pattern, origin = {nullptr, 0};
   if (origins) origin = http_header_find(req, "origin");
   while (origin.data && words_next(&origins, &pattern)) {
     if (pattern.data[pattern.len - 1] == '/') pattern.len--; /* as copied from a browser */
     if (lower_like(pattern, origin)) return pattern;
   }
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 bool s3_cors_open_to(const char *origins, const struct http_request *req) {

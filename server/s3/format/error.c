@@ -279,7 +279,7 @@ enum s3_error s3_error_of(int err, bool for_bucket) {
 void s3_error_body(struct byte_writer *w, const char *code, const char *message,
                    struct slice resource, const char *request_id, struct slice more) {
   xml_prolog(w);
-  xml_open(w, "Error", NULL);
+  xml_open(w, "Error", nullptr);
   xml_text(w, "Code", slice_str(code));
   xml_text(w, "Message", slice_str(message));
   xml_text(w, "Resource", resource);
@@ -293,7 +293,7 @@ void s3_error_body_of_sts(struct byte_writer *w, enum s3_error e, const char *me
                           const char *request_id) {
   xml_prolog(w);
   xml_open(w, "ErrorResponse", S3_STS_NAMESPACE);
-  xml_open(w, "Error", NULL);
+  xml_open(w, "Error", nullptr);
   xml_text(w, "Type", slice_str(s3_error_status(e) >= 500 ? "Receiver" : "Sender"));
   xml_text(w, "Code", slice_str(s3_error_code(e)));
   xml_text(w, "Message", slice_str(message));

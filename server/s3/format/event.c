@@ -48,7 +48,7 @@ static json_t *event_key(struct slice key, bool keep_slashes) {
     else
       put_url(&w, slice_of(key.data + i, 1), keep_slashes);
   }
-  return w.failed ? NULL : json_stringn((const char *)w.data, w.len);
+  return w.failed ? nullptr : json_stringn((const char *)w.data, w.len);
 }
 
 static json_t *event_object(const struct s3_event *e) {
@@ -57,10 +57,10 @@ static json_t *event_object(const struct s3_event *e) {
   snprintf(sequencer, sizeof sequencer, "%016" PRIX64 "%016" PRIX64, order.hlc, order.nonce);
   if (!e->version.is_null) id128_hex(&e->version.op_id, own);
   const char *id = e->version.id[0] ? e->version.id : own;
-  json_t *size = e->etag ? json_integer((json_int_t)e->size) : NULL;
-  if (e->etag && !size) return NULL;
+  json_t *size = e->etag ? json_integer((json_int_t)e->size) : nullptr;
+  if (e->etag && !size) return nullptr;
   return json_pack("{so so* ss* ss* ss}", "key", event_key(e->key, true), "size", size, "eTag",
-                   e->etag, "versionId", e->bucket->versioning == VERSIONING_OFF ? NULL : id,
+                   e->etag, "versionId", e->bucket->versioning == VERSIONING_OFF ? nullptr : id,
                    "sequencer", sequencer);
 }
 
@@ -85,7 +85,7 @@ static json_t *event_record(const struct s3_event *e, const char *rule_id) {
 }
 
 static char *event_dump(json_t *message) {
-  char *text = message ? json_dumps(message, JSON_COMPACT) : NULL;
+  char *text = message ? json_dumps(message, JSON_COMPACT) : nullptr;
   json_decref(message);
   return text;
 }
@@ -105,7 +105,7 @@ static json_t *minio_text(const char *prefix, struct slice text) {
     put_bytes(&w, len ? slice_of(text.data + at, len) : SLICE_LIT("?"));
     at += MAX(len, 1u);
   }
-  return w.failed ? NULL : json_stringn(w.len ? (const char *)w.data : "", w.len);
+  return w.failed ? nullptr : json_stringn(w.len ? (const char *)w.data : "", w.len);
 }
 
 /* The user's own names are written like X-Amz-Meta-My-Name, and the others in lower case. */

@@ -196,7 +196,7 @@ static int feed_content(struct form *f, struct slice *in, uint8_t *dst, size_t c
     uint8_t c = in->data[0];
     if (f->matched == 0 && f->state == FORM_FILE) { /* all that cannot begin a boundary */
       size_t room = MIN(in->len, cap - *len);
-      const uint8_t *cr = room ? memchr(in->data, '\r', room) : NULL;
+      const uint8_t *cr = room ? memchr(in->data, '\r', room) : nullptr;
       size_t n = cr ? (size_t)(cr - in->data) : room;
       if (n) memcpy(dst + *len, in->data, n);
       *len += n;
@@ -278,5 +278,5 @@ int form_feed(struct form *f, struct slice *in, uint8_t *dst, size_t cap, size_t
 struct slice form_field(const struct form *f, const char *name) {
   for (unsigned i = 0; i < f->field_count; i++)
     if (slice_eq(f->fields[i].name, slice_str(name))) return f->fields[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }

@@ -49,7 +49,7 @@ static bool read_tag(struct rule_reader *r, const struct xml_node *n) {
 /* What stands in <Filter>, or in its <And>. */
 static bool read_filter(struct rule_reader *r, const struct xml_node *filter, bool inside_and) {
   struct s3_lifecycle_rule *rule = r->rule;
-  for (const struct xml_node *n = xml_child(filter, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(filter, nullptr); n; n = xml_next(n, nullptr)) {
     struct slice text = xml_trimmed(n);
     bool fine = false;
     if (xml_is(n, "Prefix")) {
@@ -62,8 +62,8 @@ static bool read_filter(struct rule_reader *r, const struct xml_node *filter, bo
     } else if (xml_is(n, "ObjectSizeLessThan")) {
       fine = rule->has_smaller = xml_number(text, UINT64_MAX, &rule->smaller_than) == 0;
     } else if (xml_is(n, "And") && !inside_and) {
-      fine = !xml_next(n, NULL) && xml_child(filter, NULL) == n;
-      for (const struct xml_node *m = xml_child(n, NULL); m; m = xml_next(m, NULL))
+      fine = !xml_next(n, nullptr) && xml_child(filter, nullptr) == n;
+      for (const struct xml_node *m = xml_child(n, nullptr); m; m = xml_next(m, nullptr))
         fine = fine && !xml_is(m, "And");
       fine = fine && read_filter(r, n, true);
     }
@@ -90,8 +90,8 @@ static bool refuse_transition(struct rule_reader *r, const struct xml_node *n, c
 
 static bool read_expiration(struct rule_reader *r, const struct xml_node *n) {
   struct s3_lifecycle_rule *rule = r->rule;
-  const struct xml_node *what = xml_child(n, NULL);
-  if (!what || xml_next(what, NULL)) return false;
+  const struct xml_node *what = xml_child(n, nullptr);
+  if (!what || xml_next(what, nullptr)) return false;
   if (xml_is(what, "Days")) {
     if (days_of(what, 1, &rule->days)) return true;
     r->why = "'Days' for Expiration action must be a positive integer";
@@ -104,7 +104,7 @@ static bool read_expiration(struct rule_reader *r, const struct xml_node *n) {
 
 static bool read_noncurrent(struct rule_reader *r, const struct xml_node *n) {
   struct s3_lifecycle_rule *rule = r->rule;
-  for (const struct xml_node *m = xml_child(n, NULL); m; m = xml_next(m, NULL)) {
+  for (const struct xml_node *m = xml_child(n, nullptr); m; m = xml_next(m, nullptr)) {
     bool fine = false;
     if (xml_is(m, "NoncurrentDays")) fine = days_of(m, 1, &rule->noncurrent_days);
     if (xml_is(m, "NewerNoncurrentVersions")) fine = days_of(m, 1, &rule->noncurrent_keep);
@@ -115,7 +115,8 @@ static bool read_noncurrent(struct rule_reader *r, const struct xml_node *n) {
 
 static bool read_abort(struct rule_reader *r, const struct xml_node *n) {
   const struct xml_node *what = xml_child(n, "DaysAfterInitiation");
-  return what && !xml_next(xml_child(n, NULL), NULL) && days_of(what, 1, &r->rule->abort_days);
+  return what && !xml_next(xml_child(n, nullptr), nullptr) &&
+         days_of(what, 1, &r->rule->abort_days);
 }
 
 static bool read_status(struct rule_reader *r, const struct xml_node *n) {
@@ -154,7 +155,7 @@ static bool read_field(struct rule_reader *r, const struct xml_node *n, bool *st
 
 static bool read_rule(struct rule_reader *r, const struct xml_node *rule) {
   bool status = false;
-  for (const struct xml_node *n = xml_child(rule, NULL); n; n = xml_next(n, NULL))
+  for (const struct xml_node *n = xml_child(rule, nullptr); n; n = xml_next(n, nullptr))
     if (!read_field(r, n, &status)) return false;
   if (!status || r->has_prefix == r->has_filter) return false;
   if (!r->has_action) {
@@ -193,11 +194,12 @@ static int ids_unique(const struct s3_lifecycle *l) {
 static int read_rules(struct s3_lifecycle *l, const char **why) {
   unsigned count = 0;
   if (!xml_is(l->doc.root, "LifecycleConfiguration")) return ERR_INVALID;
-  for (const struct xml_node *n = xml_child(l->doc.root, NULL); n; n = xml_next(n, NULL)) count++;
+  for (const struct xml_node *n = xml_child(l->doc.root, nullptr); n; n = xml_next(n, nullptr))
+    count++;
   if (count == 0 || count > S3_LIFECYCLE_RULES_MAX) return ERR_INVALID;
   l->rules = calloc(count, sizeof *l->rules);
   if (!l->rules) return -ENOMEM;
-  for (const struct xml_node *n = xml_child(l->doc.root, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(l->doc.root, nullptr); n; n = xml_next(n, nullptr)) {
     struct rule_reader r = {.rule = &l->rules[l->count++], .has_action = l->stored};
     if (xml_is(n, "Rule") && read_rule(&r, n)) continue;
     *why = r.why;
@@ -211,7 +213,7 @@ static int read_rules(struct s3_lifecycle *l, const char **why) {
 static int lifecycle_read(struct slice xml, bool stored, struct s3_lifecycle **ret_lifecycle,
                           const char **ret_why) {
   struct s3_lifecycle *l = calloc(1, sizeof *l);
-  *ret_why = NULL;
+  *ret_why = nullptr;
   if (!l) return -ENOMEM;
   l->stored = stored;
   int err = xml_read(xml, S3_LIFECYCLE_ELEMENTS_MAX, &l->doc);
@@ -238,14 +240,14 @@ struct s3_lifecycle *s3_lifecycle_parse_foreign(struct slice xml) {
   struct s3_lifecycle *l = xcalloc(1, sizeof *l);
   if (xml_read(xml, S3_LIFECYCLE_ELEMENTS_MAX, &l->doc) < 0) {
     s3_lifecycle_free(l);
-    return NULL;
+    return nullptr;
   }
   for (const struct xml_node *n = xml_child(l->doc.root, "Rule");
        n && l->count < S3_LIFECYCLE_RULES_MAX; n = xml_next(n, "Rule")) {
     struct s3_lifecycle_rule rule = {0};
     struct rule_reader r = {&rule};
     bool status, has_known_filter = true;
-    for (const struct xml_node *m = xml_child(n, NULL); m; m = xml_next(m, NULL))
+    for (const struct xml_node *m = xml_child(n, nullptr); m; m = xml_next(m, nullptr))
       if (!read_field(&r, m, &status) && xml_is(m, "Filter")) has_known_filter = false;
     if (!has_known_filter) continue;
     l->rules = alloc_checked(reallocarray(l->rules, l->count + 1, sizeof rule));
@@ -272,19 +274,19 @@ const struct s3_lifecycle_rule *s3_lifecycle_rule(const struct s3_lifecycle *l, 
 /* ---- writing ---- */
 
 static void write_number(struct byte_writer *w, const char *around, const char *name, uint64_t v) {
-  if (around) xml_open(w, around, NULL);
+  if (around) xml_open(w, around, nullptr);
   xml_u64(w, name, v);
   if (around) xml_close(w, around);
 }
 
 static void write_filter(struct byte_writer *w, const struct s3_lifecycle_rule *rule) {
   bool many = (rule->prefix.len > 0) + rule->tag_count + rule->has_larger + rule->has_smaller > 1;
-  xml_open(w, "Filter", NULL);
-  if (many) xml_open(w, "And", NULL);
+  xml_open(w, "Filter", nullptr);
+  if (many) xml_open(w, "And", nullptr);
   if (rule->prefix.len > 0 || (!rule->tag_count && !rule->has_larger && !rule->has_smaller))
     xml_text(w, "Prefix", rule->prefix);
   for (unsigned i = 0; i < rule->tag_count; i++) {
-    xml_open(w, "Tag", NULL);
+    xml_open(w, "Tag", nullptr);
     xml_text(w, "Key", rule->tags[i].key);
     xml_text(w, "Value", rule->tags[i].value);
     xml_close(w, "Tag");
@@ -300,14 +302,14 @@ static void write_actions(struct byte_writer *w, const struct s3_lifecycle_rule 
   /* A rule needs an action, even if that is to keep the delete markers. */
   const bool idle = !rule->days && !rule->noncurrent_days && !rule->abort_days;
   if (rule->date_ms || rule->delete_marker || idle) {
-    xml_open(w, "Expiration", NULL);
+    xml_open(w, "Expiration", nullptr);
     if (rule->date_ms) xml_time(w, "Date", rule->date_ms);
     if (rule->delete_marker || !rule->date_ms)
       xml_bool(w, "ExpiredObjectDeleteMarker", rule->delete_marker);
     xml_close(w, "Expiration");
   }
   if (rule->noncurrent_days) {
-    xml_open(w, "NoncurrentVersionExpiration", NULL);
+    xml_open(w, "NoncurrentVersionExpiration", nullptr);
     xml_u64(w, "NoncurrentDays", rule->noncurrent_days);
     if (rule->noncurrent_keep) xml_u64(w, "NewerNoncurrentVersions", rule->noncurrent_keep);
     xml_close(w, "NoncurrentVersionExpiration");
@@ -319,12 +321,12 @@ static void write_actions(struct byte_writer *w, const struct s3_lifecycle_rule 
 void s3_lifecycle_write(const struct s3_lifecycle *l, uint64_t seed, struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "LifecycleConfiguration", XML_S3_NAMESPACE);
-  const struct xml_node *n = xml_child(l->doc.root, NULL);
-  for (unsigned i = 0; i < l->count; i++, n = xml_next(n, NULL)) {
+  const struct xml_node *n = xml_child(l->doc.root, nullptr);
+  for (unsigned i = 0; i < l->count; i++, n = xml_next(n, nullptr)) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
     char made[48];
     snprintf(made, sizeof made, "rule-%016llx-%u", (unsigned long long)seed, i + 1);
-    xml_open(w, "Rule", NULL);
+    xml_open(w, "Rule", nullptr);
     xml_text(w, "ID", rule->id.len ? rule->id : slice_str(made));
     /* Old clients say <Prefix> and look for it. */
     if (xml_child(n, "Prefix"))
@@ -404,7 +406,7 @@ static unsigned rule_is_about(const struct s3_lifecycle_rule *rule) {
 
 const struct slice *s3_lifecycle_next_prefix(const struct s3_lifecycle *l,
                                              enum s3_lifecycle_of kind, const struct slice *last) {
-  const struct slice *next = NULL;
+  const struct slice *next = nullptr;
   for (unsigned i = 0; l && i < l->count; i++) {
     const struct slice *prefix = &l->rules[i].prefix;
     if (!(rule_is_about(&l->rules[i]) & kind)) continue;

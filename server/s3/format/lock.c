@@ -53,7 +53,7 @@ int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {
 /* ---- as it is stored ---- */
 
 static struct slice next_word(struct slice *text) {
-  const uint8_t *space = text->len ? memchr(text->data, ' ', text->len) : NULL;
+  const uint8_t *space = text->len ? memchr(text->data, ' ', text->len) : nullptr;
   struct slice word = slice_of(text->data, space ? (size_t)(space - text->data) : text->len);
   size_t used = MIN(word.len + 1, text->len);
   *text = slice_of(text->data + used, text->len - used);
@@ -119,7 +119,7 @@ static enum s3_error read_doc(struct slice xml, const char *root, struct xml_doc
 
 enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
                                      const char **ret_words) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   enum s3_error refused = read_doc(xml, "Retention", &doc);
   if (refused) return refused;
   struct slice mode = xml_child_text(doc.root, "Mode");
@@ -143,7 +143,7 @@ void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) 
 }
 
 enum s3_error s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   enum s3_error refused = read_doc(xml, "LegalHold", &doc);
   if (refused) return refused;
   bool known = s3_lock_hold_parse(xml_child_text(doc.root, "Status"), &ret->hold) == 0;
@@ -169,12 +169,12 @@ static enum s3_error read_period(const struct xml_node *node, struct s3_lock_rul
 }
 
 enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   enum s3_error refused = read_doc(xml, "ObjectLockConfiguration", &doc);
   if (refused) return refused;
   struct s3_lock_rule rule = {.on = true};
   const struct xml_node *given = xml_child(doc.root, "Rule");
-  const struct xml_node *node = given ? xml_child(given, "DefaultRetention") : NULL;
+  const struct xml_node *node = given ? xml_child(given, "DefaultRetention") : nullptr;
   if (!slice_eq(xml_child_text(doc.root, "ObjectLockEnabled"), SLICE_LIT("Enabled")))
     return S3E_MALFORMED_XML;
   if (given && (!node || s3_lock_mode_parse(xml_child_text(node, "Mode"), &rule.mode) < 0))

@@ -15,12 +15,12 @@
 static bool has_only(const struct xml_node *node, const char *const *names, size_t count) {
   size_t children = 0, known = 0;
   for (const struct xml_node *n = node->child; n; n = n->next) children++;
-  for (size_t i = 0; i < count; i++) known += xml_child(node, names[i]) != NULL;
+  for (size_t i = 0; i < count; i++) known += xml_child(node, names[i]) != nullptr;
   return children == known;
 }
 
 static bool read_keys(const struct xml_node *format, enum s3_logging_keys *ret) {
-  const struct xml_node *kind = format ? format->child : NULL;
+  const struct xml_node *kind = format ? format->child : nullptr;
   if (kind && kind->next) return false;
   if (!kind || xml_is(kind, "SimplePrefix")) return true;
   struct slice date = xml_child_text(kind, "PartitionDateSource");
@@ -59,14 +59,14 @@ static void logging_write(const struct s3_logging *l, const struct xml_node *for
                           struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "BucketLoggingStatus", XML_S3_NAMESPACE);
-  xml_open(w, "LoggingEnabled", NULL);
+  xml_open(w, "LoggingEnabled", nullptr);
   xml_text(w, "TargetBucket", slice_str(l->target));
   xml_text(w, "TargetPrefix", slice_str(l->prefix));
   if (format && format->child) {
     const char *kind = l->keys == S3_LOGGING_SIMPLE ? "SimplePrefix" : "PartitionedPrefix";
     const char *date = l->keys == S3_LOGGING_EVENT_TIME ? "EventTime" : "DeliveryTime";
-    xml_open(w, "TargetObjectKeyFormat", NULL);
-    xml_open(w, kind, NULL);
+    xml_open(w, "TargetObjectKeyFormat", nullptr);
+    xml_open(w, kind, nullptr);
     if (l->keys != S3_LOGGING_SIMPLE) xml_text(w, "PartitionDateSource", slice_str(date));
     xml_close(w, kind);
     xml_close(w, "TargetObjectKeyFormat");
@@ -77,7 +77,7 @@ static void logging_write(const struct s3_logging *l, const struct xml_node *for
 
 enum s3_error s3_logging_read(struct slice xml, struct s3_logging *ret, struct byte_writer *w,
                               const char **ret_words) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct s3_logging l = {.keys = S3_LOGGING_SIMPLE};
   int err = xml_read(xml, LOGGING_ELEMENTS_MAX, &doc);
   if (err == -ENOMEM) return S3E_SLOW_DOWN;

@@ -32,7 +32,7 @@ struct parse {
 static const struct kind *kind_of(const struct xml_node *node) {
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
     if (xml_is(node, kinds[i].rule)) return &kinds[i];
-  return NULL;
+  return nullptr;
 }
 
 static bool ends_with(struct slice s, struct slice end) {
@@ -168,7 +168,7 @@ static int parse_rules(struct s3_notification *n, char *words) {
 
 int s3_notification_parse(struct slice xml, char words[S3_NOTIFICATION_WORDS_BYTES],
                           struct s3_notification **ret_rules) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   unsigned count = 0;
   int err = xml_read(xml, ELEMENTS_MAX, &doc);
   if (err == -ENOMEM) return err;
@@ -186,7 +186,7 @@ int s3_notification_parse(struct slice xml, char words[S3_NOTIFICATION_WORDS_BYT
   if (!n) return -ENOMEM;
   n->rule_count = count;
   n->doc = doc;
-  doc = (struct xml_doc){NULL};
+  doc = (struct xml_doc){nullptr};
   err = parse_rules(n, words);
   if (err < 0)
     s3_notification_free(n);
@@ -197,7 +197,7 @@ int s3_notification_parse(struct slice xml, char words[S3_NOTIFICATION_WORDS_BYT
 
 static void write_filter(struct byte_writer *w, const char *name, struct slice value) {
   if (!value.data) return;
-  xml_open(w, "FilterRule", NULL);
+  xml_open(w, "FilterRule", nullptr);
   xml_text(w, "Name", slice_str(name));
   xml_text(w, "Value", value);
   xml_close(w, "FilterRule");
@@ -206,14 +206,14 @@ static void write_filter(struct byte_writer *w, const char *name, struct slice v
 static void write_rule(struct byte_writer *w, const struct s3_notification_rule *rule) {
   const struct kind *kind = kind_of(rule->node);
   assert(kind);
-  xml_open(w, kind->rule, NULL);
+  xml_open(w, kind->rule, nullptr);
   xml_text(w, "Id", slice_str(rule->id));
   xml_text(w, kind->target, xml_child_text(rule->node, kind->target));
   for (const struct xml_node *n = xml_child(rule->node, "Event"); n; n = xml_next(n, "Event"))
     if (s3_event_types(xml_trimmed(n))) xml_text(w, "Event", xml_trimmed(n));
   if (rule->prefix.data || rule->suffix.data) {
-    xml_open(w, "Filter", NULL);
-    xml_open(w, "S3Key", NULL);
+    xml_open(w, "Filter", nullptr);
+    xml_open(w, "S3Key", nullptr);
     write_filter(w, "prefix", rule->prefix);
     write_filter(w, "suffix", rule->suffix);
     xml_close(w, "S3Key");

@@ -17,7 +17,7 @@ struct container {
 #define CONDITIONS "Prefix Tag* ObjectSizeGreaterThan ObjectSizeLessThan "
 #define EVENT_RULE "Id Event* Filter "
 /* Each document begins with its root, and ends with an empty row. */
-#define DOCUMENT(...) ((const struct container[]){__VA_ARGS__, {NULL, NULL}})
+#define DOCUMENT(...) ((const struct container[]){__VA_ARGS__, {nullptr, nullptr}})
 
 static const struct container *const documents[] = {
     DOCUMENT({"Delete", "Object* Quiet "}, {"Object", "Key VersionId ETag LastModifiedTime Size "}),
@@ -106,7 +106,7 @@ static bool is_repeated(const struct xml_node *node) {
 /* Returns the next element in the document's order that is not inside this one. */
 static const struct xml_node *node_after(const struct xml_node *node) {
   while (node && !node->next) node = node->parent;
-  return node ? node->next : NULL;
+  return node ? node->next : nullptr;
 }
 
 static bool document_fits(const struct container *document, const struct xml_node *node,
@@ -137,7 +137,7 @@ enum s3_error s3_schema_check_tree(const struct xml_node *root, char words[S3_SC
 }
 
 enum s3_error s3_schema_check(struct slice body, char words[S3_SCHEMA_WORDS_BYTES]) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(body, S3_SCHEMA_ELEMENTS_MAX, &doc);
   if (err == 0) return s3_schema_check_tree(doc.root, words);
   if (err != -ENOMEM) return S3E_NONE;

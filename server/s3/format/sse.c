@@ -32,7 +32,7 @@ static struct slice find(const struct http_header *headers, unsigned count, cons
     if (name.len != begin.len + end.len || !slice_starts_with(name, begin)) continue;
     if (slice_eq(slice_of(name.data + begin.len, end.len), end)) return headers[i].value;
   }
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 static enum s3_error refuse(enum s3_error e, const char *words, const char **ret_words) {
@@ -100,12 +100,12 @@ struct slice s3_sse_key_name(struct slice id) {
 
 const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice id) {
   const struct slice name = s3_sse_key_name(id);
-  if (s->encryption.key_count == 0) return NULL;
+  if (s->encryption.key_count == 0) return nullptr;
   const struct config_cipher_key *current = &s->encryption.keys[s->encryption.default_key];
   if (name.len == 0) return current;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
-  return cipher_key_name_is_moved(name) ? current : NULL;
+  return cipher_key_name_is_moved(name) ? current : nullptr;
 }
 
 static void server_use(const struct config_cipher_key *key, enum s3_sse_kind kind,
@@ -296,7 +296,7 @@ enum s3_error s3_sse_open(const struct config *s, struct slice text, const struc
 
 static void blocked_write(const struct xml_node *blocked, bool client, struct byte_writer *w) {
   if (!client) put_bytes(w, SLICE_LIT(HIDDEN_BEGIN));
-  xml_open(w, "BlockedEncryptionTypes", NULL);
+  xml_open(w, "BlockedEncryptionTypes", nullptr);
   if (blocked->child) xml_text(w, "EncryptionType", slice_str(client ? "SSE-C" : "NONE"));
   xml_close(w, "BlockedEncryptionTypes");
   if (!client) put_bytes(w, SLICE_LIT(HIDDEN_END));
@@ -304,7 +304,7 @@ static void blocked_write(const struct xml_node *blocked, bool client, struct by
 
 /* Returns false if the element names an unknown type. */
 static bool blocked_read(const struct xml_node *blocked, struct s3_sse_rule *rule) {
-  for (const struct xml_node *n = blocked ? blocked->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = blocked ? blocked->child : nullptr; n; n = n->next) {
     if (slice_eq(xml_trimmed(n), SLICE_LIT("SSE-C")))
       rule->blocks_client = true;
     else if (!slice_eq(xml_trimmed(n), SLICE_LIT("NONE")))
@@ -319,10 +319,10 @@ static void rule_write(const struct xml_node *node, const struct s3_sse_rule *ru
   struct slice bucket_key = xml_child_text(node, "BucketKeyEnabled");
   xml_prolog(w);
   xml_open(w, "ServerSideEncryptionConfiguration", XML_S3_NAMESPACE);
-  xml_open(w, "Rule", NULL);
+  xml_open(w, "Rule", nullptr);
   /* A rule that only blocks SSE-C stays so, because it must also work without keys. */
   if (!rule->implied || !rule->blocks_client) {
-    xml_open(w, "ApplyServerSideEncryptionByDefault", NULL);
+    xml_open(w, "ApplyServerSideEncryptionByDefault", nullptr);
     xml_text(w, "SSEAlgorithm", slice_str(kinds[rule->kind]));
     if (id.data) xml_text(w, "KMSMasterKeyID", id);
     xml_close(w, "ApplyServerSideEncryptionByDefault");
@@ -347,17 +347,17 @@ void s3_sse_rule_show(struct slice stored, struct byte_writer *w) {
 
 enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
                                const char **ret_words) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(xml, RULE_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   const struct xml_node *rule = xml_child(doc.root, "Rule");
-  if (!xml_is(doc.root, "ServerSideEncryptionConfiguration") || !rule || xml_next(rule, NULL))
+  if (!xml_is(doc.root, "ServerSideEncryptionConfiguration") || !rule || xml_next(rule, nullptr))
     return S3E_MALFORMED_XML;
   const struct xml_node *blocked = xml_child(rule, "BlockedEncryptionTypes");
   const struct xml_node *node = xml_child(rule, "ApplyServerSideEncryptionByDefault");
   if (!node && !blocked) return S3E_MALFORMED_XML;
   struct slice kind = node ? xml_child_text(node, "SSEAlgorithm") : slice_str(kinds[S3_SSE_SERVER]);
-  struct slice id = node ? xml_child_text(node, "KMSMasterKeyID") : (struct slice){NULL, 0};
+  struct slice id = node ? xml_child_text(node, "KMSMasterKeyID") : (struct slice){nullptr, 0};
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   *ret = (struct s3_sse_rule){.kind = kms ? S3_SSE_KMS : S3_SSE_SERVER, .implied = !node};
   if (!blocked_read(blocked, ret)) return S3E_MALFORMED_XML;

@@ -64,7 +64,7 @@ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
 struct slice s3_tags_find(const struct s3_tags *t, struct slice key) {
   for (unsigned i = 0; i < t->count; i++)
     if (slice_eq(t->tags[i].key, key)) return t->tags[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 #define TAG_PART_BYTES_MAX (4 * S3_TAG_VALUE_CHARS_MAX) /* decoded */
@@ -106,7 +106,7 @@ int s3_tags_from_query(struct s3_tags *t, struct slice text) {
 }
 
 int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
-  for (const struct xml_node *n = xml_child(set, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(set, nullptr); n; n = xml_next(n, nullptr)) {
     const struct xml_node *key = xml_child(n, "Key"), *value = xml_child(n, "Value");
     if (!xml_is(n, "Tag") || !key || !value) return ERR_INVALID;
     if (xml_next(key, "Key") || xml_next(value, "Value")) return ERR_INVALID;
@@ -119,7 +119,7 @@ int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
 int s3_tags_from_xml(struct s3_tags *t, struct slice xml) {
   struct xml_doc doc = {0};
   int err = xml_read(xml, TAGS_ELEMENTS_MAX, &doc);
-  const struct xml_node *set = err == 0 ? xml_child(doc.root, "TagSet") : NULL;
+  const struct xml_node *set = err == 0 ? xml_child(doc.root, "TagSet") : nullptr;
   if (err == 0) err = xml_is(doc.root, "Tagging") && set ? s3_tags_from_set(t, set) : ERR_INVALID;
   xml_doc_free(&doc);
   return err;
@@ -192,9 +192,9 @@ unsigned s3_tags_stored_count(struct slice stored) {
 void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "Tagging", XML_S3_NAMESPACE);
-  xml_open(w, "TagSet", NULL);
+  xml_open(w, "TagSet", nullptr);
   for (unsigned i = 0; i < t->count; i++) {
-    xml_open(w, "Tag", NULL);
+    xml_open(w, "Tag", nullptr);
     xml_text(w, "Key", t->tags[i].key);
     xml_text(w, "Value", t->tags[i].value);
     xml_close(w, "Tag");

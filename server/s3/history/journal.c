@@ -44,7 +44,7 @@ static bool undo_next(struct slice journal, struct undo *u) {
 static void undo_put(struct byte_writer *w, struct undo u) {
   put_u64(w, u.until_ms);
   put_u8(w, u.field);
-  put_u8(w, u.value.data != NULL);
+  put_u8(w, u.value.data != nullptr);
   if (u.value.data) put_str16(w, u.value);
 }
 

@@ -18,13 +18,13 @@ bool s3_key_may_change(const struct bucket_info *bucket, struct slice key) {
 
 static void key_found(void *wait, struct object_get *get, int err, const struct row *row) {
   if (err == 0) object_get_close(get);
-  fiber_done(wait, err == 0 || err == ERR_NO_SUCH_KEY ? row != NULL : err);
+  fiber_done(wait, err == 0 || err == ERR_NO_SUCH_KEY ? row != nullptr : err);
 }
 
 _waits_ int s3_key_is_stored(struct s3 *s3, const struct bucket_info *bucket, struct slice key) {
   static const struct object_get_ops ops = {key_found};
   struct object_get *get;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(&wait, object_get_start(s3->objects, bucket, key, false, &ops, &wait, &get));
 }
 
@@ -38,7 +38,7 @@ static _waits_ int has_upload(struct s3_op *op, struct slice key) {
   if (!op->route->param || strcmp(op->route->param, "uploadId") != 0 ||
       hex_decode(s3_param(op, "uploadId"), id.bytes, sizeof id.bytes) < 0)
     return 0;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(
       &wait, upload_find_start(op->s3->objects, &op->bucket, key, &id, upload_found, &wait));
 }
@@ -134,7 +134,7 @@ static void run_next(struct s3 *s3) {
   struct list *first = list_pop_front(&s3->keys_waiting);
   struct keys_run *r = container_of(first, struct keys_run, link);
   s3->keys_running++;
-  if (fiber_start(s3->objects->env, NULL, "keys", run_fiber, r) == 0) return;
+  if (fiber_start(s3->objects->env, nullptr, "keys", run_fiber, r) == 0) return;
   r->err = ERR_SLOW_DOWN;
   env_timer_start(s3->objects->env, &r->soon, 0);
 }

@@ -17,7 +17,7 @@ static void uploads_counted(void *wait, int err, const struct upload_item *items
 _waits_ int s3_prefix_has_uploads(struct s3 *s3, const struct bucket_info *bucket,
                                   struct slice prefix) {
   const struct upload_list_args args = {.bucket = bucket, .prefix = prefix, .limit = 1};
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(&wait, upload_list_start(s3->objects, &args, uploads_counted, &wait));
 }
 
@@ -32,7 +32,7 @@ _waits_ int s3_slashes_are_held(struct s3 *s3, const struct bucket_info *bucket)
   const int uploads = s3_prefix_has_uploads(s3, bucket, args.prefix);
   if (uploads != 0) return uploads;
   struct object_versions *list;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   return fiber_await(&wait,
                      object_versions_start(s3->objects, &args, versions_counted, &wait, &list));
 }
@@ -52,7 +52,7 @@ static int stored_in(const struct s3_settings *settings) {
 
 static _waits_ int stored_read(struct s3 *s3, const struct bucket_info *bucket) {
   if (!s3_behaviour(bucket->dialect)->drops_leading_slashes) return S3_SLASHES_KEPT_BY_DIALECT;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   const int err = await_settings(s3, bucket, &settings);
   return err != 0 ? err : stored_in(settings);
 }
@@ -77,7 +77,7 @@ struct finding {
 /* What another request or the operator has stored meanwhile wins. */
 static int finding_edit(void *arg, struct slice document, struct byte_writer *ret) {
   struct finding *f = arg;
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   const int err = document.len ? s3_settings_parse(document, f->bucket.dialect, &settings) : 0;
   if (err < 0) return err;
   if (!settings || stored_in(settings) < 0)
@@ -121,7 +121,7 @@ _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, b
 
 _waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *bucket) {
   struct finding f = {*bucket, S3_SLASHES_KEPT_FOR_KEYS};
-  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
   int err = stored_read_latest(s3, &f.bucket);
   if (err == ERR_NOT_FOUND) err = finding_store(s3, &f);
   if (err >= 0) err = await_settings(s3, &f.bucket, &settings);
@@ -132,7 +132,7 @@ _waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *buc
 
 /* A bucket that drops by choice may hold such keys, so without the choice it is checked again. */
 int s3_slashes_follow_choice(struct slice document, bool drops, struct byte_writer *ret) {
-  const struct slice none = {NULL, 0};
+  const struct slice none = {nullptr, 0};
   return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, drops ? none : KEEP, ret);
 }
 

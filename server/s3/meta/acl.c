@@ -64,7 +64,7 @@ static bool is_canonical_id(struct slice id) {
  * exists, because an unknown one grants nothing. */
 static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
                                   struct slice *ret_to) {
-  const struct principal *who = NULL;
+  const struct principal *who = nullptr;
   if (kind == GRANTEE_EMAIL) {
     if (op->s3->users) who = users_configured_email(op->s3->users, value);
     if (!who) return S3E_UNRESOLVABLE_EMAIL;
@@ -80,7 +80,7 @@ static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct sl
     op->refusal = "Invalid id";
     return S3E_INVALID_ARGUMENT;
   }
-  op->refusal = NULL;
+  op->refusal = nullptr;
   *ret_to = value;
   return S3E_NONE;
 }
@@ -153,7 +153,7 @@ static enum s3_error header_grants(struct s3_op *op, const struct http_header *h
 
 enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
                              unsigned count, struct slice *ret_acl) {
-  struct slice acl = {NULL, 0};
+  struct slice acl = {nullptr, 0};
   bool grants = false;
   *ret_acl = acl;
   for (unsigned i = 0; i < count; i++) {
@@ -205,7 +205,7 @@ static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
                                      struct byte_writer *w) {
   unsigned count = 0;
   bool canned = acls != S3_ACLS_ALL, public = false;
-  for (const struct xml_node *n = xml_child(list, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(list, nullptr); n; n = xml_next(n, nullptr)) {
     struct s3_grant grant;
     enum s3_error refused = document_grant(op, n, owner, &grant);
     if (refused == S3E_INVALID_ARGUMENT && canned) refused = S3E_ACL_NOT_SUPPORTED;
@@ -228,15 +228,15 @@ static enum s3_error acl_check(struct s3_op *op, struct slice acl) {
 
 /* MinIO's own ACL has this one grant without an id, and clients send it back. */
 static bool is_minio_private(const struct xml_node *list) {
-  const struct xml_node *grant = xml_child(list, NULL);
-  const struct xml_node *grantee = grant ? xml_child(grant, "Grantee") : NULL;
-  return grantee && !xml_next(grant, NULL) && !xml_child(grantee, "URI") &&
+  const struct xml_node *grant = xml_child(list, nullptr);
+  const struct xml_node *grantee = grant ? xml_child(grant, "Grantee") : nullptr;
+  return grantee && !xml_next(grant, nullptr) && !xml_child(grantee, "URI") &&
          s3_grant_permission(xml_child_text(grant, "Permission")) == S3_GRANT_FULL;
 }
 
 enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
                               struct slice owner, struct slice *ret_acl) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED;
   int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN;
@@ -320,7 +320,7 @@ static void grant_write(struct byte_writer *w, const struct s3_op *op, const cha
                         const struct s3_grant *grant) {
   char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
   bool all = slice_eq(grant->to, SLICE_LIT("*")), some = slice_eq(grant->to, SLICE_LIT("+"));
-  xml_open(w, "Grant", NULL);
+  xml_open(w, "Grant", nullptr);
   put_bytes(w, SLICE_LIT("<Grantee xmlns:xsi=\"" XSI "\" xsi:type=\""));
   if (all || some) {
     put_bytes(w, SLICE_LIT("Group\">"));
@@ -346,7 +346,7 @@ void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *own
   xml_prolog(w);
   xml_open(w, "AccessControlPolicy", XML_S3_NAMESPACE);
   s3_owner_write(w, op, "Owner", owner);
-  xml_open(w, "AccessControlList", NULL);
+  xml_open(w, "AccessControlList", nullptr);
   while (s3_grants_next(&left, &grant)) grant_write(w, op, owner, &grant);
   xml_close(w, "AccessControlList");
   xml_close(w, "AccessControlPolicy");
@@ -367,11 +367,11 @@ static bool *block_flag(const struct s3_settings *settings, size_t i) {
 }
 
 int s3_public_access_parse(struct slice xml, struct s3_settings *settings) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(xml, ARRAY_LEN(block_flags) + 1, &doc);
   if (err < 0) return err;
   if (!xml_is(doc.root, "PublicAccessBlockConfiguration")) return ERR_INVALID;
-  for (const struct xml_node *n = xml_child(doc.root, NULL); n; n = xml_next(n, NULL)) {
+  for (const struct xml_node *n = xml_child(doc.root, nullptr); n; n = xml_next(n, nullptr)) {
     err = ERR_INVALID;
     for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
       if (xml_is(n, block_flags[i].name))

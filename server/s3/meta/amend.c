@@ -40,7 +40,7 @@ static void amend_answer(struct s3_op *op) {
   const struct s3_amend *a = op->state;
   if (op->bucket.versioning != VERSIONING_OFF)
     http_header_add(op->req, "x-amz-version-id", a->version.id);
-  s3_answer(op, a->status, (struct slice){NULL, 0});
+  s3_answer(op, a->status, (struct slice){nullptr, 0});
 }
 
 /* ---- in the register ---- */
@@ -94,7 +94,7 @@ static void amend_register(void *arg) {
 /* Keeps an existing mark. The change then only waits until every gateway has it. */
 static int mark_soon(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_op *op = arg;
-  struct s3_settings *settings = NULL;
+  struct s3_settings *settings = nullptr;
   int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &settings) : 0;
   bool marked = err == 0 && settings && settings->text[S3_SECTION_REGISTERS].data;
   s3_settings_unref(settings);
@@ -117,7 +117,7 @@ static void marked_soon(void *arg, int err, const struct bucket_info *info) {
     amend_fail(op, err);
     return;
   }
-  bucket_settings_change(op->s3->objects, info, mark_on, marked_on, NULL);
+  bucket_settings_change(op->s3->objects, info, mark_on, marked_on, nullptr);
   amend_register(op);
 }
 

@@ -44,7 +44,7 @@ static void detail_put(const struct s3_change *c, enum s3_event_type type, bool 
     d.request_id = slice_str(op->req->id);
   }
   if (op && for_minio) {
-    d.access_key = slice_str(op->identity ? op->identity->access_key : NULL);
+    d.access_key = slice_str(op->identity ? op->identity->access_key : nullptr);
     d.user_agent = http_header_find(op->req, "user-agent");
   }
   notify_detail_put(w, &d);
@@ -63,7 +63,7 @@ static void want_events(const struct s3_change *c, enum feed_kind kind, struct b
     const struct notify_consumer consumer = notify_consumer(rule->webhook);
     /* The event is kept all the same, because other hosts may have a newer configuration. */
     if (!hook)
-      log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+      log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify",
                   "bucket %s queues events for webhook %s, which this host's configuration lacks",
                   c->bucket->name, rule->webhook);
     feed_note_put_want(wants, &(struct feed_want){.consumer = slice_str(consumer.text),
@@ -93,7 +93,7 @@ static void want_copies(const struct s3_change *c, enum feed_kind kind, struct b
     wanted[count++] = remote;
     const struct config_remote *known = s3_remote_find(c->s3->config, remote);
     if (!known)
-      log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+      log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
                   "bucket %s queues changes for remote %s, which this host's configuration lacks",
                   c->bucket->name, remote);
     const struct s3_remote_consumer consumer = s3_remote_consumer(remote);
@@ -147,7 +147,7 @@ static void renewal_has_bucket(void *arg, int err, const struct bucket_info *inf
   struct renewal *r = arg;
   if (err == 0 && !bucket_is_same(&info->uuid, &r->change.bucket->uuid)) err = ERR_NO_SUCH_BUCKET;
   if (err < 0)
-    renewal_configured(r, err, NULL);
+    renewal_configured(r, err, nullptr);
   else
     s3_settings_get(r->change.s3, info, renewal_configured, r);
 }

@@ -40,7 +40,7 @@ enum dialect s3_bucket_dialect_repaired(const struct s3_op *op) {
 
 /* A text that only MinIO accepts counts too, so it is refused and not stored without effect. */
 static bool text_concerns_users(struct slice text) {
-  struct policy *p = NULL;
+  struct policy *p = nullptr;
   const char *why;
   if (policy_parse(text, DIALECT_AWS, &p, &why) < 0 &&
       policy_parse(text, DIALECT_MINIO, &p, &why) < 0)
@@ -60,20 +60,20 @@ enum dialect s3_bucket_dialect_with_policy(const struct s3_op *op, struct slice 
 
 int s3_slashes_carry_over(struct slice document, enum dialect previous, struct byte_writer *ret) {
   if (!s3_behaviour(previous)->drops_leading_slashes)
-    return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, (struct slice){NULL, 0}, ret);
+    return s3_settings_edit(document, S3_SECTION_SLASHES_FOUND, (struct slice){nullptr, 0}, ret);
   if (document.len > 0) put_bytes(ret, document);
   return 0;
 }
 
 static int change_check(void *arg, struct slice document, struct byte_writer *ret) {
   const struct dialect_change *c = arg;
-  struct s3_settings *settings = NULL;
+  struct s3_settings *settings = nullptr;
   if (document.len == 0) return 0;
   char flaw[POLICY_FLAW_BYTES];
   int err = s3_settings_parse(document, c->dialect, &settings);
   /* PutBucketPolicy and the catalog must accept the result. */
   const bool differs = (c->dialect == DIALECT_MINIO) != (c->bucket.dialect == DIALECT_MINIO);
-  const struct policy *p = err == 0 && differs ? settings->policy : NULL;
+  const struct policy *p = err == 0 && differs ? settings->policy : nullptr;
   if (p && (policy_flaw_find(p, flaw) || !policy_within(p, slice_str(c->bucket.name))))
     err = ERR_INVALID;
   if (p && c->automatic && text_concerns_users(settings->text[S3_SECTION_POLICY]))

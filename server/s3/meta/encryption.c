@@ -95,7 +95,7 @@ static bool stays_plain(const struct s3_op *op) {
 }
 
 enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
-  const char *words = NULL;
+  const char *words = nullptr;
   struct s3_sse_rule rule = stays_plain(op) ? (struct s3_sse_rule){0} : op->settings->sse;
   if (rule.kind == S3_SSE_NONE && op->s3->config->encryption.automatic) rule.kind = S3_SSE_KMS;
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
@@ -116,7 +116,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
 }
 
 const struct object_key *s3_sse_key(const struct s3_op *op) {
-  return op->sse.kind == S3_SSE_NONE ? NULL : &op->sse.object;
+  return op->sse.kind == S3_SSE_NONE ? nullptr : &op->sse.object;
 }
 
 void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
@@ -136,7 +136,7 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
 /* Finds the server's key for an attribute, or the client's in the headers with that prefix. */
 static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *prefix,
                               struct s3_sse *ret) {
-  const char *words = NULL;
+  const char *words = nullptr;
   struct s3_sse client;
   enum s3_error refused =
       s3_sse_client_read(op->req->headers, op->req->header_count, prefix, &client, &words);
@@ -223,7 +223,7 @@ void s3_sse_answer(struct s3_op *op) {
 }
 
 enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body, struct byte_writer *w) {
-  const char *words = NULL;
+  const char *words = nullptr;
   struct s3_sse_rule rule;
   enum s3_error refused = s3_sse_rule_read(body, &rule, w, &words);
   op->refusal = words;

@@ -48,7 +48,7 @@ static bool etag_valid(struct slice etag) {
 /* An ignored header would make a version with another id, time or ETag than its sender means. */
 static enum s3_error header_read(struct s3_op *op, const struct http_header *h) {
   struct s3_op_import *i = &op->import;
-  const char *wanted = NULL;
+  const char *wanted = nullptr;
   if (slice_eq(h->name, SLICE_LIT(HEADER_TIME))) {
     i->on = true;
     if (s3_lock_date_parse(h->value, &i->version.mtime_ms) < 0)
@@ -236,7 +236,7 @@ int s3_import_result(struct s3_op *op, int err, enum write_condition unmet) {
                                         [CONDITION_FOREIGN_KILLED] = "client-deleted",
                                         [CONDITION_FOREIGN_WRITTEN] = "client-wrote",
                                         [CONDITION_FOREIGN_NO_PLACE] = "no-place"};
-  const char *result = err == 0 ? "written" : err == ERR_PRECONDITION ? results[unmet] : NULL;
+  const char *result = err == 0 ? "written" : err == ERR_PRECONDITION ? results[unmet] : nullptr;
   if (op->import.on && result) http_header_add(op->req, HEADER_PREFIX "result", result);
   return err == ERR_PRECONDITION && unmet == CONDITION_FOREIGN_THERE ? 0 : err;
 }
@@ -309,7 +309,7 @@ struct rights {
 };
 
 static struct rights rights_split(struct slice text) {
-  const uint8_t *end = text.len ? memchr(text.data, ';', text.len) : NULL;
+  const uint8_t *end = text.len ? memchr(text.data, ';', text.len) : nullptr;
   if (!end) return (struct rights){0};
   const size_t len = (size_t)(end - text.data);
   return (struct rights){slice_of(text.data, len), slice_of(end + 1, text.len - len - 1)};
@@ -326,7 +326,7 @@ void s3_rights_write(const struct row *row, struct byte_writer *w) {
   put_bytes(w, r.owner);
   put_u8(w, ';');
   put_bytes(w, r.acl);
-  alloc_checked(w->failed ? NULL : w->data);
+  alloc_checked(w->failed ? nullptr : w->data);
 }
 
 void s3_rights_show(struct s3_op *op, const struct row *row) {

@@ -7,7 +7,7 @@
 #include "server/s3/request/op.h"
 
 void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, struct slice stored) {
-  const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : NULL;
+  const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : nullptr;
   const struct s3_lifecycle_rule *rule;
   struct s3_lifecycle_object o = {.key = op->key, .size = size, .mtime_ms = mtime_ms};
   if (!rules) return;
@@ -26,7 +26,7 @@ void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, str
 }
 
 void s3_lifecycle_abort_header(struct s3_op *op, uint64_t begun_ms) {
-  const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : NULL;
+  const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : nullptr;
   const struct s3_lifecycle_rule *rule;
   char date[30];
   uint64_t at =

@@ -34,7 +34,7 @@ static void find_read(void *arg, int err, const struct s3_register *r) {
   struct lock_find f = *(struct lock_find *)arg;
   struct s3_lock_state state = {.lock = f.lock, .in = r};
   free(arg);
-  struct slice text = err == 0 ? s3_register_get(r, S3_LOCK_ATTR) : (struct slice){NULL, 0};
+  struct slice text = err == 0 ? s3_register_get(r, S3_LOCK_ATTR) : (struct slice){nullptr, 0};
   if (text.data) err = s3_lock_decode(text, &state.lock);
   f.cb(f.arg, err, &state);
 }
@@ -109,7 +109,7 @@ static void kill_done(void *arg, const struct object_kill_result *result) {
 static void kill_now(struct version_kill *k) {
   latch_free(TAKE(k->latch));
   const struct object_kill_note note = {
-      k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != NULL};
+      k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != nullptr};
   int err =
       object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
   if (err < 0) kill_fail(k, err);

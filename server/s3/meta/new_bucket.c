@@ -30,7 +30,7 @@ static void making_report(void *arg, int err, const struct bucket_info *info) {
 /* Sets all initial settings in one change, because the ACL may depend on the ownership controls. */
 static int making_edit(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_new_bucket *wanted = &((const struct making *)arg)->wanted;
-  const struct slice none = {NULL, 0};
+  const struct slice none = {nullptr, 0};
   const struct {
     enum s3_section section;
     struct slice text;
@@ -71,8 +71,8 @@ static void making_created(void *arg, int err, const struct bucket_info *info) {
     if (!id128_is_zero(&info->settings)) m->wanted = (struct s3_new_bucket){0};
   }
   if (err == 0 && (m->wanted.versioning || m->wanted.lock))
-    bucket_set_versioning(m->o, slice_str(info->name), VERSIONING_ENABLED, NULL, making_versioned,
-                          m);
+    bucket_set_versioning(m->o, slice_str(info->name), VERSIONING_ENABLED, nullptr,
+                          making_versioned, m);
   else
     making_versioned(m, err, info);
 }

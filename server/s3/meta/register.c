@@ -54,7 +54,7 @@ unsigned s3_register_overlay(const struct row *row, struct slice attrs, struct b
   for (; row_attr(&said, &at, &attr); count += attr.value.len > 0)
     if (attr.value.len > 0) attr_write(w, attr.name, attr.value);
   for (size_t own = 0; row_attr(row, &own, &attr);) {
-    struct attr newer = {.name = {NULL, 0}};
+    struct attr newer = {.name = {nullptr, 0}};
     bool replaced = false;
     for (at = 0; !replaced && row_attr(&said, &at, &newer);)
       replaced = slice_eq(newer.name, attr.name);
@@ -126,7 +126,7 @@ static void write_free(struct register_write *w) {
 
 static int write_start(const struct register_write *w) {
   return doc_write_noted_start(w->o, &w->set, slice_of(w->at, w->at_len),
-                               slice_of(w->text.data, w->text.len), w->etag[0] ? w->etag : NULL,
+                               slice_of(w->text.data, w->text.len), w->etag[0] ? w->etag : nullptr,
                                slice_of(w->note.bytes.data, w->note.bytes.len), w->cb, w->arg);
 }
 
@@ -190,7 +190,7 @@ static void now_end(struct version_now *n, int err) {
   free(n);
   if (err < 0) {
     object_get_close(v.get);
-    v.known(v.arg, NULL, err == -ENOMEM ? ERR_SLOW_DOWN : err, NULL);
+    v.known(v.arg, nullptr, err == -ENOMEM ? ERR_SLOW_DOWN : err, nullptr);
   } else {
     v.known(v.arg, v.get, 0, v.row);
   }
@@ -229,7 +229,7 @@ static struct version_now *now_new(struct s3 *s3, const struct bucket_info *buck
     *n = (struct version_now){s3, *bucket, key, get, row, known, arg};
   } else {
     object_get_close(get);
-    known(arg, NULL, ERR_SLOW_DOWN, NULL);
+    known(arg, nullptr, ERR_SLOW_DOWN, nullptr);
   }
   return n;
 }

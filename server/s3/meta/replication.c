@@ -52,7 +52,7 @@ const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replicat
   else if (object_layer_level(s3->objects) < LEVEL_HOLDERS)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "not every host runs a release that replicates");
   else
-    return NULL;
+    return nullptr;
   return words;
 }
 
@@ -68,7 +68,7 @@ int s3_replication_replace(const struct s3 *s3, struct slice document,
                            const struct s3_replication *old, const struct byte_writer *xml,
                            char words[S3_REPLICATION_WORDS_BYTES], struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  struct s3_replication *rules = NULL;
+  struct s3_replication *rules = nullptr;
   if (xml->failed) return ERR_TOO_LARGE;
   const int err = xml->len ? s3_replication_parse(slice_of(xml->data, xml->len), words, &rules) : 0;
   if (err < 0) return err == -ENOMEM ? err : ERR_INVALID;
@@ -81,9 +81,9 @@ int s3_replication_replace(const struct s3 *s3, struct slice document,
 int s3_replication_client_edit(const struct s3_op *op, struct slice document, struct slice text,
                                struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  _cleanup_(s3_settings_unrefp) struct s3_settings *old = NULL;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *old = nullptr;
   char words[S3_REPLICATION_WORDS_BYTES];
-  struct s3_replication *client = NULL;
+  struct s3_replication *client = nullptr;
   int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &old) : 0;
   if (err == 0 && !(old && old->replication && old->replication->backup_count))
     return s3_settings_edit(document, S3_SECTION_REPLICATION, text, ret);
@@ -97,7 +97,7 @@ int s3_replication_client_edit(const struct s3_op *op, struct slice document, st
 bool s3_replication_is_administrator(const struct s3_op *op) {
   const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
   return op->s3->config->server.anonymous ||
-         operator_judge(&asks, S3_REPLICATION_ACTION, false, NULL) == POLICY_ALLOW;
+         operator_judge(&asks, S3_REPLICATION_ACTION, false, nullptr) == POLICY_ALLOW;
 }
 
 /* An identity provider may give its people any name, so the list means kofn's own users. */

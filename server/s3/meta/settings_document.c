@@ -30,12 +30,13 @@ int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_setting
   if (!c) return -ENOMEM;
   c->refs = 1;
   c->policy_dialect = dialect;
-  json_auto_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  json_auto_t *json =
+      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not see _cleanup_. */
   if (!json_is_object(json)) return ERR_CORRUPT;
   for (unsigned i = 0; i < s3_settings_table_count; i++) {
     const char *name = s3_settings_table[i].section;
-    json_t *value = name ? json_object_get(json, name) : NULL;
+    json_t *value = name ? json_object_get(json, name) : nullptr;
     if (!value) continue;
     int err = json_is_string(value) ? settings_load(c, i, value) : ERR_CORRUPT;
     if (err < 0) return err;
@@ -47,7 +48,7 @@ int s3_settings_parse(struct slice text, enum dialect dialect, struct s3_setting
 int s3_settings_edit(struct slice text, enum s3_section section, struct slice value,
                      struct byte_writer *ret) {
   json_auto_t *json =
-      text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
+      text.len ? json_loadb((const char *)text.data, text.len, 0, nullptr) : json_object();
   if (!json_is_object(json)) return ERR_CORRUPT;
   if (!value.data) {
     json_object_del(json, s3_settings_table[section].section);
@@ -86,7 +87,7 @@ static void settings_found_bucket(void *arg, int err, const struct bucket_info *
   /* The caller would combine the old dialect with a policy that is read in the new one. */
   if (err == 0 && info->dialect != g->bucket.dialect) err = ERR_SLOW_DOWN;
   if (err < 0) {
-    settings_get_report(g, err, NULL);
+    settings_get_report(g, err, nullptr);
     return;
   }
   g->bucket = *info;
@@ -95,7 +96,7 @@ static void settings_found_bucket(void *arg, int err, const struct bucket_info *
 
 static void settings_was_read(void *arg, int err, struct slice document) {
   struct settings_get *g = arg;
-  struct s3_settings *settings = NULL;
+  struct s3_settings *settings = nullptr;
   if (err == ERR_NO_SUCH_KEY && !g->again) { /* replaced since the bucket was looked up */
     g->again = true;
     bucket_cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
@@ -137,7 +138,7 @@ void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_setting
   }
   struct settings_get *g = calloc(1, sizeof *g);
   if (!g) {
-    cb(arg, -ENOMEM, NULL);
+    cb(arg, -ENOMEM, nullptr);
     return;
   }
   *g = (struct settings_get){.s3 = s3, .bucket = *bucket, .cb = cb, .arg = arg};

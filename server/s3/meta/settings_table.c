@@ -56,8 +56,8 @@ static int cors_load(struct s3_settings *settings, struct slice text) {
 }
 
 static int encryption_load(struct s3_settings *settings, struct slice text) {
-  const char *why = NULL;
-  return s3_sse_rule_read(text, &settings->sse, NULL, &why) ? ERR_CORRUPT : 0;
+  const char *why = nullptr;
+  return s3_sse_rule_read(text, &settings->sse, nullptr, &why) ? ERR_CORRUPT : 0;
 }
 
 static void encryption_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
@@ -95,10 +95,10 @@ static enum s3_error logging_parse(struct s3_op *op, struct slice body, struct b
 }
 
 static int logging_load(struct s3_settings *settings, struct slice text) {
-  const char *why = NULL;
+  const char *why = nullptr;
   settings->logging = malloc(sizeof *settings->logging);
   if (!settings->logging) return -ENOMEM;
-  return s3_logging_read(text, settings->logging, NULL, &why) ? ERR_CORRUPT : 0;
+  return s3_logging_read(text, settings->logging, nullptr, &why) ? ERR_CORRUPT : 0;
 }
 
 static void logging_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
@@ -121,18 +121,18 @@ static enum s3_error object_lock_parse(struct s3_op *op, struct slice body, stru
 }
 
 static int object_lock_load(struct s3_settings *settings, struct slice text) {
-  return s3_lock_rule_read(text, &settings->lock, NULL) ? ERR_CORRUPT : 0;
+  return s3_lock_rule_read(text, &settings->lock, nullptr) ? ERR_CORRUPT : 0;
 }
 
 static enum s3_error ownership_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
                                       "ObjectWriter"};
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(body, OWNERSHIP_ELEMENTS_MAX, &doc);
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_XML);
-  const struct xml_node *rule = xml_child(doc.root, NULL);
+  const struct xml_node *rule = xml_child(doc.root, nullptr);
   if (!xml_is(doc.root, "OwnershipControls") || !rule || !xml_is(rule, "Rule") ||
-      xml_next(rule, NULL))
+      xml_next(rule, nullptr))
     return S3E_MALFORMED_XML;
   struct slice kind = xml_child_text(rule, "ObjectOwnership");
   bool known = false;
@@ -147,7 +147,7 @@ static enum s3_error ownership_parse(struct s3_op *op, struct slice body, struct
 static void ownership_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "OwnershipControls", XML_S3_NAMESPACE);
-  xml_open(w, "Rule", NULL);
+  xml_open(w, "Rule", nullptr);
   xml_text(w, "ObjectOwnership", text);
   xml_close(w, "Rule");
   xml_close(w, "OwnershipControls");
@@ -155,7 +155,7 @@ static void ownership_write(const struct s3_op *op, struct slice text, struct by
 
 static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct policy *policy;
-  const char *why = NULL;
+  const char *why = nullptr;
   int err = policy_parse(body, s3_bucket_dialect_with_policy(op, body), &policy, &why);
   op->refusal = why;
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
@@ -166,7 +166,7 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
   bool flawed = policy_flaw_find(policy, flaw);
   if (within && !flawed) policy_flaw_warn(policy, "bucket", op->bucket_name);
   policy_free(policy);
-  op->refusal = within ? NULL : "Policy has invalid resource";
+  op->refusal = within ? nullptr : "Policy has invalid resource";
   if (others) op->refusal = "Allow with NotPrincipal is not supported";
   if (!within || others) return S3E_MALFORMED_POLICY;
   if (flawed) return s3_refuse(op, S3E_MALFORMED_POLICY, "%s", flaw);
@@ -179,7 +179,7 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
 }
 
 static int policy_load(struct s3_settings *settings, struct slice text) {
-  const char *why = NULL;
+  const char *why = nullptr;
   return policy_parse(text, settings->policy_dialect, &settings->policy, &why);
 }
 
@@ -221,7 +221,7 @@ static enum s3_error tagging_parse(struct s3_op *op, struct slice body, struct b
 static bool settings_say_off(const struct xml_node *root) {
   static const char *const roots[] = {"AccelerateConfiguration", "NotificationConfiguration",
                                       "RequestPaymentConfiguration"};
-  const struct xml_node *first = xml_child(root, NULL);
+  const struct xml_node *first = xml_child(root, nullptr);
   bool known = false;
   for (size_t i = 0; i < ARRAY_LEN(roots); i++) known |= xml_is(root, roots[i]);
   if (!known || !first) return known;
@@ -231,7 +231,7 @@ static bool settings_say_off(const struct xml_node *root) {
 
 /* Accepts a request to switch the feature off, which Terraform and others send as they clean up. */
 static enum s3_error off_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(body, SETTINGS_OFF_ELEMENTS_MAX, &doc);
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_XML);
   return settings_say_off(doc.root) ? S3E_NONE : S3E_NOT_IMPLEMENTED;
@@ -437,5 +437,5 @@ const struct s3_setting *s3_setting_find(struct slice sub_resource) {
     const struct s3_setting *s = &s3_settings_table[i];
     if (s->sub_resource && slice_eq(sub_resource, slice_str(s->sub_resource))) return s;
   }
-  return NULL;
+  return nullptr;
 }

@@ -46,7 +46,7 @@ static struct slice find(const struct http_header *headers, unsigned count, cons
   struct slice wanted = slice_str(name);
   for (unsigned i = 0; i < count; i++)
     if (slice_eq(headers[i].name, wanted)) return headers[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* op->body does not move: room for all of it is taken first. */
@@ -57,13 +57,13 @@ static uint8_t *attrs_room(struct s3_op *op, size_t len) {
     (void)put_space(&op->body, op->body.max);
     op->body.len = 0;
   }
-  if (op->body.failed || len > op->body.cap - op->body.len) return NULL;
+  if (op->body.failed || len > op->body.cap - op->body.len) return nullptr;
   return put_space(&op->body, len);
 }
 
 struct slice s3_attrs_keep(struct s3_op *op, struct slice s) {
   uint8_t *room = attrs_room(op, MAX(s.len, 1u));
-  if (!room) return (struct slice){NULL, 0};
+  if (!room) return (struct slice){nullptr, 0};
   if (s.len) memcpy(room, s.data, s.len);
   return slice_of(room, s.len);
 }
@@ -168,7 +168,7 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
     total += h->name.len - strlen("x-amz-meta-") + encoded_text_len(h->value);
     if (total > (op->import.on ? S3_IMPORT_META_BYTES_MAX : S3_META_BYTES_MAX))
       return S3E_METADATA_TOO_LARGE;
-    struct attr *same = NULL;
+    struct attr *same = nullptr;
     for (unsigned j = first; j < op->write.attr_count && !same; j++)
       if (slice_eq(op->write.attrs[j].name, h->name)) same = &op->write.attrs[j];
     /* Repeated headers are joined by commas (RFC 9110, 5.2). */
@@ -233,7 +233,7 @@ static enum s3_error read_lock(struct s3_op *op, const struct http_header *heade
   struct slice until = find(headers, count, "x-amz-object-lock-retain-until-date");
   struct slice hold = find(headers, count, "x-amz-object-lock-legal-hold");
   bool any = mode.data || until.data || hold.data;
-  op->refusal = NULL;
+  op->refusal = nullptr;
   if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED;
   if (any && (!op->settings->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
     op->refusal = S3_LOCK_MISSING;
@@ -332,7 +332,7 @@ void s3_attrs_checksums_xml(const struct row *row, struct byte_writer *w) {
   struct slice type = row_attr_find(row, "x-amz-checksum-type");
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct slice value = checksum_of(row, kind);
-    const uint8_t *dash = value.len ? memchr(value.data, '-', value.len) : NULL;
+    const uint8_t *dash = value.len ? memchr(value.data, '-', value.len) : nullptr;
     if (dash) value.len = (size_t)(dash - value.data);
     if (value.data) xml_text(w, checksum_element((enum checksum_kind)kind), value);
   }

@@ -40,8 +40,8 @@ enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops
   bool named;
   enum s3_error refused = s3_version_asked(op, &version, &named);
   if (refused) return refused;
-  int err = object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
-                                     false, ops, op, &op->running.get);
+  int err = object_get_version_start(op->s3->objects, &op->bucket, op->key,
+                                     named ? &version : nullptr, false, ops, op, &op->running.get);
   return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 

@@ -28,7 +28,7 @@ static void acl_show(struct s3_op *op, const struct row *row) {
 
 static void acl_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (err < 0) {
     s3_answer_error(op, s3_op_error(op, err, false));
     return;
@@ -59,7 +59,7 @@ static void acl_found(void *arg, struct object_get *get, int err, const struct r
     s3_version_now(op->s3, &op->bucket, op->key, get, err, row, acl_known, op);
     return;
   }
-  op->running.get = NULL;
+  op->running.get = nullptr;
   /* The answer only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);

@@ -107,7 +107,7 @@ static void copy_get_close(struct s3_copy *c) {
 
 static void copy_put_done(void *arg, const struct object_put_result *r) {
   struct s3_copy *c = arg;
-  c->put = NULL;
+  c->put = nullptr;
   c->result = *r;
   copy_get_close(c);
   pipe_reader_ended(&c->pipe);
@@ -120,7 +120,7 @@ static int copy_ended(void *arg, const struct object_put_sums *sums) {
 
 static int copy_put_start(struct s3_copy *c, struct object_put_args *put) {
   const struct s3_copy_part *part = c->args.part;
-  put->body = c->len > 0 ? &c->pipe.body : NULL;
+  put->body = c->len > 0 ? &c->pipe.body : nullptr;
   put->body_ended = copy_ended;
   if (!part) return s3_change_put(c->args.change, put, copy_put_done, c, &c->put);
   struct upload_part_args args = {.bucket = put->bucket,
@@ -172,7 +172,7 @@ static bool etag_is_md5(const struct row *row) {
 static void copy_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_copy *c = arg;
   if (err < 0) {
-    c->get = NULL;
+    c->get = nullptr;
     if (!c->args.op) c->result.err = err;
     copy_refuse(c, c->args.op ? s3_op_error(c->args.op, err, false) : S3E_INTERNAL);
     return;
@@ -204,7 +204,7 @@ static void copy_found(void *arg, struct object_get *get, int err, const struct 
 
 static void copy_get_done(void *arg, int err, bool sent_any) {
   struct s3_copy *c = arg;
-  c->get = NULL;
+  c->get = nullptr;
   pipe_writer_ended(&c->pipe, err);
 }
 
@@ -216,8 +216,8 @@ static void copy_begin(struct s3_copy *c) {
   env_timer_stop(copy_env(c), &c->patience);
   struct slice key = slice_of(c->key, c->args.source_key.len);
   int err = object_get_version_start(c->s3->objects, &c->source, key,
-                                     c->args.version ? &c->version : NULL, true, &copy_get_ops, c,
-                                     &c->get);
+                                     c->args.version ? &c->version : nullptr, true, &copy_get_ops,
+                                     c, &c->get);
   if (err < 0) copy_refuse(c, S3E_SLOW_DOWN);
 }
 

@@ -64,7 +64,7 @@ static enum s3_error copy_itself_check(struct s3_op *op, const struct copy_op *c
 
 static enum s3_error copy_sum_read(struct s3_op *op, struct copy_op *c) {
   struct slice algorithm = http_header_find(op->req, "x-amz-checksum-algorithm");
-  c->sums = algorithm.data != NULL;
+  c->sums = algorithm.data != nullptr;
   if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return S3E_NONE;
   op->refusal = S3_CHECKSUM_UNKNOWN;
   return S3E_INVALID_REQUEST;
@@ -75,7 +75,7 @@ static enum s3_error copy_sum_choose(struct s3_op *op, struct copy_op *c, const 
   bool composite = slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"));
   for (unsigned kind = 0; kind < CHECKSUM_KINDS && composite && !c->sums; kind++) {
     c->kind = (enum checksum_kind)kind;
-    c->sums = row_attr_find(row, checksum_header(c->kind)).data != NULL;
+    c->sums = row_attr_find(row, checksum_header(c->kind)).data != nullptr;
   }
   if (!c->sums && !s3_attrs_have_checksum(row)) {
     c->kind = S3_CHECKSUM_DEFAULT;
@@ -155,7 +155,7 @@ static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
 static void copy_answer(struct s3_op *op, const struct object_put_result *r) {
   if (r->err < 0) {
     s3_detail_put(op, r);
-    s3_slow_error(op, s3_op_error(op, r->err, false), NULL);
+    s3_slow_error(op, s3_op_error(op, r->err, false), nullptr);
     return;
   }
   s3_version_header(op, r->keep, &r->op_id); /* too late where the answer has begun */
@@ -174,7 +174,7 @@ static void copy_answer(struct s3_op *op, const struct object_put_result *r) {
 static void copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
-  c->copy = NULL;
+  c->copy = nullptr;
   if (refused) {
     s3_slow_error(op, refused, op->refusal);
     return;
@@ -188,7 +188,7 @@ static void copy_begin(struct s3_op *op) {
                               .change = s3_change_by(op, op->key, S3_EVENT_COPY),
                               .source = &c->source.info,
                               .source_key = c->source.key,
-                              .version = c->source.named ? &c->source.asked : NULL,
+                              .version = c->source.named ? &c->source.asked : nullptr,
                               .found = copy_found,
                               .ended = copy_ended,
                               .done = copy_done,
@@ -211,7 +211,7 @@ static void copy_tags_judged(void *arg, int err) {
 /* S3's reference asks for no right to the source's tags, so only a Deny keeps them from a copy. */
 static void copy_tags_judge(struct s3_op *op) {
   const struct s3_copy_source *s = &((const struct copy_op *)op->state)->source;
-  s3_may_unless_denied(op, &s->info, s->key, s->named ? &s->asked : NULL,
+  s3_may_unless_denied(op, &s->info, s->key, s->named ? &s->asked : nullptr,
                        s->named ? "s3:GetObjectVersionTagging" : "s3:GetObjectTagging",
                        copy_tags_judged, op);
 }

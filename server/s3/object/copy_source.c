@@ -18,14 +18,14 @@
 static enum s3_error source_parse(struct slice header, bool loose, struct s3_copy_source *ret) {
   static const char mark[] = "?versionId=";
   struct slice s = header;
-  ret->version = (struct slice){NULL, 0};
-  const uint8_t *at = s.len ? memmem(s.data, s.len, mark, strlen(mark)) : NULL;
+  ret->version = (struct slice){nullptr, 0};
+  const uint8_t *at = s.len ? memmem(s.data, s.len, mark, strlen(mark)) : nullptr;
   if (at) {
     size_t before = (size_t)(at - s.data);
     ret->version = slice_of(at + strlen(mark), s.len - before - strlen(mark));
     s.len = before;
   }
-  if (loose && ret->version.len == 0) ret->version.data = NULL;
+  if (loose && ret->version.len == 0) ret->version.data = nullptr;
   uint8_t plain[SOURCE_BYTES_MAX];
   int len = http_query_decode(s, plain, sizeof plain); /* Unlike in a path, '+' is a space. */
   if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
@@ -33,7 +33,7 @@ static enum s3_error source_parse(struct slice header, bool loose, struct s3_cop
   ret->encoded = len < 0 ? SLICE_LIT("") : s;
   struct slice p = len < 0 ? s : slice_of(plain, (size_t)len);
   if (p.len && p.data[0] == '/') p = slice_of(p.data + 1, p.len - 1);
-  const uint8_t *slash = p.len ? memchr(p.data, '/', p.len) : NULL;
+  const uint8_t *slash = p.len ? memchr(p.data, '/', p.len) : nullptr;
   if (!slash) return S3E_INVALID_ARGUMENT;
   struct slice bucket = slice_of(p.data, (size_t)(slash - p.data));
   struct slice key = slice_of(slash + 1, p.len - bucket.len - 1);
@@ -64,11 +64,11 @@ const char *s3_copy_conditions(const struct http_request *req, struct slice etag
     if (mtime_ms / 1000 > date_ms / 1000) return "x-amz-copy-source-If-Unmodified-Since";
   }
   if (none_match.data)
-    return s3_etag_matches(none_match, etag) ? "x-amz-copy-source-If-None-Match" : NULL;
+    return s3_etag_matches(none_match, etag) ? "x-amz-copy-source-If-None-Match" : nullptr;
   if (after.data && http_date_parse(after, &date_ms) == 0 &&
       s3_unchanged_since(mtime_ms, date_ms, now_ms))
     return "x-amz-copy-source-If-Modified-Since";
-  return NULL;
+  return nullptr;
 }
 
 /* ---- of a request ---- */
@@ -153,7 +153,7 @@ static void source_authorize(void *arg, int err) {
   if (err < 0)
     source_authorized(source, err);
   else
-    s3_may(source->op, &source->info, source->key, source->named ? &source->asked : NULL,
+    s3_may(source->op, &source->info, source->key, source->named ? &source->asked : nullptr,
            source->named ? "s3:GetObjectVersion" : "s3:GetObject", source_authorized, source);
 }
 
@@ -183,7 +183,7 @@ static void source_authorize_spelling(struct s3_copy_source *source) {
   }
   source->sent = sent;
   source_header_set(op, slice_of(w->data, w->len));
-  s3_may_unless_denied(op, &op->bucket, op->key, NULL, "s3:PutObject", source_authorize, source);
+  s3_may_unless_denied(op, &op->bucket, op->key, nullptr, "s3:PutObject", source_authorize, source);
 }
 
 /* From here on the source's bucket logs the request, also if it is denied. */
@@ -234,7 +234,7 @@ static void source_bucket_found(void *arg, int err, const struct bucket_info *in
     return;
   }
   if (err < 0) {
-    source_configured(source, err, NULL);
+    source_configured(source, err, nullptr);
     return;
   }
   source->info = *info;

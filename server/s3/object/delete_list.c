@@ -140,7 +140,7 @@ int s3_delete_read(struct slice body, struct s3_delete_list *ret) {
   struct s3_delete_list list = {0};
   struct delete_reader r = {.list = &list};
   struct xml_doc doc = {0};
-  uint8_t *text = NULL;
+  uint8_t *text = nullptr;
   /* A document that has such characters of its own is taken as it is. */
   bool plain = controls_absent(body) || memmem(body.data, body.len, hidden, sizeof hidden);
   if (!plain) {

@@ -54,7 +54,7 @@ static void delete_item_xml(const struct s3_delete_item *item, const struct dele
                             bool quiet, struct byte_writer *w) {
   bool failed = item->refused;
   if (!failed && quiet) return;
-  xml_open(w, failed ? "Error" : "Deleted", NULL);
+  xml_open(w, failed ? "Error" : "Deleted", nullptr);
   /* The normalised key would tell a caller without rights that the sent one is not stored. */
   xml_text(w, "Key", failed && outcome->sent_key.data ? outcome->sent_key : item->key);
   if (item->version.data) xml_text(w, "VersionId", item->version);
@@ -203,7 +203,7 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   bool named = item->version.data && s3_version_parse(item->version, &version) == 0 &&
                d->op->bucket.versioning != VERSIONING_OFF;
   const char *action = item->version.data ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
-  s3_may_if_match(d->op, &d->op->bucket, item->key, named ? &version : NULL,
+  s3_may_if_match(d->op, &d->op->bucket, item->key, named ? &version : nullptr,
                   item->conditions.if_match, action, delete_allowed, slot);
 }
 

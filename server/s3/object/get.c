@@ -70,7 +70,7 @@ static bool get_overrides_are_safe(const struct s3_op *op, const struct row *row
   if (op->identity) return true;
   struct slice shown = s3_param(op, "response-content-disposition");
   const struct slice type = s3_param(op, "response-content-type");
-  const uint8_t *end = shown.len ? memchr(shown.data, ';', shown.len) : NULL;
+  const uint8_t *end = shown.len ? memchr(shown.data, ';', shown.len) : nullptr;
   if (end) shown.len = (size_t)(end - shown.data);
   if (s3_param(op, "response-content-encoding").data) return false;
   /* With nosniff, an empty type is passive. A script runs even if it is an attachment. */
@@ -153,12 +153,12 @@ static void get_not_modified(struct s3_op *op, const struct row *row) {
   http_date_format(row->mtime_ms, date);
   http_header_add(op->req, "Last-Modified", date);
   http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
-  s3_answer(op, 304, (struct slice){NULL, 0});
+  s3_answer(op, 304, (struct slice){nullptr, 0});
 }
 
 /* Closes the operation, then answers: the row is gone after the close. */
 static void get_refuse(struct s3_op *op, struct object_get *get, enum s3_error e) {
-  op->running.get = NULL;
+  op->running.get = nullptr;
   object_get_close(get);
   s3_answer_refusal(op, e);
 }
@@ -194,7 +194,7 @@ static void get_send(struct s3_op *op, struct object_get *get, const struct row 
         (unsigned long long)(range->offset + range->len - 1), (unsigned long long)row->size);
   http_begin(op->req, range->partial ? 206 : 200, range->len);
   if (op->req->method == HTTP_M_HEAD || range->len == 0) {
-    op->running.get = NULL;
+    op->running.get = nullptr;
     object_get_close(get);
     s3_answer_done(op, 0);
     return;
@@ -252,7 +252,7 @@ static void get_part(struct s3_op *op, struct object_get *get, const struct row 
   if (row->manifest_len == 0) { /* an object of one PUT is one part */
     struct s3_range range = {.partial = row->size > 0, .offset = 0, .len = row->size};
     if (number == 1)
-      get_send(op, get, row, &range, NULL, 0);
+      get_send(op, get, row, &range, nullptr, 0);
     else
       get_part_missing(op, get, number, 1);
     return;
@@ -268,7 +268,7 @@ static void get_part(struct s3_op *op, struct object_get *get, const struct row 
     return;
   }
   *p = (struct get_part){op, get, row, (unsigned)number};
-  op->running.get = NULL; /* nothing to cancel: the parts come soon */
+  op->running.get = nullptr; /* nothing to cancel: the parts come soon */
   s3_object_parts(op, get, row, p->number - 1, get_wants_sums(op) ? 1 : 0, get_part_found, p);
 }
 
@@ -309,13 +309,13 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
     get_refuse(op, get, S3E_INVALID_RANGE);
     return;
   }
-  get_send(op, get, row, &range, NULL, 0);
+  get_send(op, get, row, &range, nullptr, 0);
 }
 
 static void get_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   if (err < 0) {
-    op->running.get = NULL;
+    op->running.get = nullptr;
     if (row)
       s3_version_marker_headers(op, err, row);
     else if (err == ERR_NO_SUCH_KEY)
@@ -324,7 +324,7 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
     return;
   }
   if (op->gone) {
-    op->running.get = NULL;
+    op->running.get = nullptr;
     object_get_close(get);
     s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
     return;
@@ -336,7 +336,7 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
 static void get_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   if (err == ERR_UNAVAILABLE && object_get_is_undecided(get)) {
-    op->running.get = NULL;
+    op->running.get = nullptr;
     s3_answer_unread(op, s3_op_error(op, err, false), op->key);
     return;
   }
@@ -345,7 +345,7 @@ static void get_found(void *arg, struct object_get *get, int err, const struct r
 
 static void get_done(void *arg, int err, bool sent_any) {
   struct s3_op *op = arg;
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (err < 0 && !sent_any && !op->gone) {
     http_begin_undo(op->req);
     s3_answer_error(op, s3_op_error(op, err, false));
@@ -377,7 +377,7 @@ void s3_object_get(struct s3_op *op) {
     s3_answer_refusal(op, refused);
     return;
   }
-  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
+  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,
                                want_data, &get_ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -79,17 +79,17 @@ static void parts_xml(struct byte_writer *w, const struct attributes_op *a,
   unsigned from = 0;
   while (from < count && (kept ? parts[from].number : from + 1) <= a->after) from++;
   const unsigned shown = MIN(count - from, a->max_parts), end = from + shown;
-  const char *element = NULL;
+  const char *element = nullptr;
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (row_attr_find(a->row, checksum_header((enum checksum_kind)kind)).data)
       element = checksum_element((enum checksum_kind)kind);
-  xml_open(w, "ObjectParts", NULL);
+  xml_open(w, "ObjectParts", nullptr);
   xml_bool(w, "IsTruncated", from + shown < count);
   xml_u64(w, "MaxParts", a->max_parts);
   xml_u64(w, "NextPartNumberMarker", kept && end ? parts[end - 1].number : end);
   xml_u64(w, "PartNumberMarker", a->after);
   for (unsigned i = from; i < from + shown; i++) {
-    xml_open(w, "Part", NULL);
+    xml_open(w, "Part", nullptr);
     xml_u64(w, "PartNumber", kept ? parts[i].number : i + 1);
     xml_u64(w, "Size", parts[i].size);
     if (element && parts[i].note[0]) xml_text(w, element, slice_str(parts[i].note));
@@ -108,7 +108,7 @@ static void attributes_xml(struct byte_writer *w, const struct attributes_op *a,
   xml_open(w, "GetObjectAttributesResponse", XML_S3_NAMESPACE);
   if (a->asked & ASK_ETAG) xml_text(w, "ETag", row->etag); /* without quotes, here alone */
   if (a->asked & ASK_CHECKSUM && s3_attrs_have_checksum(row)) {
-    xml_open(w, "Checksum", NULL);
+    xml_open(w, "Checksum", nullptr);
     s3_attrs_checksums_xml(row, w);
     xml_close(w, "Checksum");
   }
@@ -139,7 +139,7 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
 static void attributes_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   struct attributes_op *a = op->state;
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (err < 0) {
     s3_answer_error(op, s3_op_error(op, err, false));
     return;
@@ -156,7 +156,7 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
     s3_object_parts(op, get, row, keeps_numbers(a) ? 0 : a->after,
                     keeps_numbers(a) ? PART_NUMBER_MAX : a->max_parts, attributes_answer, op);
   else
-    attributes_answer(op, 0, NULL, 0);
+    attributes_answer(op, 0, nullptr, 0);
 }
 
 static void attributes_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
@@ -169,7 +169,7 @@ static enum s3_error attributes_page(struct s3_op *op, struct attributes_op *a) 
       (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0))
     return S3E_INVALID_ARGUMENT;
   a->after = (unsigned)marker;
-  op->refusal = NULL;
+  op->refusal = nullptr;
   return S3E_NONE;
 }
 
@@ -188,7 +188,7 @@ void s3_object_attributes(struct s3_op *op) {
   }
   a->asked = asked;
   /* Listing the parts needs the manifest, which is data. */
-  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
+  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,
                                asked & ASK_PARTS, &ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -68,10 +68,10 @@ static _waits_ void history_run(void *arg) {
   if (err < 0)
     s3_answer_error(op, s3_register_raced(err) ? S3E_SLOW_DOWN : s3_op_error(op, err, false));
   else
-    s3_answer(op, 204, (struct slice){NULL, 0});
+    s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 
 void s3_object_history(struct s3_op *op) {
-  if (fiber_start(op->s3->objects->env, NULL, "history", history_run, op) < 0)
+  if (fiber_start(op->s3->objects->env, nullptr, "history", history_run, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -85,7 +85,7 @@ static void lock_changed(void *arg, int err) {
     s3_answer_error(op,
                     s3_register_raced(err) ? S3E_OPERATION_ABORTED : s3_op_error(op, err, false));
   else
-    s3_answer(op, 200, (struct slice){NULL, 0});
+    s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
@@ -168,7 +168,7 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   if (l->unsure && err == ERR_UNAVAILABLE) err = ERR_UNKNOWN_OUTCOME;
   enum s3_error refused = err < 0 ? s3_op_error(op, err, false) : S3E_SLOW_DOWN;
   l->foreign = err == 0 && row_attr_find(row, ATTR_FOREIGN).data;
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (err == 0 && l->rounds == 0 && latch_was_contended(op->latch)) {
     l->rounds++;
     object_get_close(get);
@@ -227,7 +227,7 @@ static void lock_read(struct s3_op *op, struct slice body) {
   if (refused)
     s3_answer_refusal(op, refused);
   else
-    s3_lock_may_bypass(op, op->key, named ? &version : NULL, lock_may_bypass, op);
+    s3_lock_may_bypass(op, op->key, named ? &version : nullptr, lock_may_bypass, op);
 }
 
 static void lock_start(struct s3_op *op, bool hold, bool put) {

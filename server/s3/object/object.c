@@ -34,7 +34,7 @@ static void put_want_body(void *arg) {
 
 static void put_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->running.put = NULL;
+  op->running.put = nullptr;
   if (s3_import_result(op, r->err, r->unmet) < 0) {
     const enum s3_error own = s3_import_error(op, r->err, r->unmet, S3E_NONE);
     s3_detail_put(op, r);
@@ -48,12 +48,12 @@ static void put_done(void *arg, const struct object_put_result *r) {
   s3_op_note_size(op, r->size);
   s3_sse_answer(op);
   s3_payload_answer(op);
-  struct slice tags = {NULL, 0};
+  struct slice tags = {nullptr, 0};
   for (unsigned i = 0; i < op->write.attr_count; i++)
     if (slice_eq(op->write.attrs[i].name, SLICE_LIT(S3_TAGS_ATTR))) tags = op->write.attrs[i].value;
   s3_lifecycle_header(op, r->size, r->mtime_ms, tags);
   s3_version_written(op, r->keep, &r->op_id);
-  s3_answer(op, 200, (struct slice){NULL, 0});
+  s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 void s3_object_put(struct s3_op *op) {
@@ -90,20 +90,20 @@ void s3_object_put(struct s3_op *op) {
 
 static void delete_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->running.put = NULL;
+  op->running.put = nullptr;
   if (s3_import_result(op, r->err, r->unmet) < 0) {
     s3_detail_put(op, r);
     s3_answer_refusal(op, s3_import_error(op, r->err, r->unmet, s3_op_error(op, r->err, false)));
     return;
   }
   if (r->err < 0 && !op->import.version.id.len) { /* There was nothing to delete. */
-    s3_answer(op, 204, (struct slice){NULL, 0});
+    s3_answer(op, 204, (struct slice){nullptr, 0});
     return;
   }
   s3_version_header(op, r->keep, &r->op_id);
   if (op->bucket.versioning != VERSIONING_OFF)
     http_header_add(op->req, "x-amz-delete-marker", "true");
-  s3_answer(op, 204, (struct slice){NULL, 0});
+  s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 
 /* The state of a DELETE with a version id. */
@@ -130,7 +130,7 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   }
   http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"), s3_param(op, "versionId"));
   if (r->marker) http_header_add(op->req, "x-amz-delete-marker", "true");
-  s3_answer(op, 204, (struct slice){NULL, 0});
+  s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 
 static void delete_version(void *arg, int err) {

@@ -78,7 +78,7 @@ void s3_object_parts(struct s3_op *op, struct object_get *get, const struct row 
   }
   struct parts_read *r = malloc(sizeof *r);
   if (!r) {
-    cb(arg, -ENOMEM, NULL, 0);
+    cb(arg, -ENOMEM, nullptr, 0);
     return;
   }
   *r = (struct parts_read){.op = op,

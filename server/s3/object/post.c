@@ -178,21 +178,21 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
     put_bytes(&location, SLICE_LIT("%22"));
   } else {
     s3_location(op, &location);
-    url.data = NULL;
+    url.data = nullptr;
   }
   struct slice where =
-      location.failed ? (struct slice){NULL, 0} : slice_of(location.data, location.len);
+      location.failed ? (struct slice){nullptr, 0} : slice_of(location.data, location.len);
   if (where.data) http_header_add_slice(op->req, SLICE_LIT("Location"), where);
   if (p->has_sum) {
     http_header_add(op->req, checksum_header(p->sum_kind), p->sum_text);
     http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
   }
   if (url.data) {
-    s3_answer(op, 303, (struct slice){NULL, 0});
+    s3_answer(op, 303, (struct slice){nullptr, 0});
   } else if (slice_eq(status, SLICE_LIT("201"))) {
     struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
     xml_prolog(&w);
-    xml_open(&w, "PostResponse", NULL);
+    xml_open(&w, "PostResponse", nullptr);
     xml_text(&w, "Location", where);
     xml_text(&w, "Bucket", slice_str(op->bucket_name));
     xml_text(&w, "Key", op->key);
@@ -202,7 +202,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
     s3_answer(op, 201, slice_of(w.data, w.failed ? 0 : w.len));
     byte_writer_free(&w);
   } else {
-    s3_answer(op, slice_eq(status, SLICE_LIT("200")) ? 200 : 204, (struct slice){NULL, 0});
+    s3_answer(op, slice_eq(status, SLICE_LIT("200")) ? 200 : 204, (struct slice){nullptr, 0});
   }
   byte_writer_free(&location);
 }
@@ -210,7 +210,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
 static void post_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct post_op *p = op->state;
-  op->running.put = NULL;
+  op->running.put = nullptr;
   env_timer_stop(post_env(p), &p->kick);
   if (r->err == 0) {
     post_answer(p, r);
@@ -221,7 +221,7 @@ static void post_done(void *arg, const struct object_put_result *r) {
   if (r->err == ERR_BODY_INVALID && !p->too_small) e = S3E_MALFORMED_POST;
   if (r->err == ERR_BODY_SHORT) e = S3E_MALFORMED_POST;
   if (p->bad_sum) e = S3E_CHECKSUM_MISMATCH;
-  post_refuse(op, e, p->too_large ? "The file is larger than the policy allows." : NULL);
+  post_refuse(op, e, p->too_large ? "The file is larger than the policy allows." : nullptr);
 }
 
 static int post_ended(void *arg, const struct object_put_sums *sums) {
@@ -311,7 +311,7 @@ static bool post_names_ok(const struct form *f) {
 
 static enum s3_error post_collect(struct post_op *p) {
   struct s3_op *op = p->op;
-  struct slice field = form_field(&p->form, "acl"), acl = {NULL, 0};
+  struct slice field = form_field(&p->form, "acl"), acl = {nullptr, 0};
   if (!post_names_ok(&p->form)) {
     op->refusal = "A field's name is not a valid header name.";
     return S3E_INVALID_ARGUMENT;
@@ -346,7 +346,7 @@ static void post_put(struct s3_op *op) {
   s3_sse_put(op, &args);
   if (s3_change_put(s3_change_by(op, op->key, S3_EVENT_POST), &args, post_done, op,
                     &op->running.put) < 0)
-    post_refuse(op, S3E_SLOW_DOWN, NULL);
+    post_refuse(op, S3E_SLOW_DOWN, nullptr);
 }
 
 /* ---- who, and whether the policy allows it ---- */
@@ -439,21 +439,21 @@ static void post_was_read(void *arg, int err, size_t n) {
   struct post_op *p = op->state;
   size_t none;
   if (err < 0 || op->gone) {
-    post_refuse(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false), NULL);
+    post_refuse(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false), nullptr);
     return;
   }
   p->left = slice_of(p->piece, n);
   p->ended = n < sizeof p->piece;
-  err = form_feed(&p->form, &p->left, NULL, 0, &none);
+  err = form_feed(&p->form, &p->left, nullptr, 0, &none);
   if (err == 0 && p->form.state == FORM_FILE)
     post_fields_complete(p);
   else if (err == ERR_NOT_FOUND)
     post_refuse(op, S3E_INVALID_ARGUMENT,
                 "A form must have exactly one file, in a field named 'file'.");
   else if (err == ERR_TOO_LARGE)
-    post_refuse(op, S3E_MAX_POST_FIELDS, NULL);
+    post_refuse(op, S3E_MAX_POST_FIELDS, nullptr);
   else if (err < 0 || p->ended)
-    post_refuse(op, S3E_MALFORMED_POST, NULL);
+    post_refuse(op, S3E_MALFORMED_POST, nullptr);
   else
     post_read(p);
 }
@@ -473,7 +473,7 @@ static bool post_is_form(const struct http_request *req) {
 void s3_object_post(struct s3_op *op) {
   struct post_op *p = calloc(1, sizeof *p);
   if (!p) {
-    post_refuse(op, S3E_SLOW_DOWN, NULL);
+    post_refuse(op, S3E_SLOW_DOWN, nullptr);
     return;
   }
   p->op = op;
@@ -483,7 +483,7 @@ void s3_object_post(struct s3_op *op) {
     s3_detail(op, "Condition", SLICE_LIT("Content-Type"));
     post_refuse(op, S3E_PRECONDITION, "POST of an object is multipart/form-data with a boundary.");
   } else if (!op->req->has_body) {
-    post_refuse(op, S3E_MALFORMED_POST, NULL);
+    post_refuse(op, S3E_MALFORMED_POST, nullptr);
   } else {
     post_read(p);
   }

@@ -37,7 +37,7 @@ static void tags_show(struct s3_op *op, const struct row *row) {
 
 static void tags_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (err < 0) {
     s3_answer_error(op, s3_op_error(op, err, false));
     return;
@@ -54,7 +54,7 @@ static void tags_found(void *arg, struct object_get *get, int err, const struct 
     s3_version_as_asked(op, get, err, row, tags_known);
     return;
   }
-  op->running.get = NULL;
+  op->running.get = nullptr;
   if (op->gone) {
     s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
   } else {

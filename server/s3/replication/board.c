@@ -33,7 +33,8 @@ static bool key_has_failed(struct slice failed, struct slice key) {
   uint8_t hash[S3_KEY_HASH_BYTES];
   if (failed.len == 0) return false;
   store_be64(hash, s3_key_hash(key));
-  return bsearch(hash, failed.data, failed.len / sizeof hash, sizeof hash, s3_key_hash_cmp) != NULL;
+  return bsearch(hash, failed.data, failed.len / sizeof hash, sizeof hash, s3_key_hash_cmp) !=
+         nullptr;
 }
 
 static int record_cmp(const void *key, const void *record) {
@@ -42,7 +43,7 @@ static int record_cmp(const void *key, const void *record) {
 
 static const struct s3_board_record *record_find(const struct s3_board *b,
                                                  const struct s3_target_key *key) {
-  if (b->record_count == 0) return NULL;
+  if (b->record_count == 0) return nullptr;
   return bsearch(key->text, b->records, b->record_count, sizeof *b->records, record_cmp);
 }
 

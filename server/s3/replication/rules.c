@@ -34,7 +34,7 @@ static int refuse(struct parse *p, int err, struct slice what, const char *fault
 
 /* `names` has a blank before and behind each. Of them only Tag may be there twice. */
 static int children_check(struct parse *p, const struct xml_node *node, const char *names) {
-  for (const struct xml_node *n = node ? node->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = node ? node->child : nullptr; n; n = n->next) {
     char name[48];
     snprintf(name, sizeof name, " %.*s ", (int)MIN(n->name.len, 40), (const char *)n->name.data);
     if (!strstr(names, name)) return refuse(p, ERR_CORRUPT, n->name, "is not expected here");
@@ -83,11 +83,12 @@ static int tag_parse(struct parse *p, const struct xml_node *node) {
 /* MinIO's clients send an empty And and an empty Tag beside what they mean. */
 static int filter_parse(struct parse *p, const struct xml_node *rule) {
   const struct xml_node *filter = xml_child(rule, "Filter");
-  const struct xml_node *places[] = {rule, filter, filter ? xml_child(filter, "And") : NULL};
+  const struct xml_node *places[] = {rule, filter, filter ? xml_child(filter, "And") : nullptr};
   int err = children_check(p, filter, " Prefix Tag And ");
   if (err == 0) err = children_check(p, places[2], " Prefix Tag ");
   for (size_t i = 0; i < ARRAY_LEN(places); i++) {
-    for (const struct xml_node *n = places[i] ? places[i]->child : NULL; n && !err; n = n->next) {
+    for (const struct xml_node *n = places[i] ? places[i]->child : nullptr; n && !err;
+         n = n->next) {
       if (xml_is(n, "Tag") && n->child) err = tag_parse(p, n);
       if (!xml_is(n, "Prefix") || !n->text.len) continue;
       if (p->rule->prefix.len) return refuse(p, ERR_CORRUPT, n->name, "is given twice");
@@ -102,11 +103,11 @@ static int filter_parse(struct parse *p, const struct xml_node *rule) {
 const struct config_remote *s3_remote_find(const struct config *config, const char *name) {
   for (unsigned i = 0; i < config->remote_count; i++)
     if (strcmp(config->remotes[i].name, name) == 0) return &config->remotes[i];
-  return NULL;
+  return nullptr;
 }
 
 int s3_replication_target_parse(struct slice name, struct s3_replication_target *ret) {
-  const uint8_t *slash = name.len ? memchr(name.data, '/', name.len) : NULL;
+  const uint8_t *slash = name.len ? memchr(name.data, '/', name.len) : nullptr;
   if (!slash) return ERR_INVALID;
   const size_t remote_len = (size_t)(slash - name.data), bucket_len = name.len - remote_len - 1;
   if (remote_len > CONFIG_NAME_BYTES_MAX || bucket_len > CONFIG_NAME_BYTES_MAX) return ERR_INVALID;
@@ -131,7 +132,7 @@ const struct s3_replication_target *s3_replication_backup_find(const struct s3_r
                                                                const char *remote) {
   for (unsigned i = 0; r && i < r->target_count; i++)
     if (r->targets[i].backup && strcmp(r->targets[i].remote, remote) == 0) return &r->targets[i];
-  return NULL;
+  return nullptr;
 }
 
 static int target_parse(struct parse *p, struct slice arn) {
@@ -304,12 +305,12 @@ static uint64_t stamp_of(struct slice xml) {
 
 int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES],
                          struct s3_replication **ret_rules) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   unsigned count = 0;
   int err = xml_read(xml, ELEMENTS_MAX, &doc);
   if (err == -ENOMEM) return err;
   bool shaped = err == 0 && xml_is(doc.root, ROOT);
-  for (const struct xml_node *n = shaped ? doc.root->child : NULL; n; n = n->next) {
+  for (const struct xml_node *n = shaped ? doc.root->child : nullptr; n; n = n->next) {
     count += xml_is(n, "Rule");
     shaped &= xml_is(n, "Rule") || (xml_is(n, "Role") && !n->child);
   }
@@ -323,7 +324,7 @@ int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES
   r->rule_count = count;
   r->written_ms = stamp_of(xml);
   r->doc = doc;
-  doc = (struct xml_doc){NULL};
+  doc = (struct xml_doc){nullptr};
   err = rules_parse(r, words);
   if (err < 0)
     s3_replication_free(r);
@@ -359,7 +360,7 @@ static void element_write(struct byte_writer *w, const struct xml_node *top) {
 static void rule_rewrite(const struct s3_replication_rule *rule, bool stored,
                          struct byte_writer *w) {
   if (rule->backup && !stored) return;
-  xml_open(w, "Rule", NULL);
+  xml_open(w, "Rule", nullptr);
   for (const struct xml_node *n = rule->node->child; n; n = n->next)
     if (!xml_is(n, "Author") && !xml_is(n, "AuthorKey")) element_write(w, n);
   if (stored && rule->author.user.len) xml_text(w, "Author", rule->author.user);
@@ -404,7 +405,7 @@ static bool rule_fits(const struct s3_replication_rule *rule,
 
 bool s3_replication_selects(const struct s3_replication *r, unsigned target,
                             const struct s3_replication_object *object) {
-  const struct s3_replication_rule *best = NULL;
+  const struct s3_replication_rule *best = nullptr;
   if (r->targets[target].backup) return true;
   for (const struct s3_replication_rule *rule = r->rules; rule < r->rules + r->rule_count; rule++) {
     if (!rule->enabled || rule->target != target || !rule_fits(rule, object)) continue;
@@ -419,13 +420,13 @@ bool s3_replication_selects(const struct s3_replication *r, unsigned target,
 /* ---- editing ---- */
 
 static void status_write(struct byte_writer *w, const char *name, bool enabled) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   xml_text(w, "Status", slice_str(enabled ? "Enabled" : "Disabled"));
   xml_close(w, name);
 }
 
 static void document_open(const struct s3_replication *like, struct byte_writer *w) {
-  xml_open(w, ROOT, NULL);
+  xml_open(w, ROOT, nullptr);
   if (!like) xml_text(w, "Role", SLICE_LIT(""));
   if (like && xml_child(like->doc.root, "Role"))
     element_write(w, xml_child(like->doc.root, "Role"));
@@ -451,7 +452,7 @@ static unsigned rules_copy(const struct s3_replication *r, bool backups, const c
 
 static void rule_write(const char *id, uint64_t priority, const char *target,
                        const struct s3_replication_plain *rule, struct byte_writer *w) {
-  xml_open(w, "Rule", NULL);
+  xml_open(w, "Rule", nullptr);
   if (id) xml_text(w, "ID", slice_str(id));
   xml_u64(w, "Priority", MIN(priority, INT32_MAX));
   put_bytes(w, SLICE_LIT("<Status>Enabled</Status><Filter>"));
@@ -471,8 +472,8 @@ void s3_replication_edit(const struct s3_replication *old, const char *target,
   for (unsigned i = 0; old && i < old->rule_count; i++)
     if ((int)old->rules[i].target != dropped) priority = MAX(priority, old->rules[i].priority);
   document_open(old, w);
-  const unsigned count = rules_copy(old, false, target, w) + (added != NULL);
-  if (added) rule_write(NULL, priority + 1, target, added, w);
+  const unsigned count = rules_copy(old, false, target, w) + (added != nullptr);
+  if (added) rule_write(nullptr, priority + 1, target, added, w);
   document_close(count + rules_copy(old, true, "", w), w);
 }
 
@@ -480,7 +481,7 @@ void s3_replication_edit_backup(const struct s3_replication *old, const char *ta
                                 const char *id, struct byte_writer *w) {
   document_open(old, w);
   unsigned count = rules_copy(old, false, "", w);
-  count += rules_copy(old, true, target, w) + (id != NULL);
+  count += rules_copy(old, true, target, w) + (id != nullptr);
   if (id) rule_write(id, 1, target, &(struct s3_replication_plain){SLICE_LIT(""), true, true}, w);
   document_close(count, w);
 }

@@ -64,12 +64,12 @@ static void entry_request(struct entry *e) {
   word(e, "bucket", e->subject ? e->subject->bucket->name : op->bucket_name);
   s3_log_time(e->line, "time", env_wall_ms(e->s3->objects->env) - e->total_ms);
   word(e, "remote_ip", ip_format(&req->origin.ip, ip));
-  word(e, "requester", op->log.signed_in && op->identity ? op->identity->principal->name : NULL);
+  word(e, "requester", op->log.signed_in && op->identity ? op->identity->principal->name : nullptr);
   word(e, "request_id", req->id);
   if (e->subject) {
     word(e, "operation", e->subject->operation);
     s3_log_text(e->line, "key", S3_LOG_WORD, e->subject->key);
-    s3_log_text(e->line, "request_uri", S3_LOG_QUOTED, (struct slice){NULL, 0});
+    s3_log_text(e->line, "request_uri", S3_LOG_QUOTED, (struct slice){nullptr, 0});
     return;
   }
   entry_operation(e);
@@ -99,7 +99,7 @@ static void entry_client(struct entry *e) {
   enum s3_scheme form = e->op->log.form_scheme, scheme = form ? form : e->op->auth.scheme;
   char tls[16] = "";
   const struct slice version = s3_param(e->op, "versionId");
-  const char *place = scheme ? "QueryString" : NULL;
+  const char *place = scheme ? "QueryString" : nullptr;
   const bool presigned = (scheme == S3_SCHEME_V4 && e->op->auth.v4.presigned) ||
                          (scheme == S3_SCHEME_V2 && e->op->auth.v2.presigned);
   if (!presigned && http_header_find(req, "authorization").data) place = "AuthHeader";
@@ -113,12 +113,12 @@ static void entry_client(struct entry *e) {
                              : e->op->import.version.id);
   word(e, "host_id", e->s3->objects->map->hosts[e->s3->objects->map->self].id);
   word(e, "signature_version", signatures[scheme]);
-  word(e, "cipher_suite", req->origin.proxied ? NULL : e->facts.tls_cipher);
+  word(e, "cipher_suite", req->origin.proxied ? nullptr : e->facts.tls_cipher);
   word(e, "authentication_type", place);
   s3_log_text(e->line, "host_header", S3_LOG_WORD, http_header_find(req, "host"));
   word(e, "tls_version", tls);
-  word(e, "access_point_arn", NULL);
-  word(e, "acl_required", NULL);
+  word(e, "access_point_arn", nullptr);
+  word(e, "acl_required", nullptr);
 }
 
 static void line_fill(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {

@@ -63,7 +63,8 @@ static _waits_ const char *batch_put(const struct batch *b, int *ret_err) {
   }
   op->write.attrs[op->write.attr_count++] =
       (struct attr){SLICE_LIT("content-type"), SLICE_LIT("text/plain")};
-  if (s3_sse_collect(op, NULL, 0) != S3E_NONE) return "this host lacks the target's encryption key";
+  if (s3_sse_collect(op, nullptr, 0) != S3E_NONE)
+    return "this host lacks the target's encryption key";
 
   struct memory_body body;
   memory_body_init(&body, fiber_env(), slice_of(b->text.data, b->text.len));
@@ -74,10 +75,10 @@ static _waits_ const char *batch_put(const struct batch *b, int *ret_err) {
                                  .attrs = op->write.attrs,
                                  .attr_count = op->write.attr_count};
   s3_sse_put(op, &args);
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   *ret_err = fiber_await(&wait, s3_change_put(s3_change_by(op, op->key, S3_EVENT_NONE), &args,
                                               await_put_done, &wait, &op->running.put));
-  return *ret_err < 0 ? err_words(*ret_err) : NULL;
+  return *ret_err < 0 ? err_words(*ret_err) : nullptr;
 }
 
 /* A target that is gone or full must not use up the memory that other buckets' logs need. */
@@ -93,7 +94,7 @@ static _waits_ void batch_store(struct batch *b) {
   const char *trouble = too_late ? err_words(err) : batch_put(b, &err);
   const bool again = err < 0 && is_transient(err) && !logs->give_up_ms;
   if (trouble)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "s3",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "s3",
                 "the log of bucket %s for bucket %s %s: %s", b->source.name, b->logging.target,
                 again ? "is delayed" : "is lost", trouble);
   if (again) {
@@ -160,7 +161,7 @@ static struct batch *batch_for(struct s3_bucket_logs *logs, const struct bucket_
     break;
   }
   struct batch *b = malloc(sizeof *b);
-  if (!b) return NULL;
+  if (!b) return nullptr;
   *b = (struct batch){.logs = logs,
                       .source = *source,
                       .logging = *logging,
@@ -175,7 +176,7 @@ static struct batch *batch_for(struct s3_bucket_logs *logs, const struct bucket_
 void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct bucket_info *source,
                         const struct s3_logging *logging, struct slice line) {
   bool fits = line.len > 0 && logs->bytes + line.len <= S3_BUCKET_LOG_BYTES_MAX;
-  struct batch *b = fits && !logs->give_up_ms ? batch_for(logs, source, logging) : NULL;
+  struct batch *b = fits && !logs->give_up_ms ? batch_for(logs, source, logging) : nullptr;
   if (b) put_bytes(&b->text, line);
   if (!b || b->text.failed) {
     STAT_ADD(logs->lines_lost, 1);

@@ -10,7 +10,7 @@ static struct s3_operation_counts *counts_place(struct s3_counts *c, const char 
     if (!p->name) __atomic_store_n(&p->name, name, __ATOMIC_RELAXED);
     if (p->name == name) return p;
   }
-  return NULL;
+  return nullptr;
 }
 
 void s3_counts_note(struct s3_counts *c, const char *operation, int status, uint64_t duration_ns) {
@@ -31,7 +31,7 @@ void s3_counts_add(struct s3_counts *to, const struct s3_counts *from) {
   for (unsigned i = 0; i < S3_COUNTS_OPERATIONS; i++) {
     const struct s3_operation_counts *f = &from->operations[i];
     const char *name = __atomic_load_n(&f->name, __ATOMIC_RELAXED);
-    struct s3_operation_counts *t = name ? counts_place(to, name) : NULL;
+    struct s3_operation_counts *t = name ? counts_place(to, name) : nullptr;
     if (!t) continue;
     histogram_add(&t->took, &f->took);
     t->errors_4xx += __atomic_load_n(&f->errors_4xx, __ATOMIC_RELAXED);

@@ -23,7 +23,7 @@ static void line_add(struct request_line *l, const char *name, struct slice valu
 }
 
 static const struct s3_identity *signer_of(const struct s3_op *op) {
-  return op->log.signed_in ? op->identity : NULL;
+  return op->log.signed_in ? op->identity : nullptr;
 }
 
 static void line_begin(struct request_line *l, enum log_level level, const char *message,
@@ -32,11 +32,11 @@ static void line_begin(struct request_line *l, enum log_level level, const char 
   l->event = (struct log_event){level, "s3", message, l->fields, 0};
   snprintf(l->status, sizeof l->status, "%d", o->status);
   line_add(l, "request", slice_str(o->req->id));
-  line_add(l, "operation", slice_str(o->op->route ? o->op->route->name : NULL));
+  line_add(l, "operation", slice_str(o->op->route ? o->op->route->name : nullptr));
   line_add(l, "status", slice_str(l->status));
   line_add(l, "code", slice_str(o->error_code));
-  line_add(l, "user", slice_str(signer ? signer->principal->name : NULL));
-  line_add(l, "access_key", slice_str(signer ? signer->access_key : NULL));
+  line_add(l, "user", slice_str(signer ? signer->principal->name : nullptr));
+  line_add(l, "access_key", slice_str(signer ? signer->access_key : nullptr));
   line_add(l, "from", slice_str(ip_format(&o->req->origin.ip, l->ip)));
   line_add(l, "bucket", slice_str(o->op->bucket_name));
 }
@@ -106,7 +106,7 @@ void s3_events_error(struct s3_events *e, const struct s3_outcome *o) {
   char away[DRIVES_TEXT_BYTES], full[DRIVES_TEXT_BYTES], skipped[NUMBER_BYTES] = "";
   struct request_line l;
   if (op->log.sign_in_failed && o->status < 500) {
-    s3_events_sign_in(e, "s3", o->req, op->auth.access_key, op->identity != NULL, o->error_code);
+    s3_events_sign_in(e, "s3", o->req, op->auth.access_key, op->identity != nullptr, o->error_code);
     return;
   }
   bool late = broke_late(o), failed = late || o->status >= 500;
@@ -135,7 +135,7 @@ static bool changes_rules(const struct s3_op *op) {
                                       "PutObjectAcl", "PutObjectRetention", "PutObjectLegalHold"};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     if (strcmp(op->route->name, names[i]) == 0) return true;
-  return op->route->setting != NULL;
+  return op->route->setting != nullptr;
 }
 
 /* Writes the headers that grant a right, or set or bypass a lock. */

@@ -8,7 +8,7 @@
 #include "server/s3/report/trace.h"
 
 static int logs_open_one(const char *field, const char *to, struct log_file **ret_file) {
-  int err = to ? log_file_open(to[0] == '/' ? to : NULL, ret_file) : 0;
+  int err = to ? log_file_open(to[0] == '/' ? to : nullptr, ret_file) : 0;
   if (err < 0)
     log_error("server", "%s: cannot open %s: %s; name another place (`kofn config fields %s`)",
               field, to, err_words(err), field);

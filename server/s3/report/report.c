@@ -41,7 +41,7 @@ static void report_outcome(struct s3_outcome *o) {
     o->error_code = "ClientClosedRequest";
     o->body_bytes = 0;
   }
-  s3_counts_note(&r->counts, op->route ? op->route->name : NULL, o->status,
+  s3_counts_note(&r->counts, op->route ? op->route->name : nullptr, o->status,
                  op->log.started_ns ? s3_op_clock_ns() - op->log.started_ns : 0);
   if ((o->error_code || op->log.cause) && !client_left(o)) s3_events_error(&r->events, o);
   if (o->req->method != HTTP_M_GET && o->req->method != HTTP_M_HEAD) s3_events_audit(r->logs, o);

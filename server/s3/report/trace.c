@@ -67,7 +67,7 @@ static const char *query_set(struct trace_query *q, struct slice name,
   } else {
     return "the parameters are session, bucket, user, status, min_ms and stop=true";
   }
-  return NULL;
+  return nullptr;
 }
 
 static const char *query_parse(struct slice query, struct trace_query *q) {
@@ -78,7 +78,7 @@ static const char *query_parse(struct slice query, struct trace_query *q) {
     const char *fault = query_set(q, name, value);
     if (fault) return fault;
   }
-  return q->session[0] ? NULL : "the parameter session is missing";
+  return q->session[0] ? nullptr : "the parameter session is missing";
 }
 
 const char *s3_trace_query_check(struct slice query) {
@@ -162,7 +162,7 @@ static int session_poll(struct s3_trace *t, const struct trace_query *q, size_t 
 
 struct s3_trace *s3_trace_new(void) {
   struct s3_trace *t = xcalloc(1, sizeof *t);
-  pthread_mutex_init(&t->lock, NULL);
+  pthread_mutex_init(&t->lock, nullptr);
   return t;
 }
 

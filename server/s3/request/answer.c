@@ -34,8 +34,8 @@ static void op_free(struct s3_op *op) {
 /* The tickets go back before the answer leaves, because the client's next request may reach another
  * loop at once. */
 static void op_detach(struct s3_op *op) {
-  op->req->gone = NULL;
-  op->req->user = NULL;
+  op->req->gone = nullptr;
+  op->req->user = nullptr;
   throttle_leave(&op->address_ticket);
   throttle_leave(&op->user_ticket);
 }
@@ -62,7 +62,7 @@ static void op_respond(struct s3_op *op, int status, struct slice body, const ch
 }
 
 void s3_answer(struct s3_op *op, int status, struct slice body) {
-  op_respond(op, status, body, NULL);
+  op_respond(op, status, body, nullptr);
 }
 
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
@@ -107,12 +107,12 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
     s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
   if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
   if (status == 503) http_header_add(op->req, "Retry-After", "1");
-  op_respond(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len), words);
+  op_respond(op, status, w.failed ? (struct slice){nullptr, 0} : slice_of(w.data, w.len), words);
   byte_writer_free(&w);
 }
 
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words) {
-  s3_answer_error_more(op, e, words, (struct slice){NULL, 0});
+  s3_answer_error_more(op, e, words, (struct slice){nullptr, 0});
 }
 
 void s3_answer_error(struct s3_op *op, enum s3_error e) {
@@ -153,7 +153,7 @@ void s3_answer_done(struct s3_op *op, int err) {
   if (err < 0 && !op->log.error_code) op->log.error_code = "IncompleteAnswer";
   if (err < 0) op->log.cause = err;
   struct http_facts sent = http_facts_of(req);
-  op_report(op, sent.status, sent.body_bytes, NULL);
+  op_report(op, sent.status, sent.body_bytes, nullptr);
   op_detach(op);
   if (err < 0)
     http_reset(req);

@@ -76,8 +76,8 @@ static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
                        "HTTP Basic is accepted only over TLS or from loopback, unless "
                        "server.allow_plain_basic is set.");
   int len = base64_decode(credentials, a->basic.bytes, sizeof a->basic.bytes);
-  const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : NULL;
-  if (!colon) return auth_refuse(op, S3E_ACCESS_DENIED, NULL);
+  const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : nullptr;
+  if (!colon) return auth_refuse(op, S3E_ACCESS_DENIED, nullptr);
   size_t key_len = (size_t)(colon - a->basic.bytes);
   a->access_key = slice_of(a->basic.bytes, key_len);
   a->basic.secret = slice_of(colon + 1, (size_t)len - key_len - 1);
@@ -141,7 +141,7 @@ static enum s3_error auth_header(struct s3_op *op, struct slice value) {
     return schemes[i].parse(op, slice_of(value.data + skip, value.len - skip));
   }
   /* An empty header is how some clients say that they sign nothing. */
-  return auth_refuse(op, value.len == 0 ? S3E_ACCESS_DENIED : S3E_AUTH_UNSUPPORTED, NULL);
+  return auth_refuse(op, value.len == 0 ? S3E_ACCESS_DENIED : S3E_AUTH_UNSUPPORTED, nullptr);
 }
 
 /* ---- schemes of the query ---- */
@@ -183,7 +183,7 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
             query_has(op, "X-Amz-Credential");
   bool v2 = query_has(op, "AWSAccessKeyId") || query_has(op, "Signature");
   op->auth.scheme = S3_SCHEME_NONE;
-  op->auth.access_key = (struct slice){NULL, 0};
+  op->auth.access_key = (struct slice){nullptr, 0};
   if (headers > 1)
     return auth_refuse(op, S3E_INVALID_REQUEST, "There is more than one Authorization header.");
   /* A browser also sends its site's own credentials, such as Basic, with a presigned URL. */
@@ -209,7 +209,7 @@ static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, st
 }
 
 static void put_hex_bytes(struct byte_writer *w, const char *name, struct slice text) {
-  xml_open(w, name, NULL);
+  xml_open(w, name, nullptr);
   for (size_t i = 0; i < text.len; i++) {
     if (i > 0) put_u8(w, ' ');
     put_hex_byte(w, text.data[i], HEX_LOWER);
@@ -262,7 +262,7 @@ static void unnamed_read(void *arg, int err, size_t n) {
   sha256(op->auth.unnamed_bytes, n, hash);
   hex_encode(hash, sizeof hash, hex);
   if (!sigv4_verify(&r, &op->auth.v4, slice_str(hex), op->auth.signing_key)) {
-    auth_mismatch(op, slice_str(hex), NULL);
+    auth_mismatch(op, slice_str(hex), nullptr);
     return;
   }
   memory_body_init(&op->auth.unnamed, op->s3->objects->env, slice_of(op->auth.unnamed_bytes, n));
@@ -286,7 +286,7 @@ static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
                       ? "The request signature we calculated does not match the signature you "
                         "provided. A body that is signed and longer than 1 MiB must be named in "
                         "x-amz-content-sha256."
-                      : NULL);
+                      : nullptr);
     return;
   }
   if (op->s3->unnamed_bodies >= S3_UNNAMED_BODIES_MAX ||
@@ -373,7 +373,7 @@ static void auth_v2(struct s3_op *op, struct slice secret, void (*next)(struct s
   else if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
     next(op);
   else
-    auth_mismatch(op, (struct slice){NULL, 0}, NULL);
+    auth_mismatch(op, (struct slice){nullptr, 0}, nullptr);
 }
 
 /* STS has no unsigned bodies, whatever the request says. */
@@ -384,7 +384,7 @@ static void auth_v4_sts(struct s3_op *op, struct slice secret, void (*next)(stru
   if (sigv4_verify(&r, &a->v4, slice_str(a->sts_body_hash), a->signing_key))
     next(op);
   else
-    auth_answer(op, S3E_SIGNATURE_MISMATCH, NULL, (struct slice){NULL, 0});
+    auth_answer(op, S3E_SIGNATURE_MISMATCH, nullptr, (struct slice){nullptr, 0});
 }
 
 static bool auth_verify_basic(const struct s3_op *op, struct slice secret) {
@@ -419,12 +419,12 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
       else if (sigv4_verify(&r, &a->v4, a->v4.payload, a->signing_key))
         auth_v4_done(op, next);
       else
-        auth_mismatch(op, a->v4.payload, NULL);
+        auth_mismatch(op, a->v4.payload, nullptr);
       return;
   }
   s3_limits_sign_in_failed(op);
   if (a->scheme == S3_SCHEME_BASIC) s3_op_note_reason(op, "the secret key is wrong");
-  auth_answer(op, S3E_ACCESS_DENIED, NULL, (struct slice){NULL, 0});
+  auth_answer(op, S3E_ACCESS_DENIED, nullptr, (struct slice){nullptr, 0});
 }
 
 /* ---- who it is ---- */
@@ -441,7 +441,7 @@ static struct slice auth_token(const struct s3_op *op) {
 /* A form brings the token in a field. */
 static void auth_find(struct s3_op *op) {
   struct s3_auth *a = &op->auth;
-  struct slice token = {NULL, 0};
+  struct slice token = {nullptr, 0};
   if (op->s3->tokens && slice_starts_with(a->access_key, SLICE_LIT(SIGV4_TEMPORARY_PREFIX)))
     token = a->policy ? a->policy->token : auth_token(op);
   if (token.len > 0)
@@ -476,7 +476,7 @@ static void auth_unknown(struct s3_op *op) {
   struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
   xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
   auth_note_unknown(op);
-  auth_answer(op, S3E_INVALID_ACCESS_KEY, NULL, slice_of(more.data, more.failed ? 0 : more.len));
+  auth_answer(op, S3E_INVALID_ACCESS_KEY, nullptr, slice_of(more.data, more.failed ? 0 : more.len));
   byte_writer_free(&more);
 }
 
@@ -488,11 +488,11 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
   else if ((err == 0 || err == ERR_NOT_FOUND) && auth_v2_is_refused(op))
-    auth_answer(op, S3E_INVALID_REQUEST, v2_refusal, (struct slice){NULL, 0});
+    auth_answer(op, S3E_INVALID_REQUEST, v2_refusal, (struct slice){nullptr, 0});
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
   else if (token_error(err))
-    auth_answer(op, token_error(err), NULL, (struct slice){NULL, 0});
+    auth_answer(op, token_error(err), nullptr, (struct slice){nullptr, 0});
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, false));
   else
@@ -500,7 +500,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
 }
 
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  static const struct slice none = {NULL, 0};
+  static const struct slice none = {nullptr, 0};
   if (op->s3->config->server.anonymous) {
     op->identity = s3_identity_unchecked();
     if (op->identity)
@@ -527,7 +527,7 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
 /* The rest of the form is not read. */
 static void policy_answer(struct s3_op *op, enum s3_error e, const char *words) {
   http_close_after(op->req);
-  auth_answer(op, e, words, (struct slice){NULL, 0});
+  auth_answer(op, e, words, (struct slice){nullptr, 0});
 }
 
 static void policy_found(struct users_wait *w, int err, struct s3_identity *identity) {
@@ -537,15 +537,15 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   if (!op->gone && !s3_limits_admit_sign_in(op)) return;
   if (!op->gone && err == ERR_NOT_FOUND) auth_note_unknown(op);
   if (op->gone)
-    policy_answer(op, S3E_INTERNAL, NULL);
+    policy_answer(op, S3E_INTERNAL, nullptr);
   else if (err == ERR_NOT_FOUND)
-    policy_answer(op, S3E_INVALID_ACCESS_KEY, NULL);
+    policy_answer(op, S3E_INVALID_ACCESS_KEY, nullptr);
   else if (token_error(err))
-    policy_answer(op, token_error(err), NULL);
+    policy_answer(op, token_error(err), nullptr);
   else if (err < 0)
-    policy_answer(op, s3_op_error(op, err, false), NULL);
+    policy_answer(op, s3_op_error(op, err, false), nullptr);
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
-    policy_answer(op, S3E_SIGNATURE_MISMATCH, NULL);
+    policy_answer(op, S3E_SIGNATURE_MISMATCH, nullptr);
   else if (s3_limits_admit_user(op))
     op->auth.next(op);
 }

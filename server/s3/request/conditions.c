@@ -112,7 +112,7 @@ int s3_range_parse(struct slice header, uint64_t size, struct s3_range *ret) {
   struct slice s = trim(header);
   if (!slice_starts_with(s, SLICE_LIT("bytes="))) return 0;
   s = trim(slice_of(s.data + 6, s.len - 6));
-  const uint8_t *dash = s.len ? memchr(s.data, '-', s.len) : NULL;
+  const uint8_t *dash = s.len ? memchr(s.data, '-', s.len) : nullptr;
   if (!dash || memchr(s.data, ',', s.len)) return 0;
   struct slice from = trim(slice_of(s.data, (size_t)(dash - s.data)));
   struct slice to = trim(slice_of(dash + 1, (size_t)(s.data + s.len - dash - 1)));

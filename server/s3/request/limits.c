@@ -15,7 +15,7 @@ static bool slow_down(struct s3_op *op, enum throttle_limit limit) {
  * this address. All keys that do not exist count as one. */
 static struct throttle_client signer(const struct s3_op *op) {
   return (struct throttle_client){&op->req->origin.ip,
-                                  op->identity ? op->identity->access_key : NULL};
+                                  op->identity ? op->identity->access_key : nullptr};
 }
 
 bool s3_limits_admit_address(struct s3_op *op) {

@@ -22,7 +22,7 @@ static inline void s3_outcome_of(const struct s3_op *op, const struct s3_log_sub
                          .req = op->req,
                          .op = op,
                          .status = e ? s3_error_status(e) : status,
-                         .error_code = e ? s3_error_code(e) : NULL,
+                         .error_code = e ? s3_error_code(e) : nullptr,
                          .subject = subject};
   if (op->s3->ended) op->s3->ended(&o);
 }

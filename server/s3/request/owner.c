@@ -4,9 +4,9 @@
 #include "server/s3/request/op.h"
 
 static const struct principal *owner_known(const struct s3_op *op, const char *owner) {
-  const struct principal *i = op->identity ? op->identity->principal : NULL;
+  const struct principal *i = op->identity ? op->identity->principal : nullptr;
   if (i && strcmp(i->canonical_id, owner) == 0) return i;
-  return op->s3->users ? users_configured(op->s3->users, owner) : NULL;
+  return op->s3->users ? users_configured(op->s3->users, owner) : nullptr;
 }
 
 void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner) {
@@ -17,7 +17,7 @@ void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *
 
 void s3_owner_write(struct byte_writer *w, const struct s3_op *op, const char *element,
                     const char *owner) {
-  xml_open(w, element, NULL);
+  xml_open(w, element, nullptr);
   s3_owner_fields(w, op, owner);
   xml_close(w, element);
 }

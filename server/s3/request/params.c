@@ -7,7 +7,7 @@
 struct slice s3_param(const struct s3_op *op, const char *name) {
   for (unsigned i = 0; i < op->params.count; i++)
     if (slice_eq(op->params.items[i].name, slice_str(name))) return op->params.items[i].value;
-  return (struct slice){NULL, 0};
+  return (struct slice){nullptr, 0};
 }
 
 /* Decodes one name or value of the query ('+' is a space there) into op->params.bytes. */

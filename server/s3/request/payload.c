@@ -46,7 +46,7 @@ static enum s3_error payload_length(struct s3_op *op, uint64_t *ret_length) {
                             "x-amz-decoded-content-length is not a valid length.");
     value = value * 10 + (text.data[i] - '0');
   }
-  if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, NULL);
+  if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, nullptr);
   *ret_length = value;
   return S3E_NONE;
 }
@@ -144,7 +144,7 @@ bool s3_checksum_is_unknown(struct slice name) {
 static enum s3_error payload_sum(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
   unsigned count = 0;
-  struct slice value = {NULL, 0};
+  struct slice value = {nullptr, 0};
   for (unsigned i = 0; i < op->req->header_count; i++) {
     const struct http_header *h = &op->req->headers[i];
     enum checksum_kind kind;
@@ -182,8 +182,8 @@ enum s3_error s3_payload_begin(struct s3_op *op) {
     return S3E_NONE;
   struct slice md5 = http_header_find(op->req, "content-md5");
   if (md5.data && base64_decode(md5, p->md5, MD5_LEN) != MD5_LEN)
-    return payload_refuse(op, S3E_INVALID_DIGEST, NULL);
-  p->has_md5 = md5.data != NULL;
+    return payload_refuse(op, S3E_INVALID_DIGEST, nullptr);
+  p->has_md5 = md5.data != nullptr;
   enum s3_error refused = payload_sha256(op);
   if (!refused && payload_sum_is_ours(op)) refused = payload_sum(op);
   if (!refused && p->has_sum) payload_sum_fill(p);
@@ -217,7 +217,7 @@ static int payload_trailer(struct s3_op *op) {
   static const char *const words =
       "The request contained trailing data that was not well-formed or did not conform to our "
       "published schema.";
-  struct slice value = {NULL, 0};
+  struct slice value = {nullptr, 0};
   for (unsigned i = 0; i < p->chunked->chunked.trailer_count; i++) {
     const struct aws_trailer *t = &p->chunked->chunked.trailers[i];
     enum checksum_kind kind;
@@ -274,7 +274,7 @@ enum s3_error s3_payload_check(struct s3_op *op, struct slice whole) {
     digest_end(&d, md5);
     if (!digest_equal(md5, p->md5, MD5_LEN)) {
       s3_detail_md5(op, md5);
-      return payload_refuse(op, S3E_BAD_DIGEST, NULL);
+      return payload_refuse(op, S3E_BAD_DIGEST, nullptr);
     }
   }
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
@@ -290,8 +290,8 @@ enum s3_error s3_payload_check(struct s3_op *op, struct slice whole) {
 
 void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
   struct s3_payload *p = &op->payload;
-  args->body = s3_payload_has_body(op) ? op->source : NULL;
-  args->content_md5 = p->has_md5 ? p->md5 : NULL;
+  args->body = s3_payload_has_body(op) ? op->source : nullptr;
+  args->content_md5 = p->has_md5 ? p->md5 : nullptr;
   args->sums = payload_sums(p);
   args->body_ended = s3_payload_ended;
 }
@@ -301,7 +301,7 @@ bool s3_checksum_default_fits(unsigned attr_count, struct slice sse) {
 }
 
 bool s3_checksum_default_wanted(const struct s3_op *op) {
-  struct slice sse = {NULL, 0};
+  struct slice sse = {nullptr, 0};
   for (unsigned i = 0; i < op->write.attr_count; i++)
     if (slice_eq(op->write.attrs[i].name, SLICE_LIT(S3_SSE_ATTR))) sse = op->write.attrs[i].value;
   return s3_checksum_default_fits(op->write.attr_count, sse);

@@ -32,7 +32,7 @@ struct s3_settings *s3_settings_cache_find(struct s3_settings_cache *c, const st
     c->kept[i]->refs++;
     return c->kept[i];
   }
-  return NULL;
+  return nullptr;
 }
 
 void s3_settings_cache_keep(struct s3_settings_cache *c, struct s3_settings *settings) {

@@ -28,7 +28,7 @@ static void slow_write(struct s3_slow *s, struct slice bytes) {
 static void slow_end(struct s3_slow *s) {
   struct s3_op *op = s->op;
   int err = s->err;
-  op->slow = NULL;
+  op->slow = nullptr;
   byte_writer_free(&s->rest);
   free(s);
   s3_answer_done(op, err);
@@ -94,7 +94,7 @@ static bool slow_is_ordinary(struct s3_op *op) {
   env_timer_stop(op->s3->objects->env, &s->timer);
   s->ended = true;
   if (s->begun) return false;
-  op->slow = NULL;
+  op->slow = nullptr;
   free(s);
   return true;
 }

@@ -26,7 +26,7 @@ static struct slice without_final_dot(struct slice name) {
 /* Returns what precedes the longest of `domains` in the hostname, or an empty slice. */
 static struct slice subdomain(struct slice host, const char *domains) {
   struct slice name = without_final_dot(host_name(host)), left = slice_str(domains),
-               found = {NULL, 0};
+               found = {nullptr, 0};
   size_t longest = 0;
   while (left.len > 0) {
     const uint8_t *comma = memchr(left.data, ',', left.len);
@@ -36,7 +36,7 @@ static struct slice subdomain(struct slice host, const char *domains) {
     domain = without_final_dot(http_trim(domain));
     /* A domain that is the host itself beats a shorter one that it ends with. */
     if (domain.len > longest && same_name(name, domain)) {
-      found = (struct slice){NULL, 0};
+      found = (struct slice){nullptr, 0};
       longest = domain.len;
       continue;
     }
@@ -52,7 +52,7 @@ static struct slice subdomain(struct slice host, const char *domains) {
 
 struct slice s3_host_bucket(struct slice host, const char *domains,
                             char ret_name[S3_BUCKET_NAME_MAX + 1]) {
-  struct slice sent = subdomain(host, domains), none = {NULL, 0};
+  struct slice sent = subdomain(host, domains), none = {nullptr, 0};
   uint8_t lower[S3_BUCKET_NAME_MAX + 1] = {0};
   if (sent.len > S3_BUCKET_NAME_MAX) return none;
   for (size_t i = 0; i < sent.len; i++) lower[i] = http_lower(sent.data[i]);

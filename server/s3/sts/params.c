@@ -78,13 +78,13 @@ static size_t json_squeeze(const char *json, char *out) {
 
 /* The size comes first, because a stranger may send this and a large policy is slow to parse. */
 static enum s3_error policy_pack(char policy[POLICY_BYTES_MAX + 1], char *words) {
-  const size_t len = json_squeeze(policy, NULL);
+  const size_t len = json_squeeze(policy, nullptr);
   if (len > STS_POLICY_BYTES_MAX)
     return refuse(words, S3E_STS_POLICY_TOO_LARGE,
                   "The session policy has %zu bytes without white space; the limit is %d.", len,
                   STS_POLICY_BYTES_MAX);
   /* The rest of the check needs the caller's dialect. */
-  json_t *json = json_loads(policy, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
+  json_t *json = json_loads(policy, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, nullptr);
   if (!json)
     return refuse(words, S3E_STS_MALFORMED_POLICY, "The session policy is not valid JSON.");
   json_decref(json);
@@ -108,7 +108,7 @@ enum s3_error sts_params_parse(struct slice query, struct slice form, struct sts
     if (!isalnum((unsigned char)*c) && !strchr("_+=,.@-", *c))
       return refuse(words, S3E_STS_VALIDATION,
                     "RoleSessionName may hold letters, digits and _+=,.@-");
-  p->duration_s = duration[strspn(duration, "0123456789")] ? 0 : strtoull(duration, NULL, 10);
+  p->duration_s = duration[strspn(duration, "0123456789")] ? 0 : strtoull(duration, nullptr, 10);
   if (duration[0] && (p->duration_s == 0 || p->duration_s > STS_DURATION_S_MAX))
     return refuse(words, S3E_STS_VALIDATION, "DurationSeconds must lie between 1 and %d.",
                   STS_DURATION_S_MAX);

@@ -32,7 +32,7 @@ static struct byte_writer answer_begin(const struct s3_op *op) {
   snprintf(name, sizeof name, "%sResponse", op->route->name);
   xml_open(&w, name, S3_STS_NAMESPACE);
   snprintf(name, sizeof name, "%sResult", op->route->name);
-  xml_open(&w, name, NULL);
+  xml_open(&w, name, nullptr);
   return w;
 }
 
@@ -40,7 +40,7 @@ static void answer_end(struct s3_op *op, struct byte_writer *w) {
   char name[64];
   snprintf(name, sizeof name, "%sResult", op->route->name);
   xml_close(w, name);
-  xml_open(w, "ResponseMetadata", NULL);
+  xml_open(w, "ResponseMetadata", nullptr);
   xml_text(w, "RequestId", slice_str(op->req->id));
   xml_close(w, "ResponseMetadata");
   snprintf(name, sizeof name, "%sResponse", op->route->name);
@@ -84,13 +84,13 @@ static void answer_issued(struct s3_op *op, int err, const struct openid_result 
     return;
   }
   struct byte_writer w = answer_begin(op);
-  xml_open(&w, "Credentials", NULL);
+  xml_open(&w, "Credentials", nullptr);
   xml_text(&w, "AccessKeyId", slice_str(issued->pair.access_key));
   xml_text(&w, "SecretAccessKey", slice_str(issued->pair.secret_key));
   xml_text(&w, "SessionToken", slice_str(issued->text));
   xml_time(&w, "Expiration", issued->expires_ms);
   xml_close(&w, "Credentials");
-  xml_open(&w, "AssumedRoleUser", NULL);
+  xml_open(&w, "AssumedRoleUser", nullptr);
   put_session(&w, "AssumedRoleId", issued->canonical_id, issued->name, s->params.session_name);
   xml_close(&w, "AssumedRoleUser");
   if (proven) {
@@ -124,7 +124,7 @@ static _waits_ void issue(struct s3_op *op, struct tokens_grant grant, uint64_t 
 
 static bool assume_role_is_denied(const struct s3_op *op, struct reason *reason) {
   const struct sts_params *p = &((const struct sts_op *)op->state)->params;
-  struct s3_values given = {NULL};
+  struct s3_values given = {nullptr};
   char duration[24];
   snprintf(duration, sizeof duration, "%" PRIu64, p->duration_s);
   if (p->duration_s) s3_values_add(&given, TOKENS_DURATION_KEY, slice_str(duration));
@@ -207,7 +207,7 @@ static _waits_ void action_main(void *arg) {
 }
 
 static void action_start(struct s3_op *op) {
-  if (fiber_start(op->s3->objects->env, NULL, "sts", action_main, op) < 0)
+  if (fiber_start(op->s3->objects->env, nullptr, "sts", action_main, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 

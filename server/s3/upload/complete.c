@@ -37,7 +37,7 @@ struct complete_op {
 static void complete_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   struct complete_op *c = op->state;
   s3_parts_free(&c->list);
-  s3_slow_error(op, e, words && words[0] ? words : NULL);
+  s3_slow_error(op, e, words && words[0] ? words : nullptr);
 }
 
 /* minio-java rejects an answer with an element that it does not know. */
@@ -115,7 +115,7 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   s3_upload_of_row(row, &upload);
   c->refused = complete_sse(op, row);
   _cleanup_free_ struct upload_part *opened =
-      c->refused ? NULL : s3_upload_open_parts(op, &upload, parts, count);
+      c->refused ? nullptr : s3_upload_open_parts(op, &upload, parts, count);
   if (!c->refused && !opened) c->refused = S3E_UNAVAILABLE;
   if (c->refused) {
     snprintf(c->words, sizeof c->words, "%s", op->refusal ? op->refusal : "");
@@ -123,7 +123,7 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   }
   c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, opened, count, choice, c->words);
   if (c->refused) return ERR_INVALID;
-  c->sum_element = NULL;
+  c->sum_element = nullptr;
   /* An event may tell the object's metadata, and is still right without it. */
   op->write.attr_count = 0;
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
@@ -164,7 +164,7 @@ static void complete_recall(struct s3_op *op) {
   struct object_version version = {.op_id = c->result.op_id};
   struct object_get *get;
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key,
-                               c->result.keep ? &version : NULL, false, &ops, op, &get) < 0)
+                               c->result.keep ? &version : nullptr, false, &ops, op, &get) < 0)
     complete_answer(op);
 }
 
@@ -173,7 +173,7 @@ static void complete_recall(struct s3_op *op) {
 static void complete_fail(struct s3_op *op, const struct upload_complete_result *r) {
   const enum s3_error usual = r->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, r->err);
   const enum s3_error e = s3_import_error(op, r->err, r->unmet, usual);
-  complete_refuse(op, e, op->import.on ? op->refusal : NULL);
+  complete_refuse(op, e, op->import.on ? op->refusal : nullptr);
 }
 
 static void complete_aborted(void *arg, int err) {
@@ -226,7 +226,7 @@ static void complete_listed(struct s3_op *op, struct slice body) {
   if (!s3_slow_begin_after(op, early ? S3_SLOW_AFTER_MS : S3_SLOW_LATE_MS) ||
       s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args, complete_done, op) <
           0)
-    complete_refuse(op, S3E_SLOW_DOWN, NULL);
+    complete_refuse(op, S3E_SLOW_DOWN, nullptr);
 }
 
 /* x-amz-checksum-* of this request is the object's, not that of its own body. */

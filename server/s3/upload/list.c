@@ -35,7 +35,7 @@ static void parts_write(struct byte_writer *w, const struct s3_op *op,
   s3_upload_sum_xml(w, sum);
   for (unsigned i = 0; i < count; i++) {
     const struct upload_part *part = &parts[i];
-    xml_open(w, "Part", NULL);
+    xml_open(w, "Part", nullptr);
     xml_u64(w, "PartNumber", part->number);
     xml_time(w, "LastModified", part->mtime_ms);
     xml_etag(w, "ETag", slice_str(part->md5));
@@ -70,7 +70,7 @@ static void parts_listed(void *arg, int err, const struct upload_part *parts, un
 static void parts_list(struct s3_op *op) {
   const struct parts_op *p = op->state;
   if (p->max == 0 || p->after >= PART_NUMBER_MAX)
-    parts_listed(op, 0, NULL, 0, false);
+    parts_listed(op, 0, nullptr, 0, false);
   else if (upload_parts_start(op->s3->objects, &op->bucket, op->key, &p->upload.id, p->after,
                               p->max, parts_listed, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
@@ -151,7 +151,7 @@ static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
                          const struct upload_shown *item) {
   char id[ID128_HEX_LEN + 1];
   id128_hex(&item->upload.id, id);
-  xml_open(w, "Upload", NULL);
+  xml_open(w, "Upload", nullptr);
   s3_list_text(w, l->url, "Key", uploads_as_sent(l, item->key));
   xml_text(w, "UploadId", slice_str(id));
   s3_upload_people(w, l->op, &item->upload);
@@ -179,7 +179,7 @@ static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
     if (!l->items[i].is_prefix && !l->items[i].over) uploads_item(w, l, &l->items[i]);
   for (unsigned i = 0; i < l->count; i++) {
     if (!l->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", NULL);
+    xml_open(w, "CommonPrefixes", nullptr);
     s3_list_text(w, l->url, "Prefix", l->items[i].key);
     xml_close(w, "CommonPrefixes");
   }
@@ -272,7 +272,7 @@ static enum s3_error uploads_query(struct uploads_op *l) {
   if (l->key_marker.len > 0 && l->id_marker.len > 0 &&
       s3_upload_id_parse(l->id_marker, &l->after) < 0)
     return S3E_INVALID_ARGUMENT;
-  op->refusal = NULL;
+  op->refusal = nullptr;
   return S3E_NONE;
 }
 
@@ -298,7 +298,7 @@ void s3_bucket_uploads(struct s3_op *op) {
                                   .prefix = l->prefix,
                                   .delimiter = l->delimiter,
                                   .key_marker = marker,
-                                  .upload_marker = inside ? &l->after : NULL,
+                                  .upload_marker = inside ? &l->after : nullptr,
                                   .limit = l->max};
   if (upload_list_start(op->s3->objects, &args, uploads_listed, l) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);

@@ -32,7 +32,7 @@ static struct part_op *part_begin(struct s3_op *op) {
   uint64_t number;
   if (!p) {
     s3_answer_error(op, S3E_SLOW_DOWN);
-    return NULL;
+    return nullptr;
   }
   if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) == 0 && number > 0) {
     p->number = (unsigned)number;
@@ -40,7 +40,7 @@ static struct part_op *part_begin(struct s3_op *op) {
   }
   s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
                         "Part number must be an integer between 1 and 10000, inclusive");
-  return NULL;
+  return nullptr;
 }
 
 /* Returns the note, which already has its final length. */
@@ -76,7 +76,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   const struct part_op *p = op->state;
   struct attr sum;
-  op->running.put = NULL;
+  op->running.put = nullptr;
   if (r->err < 0) {
     s3_detail_put(op, r);
     s3_payload_refuse(op, r->err);
@@ -89,7 +89,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
     http_header_add_slice(op->req, sum.name, sum.value);
   s3_op_note_size(op, r->size);
   s3_sse_answer(op);
-  s3_answer(op, 200, (struct slice){NULL, 0});
+  s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
 /* All parts of an upload use the same checksum algorithm. */
@@ -114,7 +114,7 @@ static enum s3_error part_sse(struct s3_op *op, const struct part_op *p) {
 
 static void part_put(struct s3_op *op) {
   struct part_op *p = op->state;
-  struct object_put_args put = {.body = NULL};
+  struct object_put_args put = {.body = nullptr};
   enum s3_error refused = part_sum_check(op, p);
   if (!refused) refused = part_sse(op, p);
   if (refused) {
@@ -160,13 +160,13 @@ static enum s3_error part_range(struct s3_op *op, uint64_t size, uint64_t *offse
       "are the zero-based offsets of the first and last bytes to copy";
   if (!slice_starts_with(text, SLICE_LIT("bytes="))) return S3E_INVALID_ARGUMENT;
   text = slice_of(text.data + 6, text.len - 6);
-  const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : NULL;
+  const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : nullptr;
   if (!dash) return S3E_INVALID_ARGUMENT;
   size_t at = (size_t)(dash - text.data);
   if (xml_number(slice_of(text.data, at), UINT64_MAX, &first) < 0 ||
       xml_number(slice_of(dash + 1, text.len - at - 1), UINT64_MAX, &last) < 0 || last < first)
     return S3E_INVALID_ARGUMENT;
-  op->refusal = NULL;
+  op->refusal = nullptr;
   if (last >= size) {
     s3_detail_range(op, http_header_find(op->req, "x-amz-copy-source-range"), size);
     return S3E_INVALID_COPY_RANGE;
@@ -208,7 +208,7 @@ static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
 static void part_copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct part_op *p = op->state;
-  p->copy = NULL;
+  p->copy = nullptr;
   if (!refused && r->err < 0) refused = s3_upload_error(op, r->err);
   if (refused) {
     s3_slow_error(op, refused, op->refusal);
@@ -231,7 +231,7 @@ static void part_copy_begin(struct s3_op *op) {
   struct s3_copy_args args = {.op = op,
                               .source = &p->source.info,
                               .source_key = p->source.key,
-                              .version = p->source.named ? &p->source.asked : NULL,
+                              .version = p->source.named ? &p->source.asked : nullptr,
                               .part = &p->part,
                               .found = part_copy_found,
                               .ended = part_copy_ended,

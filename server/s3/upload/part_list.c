@@ -31,7 +31,7 @@ bool s3_part_has_sum(const struct upload_part *part, const struct s3_upload_sum 
 
 int s3_upload_sum_parse(struct slice algorithm, struct slice type, struct s3_upload_sum *ret,
                         const char **ret_words) {
-  struct s3_upload_sum sum = {.on = algorithm.data != NULL, .kind = S3_CHECKSUM_DEFAULT};
+  struct s3_upload_sum sum = {.on = algorithm.data != nullptr, .kind = S3_CHECKSUM_DEFAULT};
   *ret_words =
       "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.";
   if (!sum.on && type.data) return ERR_INVALID;
@@ -73,13 +73,15 @@ enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
   unsigned elements = 0;
   int err = xml_read(xml, PARTS_ELEMENTS_MAX, &p.doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
-  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n; n = xml_next(n, NULL)) elements++;
+  for (const struct xml_node *n = xml_child(p.doc.root, nullptr); n; n = xml_next(n, nullptr))
+    elements++;
   enum s3_error refused = S3E_NONE;
   if (!xml_is(p.doc.root, "CompleteMultipartUpload") || elements == 0 || elements > PART_NUMBER_MAX)
     refused = S3E_MALFORMED_XML;
   else if (!(p.listed = calloc(elements, sizeof *p.listed)))
     refused = S3E_SLOW_DOWN;
-  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n && !refused; n = xml_next(n, NULL))
+  for (const struct xml_node *n = xml_child(p.doc.root, nullptr); n && !refused;
+       n = xml_next(n, nullptr))
     refused = list_part(&p, n);
   if (refused)
     s3_parts_free(&p);

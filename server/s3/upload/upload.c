@@ -41,7 +41,7 @@ void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   /* An algorithm of a later version counts as none, and the object gets no checksum. */
   (void)!s3_upload_sum_parse(row_attr_find(row, UPLOAD_ALGORITHM), row_attr_find(row, UPLOAD_TYPE),
                              &ret->sum, &words);
-  ret->imported = row_attr_find(row, UPLOAD_IMPORTED).data != NULL;
+  ret->imported = row_attr_find(row, UPLOAD_IMPORTED).data != nullptr;
   ret->sum.by_default = !row_attr_find(row, UPLOAD_ALGORITHM).data && !ret->imported &&
                         s3_checksum_default_fits(row->attr_count, row_attr_find(row, S3_SSE_ATTR));
   ret->sum.demanded = ret->sum.on && row_attr_find(row, UPLOAD_DEMANDED).data;
@@ -64,7 +64,7 @@ enum s3_error s3_upload_digest_key(struct s3_op *op, const struct s3_upload *upl
 struct upload_part *s3_upload_open_parts(struct s3_op *op, const struct s3_upload *upload,
                                          const struct upload_part *parts, unsigned count) {
   struct digest_key key;
-  if (s3_upload_digest_key(op, upload, &key)) return NULL;
+  if (s3_upload_digest_key(op, upload, &key)) return nullptr;
   struct upload_part *opened = xcalloc(count + 1, sizeof *opened);
   for (unsigned i = 0; i < count; i++) {
     opened[i] = parts[i];
@@ -203,7 +203,7 @@ static void abort_done(void *arg, int err) {
   if (err < 0)
     s3_answer_error(op, s3_upload_error(op, err));
   else
-    s3_answer(op, 204, (struct slice){NULL, 0});
+    s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 
 void s3_upload_abort(struct s3_op *op) {

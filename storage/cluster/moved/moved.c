@@ -19,7 +19,7 @@
 static json_t *moved_load(const struct config *s) {
   char path[CONFIG_PATH_BYTES_MAX + sizeof "/" MOVED_FILE];
   snprintf(path, sizeof path, "%s/" MOVED_FILE, s->server.state_dir);
-  json_t *moved = json_load_file(path, 0, NULL);
+  json_t *moved = json_load_file(path, 0, nullptr);
   return moved ? moved : json_object();
 }
 
@@ -55,7 +55,7 @@ void moved_drives_recognise(struct config *s) {
     enum drive_state state;
     if (!is_unknown(map, self, d)) continue;
     const char *name = json_string_value(json_object_get(moved, d->path));
-    if (name && (name[0] != '/' || !is_member(map, self, name))) name = NULL;
+    if (name && (name[0] != '/' || !is_member(map, self, name))) name = nullptr;
     if (!name && drive_probe(d->path, &state, &id, &why) == 0 && state == DRIVE_FORMATTED)
       name = strchr(id.drive_name, '/');
     if (name) drive_rename(self, d, name);

@@ -26,7 +26,7 @@ static struct store_file *files_detach_idle(struct chunk_cache *c) {
     struct cached_file *file = container_of(it, struct cached_file, link);
     if (file->readers == 0) return file_detach(c, file);
   }
-  return NULL;
+  return nullptr;
 }
 
 static struct cached_file *files_find_idle(struct chunk_cache *c, uint64_t segment) {
@@ -34,11 +34,11 @@ static struct cached_file *files_find_idle(struct chunk_cache *c, uint64_t segme
     struct cached_file *file = container_of(it, struct cached_file, link);
     if (file->segment == segment && file->readers == 0) return file;
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool caches_close_one(void) {
-  struct store_file *handle = NULL;
+  struct store_file *handle = nullptr;
   pthread_mutex_lock(&caches.mutex);
   for (struct list *it = caches.list.next; !handle && it != &caches.list; it = it->next) {
     struct chunk_cache *c = container_of(it, struct chunk_cache, link);
@@ -47,10 +47,10 @@ static bool caches_close_one(void) {
     pthread_mutex_unlock(&c->mutex);
   }
   /* The file's store may be freed as soon as the mutex is released. */
-  void (*file_close)(struct store_file *f) = handle ? handle->store->ops->file_close : NULL;
+  void (*file_close)(struct store_file *f) = handle ? handle->store->ops->file_close : nullptr;
   pthread_mutex_unlock(&caches.mutex);
   if (file_close) file_close(handle);
-  return file_close != NULL;
+  return file_close != nullptr;
 }
 
 /* The loop is bounded because other threads may keep adding files. */
@@ -70,7 +70,7 @@ static unsigned files_allowed(struct store_file *newest) {
 
 void chunk_cache_init(struct chunk_cache *c) {
   *c = (struct chunk_cache){0};
-  pthread_mutex_init(&c->mutex, NULL);
+  pthread_mutex_init(&c->mutex, nullptr);
   for (unsigned i = 0; i < CHUNK_CACHE_BUCKETS; i++) list_init(&c->buckets[i]);
   list_init(&c->lru);
   list_init(&c->files);
@@ -85,7 +85,7 @@ static void cached_free(struct chunk_cache *c, struct cached_chunk *chunk) {
   if (!chunk) return;
   pthread_mutex_lock(&c->mutex);
   const bool last = --chunk->file->chunks == 0;
-  struct store_file *handle = last ? file_detach(c, chunk->file) : NULL;
+  struct store_file *handle = last ? file_detach(c, chunk->file) : nullptr;
   pthread_mutex_unlock(&c->mutex);
   store_file_close(handle);
   if (last) free(chunk->file);
@@ -103,7 +103,7 @@ static struct cached_chunk *cache_find(struct chunk_cache *c, const struct id128
     struct cached_chunk *chunk = container_of(it, struct cached_chunk, bucket_link);
     if (chunk->info.index == index && id128_eq(&chunk->info.data_id, data_id)) return chunk;
   }
-  return NULL;
+  return nullptr;
 }
 
 static void cache_use(struct chunk_cache *c, struct cached_chunk *chunk, uint64_t now_ms) {
@@ -122,7 +122,7 @@ static struct cached_chunk *cache_evict(struct chunk_cache *c, struct cached_chu
   list_remove(&chunk->lru_link);
   c->count--;
   c->crc_bytes -= chunk->info.unit_count * sizeof chunk->info.crcs[0];
-  return chunk->refs == 0 ? chunk : NULL;
+  return chunk->refs == 0 ? chunk : nullptr;
 }
 
 void chunk_cache_close(struct chunk_cache *c) {
@@ -140,7 +140,7 @@ struct cached_chunk *chunk_cache_get(struct chunk_cache *c, const struct id128 *
                                      unsigned index, uint64_t now_ms) {
   pthread_mutex_lock(&c->mutex);
   struct cached_chunk *chunk = cache_find(c, data_id, index);
-  if (chunk && !chunk->file->handle) chunk = NULL;
+  if (chunk && !chunk->file->handle) chunk = nullptr;
   if (chunk) cache_use(c, chunk, now_ms);
   pthread_mutex_unlock(&c->mutex);
   return chunk;
@@ -167,7 +167,7 @@ struct cached_chunk *chunk_cache_add(struct chunk_cache *c, const struct chunk_n
     free(own);
     store_file_close(file);
     free(info->crcs);
-    return NULL;
+    return nullptr;
   }
   chunk->name = *name;
   chunk->info = *info;

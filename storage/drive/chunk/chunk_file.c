@@ -157,7 +157,7 @@ static int chunk_trailer_read(struct store_file *f, uint64_t size, struct chunk_
 
 int chunk_file_open(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
                     struct chunk_info *ret_info) {
-  struct store_file *file = NULL;
+  struct store_file *file = nullptr;
   uint64_t size;
   int err = s->ops->file_open(s, name, &file, &size);
   if (err < 0) return err;

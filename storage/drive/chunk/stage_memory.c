@@ -8,7 +8,7 @@
 static bool memory_map(struct stage_memory *m) {
   if (m->map) return true;
   const size_t bytes = m->block_count * STAGE_BLOCK_BYTES;
-  void *map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  void *map = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (map == MAP_FAILED) return false;
   (void)madvise(map, bytes, MADV_HUGEPAGE);
   m->map = map;
@@ -22,7 +22,7 @@ static void memory_unmap(struct stage_memory *m) {
 void stage_memory_init(struct stage_memory *m, uint64_t bytes_max) {
   const uint64_t count = MIN(bytes_max / STAGE_BLOCK_BYTES, (uint64_t)STAGE_MEMORY_BLOCKS_MAX);
   *m = (struct stage_memory){.block_count = (unsigned)count};
-  pthread_mutex_init(&m->mutex, NULL);
+  pthread_mutex_init(&m->mutex, nullptr);
 }
 
 void stage_memory_close(struct stage_memory *m) {

@@ -6,7 +6,7 @@
 #include "config/base/invariant.h"
 
 void stage_table_init(struct stage_table *t, uint64_t memory_bytes) {
-  pthread_mutex_init(&t->mutex, NULL);
+  pthread_mutex_init(&t->mutex, nullptr);
   for (unsigned i = 0; i < STAGE_BUCKETS; i++) list_init(&t->buckets[i]);
   t->count = 0;
   stage_memory_init(&t->memory, memory_bytes);
@@ -22,7 +22,7 @@ struct stage *stage_find(struct stage_table *t, const struct id128 *data_id, uns
     struct stage *stage = container_of(it, struct stage, link);
     if (stage->name.index == index && id128_eq(&stage->name.data_id, data_id)) return stage;
   }
-  return NULL;
+  return nullptr;
 }
 
 static void stage_free(struct stage_table *t, struct stage *stage) {
@@ -50,7 +50,7 @@ void stage_table_close(struct stage_table *t, struct store *s) {
 struct stage *stage_hold(struct stage_table *t, const struct id128 *data_id, unsigned index) {
   pthread_mutex_lock(&t->mutex);
   struct stage *stage = stage_find(t, data_id, index);
-  if (stage && stage->busy) stage = NULL;
+  if (stage && stage->busy) stage = nullptr;
   if (stage) stage->busy = true;
   pthread_mutex_unlock(&t->mutex);
   return stage;

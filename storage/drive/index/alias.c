@@ -64,7 +64,7 @@ static unsigned rows_count(struct store_txn *txn, const struct index_key *prefix
 int named_rows_open(struct store_txn *txn, const struct index_key *prefix, struct id128 name,
                     struct named_rows *ret_rows) {
   ret_rows->txn = txn;
-  ret_rows->all.cursor = NULL;
+  ret_rows->all.cursor = nullptr;
   ret_rows->all.prefix = *prefix;
   ret_rows->last = ver_top;
   ret_rows->count = 0;
@@ -220,7 +220,7 @@ static int key_aliases_make(struct drive *d, const struct index_key *prefix,
     key_rows_close(&it);
     if (more < 0) return 0;
     bool readable = row_decode(at.value, bucket, key, &row) == 0;
-    int err = row_aliases_set(d, &key_id, &at.ver, readable ? &row : NULL, true);
+    int err = row_aliases_set(d, &key_id, &at.ver, readable ? &row : nullptr, true);
     if (err == 0 && readable && at.chosen) err = row_aliases_flag(d, &key_id, &at.ver, &row);
     if (err < 0) return err;
     if (more && version_cmp(&next.ver, &from) >= 0) return 0; /* a damaged page */
@@ -284,7 +284,7 @@ int aliases_remove(struct drive *d, const struct index_key *row_key, const struc
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   if (rows_count(d->batch.txn, &prefix, 3) < 3) return key_aliases_drop(d, &key_id);
   err = row ? row_aliases_set(d, &key_id, &ver, row, false) : 0;
-  return err < 0 ? err : row_aliases_set(d, &key_id, &ver, NULL, false);
+  return err < 0 ? err : row_aliases_set(d, &key_id, &ver, nullptr, false);
 }
 
 /* ---- keys that an older release has written ---- */
@@ -299,7 +299,7 @@ void aliases_wish(struct drive *d, const struct id128 *bucket, struct slice key)
 }
 
 int aliases_grant(struct drive *d) {
-  struct alias_wish *wish = atomic_exchange(&d->alias_wish, NULL);
+  struct alias_wish *wish = atomic_exchange(&d->alias_wish, nullptr);
   if (!wish) return 0;
   uint8_t bytes[KEY_BYTES_MAX];
   struct id128 bucket = wish->bucket;

@@ -44,9 +44,9 @@ static void segments_close(struct list *segments) {
 }
 
 void appender_init(struct appender *a) {
-  for (unsigned i = 0; i < APPENDER_BUFFERS; i++) pthread_mutex_init(&a->buffers[i].mutex, NULL);
-  pthread_mutex_init(&a->write_mutex, NULL);
-  pthread_mutex_init(&a->mutex, NULL);
+  for (unsigned i = 0; i < APPENDER_BUFFERS; i++) pthread_mutex_init(&a->buffers[i].mutex, nullptr);
+  pthread_mutex_init(&a->write_mutex, nullptr);
+  pthread_mutex_init(&a->mutex, nullptr);
   list_init(&a->segments);
   list_init(&a->entries);
   list_init(&a->taken);
@@ -67,7 +67,7 @@ void appender_close(struct appender *a) {
 
 static void segment_stop(struct appender *a, const struct open_segment *segment) {
   pthread_mutex_lock(&a->mutex);
-  if (a->current == segment) a->current = NULL;
+  if (a->current == segment) a->current = nullptr;
   pthread_mutex_unlock(&a->mutex);
 }
 
@@ -79,7 +79,7 @@ static struct open_segment *segment_new(struct drive *d) {
   if (err < 0) {
     (void)drive_store_err(d, "creating a segment", err);
     free(segment);
-    return NULL;
+    return nullptr;
   }
   segment->id = name.gen;
   /* A file system that supports holes can still refuse one while it is full. */
@@ -102,7 +102,7 @@ static bool entry_join(struct appender *a, struct pending_entry *entry,
     list_push_back(&a->entries, &entry->link);
   }
   pthread_mutex_unlock(&a->mutex);
-  return entry->segment != NULL;
+  return entry->segment != nullptr;
 }
 
 /* Opens the segment by its name, because a file that was removed or cut must take no entries. */
@@ -111,7 +111,7 @@ static int entry_write(struct drive *d, const struct pending_entry *entry, struc
   const struct chunk_name *name = &entry->name;
   struct open_segment *segment = entry->segment;
   const struct store_ops *ops = d->store->ops;
-  struct store_file *file = NULL;
+  struct store_file *file = nullptr;
   uint64_t size = 0;
   int err = ERR_CORRUPT;
   if (!segment->file && ops->file_edit(d->store, name, &segment->file, &size) < 0) return err;
@@ -129,9 +129,9 @@ static struct pending_entry *entry_append(struct drive *d, struct chunk_name nam
                                           struct iovec *iov, unsigned count) {
   struct appender *a = &d->appender;
   struct pending_entry *entry = calloc(1, sizeof *entry);
-  if (!entry || !(entry_join(a, entry, NULL) || entry_join(a, entry, segment_new(d)))) {
+  if (!entry || !(entry_join(a, entry, nullptr) || entry_join(a, entry, segment_new(d)))) {
     free(entry);
-    return NULL;
+    return nullptr;
   }
   struct open_segment *segment = entry->segment;
   name.gen = segment->id;
@@ -143,7 +143,7 @@ static struct pending_entry *entry_append(struct drive *d, struct chunk_name nam
   if (err < 0 || segment->end >= d->segment.bytes_max || a->lacks_holes) segment_stop(a, segment);
   if (err == 0) return entry;
   pending_entry_release(entry);
-  return NULL;
+  return nullptr;
 }
 
 /* Returns a locked buffer, whose data is NULL if memory is short. */
@@ -164,7 +164,7 @@ static struct append_buffer *buffer_lock(struct drive *d, size_t size) {
 /* A staged file is never synced, so only the CRCs can show that the disk has lost a page of it. */
 static bool units_copy(uint8_t *to, const struct chunk_info *info, const struct peer_request *req,
                        const struct stage *stage) {
-  struct store_file *staged = stage ? stage->file : NULL;
+  struct store_file *staged = stage ? stage->file : nullptr;
   if (stage && !staged) {
     stage_blocks_copy(&stage->blocks, to);
     return true;
@@ -200,14 +200,14 @@ struct pending_entry *appender_write(struct drive *d, const struct chunk_info *i
                                      const struct peer_request *req, const struct stage *stage) {
   struct chunk_name name = {.data_id = info->data_id, .index = info->index, .in_segment = true};
   struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
-  struct pending_entry *entry = NULL;
-  if (!appender_accepts(d, info->len)) return NULL;
+  struct pending_entry *entry = nullptr;
+  if (!appender_accepts(d, info->len)) return nullptr;
   segment_entry_put(&head, &name, info, &req->bucket, req->key);
   const bool in_memory = !head.failed && stage && stage->blocks.count > 0;
   const bool head_fits = in_memory && stage->blocks.head_bytes == head.len;
   if (in_memory) stage_memory_note_head(&d->stages.memory, head.len);
   if (head_fits) entry = blocks_append(d, name, head.data, &stage->blocks);
-  struct append_buffer *b = head.failed || head_fits ? NULL : buffer_lock(d, name.span);
+  struct append_buffer *b = head.failed || head_fits ? nullptr : buffer_lock(d, name.span);
   if (b && b->data && units_copy(b->data + head.len, info, req, stage)) {
     memcpy(b->data, head.data, head.len);
     memset(b->data + head.len + info->len, 0, (size_t)(name.span - head.len - info->len));
@@ -262,7 +262,7 @@ bool appender_retire(struct appender *a, uint64_t id) {
   list_foreach(it, &a->segments) {
     if (segment_of(it)->id != id) continue;
     idle = segment_of(it)->pending == 0 || MUTANT(PENDING_UNLINKED);
-    if (idle && a->current == segment_of(it)) a->current = NULL;
+    if (idle && a->current == segment_of(it)) a->current = nullptr;
   }
   pthread_mutex_unlock(&a->mutex);
   return idle;
@@ -292,7 +292,7 @@ static void entry_free(struct drive *d, struct pending_entry *entry, struct byte
   const struct chunk_name whole = segment_name(search.id);
   pthread_mutex_lock(&a->mutex);
   const bool last = --entry->segment->pending == 0;
-  struct store_file *idle = last ? TAKE(entry->segment->file) : NULL;
+  struct store_file *idle = last ? TAKE(entry->segment->file) : nullptr;
   pthread_mutex_unlock(&a->mutex);
   store_file_close(idle);
   if (last && !drive_failed(d)) (void)drive_guarded(d, extent_search_run, &search);

@@ -18,11 +18,11 @@ int bucket_state_get(struct store_txn *txn, const struct id128 *space, struct ve
 }
 
 bool bucket_migrates(struct store_txn *txn, const struct id128 *space) {
-  return bucket_state_get(txn, space, NULL) >= BUCKET_LEAVING && !MUTANT(PURGE_IN_MOVE);
+  return bucket_state_get(txn, space, nullptr) >= BUCKET_LEAVING && !MUTANT(PURGE_IN_MOVE);
 }
 
 int bucket_check(struct store_txn *txn, const struct id128 *bucket) {
-  int state = bucket_state_get(txn, bucket, NULL);
+  int state = bucket_state_get(txn, bucket, nullptr);
   if (state < 0) return state;
   if (state == BUCKET_ACTIVE || state == BUCKET_LEAVING || MUTANT(BUCKET_UNCHECKED)) return 0;
   if (state == BUCKET_FROZEN && MUTANT(NO_FREEZE)) return 0;
@@ -30,7 +30,7 @@ int bucket_check(struct store_txn *txn, const struct id128 *bucket) {
 }
 
 int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket) {
-  int state = bucket_state_get(txn, bucket, NULL);
+  int state = bucket_state_get(txn, bucket, nullptr);
   if (state == BUCKET_DELETED || (MUTANT(DELETING_IS_DELETED) && state == BUCKET_DELETING))
     return ERR_BUCKET_DELETING;
   return state == BUCKET_MOVED ? ERR_BUCKET_MOVING : MIN(state, 0);

@@ -26,7 +26,7 @@ static struct heal_tally *tally_find(struct heal_tallies *part, const struct hea
       return t;
   }
   struct heal_tally *grown = realloc(part->at, (part->count + 1) * sizeof *grown);
-  if (!grown) return NULL;
+  if (!grown) return nullptr;
   part->at = grown;
   grown[part->count] = *like;
   return &grown[part->count++];
@@ -43,8 +43,8 @@ static void tally_count(struct drive *d, const struct key_ref *ref, uint64_t num
                             .not_at_former = number >> HEAL_REASON_SHIFT == HEAL_NOT_AT_FORMER,
                             .missing = (uint32_t)number};
   if (!d->heal.tallies) d->heal.tallies = calloc(partition_count, sizeof *d->heal.tallies);
-  struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[ref->partition] : NULL;
-  struct heal_tally *t = part ? tally_find(part, &like) : NULL;
+  struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[ref->partition] : nullptr;
+  struct heal_tally *t = part ? tally_find(part, &like) : nullptr;
   if (!t || (!in && t->count == 0)) {
     d->heal.miscounted = true;
     return;
@@ -110,7 +110,7 @@ void heal_read_sizes(struct drive *d, struct store_txn *txn) {
 }
 
 int heal_recount(struct drive *d, struct store_txn *txn) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct key_ref ref;
   struct slice k, v;
   d->heal.counting = true;

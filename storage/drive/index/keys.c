@@ -103,7 +103,7 @@ bool index_key_set(struct index_key *to, struct slice from) {
 
 int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *at,
               struct slice *ret_value) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k;
   int err = store_cursor_open(txn, table, &c);
   if (err == 0) err = store_cursor_seek(c, index_key_slice(at), &k, ret_value);
@@ -213,7 +213,7 @@ int key_row_get(struct store_txn *txn, const struct index_key *row_key, struct k
 static int rows_at(struct store_txn *txn, const struct index_key *prefix,
                    const struct index_key *at, struct key_rows *ret_rows) {
   ret_rows->prefix = *prefix;
-  ret_rows->cursor = NULL;
+  ret_rows->cursor = nullptr;
   ret_rows->buried = (struct key_row){0};
   int err = store_cursor_open(txn, STORE_ROWS, &ret_rows->cursor);
   if (err < 0) return err;
@@ -235,7 +235,7 @@ int key_rows_from(struct store_txn *txn, const struct index_key *prefix, const s
   struct index_key at;
   keys_row(prefix, ver, &at);
   int err = rows_at(txn, prefix, &at, ret_rows);
-  if (version_cmp(&ret_rows->buried.ver, ver) > 0) ret_rows->buried.value.data = NULL;
+  if (version_cmp(&ret_rows->buried.ver, ver) > 0) ret_rows->buried.value.data = nullptr;
   return err;
 }
 
@@ -243,7 +243,7 @@ int key_rows_next(struct key_rows *rows, struct key_row *ret_row) {
   struct slice prefix = index_key_slice(&rows->prefix);
   if (rows->buried.value.data) {
     *ret_row = rows->buried;
-    rows->buried.value.data = NULL;
+    rows->buried.value.data = nullptr;
     return 1;
   }
   if (!rows->have || !slice_starts_with(rows->k, prefix)) return 0;
@@ -308,12 +308,12 @@ static int walk_seek(struct key_walk *w, struct slice key, bool after,
   }
   /* No stored key contains U+0000, and 00 is the terminator in the index. Seeking to such a key
    * therefore means seeking past the bytes before its first NUL. */
-  const uint8_t *nul = key.len ? memchr(key.data, 0, key.len) : NULL;
+  const uint8_t *nul = key.len ? memchr(key.data, 0, key.len) : nullptr;
   if (nul) {
     key.len = (size_t)(nul - key.data);
     after = true;
   }
-  if (after) below = NULL;
+  if (after) below = nullptr;
   struct index_key at;
   while (key.len > KEYS_TAIL_BYTES_MAX) {
     keys_build(w->ctx[w->depth], key, KEYS_CHILD, &at);
@@ -335,7 +335,7 @@ static int walk_seek(struct key_walk *w, struct slice key, bool after,
 }
 
 int key_walk_seek(struct key_walk *w, struct slice key, bool after) {
-  return walk_seek(w, key, after, NULL);
+  return walk_seek(w, key, after, nullptr);
 }
 
 int key_walk_seek_below(struct key_walk *w, struct slice key, const struct version *ver) {

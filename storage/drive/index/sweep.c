@@ -147,7 +147,7 @@ static void sweep_give_way(struct sweep *s) {
   const uint64_t client_ms = d->stats.client_seen_ms, now = d->now_ms();
   const uint64_t rest_ms = MIN((now - s->worked_ms) * SWEEP_REST_TIMES, SWEEP_REST_MS_MAX);
   const bool rests = client_ms && now - client_ms < SWEEP_CLIENT_MS && rest_ms;
-  if (rests) (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ms * 1000000}, NULL);
+  if (rests) (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ms * 1000000}, nullptr);
   s->worked_ms = rests ? d->now_ms() : now;
 }
 

@@ -114,7 +114,7 @@ static int sys_copy(struct store_txn *txn, const char *name, uint8_t **ret_data,
 
 int sys_load(struct drive *d, struct store_txn *txn) {
   struct slice v;
-  uint8_t *canonical = NULL;
+  uint8_t *canonical = nullptr;
   size_t canonical_len;
   int err = store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &v);
   if (err == 0) err = identity_decode(v, &d->identity);

@@ -240,7 +240,7 @@ static struct peer_usage *report_find(struct report *r, const struct id128 *spac
   struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
   const uint8_t *at =
       bsearch(&bucket, r->req->work.buckets.data, r->count, sizeof bucket, uuid_cmp);
-  if (!at || !space_is_of_bucket(space)) return NULL;
+  if (!at || !space_is_of_bucket(space)) return nullptr;
   return &r->buckets[(size_t)(at - r->req->work.buckets.data) / sizeof bucket];
 }
 
@@ -262,7 +262,7 @@ static void report_logged(struct report *r, struct slice k, struct slice v) {
 static void report_undecided(struct report *r, struct slice k, struct slice v) {
   struct key_ref ref;
   struct row row;
-  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
+  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? nullptr : report_find(r, &ref.bucket);
   if (!to) return;
   to->changing = true;
   if (store_get(r->txn, STORE_ROWS, k, &v) < 0 || row_decode(v, &ref.bucket, ref.key, &row) < 0)
@@ -317,7 +317,7 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
   const struct slice slots = r->req->work.slots;
   struct key_ref ref;
   struct index_key prefix;
-  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
+  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? nullptr : report_find(r, &ref.bucket);
   if (!to) return;
   to->changing = true;
   if (!slots.len || slots.data[placement_partition(&ref.bucket, ref.key)] == WORK_NO_SLOT) return;
@@ -343,7 +343,7 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
 
 static int report_table(struct report *r, enum store_table table, struct slice prefix,
                         void (*add)(struct report *, struct slice, struct slice)) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k = {0}, v = {0};
   int err = store_cursor_open(r->txn, table, &c);
   if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);

@@ -28,7 +28,7 @@ struct warmer *warmer_new(const char *drive_dir, uint64_t limit_bytes) {
   char file[CONFIG_PATH_BYTES_MAX + 32];
   snprintf(file, sizeof file, "%s/index/data.mdb", drive_dir);
   struct warmer *w = calloc(1, sizeof *w);
-  if (!w) return NULL;
+  if (!w) return nullptr;
   w->fd = open(file, O_RDONLY | O_CLOEXEC);
   w->limit_bytes = limit_bytes;
   if (w->fd < 0) free(TAKE(w));
@@ -54,7 +54,7 @@ static uint64_t index_bytes(const struct warmer *w) {
 static bool step_is_under_way(const struct warmer *w, uint64_t now_ms) {
   if (w->at == 0 || now_ms - w->asked_ms >= WARMER_PATIENCE_MS) return false;
   unsigned char resident = 1;
-  void *last = mmap(NULL, 1, PROT_NONE, MAP_SHARED, w->fd, (off_t)w->at - getpagesize());
+  void *last = mmap(nullptr, 1, PROT_NONE, MAP_SHARED, w->fd, (off_t)w->at - getpagesize());
   if (last == MAP_FAILED) return false;
   (void)mincore(last, 1, &resident);
   munmap(last, 1);

@@ -291,7 +291,7 @@ static void sorted_list_free(struct sorted_list *l) {
 /* A cursor of one byte stands for the front of the list. */
 static struct sorted_list *sorted_list_new(struct drive *d, struct byte_reader *cursor) {
   struct sorted_list *l = calloc(1, sizeof *l);
-  if (!l) return NULL;
+  if (!l) return nullptr;
   l->sorter.store = d->store;
   if (cursor->failed) return l;
   (void)get_u64(cursor);
@@ -339,7 +339,7 @@ static int sorted_page(struct order_page *p) {
     sorted_list_free(l);
     l = sorted_list_new(p->d, &cursor);
     if (!l) {
-      atomic_store(kept, NULL);
+      atomic_store(kept, nullptr);
       return -ENOMEM;
     }
     l->spill_damaged = spill_damaged;
@@ -384,6 +384,6 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
 }
 
 void sorted_lists_free(struct drive *d) {
-  sorted_list_free(atomic_exchange(&d->sorted_heal, NULL));
-  sorted_list_free(atomic_exchange(&d->sorted_scrub, NULL));
+  sorted_list_free(atomic_exchange(&d->sorted_heal, nullptr));
+  sorted_list_free(atomic_exchange(&d->sorted_scrub, nullptr));
 }

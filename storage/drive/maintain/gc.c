@@ -96,7 +96,7 @@ static int context_drop(struct drive *d, uint64_t root, unsigned *budget) {
       t = 0;
     } else if (err == 0) {
       bool buried = tables[t] == STORE_PURGE && v.len >= 2 && load_be16(v.data);
-      err = buried ? drive_erase_row(d, &k, NULL) : batch_del(d, tables[t], index_key_slice(&k));
+      err = buried ? drive_erase_row(d, &k, nullptr) : batch_del(d, tables[t], index_key_slice(&k));
     }
     if (err < 0) return err;
   }

@@ -19,7 +19,7 @@ static bool heal_copies(const struct peer_request *req) {
 static int unreadable_drop(struct drive *d, const struct row_view *view) {
   int err = purge_exhume(d, &view->prefix);
   if (err == 0 && view->at.chosen) err = usage_forget(d);
-  return err < 0 ? err : drive_erase_row(d, &view->row_key, NULL);
+  return err < 0 ? err : drive_erase_row(d, &view->row_key, nullptr);
 }
 
 /* Keeps a chunk from before the drive's rejoin, now that a row names it. The scrub after the rejoin
@@ -160,7 +160,7 @@ static int heal_blank(struct drive *d, const struct peer_request *req) {
   err = batch_put(d, STORE_ROWS, index_key_slice(&row_key),
                   slice_of(blank, ROW_FIXED_BYTES + !req->repair.may_be_mark));
   const struct key_ref ref = key_ref_of(req);
-  return err < 0 ? err : aliases_add(d, &row_key, &ref, NULL);
+  return err < 0 ? err : aliases_add(d, &row_key, &ref, nullptr);
 }
 
 static int heal_bucket(struct drive *d, const struct peer_request *req) {

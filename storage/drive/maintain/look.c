@@ -176,7 +176,7 @@ static int verify_units(struct store_file *file, const struct chunk_info *info, 
  * requested exactly, or the kernel would also read its neighbours. */
 static bool verify_ahead_of_open(struct drive *d, const struct chunk_name *name,
                                  const struct row *row) {
-  struct store_file *file = NULL;
+  struct store_file *file = nullptr;
   uint64_t size;
   if (!d->store->rotates && !name->in_segment) return false;
   if (d->store->ops->file_open(d->store, name, &file, &size) < 0) return false;

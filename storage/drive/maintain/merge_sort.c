@@ -34,12 +34,12 @@ void merge_sort_add(struct merge_sort *s, struct slice record) {
 /* Turns the added records into a run in memory. Returns NULL if memory is short. */
 static struct sort_run *run_new(struct merge_sort *s) {
   struct sort_run *runs = realloc(s->runs, (s->run_count + 1) * sizeof *runs);
-  if (!runs) return NULL;
+  if (!runs) return nullptr;
   s->runs = runs;
   _cleanup_free_ const uint8_t **heads = calloc(s->added_count, sizeof *heads);
   _cleanup_free_ uint8_t *sorted = malloc(s->added.len);
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see the cleanup. */
-  if (!heads || !sorted || s->added.failed) return NULL;
+  if (!heads || !sorted || s->added.failed) return nullptr;
 
   const uint8_t *from = s->added.data;
   for (size_t i = 0; i < s->added_count; i++, from += HEAD_BYTES + load_be16(from)) heads[i] = from;
@@ -66,7 +66,7 @@ static int file_open(struct merge_sort *s) {
 
 bool merge_sort_spill(struct merge_sort *s) {
   const struct store_ops *ops = s->store->ops;
-  struct sort_run *run = s->added_count ? run_new(s) : NULL;
+  struct sort_run *run = s->added_count ? run_new(s) : nullptr;
   if (!run || s->run_count >= SORT_RUNS_MAX) return false;
   if (run->len <= SORT_BUFFER_BYTES) return true;
 
@@ -108,7 +108,7 @@ static int run_load(struct merge_sort *s, struct sort_run *run) {
 
 /* A look at every run costs far less than the chunk that a record stands for. */
 int merge_sort_next(struct merge_sort *s, struct slice *ret_record) {
-  struct sort_run *first = NULL;
+  struct sort_run *first = nullptr;
   struct slice lowest = {0};
   if (s->added_count && !run_new(s)) return -ENOMEM;
   for (unsigned i = 0; i < s->run_count; i++) {

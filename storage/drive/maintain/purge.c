@@ -137,7 +137,7 @@ static int survey_migrating(struct drive *d, const struct peer_request *req) {
   struct key_ref reg = key_ref_of(req);
   struct upload_view u;
   if (!(req->survey.target.type & RECORD_UPLOAD) ||
-      bucket_state_get(d->batch.txn, &req->bucket, NULL) != BUCKET_FILLING)
+      bucket_state_get(d->batch.txn, &req->bucket, nullptr) != BUCKET_FILLING)
     return 0;
   int err = upload_view(d->batch.txn, &reg, &u);
   return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);

@@ -86,7 +86,7 @@ static int votes_begin(struct drive *d, const struct peer_request *req, unsigned
   int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->maintain.vote.floor);
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_JOINED), slice_of(&value, sizeof value));
-  if (err == 0) err = journal_drop(d, NULL); /* Migrations have skipped these slots. */
+  if (err == 0) err = journal_drop(d, nullptr); /* Migrations have skipped these slots. */
   if (err == 0 && scrub_flags) err = scrub_start(d, SCRUB_RUNS | SCRUB_HURRIES | scrub_flags);
   return err < 0 ? batch_break(d, err) : 0;
 }

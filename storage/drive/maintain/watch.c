@@ -116,7 +116,7 @@ static int watch_page(struct drive *d, const struct peer_request *req, struct by
 
 /* Returns 1 if the bucket has had an undecided row for `undecided_ms` or longer. */
 static int watch_undecided(struct drive *d, const struct peer_request *req) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct key_ref ref;
   struct slice k, v;
   uint64_t now = drive_steady_ms(d);

@@ -123,7 +123,7 @@ static void page_feed(struct work_page *p, const struct index_key *k, struct sli
 /* Adds the entries of a table from `from` on, and sets the cursor if the page fills up. */
 static int page_table(struct work_page *p, enum store_table table, struct slice from,
                       void (*add)(struct work_page *, const struct index_key *, struct slice)) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct index_key at;
   struct slice k = {0}, v;
   int err = from.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(p->txn, table, &c);
@@ -198,7 +198,7 @@ static int page_bucket_ends(struct work_page *p, const struct id128 *bucket, str
 
 static int page_spaces(struct work_page *p, struct slice from,
                        int (*add)(struct work_page *, const struct id128 *, struct slice)) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct id128 bucket;
   struct slice k, v, first = slice_of(from.data, MIN(from.len, sizeof bucket));
   int err = store_cursor_open(p->txn, STORE_CTX, &c);
@@ -292,7 +292,7 @@ int work_put_journal(struct drive *d, const struct peer_request *req, struct byt
 
 /* Rows of a bucket that is being deleted cannot be decided, and they protect nothing. */
 static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_ms) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct key_ref ref;
   struct slice k, v;
   *ret_ms = store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX ? 0 : UINT64_MAX;

@@ -361,7 +361,7 @@ static int mark_store(struct drive *d, const struct peer_request *req, const str
                       struct key_state *ks) {
   struct peer_request named = *req;
   struct row mark = *row;
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   int err = mark_named(d, req, row, ks, &bytes, &named.row.len);
   if (bytes) {
     named.row.data = bytes;
@@ -389,7 +389,7 @@ static int accept_noted_mark(struct drive *d, const struct peer_request *req, co
   struct peer_request bare = *req;
   struct feed_note note;
   struct row mark = *row;
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   mark.note = (struct slice){0};
   int err = feed_note_get(row->note, &note);
   if (err < 0) return err;
@@ -397,7 +397,7 @@ static int accept_noted_mark(struct drive *d, const struct peer_request *req, co
   /* The mark of an absent version has a client's id, which must not count as a version. */
   if (note.of_nothing && MUTANT(CLIENT_ID_ADOPTED)) drive_note_version(d, &row->ver);
   if (note.of_nothing) return feed_vote(d, req, row);
-  err = row_encode(&mark, NULL, 0, &req->bucket, req->key, &bytes, &bare.row.len);
+  err = row_encode(&mark, nullptr, 0, &req->bucket, req->key, &bytes, &bare.row.len);
   bare.row.data = bytes;
   if (err == 0) err = accept_mark(d, &bare, &mark, ks);
   free(bytes);
@@ -422,7 +422,7 @@ int accept_check_killed(struct drive *d, const struct peer_request *req, const s
 int accept_healed(struct drive *d, const struct peer_request *req, const struct row *row,
                   bool doubted, struct index_key *ret_prefix) {
   struct key_state ks;
-  int err = key_state_get(d->batch.txn, req, &row->ver, NULL, &ks);
+  int err = key_state_get(d->batch.txn, req, &row->ver, nullptr, &ks);
   if (err < 0) return err;
   ks.doubted = doubted;
   err = row->kind == ROW_KILLED ? mark_store(d, req, row, &ks) : accept_store(d, req, row, &ks);
@@ -458,7 +458,7 @@ static int accept_import(struct drive *d, const struct peer_request *req, const 
   struct key_ref ref = key_ref_of(req);
   struct key_state ks;
   bool mark = row->kind == ROW_KILLED;
-  if (bucket_state_get(txn, &req->bucket, NULL) != BUCKET_FILLING) return ERR_BUCKET_MOVING;
+  if (bucket_state_get(txn, &req->bucket, nullptr) != BUCKET_FILLING) return ERR_BUCKET_MOVING;
   int err = key_state_get(txn, req, &row->ver, row, &ks);
   if (err == 0) err = parts_check(txn, &req->bucket, req->key);
   if (err == ERR_UPLOAD_OVER ||
@@ -532,7 +532,7 @@ int drive_promise(struct drive *d, const struct peer_request *req, struct peer_r
   struct store_txn *txn = d->batch.txn;
   struct key_state ks;
   if (!keys_valid(req->key)) return ERR_INVALID;
-  int err = key_state_get(txn, req, &req->ver, NULL, &ks);
+  int err = key_state_get(txn, req, &req->ver, nullptr, &ks);
   if (err == 0) err = bucket_check(txn, &req->bucket);
   if (err == 0) err = parts_check(txn, &req->bucket, req->key);
   if (err < 0) return err;

@@ -38,14 +38,14 @@ static bool consumer_is_valid(struct slice name) {
 }
 
 static uint64_t count_get(struct store_txn *txn, struct slice consumer) {
-  const struct index_key k = record_key(consumer, TYPE_COUNT, NULL);
+  const struct index_key k = record_key(consumer, TYPE_COUNT, nullptr);
   struct slice v;
   if (store_get(txn, STORE_FEED, index_key_slice(&k), &v) < 0 || v.len != 8) return 0;
   return load_be64(v.data);
 }
 
 static int count_put(struct drive *d, struct slice consumer, uint64_t count) {
-  const struct index_key k = record_key(consumer, TYPE_COUNT, NULL);
+  const struct index_key k = record_key(consumer, TYPE_COUNT, nullptr);
   uint8_t value[8];
   if (count == 0) return batch_del(d, STORE_FEED, index_key_slice(&k));
   store_be64(value, count);
@@ -81,7 +81,7 @@ static int gap_note(struct drive *d, struct slice consumer, const struct id128 *
 
 /* A comparison could miss a dropped change whose row is chosen only afterwards. */
 static bool gap_waits(struct drive *d, struct store_txn *txn, const struct feed_gap *gap) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct key_ref ref;
   struct slice k, v;
   bool waits = false;
@@ -188,7 +188,7 @@ static bool record_is_under(struct slice k, const struct index_key *prefix) {
 static int list_gaps(struct drive *d, struct store_txn *txn, struct store_cursor *c,
                      const struct peer_request *req, struct feed_page *page,
                      struct byte_writer *w) {
-  const struct index_key prefix = record_key(req->key, TYPE_GAP, NULL);
+  const struct index_key prefix = record_key(req->key, TYPE_GAP, nullptr);
   struct slice k, v;
   int err = store_cursor_seek(c, index_key_slice(&prefix), &k, &v);
   for (; err == 0 && record_is_under(k, &prefix); err = store_cursor_next(c, &k, &v)) {
@@ -207,7 +207,7 @@ static int list_gaps(struct drive *d, struct store_txn *txn, struct store_cursor
 static int list_entries(struct store_txn *txn, struct store_cursor *c,
                         const struct peer_request *req, struct feed_page *page,
                         struct byte_writer *w) {
-  const struct index_key prefix = record_key(req->key, TYPE_ENTRY, NULL);
+  const struct index_key prefix = record_key(req->key, TYPE_ENTRY, nullptr);
   struct index_key from = prefix;
   struct slice k, v;
   unsigned count = 0;
@@ -235,7 +235,7 @@ int drive_feed_list(struct drive *d, struct store_txn *txn, const struct peer_re
     return ERR_INVALID;
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct feed_page page = {.count = count_get(txn, req->key)};
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   int err = put_space(&w, FEED_PAGE_HEAD_BYTES) ? floor_get(txn, &page.floor) : -ENOMEM;
   if (err == 0) err = store_cursor_open(txn, STORE_FEED, &c);
   if (err == 0) err = list_gaps(d, txn, c, req, &page, &w);

@@ -51,7 +51,7 @@ static bool row_names_upload(const struct row *row, const struct id128 *upload) 
 
 int parts_named(struct store_txn *txn, const struct index_key *prefix, const struct key_ref *ref,
                 const struct id128 *upload, bool *ret_named) {
-  return key_rows_name(txn, prefix, ref, NULL, row_names_upload, upload, ret_named);
+  return key_rows_name(txn, prefix, ref, nullptr, row_names_upload, upload, ret_named);
 }
 
 /* Marks the upload as over. With `drop`, also queues its stored parts for deletion. */

@@ -59,7 +59,7 @@ static int trash_put(struct drive *d, const struct key_ref *ref, struct slice bl
 /* Moves this drive's chunks of the data, from STORE_BLOB or STORE_INLINE, to the trash. */
 static int trash_chunks(struct drive *d, enum store_table table, const struct key_ref *ref,
                         const struct id128 *data_id) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k, v, id = slice_of(data_id->bytes, 16);
   struct blob_key found[MAP_SLOTS_MAX];
   uint64_t gens[MAP_SLOTS_MAX];
@@ -129,7 +129,8 @@ int drive_remove_row(struct drive *d, const struct index_key *prefix, const stru
   struct index_key row_key;
   keys_row(prefix, ver, &row_key);
   int err = drive_drop_row(d, prefix, ref, ver, DROP_BUCKET);
-  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key, NULL);
+  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0)
+    err = drive_erase_row(d, &row_key, nullptr);
   return err;
 }
 
@@ -213,7 +214,7 @@ static int original_ensure(struct drive *d, const struct index_key *prefix,
   struct index_key to, from;
   struct slice v;
   struct row row;
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   keys_row(prefix, &named, &to);
   keys_row(prefix, &m->at, &from);
@@ -224,7 +225,7 @@ static int original_ensure(struct drive *d, const struct index_key *prefix,
   err = row_decode(v, &ref->bucket, ref->key, &row);
   if (err < 0) return err;
   row.ver = named;
-  err = row_encode(&row, NULL, 0, &ref->bucket, ref->key, &bytes, &len);
+  err = row_encode(&row, nullptr, 0, &ref->bucket, ref->key, &bytes, &len);
   if (err < 0) return err;
   err = batch_put(d, STORE_ROWS, index_key_slice(&to), slice_of(bytes, len));
   if (err == 0) err = aliases_add(d, &to, ref, &row);
@@ -349,7 +350,7 @@ static int trash_entry(struct trash_run *t, struct slice k, struct key_ref *ref)
   memcpy(name.data_id.bytes, k.data + 8, 16);
   int err = keys_find(d->batch.txn, &ref->bucket, ref->key, &prefix);
   if (err == 0 && !MUTANT(TRASH_NAMED))
-    err = key_rows_name(d->batch.txn, &prefix, ref, NULL, row_names_data, &name.data_id, &named);
+    err = key_rows_name(d->batch.txn, &prefix, ref, nullptr, row_names_data, &name.data_id, &named);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;

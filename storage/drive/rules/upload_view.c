@@ -26,7 +26,7 @@ static int rows_any(struct store_txn *txn, const struct id128 *space, struct sli
 }
 
 int parts_any(struct store_txn *txn, const struct key_ref *parts, bool *ret_any) {
-  return rows_any(txn, &parts->bucket, parts->key, PART_KEY_LEN, NULL, ret_any);
+  return rows_any(txn, &parts->bucket, parts->key, PART_KEY_LEN, nullptr, ret_any);
 }
 
 static bool register_lives(const struct row *row) {
@@ -113,7 +113,8 @@ int upload_view(struct store_txn *txn, const struct key_ref *reg, struct upload_
   u->object.bucket = space_uuid(&reg->bucket, SPACE_OBJECTS);
   int err = upload_key_parse(reg->key, &u->object.key, &u->upload);
   if (err == 0) err = view_object(txn, u);
-  if (err == 0) err = rows_any(txn, &reg->bucket, reg->key, reg->key.len, NULL, &u->has_register);
+  if (err == 0)
+    err = rows_any(txn, &reg->bucket, reg->key, reg->key.len, nullptr, &u->has_register);
   if (err < 0) return err;
 
   struct key_ref parts = parts_ref(reg, &u->upload, key);

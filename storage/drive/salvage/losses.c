@@ -62,7 +62,7 @@ static struct lost_row *losses_find(struct salvage *s, struct slice row_key) {
   salvage_foreach(struct lost_row, it, s->lost) {
     if (slice_eq(index_key_slice(&it->row_key), row_key)) return it;
   }
-  return NULL;
+  return nullptr;
 }
 
 void losses_add(struct salvage *s, struct slice row_key, const struct key_ref *ref, uint8_t kind) {
@@ -124,7 +124,7 @@ static void entry_consider(struct salvage *s, const struct wal_entry *e) {
   (void)index_key_set(&lost.row_key, e->key);
   lost_row_name(s->txn, &lost);
   if (row_peek_sound(e->value, &lost.bucket, slice_of(lost.key, lost.key_len), &peek) == 0)
-    losses_add(s, e->key, NULL, peek.kind);
+    losses_add(s, e->key, nullptr, peek.kind);
 }
 
 /* Damage may have hit a length, so an entry can begin at any byte outside the sound records. */

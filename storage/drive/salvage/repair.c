@@ -110,7 +110,7 @@ static int row_check(struct salvage *s, const struct index_key *k, struct slice 
   if (!row_key_is_valid(row_key)) return 0; /* It is no flag. */
   int err = store_get(s->txn, STORE_ROWS, row_key, &value);
   if (err != ERR_NOT_FOUND) return err;
-  losses_add(s, row_key, NULL, 0);
+  losses_add(s, row_key, nullptr, 0);
   return store_del(s->txn, STORE_ROWS, index_key_slice(k));
 }
 
@@ -142,7 +142,7 @@ static int blob_check(struct salvage *s, const struct index_key *k, struct slice
  * The parts of an upload cannot come back, because the drive has recorded their end. */
 static int predecessor_restore(struct salvage *s, const struct lost_row *lost) {
   const struct index_key prefix = row_key_prefix(index_key_slice(&lost->row_key));
-  const struct dropped_row *last = NULL;
+  const struct dropped_row *last = nullptr;
   struct index_key row_key, flag;
   struct key_row newest;
   struct row row;
@@ -184,6 +184,6 @@ int salvage_repair(struct salvage *s) {
   }
   /* The drive derives these three from its rows again. */
   if (err == 0) err = d->store->ops->clear(s->txn, STORE_ALIAS);
-  if (err == 0) err = journal_drop(d, NULL);
+  if (err == 0) err = journal_drop(d, nullptr);
   return err < 0 ? err : usage_forget(d);
 }

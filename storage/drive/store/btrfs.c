@@ -49,7 +49,7 @@ static uint64_t group_read(int group_fd, const char *name) {
   if (fd < 0) return 0;
   ssize_t n = read(fd, text, sizeof text - 1);
   close(fd);
-  return n > 0 ? strtoull(text, NULL, 10) : 0;
+  return n > 0 ? strtoull(text, nullptr, 10) : 0;
 }
 
 void btrfs_apply_quota(int fd, struct store_space *space) {

@@ -186,7 +186,7 @@ static void checkpoint_run(void *arg) {
 static void checkpoint_frozen(struct logged *l) {
   struct store *tree = l->options.tree;
   struct checkpoint c = {.logged = l, .generation = l->frozen};
-  struct generation *done = NULL;
+  struct generation *done = nullptr;
   if (l->refusal < 0) c.step_shift = SHORT_STEP_SHIFT;
   pthread_mutex_unlock(&l->mutex);
   int err = tree->ops->guarded(tree, checkpoint_run, &c);
@@ -246,7 +246,7 @@ static void *thread_main(void *arg) {
     }
   }
   pthread_mutex_unlock(&l->mutex);
-  return NULL;
+  return nullptr;
 }
 
 /* If another allocator is loaded, glibc sets its own up in the first trim, and without a lock. */
@@ -265,8 +265,8 @@ int checkpoint_start(struct logged *l) {
   sigfillset(&set);
   for (size_t i = 0; i < ARRAY_LEN(own); i++) sigdelset(&set, own[i]);
   pthread_sigmask(SIG_BLOCK, &set, &old);
-  l->has_thread = pthread_create(&l->thread, NULL, thread_main, l) == 0;
-  pthread_sigmask(SIG_SETMASK, &old, NULL);
+  l->has_thread = pthread_create(&l->thread, nullptr, thread_main, l) == 0;
+  pthread_sigmask(SIG_SETMASK, &old, nullptr);
   return l->has_thread ? 0 : -ENOMEM;
 }
 
@@ -276,5 +276,5 @@ void checkpoint_stop(struct logged *l) {
   l->stopping = true;
   pthread_cond_signal(&l->due);
   pthread_mutex_unlock(&l->mutex);
-  pthread_join(l->thread, NULL);
+  pthread_join(l->thread, nullptr);
 }

@@ -176,7 +176,7 @@ bool index_blocks_were_taken(const struct index_blocks *b, int witness_fd, int r
   if (rc != ENOSPC && (rc != EIO || commit_errno != 0)) return false;
   if (disk_free_bytes(b->fd) >= b->ahead_bytes / 4) return false;
   if (fdatasync(witness_fd) != 0) return false;
-  if (mdb_txn_begin(b->env, NULL, 0, &probe) != 0) return false;
+  if (mdb_txn_begin(b->env, nullptr, 0, &probe) != 0) return false;
   mdb_txn_abort(probe);
   return true;
 }
@@ -242,9 +242,9 @@ static bool page_set_add(struct page_set *set, MDB_val list) {
 
 static bool free_pages_read(MDB_env *env, size_t oldest, struct page_set *set) {
   MDB_txn *txn; /* Only a read transaction may open the free table. */
-  MDB_cursor *cursor = NULL;
+  MDB_cursor *cursor = nullptr;
   MDB_val k, v;
-  if (mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) return false;
+  if (mdb_txn_begin(env, nullptr, MDB_RDONLY, &txn) != 0) return false;
   int rc = mdb_cursor_open(txn, FREE_TABLE, &cursor);
   while (rc == 0 && (rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT)) == 0)
     if (k.mv_size != sizeof oldest || (number_at(k, 0) < oldest && !page_set_add(set, v)))
@@ -265,7 +265,7 @@ static int reader_note(const char *line, void *arg) {
   if (sscanf(line, " %*[0-9]%*[ ]%*[0-9a-f] %20s %n", number, &len) != 1 || line[len]) return -1;
   if (strcmp(number, "-") == 0) return 0;
   if (number[strspn(number, "0123456789")]) return -1;
-  *oldest = MIN(*oldest, (size_t)strtoull(number, NULL, 10));
+  *oldest = MIN(*oldest, (size_t)strtoull(number, nullptr, 10));
   return 0;
 }
 
@@ -304,7 +304,7 @@ static void trim_locked(struct index_blocks *b, size_t last_txn) {
 
 void index_blocks_trim(struct index_blocks *b) {
   MDB_txn *lock;
-  if (mdb_txn_begin(b->env, NULL, 0, &lock) != 0) return;
+  if (mdb_txn_begin(b->env, nullptr, 0, &lock) != 0) return;
   trim_locked(b, mdb_txn_id(lock) - 1);
   mdb_txn_abort(lock);
 }

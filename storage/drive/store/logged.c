@@ -37,7 +37,7 @@ static uint32_t ring_bytes_wanted(const struct logged *l) {
 
 static struct generation *generation_new(void) {
   struct generation *g = calloc(1, sizeof *g);
-  if (!g) return NULL;
+  if (!g) return nullptr;
   list_init(&g->link);
   g->refs = 1;
   return g;
@@ -86,7 +86,7 @@ static int log_check(const struct logged_txn *t) {
 
 static struct logged_txn *txn_new(struct logged *l, bool write) {
   struct logged_txn *t = malloc(sizeof *t);
-  if (!t) return NULL;
+  if (!t) return nullptr;
   *t = (struct logged_txn){.txn = {.store = l->options.front}, .logged = l, .write = write};
   list_init(&t->cursors);
   return t;
@@ -143,7 +143,7 @@ static int reader_begin_layered(struct logged *l, struct store_txn **ret_txn) {
  * transaction while there is no memtable. Any snapshot of that era fits the layers. */
 static int reader_begin(struct logged *l, struct store_txn **ret_txn) {
   for (;;) {
-    struct store_txn *txn = NULL;
+    struct store_txn *txn = nullptr;
     const uint64_t era = l->era;
     int err = l->pending_bytes ? reader_begin_layered(l, &txn)
                                : store_begin(l->options.tree, false, &txn);
@@ -159,7 +159,7 @@ static int reader_begin(struct logged *l, struct store_txn **ret_txn) {
 /* Only a write transaction of the tree notices every foreign file. A checkpoint begins its own. */
 static int tree_check(struct logged_txn *t) {
   struct logged *l = t->logged;
-  struct store_txn *probe = NULL;
+  struct store_txn *probe = nullptr;
   int err = t->layers[LAYER_FROZEN] ? 0 : store_begin(l->options.tree, true, &probe);
   store_abort(probe);
   return err;
@@ -289,7 +289,7 @@ static int change_log(struct logged_txn *t, struct wal_entry e, uint8_t **ret_va
 int logged_reserve(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                    uint8_t **ret_value) {
   struct logged_txn *t = logged_txn_of(txn);
-  const struct wal_entry e = {WAL_PUT, table, key, {NULL, len}};
+  const struct wal_entry e = {WAL_PUT, table, key, {nullptr, len}};
   int err = change_prepare(t, &e);
   if (err < 0) return err;
   return t->direct ? store_reserve(t->direct, table, key, len, ret_value)
@@ -300,7 +300,7 @@ int logged_put(struct store_txn *txn, enum store_table table, struct slice key,
                struct slice value) {
   struct logged_txn *t = logged_txn_of(txn);
   const struct wal_entry e = {WAL_PUT, table, key, value};
-  uint8_t *at = NULL;
+  uint8_t *at = nullptr;
   int err = change_prepare(t, &e);
   if (err < 0) return err;
   if (t->direct) return store_put(t->direct, table, key, value);
@@ -321,7 +321,7 @@ int logged_del(struct store_txn *txn, enum store_table table, struct slice key) 
 /* A small table loses its entries one by one. */
 int logged_clear(struct store_txn *txn, enum store_table table) {
   struct logged_txn *t = logged_txn_of(txn);
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice key = {0}, value;
   int err = t->err < 0 ? t->err : logged_cursor_open(txn, table, &c);
   if (!c) return err;
@@ -493,14 +493,14 @@ int logged_open(const struct logged_options *options, const char *dir, struct lo
   pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
   pthread_cond_init(&l->due, &monotonic);
   pthread_condattr_destroy(&monotonic);
-  pthread_cond_init(&l->progressed, NULL);
-  pthread_mutex_init(&l->mutex, NULL);
+  pthread_cond_init(&l->progressed, nullptr);
+  pthread_mutex_init(&l->mutex, nullptr);
   list_init(&l->generations);
   list_init(&l->txns);
   l->options = *options;
   l->wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
   void *record =
-      mmap(NULL, RECORD_BYTES_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+      mmap(nullptr, RECORD_BYTES_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (record == MAP_FAILED) return -ENOMEM;
   l->record = record;
   (void)madvise(record, RECORD_BYTES_MAX, MADV_NOHUGEPAGE);

@@ -96,7 +96,7 @@ static int layers_step(struct logged_cursor *c) {
 /* Goes to the lowest key of all layers that is not deleted, and counts those that are. */
 static int layers_settle(struct logged_cursor *c, struct slice *ret_value, unsigned *passed) {
   for (;; ++*passed) {
-    const struct memtable_node *node = NULL;
+    const struct memtable_node *node = nullptr;
     for (unsigned i = 0; i < LAYER_COUNT; i++)
       if (c->nodes[i] && (!node || slice_cmp(memtable_key(c->nodes[i]), memtable_key(node)) < 0))
         node = c->nodes[i];
@@ -114,7 +114,7 @@ static int layers_settle(struct logged_cursor *c, struct slice *ret_value, unsig
 }
 
 static int merged_seek(struct logged_cursor *c, struct slice key, struct slice *ret_value) {
-  struct gap *gap = c->txn->write ? &c->txn->logged->gaps[c->table] : NULL;
+  struct gap *gap = c->txn->write ? &c->txn->logged->gaps[c->table] : nullptr;
   const bool jumps = gap && gap_covers(gap, key);
   unsigned passed = 0;
   if (c->txn->counts[c->table] == 0 || (jumps && gap->endless)) return ERR_NOT_FOUND;

@@ -45,7 +45,7 @@ int map_find(const char *file, struct iovec *ret_map) {
 
 int map_detach(struct iovec map) {
   const size_t len = map.iov_len;
-  void *copy = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  void *copy = mmap(nullptr, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (copy == MAP_FAILED) return -errno;
   memcpy(copy, map.iov_base, len);
   if (mremap(copy, len, len, MREMAP_MAYMOVE | MREMAP_FIXED, map.iov_base) != MAP_FAILED) return 0;

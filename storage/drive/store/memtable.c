@@ -40,8 +40,8 @@ static void *memtable_alloc(struct memtable *m, size_t bytes) {
   bytes = DIV_UP(bytes, alignof(uint64_t)) * alignof(uint64_t);
   if (!m->chunk || m->chunk_used + bytes > CHUNK_BYTES) {
     void *chunk =
-        mmap(NULL, CHUNK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (chunk == MAP_FAILED) return NULL;
+        mmap(nullptr, CHUNK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (chunk == MAP_FAILED) return nullptr;
     *(uint8_t **)chunk = m->chunk;
     m->chunk = chunk;
     m->chunk_used = sizeof(uint64_t);
@@ -67,7 +67,7 @@ struct slice memtable_key(const struct memtable_node *node) {
 static struct memtable_node *node_find(const struct memtable *m, enum store_table table,
                                        struct slice key, memtable_link **ret_links) {
   memtable_link *links = (memtable_link *)(uintptr_t)m->heads[table];
-  struct memtable_node *next = NULL, *not_lower = NULL;
+  struct memtable_node *next = nullptr, *not_lower = nullptr;
   for (unsigned level = MEMTABLE_HEIGHT_MAX; level-- > 0;) {
     while ((next = atomic_load_explicit(&links[level], memory_order_acquire)) &&
            next != not_lower && slice_cmp(memtable_key(next), key) < 0)
@@ -106,7 +106,7 @@ static uint8_t height_draw(struct memtable *m) {
 
 struct memtable_record *memtable_record(struct memtable *m, uint64_t number, const uint8_t *body) {
   struct memtable_record *record = memtable_alloc(m, sizeof *record);
-  if (!record) return NULL;
+  if (!record) return nullptr;
   atomic_init(&record->number, number);
   record->body = body;
   return record;
@@ -218,16 +218,16 @@ static const struct memtable_node *node_seen(const struct memtable_node *node, u
 const struct memtable_node *memtable_find(const struct memtable *m, enum store_table table,
                                           struct slice key, uint64_t number) {
   uint16_t hash;
-  if (!atomic_load_explicit(&m->heads[table][0], memory_order_relaxed)) return NULL;
+  if (!atomic_load_explicit(&m->heads[table][0], memory_order_relaxed)) return nullptr;
   memtable_link *bucket = bucket_of(m, table, key, &hash);
   const struct memtable_node *node = bucket_find(bucket, table, key, hash);
-  return node && version_at(node, number) ? node : NULL;
+  return node && version_at(node, number) ? node : nullptr;
 }
 
 const struct memtable_node *memtable_seek(const struct memtable *m, enum store_table table,
                                           struct slice key, uint64_t number) {
-  if (!atomic_load_explicit(&m->heads[table][0], memory_order_relaxed)) return NULL;
-  return node_seen(node_find(m, table, key, NULL), number);
+  if (!atomic_load_explicit(&m->heads[table][0], memory_order_relaxed)) return nullptr;
+  return node_seen(node_find(m, table, key, nullptr), number);
 }
 
 const struct memtable_node *memtable_next(const struct memtable_node *node, uint64_t number) {

@@ -67,7 +67,7 @@ static int device_open(int at_fd, const char *name) {
 /* Appends the devices that a device is made of, as far as there is room. Returns the new count. */
 static unsigned device_add_members(int dir_fd, int fds[DEVICES_MAX], unsigned count) {
   int fd = openat(dir_fd, "slaves", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  DIR *members = fd < 0 ? NULL : fdopendir(fd);
+  DIR *members = fd < 0 ? nullptr : fdopendir(fd);
   if (!members) {
     if (fd >= 0) close(fd);
     return count;
@@ -98,7 +98,7 @@ static uint64_t runnable_us(void) {
   char text[80];
   (void)attribute_read(AT_FDCWD, "/proc/thread-self/schedstat", text, sizeof text);
   const char *second = strchr(text, ' ');
-  return second ? strtoull(second, NULL, 10) / 1000 : 0;
+  return second ? strtoull(second, nullptr, 10) / 1000 : 0;
 }
 
 static bool rewrites_take_a_turn(const char *dir) {

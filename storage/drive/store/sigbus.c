@@ -79,12 +79,12 @@ int sigbus_guarded(void (*fn)(void *arg), void *arg) {
   }
   sigjmp_buf guard;
   if (sigsetjmp(guard, 0) != 0) {
-    guard_here = NULL;
+    guard_here = nullptr;
     return -EIO;
   }
   guard_here = &guard;
   fn(arg);
-  guard_here = NULL;
+  guard_here = nullptr;
   return 0;
 }
 

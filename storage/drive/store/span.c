@@ -20,7 +20,7 @@ static bool span_is_warm(const struct span *span) {
   uint8_t resident[SPAN_BYTES_MAX / PAGE_BYTES_MIN + 1];
   size_t page = (size_t)getpagesize(), before = span->offset % page, len = before + span->len;
   assert(span->len <= SPAN_BYTES_MAX);
-  void *map = mmap(NULL, len, PROT_NONE, MAP_SHARED, span->fd, (off_t)(span->offset - before));
+  void *map = mmap(nullptr, len, PROT_NONE, MAP_SHARED, span->fd, (off_t)(span->offset - before));
   if (map == MAP_FAILED) return false;
   bool warm = mincore(map, len, resident) == 0;
   munmap(map, len);
@@ -64,7 +64,7 @@ static void pipe_drain(struct span_bulk *bulk, size_t at) {
   if (at < bulk->piped) {
     memset(bulk->copy + at, 0, bulk->piped - at);
     pipe_close(own_pipe);
-    (void)pthread_setspecific(pipe_key, NULL);
+    (void)pthread_setspecific(pipe_key, nullptr);
     own_pipe[0] = own_pipe[1] = -1;
   }
   bulk->piped = 0;
@@ -79,7 +79,7 @@ bool span_take_warm(const struct span *span, struct span_bulk *bulk) {
   loff_t offset = (loff_t)span->offset;
   bulk->len = span->len;
   bulk->piped =
-      bytes_or_none(splice(span->fd, &offset, own_pipe[1], NULL, span->len, SPLICE_F_NONBLOCK));
+      bytes_or_none(splice(span->fd, &offset, own_pipe[1], nullptr, span->len, SPLICE_F_NONBLOCK));
   const size_t rest = span->len - bulk->piped;
   if (rest == 0 || pread(span->fd, bulk->copy + bulk->piped, rest, offset) == (ssize_t)rest)
     return true;
@@ -91,8 +91,8 @@ size_t span_send(struct span_bulk *bulk, int socket_fd, struct slice head) {
   size_t of_head = bytes_or_none(send(socket_fd, head.data, head.len, MSG_MORE | MSG_NOSIGNAL));
   size_t of_bulk = 0;
   if (of_head == head.len)
-    of_bulk =
-        bytes_or_none(splice(own_pipe[0], NULL, socket_fd, NULL, bulk->piped, SPLICE_F_NONBLOCK));
+    of_bulk = bytes_or_none(
+        splice(own_pipe[0], nullptr, socket_fd, nullptr, bulk->piped, SPLICE_F_NONBLOCK));
   pipe_drain(bulk, of_bulk);
   return of_head + of_bulk;
 }

@@ -22,7 +22,7 @@ static void *spin_up_main(void *arg) {
   s->rotational = rotation_find(s->path, s->rotational) ? CONFIG_ON : CONFIG_OFF;
   if (s->rotational == CONFIG_ON && store_files_open(&files, s->path) == 0)
     store_files_close(&files);
-  return NULL;
+  return nullptr;
 }
 
 void spin_up_drives(const char *const *paths, unsigned count, enum config_switch told,
@@ -37,10 +37,10 @@ void spin_up_drives(const char *const *paths, unsigned count, enum config_switch
     s->device = st.st_dev;
     s->first = all;
     while (!s->first->path || s->first->device != s->device) s->first++;
-    s->runs = s->first == s && pthread_create(&s->thread, NULL, spin_up_main, s) == 0;
+    s->runs = s->first == s && pthread_create(&s->thread, nullptr, spin_up_main, s) == 0;
   }
   for (unsigned i = 0; i < count; i++) {
-    if (all && all[i].runs) pthread_join(all[i].thread, NULL);
+    if (all && all[i].runs) pthread_join(all[i].thread, nullptr);
     ret_rotational[i] = all ? all[i].first->rotational : told;
   }
   free(all);

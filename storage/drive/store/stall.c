@@ -43,12 +43,12 @@ void stall_end(struct stall_watch *w, unsigned lane, bool wrote, uint64_t now_ms
 void stall_takeover_begin(struct stall_watch *w, struct stall_takeover *t, uint64_t now_ms) {
   *t = (struct stall_takeover){.began_ms = now_ms};
   pthread_mutex_lock(&takeovers_mutex);
-  *takeover_link(w, NULL) = t;
+  *takeover_link(w, nullptr) = t;
   w->takeover_began_ms = w->takeovers->began_ms;
   pthread_mutex_unlock(&takeovers_mutex);
   w->takeover_count++;
   /* This is no warning, because a machine that is short of CPU time causes takeovers too. */
-  log_limited(LOG_INFO, STALL_SLOW_SHOWN_MS, NULL, "drive",
+  log_limited(LOG_INFO, STALL_SLOW_SHOWN_MS, nullptr, "drive",
               "%s: a read has blocked an event loop, and another thread has taken the loop over",
               w->name);
 }

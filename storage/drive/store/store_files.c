@@ -60,9 +60,9 @@ void chunk_name_print(const struct chunk_name *name, char out[CHUNK_NAME_BYTES_M
 bool chunk_name_parse(const char *text, struct chunk_name *ret_name) {
   const char *first = strchr(text, '.'), *last = strrchr(text, '.');
   if (!first || !last) return false;
-  struct chunk_name name = {.gen = strtoull(last + 1, NULL, 16), .in_segment = first == last};
+  struct chunk_name name = {.gen = strtoull(last + 1, nullptr, 16), .in_segment = first == last};
   if (!name.in_segment) {
-    name.index = (uint8_t)strtoul(first + 1, NULL, 10);
+    name.index = (uint8_t)strtoul(first + 1, nullptr, 10);
     if (hex_decode(slice_of(text, (size_t)(first - text)), name.data_id.bytes, 16) < 0)
       return false;
   }
@@ -113,7 +113,7 @@ int store_files_open(struct store_files *f, const char *path) {
   struct statfs fs;
   f->magic = fstatfs(f->data_fd, &fs) == 0 ? (uint32_t)fs.f_type : 0;
   f->store.frees_whole_writes = f->magic == BTRFS_SUPER_MAGIC;
-  pthread_mutex_init(&f->space_mutex, NULL);
+  pthread_mutex_init(&f->space_mutex, nullptr);
   return 0;
 }
 
@@ -277,7 +277,7 @@ int store_files_drain(struct store_file *f, uint64_t offset, uint64_t len) {
 static bool may_be_cached(int fd, uint64_t offset) {
   const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
   unsigned char resident = 1;
-  void *page = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, (off_t)(offset - offset % page_bytes));
+  void *page = mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, (off_t)(offset - offset % page_bytes));
   if (page == MAP_FAILED) return true;
   (void)mincore(page, 1, &resident);
   munmap(page, 1);

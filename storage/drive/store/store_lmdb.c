@@ -176,7 +176,7 @@ static struct lmdb_txn *kept_take(struct store_lmdb *s) {
 
 static struct lmdb_txn *txn_new(struct store_lmdb *s, bool write) {
   struct lmdb_txn *t = calloc(1, sizeof *t);
-  if (!t) return NULL;
+  if (!t) return nullptr;
   t->txn.store = &s->tree;
   t->write = write;
   list_init(&t->cursors);
@@ -195,7 +195,7 @@ static void txn_free(struct store_lmdb *s, struct lmdb_txn *t) {
 
 static int txn_begin(struct store *store, bool write, struct store_txn **ret_txn) {
   struct store_lmdb *s = lmdb_of(store);
-  struct lmdb_txn *t = write ? NULL : kept_take(s);
+  struct lmdb_txn *t = write ? nullptr : kept_take(s);
   if (t && t->has_snapshot) {
     *ret_txn = &t->txn;
     return 0;
@@ -208,7 +208,7 @@ static int txn_begin(struct store *store, bool write, struct store_txn **ret_txn
   } else {
     t = txn_new(s, write);
     if (!t) return -ENOMEM;
-    rc = mdb_txn_begin(s->env, NULL, write ? 0 : MDB_RDONLY, &t->mdb);
+    rc = mdb_txn_begin(s->env, nullptr, write ? 0 : MDB_RDONLY, &t->mdb);
   }
   if (rc != 0) {
     txn_free(s, t);
@@ -249,7 +249,7 @@ static bool index_is_ours(struct store_lmdb *s, const struct lmdb_txn *t) {
 }
 
 static int lmdb_begin(struct store *store, bool write, struct store_txn **ret_txn) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   int err = txn_begin(store, write, &txn);
   if (!txn) return err;
   for (unsigned look = 0; look < 2; look++) { /* A reader may see a number that is half written. */
@@ -294,7 +294,7 @@ static int lmdb_put(struct store_txn *txn, enum store_table table, struct slice 
 
 static int lmdb_reserve(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                         uint8_t **ret_value) {
-  MDB_val v = {len, NULL};
+  MDB_val v = {len, nullptr};
   int err = finger_put(txn_of(txn), table, val_of(key), &v, MDB_RESERVE);
   if (err == 0) *ret_value = v.mv_data;
   return err;
@@ -390,7 +390,7 @@ struct space_call {
 static void lmdb_index_space(void *arg) {
   struct space_call *c = arg;
   struct store_lmdb *s = c->s;
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   uint64_t used = 0;
   if (lmdb_begin(&s->tree, false, &txn) != 0) return;
   for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) {
@@ -476,7 +476,7 @@ static void lmdb_env_close_run(void *env) {
 static void lmdb_close(struct store *store) {
   struct store_lmdb *s = front_of(store);
   logged_close(s->logged); /* A checkpoint that is still committing reads this pointer. */
-  s->logged = NULL;
+  s->logged = nullptr;
   store_files_close(&s->files);
   if (s->witness_fd >= 0) close(s->witness_fd);
   sigbus_map_remove(s->sigbus_slot);
@@ -567,7 +567,7 @@ static const struct store_ops front_ops = {
 
 static int lmdb_open_tables(struct store_lmdb *s, bool create) {
   MDB_txn *txn;
-  int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
+  int rc = mdb_txn_begin(s->env, nullptr, 0, &txn);
   if (rc != 0) return lmdb_err(rc);
   for (unsigned i = 0; i < STORE_TABLE_COUNT && rc == 0; i++)
     rc = mdb_dbi_open(txn, table_names[i], create || i >= STORE_PURGE ? MDB_CREATE : 0,
@@ -642,7 +642,7 @@ static void lmdb_open_run(void *arg) {
   const struct logged_options options = {
       &s->files.store,           &s->tree, lmdb_room, s->space.limit_bytes, &s->space.blocks.sparse,
       s->space.blocks.page_bytes};
-  if (c->err == 0) c->err = logged_open(&options, c->without_log ? NULL : dir, &s->logged);
+  if (c->err == 0) c->err = logged_open(&options, c->without_log ? nullptr : dir, &s->logged);
 }
 
 static int lmdb_open(struct open_call call, uint64_t index_map_bytes, struct store **ret_store) {
@@ -656,7 +656,7 @@ static int lmdb_open(struct open_call call, uint64_t index_map_bytes, struct sto
     free(s);
     return err;
   }
-  pthread_mutex_init(&s->txn_mutex, NULL);
+  pthread_mutex_init(&s->txn_mutex, nullptr);
   list_init(&s->live);
   s->space.limit_bytes = index_map_bytes;
   call.s = s;

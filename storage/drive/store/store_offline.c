@@ -17,7 +17,7 @@ struct offline_call {
 
 /* Checks that a table has as many entries as it says, in order. */
 static int table_walk(struct store_txn *txn, enum store_table table) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k = {0}, v, last = {0};
   uint64_t count = 0;
   int err = store_cursor_open(txn, table, &c);
@@ -39,7 +39,7 @@ int store_check_tables(struct store_txn *txn) {
 
 static void check_run(void *arg) {
   struct offline_call *c = arg;
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   c->err = store_begin(c->store, false, &txn);
   if (c->err == 0) c->err = store_check_tables(txn);
   store_abort(txn);
@@ -47,7 +47,7 @@ static void check_run(void *arg) {
 
 int store_lmdb_check(const char *path, uint64_t index_map_bytes) {
   char locks[PATH_MAX], data[PATH_MAX];
-  struct store *store = NULL;
+  struct store *store = nullptr;
   index_file_path(path, "data.mdb", data);
   index_file_path(path, "lock.mdb", locks);
   (void)unlink(locks); /* If another program has it open, LMDB would trust its old content. */
@@ -71,7 +71,7 @@ static void compact_run(void *arg) {
 
 int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
   char dir[PATH_MAX];
-  struct store *store = NULL;
+  struct store *store = nullptr;
   index_file_path(path, "", dir);
   int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;

@@ -213,7 +213,7 @@ static int wal_open_file(struct wal *wal, const char *dir, bool needed) {
   if (fstat(wal->fd, &st) != 0) return -errno;
   wal->file_bytes =
       (uint32_t)MIN((uint64_t)st.st_size, WAL_BYTES_MAX) / WAL_BLOCK_BYTES * WAL_BLOCK_BYTES;
-  void *map = mmap(NULL, WAL_BYTES_MAX, PROT_READ, MAP_SHARED, wal->fd, 0);
+  void *map = mmap(nullptr, WAL_BYTES_MAX, PROT_READ, MAP_SHARED, wal->fd, 0);
   if (map == MAP_FAILED) return -errno;
   wal->map = map;
   wal->sigbus_slot = sigbus_map_add(map, WAL_BYTES_MAX);

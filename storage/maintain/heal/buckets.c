@@ -26,7 +26,7 @@ static _waits_ struct task_result buckets_run(struct task *task, const struct pe
     if (b->state == BUCKET_DELETING)
       bucket_delete_resume(o, b);
     else /* The look-up tells the drives of a revival that they have missed. */
-      await_bucket_lookup_anew(o, slice_str(b->name), NULL);
+      await_bucket_lookup_anew(o, slice_str(b->name), nullptr);
   }
   return (struct task_result){.rest_ms = BUCKETS_AFTER_MS};
 }

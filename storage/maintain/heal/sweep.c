@@ -41,8 +41,8 @@ static bool sweep_is_ours(const struct sweep *w, unsigned drive, const struct pe
 static _waits_ void sweep_resolve(void *arg) {
   const struct sweep *w = arg;
   const struct peer_key_entry e = w->entry;
-  const struct id128 *op_id = id128_is_zero(&e.op_id) ? NULL : &e.op_id;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  const struct id128 *op_id = id128_is_zero(&e.op_id) ? nullptr : &e.op_id;
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (fiber_cancelled()) return;
   fiber_await(&wait, object_resolve_version_start(w->o, e.pool, &e.bucket, e.key, op_id, fiber_done,
                                                   &wait));

@@ -170,13 +170,13 @@ static bool sync_aim(struct sync *s, unsigned drive) {
 
 /* The steps below return NULL, or the words for the log that say why the run has failed. */
 static const char *sync_check_sources(const struct sync *s) {
-  return sync_is_covered(s) ? NULL : heal_reason_words(HEAL_FEW_DRIVES);
+  return sync_is_covered(s) ? nullptr : heal_reason_words(HEAL_FEW_DRIVES);
 }
 
 static _waits_ const char *sync_maintain(struct sync *s, uint64_t epoch,
                                          struct maintain_request maintain) {
   const int err = local_maintain(s->walk.local, epoch, maintain).err;
-  return err < 0 ? err_words(err) : NULL;
+  return err < 0 ? err_words(err) : nullptr;
 }
 
 /* ---- the fence: the sources refuse older rounds ---- */
@@ -208,7 +208,7 @@ static _waits_ const char *sync_open_epochs(struct sync *s) {
     if (s->sources[d])
       s->o->peers[d]->epoch = (uint32_t)s->installs.calls[d].call.reply.install.opened;
   if (!MUTANT(NO_EPOCH_GRACE)) fiber_sleep(s->walk.runner->options.epoch_grace_ms);
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ const char *sync_retire(struct sync *s) {
@@ -224,7 +224,7 @@ static _waits_ const char *sync_retire(struct sync *s) {
 static _waits_ const char *sync_list_buckets(struct sync *s) {
   int err = bucket_pools_load(&s->pools, s->o);
   if (err < 0 && sync_has_all_survivors(s)) err = bucket_pools_salvage(&s->pools, s->sources);
-  return err < 0 ? "the buckets cannot be listed" : NULL;
+  return err < 0 ? "the buckets cannot be listed" : nullptr;
 }
 
 /* A copy of an unreadable row counts as a second row that may have been acknowledged, and may never
@@ -313,7 +313,7 @@ static _waits_ const char *sync_copy_page(struct sync *s) {
     s->pages += w->err == 0;
     activity->copied_pages = MAX(activity->copied_pages, s->pages);
     /* An earlier release has no feed. */
-    if (w->err == 0 || (w->err == ERR_INVALID && w->req.work.list == WORK_FEED)) return NULL;
+    if (w->err == 0 || (w->err == ERR_INVALID && w->req.work.list == WORK_FEED)) return nullptr;
     const bool transient = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
     *is_source = false;
     const char *why = sync_check_sources(s);
@@ -346,7 +346,7 @@ static _waits_ const char *sync_copy(struct sync *s) {
     const struct peer_reply reply = drive_ask(s->o, w->source, &req);
     if (reply.err < 0 || !reply.install.intact) s->sources[s->former] = false;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* ---- the run ---- */
@@ -368,7 +368,7 @@ static _waits_ const char *sync_vote(struct sync *s) {
     log_info("move",
              "%s has copied the metadata for rebalancing step %u; the chunks are copied next",
              s->walk.local->name, s->placement->tranche);
-  return NULL;
+  return nullptr;
 }
 
 static _waits_ const char *sync_rejoin(struct sync *s) {
@@ -461,7 +461,7 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
   else
     why = s->rejoins ? sync_rejoin(s) : sync_arrive(s);
   if (why && !fiber_cancelled())
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "heal", "%s cannot copy %s yet: %s",
                 task->local->name,
                 s->rejoins ? "what it has lost" : "the metadata of its new partitions", why);
   if (!why) activity_of(task->local)->copied_pages = 0;

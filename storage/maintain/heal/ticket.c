@@ -7,7 +7,7 @@ struct share_ticket heal_ticket(const struct object_layer *o, const struct key_p
   uint32_t readable = key_place_awake(place) & ~missing;
   bool heals[MAP_HOSTS_MAX] = {0};
   slots_foreach(i, missing & key_place_awake(place)) {
-    const struct peer *former = place->moving >> i & 1 ? object_layer_other(o, place, i) : NULL;
+    const struct peer *former = place->moving >> i & 1 ? object_layer_other(o, place, i) : nullptr;
     const unsigned host = o->map->drives[place->peers[i]->drive].host;
     if (former && former->up) readable |= 1u << i;
     t.hosts += !heals[host];

@@ -113,7 +113,7 @@ _waits_ struct register_fault register_check_move(struct object_layer *o,
   /* A drive that hears of an instance's end says so in its STATE, and the mover does the rest. */
   struct bucket_row other = {.info = bucket_other_instance(&row.info), .ver = row.ver};
   other.info.state = BUCKET_MOVED;
-  bucket_push(o, &other, 1, NULL);
+  bucket_push(o, &other, 1, nullptr);
   return (struct register_fault){true};
 }
 

@@ -58,12 +58,12 @@ static const struct bucket_info *stand_in_for_bucket(struct scan_row *r, const s
   const struct lost_scan *s = r->scan;
   const struct cluster_map *map = s->poll->map;
   const struct id128 objects = space_uuid(uuid, SPACE_OBJECTS);
-  if (!id128_eq(&objects, uuid)) return NULL;
+  if (!id128_eq(&objects, uuid)) return nullptr;
   /* A bucket that moves has a second copy in another pool. */
-  if (bucket_names_find_any(s->buckets, uuid)) return NULL;
+  if (bucket_names_find_any(s->buckets, uuid)) return nullptr;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)
     if (profile_eq(&map->pools[i].profile, &r->subject.row.profile) != (i == s->at.pool))
-      return NULL;
+      return nullptr;
   r->stand_in = (struct bucket_info){.name = "_",
                                      .uuid = *uuid,
                                      .pool = s->at.pool,
@@ -80,7 +80,7 @@ static const struct bucket_info *settings_owner(const struct scan_row *r) {
   struct id128 id;
   if (!id128_eq(&q->bucket->uuid, &bucket_settings_set) ||
       hex_decode(q->key, id.bytes, sizeof id.bytes) < 0)
-    return NULL;
+    return nullptr;
   for (size_t i = 0; (b = bucket_names_at(r->scan->buckets, i)); i++)
     if (id128_eq(&b->settings, &id)) break;
   return b;
@@ -128,7 +128,7 @@ static bool row_parse(struct lost_scan *s, struct scan_row *r, const struct peer
 static _waits_ int row_forget(const struct scan_row *r) {
   const struct loss_subject *q = &r->subject;
   struct object_layer *o = q->poll->o;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   INVARIANT(r->scan->action == SCAN_FORGET);
   INVARIANT(r->state == LOSS_FINAL);
   if (!id128_is_zero(&q->upload))
@@ -151,7 +151,7 @@ static _waits_ int row_forget(const struct scan_row *r) {
       (struct write_conditions){.if_match = digests_etag(&o->digest_keys, q->row.etag, etag),
                                 .has_if_mtime = true,
                                 .if_mtime_ms = q->row.mtime_ms};
-  return await_put(o, &args, NULL);
+  return await_put(o, &args, nullptr);
 }
 
 static _waits_ int row_check(void *rows, size_t i) {
@@ -255,7 +255,7 @@ static _waits_ void bucket_check_move(struct lost_scan *s, const struct bucket_i
 }
 
 static _waits_ void bucket_check_settings(struct lost_scan *s, const struct bucket_info *b) {
-  _cleanup_free_ char *substitute = s->substitute ? s->substitute(b->name) : NULL;
+  _cleanup_free_ char *substitute = s->substitute ? s->substitute(b->name) : nullptr;
   const struct register_fault f =
       register_check_settings(s->poll->o, b, s->action == SCAN_FORGET, substitute);
   if (!f.found) return;

@@ -61,8 +61,8 @@ static void key_gathered(void *wait, struct gather *g) {
 /* Returns the replies of the key's voting drives, or NULL if none can be asked. */
 static _waits_ struct gather *key_gather(const struct undecided_page *p,
                                          const struct peer_key_entry *e, bool by_op) {
-  if (e->pool >= p->o->map->pool_count) return NULL;
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  if (e->pool >= p->o->map->pool_count) return nullptr;
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct key_place place = object_layer_place(p->o, e->pool, &e->bucket, e->key);
   struct gather_args args = {.place = &place,
                              .key = e->key,
@@ -74,7 +74,7 @@ static _waits_ struct gather *key_gather(const struct undecided_page *p,
   struct gather *g;
   place.background = true;
   for (unsigned s = 0; s < place.n; s++) args.ask |= (uint32_t)p->votes[place.peers[s]->drive] << s;
-  return args.ask && fiber_await(&wait, gather_start(p->o, &args, &g)) == 0 ? g : NULL;
+  return args.ask && fiber_await(&wait, gather_start(p->o, &args, &g)) == 0 ? g : nullptr;
 }
 
 static _waits_ int key_judge(void *arg, size_t i) {

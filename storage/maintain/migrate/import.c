@@ -63,7 +63,7 @@ static uint64_t import_pause_ms(struct pipe *p, uint64_t bytes) {
 
 static void import_read(void *arg, int err, bool sent_any, uint32_t bad) {
   struct import *i = arg;
-  i->stream = NULL;
+  i->stream = nullptr;
   i->read_err = err;
   pipe_writer_ended(&i->pipe, err);
 }
@@ -115,12 +115,12 @@ static _waits_ int import_copy(struct import *i, struct object_put_result *ret_r
                                  .key = i->entry.key,
                                  .kind = ROW_PUT,
                                  .etag = SLICE_LIT(""),
-                                 .body = row_has_data(&i->row) ? &i->pipe.body : NULL,
+                                 .body = row_has_data(&i->row) ? &i->pipe.body : nullptr,
                                  .import = &copy};
   copy.data_id = instance_blob(&i->to.bucket, &logical);
   pipe_init(&i->pipe, fiber_env(), &ops);
   i->pipe.body.length = row_blob_len(&i->row);
-  i->pipe_closed = FIBER_WAIT(NULL);
+  i->pipe_closed = FIBER_WAIT(nullptr);
   const int err = await_put(i->round.o, &args, ret_result);
 
   if (i->stream) get_stream_cancel(i->stream);

@@ -79,7 +79,7 @@ static bool migration_let_go(struct migration *mig) {
     fiber_group_cancel(&mig->mirror->run);
     return false;
   }
-  mig->all->stale |= mig->mirror != NULL; /* Another bucket may wait for it. */
+  mig->all->stale |= mig->mirror != nullptr; /* Another bucket may wait for it. */
   mirror_free(TAKE(mig->mirror));
   return true;
 }
@@ -177,8 +177,8 @@ static _waits_ const char *migration_tell(struct migration *mig) {
   mig->all_know = own.all && other.all;
   if (own.outdated) return MOVE_WAITS_MEND;
   if (phase != MOVE_CLEARING)
-    return own.quorum && other.quorum ? NULL : "too few drives of the two pools answer";
-  if (mig->all_know && mig->quota_follows) return NULL;
+    return own.quorum && other.quorum ? nullptr : "too few drives of the two pools answer";
+  if (mig->all_know && mig->quota_follows) return nullptr;
   return "an offline drive has yet to learn that the move has finished";
 }
 
@@ -195,12 +195,12 @@ static _waits_ void migration_tell_and_mirror(struct migration *mig) {
     migration_say_waits(mig);
   } else if (mig->mirror) {
     mig->bandwidth = mig->runner->pace.bandwidth;
-    mirror_start(mig->mirror, phase == MOVE_PAUSED ? &mig->row.ver : NULL);
+    mirror_start(mig->mirror, phase == MOVE_PAUSED ? &mig->row.ver : nullptr);
     migration_rest(mig);
   } else {
     migration_write(
         mig, phase,
-        mig->all_know ? NULL : "it is queued behind other moves, and a drive is offline");
+        mig->all_know ? nullptr : "it is queued behind other moves, and a drive is offline");
   }
 }
 
@@ -208,8 +208,8 @@ static _waits_ void migration_clear(struct migration *mig) {
   const enum move_phase phase = mig->row.info.move.phase;
   const enum move_phase next = phase == MOVE_SWITCHED ? MOVE_CLEARING : MOVE_NONE;
   if (!mig->quota_follows) {
-    struct fiber_wait wait = FIBER_WAIT(NULL);
-    int err = limits_change_start(mig->runner->o, mig->row.info.owner, NULL, fiber_done, &wait);
+    struct fiber_wait wait = FIBER_WAIT(nullptr);
+    int err = limits_change_start(mig->runner->o, mig->row.info.owner, nullptr, fiber_done, &wait);
     err = fiber_await(&wait, err);
     mig->quota_follows = err == 0 || err == ERR_TOO_LARGE;
   }
@@ -282,7 +282,7 @@ static _waits_ void migration_finish(struct migration *mig) {
   } else if (late) {
     migration_write(mig, MOVE_COPYING, "");
   } else if (paused_for < mig->runner->options.bucket_grace_ms) {
-    mirror_start(m, NULL);
+    mirror_start(m, nullptr);
     migration_rest(mig);
   } else {
     migration_tell_and_mirror(mig);

@@ -254,7 +254,7 @@ struct mirror *mirror_new(struct runner *r, const struct bucket_info *bucket) {
   m->copied = calloc(m->copied_count, sizeof *m->copied);
   if (m->parts && m->drives && m->filter && m->copied) return m;
   mirror_free(m);
-  return NULL;
+  return nullptr;
 }
 
 void mirror_free(struct mirror *m) {

@@ -19,7 +19,7 @@ struct inspection {
 static _waits_ void manifest_read(struct inspection *in, struct object_layer *o,
                                   const struct bucket_info *bucket, struct slice key) {
   _cleanup_(open_version_close) struct open_version v = {0};
-  if (await_open(o, bucket, key, NULL, true, &v) < 0 || v.row->manifest_len == 0) return;
+  if (await_open(o, bucket, key, nullptr, true, &v) < 0 || v.row->manifest_len == 0) return;
   in->manifest_data_id = v.row->data_id;
   await_version_parts(&v, &in->manifest);
 }

@@ -312,7 +312,7 @@ static bool rebalance_step(struct rebalance *b, struct placement *next) {
 const struct peer *mover_drive(const struct runner *r) {
   for (unsigned d = 0; d < r->o->map->drive_count; d++)
     if (r->o->used[d] && state_poll_votes(r->poll, d)) return r->o->peers[d];
-  return NULL;
+  return nullptr;
 }
 
 /* Notes which drives are absent, and returns whether this host may have a step to take. */

@@ -96,7 +96,7 @@ _waits_ int bucket_names_read(struct bucket_names *n, struct object_layer *o,
 const struct bucket_info *bucket_names_find(const struct bucket_names *n,
                                             const struct id128 *uuid) {
   const struct sighting like = {.info.uuid = *uuid};
-  if (!n->sorted.len) return NULL;
+  if (!n->sorted.len) return nullptr;
   return bsearch(&like, n->sorted.data, n->sorted.len / sizeof like, sizeof like, by_uuid);
 }
 
@@ -109,12 +109,12 @@ const struct bucket_info *bucket_names_find_any(const struct bucket_names *n,
                                                 const struct id128 *space) {
   const size_t each = sizeof(struct sighting);
   return n->sorted.len ? bsearch(space, n->sorted.data, n->sorted.len / each, each, by_identity)
-                       : NULL;
+                       : nullptr;
 }
 
 const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t index) {
   const struct sighting *all = (const struct sighting *)n->sorted.data;
-  return index < n->sorted.len / sizeof *all ? &all[index].info : NULL;
+  return index < n->sorted.len / sizeof *all ? &all[index].info : nullptr;
 }
 
 void bucket_names_close(struct bucket_names *n) {

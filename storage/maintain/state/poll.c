@@ -96,7 +96,7 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
 const char *polled_drive_unknown(const struct polled_drive *d) {
   if (d->state.level < LEVEL_REPAIR) return "not every host is known to be upgraded";
   if (d->state.scrub.flags & SCRUB_OWED) return "a drive is being compared with its peers";
-  return d->undecided ? "a write is undecided" : NULL;
+  return d->undecided ? "a write is undecided" : nullptr;
 }
 
 /* What is queued for a removed pool belongs to deleted buckets, and is purged with them. */

@@ -54,7 +54,7 @@ static const struct bucket_pool *pools_find(const struct bucket_pools *p,
                                             const struct id128 *instance) {
   const size_t size = sizeof(struct bucket_pool);
   return p->sorted.len ? bsearch(instance, p->sorted.data, p->sorted.len / size, size, by_uuid)
-                       : NULL;
+                       : nullptr;
 }
 
 bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state) {

@@ -15,7 +15,7 @@ static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool act
     struct task *t = container_of(it, struct task, link);
     if (!t->type->position) continue;
     const struct runner *r = t->runner;
-    const struct polled_drive *d = t->local ? &r->poll->drives[t->local->peer->drive] : NULL;
+    const struct polled_drive *d = t->local ? &r->poll->drives[t->local->peer->drive] : nullptr;
     struct standstill *s = &t->standstill;
     if (d && !d->heard && t->local->peer->up) { /* It is only late. */
       heals = true;
@@ -24,7 +24,7 @@ static bool tasks_observe(const struct list *tasks, uint64_t passed_ms, bool act
     /* Nothing else in the status would show that a pause has made a scrub overdue. */
     const bool watched =
         (r->pace.bandwidth || (d && t->type->work == KIND_SCRUB)) && (!d || d->heard);
-    const uint64_t position = watched ? t->type->position(t, d ? &d->state : NULL) : 0;
+    const uint64_t position = watched ? t->type->position(t, d ? &d->state : nullptr) : 0;
     if (!position || position != s->position || !r->pace.bandwidth != !r->progress.bandwidth)
       *s = (struct standstill){position, t->runs_ended};
     else if (!t->running || !active || t->runs_ended - s->runs_ended >= FRUITLESS_RUNS)

@@ -40,7 +40,7 @@ void round_send(struct round *rd, unsigned i, struct peer *peer, const struct pe
 }
 
 _waits_ void round_wait(struct round *rd) {
-  rd->wait = FIBER_WAIT(NULL, round_cancel, rd);
+  rd->wait = FIBER_WAIT(nullptr, round_cancel, rd);
   if (rd->pending) fiber_await(&rd->wait, 0);
 }
 

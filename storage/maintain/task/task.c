@@ -66,7 +66,7 @@ static bool task_may_run(const struct task *t, const struct peer_state *state) {
 }
 
 static const struct peer_state *task_drive_state(const struct task *t) {
-  return t->local ? &t->runner->poll->drives[t->local->peer->drive].state : NULL;
+  return t->local ? &t->runner->poll->drives[t->local->peer->drive].state : nullptr;
 }
 
 static _waits_ void task_run(void *arg) {
@@ -156,7 +156,7 @@ static _waits_ bool runner_pause(struct runner *r) {
 static _waits_ void runner_main(void *arg) {
   origin_set_background(true);
   _cleanup_free_ struct runner *r = arg;
-  tasks_make(&r->tasks, r, NULL);
+  tasks_make(&r->tasks, r, nullptr);
   while (runner_pause(r)) {
     runner_find_drives(r);
     runner_poll(r);
@@ -187,7 +187,7 @@ int runner_start(struct object_layer *o, const struct runner_options *options,
   list_init(&r->row_heals);
   pace_open(r);
   share_open(r);
-  const int err = fiber_start(o->env, NULL, "maintenance", runner_main, r);
+  const int err = fiber_start(o->env, nullptr, "maintenance", runner_main, r);
   if (err == 0) *ret_runner = TAKE(r);
   return err;
 }

@@ -33,7 +33,7 @@ struct task_result {
 };
 
 static inline struct task_result task_result_of(int err) {
-  return (struct task_result){.failed = err < 0, .error = err < 0 ? err_words(err) : NULL};
+  return (struct task_result){.failed = err < 0, .error = err < 0 ? err_words(err) : nullptr};
 }
 
 struct task {

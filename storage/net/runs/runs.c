@@ -14,7 +14,7 @@ struct listed_run {
 };
 
 void runs_init(struct runs *t, uint64_t own) {
-  pthread_mutex_init(&t->mutex, NULL);
+  pthread_mutex_init(&t->mutex, nullptr);
   t->own = own;
 }
 
@@ -125,7 +125,7 @@ void runs_release(struct run_claim *c, uint64_t now_ms) {
     h->listed_until_ms = now_ms + RUN_LINGER_MS;
   }
   pthread_mutex_unlock(&c->runs->mutex);
-  c->runs = NULL;
+  c->runs = nullptr;
 }
 
 bool runs_wants_ping(const struct run_claim *c, uint64_t last_ping_ms) {
@@ -228,7 +228,7 @@ void runs_take_list(struct runs *t, struct slice list, uint64_t asked_ms, uint64
 static const struct clone_sighting *clone_of(const struct host_runs *h, uint64_t now_ms) {
   const bool seen = now_ms < h->seen.until_ms, reported = now_ms < h->reported.until_ms;
   if (seen && (h->seen.address[0] || !reported)) return &h->seen;
-  return reported ? &h->reported : NULL;
+  return reported ? &h->reported : nullptr;
 }
 
 bool runs_find_clone(struct runs *t, unsigned host, uint64_t now_ms, struct clone_sighting *ret) {
@@ -236,7 +236,7 @@ bool runs_find_clone(struct runs *t, unsigned host, uint64_t now_ms, struct clon
   const struct clone_sighting *s = clone_of(&t->hosts[host], now_ms);
   if (s) *ret = *s;
   pthread_mutex_unlock(&t->mutex);
-  return s != NULL;
+  return s != nullptr;
 }
 
 void runs_request_compare(struct runs *t) {

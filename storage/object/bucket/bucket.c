@@ -47,7 +47,7 @@ static void lookup_report(struct bucket_lookup *l, int err, const struct bucket_
 
 static void lookup_soon(struct env_timer *timer) {
   struct bucket_lookup *l = container_of(timer, struct bucket_lookup, soon);
-  lookup_report(l, l->err, l->err == 0 ? &l->info : NULL);
+  lookup_report(l, l->err, l->err == 0 ? &l->info : nullptr);
 }
 
 static void lookup_read(void *arg, int err, const struct row *row);
@@ -58,7 +58,7 @@ static void lookup_again(struct env_timer *timer) {
   if (++l->holds == BUCKET_HOLDS_MAX ||
       key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(l->name), lookup_read, l,
                      &l->read) < 0)
-    lookup_report(l, ERR_SLOW_DOWN, NULL);
+    lookup_report(l, ERR_SLOW_DOWN, nullptr);
 }
 
 /* A bucket is not cached around the switch to its new instance, so that reads follow at once. */
@@ -94,12 +94,12 @@ static void lookup_read(void *arg, int err, const struct row *row) {
   }
   if (err == 0 || err == ERR_NO_SUCH_KEY) {
     bucket_cache_drop(l->o->buckets, name);
-    lookup_report(l, err == 0 ? ERR_BUCKET_DELETING : ERR_NO_SUCH_BUCKET, NULL);
+    lookup_report(l, err == 0 ? ERR_BUCKET_DELETING : ERR_NO_SUCH_BUCKET, nullptr);
     return;
   }
   bool known = !l->for_write && bucket_cache_find(l->o->buckets, name, env_now_ms(l->o->env),
                                                   BUCKET_CACHE_STALE_MS, &l->info);
-  lookup_report(l, known ? 0 : err, known ? &l->info : NULL);
+  lookup_report(l, known ? 0 : err, known ? &l->info : nullptr);
 }
 
 /* A write needs its owner's quotas next. An old entry names the owner, which saves a round trip. */
@@ -114,7 +114,7 @@ static void lookup_start(struct object_layer *o, struct slice name, bool for_wri
                          bucket_cb cb, void *arg) {
   struct bucket_lookup *l = calloc(1, sizeof *l);
   if (!l) {
-    cb(arg, -ENOMEM, NULL); /* the one answer that cannot wait */
+    cb(arg, -ENOMEM, nullptr); /* the one answer that cannot wait */
     return;
   }
   l->o = o;
@@ -162,7 +162,7 @@ static _waits_ int create_write(struct bucket_create *create) {
   struct object_put_result result = {0};
   struct fiber_wait wait = FIBER_WAIT(&result);
   const int err = fiber_await(
-      &wait, bucket_write_start(c->o, &create->write, ROW_PUT, NULL, bucket_put_done, &wait));
+      &wait, bucket_write_start(c->o, &create->write, ROW_PUT, nullptr, bucket_put_done, &wait));
   c->row = create->write.row;
   c->unknown |= err == ERR_UNKNOWN_OUTCOME;
   create->successor |= result.over_marker;

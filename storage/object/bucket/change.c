@@ -19,7 +19,7 @@ static void row_read_done(void *arg, int err, const struct row *row) {
 }
 
 _waits_ int bucket_row_read(struct object_layer *o, const char *name, struct bucket_row *ret_row) {
-  struct row_read r = {FIBER_WAIT(NULL), o, slice_str(name)};
+  struct row_read r = {FIBER_WAIT(nullptr), o, slice_str(name)};
   struct key_read *read;
   const int err = fiber_await(&r.wait, key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid,
                                                       r.name, row_read_done, &r, &read));
@@ -47,7 +47,7 @@ _waits_ int bucket_row_swap(struct object_layer *o, struct bucket_row *row, uint
 static void change_report(struct env_timer *timer) {
   _cleanup_free_ struct bucket_change *c = container_of(timer, struct bucket_change, report);
   c->o->running--;
-  c->cb(c->arg, c->err, c->err == 0 || c->err == ERR_BUCKET_EXISTS ? &c->row.info : NULL);
+  c->cb(c->arg, c->err, c->err == 0 || c->err == ERR_BUCKET_EXISTS ? &c->row.info : nullptr);
 }
 
 static _waits_ void change_main(void *arg) {
@@ -63,7 +63,7 @@ void bucket_change_start(const struct bucket_change *change, size_t size, bucket
   c->run = run;
   c->report.fire = change_report;
   c->o->running++;
-  if (c->err == 0 && fiber_start(c->o->env, NULL, "bucket", change_main, c) < 0)
+  if (c->err == 0 && fiber_start(c->o->env, nullptr, "bucket", change_main, c) < 0)
     c->err = ERR_SLOW_DOWN;
   if (c->err < 0) env_timer_start(c->o->env, &c->report, 0);
 }

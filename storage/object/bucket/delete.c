@@ -44,7 +44,7 @@ static void versions_listed(void *wait, const struct object_versions_result *r) 
 
 /* Versions and delete markers count as contents. `refuse` limits the drives to ask, or is NULL. */
 static _waits_ int delete_check_empty(struct bucket_change *c, const bool *refuse) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   int found;
   if (c->row.info.versioning == VERSIONING_OFF) {
     struct object_list_args args = {.bucket = &c->row.info, .limit = 1, .frozen = refuse};
@@ -81,7 +81,7 @@ static _waits_ int delete_decide(struct bucket_change *c) {
   if (err < 0) {
     const int result = delete_set_state(c, BUCKET_ACTIVE);
     if (result != 0) return result;
-    bucket_push(c->o, &c->row, c->o->map->pools[c->row.info.pool].w, NULL);
+    bucket_push(c->o, &c->row, c->o->map->pools[c->row.info.pool].w, nullptr);
     return err;
   }
   err = bucket_uploads_end(c->o, &c->row.info);
@@ -103,7 +103,7 @@ static _waits_ int delete_attempt(struct bucket_change *c) {
   /* Such a bucket was made during the removal of its pool, and has never taken a write. */
   if (pool_is_removed(c->o->map, bucket->pool)) return delete_swap(c, ROW_TOMB);
   if (active) {
-    result = delete_check_empty(c, NULL);
+    result = delete_check_empty(c, nullptr);
     if (result == 0) result = delete_set_state(c, BUCKET_DELETING);
     if (result != 0) return result;
   }

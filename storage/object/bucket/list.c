@@ -46,7 +46,7 @@ static void blist_advance(struct bucket_list *l);
 static void blist_report(struct bucket_list *l) {
   l->o->running--;
   bool ok = l->err == 0;
-  l->cb(l->arg, l->err, ok ? l->found : NULL, ok ? l->found_count : 0, ok && l->truncated);
+  l->cb(l->arg, l->err, ok ? l->found : nullptr, ok ? l->found_count : 0, ok && l->truncated);
   free(l->found);
   free(l->page);
   free(l);
@@ -56,7 +56,7 @@ static void blist_read(void *arg, int err, const struct row *row) {
   struct listed *item = arg;
   struct bucket_list *l = item->owner;
   struct bucket_row bucket;
-  item->read = NULL;
+  item->read = nullptr;
   l->reading--;
   if (err == 0) err = bucket_row_parse(l->o, slice_str(item->info.name), row, &bucket);
   item->active = err == 0 && (l->any_state || bucket.info.state == BUCKET_ACTIVE);
@@ -68,7 +68,7 @@ static void blist_read(void *arg, int err, const struct row *row) {
 static void blist_listed(void *arg, const struct object_list_result *result) {
   struct bucket_list *l = arg;
   l->listing = false;
-  l->list = NULL;
+  l->list = nullptr;
   l->err = result->err;
   l->truncated = result->truncated;
   l->page_count = l->next = 0;
@@ -134,7 +134,7 @@ static void blist_start(struct object_layer *o, struct slice from, struct slice 
                         unsigned limit, bool any_state, bucket_list_cb cb, void *arg) {
   struct bucket_list *l = calloc(1, sizeof *l);
   if (!l) {
-    cb(arg, -ENOMEM, NULL, 0, false); /* the one answer that cannot wait */
+    cb(arg, -ENOMEM, nullptr, 0, false); /* the one answer that cannot wait */
     return;
   }
   l->o = o;

@@ -22,7 +22,7 @@ static void read_done(void *arg, int err, const struct row *row) {
   if (err == 0 && found.revived) bucket_revive(r->o, &found);
   if (err != 0) err = err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : ERR_UNAVAILABLE;
   r->o->running--;
-  r->cb(r->arg, err, err == 0 ? &found : NULL);
+  r->cb(r->arg, err, err == 0 ? &found : nullptr);
 }
 
 int bucket_move_read(struct object_layer *o, struct slice name, bucket_move_cb cb, void *arg) {
@@ -84,7 +84,7 @@ _waits_ int bucket_move_order(struct object_layer *o, const char *name, unsigned
   /* A drive that learns of a new instance says so in its STATE, and the mover looks at once. */
   struct bucket_row other = {.info = bucket_other_instance(&row.info), .ver = row.ver};
   other.info.state = BUCKET_FILLING;
-  if (other.info.move.phase == MOVE_COPYING) bucket_push(o, &other, 1, NULL);
+  if (other.info.move.phase == MOVE_COPYING) bucket_push(o, &other, 1, nullptr);
   *ret_row = row;
   return 0;
 }

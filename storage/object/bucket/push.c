@@ -89,7 +89,7 @@ static _waits_ void revive_main(void *arg) {
   struct revive r = *(struct revive *)arg;
   r.o->running++;
   r.row.revived = false;
-  if (bucket_push(r.o, &r.row, r.o->map->pools[r.row.info.pool].n, NULL) == 0)
+  if (bucket_push(r.o, &r.row, r.o->map->pools[r.row.info.pool].n, nullptr) == 0)
     bucket_row_swap(r.o, &r.row, ROW_PUT); /* After a failure the next look-up tries again. */
   bucket_cache_revive_end(r.o->buckets);
   r.o->running--;
@@ -97,6 +97,6 @@ static _waits_ void revive_main(void *arg) {
 
 void bucket_revive(struct object_layer *o, const struct bucket_row *row) {
   if (!bucket_cache_revive_begin(o->buckets)) return;
-  if (fiber_start(o->env, NULL, "revive bucket", revive_main, &(struct revive){o, *row}) < 0)
+  if (fiber_start(o->env, nullptr, "revive bucket", revive_main, &(struct revive){o, *row}) < 0)
     bucket_cache_revive_end(o->buckets);
 }

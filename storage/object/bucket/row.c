@@ -115,8 +115,8 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
     return ERR_CORRUPT;
   struct slice dialect = row_attr_find(row, "dialect");
   if (dialect.data && dialect_parse(dialect, &b.info.dialect) < 0) return ERR_CORRUPT;
-  if (!parse_move(o ? o->map : NULL, row, &b)) return ERR_CORRUPT;
-  b.revived = row_attr_find(row, "revived").data != NULL;
+  if (!parse_move(o ? o->map : nullptr, row, &b)) return ERR_CORRUPT;
+  b.revived = row_attr_find(row, "revived").data != nullptr;
   *ret_bucket = b;
   return 0;
 }

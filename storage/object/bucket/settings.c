@@ -72,7 +72,7 @@ void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
                           bucket_settings_cb cb, void *arg) {
   struct settings_read *r = calloc(1, sizeof *r);
   if (!r) {
-    cb(arg, -ENOMEM, (struct slice){NULL, 0}); /* the one answer that cannot wait */
+    cb(arg, -ENOMEM, (struct slice){nullptr, 0}); /* the one answer that cannot wait */
     return;
   }
   r->o = o;

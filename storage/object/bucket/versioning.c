@@ -37,7 +37,7 @@ static _waits_ int versioning_run(struct bucket_change *c) {
 void bucket_set_versioning(struct object_layer *o, struct slice name,
                            enum bucket_versioning versioning, const struct id128 *settings,
                            bucket_cb cb, void *arg) {
-  struct versioning_change v = {{o, cb, arg}, versioning, settings != NULL};
+  struct versioning_change v = {{o, cb, arg}, versioning, settings != nullptr};
   if (settings) v.settings = *settings;
   v.change.err = bucket_name_fits(name) ? 0 : ERR_NO_SUCH_BUCKET;
   if (v.change.err == 0) bucket_name_copy(v.change.row.info.name, name);

@@ -33,7 +33,7 @@ struct doc_read {
 };
 
 static void read_report(struct doc_read *r, int err) {
-  struct slice none = {NULL, 0}, text = slice_of(r->sink.bytes.data, r->sink.bytes.len);
+  struct slice none = {nullptr, 0}, text = slice_of(r->sink.bytes.data, r->sink.bytes.len);
   r->o->running--;
   r->cb(r->arg, err, err < 0 ? none : text, r->etag);
   if (text.data) explicit_bzero(r->sink.bytes.data, text.len); /* it may hold a secret */
@@ -92,7 +92,7 @@ int doc_read_dated_start(struct object_layer *o, const struct id128 *set, struct
 
 int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
                    doc_read_cb cb, void *arg) {
-  return doc_read_dated_start(o, set, key, cb, arg, NULL);
+  return doc_read_dated_start(o, set, key, cb, arg, nullptr);
 }
 
 /* ---- writing ---- */

@@ -44,7 +44,7 @@ static void drive_send(struct feed_acks_drive *d, struct version fence) {
   if (len) req.feed_ack.acks = slice_of(d->bytes.data + d->sent, len);
   d->sent += len;
   d->call = feed_call_start(a->o, (unsigned)(d - a->round), &req, drive_answered, d);
-  a->pending += d->call != NULL;
+  a->pending += d->call != nullptr;
 }
 
 static void drive_answered(void *arg) {

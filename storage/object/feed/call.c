@@ -19,7 +19,7 @@ struct feed_call *feed_call_start(struct object_layer *o, unsigned drive,
   const bool lists = req->verb == PEER_FEED_LIST;
   const struct slice more = lists ? req->keys.cursor : req->feed_ack.acks;
   struct feed_call *c = malloc(sizeof *c + req->key.len + more.len);
-  if (!c) return NULL;
+  if (!c) return nullptr;
   *c = (struct feed_call){{.req = *req, .done = call_answered}, o, done, arg, .pending = true};
   struct peer_request *own = &c->call.req;
   own->timeout_ms = o->peer_timeout_ms;
@@ -34,7 +34,7 @@ struct feed_call *feed_call_start(struct object_layer *o, unsigned drive,
 
 void feed_call_close(struct feed_call *c) {
   if (feed_call_is_pending(c)) {
-    c->done = NULL;
+    c->done = nullptr;
     peer_cancel(&c->call);
   } else if (c) {
     peer_call_release(&c->call);

@@ -17,7 +17,7 @@ int feed_change_of(struct slice key, const struct row *row, struct feed_change *
                           .sequencer = feed_note_id(&note, row),
                           .time_ms = note.time_ms,
                           .detail = note.detail,
-                          .row = note.in_register ? NULL : row};
+                          .row = note.in_register ? nullptr : row};
   if (note.in_register) {
     c.version.is_null = note.of_null;
     if (upload_key_parse(key, &c.key, &c.version.op_id) < 0) return ERR_CORRUPT;

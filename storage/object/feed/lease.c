@@ -72,7 +72,7 @@ static void lease_write(struct lease *l) {
   lease_put(&w, &l->proposed);
   l->pending =
       !w.failed && doc_write_start(l->o, l->set, slice_str(l->name), slice_of(w.data, w.len),
-                                   l->etag[0] ? l->etag : NULL, lease_written, l) == 0;
+                                   l->etag[0] ? l->etag : nullptr, lease_written, l) == 0;
 }
 
 static void lease_read(void *arg, int err, struct slice text, const char *etag) {

@@ -173,7 +173,7 @@ static bool scan_merge(struct feed_scan *s, const struct id128 *horizon) {
   bool drives[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < s->drive_count; i++) drive_advance(&s->drives[i]);
   for (;;) {
-    const struct id128 *least = NULL;
+    const struct id128 *least = nullptr;
     for (const struct feed_scan_drive *d = s->drives; d < s->drives + s->drive_count; d++)
       if (d->has_next && (!least || id_cmp(&d->next.id, least) < 0)) least = &d->next.id;
     if (!least || (horizon && id_cmp(least, horizon) > 0)) return true;
@@ -266,11 +266,11 @@ static void scan_paged(struct feed_scan *s) {
   s->generation = scan_generation(s);
   if (!s->has_cursor && !s->repeats) scan_first_page(s);
   if (!s->repeats) {
-    s->stopped = !scan_merge(s, more ? &horizon : NULL);
+    s->stopped = !scan_merge(s, more ? &horizon : nullptr);
     s->ended = !s->stopped && !more;
     s->horizon = horizon;
   } else {
-    (void)scan_merge(s, more ? &horizon : NULL);
+    (void)scan_merge(s, more ? &horizon : nullptr);
     s->flagged.len = 0;
   }
   s->repeats = s->flagged.len > 0 && !s->repeats;

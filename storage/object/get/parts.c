@@ -32,7 +32,7 @@ static int manifest_stream(struct manifest_read *m) {
   memory_sink_init(&m->sink, m->o->env, m->args.len);
   m->args.avoid = m->search.avoid;
   int err = get_stream_start(m->o, &m->args, &stream);
-  m->args.inline_chunks = NULL; /* The caller lends them to the start only. */
+  m->args.inline_chunks = nullptr; /* The caller lends them to the start only. */
   return err;
 }
 
@@ -52,7 +52,7 @@ static bool manifest_is_forged(const struct manifest_read *m, struct slice bytes
 static void manifest_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct manifest_read *m = arg;
   struct slice bytes = slice_of(m->sink.bytes.data, m->sink.bytes.len);
-  struct upload_part *parts = NULL;
+  struct upload_part *parts = nullptr;
   unsigned count = 0;
   (void)sent_any;
   if (err == 0 ? manifest_is_forged(m, bytes) : m->search.tries > 0) {
@@ -78,7 +78,7 @@ int manifest_read_start(struct object_layer *o, const struct get_stream_args *ar
   m->args = *args;
   m->args.offset = 0;
   m->args.len = args->row->manifest_len;
-  m->args.cipher_key = NULL; /* it names data, and holds none */
+  m->args.cipher_key = nullptr; /* it names data, and holds none */
   m->args.sink = &m->sink.sink;
   m->args.cb = manifest_streamed;
   m->args.arg = m;
@@ -163,7 +163,7 @@ static void part_hint(struct parts_stream *s, const struct upload_part *part, ui
       .unit_count = 1};
   if (len > 0)
     (void)oneway_send(s->o, &s->place, SLICE_LIT(""), &hint,
-                      s->flow.sources & key_place_awake(&s->place), NULL, NULL);
+                      s->flow.sources & key_place_awake(&s->place), nullptr, nullptr);
 }
 
 /* A hard disk reads ahead only within a chunk, and would stand still between two parts. Hints let
@@ -197,7 +197,7 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
                                  .healthy = slots_all(s->place.n),
                                  .offset = skip,
                                  .len = MIN(part->size - skip, left),
-                                 .cipher_key = s->ciphered ? &s->cipher_key : NULL,
+                                 .cipher_key = s->ciphered ? &s->cipher_key : nullptr,
                                  .part = part->number,
                                  .flow = &s->flow,
                                  .early = early,
@@ -241,7 +241,7 @@ static void parts_again(struct env_timer *t) {
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct parts_stream *s = arg;
-  s->stream = NULL;
+  s->stream = nullptr;
   /* A drive may have the manifest before it has synced its chunk of a part. */
   const bool late = bad && s->young_ms && s->tried_ms < s->young_ms + s->o->peer_timeout_ms;
   if (err == ERR_UNAVAILABLE && late && !sent_any) {

@@ -8,8 +8,8 @@
 
 static void get_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct object_get *get = arg;
-  get->range.stream = NULL;
-  get->range.parts_stream = NULL;
+  get->range.stream = nullptr;
+  get->range.parts_stream = nullptr;
   get_heal(get, bad);
   get_end(get, err, sent_any);
 }
@@ -33,15 +33,16 @@ static bool get_inline_chunks(const struct object_get *get, struct stripe_reader
 }
 
 static struct get_stream_args get_stream_args_of(struct object_get *get) {
-  return (struct get_stream_args){.place = &get->place,
-                                  .row = &get->found.row,
-                                  .healthy = get->found.healthy,
-                                  .offset = get->range.offset,
-                                  .len = get->range.len,
-                                  .cipher_key = get->range.ciphered ? &get->range.cipher_key : NULL,
-                                  .sink = get->range.sink,
-                                  .cb = get_streamed,
-                                  .arg = get};
+  return (struct get_stream_args){
+      .place = &get->place,
+      .row = &get->found.row,
+      .healthy = get->found.healthy,
+      .offset = get->range.offset,
+      .len = get->range.len,
+      .cipher_key = get->range.ciphered ? &get->range.cipher_key : nullptr,
+      .sink = get->range.sink,
+      .cb = get_streamed,
+      .arg = get};
 }
 
 /* Frees the replies, unless the stream reads inline chunks from them. */

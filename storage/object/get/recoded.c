@@ -93,7 +93,7 @@ static int inner_start(struct recoded *r) {
   args->avoid = r->search.avoid;
   unseal_range_rewind(&r->range, &args->offset, &args->len);
   int err = get_stream_start(r->o, args, &r->inner.stream);
-  args->inline_chunks = NULL; /* The caller lends them to the start only. */
+  args->inline_chunks = nullptr; /* The caller lends them to the start only. */
   return err;
 }
 

@@ -236,7 +236,7 @@ static int stream_recoded(struct object_layer *o, struct get_stream_args args,
   s->cb = args.cb;
   s->arg = args.arg;
   args.cb = stream_recoded_ended;
-  args.step = NULL;
+  args.step = nullptr;
   args.arg = s;
   int err = recoded_start(o, &args, &s->recoded);
   if (err < 0)

@@ -23,7 +23,8 @@ static_assert(offsetof(struct object_list, page) == 0, "the page frees its owner
 
 static void list_report(struct list_page *page, const struct object_versions_result *found) {
   struct object_list *l = container_of(page, struct object_list, page);
-  struct object_list_item *items = found->err == 0 ? calloc(found->count + 1, sizeof *items) : NULL;
+  struct object_list_item *items =
+      found->err == 0 ? calloc(found->count + 1, sizeof *items) : nullptr;
   if (!items) {
     int err = found->err < 0 ? found->err : -ENOMEM;
     l->cb(l->arg, &(struct object_list_result){.err = err, .undecided = found->undecided});
@@ -59,7 +60,7 @@ static void list_settle_key(struct object_list *l, const struct row *row) {
   struct slice common =
       key_common_prefix(key, l->page.merge.query.prefix, l->page.merge.query.delimiter);
   if (row && list_page_overflows(&l->page)) return;
-  if (row) list_page_add(&l->page, common.len ? common : key, common.len ? NULL : row);
+  if (row) list_page_add(&l->page, common.len ? common : key, common.len ? nullptr : row);
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
     struct list_stream *s = &l->page.merge.streams[i];
     if (row && common.len)
@@ -77,8 +78,8 @@ static void list_key_read(void *arg, int err, const struct row *row) {
     list_page_read_failed(&l->page, list_merge_key(&l->page.merge));
     return;
   }
-  l->page.read = NULL;
-  list_settle_key(l, err == 0 ? row : NULL);
+  l->page.read = nullptr;
+  list_settle_key(l, err == 0 ? row : nullptr);
   list_page_advance(&l->page);
 }
 
@@ -90,7 +91,7 @@ static int list_decide(struct object_list *l) {
   bool live = c.verdict == VERDICT_CHOSEN && c.row.kind == ROW_PUT;
   bool unsure = live && l->page.maybe_buried;
   if ((c.verdict == VERDICT_CHOSEN && !unsure) || c.verdict == VERDICT_ABSENT) {
-    list_settle_key(l, live ? &c.row : NULL);
+    list_settle_key(l, live ? &c.row : nullptr);
     return 0;
   }
   if (l->page.merge.is_frozen && !unsure)

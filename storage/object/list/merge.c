@@ -57,7 +57,7 @@ bool list_merge_waits(struct list_merge *m) {
 }
 
 bool list_merge_smallest(struct list_merge *m) {
-  const struct list_stream *least = NULL;
+  const struct list_stream *least = nullptr;
   for (unsigned i = 0; i < m->stream_count; i++) {
     const struct list_stream *s = &m->streams[i];
     if (s->state != LIST_STREAM_ENTRY) continue;
@@ -212,7 +212,7 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
   m->replies->under = (struct version){0};
   m->replies->probe_count = 0;
   m->replies->settled_mark = (struct id128){{0}};
-  m->replies->witness = NULL;
+  m->replies->witness = nullptr;
   m->replies->by_op = args->versions; /* read place by place */
   (void)list_begin(m, args);          /* false: no streams, an empty page */
   return 0;

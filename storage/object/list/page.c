@@ -81,11 +81,11 @@ struct object_version_item *list_page_add(struct list_page *page, struct slice k
 
 const struct object_version_item *list_page_last_of(const struct list_page *page,
                                                     struct slice key) {
-  if (page->count == 0 || page->text.failed) return NULL;
+  if (page->count == 0 || page->text.failed) return nullptr;
   const struct object_version_item *last = &page->items[page->count - 1];
   size_t at =
       page->text.len - last->foreign_id.len - last->class.len - last->etag.len - last->key.len;
-  return slice_eq(slice_of(page->text.data + at, last->key.len), key) ? last : NULL;
+  return slice_eq(slice_of(page->text.data + at, last->key.len), key) ? last : nullptr;
 }
 
 static void page_point_at_text(struct list_page *page) {

@@ -167,7 +167,7 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
   struct slice key = list_merge_key(&l->page.merge);
   struct slice common =
       key_common_prefix(key, l->page.merge.query.prefix, l->page.merge.query.delimiter);
-  if (row && !row->keep && l->null_gone) row = NULL;
+  if (row && !row->keep && l->null_gone) row = nullptr;
   bool listed = row && (row->kind == ROW_PUT || row->marker);
   if (row && !l->has_newest) {
     l->has_newest = true;
@@ -180,7 +180,7 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
   if (row && !row->keep) l->null_gone = true;
   if (above) versions_hold(l, row);
   listed = listed && !above;
-  if (listed) versions_emit(l, common.len ? common : key, common.len ? NULL : row);
+  if (listed) versions_emit(l, common.len ? common : key, common.len ? nullptr : row);
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
     struct list_stream *s = &l->page.merge.streams[i];
     if (listed && common.len)
@@ -240,7 +240,7 @@ static bool versions_pass_undecided(struct object_versions *l, enum versions_wai
   struct classification c;
   list_page_classify(&l->page, &c);
   bool is_row = c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_UNDETERMINED;
-  versions_settle(l, is_row && c.row.kind != ROW_KILLED ? &c.row : NULL);
+  versions_settle(l, is_row && c.row.kind != ROW_KILLED ? &c.row : nullptr);
   return true;
 }
 
@@ -267,7 +267,7 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
     l->marker_unknown = none;
     l->marker_is_place = l->marker_is_place && none;
   } else if (wait == VERSIONS_NEWEST) {
-    if (l->marker_is_place) versions_begin_unnamed(l, none ? NULL : row);
+    if (l->marker_is_place) versions_begin_unnamed(l, none ? nullptr : row);
     l->marker_is_place = false;
     l->has_newest = true;
     l->newest = none ? (struct id128){{0}} : row->op_id;
@@ -283,9 +283,9 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
   } else {
     bool same = !none && id128_eq(&row->op_id, &l->at_op_id);
     l->null_unsure = l->null_unsure || !same;
-    versions_settle(l, same || (!none && versions_replaces(l, row)) ? row : NULL);
+    versions_settle(l, same || (!none && versions_replaces(l, row)) ? row : nullptr);
   }
-  l->page.read = NULL;
+  l->page.read = nullptr;
   list_page_advance(&l->page);
 }
 
@@ -317,7 +317,7 @@ static int versions_decide(struct object_versions *l) {
   struct version named = version_of_id(&l->at_op_id);
   bool moved = version_cmp(&named, &l->at) != 0;
   if (versions_holds(l, &l->at_op_id)) {
-    if (moved || versions_let_go(l)) versions_settle(l, NULL);
+    if (moved || versions_let_go(l)) versions_settle(l, nullptr);
     return 0;
   }
   list_page_classify(&l->page, &c);
@@ -339,7 +339,7 @@ static int versions_decide(struct object_versions *l) {
   bool clear =
       chosen && !unsure && !(null && l->null_unsure) && (!moved || l->page.merge.is_frozen);
   if (passed || passed_null || clear) {
-    versions_settle(l, chosen && !passed_null ? &c.row : NULL);
+    versions_settle(l, chosen && !passed_null ? &c.row : nullptr);
     return 0;
   }
   if (l->page.merge.is_frozen && !unsure)
@@ -354,7 +354,7 @@ static int versions_decide(struct object_versions *l) {
 static int versions_look_above(struct object_versions *l) {
   static const struct object_version null = {.is_null = true};
   struct slice key = slice_of(l->key, l->key_len);
-  if (!l->has_newest) return versions_read(l, VERSIONS_NEWEST, key, NULL);
+  if (!l->has_newest) return versions_read(l, VERSIONS_NEWEST, key, nullptr);
   return versions_read(l, VERSIONS_NULL, key, &null);
 }
 

@@ -21,7 +21,7 @@ static int put_import_encode(struct object_put *put, uint8_t **ret_bytes, size_t
   if (row.kind != ROW_KILLED) row.profile = put->profile;
   memcpy(row.digests, put->code.digests, sizeof row.digests);
   if (key_place_confirms(&put->place, &row)) row_confirm(&row);
-  return row_encode(&row, NULL, 0, &put->place.bucket, put->args.key, ret_bytes, ret_len);
+  return row_encode(&row, nullptr, 0, &put->place.bucket, put->args.key, ret_bytes, ret_len);
 }
 
 /* Names the slots that are expected to ack, or all that take part if those are too few. One copy
@@ -132,7 +132,7 @@ static void put_accept_send(struct object_put *put) {
     if (put->shape.is_inline && put->body.size > 0)
       accept_send(a, i, w->units[i], w->stripe_count);
     else
-      accept_send(a, i, NULL, 0);
+      accept_send(a, i, nullptr, 0);
     if (!(a->pending >> i & 1)) continue;
     put_ref(put);
     sent++;
@@ -146,7 +146,7 @@ void put_accept_late(struct object_put *put, unsigned slot) {
     (void)put_stage_drop(put, 1u << slot);
     return;
   }
-  accept_send(a, slot, NULL, 0);
+  accept_send(a, slot, nullptr, 0);
   if (a->pending >> slot & 1) put_ref(put);
 }
 
@@ -176,7 +176,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
   if (put->note.len && put->beneath.on) feed_note_stamp(put->note.bytes, &stamp);
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   int err = put_row_encode(put, ver, &bytes, &len);
   if (err == 0) {
@@ -193,7 +193,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
   put->accept.round.to_segment = put->shape.appended;
   put->accept.round.ask.below = put->beneath.on;
   put->accept.round.ask.promised = put->beneath.promised;
-  put->accept.round.imports = put->args.import != NULL;
+  put->accept.round.imports = put->args.import != nullptr;
   put->state = PUT_ACCEPT;
   put->accept.waited = false;
   env_timer_stop(put->env, &put->timer);

@@ -49,7 +49,7 @@ static int beneath_gather(struct object_put *put) {
 
 static void beneath_found(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
-  put->beneath.look = NULL;
+  put->beneath.look = nullptr;
   if (err == 0) {
     put->beneath.upper = (struct dated_version){version_of_id(&row->op_id), row->mtime_ms};
     err = beneath_gather(put);

@@ -172,7 +172,7 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
     const size_t size = put_buffer_size(put);
     w->buf = (struct env_buf){aligned_alloc(4096, DIV_UP(size, 4096) * 4096), size};
     if (!w->buf.data) put->body.err = -ENOMEM;
-    return w->buf.data != NULL;
+    return w->buf.data != nullptr;
   }
   put->body.buf_wait = (struct env_buf_wait){
       .ready = put_buf_ready, .size = put_buffer_size(put), .wait_ms = put->o->buffer_wait_ms};

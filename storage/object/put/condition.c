@@ -76,7 +76,7 @@ void put_query_start(struct object_put *put) {
                              .ask = gather_pick(place, place->r, gather_all(place)),
                              .spare = gather_all(place),
                              .hedge_ms = GATHER_HEDGE_MS,
-                             .latch = put->conditional ? NULL : put->latch,
+                             .latch = put->conditional ? nullptr : put->latch,
                              .newest_only = !put->conditional,
                              .step = put_query_step,
                              .arg = put};

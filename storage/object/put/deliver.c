@@ -165,7 +165,7 @@ static void deliver_answer(struct put_delivery *d) {
   struct object_put *put = d->put;
   const struct key_place place = put_present_place(put);
   const uint32_t all = slots_all(place.n);
-  put->follow.delivery = NULL;
+  put->follow.delivery = nullptr;
   if (put->follow.found) { /* A drive that cannot take its chunk must not fail every retry. */
     if (d->lacked) commit_send(put->o, &place, put->args.key, &d->row.ver, d->lacked, all);
     const bool stored = !d->failed || slots_count(d->whole) >= place.w || MUTANT(REPEAT_UNCHECKED);
@@ -230,8 +230,8 @@ void put_deliver_found(struct object_put *put, const struct row *row) {
   struct put_follow *f = &put->follow;
   free(TAKE(f->found));
   if (row_has_data(row) && put->o->placement->tranche &&
-      row_encode(row, NULL, 0, &put->place.bucket, put->args.key, &f->found, &f->found_len) < 0)
-    f->found = NULL;
+      row_encode(row, nullptr, 0, &put->place.bucket, put->args.key, &f->found, &f->found_len) < 0)
+    f->found = nullptr;
 }
 
 void put_deliver(struct object_put *put, int err) {

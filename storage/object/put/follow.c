@@ -55,7 +55,7 @@ static void copy_done(void *arg, int err, uint32_t ready) {
   struct put_copy *c = arg;
   struct object_put *put = c->put;
   const bool wanted = put->follow.copy == c;
-  if (wanted) put->follow.copy = NULL;
+  if (wanted) put->follow.copy = nullptr;
   if (err == 0 && wanted) {
     (void)put_stage_drop(put, ready);
     put_change_drive(put, c->slot, c->to);
@@ -90,7 +90,7 @@ static void copy_refused(void *arg) {
 static void copy_start(struct object_put *put, unsigned slot, struct peer *to) {
   struct put_copy *c = malloc(sizeof *c);
   const struct version ver = object_layer_mint(put->o, &put->query.seen);
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   if (!c) return;
   *c = (struct put_copy){put, slot, to, put->place};
@@ -102,7 +102,7 @@ static void copy_start(struct object_put *put, unsigned slot, struct peer *to) {
   }
   INVARIANT((uint32_t)c->accept.epochs[slot] == 0); /* No drive stores this row. */
   for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
-  accept_send(&c->accept, slot, NULL, 0);
+  accept_send(&c->accept, slot, nullptr, 0);
   put->follow.copy = c;
   put_ref(put);
 }

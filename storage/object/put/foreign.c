@@ -71,7 +71,7 @@ static bool foreign_may_be_below(const struct object_put *put, const struct clas
 static void foreign_null_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   struct foreign has;
-  put->foreign.look = NULL;
+  put->foreign.look = nullptr;
   put->foreign.null_taken = err == 0 && row->kind == ROW_PUT && row_foreign(row, &has);
   if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
   put_advance(put);

@@ -19,7 +19,7 @@ void object_put_noted(struct object_put *put, int err, struct slice note) {
 }
 
 int put_note_set(struct object_put *put, struct slice note) {
-  uint8_t *bytes = note.len ? malloc(note.len) : NULL;
+  uint8_t *bytes = note.len ? malloc(note.len) : nullptr;
   if (note.len && !bytes) return -ENOMEM;
   if (note.len) memcpy(bytes, note.data, note.len);
   free(put->note.bytes);
@@ -31,7 +31,7 @@ int put_note_set(struct object_put *put, struct slice note) {
 int put_note_ask(struct object_put *put) {
   const object_put_renew renew = put->note.renew;
   if (renew) {
-    put->note.renew = NULL;
+    put->note.renew = nullptr;
     put->note.renewing = true;
     if (!renew(put->note.arg, put)) put->note.renewing = false;
   }

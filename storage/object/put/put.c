@@ -95,8 +95,8 @@ void put_report(struct object_put *put, int err) {
   /* Only the list of parts needs the rest. */
   if (put->args.upload.is_part) r->etag[2 * MD5_LEN] = 0;
   if (!put->args.import) put_count(put, err);
-  put->args.body = NULL; /* the caller's again, like the attributes */
-  put->args.attrs = NULL;
+  put->args.body = nullptr; /* the caller's again, like the attributes */
+  put->args.attrs = nullptr;
   if (!put_announce(put)) put->args.cb(put->args.arg, r);
 }
 

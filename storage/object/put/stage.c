@@ -76,7 +76,7 @@ static struct put_send *send_of(struct list *link) {
 }
 
 static void send_free(struct put_send *send) {
-  if (send->window) send->window->send = NULL;
+  if (send->window) send->window->send = nullptr;
   put_buffer_free(send->put, &send->buf);
   list_remove(&send->link);
   free(send);
@@ -99,7 +99,7 @@ static void put_stage_recount(struct object_put *put) {
 void put_stage_leave(struct put_window *w) {
   struct put_send *send = TAKE(w->send);
   if (!send) return;
-  send->window = NULL;
+  send->window = nullptr;
   if (!send->pending) return;
   send->buf = w->buf;
   w->buf = (struct env_buf){0};
@@ -196,7 +196,7 @@ static bool put_stage_without(struct object_put *put, struct put_send *send, uin
    * over, and put_accept_late would then send it one ACCEPT too many. */
   if (put->o->test_stop_after_accepts) return false;
 #endif
-  const bool all_sent = put->stage.seq + (send->window != NULL) == put->body.seq;
+  const bool all_sent = put->stage.seq + (send->window != nullptr) == put->body.seq;
   const bool last = put->body.ended && all_sent && put->stage.open == 1;
   if (!send->waits) put->wait = (struct put_wait){.began_ms = send->sent_ms};
   send->waits = true;

@@ -106,7 +106,7 @@ bool put_upload_gives_up(const struct object_put *put, int err) {
 
 static void put_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
-  put->name.look = NULL;
+  put->name.look = nullptr;
   put->result.below = true;
   if (err == 0) put_deliver_found(put, row);
   if (err == 0 && id128_eq(&row->op_id, &put->op_id))

@@ -129,12 +129,13 @@ unsigned accept_confirm(struct accept *a) {
   if (!a->confirm.bytes) {
     struct row row = a->row;
     row_confirm(&row);
-    if (row_encode(&row, NULL, 0, &a->place->bucket, a->key, &a->confirm.bytes,
+    if (row_encode(&row, nullptr, 0, &a->place->bucket, a->key, &a->confirm.bytes,
                    &a->confirm.bytes_len) < 0)
       return 0;
     STAT_ADD(a->o->stats.confirms, 1);
   }
-  slots_foreach(i, to) accept_call(a, i, slice_of(a->confirm.bytes, a->confirm.bytes_len), NULL, 0);
+  slots_foreach(i, to)
+      accept_call(a, i, slice_of(a->confirm.bytes, a->confirm.bytes_len), nullptr, 0);
   return slots_count(to);
 }
 
@@ -179,7 +180,7 @@ void accept_commit(struct accept *a, uint32_t missing) {
   slots_foreach(i, to | stale) a->slots[i].told = missing;
   a->committed |= to;
   latch_release_with(TAKE(a->latch), &commit, to);
-  (void)oneway_send(a->o, a->place, a->key, &commit, to, NULL, NULL);
+  (void)oneway_send(a->o, a->place, a->key, &commit, to, nullptr, nullptr);
   if (object_layer_level(a->o) >= LEVEL_REPAIR)
-    (void)oneway_send(a->o, a->place, a->key, &healed, stale, NULL, NULL);
+    (void)oneway_send(a->o, a->place, a->key, &healed, stale, nullptr, nullptr);
 }

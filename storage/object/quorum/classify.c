@@ -14,7 +14,7 @@
 static const struct peer_row *find_row(const struct peer_rows *rows, const struct version *ver) {
   for (unsigned i = 0; i < rows->count; i++)
     if (version_cmp(&rows->rows[i].row.ver, ver) == 0) return &rows->rows[i];
-  return NULL;
+  return nullptr;
 }
 
 /* The walk from the newest version in sight to the oldest, through rows and marks alike. A mark
@@ -162,7 +162,7 @@ static bool holds_chunk(const struct peer_rows *rows, const struct row *row) {
 static const struct row *count_votes(const struct key_place *place,
                                      const struct key_replies *replies, const struct version *ver,
                                      struct classification *c) {
-  const struct row *first = NULL;
+  const struct row *first = nullptr;
   c->acked = c->confirmed = c->doubted = c->flagged = c->healthy = 0;
   for (unsigned s = 0; s < place->n; s++) {
     if (!replies->replied[s]) continue;
@@ -332,7 +332,8 @@ static bool is_enough(const struct key_place *place, const struct row *first, ui
 static bool is_chosen(const struct walk *w, const struct row *first, uint32_t votes,
                       uint32_t confirmed) {
   assert(w->place->n > 0);
-  const struct peer_row *row = w->replies->witness ? find_row(w->replies->witness, &w->ver) : NULL;
+  const struct peer_row *row =
+      w->replies->witness ? find_row(w->replies->witness, &w->ver) : nullptr;
   if (row && !row->doubted && !MUTANT(WITNESS_UNHEARD))
     *(row->row.rule == RULE_CONFIRMED ? &confirmed : &votes) |= 1u << (w->place->n - 1);
   return is_enough(w->place, first, votes, confirmed);
@@ -429,7 +430,7 @@ static void classify_rows(const struct key_place *place, const struct key_replie
     }
   }
   c->acked = c->confirmed = c->doubted = c->flagged = c->healthy = 0;
-  if (!beyond_a_cut(place, replies, NULL)) c->verdict = VERDICT_ABSENT;
+  if (!beyond_a_cut(place, replies, nullptr)) c->verdict = VERDICT_ABSENT;
 }
 
 void classify(const struct key_place *place, const struct key_replies *replies,

@@ -127,7 +127,7 @@ static void gather_probe_reply(struct peer_call *call) {
   struct probe_call *probe = container_of(call, struct probe_call, call);
   struct gather *g = probe->gather;
   g->pending &= ~(1u << call->req.slot);
-  g->calls[call->req.slot].probe = NULL;
+  g->calls[call->req.slot].probe = nullptr;
   if (!g->stopped) {
     gather_note_probe(g, probe);
     gather_probe(g);
@@ -213,7 +213,7 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   memcpy(key, args->key.data, args->key.len);
   memset(g->replies->replied, 0, sizeof g->replies->replied);
   g->replies->under = (struct version){0};
-  g->replies->witness = NULL;
+  g->replies->witness = nullptr;
   g->replies->probe_count = 0;
   g->replies->settled_mark = (struct id128){{0}};
   g->replies->by_op = args->by_op && !id128_is_zero(&args->op_id);

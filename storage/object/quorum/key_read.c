@@ -100,12 +100,12 @@ static void key_read_resolved(void *arg, int err) {
     return;
   }
   if (err == 0) err = key_read_round(read);
-  if (err < 0) key_read_finish(read, ERR_UNAVAILABLE, NULL);
+  if (err < 0) key_read_finish(read, ERR_UNAVAILABLE, nullptr);
 }
 
 static void key_read_again(struct key_read *read) {
   gather_close(TAKE(read->gather));
-  if (key_read_round(read) < 0) key_read_finish(read, ERR_UNAVAILABLE, NULL);
+  if (key_read_round(read) < 0) key_read_finish(read, ERR_UNAVAILABLE, nullptr);
 }
 
 static void key_read_resolve(struct key_read *read) {
@@ -115,11 +115,11 @@ static void key_read_resolve(struct key_read *read) {
   read->resolving = true;
   if (err == 0)
     err = object_resolve_version_start(read->o, read->place.pool, &read->place.bucket,
-                                       key_read_key(read), read->by_op ? &read->doubt : NULL,
+                                       key_read_key(read), read->by_op ? &read->doubt : nullptr,
                                        key_read_resolved, read);
   if (err == 0) return;
   read->resolving = false;
-  key_read_finish(read, ERR_UNAVAILABLE, NULL);
+  key_read_finish(read, ERR_UNAVAILABLE, nullptr);
 }
 
 /* Goes on after a round that only a writer or RESOLVE can get past. A read under a promise belongs
@@ -140,7 +140,7 @@ static void key_read_answer(struct key_read *read, const struct row *row) {
   if (row && (row->kind == ROW_PUT || read->any_kind || (read->by_op && row->marker)))
     key_read_finish(read, 0, row);
   else
-    key_read_finish(read, read->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, NULL);
+    key_read_finish(read, read->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, nullptr);
 }
 
 static void key_read_forwarded(void *arg, int err) {
@@ -178,7 +178,7 @@ static void key_read_forward(struct key_read *read, const struct classification 
     if (now < until)
       env_timer_start(read->o->env, &read->wait, until - now);
     else
-      key_read_finish(read, ERR_UNAVAILABLE, NULL);
+      key_read_finish(read, ERR_UNAVAILABLE, nullptr);
     return;
   }
   reread_note(&read->reread, read->o, &read->place, c);
@@ -214,7 +214,7 @@ static bool key_read_named(struct key_read *read, const struct classification *c
   if (read->place_only && c->verdict != VERDICT_TOO_FEW) {
     const struct row place = {.op_id = c->verdict == VERDICT_ABSENT ? mark.op_id : c->row.op_id};
     const bool none = id128_is_zero(&place.op_id);
-    key_read_finish(read, none ? ERR_NO_SUCH_VERSION : 0, none ? NULL : &place);
+    key_read_finish(read, none ? ERR_NO_SUCH_VERSION : 0, none ? nullptr : &place);
     return true;
   }
   if (!gather_needs_op_id(read->gather, c)) return false;
@@ -232,7 +232,7 @@ static void key_read_advance(struct key_read *read) {
   classify(&read->place, g->replies, &c);
   if (read->by_name && key_read_named(read, &c)) return;
   if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
-    key_read_answer(read, c.verdict == VERDICT_CHOSEN ? &c.row : NULL);
+    key_read_answer(read, c.verdict == VERDICT_CHOSEN ? &c.row : nullptr);
     return;
   }
   bool undetermined = c.verdict == VERDICT_UNDETERMINED;
@@ -247,7 +247,7 @@ static void key_read_advance(struct key_read *read) {
     else if (read->waited)
       key_read_again(read);
   } else if (c.replies < read->place.r) {
-    if (gather_done(g)) key_read_finish(read, ERR_UNAVAILABLE, NULL);
+    if (gather_done(g)) key_read_finish(read, ERR_UNAVAILABLE, nullptr);
   } else if (!gather_expects(g)) { /* A reply was cut off above the deciding row. */
     read->undecided = true;
     reread_note(&read->reread, read->o, &read->place, &c);
@@ -268,7 +268,7 @@ static void key_read_waited(struct env_timer *timer) {
 
 int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                    struct slice key, key_read_cb cb, void *arg, struct key_read **ret_read) {
-  return key_read_version_start(o, pool, bucket, key, NULL, cb, arg, ret_read);
+  return key_read_version_start(o, pool, bucket, key, nullptr, cb, arg, ret_read);
 }
 
 static int key_read_open(const struct key_read *how, struct slice key, struct key_read **ret_read) {
@@ -297,7 +297,7 @@ int key_read_version_start(struct object_layer *o, unsigned pool, const struct i
                                .place = object_layer_place(o, pool, bucket, key),
                                .cb = cb,
                                .arg = arg,
-                               .by_op = version != NULL,
+                               .by_op = version != nullptr,
                                .by_name = named && version->by_name,
                                .op_id = named ? version->op_id : (struct id128){{0}}};
   return key_read_open(&how, key, ret_read);

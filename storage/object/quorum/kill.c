@@ -144,7 +144,7 @@ static void kill_stamped(void *arg, int err, const struct id128 *stamp) {
 
 static void kill_read(void *arg, int err, const struct row *row) {
   struct object_kill *k = arg;
-  k->read = NULL;
+  k->read = nullptr;
   const struct object_version *v = &k->version;
   bool other = err == 0 && v->is_null && !id128_is_zero(&v->op_id) &&
                !id128_eq(&v->op_id, &row->op_id); /* written meanwhile */
@@ -184,7 +184,7 @@ static void mutant_delete_register(struct object_kill *k) {
   struct key_place place = object_layer_place(k->o, MAP_POOL_SYSTEM, &set, key);
   struct row tomb = {.kind = ROW_TOMB, .ver = object_layer_mint(k->o, &(struct version){0})};
   tomb.op_id = version_as_id(&tomb.ver);
-  if (settle_start(k->o, &place, key, &tomb, &tomb.ver, 0, 0, mutant_deleted, NULL) < 0) abort();
+  if (settle_start(k->o, &place, key, &tomb, &tomb.ver, 0, 0, mutant_deleted, nullptr) < 0) abort();
 }
 
 int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bucket,

@@ -74,7 +74,8 @@ static struct latch_request latch_request(const struct latch *l, enum latch_op o
 static void latch_tell(struct latch *l, enum latch_op op) {
   const struct peer_request req = {
       .verb = PEER_LATCH, .ver.hlc = l->o->hlc_last.hlc, .latch = latch_request(l, op)};
-  (void)oneway_send(l->o, &l->place, slice_of(l->key, l->key_len), &req, l->known, NULL, NULL);
+  (void)oneway_send(l->o, &l->place, slice_of(l->key, l->key_len), &req, l->known, nullptr,
+                    nullptr);
 }
 
 static void latch_enter(struct latch *l, enum latch_state state) {
@@ -113,7 +114,7 @@ static void latch_replied(struct peer_call *call);
 static void latch_ask(struct latch *l, enum latch_op op, uint32_t to) {
   slots_foreach(i, to & ~l->pending) {
     if (!MUTANT(LATCH_OLD_GRANT)) l->granted &= ~(1u << i);
-    struct latch_call *c = l->place.peers[i]->up ? calloc(1, sizeof *c) : NULL;
+    struct latch_call *c = l->place.peers[i]->up ? calloc(1, sizeof *c) : nullptr;
     if (!c) {
       l->failed |= 1u << i;
       continue;
@@ -256,13 +257,13 @@ static void latch_timer(struct env_timer *t) {
 struct latch *latch_new(struct object_layer *o, const struct key_place *place, struct slice key,
                         enum latch_mode mode) {
   /* Below this level, a host may run a release that reads the request differently. */
-  if (!o->latches || object_layer_level(o) < LEVEL_VERSION_CLOCK) return NULL;
-  if (mode == LATCH_SHARED && MUTANT(LATCH_NOT_SHARED)) return NULL;
+  if (!o->latches || object_layer_level(o) < LEVEL_VERSION_CLOCK) return nullptr;
+  if (mode == LATCH_SHARED && MUTANT(LATCH_NOT_SHARED)) return nullptr;
   /* An exclusive latch meets every other one on some drive. */
   INVARIANT(place->q + place->r > place->n);
   INVARIANT(2 * place->q > place->n);
   struct latch *l = malloc(sizeof *l + key.len);
-  if (!l) return NULL;
+  if (!l) return nullptr;
   *l = (struct latch){.o = o,
                       .place = *place,
                       .request.exclusive = mode == LATCH_EXCLUSIVE,
@@ -292,7 +293,7 @@ void latch_try(struct latch *l) {
 
 struct latch *latch_try_exclusive(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                   struct slice key) {
-  if (!o->latches) return NULL;
+  if (!o->latches) return nullptr;
   const struct key_place place = object_layer_place(o, pool, bucket, key);
   struct latch *l = latch_new(o, &place, key, LATCH_EXCLUSIVE);
   latch_try(l);
@@ -316,7 +317,7 @@ bool latch_take(struct latch *l, latch_cb cb, void *arg) {
   l->taken = true;
   if (l->state == STATE_IDLE || (l->state == STATE_TRYING && !l->known)) latch_queue(l);
   const bool may_write = l->state == STATE_HELD || l->state == STATE_SKIPPED;
-  l->cb = may_write ? NULL : cb;
+  l->cb = may_write ? nullptr : cb;
   l->arg = arg;
   if (may_write) env_timer_stop(l->o->env, &l->wake);
   return may_write;

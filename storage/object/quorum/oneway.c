@@ -71,7 +71,7 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
 void commit_send(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct version *ver, uint32_t missing, uint32_t to) {
   struct peer_request commit = {.verb = PEER_COMMIT, .ver = *ver, .commit.missing = missing};
-  (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
+  (void)oneway_send(o, place, key, &commit, to, nullptr, nullptr);
 }
 
 void commit_send_seen(struct object_layer *o, const struct key_place *place, struct slice key,
@@ -81,7 +81,7 @@ void commit_send_seen(struct object_layer *o, const struct key_place *place, str
                                 .commit = {.missing = slots_all(place->n) & ~whole,
                                            .of_mark = row->kind == ROW_KILLED,
                                            .if_first = true}};
-  (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
+  (void)oneway_send(o, place, key, &commit, to, nullptr, nullptr);
 }
 
 void damage_log(const struct object_layer *o, const struct key_place *place, struct slice key,

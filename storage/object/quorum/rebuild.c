@@ -65,7 +65,7 @@ static void rebuild_window_put(struct rebuild *rb) {
 static void rebuild_drop(struct rebuild *rb, uint32_t slots) {
   struct peer_request drop = {.verb = PEER_DROP,
                               .chunk = {.data_id = rb->row->data_id, .profile = rb->row->profile}};
-  (void)oneway_send(rb->o, rb->place, rb->key, &drop, slots & rb->staged, NULL, NULL);
+  (void)oneway_send(rb->o, rb->place, rb->key, &drop, slots & rb->staged, nullptr, nullptr);
   rb->staged &= ~slots;
 }
 
@@ -279,7 +279,7 @@ void rebuild_cancel(struct rebuild *rb) {
 const struct peer_unit *rebuild_units(const struct rebuild *rb, unsigned slot,
                                       unsigned *ret_count) {
   *ret_count = rb->is_inline ? (unsigned)rb->g.stripe_count : 0;
-  return rb->is_inline ? rb->slots[slot].units : NULL;
+  return rb->is_inline ? rb->slots[slot].units : nullptr;
 }
 
 void rebuild_discard(struct rebuild *rb) {

@@ -142,7 +142,7 @@ static void resolve_decided(struct object_resolve *r) {
     STAT_ADD(r->o->stats.discards, 1);
     /* All drives get the DISCARD, and one that has not promised ignores it. We wait only for the
      * repliers. */
-    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, silent, NULL, NULL);
+    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, silent, nullptr, nullptr);
     if (oneway_send(r->o, &r->place, resolve_key(r), &discard, r->promise.gather->replied,
                     resolve_discarded, r))
       r->discarding++;
@@ -172,7 +172,8 @@ static int resolve_raise(struct object_resolve *r) {
 static void resolve_over(struct object_resolve *r) {
   struct peer_request over = {.verb = PEER_DISCARD, .discard.ends_upload = true};
   STAT_ADD(r->o->stats.discards, 1);
-  (void)oneway_send(r->o, &r->place, resolve_key(r), &over, gather_all(&r->place), NULL, NULL);
+  (void)oneway_send(r->o, &r->place, resolve_key(r), &over, gather_all(&r->place), nullptr,
+                    nullptr);
   resolve_end(r, 0);
 }
 
@@ -262,7 +263,8 @@ static void version_discard(struct object_resolve *r, const struct classificatio
     struct peer_request discard = {
         .verb = PEER_DISCARD, .ver = c->dead[i], .discard.promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
-    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, gather_all(&r->place), NULL, NULL);
+    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, gather_all(&r->place), nullptr,
+                      nullptr);
   }
 }
 
@@ -457,7 +459,7 @@ static void resolve_finish(struct object_resolve *r) {
 
 int object_resolve_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                          struct slice key, object_resolve_cb cb, void *arg) {
-  return object_resolve_version_start(o, pool, bucket, key, NULL, cb, arg);
+  return object_resolve_version_start(o, pool, bucket, key, nullptr, cb, arg);
 }
 
 int object_resolve_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
@@ -481,7 +483,7 @@ int object_resolve_version_start(struct object_layer *o, unsigned pool, const st
                                 .done = resolve_promised,
                                 .thorough = true};
   if (!MUTANT(RESOLVE_UNLATCHED)) r->promise.latch = latch_new(o, &r->place, key, LATCH_EXCLUSIVE);
-  r->by_op = op_id != NULL;
+  r->by_op = op_id != nullptr;
   if (op_id) r->op_id = *op_id;
   r->cb = cb;
   r->arg = arg;

@@ -49,7 +49,7 @@ static void settle_free(struct settle *s) {
   struct peer_request drop = {.verb = PEER_DROP,
                               .chunk = {.data_id = row->data_id, .profile = row->profile}};
   uint32_t untaken = s->restaged & (s->accept.refused | s->accept.overtaken);
-  (void)oneway_send(s->o, &s->place, settle_key(s), &drop, untaken, NULL, NULL);
+  (void)oneway_send(s->o, &s->place, settle_key(s), &drop, untaken, nullptr, nullptr);
   env_timer_stop(s->o->env, &s->timer);
   accept_close(&s->accept);
   rebuild_close(s->rebuild);
@@ -125,7 +125,7 @@ static void settle_advance(struct settle *s) {
   struct accept *a = &s->accept;
   settle_rebuild(s);
   if (a->acked) {
-    slots_foreach(i, s->held) accept_send(a, i, NULL, 0);
+    slots_foreach(i, s->held) accept_send(a, i, nullptr, 0);
     s->held = 0;
   }
   if (a->killed && a->row.kind != ROW_KILLED) {
@@ -176,7 +176,7 @@ static void settle_timer(struct env_timer *t) {
         !codec_decodable(s->o->codecs[s->place.pool], s->healthy))
       s->held = s->healthy & ~s->preacked;
     slots_foreach(i, slots_all(s->place.n) & ~s->preacked & ~s->held)
-        accept_send(&s->accept, i, NULL, 0);
+        accept_send(&s->accept, i, nullptr, 0);
   }
   settle_advance(s);
 }
@@ -202,9 +202,9 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
   }
   struct settle *s = calloc(1, sizeof *s);
   uint8_t *copy = malloc(key.len + 1);
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
-  int err = s && copy ? row_encode(&at, NULL, 0, &place->bucket, key, &bytes, &len) : -ENOMEM;
+  int err = s && copy ? row_encode(&at, nullptr, 0, &place->bucket, key, &bytes, &len) : -ENOMEM;
   if (err == 0) {
     memcpy(copy, key.data, key.len);
     *s = (struct settle){.o = o, .place = *place, .key = copy, .key_len = key.len};
@@ -219,7 +219,7 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): `s` owns the copy. */
   s->roll_forward = roll_forward;
   s->accept.ask.blind = MUTANT(ROLL_FORWARD_BLIND) && s->roll_forward;
-  s->accept.ask.below = args.below != NULL;
+  s->accept.ask.below = args.below != nullptr;
   if (args.below) s->accept.ask.promised = *args.below;
   /* Earlier votes make this a part of the round that has counted them. */
   if (args.acked) memcpy(s->accept.epochs, place->epochs, sizeof place->epochs);

@@ -110,7 +110,7 @@ static void load_orphan(struct stripe_load *l) {
 }
 
 static struct stripe_load *ahead_take(struct stripe_reader *r) {
-  if (r->ahead_count == 0) return NULL;
+  if (r->ahead_count == 0) return nullptr;
   r->ahead_count--;
   r->flow->ahead--;
   return container_of(list_pop_front(&r->ahead), struct stripe_load, link);
@@ -123,7 +123,7 @@ static void ahead_drop(struct stripe_reader *r) {
 static void reader_ending(struct env_timer *t) {
   struct stripe_reader *r = container_of(t, struct stripe_reader, ending);
   r->state = READER_IDLE;
-  r->cb(r->arg, r->end_err, NULL);
+  r->cb(r->arg, r->end_err, nullptr);
 }
 
 static void reader_end(struct stripe_reader *r, int err) {
@@ -248,7 +248,7 @@ static void fetch_note(struct stripe_load *l, unsigned slot, int err) {
   struct stripe_reader *r = l->reader;
   uint32_t bit = 1u << slot;
   bool may_turn = err < 0 && err != ERR_CANCELLED && !(r->turned & bit);
-  struct peer *other = may_turn ? object_layer_other(r->o, &r->place, slot) : NULL;
+  struct peer *other = may_turn ? object_layer_other(r->o, &r->place, slot) : nullptr;
   if (err == 0) {
     l->got |= bit;
     stripe_load_arrived(l, slot);
@@ -469,7 +469,7 @@ static struct stripe_load *load_new(struct stripe_reader *r, struct env_buf *buf
   struct stripe_load *l = calloc(1, sizeof *l + n * sizeof l->fetch[0]);
   if (!l) {
     env_buf_put(r->o->env, buf);
-    return NULL;
+    return nullptr;
   }
   l->reader = r;
   l->asked_ms = env_now_ms(r->o->env);
@@ -622,7 +622,7 @@ void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t coun
     struct env_buf buf;
     if (!flow_allows(r->flow, r->o, &r->place, r->flow->ahead, bytes)) return;
     struct stripe_load *l =
-        env_buf_try(r->o->env, bytes, &buf) ? load_new(r, &buf, first, stripes) : NULL;
+        env_buf_try(r->o->env, bytes, &buf) ? load_new(r, &buf, first, stripes) : nullptr;
     if (!l) return;
     list_push_back(&r->ahead, &l->link);
     r->ahead_count++;

@@ -226,7 +226,7 @@ static int round_measure(struct account *a, const struct limits *limits) {
   if (!id128_is_zero(&a->bucket)) {
     first = limits_find(limits, &a->bucket);
     a->round.most = first ? first->most : QUOTA_UNLIMITED;
-    a->round.count = first != NULL;
+    a->round.count = first != nullptr;
   }
   a->round.buckets = calloc(a->round.count + 1, sizeof *a->round.buckets);
   if (!a->round.buckets) return -ENOMEM;
@@ -278,7 +278,7 @@ static void round_begin(struct env_timer *t) {
     round_claimed(&a->claims, 0);
     return;
   }
-  int err = claims_write_start(&a->claims, any(a->claimed) ? &a->claimed : NULL, round_claimed);
+  int err = claims_write_start(&a->claims, any(a->claimed) ? &a->claimed : nullptr, round_claimed);
   if (err < 0) round_end(a, err);
 }
 
@@ -286,7 +286,7 @@ static void round_begin(struct env_timer *t) {
 
 struct account *account_new(struct object_layer *o, const char *owner, const struct id128 *bucket) {
   struct account *a = malloc(sizeof *a);
-  if (!a) return NULL;
+  if (!a) return nullptr;
   *a = (struct account){.bucket = *bucket, .o = o, .owner = owner, .timer.fire = round_begin};
   list_init(&a->holds);
   claims_open(&a->claims, o, owner, bucket);

@@ -71,7 +71,7 @@ static uint64_t claim_watch(struct claims *c, const struct id128 *stamp) {
   struct sighting now = {*stamp, env_now_ms(c->o->env)};
   size_t count = c->watched.len / sizeof now;
   const struct sighting *before =
-      count ? bsearch(stamp, c->watched.data, count, sizeof now, sighting_cmp) : NULL;
+      count ? bsearch(stamp, c->watched.data, count, sizeof now, sighting_cmp) : nullptr;
   if (before) now = *before;
   put_bytes(&c->watching, slice_of(&now, sizeof now));
   return now.first_ms;
@@ -89,7 +89,7 @@ static int claim_read(struct claims *c, const struct object_list_item *item) {
       item->mtime_ms + CLAIM_ANCIENT_MS < env_wall_ms(c->o->env)) {
     memcpy(etag, item->etag.data, sizeof etag - 1);
     return doc_write_start(c->o, &quota_set, item->key, (struct slice){0}, etag, claim_removed,
-                           NULL);
+                           nullptr);
   }
   c->others++;
   for (size_t i = 0; i < QUOTA_KINDS; i++) c->of_others.of[i] += load_be64(halves[0].bytes + 8 * i);

@@ -34,7 +34,7 @@ static struct slice limits_key(const char *owner, char out[KEY_BYTES]) {
 const struct bucket_limit *limits_find(const struct limits *limits, const struct id128 *uuid) {
   for (unsigned i = 0; i < limits->count; i++)
     if (bucket_is_same(&limits->buckets[i].uuid, uuid)) return &limits->buckets[i];
-  return NULL;
+  return nullptr;
 }
 
 /* ---- reading ---- */
@@ -74,7 +74,7 @@ struct reading {
 
 static void reading_done(void *arg, int err, struct slice text, const char *etag) {
   struct reading *r = arg;
-  struct limits *limits = NULL;
+  struct limits *limits = nullptr;
   if (err == 0 || err == ERR_NO_SUCH_KEY) err = limits_decode(text, etag, &limits);
   r->cb(r->arg, err, limits);
   free(r);
@@ -148,7 +148,7 @@ static void amount_put(struct byte_writer *w, const struct quota_amount *a) {
 
 static void change_write(struct change *c) {
   char key[KEY_BYTES];
-  const char *etag = c->old->etag[0] ? c->old->etag : NULL;
+  const char *etag = c->old->etag[0] ? c->old->etag : nullptr;
   struct slice text = {0};
   if (c->names_all || c->text.len > HEAD_BYTES) text = slice_of(c->text.data, c->text.len);
   if ((!c->edits && !c->adds) || (!text.data && !etag)) {
@@ -227,7 +227,7 @@ static void change_pass(struct env_timer *t) {
 static struct change *change_new(struct object_layer *o, const char *owner,
                                  void (*cb)(void *arg, int err), void *arg) {
   struct change *c = malloc(sizeof *c);
-  if (!c) return NULL;
+  if (!c) return nullptr;
   *c = (struct change){.o = o, .cb = cb, .arg = arg, .timer.fire = change_pass};
   c->text.max = LIMITS_BYTES_MAX;
   snprintf(c->owner, sizeof c->owner, "%s", owner);

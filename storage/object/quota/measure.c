@@ -54,7 +54,7 @@ static void poll_free(struct poll *p) {
 
 static void poll_close(struct poll *p) {
   if (!p) return;
-  p->measure = NULL;
+  p->measure = nullptr;
   for (unsigned d = 0; d < p->drive_count; d++)
     if (p->drives[d].pending) peer_cancel(&p->drives[d].call);
   if (!p->pending) poll_free(p);
@@ -88,7 +88,7 @@ static void poll_heard(struct peer_call *call) {
 static struct poll *poll_new(struct measure *m, size_t partitions) {
   unsigned drives = m->o->map->drive_count;
   struct poll *p = calloc(1, sizeof *p + drives * (sizeof *p->drives + partitions));
-  if (!p) return NULL;
+  if (!p) return nullptr;
   *p = (struct poll){.o = m->o, .measure = m, .drive_count = drives};
   for (unsigned i = 0; i < m->group.count; i++) p->uuids[i] = m->sorted[m->group.first + i]->uuid;
   for (unsigned d = 0; d < drives; d++)

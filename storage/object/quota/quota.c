@@ -83,7 +83,7 @@ static struct owner *owner_of(struct quota *q, const struct bucket_info *bucket,
     if (strcmp(w->id, bucket->owner) == 0) return w;
   }
   struct owner *w = calloc(1, sizeof *w);
-  if (!w) return NULL;
+  if (!w) return nullptr;
   w->quota = q;
   memcpy(w->id, bucket->owner, sizeof w->id);
   list_init(&w->waiting);
@@ -116,7 +116,7 @@ static void owner_has_read_entered(void *arg, int err, struct limits *limits) {
 static void owner_has_entered(void *arg, int err) {
   struct owner *w = arg;
   if (err == 0) err = limits_read_start(w->quota->o, w->id, owner_has_read_entered, w);
-  if (err < 0) owner_has_read(w, err, NULL);
+  if (err < 0) owner_has_read(w, err, nullptr);
 }
 
 /* Reads the limits, after entering the owner's new buckets if `enters` is set. */
@@ -125,15 +125,15 @@ static void owner_refresh(struct owner *w, bool enters) {
   if (w->busy) return;
   w->busy = true;
   w->busy_ms = env_now_ms(o->env);
-  int err = enters ? limits_change_start(o, w->id, NULL, owner_has_entered, w)
+  int err = enters ? limits_change_start(o, w->id, nullptr, owner_has_entered, w)
                    : limits_read_start(o, w->id, owner_has_read, w);
-  if (err < 0) owner_has_read(w, err, NULL);
+  if (err < 0) owner_has_read(w, err, nullptr);
 }
 
 /* Opens a hold, unless `most` is no quota. */
 static void owner_hold(struct owner *w, const struct id128 *bucket, const struct quota_amount *most,
                        struct allowance *a, struct hold *h) {
-  struct account *account = NULL;
+  struct account *account = nullptr;
   if (!quota_is_set(most)) return;
   list_foreach(it, &w->accounts) {
     struct account *known = container_of(it, struct account, link);
@@ -168,7 +168,7 @@ static int allowance_open(struct quota *q, const struct bucket_info *bucket, str
   struct owner *w = owner_of(q, bucket, now);
   if (!w) return ERR_SLOW_DOWN;
   bool fresh = w->limits && began_ms < w->read_ms + LIMITS_FRESH_MS;
-  const struct bucket_limit *named = fresh ? limits_find(w->limits, &uuid) : NULL;
+  const struct bucket_limit *named = fresh ? limits_find(w->limits, &uuid) : nullptr;
   bool unlimited = fresh && !named && !quota_is_set(&w->limits->most);
   if ((named || unlimited) && now - w->read_ms >= REFRESH_MS) owner_refresh(w, false);
   if (unlimited) {
@@ -211,7 +211,7 @@ static int allowance_ask(struct allowances *all, const struct bucket_info *bucke
 static void allowance_expect(struct allowances *all, const struct bucket_info *bucket) {
   struct quota *q = container_of(all, struct quota, allowances);
   const uint64_t now = env_now_ms(q->o->env);
-  struct owner *w = q->stopping ? NULL : owner_of(q, bucket, now);
+  struct owner *w = q->stopping ? nullptr : owner_of(q, bucket, now);
   if (w && w->limits && now - w->read_ms >= REFRESH_MS) owner_refresh(w, false);
 }
 
@@ -234,7 +234,7 @@ void quota_stop(struct object_layer *o) {
 void quota_close(struct object_layer *o) {
   if (!o->allowances) return;
   struct quota *q = container_of(o->allowances, struct quota, allowances);
-  o->allowances = NULL;
+  o->allowances = nullptr;
   owners_each(q, owner_free);
   free(q);
 }

@@ -176,7 +176,7 @@ static void register_end(struct upload_complete *c, bool done) {
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_TOMB,
-                                 .attrs = done ? c->marks : NULL,
+                                 .attrs = done ? c->marks : nullptr,
                                  .attr_count = done ? ARRAY_LEN(c->marks) : 0};
   if (c->result.err < 0) args.conditions.if_match = slice_str(c->name.text);
   if (object_put_start(c->o, &args, register_ended, c, &put) < 0) complete_answer(c, c->result.err);
@@ -251,7 +251,7 @@ static bool complete_only_looks(const struct upload_complete *c) {
 static void complete_put(void *arg, const struct object_put_result *result) {
   struct upload_complete *c = arg;
   int err = result->err;
-  c->object.put = NULL;
+  c->object.put = nullptr;
   /* The register decides what happens next if another request has named a version, if other writers
    * refused ours, or if the upload has ended. */
   if (c->name.lost || (c->name.won && err == ERR_CONFLICT) || err == ERR_UPLOAD_OVER) {
@@ -331,7 +331,7 @@ static void complete_propose(struct upload_complete *c) {
   struct object_put_args args = {.bucket = &c->bucket,
                                  .key = c->key,
                                  .kind = ROW_PUT,
-                                 .body = c->object.size > 0 ? &c->object.body.body : NULL,
+                                 .body = c->object.size > 0 ? &c->object.body.body : nullptr,
                                  .attrs = c->object.attrs.attrs,
                                  .attr_count = c->object.attrs.count,
                                  .conditions = c->args.conditions,
@@ -435,7 +435,7 @@ static int complete_recall(struct upload_complete *c) {
   memcpy(c->choice.etag, etag.data, etag.len);
   memcpy(c->name.size_text, size.data, size.len);
   c->name.size_text[size.len] = 0;
-  c->object.size = strtoull(c->name.size_text, NULL, 10);
+  c->object.size = strtoull(c->name.size_text, nullptr, 10);
   if (c->note.len == 0) put_bytes(&c->note, row_attr_find(c->reg.row, UPLOAD_NOTE));
   int err = c->note.failed ? -ENOMEM : complete_open_attrs(c);
   return err < 0 ? err : attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
@@ -492,7 +492,7 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
  * object of other parts. */
 static bool complete_is_ours(struct upload_complete *c) {
   struct upload_choice choice = {0};
-  struct upload_part *parts = NULL;
+  struct upload_part *parts = nullptr;
   unsigned count = 0;
   int err = manifest_decode(slice_of(c->object.manifest, c->object.manifest_len), c->object.size,
                             &parts, &count);

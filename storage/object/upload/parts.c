@@ -37,7 +37,7 @@ static void parts_end(struct parts_read *r, int err) {
 static int grow(void **array, unsigned count, unsigned *room, unsigned max, size_t size) {
   if (count < *room) return 0;
   unsigned more = MIN(max, MAX(2 * *room, 16u));
-  void *bigger = more > count ? realloc(*array, more * size) : NULL;
+  void *bigger = more > count ? realloc(*array, more * size) : nullptr;
   if (!bigger) return -ENOMEM;
   *array = bigger;
   *room = more;

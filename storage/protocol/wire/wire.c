@@ -77,11 +77,11 @@ static const struct verb {
   unsigned traits;
   const struct field *request, *reply;
 } verbs[PEER_VERB_END] = {
-  [0] = {"unknown verb", 0, NULL, NULL},
+  [0] = {"unknown verb", 0, nullptr, nullptr},
   [PEER_READ] = {"READ", FENCED_READ | VERB_CLIENT | VERB_KEY,
     FIELDS(READ_FIELDS, LATCH_FIELDS, {VALUE(read.data_id, prefix)}), FIELDS(STALE, LATCHED)},
-  [PEER_STAGE] = {"STAGE", VERB_CLIENT | VERB_CHUNK, FIELDS(ORIGIN, CHUNK_FIELDS), NULL},
-  [PEER_DROP] = {"DROP", 0, FIELDS(CHUNK_FIELDS), NULL},
+  [PEER_STAGE] = {"STAGE", VERB_CLIENT | VERB_CHUNK, FIELDS(ORIGIN, CHUNK_FIELDS), nullptr},
+  [PEER_DROP] = {"DROP", 0, FIELDS(CHUNK_FIELDS), nullptr},
   [PEER_ACCEPT] = {"ACCEPT", FENCED_WRITE | VERB_SERIAL | VERB_CLIENT | VERB_KEY | VERB_ROW,
     FIELDS(ORIGIN,
            {BIT(accept.below, flags, 0x10)},
@@ -104,7 +104,7 @@ static const struct verb {
            {VERSION(discard.promised, FIELD_VERSION_OR_NONE)}),
     FIELDS(STALE)},
   [PEER_FETCH] = {"FETCH", VERB_CLIENT | VERB_CHUNK,
-    FIELDS(ORIGIN, CHUNK_FIELDS, {VALUE(chunk.units_after, large)}), NULL},
+    FIELDS(ORIGIN, CHUNK_FIELDS, {VALUE(chunk.units_after, large)}), nullptr},
   [PEER_LIST] = {"LIST", FENCED_READ | VERB_CLIENT,
     FIELDS(ORIGIN,
            {BIT(list.after, flags, 0x02)},
@@ -117,9 +117,9 @@ static const struct verb {
     FIELDS(STALE)},
   [PEER_BUCKET] = {"BUCKET", FENCED_WRITE | VERB_SERIAL,
     FIELDS({VALUE(set_bucket.state, mode)}), FIELDS(VOTE)},
-  [PEER_HEAL_LIST] = {"HEAL_LIST", VERB_VOTES, FIELDS(KEYS_FIELDS), NULL},
+  [PEER_HEAL_LIST] = {"HEAL_LIST", VERB_VOTES, FIELDS(KEYS_FIELDS), nullptr},
   [PEER_UNDECIDED] = {"UNDECIDED", VERB_VOTES,
-    FIELDS(KEYS_FIELDS, {VALUE(keys.age_ms, large)}), NULL},
+    FIELDS(KEYS_FIELDS, {VALUE(keys.age_ms, large)}), nullptr},
   [PEER_LOOK] = {"LOOK", VERB_VOTES | VERB_PLACED | VERB_KEY,
     FIELDS({BIT(look.wants_inline, flags, 0x01)},
            {VALUE(look.target.type, mode)},
@@ -139,8 +139,8 @@ static const struct verb {
            {VALUE(work.first_bucket, bucket), IF_MODE(WORK_STATES)},
            {VALUE(work.buckets, row), IF_MODE(WORK_USAGE)}),
     FIELDS(STALE)},
-  [PEER_STATE] = {"STATE", 0, FIELDS({BIT(state.wants_sizes, flags, 0x01)}), NULL},
-  [PEER_REPAIR] = {"REPAIR", VERB_WRITES | VERB_PLACED, NULL, NULL}, /* It never travels. */
+  [PEER_STATE] = {"STATE", 0, FIELDS({BIT(state.wants_sizes, flags, 0x01)}), nullptr},
+  [PEER_REPAIR] = {"REPAIR", VERB_WRITES | VERB_PLACED, nullptr, nullptr}, /* It never travels. */
   [PEER_HEALED] = {"HEALED", FENCED_WRITE | VERB_KEY,
     FIELDS({BIT(healed.of_mark, flags, 0x40)},
            {BIT(healed.lazy, mode, 1)},
@@ -158,7 +158,7 @@ static const struct verb {
            {BIT(purge.upload_is_named, small, 1)},
            {VERSION(purge.floor, FIELD_VERSION), UNLESS_MODE_BIT(RECORD_BUCKET)}),
     FIELDS(STALE)},
-  [PEER_INSTALL] = {"INSTALL", VERB_WRITES | VERB_VOTES, NULL,
+  [PEER_INSTALL] = {"INSTALL", VERB_WRITES | VERB_VOTES, nullptr,
     FIELDS({REPLY_VALUE(install.opened, ver.nonce), IF_OPENS},
            {REPLY_VALUE(install.highest, ver), IF_RETIRES},
            {REPLY_BIT(install.intact, 0x04)})},
@@ -276,7 +276,7 @@ struct wire_reply wire_pack_reply(const struct peer_request *req, const struct p
   const unsigned form = reply_form(req, reply->err);
   struct wire_reply wire = {0};
   for (const struct field *f = verb_of(req->verb)->reply; f && f->kind; f++)
-    if ((form & f->mask) == f->form) field_pack(f, reply, &wire, NULL);
+    if ((form & f->mask) == f->form) field_pack(f, reply, &wire, nullptr);
   return wire;
 }
 

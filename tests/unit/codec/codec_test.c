@@ -205,7 +205,7 @@ Test(codec_limits, reed_sol_van_beyond_its_limits_is_refused_and_not_mds) {
     struct profile p = profile_of(TECHNIQUE_REED_SOL_VAN, k, 4);
     cr_assert_eq(codec_check(&p, why, sizeof why), ERR_INVALID);
     cr_assert_str_eq(why, "reed_sol_van with m=4 is proven only up to k=21");
-    struct codec *c = NULL;
+    struct codec *c = nullptr;
     cr_assert_eq(codec_new(&p, &c), ERR_INVALID);
     cr_assert_null(c);
     if (broken == 0) broken += !is_mds(TECHNIQUE_REED_SOL_VAN, k, 4, 50000, &tried);
@@ -278,7 +278,7 @@ Test(codec_plan, a_single_loss_takes_the_xor_path) {
 Test(codec_plan, what_cannot_be_rebuilt_is_refused) {
   struct profile p = profile_of(TECHNIQUE_CAUCHY, 4, 2);
   struct codec *c;
-  struct codec_plan *plan = NULL;
+  struct codec_plan *plan = nullptr;
   cr_assert_eq(codec_new(&p, &c), 0);
   cr_assert_eq(codec_plan_get(c, 0x07, 0x08, &plan), ERR_UNAVAILABLE);
   cr_assert_eq(codec_plan_get(c, 0xffffffc7, 0x08, &plan), ERR_UNAVAILABLE,
@@ -312,7 +312,7 @@ Test(codec_plan, plans_outlive_their_place_in_the_cache) {
   uint8_t memory[20][16] = {{0}}, *units[20];
   for (unsigned i = 0; i < 20; i++) units[i] = memory[i];
   codec_plan_run(first, units, 16); /* still whole: the sanitizer watches */
-  codec_plan_put(NULL, first);
+  codec_plan_put(nullptr, first);
 }
 
 /* What a thread remembers must be this codec's, not that of one that stood at the same address. */
@@ -343,7 +343,7 @@ Test(codec_plan, a_thread_remembers_no_plan_of_another_codec) {
 }
 
 Test(codec, the_self_test_passes_under_the_calibrated_kernel) {
-  xor_kernel_calibrate(65536, 2, NULL);
+  xor_kernel_calibrate(65536, 2, nullptr);
   cr_assert_not_null(xor_kernel_name());
   cr_assert_eq(codec_self_test(), 0);
   cr_assert_eq(xor_kernel_select("sse9"), ERR_NOT_FOUND);

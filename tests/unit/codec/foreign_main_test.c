@@ -51,7 +51,7 @@ static unsigned erasurecode_losses(int desc, struct bed_stripe *s, char **fragme
     /* Ours: units are their payloads here. */
     CHECK(bed_stripe_rebuild(s, s->all & ~lost, lost) == 0);
     /* Theirs, out of fragments with our payloads. */
-    char *there[MAP_SLOTS_MAX], *out = NULL;
+    char *there[MAP_SLOTS_MAX], *out = nullptr;
     int count = 0;
     uint64_t out_len = 0;
     for (unsigned i = 0; i < s->n; i++) {
@@ -82,7 +82,7 @@ static bool erasurecode_shape(const struct shape *shape, size_t size) {
   uint8_t *body = malloc(size);
   CHECK(body);
   bed_fill(body, size, (uint32_t)size);
-  char **data = NULL, **parity = NULL, *fragments[MAP_SLOTS_MAX] = {NULL};
+  char **data = nullptr, **parity = nullptr, *fragments[MAP_SLOTS_MAX] = {nullptr};
   uint64_t fragment_len = 0;
   CHECK(liberasurecode_encode(desc, (const char *)body, size, &data, &parity, &fragment_len) == 0);
 

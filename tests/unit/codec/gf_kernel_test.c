@@ -35,7 +35,7 @@ static void bed_open(struct bed *b) {
   size_t room = DIV_UP(LEN_MAX + 64, b->page) * b->page;
   for (unsigned u = 0; u < UNITS_MAX; u++) {
     b->map[u] =
-        mmap(NULL, room + b->page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        mmap(nullptr, room + b->page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     cr_assert_neq(b->map[u], MAP_FAILED);
     b->end[u] = b->map[u] + room;
     cr_assert_eq(mprotect(b->end[u], b->page, PROT_NONE), 0);
@@ -76,7 +76,7 @@ static void check(struct bed *b, unsigned k, unsigned rows, size_t len, size_t s
   before = sums;
   for (int summing = 0; summing <= 1; summing++) {
     for (unsigned r = 0; r < rows; r++) memset(out[r], 0x5a, len);
-    gf_kernel_run(products, k, rows, in, out, len, summing ? &sums : NULL);
+    gf_kernel_run(products, k, rows, in, out, len, summing ? &sums : nullptr);
     for (unsigned r = 0; r < rows; r++) {
       cr_assert(len == 0 || memcmp(out[r], expected[r], len) == 0, "%u+%u, %zu bytes", k, rows,
                 len);
@@ -109,7 +109,7 @@ Test(gf_kernel, every_coefficient_multiplies_every_byte) {
   for (unsigned i = 0; i < 256; i++) bytes[i] = (uint8_t)i;
   for (unsigned c = 0; c < 256; c++) {
     uint64_t matrix = gf_kernel_matrix((uint8_t)c);
-    gf_kernel_run(&matrix, 1, 1, &in, &out, sizeof product, NULL);
+    gf_kernel_run(&matrix, 1, 1, &in, &out, sizeof product, nullptr);
     for (unsigned i = 0; i < 256; i++) cr_assert_eq(product[i], multiply((uint8_t)c, (uint8_t)i));
   }
 }
@@ -138,10 +138,10 @@ Test(gf_kernel, isal_gives_the_same) {
     }
     struct codec *c;
     cr_assert_eq(codec_new(&profiles[p], &c), 0);
-    codec_encode_crc(c, data, a, LEN, NULL, sums);
+    codec_encode_crc(c, data, a, LEN, nullptr, sums);
     codec_allow_gfni(false);
     cr_assert_not(codec_uses_gfni());
-    codec_encode_crc(c, data, b, LEN, NULL, plain);
+    codec_encode_crc(c, data, b, LEN, nullptr, plain);
     codec_allow_gfni(true);
     for (unsigned i = 0; i < n - k; i++) cr_assert_eq(memcmp(a[i], b[i], LEN), 0);
     cr_assert_eq(memcmp(sums, plain, n * sizeof *sums), 0);

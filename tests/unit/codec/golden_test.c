@@ -94,7 +94,7 @@ static void check_golden_file(void) {
   cr_assert(f && line && b, "%s (KOFN_SOURCE_DIR names the source)", path);
   unsigned blobs = 0, chunks = 0, technique_seen = 0;
   while (fgets(line, LINE_MAX_, f)) {
-    char technique[32], sha[65], digest[33], *crcs = NULL, *hex = NULL;
+    char technique[32], sha[65], digest[33], *crcs = nullptr, *hex = nullptr;
     unsigned k, m, unit, index, len;
     unsigned long size;
     if (sscanf(line, "blob %31s %u %u %u %lu", technique, &k, &m, &unit, &size) == 5) {

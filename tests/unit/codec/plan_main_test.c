@@ -54,18 +54,18 @@ static void *decode_many(void *arg) {
     if (memcmp(memory, original, sizeof memory) != 0) atomic_fetch_add(&wrong, 1);
     atomic_fetch_add(&decoded, 1);
   }
-  return NULL;
+  return nullptr;
 }
 
 static void *change_kernels(void *arg) {
   while (!atomic_load(&done)) {
-    xor_kernel_calibrate(4096, 2, NULL); /* as a server's start would, with threads of its own */
+    xor_kernel_calibrate(4096, 2, nullptr); /* as a server's start would, with threads of its own */
     for (unsigned i = 0; xor_kernel_at(i); i++) {
       if (xor_kernel_select(xor_kernel_at(i)) < 0 || codec_self_test() < 0)
         atomic_fetch_add(&wrong, 1);
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 int main(void) {
@@ -80,14 +80,14 @@ int main(void) {
 
   pthread_t threads[THREADS], changer;
   unsigned seeds[THREADS];
-  if (pthread_create(&changer, NULL, change_kernels, NULL) != 0) return 1;
+  if (pthread_create(&changer, nullptr, change_kernels, nullptr) != 0) return 1;
   for (unsigned i = 0; i < THREADS; i++) {
     seeds[i] = i;
-    if (pthread_create(&threads[i], NULL, decode_many, &seeds[i]) != 0) return 1;
+    if (pthread_create(&threads[i], nullptr, decode_many, &seeds[i]) != 0) return 1;
   }
-  for (unsigned i = 0; i < THREADS; i++) pthread_join(threads[i], NULL);
+  for (unsigned i = 0; i < THREADS; i++) pthread_join(threads[i], nullptr);
   atomic_store(&done, true);
-  pthread_join(changer, NULL);
+  pthread_join(changer, nullptr);
   unsigned cached = codec->plans.count;
   codec_free(codec);
   struct codec_stats stats;

@@ -47,14 +47,14 @@ static struct bed *bed_new(unsigned hosts, unsigned drives, unsigned k, unsigned
 
 static struct cluster_map *build(struct bed *b) {
   struct config_error e = {""};
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   cr_assert_eq(cluster_map_build(&b->s, &map, &e), 0, "%s", e.text);
   return map;
 }
 
 static const char *refusal(struct bed *b) {
   static struct config_error e;
-  struct cluster_map *map = NULL;
+  struct cluster_map *map = nullptr;
   e.text[0] = 0;
   cr_assert_eq(cluster_map_build(&b->s, &map, &e), ERR_CONFIG);
   cr_assert_null(map);
@@ -102,7 +102,7 @@ Test(quorum, a_new_pool_writes_without_a_host_wherever_q_drives_are_left) {
               {4, 3, 8, 4, 9, 9}, {2, 2, 2, 2, 3, 3}, {2, 1, 1, 1, 2, 2}, {3, 1, 2, 1, 2, 2}};
   for (unsigned i = 0; i < ARRAY_LEN(rows); i++) {
     struct bed *b = bed_new(rows[i].hosts, rows[i].drives, rows[i].k, rows[i].m);
-    struct cluster_map *map = build(b), *older = cluster_map_as_founded(map, &b->s, NULL),
+    struct cluster_map *map = build(b), *older = cluster_map_as_founded(map, &b->s, nullptr),
                        *again = cluster_map_as_founded(older, &b->s, map);
     cr_assert(map->pools[1].w == rows[i].w && map->pools[1].w_first == rows[i].w, "row %u", i);
     cr_assert_eq(older->pools[1].w_first, rows[i].older_w, "row %u", i);
@@ -221,7 +221,7 @@ Test(cluster_map, layouts_that_are_refused) {
   b->pools[0].name = (char *)"p";
   b->pools[0].technique = (char *)"magic";
   cr_assert_str_eq(refusal(b), "f:9: pools[p].technique: \"magic\" is unknown");
-  b->pools[0].technique = NULL;
+  b->pools[0].technique = nullptr;
   b->pools[0].m = 40;
   cr_assert_str_eq(refusal(b), "f:9: pools[p]: k + m = 44 is out of range (1 to 32)");
   b->pools[0].m = 2;
@@ -231,10 +231,10 @@ Test(cluster_map, layouts_that_are_refused) {
   cr_assert_not_null(strstr(refusal(b), "pools[p].drives: h0/d9 is not a drive"));
   b->pools[0].drives = twice;
   cr_assert_not_null(strstr(refusal(b), "pools[p].drives: h0//d0 is listed twice"));
-  b->pools[0].drives = NULL;
+  b->pools[0].drives = nullptr;
   b->s.default_pool = (char *)"q";
   cr_assert_str_eq(refusal(b), "f: default_pool: names no pool of this file");
-  b->s.default_pool = NULL;
+  b->s.default_pool = nullptr;
   b->s.server.host = (char *)"h7";
   cr_assert_str_eq(refusal(b), "f: server.host: \"h7\" is not one of the hosts");
   free(b);
@@ -320,7 +320,7 @@ Test(cluster_map, partitions_follow_the_drives_and_only_an_unusual_number_is_in_
                                       {100, 10, 2, 1, 8192}, {128, 8, 1, 1, 16384}};
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     struct bed *b = bed_new(cases[i][0], cases[i][1], cases[i][2], cases[i][3]);
-    struct cluster_map *map = build(b), *parsed = NULL;
+    struct cluster_map *map = build(b), *parsed = nullptr;
     char *text = cluster_map_canonical(map);
     cr_assert_eq(!strstr(text, "partitions"), cases[i][4] == 1024);
     cr_assert_eq(cluster_map_parse(text, &parsed), 0);

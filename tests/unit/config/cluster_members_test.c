@@ -18,7 +18,7 @@ static struct config_error error;
 
 static struct config *file_of(const char *hosts, const char *pools) {
   char text[2048];
-  struct config *s = NULL;
+  struct config *s = nullptr;
   snprintf(text, sizeof text, "{hosts: [%s], pools: [%s]}", hosts, pools);
   cr_assert_eq(topology_parse("f", slice_str(text), &s, &error), 0, "%s", error.text);
   return s;
@@ -27,7 +27,7 @@ static struct config *file_of(const char *hosts, const char *pools) {
 /* Returns the first map, as its text gives it. */
 static struct cluster_map *first_of(const char *hosts, const char *pools) {
   struct config *s = file_of(hosts, pools), on_n1 = *s;
-  struct cluster_map *built = NULL, *parsed = NULL;
+  struct cluster_map *built = nullptr, *parsed = nullptr;
   on_n1.server.host = s->hosts[0].id;
   cr_assert_eq(cluster_map_build(&on_n1, &built, &error), 0, "%s", error.text);
   char *text = cluster_map_canonical(built);
@@ -132,7 +132,7 @@ Test(members, only_a_line_in_the_file_changes_w_and_the_first_one_stays) {
 }
 
 Test(members, a_changed_w_is_appended_to_the_released_form_and_checked) {
-  struct cluster_map *map = first_of(SIX_DRIVES, WIDE(", write_quorum: 5")), *decoded = NULL;
+  struct cluster_map *map = first_of(SIX_DRIVES, WIDE(", write_quorum: 5")), *decoded = nullptr;
   uint8_t *plain, *changed;
   size_t plain_len, len;
   cr_assert_eq(cluster_map_encode(map, &plain, &plain_len), 0);
@@ -197,7 +197,7 @@ Test(members, a_pool_that_stays_unsafe_keeps_its_drives) {
   cr_assert_eq(map->pools[1].drive_count, 2u);
 
   struct config *s = file_of(THREE, both);
-  struct cluster_map *spread = NULL;
+  struct cluster_map *spread = nullptr;
   s->cluster.allow_unsafe_layout = true;
   cr_assert_eq(cluster_map_merge(map, s, &spread, &error), 0);
   cr_assert_eq(spread->pools[1].drive_count, 3u);

@@ -45,7 +45,7 @@ const char *write_key(const char *name, const char *text) {
 /* The refusal of a text without the directory in front: "kofn.yaml:3: ..." */
 const char *refusal(const char *text) {
   static struct config_error e;
-  struct config *s = NULL;
+  struct config *s = nullptr;
   e.text[0] = 0;
   int err = config_load(write_file("kofn.yaml", text), &s, &e);
   cr_assert_eq(err, ERR_CONFIG, "accepted:\n%s", text);
@@ -56,7 +56,7 @@ const char *refusal(const char *text) {
 
 struct config *accept_settings(const char *text) {
   struct config_error e = {""};
-  struct config *s = NULL;
+  struct config *s = nullptr;
   int err = config_load(write_file("kofn.yaml", text), &s, &e);
   cr_assert_eq(err, 0, "%s", e.text);
   return s;

@@ -48,7 +48,7 @@ Test(config, deep_nesting_and_many_anchors_are_refused) {
 
 Test(config, files_that_cannot_be_read) {
   struct config_error e;
-  struct config *s = NULL;
+  struct config *s = nullptr;
   cr_assert_eq(config_load("/nonexistent/kofn.yaml", &s, &e), ERR_CONFIG);
   cr_assert_str_eq(e.text,
                    "/nonexistent/kofn.yaml: No such file or directory; `namei -l "
@@ -420,7 +420,7 @@ Test(config, a_wrong_environment_is_named) {
 }
 
 Test(config, what_is_printed_is_read_back_and_shows_no_secret) {
-  char *first = NULL, *second = NULL;
+  char *first = nullptr, *second = nullptr;
   size_t first_len, second_len;
   char text[1024];
   snprintf(text, sizeof text,

@@ -36,7 +36,7 @@ static const char *good_value(const struct field *f) {
   if (f->type == FIELD_ACCESS_KEY) return "access";
   if (f->type == FIELD_SECRET) return "secretsecret";
   cr_assert_fail("no good value for %s", f->name);
-  return NULL;
+  return nullptr;
 }
 
 struct document {
@@ -59,13 +59,13 @@ static void add_fields(struct document *d, enum section section, const char *fir
   const struct field *f;
   char line[4096];
   d->owner_line[section] = d->line + 1;
-  for (unsigned i = 0; (f = schema_field_at(section, i)) != NULL; i++) {
-    const char *value = NULL;
+  for (unsigned i = 0; (f = schema_field_at(section, i)) != nullptr; i++) {
+    const char *value = nullptr;
     if (f->type == FIELD_LIST) continue; /* add_list */
     if (f->required) value = good_value(f);
     if (f == d->broken) value = d->value;
     /* A secret's file replaces the secret. */
-    if (d->broken && d->broken->type == FIELD_SECRET_FILE && f + 1 == d->broken) value = NULL;
+    if (d->broken && d->broken->type == FIELD_SECRET_FILE && f + 1 == d->broken) value = nullptr;
     if (!value) continue;
     snprintf(line, sizeof line, "%s%s: %s", first, f->name, value);
     add_line(d, line);
@@ -76,9 +76,9 @@ static void add_fields(struct document *d, enum section section, const char *fir
 
 static void add_list(struct document *d, enum section section, const char *head, const char *first,
                      const char *indent) {
-  const struct field *f = NULL;
+  const struct field *f = nullptr;
   enum section owner = schema_sections[section].parent;
-  for (unsigned i = 0; owner != SECTION_TOP && (f = schema_field_at(owner, i)) != NULL; i++) {
+  for (unsigned i = 0; owner != SECTION_TOP && (f = schema_field_at(owner, i)) != nullptr; i++) {
     if (f->type == FIELD_LIST) break;
   }
   if (d->broken && f == d->broken) { /* the list itself is broken */
@@ -156,7 +156,7 @@ static void expect_refusal(struct document *d, int line, const char *value) {
   char want[64], range[SCHEMA_RANGE_BYTES_MAX], path[SCHEMA_PATH_BYTES_MAX];
   enum section section = d->broken->section;
   const struct section_row *row = &schema_sections[section];
-  struct place p = {section, row->is_list ? 0 : -1, -1, d->broken->name, 0, NULL};
+  struct place p = {section, row->is_list ? 0 : -1, -1, d->broken->name, 0, nullptr};
   if (row->is_list && row->parent != SECTION_TOP) p.sub_index = 0;
   d->value = value;
   build(d);
@@ -193,7 +193,7 @@ Test(config_schema, every_required_field_is_missed_by_name) {
     if (d.broken->section == SECTION_HOST_DRIVES || d.broken->section == SECTION_BUCKETS) {
       expect_refusal(&d, 0, "\"\""); /* an item without its only field is no mapping */
     } else {
-      expect_refusal(&d, line, NULL);
+      expect_refusal(&d, line, nullptr);
     }
     tested++;
   }

@@ -31,11 +31,11 @@ static bool base64_exact(struct slice text, uint8_t *out, size_t len) {
 }
 
 json_t *minio_base64_json(struct slice text) {
-  if (text.len == 0) return NULL;
+  if (text.len == 0) return nullptr;
   _cleanup_free_ uint8_t *plain = xcalloc(text.len, 1);
   const int len = base64_decode(text, plain, text.len);
-  json_auto_t *doc = len > 0 ? json_loadb((const char *)plain, (size_t)len, 0, NULL) : NULL;
-  return json_is_object(doc) ? json_incref(doc) : NULL;
+  json_auto_t *doc = len > 0 ? json_loadb((const char *)plain, (size_t)len, 0, nullptr) : nullptr;
+  return json_is_object(doc) ? json_incref(doc) : nullptr;
 }
 
 /* `sealed` ends with the tag. */
@@ -45,9 +45,9 @@ static bool aead_open(bool chacha, const uint8_t *key, const uint8_t *nonce,
   const size_t len = sealed.len - TAG_LEN;
   int unused;
   const bool good =
-      EVP_DecryptInit_ex(evp, chacha ? EVP_chacha20_poly1305() : EVP_aes_256_gcm(), NULL, key,
+      EVP_DecryptInit_ex(evp, chacha ? EVP_chacha20_poly1305() : EVP_aes_256_gcm(), nullptr, key,
                          nonce) &&
-      EVP_DecryptUpdate(evp, NULL, &unused, associated.data, (int)associated.len) &&
+      EVP_DecryptUpdate(evp, nullptr, &unused, associated.data, (int)associated.len) &&
       EVP_DecryptUpdate(evp, out, &unused, sealed.data, (int)len) &&
       EVP_CIPHER_CTX_ctrl(evp, EVP_CTRL_AEAD_SET_TAG, TAG_LEN, (void *)(sealed.data + len)) &&
       EVP_DecryptFinal_ex(evp, out + len, &unused) > 0;
@@ -139,7 +139,7 @@ static bool hchacha20(const uint8_t *key, const uint8_t iv[16], uint8_t out[MINI
   EVP_CIPHER_CTX *evp = alloc_checked(EVP_CIPHER_CTX_new());
   uint32_t block[16] = {0}, input[8];
   int len;
-  const bool good = EVP_EncryptInit_ex(evp, EVP_chacha20(), NULL, key, iv) &&
+  const bool good = EVP_EncryptInit_ex(evp, EVP_chacha20(), nullptr, key, iv) &&
                     EVP_EncryptUpdate(evp, (uint8_t *)block, &len, (uint8_t *)block, sizeof block);
   EVP_CIPHER_CTX_free(evp);
   memcpy(input, SLICE_LIT("expand 32-byte k").data, 16);
@@ -218,7 +218,7 @@ const char *minio_object_key(const struct minio_secrets *secrets, const struct m
   if (!data_key_open(secrets, minio_attr(r, MINIO_SSE "s3-kms-sealed-key"), context, ret_key))
     return "it is encrypted by an external KMS, or MINIO_KMS_SECRET_KEY is missing or wrong";
   return object_key_open(r, slice_of(path, len), ret_key)
-             ? NULL
+             ? nullptr
              : "its encrypted key is damaged, or has the old format DARE 1.0";
 }
 
@@ -233,7 +233,7 @@ static bool config_open_by_kms(const struct minio_secrets *secrets, const char *
   struct envelope_key key = {.suite = ENVELOPE_ARGON2ID_AES_GCM};
   if (get_u8(&in) != 1) return false;
   const struct slice text = get_bytes(&in, get_le(&in, 4));
-  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+  json_auto_t *doc = json_loadb((const char *)text.data, text.len, 0, nullptr);
   json_auto_t *context = json_pack("{s:s}", ".minio.sys", context_path);
   if (!base64_exact(minio_json_text(doc, "nonce"), head + ENVELOPE_SALT_LEN + 1,
                     ENVELOPE_NONCE_LEN) ||
@@ -273,7 +273,7 @@ int minio_config_parse(const struct minio_secrets *secrets, const char *path, st
       return -ENOKEY;
     file = written(&plain);
   }
-  json_auto_t *doc = json_loadb((const char *)file.data, file.len, 0, NULL);
+  json_auto_t *doc = json_loadb((const char *)file.data, file.len, 0, nullptr);
   if (!json_is_object(doc)) return ERR_CORRUPT;
   *ret_doc = json_incref(doc);
   return 0;

@@ -71,15 +71,15 @@ static json_t *policy_convert(json_t *doc) {
 
 static json_t *user_convert(json_t *doc) {
   json_t *credentials = json_object_get(doc, "credentials");
-  return minio_json_text(credentials, "secretKey").len ? json_copy(credentials) : NULL;
+  return minio_json_text(credentials, "secretKey").len ? json_copy(credentials) : nullptr;
 }
 
 static json_t *token_claims(const char *token) {
-  const char *dot = token ? strchr(token, '.') : NULL;
-  if (!dot) return NULL;
+  const char *dot = token ? strchr(token, '.') : nullptr;
+  if (!dot) return nullptr;
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = strlen(dot)};
-  if (!base64url_decode(slice_of(dot + 1, strcspn(dot + 1, ".")), &text)) return NULL;
-  return json_loadb((const char *)text.data, text.len, 0, NULL);
+  if (!base64url_decode(slice_of(dot + 1, strcspn(dot + 1, ".")), &text)) return nullptr;
+  return json_loadb((const char *)text.data, text.len, 0, nullptr);
 }
 
 /* An account whose policy cannot be read must not get all the rights of its user. */
@@ -89,7 +89,7 @@ static json_t *account_convert(json_t *doc) {
   json_auto_t *policy = minio_base64_json(minio_json_text(claims, "sessionPolicy"));
   const bool inherits =
       slice_eq(minio_json_text(claims, "sa-policy"), SLICE_LIT("inherited-policy"));
-  if (!policy && !inherits) return NULL;
+  if (!policy && !inherits) return nullptr;
   json_object_set(account, "parent", json_object_get(account, "parentUser"));
   json_object_set(account, "claims", claims);
   if (policy) json_object_set(account, "sessionPolicy", policy);

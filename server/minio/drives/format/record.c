@@ -178,7 +178,7 @@ static int id_cmp(const void *a, const void *b) {
 
 struct minio_record *minio_records_find(const struct minio_records *list, const struct id128 *id) {
   const struct minio_record wanted = {.id = *id};
-  return list->count ? bsearch(&wanted, list->items, list->count, sizeof wanted, id_cmp) : NULL;
+  return list->count ? bsearch(&wanted, list->items, list->count, sizeof wanted, id_cmp) : nullptr;
 }
 
 static const char *records_parse(struct slice body, bool has_headers, struct minio_records *list) {
@@ -204,13 +204,13 @@ static const char *records_parse(struct slice body, bool has_headers, struct min
     if (!good) return MALFORMED;
   }
   qsort(list->items, list->count, sizeof *list->items, id_cmp);
-  return NULL;
+  return nullptr;
 }
 
 static uint32_t body_checksum(struct slice body) {
   struct checksum sum;
   uint8_t hash[8];
-  alloc_checked(checksum_begin(&sum, CHECKSUM_XXHASH64) == 0 ? &sum : NULL);
+  alloc_checked(checksum_begin(&sum, CHECKSUM_XXHASH64) == 0 ? &sum : nullptr);
   checksum_update(&sum, body.data, body.len);
   checksum_end(&sum, hash);
   return load_be32(hash + 4);
@@ -299,5 +299,5 @@ const char *fs_json_parse(json_t *doc, const char *key, struct minio_record *r) 
     r->parts[0] = (struct minio_part){1, r->stored_size};
     r->part_count = 1;
   }
-  return NULL;
+  return nullptr;
 }

@@ -17,7 +17,7 @@ void minio_version_reject(struct minio_version *v, enum minio_state state, const
   va_list args;
   free(v->problem);
   va_start(args, format);
-  if (vasprintf(&v->problem, format, args) < 0) alloc_checked(NULL);
+  if (vasprintf(&v->problem, format, args) < 0) alloc_checked(nullptr);
   va_end(args);
   v->state = state;
   v->marker = false; /* A copy sends a marker without asking about it. */
@@ -133,7 +133,7 @@ static const char *unsupported_reason(const struct minio_record *r) {
   if (compression.data && !slice_eq(compression, SLICE_LIT("klauspost/compress/s2")) &&
       !slice_eq(compression, SLICE_LIT("golang/snappy/LZ77")))
     return "it is compressed in an unknown format";
-  return NULL;
+  return nullptr;
 }
 
 struct minio_version minio_version_of(const struct minio_record *r, const char *path,

@@ -87,7 +87,7 @@ Test(lane_hash, every_length_with_every_cut) {
         struct lane_hash h;
         lane_hash_begin(&h, kind);
         lane_hash_update(&h, bytes, cut);
-        lane_hash_update(&h, NULL, 0);
+        lane_hash_update(&h, nullptr, 0);
         lane_hash_update(&h, bytes + cut, len - cut);
         cr_assert(ends_as(&h, bytes, len), "%zu bytes, cut at %zu", len, cut);
       }

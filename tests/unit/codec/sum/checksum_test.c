@@ -148,7 +148,7 @@ Test(checksum, names_and_texts) {
   cr_assert_eq(kind, CHECKSUM_CRC64NVME);
   cr_assert_eq(checksum_kind_of(SLICE_LIT("crc"), &kind), ERR_INVALID);
   cr_assert_eq(checksum_kind_of(SLICE_LIT("md4"), &kind), ERR_INVALID);
-  cr_assert_eq(checksum_kind_of((struct slice){NULL, 0}, &kind), ERR_INVALID);
+  cr_assert_eq(checksum_kind_of((struct slice){nullptr, 0}, &kind), ERR_INVALID);
   static const char *const bad[] = {
       "",         "NhCmhg=",  "NhCmhg", "NhCm",
       "NhCmhgA=", "NhCmh!==", "====",   "NhCmhg==NhCmhg==NhCmhg==NhCmhg==NhCmhg==NhCmhg=="};

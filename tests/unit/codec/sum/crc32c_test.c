@@ -67,7 +67,8 @@ Test(crc32c, zeros_behind_a_sum_are_added_without_a_pass) {
 
 Test(crc32c, nothing_beyond_a_page_is_read) {
   size_t page = (size_t)sysconf(_SC_PAGESIZE);
-  uint8_t *map = mmap(NULL, 3 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  uint8_t *map =
+      mmap(nullptr, 3 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   cr_assert_neq(map, MAP_FAILED);
   for (size_t i = 0; i < page; i++) map[page + i] = (uint8_t)(i * 7);
   cr_assert_eq(mprotect(map, page, PROT_NONE), 0);

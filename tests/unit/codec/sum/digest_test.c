@@ -17,7 +17,7 @@ Test(crc32c, the_vectors_of_rfc_3720) {
   cr_assert_eq(crc32c(0, bytes, 32), 0x62a8ab43u);
   for (int i = 0; i < 32; i++) bytes[i] = (uint8_t)i;
   cr_assert_eq(crc32c(0, bytes, 32), 0x46dd794eu);
-  cr_assert_eq(crc32c(0, NULL, 0), 0u);
+  cr_assert_eq(crc32c(0, nullptr, 0), 0u);
   for (size_t cut = 0; cut <= 9; cut++) {
     cr_assert_eq(crc32c(crc32c(0, "123456789", cut), &"123456789"[cut], 9 - cut), 0xe3069283u);
   }
@@ -31,7 +31,8 @@ Test(crc32c, a_unit_in_another_place_has_another_crc) {
   cr_assert_neq(crc, unit_crc(&id, 2, 4, "data", 4));
   cr_assert_neq(crc, unit_crc(&id, 2, 3, "datb", 4));
   cr_assert_neq(crc, unit_crc(&id, 2, 3, "data", 3));
-  cr_assert_neq(unit_crc(&id, 2, 3, NULL, 0), unit_crc(&id, 2, 4, NULL, 0), "empty units too");
+  cr_assert_neq(unit_crc(&id, 2, 3, nullptr, 0), unit_crc(&id, 2, 4, nullptr, 0),
+                "empty units too");
   cr_assert_eq(crc, unit_crc(&id, 2, 3, "data", 4));
 }
 
@@ -46,7 +47,7 @@ Test(digest, md5_and_sha256_of_abc) {
   struct digest d;
   cr_assert_eq(digest_begin(&d, DIGEST_MD5), 0);
   digest_update(&d, "a", 1);
-  digest_update(&d, NULL, 0);
+  digest_update(&d, nullptr, 0);
   digest_update(&d, "bc", 2);
   digest_end(&d, out);
   expect_hex(out, MD5_LEN, "900150983cd24fb0d6963f7d28e17f72");
@@ -55,7 +56,7 @@ Test(digest, md5_and_sha256_of_abc) {
   digest_update(&d, "abc", 3);
   digest_end(&d, out);
   expect_hex(out, SHA256_LEN, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
-  sha256(NULL, 0, out);
+  sha256(nullptr, 0, out);
   expect_hex(out, SHA256_LEN, "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
   cr_assert_eq(digest_begin(&d, DIGEST_MD5), 0);
   digest_end(&d, out);
@@ -70,7 +71,7 @@ Test(digest, hmac_of_rfc_4231) {
   uint8_t out[SHA256_LEN];
   hmac_sha256(SLICE_LIT("Jefe"), SLICE_LIT("what do ya want for nothing?"), out);
   expect_hex(out, SHA256_LEN, "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843");
-  hmac_sha256((struct slice){NULL, 0}, (struct slice){NULL, 0}, out);
+  hmac_sha256((struct slice){nullptr, 0}, (struct slice){nullptr, 0}, out);
   expect_hex(out, SHA256_LEN, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
   cr_assert(digest_equal("abc", "abc", 3));
   cr_assert_not(digest_equal("abc", "abd", 3));

@@ -34,7 +34,7 @@ struct guarded {
 static struct guarded guarded_new(size_t len) {
   size_t page = (size_t)sysconf(_SC_PAGESIZE), room = DIV_UP(len + 1, page) * page;
   struct guarded g = {.bytes = room + 2 * page};
-  g.map = mmap(NULL, g.bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  g.map = mmap(nullptr, g.bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   cr_assert_neq(g.map, MAP_FAILED);
   cr_assert_eq(mprotect(g.map, page, PROT_NONE), 0);
   cr_assert_eq(mprotect(g.map + page + room, page, PROT_NONE), 0);
@@ -128,7 +128,7 @@ Test(xor_kernel, large_blocks_go_to_the_large_kernel) {
   const uint8_t *src[] = {memory, memory + len, memory + 2 * len};
   uint8_t *dst = memory + 3 * len;
   for (size_t i = 0; i < 3 * len; i++) memory[i] = (uint8_t)(i * i >> 3);
-  xor_kernel_calibrate(65536, 2, NULL);
+  xor_kernel_calibrate(65536, 2, nullptr);
   xor_blocks(dst, src, n, len);
   for (size_t i = 0; i < len; i++) cr_assert_eq(dst[i], src[0][i] ^ src[1][i] ^ src[2][i]);
   free(memory);
@@ -157,7 +157,7 @@ Test(xor_kernel, calibration_measures_all_and_a_name_pins_both) {
 }
 
 Test(xor_kernel, auto_goes_back_to_what_was_found) {
-  xor_kernel_calibrate(65536, 2, NULL);
+  xor_kernel_calibrate(65536, 2, nullptr);
   char small[32], large[32];
   snprintf(small, sizeof small, "%s", xor_kernel_name());
   snprintf(large, sizeof large, "%s", xor_kernel_large_name());
@@ -170,7 +170,7 @@ Test(xor_kernel, auto_goes_back_to_what_was_found) {
 Test(xor_kernel, calibration_avoids_kernels_that_lower_the_clock) {
   if (!cpu_throttles_512_bits()) cr_skip_test("no kernel lowers this CPU's clock");
   for (unsigned round = 0; round < 10; round++) {
-    xor_kernel_calibrate(4096, 1, NULL);
+    xor_kernel_calibrate(4096, 1, nullptr);
     const char *names[] = {xor_kernel_name(), xor_kernel_large_name()};
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
       cr_assert(!strstr(names[i], "512") && strcmp(names[i], "isal") != 0, "%s", names[i]);

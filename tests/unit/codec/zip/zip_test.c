@@ -21,7 +21,7 @@ static int read_file(size_t len, size_t flipped, const char *name, struct byte_w
   struct zip zip;
   for (size_t i = 0; i < len; i++) {
     const char digits[] = {archive[2 * i], archive[2 * i + 1], 0};
-    bytes[i] = (uint8_t)(strtoul(digits, NULL, 16) ^ (i == flipped ? 0x81 : 0));
+    bytes[i] = (uint8_t)(strtoul(digits, nullptr, 16) ^ (i == flipped ? 0x81 : 0));
   }
   int err = zip_open(slice_of(bytes, len), &zip);
   if (err == 0) err = zip_read(&zip, slice_str(name), w);

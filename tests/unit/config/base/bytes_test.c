@@ -34,7 +34,7 @@ Test(bytes, what_is_written_is_read) {
   cr_assert_not(r.failed);
   byte_writer_free(&w);
   byte_writer_free(&w);
-  byte_writer_free(NULL);
+  byte_writer_free(nullptr);
 }
 
 Test(bytes, every_shorter_input_fails_and_stays_failed) {
@@ -53,7 +53,7 @@ Test(bytes, every_shorter_input_fails_and_stays_failed) {
     cr_assert(r.failed, "%zu of %zu bytes", len, w.len);
     const uint8_t *at = r.at;
     cr_assert_eq(get_u8(&r), 0);
-    cr_assert_eq(get_bytes(&r, 0).data, NULL, "nothing more comes after a failure");
+    cr_assert_eq(get_bytes(&r, 0).data, nullptr, "nothing more comes after a failure");
     cr_assert_eq(r.at, at);
   }
   byte_writer_free(&w);
@@ -65,7 +65,7 @@ Test(bytes, every_shorter_input_fails_and_stays_failed) {
   r = byte_reader_of(SLICE_LIT("abc"));
   get_bytes(&r, SIZE_MAX);
   cr_assert(r.failed);
-  r = byte_reader_of((struct slice){NULL, 0});
+  r = byte_reader_of((struct slice){nullptr, 0});
   cr_assert_eq(get_bytes(&r, 0).len, 0u);
   cr_assert_not(r.failed, "nothing out of nothing is fine");
 }

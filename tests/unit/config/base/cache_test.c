@@ -23,7 +23,7 @@ static void end(void) {
 static bool store(const char *name, int value, uint64_t read_ms) {
   int *to = cache_store(cache, slice_str(name), read_ms);
   if (to) *to = value;
-  return to != NULL;
+  return to != nullptr;
 }
 
 static int held(const char *name) {

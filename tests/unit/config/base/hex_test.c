@@ -29,7 +29,7 @@ Test(hex, every_byte_is_encoded_as_printf_does) {
 Test(hex, only_digits_have_a_value) {
   for (int c = 0; c < 256; c++) {
     char text[2] = {(char)c, 0};
-    cr_assert_eq(hex_value((uint8_t)c), isxdigit(c) ? strtol(text, NULL, 16) : -1, "byte %d", c);
+    cr_assert_eq(hex_value((uint8_t)c), isxdigit(c) ? strtol(text, nullptr, 16) : -1, "byte %d", c);
   }
 }
 

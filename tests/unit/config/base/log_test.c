@@ -35,7 +35,7 @@ static const char *captured(void) {
 static bool matches(const char *text, const char *pattern) {
   regex_t re;
   cr_assert_eq(regcomp(&re, pattern, REG_EXTENDED | REG_NOSUB), 0);
-  bool yes = regexec(&re, text, 0, NULL, 0) == 0;
+  bool yes = regexec(&re, text, 0, nullptr, 0) == 0;
   regfree(&re);
   return yes;
 }
@@ -48,7 +48,7 @@ Test(log, a_line_says_when_how_who_and_what) {
   log_warn("peer", "host %s refused us: %d", "n3", 7);
   const char *got = captured();
   cr_assert(matches(got, STAMP "warn n1 peer host n3 refused us: 7\n$"), "%s", got);
-  log_setup(LOG_INFO, NULL);
+  log_setup(LOG_INFO, nullptr);
   capture();
   log_error("drive", "gone");
   got = captured();
@@ -65,7 +65,7 @@ Test(log, a_name_from_outside_forges_no_line) {
 }
 
 Test(log, lines_below_the_level_are_dropped_and_long_ones_are_cut) {
-  log_setup(LOG_WARN, NULL);
+  log_setup(LOG_WARN, nullptr);
   capture();
   log_info("x", "not me");
   log_debug("x", "nor me");

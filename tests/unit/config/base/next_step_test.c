@@ -7,17 +7,17 @@
 #include <unistd.h>
 
 Test(next_step, every_step_has_its_row) {
-  const struct next_text none = next_step_words(NEXT_NONE, NULL);
+  const struct next_text none = next_step_words(NEXT_NONE, nullptr);
   cr_assert_str_empty(none.text);
   for (enum next_step step = NEXT_NONE + 1; step < NEXT_STEPS; step++) {
-    const struct next_text t = next_step_words(step, NULL);
+    const struct next_text t = next_step_words(step, nullptr);
     cr_assert(strncmp(t.text, NEXT_STEP_MARK, strlen(NEXT_STEP_MARK)) == 0, "step %d", step);
   }
 }
 
 Test(next_step, an_ordinary_user_needs_no_path_either) {
   const bool dropped = geteuid() == 0 && seteuid(65534) == 0;
-  const struct next_text t = next_step_words(NEXT_MAKE_DIRECTORY, NULL);
+  const struct next_text t = next_step_words(NEXT_MAKE_DIRECTORY, nullptr);
   if (dropped) cr_assert_eq(seteuid(0), 0);
   cr_assert(strstr(t.text, "creates it"), "%s", t.text);
 }

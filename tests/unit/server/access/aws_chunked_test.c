@@ -26,7 +26,7 @@ static void bed_timer_start(struct env *env, struct env_timer *t, uint64_t delay
 }
 static void bed_timer_stop(struct env *env, struct env_timer *t) {
   t->armed = false;
-  if (bed.timer == t) bed.timer = NULL;
+  if (bed.timer == t) bed.timer = nullptr;
 }
 static void bed_work(struct env *env, struct env_work *w) {
   list_push_back(&bed.works, &w->link);
@@ -85,7 +85,7 @@ static bool bed_step(struct raw *r) {
 static void bed_open(void) {
   bed.env.ops = &bed_ops;
   list_init(&bed.works);
-  bed.timer = NULL;
+  bed.timer = nullptr;
 }
 
 /* ---- making bodies ---- */
@@ -218,7 +218,7 @@ Test(aws_chunked, aws_signed_chunks) {
   static uint8_t data[66560];
   struct byte_writer w = {0};
   memset(data, 'a', sizeof data);
-  make(&w, AWS_CHUNKED_SIGNED, SEED, data, sizeof data, 65536, NULL);
+  make(&w, AWS_CHUNKED_SIGNED, SEED, data, sizeof data, 65536, nullptr);
   static const char *const signatures[] = {
       "10000;chunk-signature=ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648\r\n",
       "400;chunk-signature=0055627c9e194cb4542bae2aa5492e3c1575bbb81b612b7d234b86a503ef5497\r\n",
@@ -278,7 +278,7 @@ Test(aws_chunked, a_wrong_byte_in_any_lane, .init = use_lanes) {
   enum { CHUNKS = 70, STEP = 1000, LEN = CHUNKS * STEP, FRAMING = 88 };
   struct byte_writer w = {0};
   uint8_t *data = bytes_of(LEN);
-  make(&w, AWS_CHUNKED_SIGNED, SEED, data, LEN, STEP, NULL);
+  make(&w, AWS_CHUNKED_SIGNED, SEED, data, LEN, STEP, nullptr);
   free(data);
   for (size_t chunk = 0; chunk < CHUNKS; chunk++) {
     uint8_t *byte = w.data + chunk * (STEP + FRAMING) + STEP / 2;
@@ -409,7 +409,7 @@ Test(aws_chunked, framing_that_is_refused) {
 
 Test(aws_chunked, another_key_or_seed) {
   struct byte_writer w = {0};
-  make(&w, AWS_CHUNKED_SIGNED, SEED, (const uint8_t *)"hello world", 11, 5, NULL);
+  make(&w, AWS_CHUNKED_SIGNED, SEED, (const uint8_t *)"hello world", 11, 5, nullptr);
   struct got g = read_all(slice_of(w.data, w.len), AWS_CHUNKED_SIGNED, SIGV4_EMPTY_SHA256, 11, 100);
   cr_assert_eq(g.err, ERR_BAD_DIGEST);
   free(g.data);
@@ -418,7 +418,7 @@ Test(aws_chunked, another_key_or_seed) {
 
 Test(aws_chunked, errors_below_and_cancel) {
   struct byte_writer w = {0};
-  make(&w, AWS_CHUNKED_SIGNED, SEED, (const uint8_t *)"hello world", 11, 5, NULL);
+  make(&w, AWS_CHUNKED_SIGNED, SEED, (const uint8_t *)"hello world", 11, 5, nullptr);
   struct raw raw = {.body = {.ops = &raw_ops, .length = w.len},
                     .data = slice_of(w.data, w.len - 20),
                     .end_err = ERR_CLIENT_GONE};

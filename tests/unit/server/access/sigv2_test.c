@@ -42,13 +42,13 @@ Test(sigv2, aws_headers) {
   static const struct asked asked[] = {
       {"GET",
        "/photos/puppy.jpg",
-       NULL,
+       nullptr,
        "awsexamplebucket1",
        KEY ":qgk2+6Sv9/oM7G3qLEjTH1a1l1g=",
        {"date", "Tue, 27 Mar 2007 19:36:42 +0000"}},
       {"PUT",
        "/photos/puppy.jpg",
-       NULL,
+       nullptr,
        "awsexamplebucket1",
        KEY ":iqRzw+ileNPu1fhspnRs8nOjjIA=",
        {"content-type", "image/jpeg", "content-length", "94328", "date",
@@ -67,7 +67,7 @@ Test(sigv2, aws_headers) {
        {"date", "Tue, 27 Mar 2007 19:44:46 +0000"}},
       {"PUT",
        "/db-backup.dat.gz",
-       NULL,
+       nullptr,
        "static.example.com",
        KEY ":jtBQa0Aq+DkULFI8qrpwIjGEx0E=",
        {"date", "Tue, 27 Mar 2007 21:06:08 +0000", "x-amz-acl", "public-read", "content-type",
@@ -76,8 +76,8 @@ Test(sigv2, aws_headers) {
         "x-amz-meta-filechecksum", "0x02661779", "x-amz-meta-checksumalgorithm", "crc32"}},
       {"GET",
        "/",
-       NULL,
-       NULL,
+       nullptr,
+       nullptr,
        KEY ":qGdzdERIC03wnaRNKh6OqZehG9s=",
        {"date", "Wed, 28 Mar 2007 01:29:59 +0000"}},
   };
@@ -104,7 +104,7 @@ Test(sigv2, aws_headers) {
 Test(sigv2, aws_query) {
   static const char *const query =
       "AWSAccessKeyId=" KEY "&Expires=1175139620&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D";
-  struct asked q = {"GET", "/photos/puppy.jpg", query, "johnsmith", NULL, {NULL}};
+  struct asked q = {"GET", "/photos/puppy.jpg", query, "johnsmith", nullptr, {nullptr}};
   cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_OK);
   cr_assert_eq(check(&q, 1175139619999ull), SIGV4_OK);
   cr_assert_eq(check(&q, 1175139620000ull), SIGV4_EXPIRED);
@@ -113,7 +113,7 @@ Test(sigv2, aws_query) {
   q.method = "GET";
   q.headers[0] = "x-amz-acl", q.headers[1] = "private";
   cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_MISMATCH, "every x-amz- header is in the string");
-  q.headers[0] = NULL;
+  q.headers[0] = nullptr;
   q.query =
       "acl&AWSAccessKeyId=" KEY "&Expires=1175139620&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D";
   cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_MISMATCH, "and every sub-resource");
@@ -123,8 +123,8 @@ Test(sigv2, aws_query) {
 Test(sigv2, a_bucket_without_its_slash) {
   struct asked q = {"PUT",
                     "/awsexamplebucket1",
-                    NULL,
-                    NULL,
+                    nullptr,
+                    nullptr,
                     KEY ":QIz8Hlteq0PDG2SiHo5inLPNbwg=",
                     {"date", "Tue, 27 Mar 2007 19:36:42 GMT"}};
   static const struct {
@@ -146,7 +146,7 @@ Test(sigv2, a_bucket_with_its_query) {
   struct asked q = {"PUT",
                     "/awsexamplebucket1",
                     "cors",
-                    NULL,
+                    nullptr,
                     KEY ":Eir3NPSLog9+KO7uJ9qEcbX2wxw=",
                     {"date", "Tue, 27 Mar 2007 19:36:42 GMT"}};
   cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_OK);
@@ -170,30 +170,30 @@ Test(sigv2, malformed) {
       "&Expires=1175139620&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D",
   };
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-    struct asked q = {"GET", "/photos/puppy.jpg", bad[i], "awsexamplebucket1", NULL, {NULL}};
+    struct asked q = {"GET", "/photos/puppy.jpg", bad[i], "awsexamplebucket1", nullptr, {nullptr}};
     cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_MALFORMED, "%s", bad[i]);
   }
   static const char *const headers[] = {
       "", "HAHAHA", ":", KEY, KEY ":", KEY ":short", ":qgk2+6Sv9/oM7G3qLEjTH1a1l1g="};
   for (size_t i = 0; i < ARRAY_LEN(headers); i++) {
-    struct asked q = {"GET", "/",        NULL,
-                      NULL,  headers[i], {"date", "Tue, 27 Mar 2007 19:36:42 GMT"}};
+    struct asked q = {"GET",   "/",        nullptr,
+                      nullptr, headers[i], {"date", "Tue, 27 Mar 2007 19:36:42 GMT"}};
     cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_MALFORMED, "%s", headers[i]);
   }
   static const char *const dates[] = {"Bad Date", "", "Tue, 07 Jul 1950 21:53:04 GMT"};
   for (size_t i = 0; i < ARRAY_LEN(dates); i++) {
     struct asked q = {"GET",
                       "/",
-                      NULL,
-                      NULL,
+                      nullptr,
+                      nullptr,
                       KEY ":qgk2+6Sv9/oM7G3qLEjTH1a1l1g=",
                       {"date", "Tue, 27 Mar 2007 19:36:42 GMT", "x-amz-date", dates[i]}};
     cr_assert_eq(check(&q, MAR_27_2007_MS), SIGV4_NO_DATE, "%s", dates[i]);
   }
   struct asked q = {"GET",
                     "/",
-                    NULL,
-                    NULL,
+                    nullptr,
+                    nullptr,
                     KEY ":qgk2+6Sv9/oM7G3qLEjTH1a1l1g=",
                     {"date", "Tue, 27 Mar 2007 19:36:42 GMT"}};
   cr_assert_eq(check(&q, MAR_27_2007_MS + SIGV4_SKEW_MS + 1000), SIGV4_SKEWED);

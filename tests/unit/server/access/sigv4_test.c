@@ -66,12 +66,12 @@ static enum sigv4_fault check_at(struct request *q, struct slice payload, uint64
 
 static enum sigv4_fault check(const char *line, const char *const *headers) {
   struct request *q = request_of(line, headers);
-  enum sigv4_fault f = check_at(q, (struct slice){NULL, 0}, NOW_MS, SECRET);
+  enum sigv4_fault f = check_at(q, (struct slice){nullptr, 0}, NOW_MS, SECRET);
   free(q);
   return f;
 }
 
-#define CHECK(line, ...) check(line, (const char *const[]){__VA_ARGS__, NULL})
+#define CHECK(line, ...) check(line, (const char *const[]){__VA_ARGS__, nullptr})
 #define AUTHORIZATION(names, signature) \
   "authorization: Credential=" SCOPE ",SignedHeaders=" names ",Signature=" signature
 
@@ -125,8 +125,8 @@ Test(sigv4, aws_list_objects_in_any_order_of_the_query) {
   "&X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404"
 
 static enum sigv4_fault presigned_at(const char *line, uint64_t now) {
-  struct request *q = request_of(line, (const char *const[]){HOST, NULL});
-  enum sigv4_fault f = check_at(q, (struct slice){NULL, 0}, now, SECRET);
+  struct request *q = request_of(line, (const char *const[]){HOST, nullptr});
+  enum sigv4_fault f = check_at(q, (struct slice){nullptr, 0}, now, SECRET);
   free(q);
   return f;
 }
@@ -170,8 +170,8 @@ Test(sigv4, times_of_the_header_form) {
           HOST, "range: bytes=0-9", EMPTY_HASH, AMZ_DATE,
           AUTHORIZATION("host;range;x-amz-content-sha256;x-amz-date",
                         "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"),
-          NULL});
-  struct slice none = {NULL, 0};
+          nullptr});
+  struct slice none = {nullptr, 0};
   cr_assert_eq(check_at(q, none, NOW_MS + SIGV4_SKEW_MS, SECRET), SIGV4_OK);
   cr_assert_eq(check_at(q, none, NOW_MS + SIGV4_SKEW_MS + 1, SECRET), SIGV4_SKEWED);
   cr_assert_eq(check_at(q, none, NOW_MS - SIGV4_SKEW_MS, SECRET), SIGV4_OK);
@@ -207,7 +207,7 @@ static void sign(struct request *q, const char *path, const char *query, const c
 static enum sigv4_fault spelled(const char *line, const char *path, const char *query) {
   char authorization[512], hex[2 * SHA256_LEN + 1];
   uint8_t signature[SHA256_LEN];
-  struct request *q = request_of(line, (const char *const[]){"host: h:9000", AMZ_DATE, NULL});
+  struct request *q = request_of(line, (const char *const[]){"host: h:9000", AMZ_DATE, nullptr});
   sign(q, path, query, SIGV4_EMPTY_SHA256, signature);
   free(q);
   hex_encode(signature, sizeof signature, hex);
@@ -305,8 +305,8 @@ Test(sigv4, every_amz_header_and_host_must_be_signed) {
                      "x-amz-acl: public-read", AUTHORIZATION(SIGNED4, GOOD4)),
                SIGV4_HEADER_UNSIGNED);
   struct request *q = request_of(PRESIGNED("86400") PRESIGNED_SIGNATURE,
-                                 (const char *const[]){HOST, "x-amz-acl: private", NULL});
-  cr_assert_eq(check_at(q, (struct slice){NULL, 0}, NOW_MS, SECRET), SIGV4_HEADER_UNSIGNED);
+                                 (const char *const[]){HOST, "x-amz-acl: private", nullptr});
+  cr_assert_eq(check_at(q, (struct slice){nullptr, 0}, NOW_MS, SECRET), SIGV4_HEADER_UNSIGNED);
   free(q);
 }
 
@@ -387,6 +387,6 @@ Test(sigv4, policies_of_forms) {
   other.access_key_id = SLICE_LIT(KEY);
   cr_assert_eq(sigv4_policy_check(&other, SLICE_LIT(SECRET)), SIGV4_MALFORMED, "both versions");
   other = p;
-  other.signature = (struct slice){NULL, 0};
+  other.signature = (struct slice){nullptr, 0};
   cr_assert_eq(sigv4_policy_check(&other, SLICE_LIT(SECRET)), SIGV4_MALFORMED);
 }

@@ -5,14 +5,14 @@
 
 #include "config/config.h"
 
-static const char *const monitored[] = {"/health/live", "/health/ready", "/metrics", NULL};
+static const char *const monitored[] = {"/health/live", "/health/ready", "/metrics", nullptr};
 static const char *const inspected[] = {"/admin/v1/status",      "/admin/v1/heal",
                                         "/admin/v1/where",       "/admin/v1/drive",
                                         "/admin/v1/replace",     "/admin/v1/cluster",
                                         "/admin/v1/lost/accept", "/admin/v1/lost",
                                         "/admin/v1/log",         "/admin/v1/buckets",
                                         "/admin/v1/quota",       "/admin/v1/replication",
-                                        "/admin/v1/traffic",     NULL};
+                                        "/admin/v1/traffic",     nullptr};
 
 static bool is_get_of(const struct admin_route *r, const char *const *paths) {
   while (*paths && strcmp(*paths, r->path) != 0) paths++;
@@ -35,10 +35,10 @@ static void expect(const struct admin_route *r, bool monitors, bool inspects) {
   cr_assert_eq(admin_route_is_open(r, &with_tls, &far), monitors, "%s", r->path);
   cr_assert_not(admin_route_is_open(r, &with_auth, &far), "%s", r->path);
   cr_assert_eq(admin_route_is_open(r, &with_auth, &near), opened, "%s", r->path);
-  cr_assert_eq(admin_route_takes_key(r, &user, NULL), any_key, "%s", r->path);
-  cr_assert_eq(admin_route_takes_key(r, &reader, NULL),
+  cr_assert_eq(admin_route_takes_key(r, &user, nullptr), any_key, "%s", r->path);
+  cr_assert_eq(admin_route_takes_key(r, &reader, nullptr),
                any_key || (opened && r->method == HTTP_M_GET), "%s", r->path);
-  cr_assert(admin_route_takes_key(r, &root, NULL), "%s", r->path);
+  cr_assert(admin_route_takes_key(r, &root, nullptr), "%s", r->path);
 }
 
 Test(admin_routes, a_new_row_is_closed) {

@@ -393,7 +393,7 @@ static char *page_of(const json_t *doc, const json_t *against) {
 
 static unsigned count_of(const char *text, const char *what) {
   unsigned count = 0;
-  for (; (text = strstr(text, what)) != NULL; text++) count++;
+  for (; (text = strstr(text, what)) != nullptr; text++) count++;
   return count;
 }
 
@@ -417,7 +417,7 @@ Test(bench_page, codec) {
   cr_assert_not_null(strstr(page, "(the other run)"));
   cr_assert_not_null(strstr(page, "&lt;9&gt;&amp;"));
   cr_assert(strstr(page, ">4 KiB<") < strstr(page, ">64 KiB<"), "sizes in rising order");
-  page = page_of(doc, NULL);
+  page = page_of(doc, nullptr);
   cr_assert_null(strstr(page, "other run"));
   json_decref(doc);
   json_decref(other);
@@ -425,7 +425,7 @@ Test(bench_page, codec) {
 
 Test(bench_page, system) {
   json_t *doc = system_doc();
-  char *page = page_of(doc, NULL);
+  char *page = page_of(doc, nullptr);
   page_is_self_contained(page);
   cr_assert_null(strstr(page, "<b>avx2"));
   cr_assert_not_null(strstr(page, "&lt;b&gt;avx2&lt;/b&gt;"));
@@ -435,7 +435,7 @@ Test(bench_page, system) {
 
 Test(bench_page, a_file_of_another_kind_is_refused) {
   char path[] = "/tmp/kofn-bench-test-XXXXXX", why[BENCH_WHY_BYTES] = "";
-  json_t *doc = codec_doc(), *back = NULL;
+  json_t *doc = codec_doc(), *back = nullptr;
   close(mkstemp(path));
   cr_assert_eq(bench_load_json(path, "codec", &back, why), ERR_INVALID); /* empty */
   cr_assert_eq(bench_save_json(path, doc), 0);

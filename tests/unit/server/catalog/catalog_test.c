@@ -17,7 +17,7 @@
 
 static json_t *catalog_of(const char *text) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
-  const int err = catalog_parse(slice_str(text), NULL, &p);
+  const int err = catalog_parse(slice_str(text), nullptr, &p);
   cr_assert_eq(err, 0, "%s: %s", text, catalog_text(json_array_get(p.problems, 0), "cause"));
   return TAKE(p.catalog);
 }
@@ -106,7 +106,8 @@ Test(catalog, a_fault_has_its_line_and_cause) {
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
-    cr_expect_eq(catalog_parse(slice_str(cases[i][0]), NULL, &p), ERR_INVALID, "%s", cases[i][0]);
+    cr_expect_eq(catalog_parse(slice_str(cases[i][0]), nullptr, &p), ERR_INVALID, "%s",
+                 cases[i][0]);
     problem_is(p.problems, cases[i][0], cases[i][1]);
   }
 }

@@ -50,7 +50,7 @@ struct child {
 static _waits_ void child_main(void *arg) {
   struct child *c = arg;
   _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
-  c->status = fetch(NULL, &c->request, &answer);
+  c->status = fetch(nullptr, &c->request, &answer);
 }
 
 static _waits_ void test_cancel(void *unused) {
@@ -97,7 +97,7 @@ static _waits_ void test_each_byte_ends_a_stall(void *unused) {
   fiber_spawn(&c.group, 1, child_main, &c);
 
   int fd;
-  while ((fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK)) < 0) fiber_sleep(1);
+  while ((fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK)) < 0) fiber_sleep(1);
   CHECK(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) == 0);
   while (read(fd, request, sizeof request) < 0) fiber_sleep(1);
   CHECK(write(fd, head, strlen(head)) > 0);
@@ -118,7 +118,7 @@ static void test_blocking(void) {
                                     .body = slice_of(bytes, sizeof bytes),
                                     .answer_bytes_max = sizeof bytes};
   struct fetch_answer answer;
-  CHECK(fetch_blocking(&put, NULL, &answer) == 200);
+  CHECK(fetch_blocking(&put, nullptr, &answer) == 200);
   CHECK(slice_eq(put.body, slice_of(answer.body.data, answer.body.len)));
   fetch_answer_free(&answer);
   CHECK(fetch_blocking(&put, &(int){SIGINT}, &answer) < 0);
@@ -127,18 +127,18 @@ static void test_blocking(void) {
 
 int main(void) {
   uv_loop_t loop;
-  struct env_uv *env = NULL;
+  struct env_uv *env = nullptr;
   signal(SIGPIPE, SIG_IGN);
   setenv("http_proxy", "unusable://127.0.0.1", 1);
   unsetenv("no_proxy");
   unsetenv("NO_PROXY");
   bed_start(&bed, bed_limits());
   snprintf(url, sizeof url, "http://127.0.0.1:%d", bed.port);
-  CHECK(uv_loop_init(&loop) == 0 && env_uv_open(&loop, NULL, 0, &env) == 0);
-  env_uv_run_fiber(env, test_session, NULL);
-  env_uv_run_fiber(env, test_cancel, NULL);
-  env_uv_run_fiber(env, test_file_that_blocks, NULL);
-  env_uv_run_fiber(env, test_each_byte_ends_a_stall, NULL);
+  CHECK(uv_loop_init(&loop) == 0 && env_uv_open(&loop, nullptr, 0, &env) == 0);
+  env_uv_run_fiber(env, test_session, nullptr);
+  env_uv_run_fiber(env, test_cancel, nullptr);
+  env_uv_run_fiber(env, test_file_that_blocks, nullptr);
+  env_uv_run_fiber(env, test_each_byte_ends_a_stall, nullptr);
   test_blocking();
   env_uv_close(env);
   uv_run(&loop, UV_RUN_DEFAULT);

@@ -79,5 +79,5 @@ Test(clock_watch, a_save_that_hangs_stops_no_drive) {
   activity_on_commit(hang, &returned);
   activity_committed();
   sem_post(&returned);
-  activity_on_commit(NULL, NULL);
+  activity_on_commit(nullptr, nullptr);
 }

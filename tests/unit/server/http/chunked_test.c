@@ -159,7 +159,7 @@ Test(http_chunked, a_body_can_be_dropped) {
   struct http_chunked c = {0};
   struct slice in = SLICE_LIT("5\r\nhello\r\n0\r\n\r\nnext");
   size_t n;
-  cr_assert_eq(http_chunked_decode(&c, &in, NULL, SIZE_MAX, &n), 0);
+  cr_assert_eq(http_chunked_decode(&c, &in, nullptr, SIZE_MAX, &n), 0);
   cr_assert_eq(n, 5);
   cr_assert_eq(c.state, HTTP_CHUNK_DONE);
   cr_assert_eq(in.len, 4);

@@ -245,7 +245,7 @@ static void bed_drained(void *arg) {
   struct bed *bed = arg;
   atomic_store(&bed->drained, true);
   http_server_free(TAKE(bed->server));
-  uv_close((uv_handle_t *)&bed->poke, NULL);
+  uv_close((uv_handle_t *)&bed->poke, nullptr);
   env_uv_close(bed->env);
 }
 
@@ -285,12 +285,12 @@ static void *bed_run(void *arg) {
   atomic_store(&bed->started, true);
   uv_run(&bed->loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&bed->loop) == 0);
-  return NULL;
+  return nullptr;
 }
 
 static void sleep_ms(unsigned ms) {
   struct timespec t = {ms / 1000, (long)(ms % 1000) * 1000000};
-  nanosleep(&t, NULL);
+  nanosleep(&t, nullptr);
 }
 
 struct http_limits bed_limits(void) {
@@ -311,7 +311,7 @@ void bed_start_on(struct bed *bed, struct http_limits limits,
   bed->limits = limits;
   list_init(&bed->hanging);
   CHECK(cpu_lanes_start(1, &bed->lanes) == 0);
-  CHECK(pthread_create(&bed->thread, NULL, bed_run, bed) == 0);
+  CHECK(pthread_create(&bed->thread, nullptr, bed_run, bed) == 0);
   for (int i = 0; i < 12000 && !atomic_load(&bed->started); i++) sleep_ms(10);
   CHECK(atomic_load(&bed->started));
 }
@@ -325,7 +325,7 @@ void bed_want(struct bed *bed, enum bed_want want) {
 
 void bed_stop(struct bed *bed) {
   if (!atomic_load(&bed->drained)) bed_want(bed, BED_DRAIN);
-  CHECK(pthread_join(bed->thread, NULL) == 0);
+  CHECK(pthread_join(bed->thread, nullptr) == 0);
   CHECK(atomic_load(&bed->drained));
   CHECK(list_empty(&bed->hanging));
   cpu_lanes_stop(bed->lanes);
@@ -412,9 +412,9 @@ static void client_take(struct client *c, size_t n) {
 static bool client_chunks(struct client *c, struct reply *r) {
   for (;;) {
     uint8_t *end;
-    while (!(end = c->len ? memmem(c->in, c->len, "\r\n", 2) : NULL))
+    while (!(end = c->len ? memmem(c->in, c->len, "\r\n", 2) : nullptr))
       if (client_more(c) <= 0) return false;
-    size_t size = strtoul((char *)c->in, NULL, 16), line = (size_t)(end - c->in) + 2;
+    size_t size = strtoul((char *)c->in, nullptr, 16), line = (size_t)(end - c->in) + 2;
     if (!client_need(c, line + size + 2)) return false;
     CHECK(memcmp(c->in + line + size, "\r\n", 2) == 0);
     r->body = realloc(r->body, r->len + size + 1);
@@ -428,18 +428,18 @@ static bool client_chunks(struct client *c, struct reply *r) {
 bool client_reply(struct client *c, bool head_only, struct reply *r) {
   memset(r, 0, sizeof *r);
   uint8_t *end;
-  while (!(end = c->len ? memmem(c->in, c->len, "\r\n\r\n", 4) : NULL))
+  while (!(end = c->len ? memmem(c->in, c->len, "\r\n\r\n", 4) : nullptr))
     if (client_more(c) <= 0) return false;
   size_t head = (size_t)(end - c->in) + 4;
   CHECK(head < sizeof r->head);
   memcpy(r->head, c->in, head);
   client_take(c, head);
   CHECK(memcmp(r->head, "HTTP/1.1 ", 9) == 0);
-  r->status = (int)strtol(r->head + 9, NULL, 10);
+  r->status = (int)strtol(r->head + 9, nullptr, 10);
   const char *length = strstr(r->head, "\r\nContent-Length: ");
   if (head_only || r->status == 204 || r->status == 304 || r->status < 200) return true;
   if (strstr(r->head, "\r\nTransfer-Encoding: chunked\r\n")) return client_chunks(c, r);
-  size_t want = length ? strtoul(length + 18, NULL, 10) : 0;
+  size_t want = length ? strtoul(length + 18, nullptr, 10) : 0;
   if (length && !client_need(c, want)) return false;
   while (!length && client_more(c) > 0) continue;
   if (!length) want = c->len;
@@ -453,13 +453,13 @@ bool client_reply(struct client *c, bool head_only, struct reply *r) {
 
 void reply_free(struct reply *r) {
   free(r->body);
-  r->body = NULL;
+  r->body = nullptr;
 }
 
 bool reply_has(const struct reply *r, const char *line) {
   char text[256];
   snprintf(text, sizeof text, "\r\n%s\r\n", line);
-  return strstr(r->head, text) != NULL;
+  return strstr(r->head, text) != nullptr;
 }
 
 int client_end(struct client *c) {

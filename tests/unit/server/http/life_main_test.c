@@ -1,5 +1,6 @@
 /* life_main_test.c: what ends a connection: clients that die, wait or dawdle, limits, drain
  * and abort. Nothing here asserts that something happens fast, only that it happens. */
+/* mark.seconds(25) */
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -253,7 +253,7 @@ Test(http_msg, what_the_handler_sees) {
   cr_assert_eq(http_header_count(req, "x-amz-meta-a"), 2);
   cr_assert_eq(req->headers[2].value.len, 0);
   cr_assert(slice_eq(req->headers[2].name, SLICE_LIT("x-amz-meta-a")));
-  cr_assert(http_header_find(req, "absent").data == NULL);
+  cr_assert(http_header_find(req, "absent").data == nullptr);
   cr_assert(req->has_body && req->has_length && req->expect_continue && !req->chunked);
   cr_assert_eq(req->body.length, 7);
   cr_assert(!p.ex->keep_alive);
@@ -265,22 +265,24 @@ static const struct {
   bool keep_alive;
 } taken[] = {
     {"GET http://h:1/a/b?c HTTP/1.1\r\nHost: h\r\n\r\n", "/a/b", "c", true},
-    {"GET HTTPS://h HTTP/1.1\r\nHost: h\r\n\r\n", "/", NULL, true},
-    {"GET http://[::1]:9000/a HTTP/1.1\r\nHost: [::1]:9000\r\n\r\n", "/a", NULL, true},
-    {"GET /a HTTP/1.1\r\nHost: a_b-c.d%2d~!$&'()*+,;=:\r\n\r\n", "/a", NULL, true},
+    {"GET HTTPS://h HTTP/1.1\r\nHost: h\r\n\r\n", "/", nullptr, true},
+    {"GET http://[::1]:9000/a HTTP/1.1\r\nHost: [::1]:9000\r\n\r\n", "/a", nullptr, true},
+    {"GET /a HTTP/1.1\r\nHost: a_b-c.d%2d~!$&'()*+,;=:\r\n\r\n", "/a", nullptr, true},
     {"GET http://h?c HTTP/1.1\r\nHost: h\r\n\r\n", "/", "c", true},
-    {"GET //a HTTP/1.1\r\nHost: h\r\n\r\n", "//a", NULL, true},
+    {"GET //a HTTP/1.1\r\nHost: h\r\n\r\n", "//a", nullptr, true},
     {"GET /? HTTP/1.1\r\nHost:\r\n\r\n", "/", "", true},
-    {"GET / HTTP/1.0\r\n\r\n", "/", NULL, false},
-    {"GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n", "/", NULL, true},
-    {"GET / HTTP/1.1\r\nHost: h\r\nConnection: keep-alive, close\r\n\r\n", "/", NULL, false},
-    {"GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n", "/", NULL, true},
-    {"PATCH / HTTP/1.1\r\nHost: h\r\n\r\n", "/", NULL, true},
-    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 0\r\n\r\n", "/", NULL,
+    {"GET / HTTP/1.0\r\n\r\n", "/", nullptr, false},
+    {"GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n", "/", nullptr, true},
+    {"GET / HTTP/1.1\r\nHost: h\r\nConnection: keep-alive, close\r\n\r\n", "/", nullptr, false},
+    {"GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n", "/", nullptr,
      true},
-    {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: Chunked\r\n\r\n", "/", NULL, true},
-    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 200-ok\r\nContent-Length: 1\r\n\r\n", "/", NULL, true},
-    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect:\r\nContent-Length: 1\r\n\r\n", "/", NULL, true},
+    {"PATCH / HTTP/1.1\r\nHost: h\r\n\r\n", "/", nullptr, true},
+    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 0\r\n\r\n", "/", nullptr,
+     true},
+    {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: Chunked\r\n\r\n", "/", nullptr, true},
+    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 200-ok\r\nContent-Length: 1\r\n\r\n", "/", nullptr,
+     true},
+    {"PUT / HTTP/1.1\r\nHost: h\r\nExpect:\r\nContent-Length: 1\r\n\r\n", "/", nullptr, true},
 };
 
 Test(http_msg, heads_that_are_taken) {
@@ -290,7 +292,7 @@ Test(http_msg, heads_that_are_taken) {
       const struct http_request *req = &p.ex->req;
       cr_assert_eq(p.err, (int)strlen(taken[i].text), "%s: %s", taken[i].text, p.why.message);
       cr_assert(slice_eq(req->path, slice_str(taken[i].path)), "%s", taken[i].text);
-      cr_assert_eq(req->query.data == NULL, taken[i].query == NULL, "%s", taken[i].text);
+      cr_assert_eq(req->query.data == nullptr, taken[i].query == nullptr, "%s", taken[i].text);
       cr_assert(slice_eq(req->query, slice_str(taken[i].query)), "%s", taken[i].text);
       cr_assert_eq(p.ex->keep_alive, taken[i].keep_alive, "%s", taken[i].text);
       cr_assert(!req->expect_continue, "nothing to continue with: %s", taken[i].text);

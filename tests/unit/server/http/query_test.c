@@ -7,16 +7,16 @@
 
 Test(query, pairs_keep_their_order_and_their_encoding) {
   static const char *const pairs[][2] = {
-      {"a", "1"}, {"bare", NULL}, {"empty", ""}, {"", "x"}, {"%62", "c=d%26"}};
+      {"a", "1"}, {"bare", nullptr}, {"empty", ""}, {"", "x"}, {"%62", "c=d%26"}};
   struct slice left = SLICE_LIT("&a=1&&bare&empty=&=x&%62=c=d%26&"), name, value;
   for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
     cr_assert(http_query_next(&left, &name, &value));
     cr_assert(slice_eq(name, slice_str(pairs[i][0])));
     cr_assert(slice_eq(value, slice_str(pairs[i][1])));
-    cr_assert_eq(value.data == NULL, pairs[i][1] == NULL);
+    cr_assert_eq(value.data == nullptr, pairs[i][1] == nullptr);
   }
   cr_assert_not(http_query_next(&left, &name, &value));
-  left = (struct slice){NULL, 0};
+  left = (struct slice){nullptr, 0};
   cr_assert_not(http_query_next(&left, &name, &value));
 }
 
@@ -35,7 +35,7 @@ Test(query, only_a_bare_plus_is_a_space) {
   uint8_t out[5];
   cr_assert_eq(http_query_decode(SLICE_LIT("+%2B+%20a"), out, sizeof out), 5);
   cr_assert_arr_eq(out, " +  a", 5);
-  cr_assert_eq(http_query_decode((struct slice){NULL, 0}, out, 0), 0);
+  cr_assert_eq(http_query_decode((struct slice){nullptr, 0}, out, 0), 0);
   cr_assert_eq(http_query_decode(SLICE_LIT("+%2"), out, sizeof out), ERR_INVALID);
   cr_assert_eq(http_query_decode(SLICE_LIT("++++++"), out, sizeof out), ERR_TOO_LARGE);
 }

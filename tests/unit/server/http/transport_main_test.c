@@ -12,7 +12,7 @@ void *__wrap_calloc(size_t count, size_t size) {
   if (count * size != sizeof(struct http_conn) || failures_left == 0)
     return __real_calloc(count, size);
   failures_left--;
-  return NULL;
+  return nullptr;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
 

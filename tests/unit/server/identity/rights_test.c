@@ -50,10 +50,10 @@ static void wait_done(void) {
 
 static void store(const char *key, const char *text) {
   struct object_layer *o = &cluster->objects;
-  cr_assert_eq(doc_read_start(o, &users_set, slice_str(key), was_read, NULL), 0);
+  cr_assert_eq(doc_read_start(o, &users_set, slice_str(key), was_read, nullptr), 0);
   wait_done();
   cr_assert_eq(doc_write_start(o, &users_set, slice_str(key), slice_str(text),
-                               got.etag[0] ? got.etag : NULL, was_written, NULL),
+                               got.etag[0] ? got.etag : nullptr, was_written, nullptr),
                0);
   wait_done();
 }

@@ -89,7 +89,7 @@ Test(key_policy, what_each_lets_its_user_do) {
 
 static enum policy_verdict json_verdict(const char *text, const char *action, const char *resource,
                                         const char *address) {
-  const char *why = NULL;
+  const char *why = nullptr;
   struct s3_identity *i = s3_identity_new(&bare);
   struct policy_value from = {SLICE_LIT("aws:sourceip"), slice_str(address)};
   struct policy_request r = {.action = slice_str(action),
@@ -136,7 +136,7 @@ Test(key_policy, in_json_that_is_none) {
       POLICY(STATEMENT("Allow", "s3:*", "*", "")) "x",
   };
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-    const char *why = NULL;
+    const char *why = nullptr;
     struct s3_identity *one = s3_identity_new(&bare);
     cr_assert_lt(s3_key_policy_parse(bad[i], DIALECT_AWS, &one->policy, &one->json, &why), 0, "%s",
                  bad[i]);
@@ -152,7 +152,7 @@ Test(s3_identity, whose_a_bucket_is) {
   cr_assert(s3_identity_owns(&i, &by_id));
   cr_assert_not(s3_identity_owns(&i, &by_name));
   cr_assert_not(s3_identity_owns(&i, &other));
-  cr_assert_not(s3_identity_owns(NULL, &by_id));
+  cr_assert_not(s3_identity_owns(nullptr, &by_id));
   anna.is_root = true;
   cr_assert(s3_identity_owns(&i, &other));
   char one[65], same[65], two[65];
@@ -300,7 +300,7 @@ static void wait_found(struct users_wait *w, int err, struct s3_identity *who) {
 
 static void find(struct users *u, const char *access_key) {
   struct users_wait w = {.found = wait_found};
-  found = NULL;
+  found = nullptr;
   found_err = 1;
   users_find(u, slice_str(access_key), &w);
   cr_assert_neq(found_err, 1, "without a store the answer is there at once");
@@ -320,7 +320,7 @@ Test(users, of_the_configuration) {
                               {.name = root, .access_key = key3, .secret_key = secret}};
   struct config s = {.users = all, .user_count = 2};
   struct users *u;
-  cr_assert_eq(users_new(NULL, &s, &u), 0);
+  cr_assert_eq(users_new(nullptr, &s, &u), 0);
   find(u, "KEY2");
   cr_assert_eq(found_err, 0);
   cr_assert_str_eq(found->principal->name, "anna");

@@ -21,7 +21,7 @@
 static json_t *json_of(const char *text) {
   char *copy = strdup(text);
   for (char *c = copy; (c = strchr(c, '\''));) *c = '"';
-  json_t *value = json_loads(copy, JSON_DECODE_ANY, NULL);
+  json_t *value = json_loads(copy, JSON_DECODE_ANY, nullptr);
   free(copy);
   cr_assert(value, "%s", text);
   return value;
@@ -29,7 +29,7 @@ static json_t *json_of(const char *text) {
 
 static json_t *catalog_of(const char *text) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
-  cr_assert_eq(catalog_parse(slice_str(text), NULL, &p), 0, "%s", text);
+  cr_assert_eq(catalog_parse(slice_str(text), nullptr, &p), 0, "%s", text);
   return TAKE(p.catalog);
 }
 
@@ -43,8 +43,8 @@ static void expect_json(const json_t *is, const char *text) {
 /* With "", nothing must be named. */
 static void expect_left(const struct import_found *f, const char *words) {
   char *dump = json_dumps(f->left, 0);
-  cr_expect(words[0] ? strstr(dump, words) != NULL : json_object_size(f->left) == 0, "%s lacks %s",
-            dump, words);
+  cr_expect(words[0] ? strstr(dump, words) != nullptr : json_object_size(f->left) == 0,
+            "%s lacks %s", dump, words);
   free(dump);
 }
 

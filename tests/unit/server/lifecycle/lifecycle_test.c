@@ -57,7 +57,7 @@ static _waits_ void rules_set(const char *xml) {
 
 static _waits_ bool exists(const char *key) {
   _cleanup_(object_head_free) struct object_head head = {0};
-  const int err = await_head(s3.objects, &cluster->bucket, slice_str(key), NULL, &head);
+  const int err = await_head(s3.objects, &cluster->bucket, slice_str(key), nullptr, &head);
   cr_assert(err == 0 || err == ERR_NO_SUCH_KEY);
   return err == 0;
 }
@@ -196,7 +196,7 @@ FIBER_TEST(lifecycle, a_backup_reads_no_version_that_its_source_still_has) {
   s.bucket.versioning = VERSIONING_ENABLED;
   const struct object_put_args marker = {
       .bucket = &s.bucket, .key = SLICE_LIT("key"), .kind = ROW_TOMB};
-  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
+  cr_assert_eq(await_put(s3.objects, &marker, nullptr), 0);
   cr_assert_eq(await_settings(&s3, &s.bucket, &s.settings), 0);
   fiber_sleep(1000);
   const unsigned reads = fake_calls(cluster, PEER_READ);
@@ -221,10 +221,10 @@ FIBER_TEST(lifecycle, a_backup_finishes_an_expiry_after_the_days_were_raised) {
   s.bucket.versioning = VERSIONING_ENABLED;
   struct object_put_args marker = {
       .bucket = &s.bucket, .key = SLICE_LIT("first"), .kind = ROW_TOMB};
-  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
+  cr_assert_eq(await_put(s3.objects, &marker, nullptr), 0);
   marker.key = SLICE_LIT("key");
-  cr_assert_eq(await_put(s3.objects, &marker, NULL), 0);
-  cr_assert_eq(s3_history_read(s3.objects, &s.bucket, marker.key, NULL, S3_HISTORY_NOW, &v), 0);
+  cr_assert_eq(await_put(s3.objects, &marker, nullptr), 0);
+  cr_assert_eq(s3_history_read(s3.objects, &s.bucket, marker.key, nullptr, S3_HISTORY_NOW, &v), 0);
   s3_register_set(v.said.text, SLICE_LIT(S3_LOSS_ATTR),
                   s3_loss_encode(true, v.head.row.mtime_ms, loss), &lost);
   s3_register_set(slice_of(lost.data, lost.len), SLICE_LIT(S3_LOCK_ATTR),

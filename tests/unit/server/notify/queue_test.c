@@ -66,7 +66,7 @@ static _waits_ void add_main(void *unused) {
 
 static void add(void) {
   fake_bed_open(&bed, 1);
-  cr_assert_eq(fiber_start(&bed.env, NULL, "add", add_main, NULL), 0);
+  cr_assert_eq(fiber_start(&bed.env, nullptr, "add", add_main, nullptr), 0);
 }
 
 static void answer_read(uint64_t closed_ms, int err) {

@@ -128,13 +128,13 @@ static _waits_ void only_garbage_is_collected(void *c) {
   uint8_t longest[OBJECT_KEY_BYTES_MAX];
   memset(longest, 0xff, sizeof longest);
   for (struct id128 set = {{1}}; set.bytes[0] < 5; set.bytes[0]++)
-    FAKE_CHECK(rows_write(o, &set, A, A, NULL) == 0 &&
-               rows_write(o, &set, slice_of(longest, sizeof longest), A, NULL) == 0);
-  FAKE_CHECK(rows_collect(o, is_odd, NULL) == 0);
+    FAKE_CHECK(rows_write(o, &set, A, A, nullptr) == 0 &&
+               rows_write(o, &set, slice_of(longest, sizeof longest), A, nullptr) == 0);
+  FAKE_CHECK(rows_collect(o, is_odd, nullptr) == 0);
   for (struct id128 set = {{1}}; set.bytes[0] < 5; set.bytes[0]++) {
     _cleanup_(failure_page_free) struct failure_page page = {0};
     FAKE_CHECK(rows_read_page(o, &set, SLICE_LIT(""), 2, &page) == 0);
-    FAKE_CHECK(!page.more && page.count == (is_odd(NULL, &set) ? 0 : 2));
+    FAKE_CHECK(!page.more && page.count == (is_odd(nullptr, &set) ? 0 : 2));
   }
 }
 
@@ -146,7 +146,7 @@ int main(void) {
     struct fake_bed bed;
     fake_bed_open(&bed, i + 1);
     struct fake_cluster *c = fake_cluster_open(&bed, 3, 1, 2, 1, "reed_sol_van", 4096);
-    FAKE_CHECK(fiber_start(&bed.env, NULL, "test", tests[i], c) == 0);
+    FAKE_CHECK(fiber_start(&bed.env, nullptr, "test", tests[i], c) == 0);
     fake_run(&bed);
     FAKE_CHECK(bed.env.fibers.count == 0);
     fake_cluster_close(c);

@@ -83,18 +83,22 @@ static int conditions(const char *name1, const char *value1, const char *name2,
 }
 
 Test(s3_conditions, each_alone) {
-  cr_assert_eq(conditions("if-match", "\"tag\"", NULL, NULL), 0);
-  cr_assert_eq(conditions("if-match", "\"other\"", NULL, NULL), 412);
-  cr_assert_eq(conditions("if-none-match", "\"tag\"", NULL, NULL), 304);
-  cr_assert_eq(conditions("if-none-match", "*", NULL, NULL), 304);
-  cr_assert_eq(conditions("if-none-match", "\"other\"", NULL, NULL), 0);
-  cr_assert_eq(conditions("if-modified-since", MTIME_DATE, NULL, NULL), 304);
-  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:53:48 GMT", NULL, NULL), 0);
-  cr_assert_eq(conditions("if-unmodified-since", MTIME_DATE, NULL, NULL), 0);
-  cr_assert_eq(conditions("if-unmodified-since", "Sun, 30 Nov 2025 16:53:48 GMT", NULL, NULL), 412);
-  cr_assert_eq(conditions("if-modified-since", "yesterday", NULL, NULL), 0);
-  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:54:49 GMT", NULL, NULL), 304);
-  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:54:50 GMT", NULL, NULL), 0);
+  cr_assert_eq(conditions("if-match", "\"tag\"", nullptr, nullptr), 0);
+  cr_assert_eq(conditions("if-match", "\"other\"", nullptr, nullptr), 412);
+  cr_assert_eq(conditions("if-none-match", "\"tag\"", nullptr, nullptr), 304);
+  cr_assert_eq(conditions("if-none-match", "*", nullptr, nullptr), 304);
+  cr_assert_eq(conditions("if-none-match", "\"other\"", nullptr, nullptr), 0);
+  cr_assert_eq(conditions("if-modified-since", MTIME_DATE, nullptr, nullptr), 304);
+  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:53:48 GMT", nullptr, nullptr),
+               0);
+  cr_assert_eq(conditions("if-unmodified-since", MTIME_DATE, nullptr, nullptr), 0);
+  cr_assert_eq(conditions("if-unmodified-since", "Sun, 30 Nov 2025 16:53:48 GMT", nullptr, nullptr),
+               412);
+  cr_assert_eq(conditions("if-modified-since", "yesterday", nullptr, nullptr), 0);
+  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:54:49 GMT", nullptr, nullptr),
+               304);
+  cr_assert_eq(conditions("if-modified-since", "Sun, 30 Nov 2025 16:54:50 GMT", nullptr, nullptr),
+               0);
 }
 
 Test(s3_conditions, precedence_of_rfc_9110) {

@@ -76,16 +76,16 @@ Test(start, ranges_expand_in_order) {
 }
 
 Test(start, a_volume_holds_drive_and_state) {
-  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert_eq(start("data", nullptr), 0, "%s", error.text);
   cr_assert(strstr(config_self(config)->drives[0].path, "data/" VOLUME_DRIVE));
   cr_assert(strstr(config->server.state_dir, "data/" VOLUME_STATE));
 }
 
 Test(start, minios_data_stays_untouched) {
   cr_assert(mkdir("old", 0700) == 0 && mkdir("old/.minio.sys", 0700) == 0);
-  cr_assert_eq(start("old", NULL), 0, "%s", error.text);
+  cr_assert_eq(start("old", nullptr), 0, "%s", error.text);
   cr_assert(dirs.count == 1 && strstr(config->server.state_dir, "old/.kofn/" VOLUME_STATE));
-  cr_assert_eq(start("old/inside", NULL), ERR_CONFIG);
+  cr_assert_eq(start("old/inside", nullptr), ERR_CONFIG);
   cr_assert(access("old/" VOLUME_DRIVE, F_OK) < 0 && access("old/inside", F_OK) < 0);
 }
 
@@ -116,7 +116,7 @@ Test(start, in_fs_mode_every_file_of_a_copied_bucket_is_minios) {
 Test(start, the_newest_readable_record_of_a_move_counts) {
   _cleanup_(move_record_free) struct move_record stored, loaded;
   cr_assert(mkdir("d1", 0700) == 0 && mkdir("d1/.minio.sys", 0700) == 0);
-  cr_assert_eq(start("d{1...3}", NULL), 0, "%s", error.text);
+  cr_assert_eq(start("d{1...3}", nullptr), 0, "%s", error.text);
   move_record_load(&dirs, &stored);
   cr_assert(move_record_store(&dirs, &stored) == 0 && rename("d1", "away") == 0);
   stored.served = true;
@@ -130,10 +130,10 @@ Test(start, each_source_overrides_the_one_before) {
   setenv("MINIO_ROOT_USER", "operator", 1);
   setenv("MINIO_ROOT_PASSWORD", "long-enough", 1);
   setenv("MINIO_ADDRESS", ":7001", 1);
-  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert_eq(start("data", nullptr), 0, "%s", error.text);
   cr_assert_str_eq(config->server.s3_listen, ":7001");
   setenv("KOFN_SERVER_S3_LISTEN", ":7002", 1);
-  cr_assert_eq(start("data", NULL), 0, "%s", error.text);
+  cr_assert_eq(start("data", nullptr), 0, "%s", error.text);
   cr_assert_str_eq(config->server.s3_listen, ":7002");
   cr_assert(strstr(config->server.admin_listen, ":9002"));
   cr_assert_eq(start("data", ":9002"), 0, "%s", error.text);

@@ -76,7 +76,7 @@ Test(tls, files_are_read_once_they_stand_still) {
 static bool resumes(SSL_SESSION **session) {
   SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
   SSL *client = SSL_new(ctx), *server = SSL_new(tls->ctx);
-  SSL_SESSION *offer = *session ? SSL_SESSION_dup(*session) : NULL;
+  SSL_SESSION *offer = *session ? SSL_SESSION_dup(*session) : nullptr;
   BIO *a, *b;
   char byte;
   cr_assert(BIO_new_bio_pair(&a, 0, &b, 0) && SSL_set_session(client, offer));
@@ -96,7 +96,7 @@ static bool resumes(SSL_SESSION **session) {
 }
 
 Test(tls, a_ticket_outlives_one_change_of_keys_and_not_two) {
-  SSL_SESSION *session = NULL;
+  SSL_SESSION *session = nullptr;
   look(DAY(1), false);
   cr_assert_not(resumes(&session));
   for (int64_t i = 0; i < 3; i++) {

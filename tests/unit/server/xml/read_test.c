@@ -26,11 +26,11 @@ Test(s3_xml_read, a_tree_in_order) {
   const struct xml_node *a = xml_child(s, "A");
   text_is(a->text, "1");
   text_is(xml_child_text(s, "B"), "");
-  cr_assert(xml_is(xml_next(a, NULL), "B"));
+  cr_assert(xml_is(xml_next(a, nullptr), "B"));
   a = xml_next(a, "A");
   text_is(a->text, " 2\n");
   text_is(xml_trimmed(a), "2");
-  cr_assert(!xml_next(a, NULL) && !xml_child(a, NULL));
+  cr_assert(!xml_next(a, nullptr) && !xml_child(a, nullptr));
   cr_assert(!xml_child_text(s, "C").data);
   cr_assert_eq(s->text.len, 0);
   cr_assert(xml_next(s, "S") && !xml_next(s, "T"));

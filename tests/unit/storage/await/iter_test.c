@@ -50,9 +50,9 @@ static void upload_created(void *wait, int err, const struct id128 *upload) {
 FIBER_TEST(iter, a_page_may_end_between_the_uploads_of_one_key) {
   _cleanup_(iter_free) struct iter it = {&cluster->objects, &cluster->bucket, .page_items = 2};
   for (int i = 0; i < 3; i++) {
-    struct fiber_wait wait = FIBER_WAIT(NULL);
+    struct fiber_wait wait = FIBER_WAIT(nullptr);
     const int err =
-        upload_create_start(it.o, it.bucket, SLICE_LIT("k"), NULL, 0, upload_created, &wait);
+        upload_create_start(it.o, it.bucket, SLICE_LIT("k"), nullptr, 0, upload_created, &wait);
     cr_assert_eq(fiber_await(&wait, err), 0);
   }
   for (int i = 0; i < 3; i++) cr_assert(iter_next_upload(&it));

@@ -91,7 +91,7 @@ int node_open(const struct cluster_bed *b, unsigned host, struct node *ret_node,
               struct drive_error *e) {
   node_load(b, host, ret_node);
   int err = cluster_open(ret_node->config, ret_node->map, 2, &ret_node->cluster, e);
-  CHECK((err < 0) == (ret_node->cluster == NULL));
+  CHECK((err < 0) == (ret_node->cluster == nullptr));
   CHECK((err < 0) == (e->text[0] != 0)); /* a refusal has words */
   return err;
 }

@@ -2,6 +2,7 @@
  *
  * A child starts its host; once its drives are open it serves hellos until all others are connected
  * and formatted, writes ready-<host> (the cluster id) and goes on until SIGTERM. */
+/* mark.seconds(40) */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,7 +80,7 @@ static void service_tick(uv_timer_t *timer) {
 static void serve(struct service *s) {
   struct hello_policy *policy = cluster_policy(s->node.cluster);
   CHECK(uv_loop_init(&s->loop) == 0);
-  CHECK(env_uv_open(&s->loop, NULL, 1 << 20, &s->env) == 0);
+  CHECK(env_uv_open(&s->loop, nullptr, 1 << 20, &s->env) == 0);
   for (uint16_t d = 0; d < DRIVES; d++) {
     uint16_t drive = (uint16_t)(s->host * DRIVES + d);
     CHECK(peer_local_new(s->env, drive, cluster_lanes(s->node.cluster, drive), &s->local[drive]) ==
@@ -129,18 +130,18 @@ static void start(const struct cluster_bed *b, unsigned host) {
   sigset_t term; /* A SIGTERM stays pending until the child has its handler. */
   sigemptyset(&term);
   sigaddset(&term, SIGTERM);
-  sigprocmask(SIG_BLOCK, &term, NULL);
+  sigprocmask(SIG_BLOCK, &term, nullptr);
   pid_t pid = fork();
   CHECK(pid >= 0);
   if (pid == 0) {
     struct sigaction sa = {.sa_handler = on_term};
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* A failed test must not leave hosts behind. */
-    sigaction(SIGTERM, &sa, NULL);
-    sigprocmask(SIG_UNBLOCK, &term, NULL);
+    sigaction(SIGTERM, &sa, nullptr);
+    sigprocmask(SIG_UNBLOCK, &term, nullptr);
     signal(SIGPIPE, SIG_IGN); /* as the server does */
     exit(child_run(b, host));
   }
-  sigprocmask(SIG_UNBLOCK, &term, NULL);
+  sigprocmask(SIG_UNBLOCK, &term, nullptr);
   children[host] = pid;
 }
 
@@ -167,7 +168,7 @@ static bool file_has(const struct cluster_bed *b, const char *name, unsigned hos
   snprintf(path, sizeof path, "%s/%s-%u", b->root, name, host);
   FILE *f = fopen(path, "r");
   if (!f) return false;
-  bool got = fgets(out, 2048, f) != NULL;
+  bool got = fgets(out, 2048, f) != nullptr;
   fclose(f);
   return got;
 }
@@ -244,7 +245,7 @@ static void run_until_awaited(struct cluster_bed *b, unsigned empty) {
     usleep(10000);
     nobody_gave_up();
     CHECK(fseek(log, 0, SEEK_SET) == 0);
-    for (seen = 0; fgets(line, sizeof line, log);) seen += strstr(line, AWAITED_WORDS) != NULL;
+    for (seen = 0; fgets(line, sizeof line, log);) seen += strstr(line, AWAITED_WORDS) != nullptr;
   }
   fclose(log);
   stop_all();
@@ -289,8 +290,8 @@ static void test_resume(struct cluster_bed *b) {
   stop_all();
   forget_ready(b);
   cluster_bed_sh(b, "rm -rf n0/*/* n2/*/* state-2 state-*/serials");
-  node_state_edit(b, 0, edit_init, NULL);
-  node_state_edit(b, 1, edit_initialising, NULL);
+  node_state_edit(b, 0, edit_init, nullptr);
+  node_state_edit(b, 1, edit_initialising, nullptr);
   for (unsigned i = 0; i < HOSTS; i++) start(b, i);
   wait_all_ready(b, again);
   CHECK(strcmp(id, again) == 0);
@@ -302,7 +303,7 @@ static void test_resume(struct cluster_bed *b) {
 /* A coordinator that has lost its record may not begin again while another host is formatted. */
 static void test_lost_record(struct cluster_bed *b) {
   cluster_bed_sh(b, "rm -rf n0/*/* state-0");
-  node_state_edit(b, 1, edit_initialising, NULL);
+  node_state_edit(b, 1, edit_initialising, nullptr);
   start(b, 0);
   start(b, 1);
   wait_refused(b, 0, "does not remember");
@@ -361,7 +362,7 @@ const char *__tsan_default_suppressions(void) {
 
 int main(void) {
   struct cluster_bed b;
-  setvbuf(stdout, NULL, _IONBF, 0);
+  setvbuf(stdout, nullptr, _IONBF, 0);
   cluster_bed_open(&b, HOSTS, DRIVES, 4, 2);
   test_first_start_and_again(&b);
   test_empty_host_is_refused(&b);

@@ -297,10 +297,10 @@ Test(cluster, an_interrupted_first_start_is_resumed_with_its_id) {
   struct id128 id = form(&b), again;
   /* As if it had stopped with two drives not yet formatted; then with all, but not recorded. */
   cluster_bed_sh(&b, "rm -rf n0/d1/* n0/d2/*");
-  node_state_edit(&b, 0, edit_interrupt, NULL);
+  node_state_edit(&b, 0, edit_interrupt, nullptr);
   again = form(&b);
   cr_assert(id128_eq(&id, &again));
-  node_state_edit(&b, 0, edit_interrupt, NULL);
+  node_state_edit(&b, 0, edit_interrupt, nullptr);
   again = form(&b);
   cr_assert(id128_eq(&id, &again));
   cluster_bed_sh(&b, "rm -rf n0/d1/*"); /* recorded now: no longer an interrupted start */

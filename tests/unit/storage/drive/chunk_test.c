@@ -186,7 +186,7 @@ Test(chunk, a_stage_that_is_not_the_rows_chunk_is_dropped) {
   other.row.digests[BED_SLOT].bytes[3] ^= 1;
   free(other.bytes);
   cr_assert_eq(
-      row_encode(&other.row, NULL, 0, &other.bucket, slice_str("big"), &other.bytes, &other.len),
+      row_encode(&other.row, nullptr, 0, &other.bucket, slice_str("big"), &other.bytes, &other.len),
       0);
   cr_assert_eq(bed_accept_staged(&bed, &other).err, ERR_CORRUPT);
   cr_assert_eq(stages_open(), 0);

@@ -282,7 +282,7 @@ int bed_read(struct bed *b, const char *key, bool wants_inline, struct peer_rows
 }
 
 int bed_fetch(struct bed *b, const struct bed_object *o) {
-  return bed_fetch_for(b, o, (struct slice){NULL, 0});
+  return bed_fetch_for(b, o, (struct slice){nullptr, 0});
 }
 
 int bed_fetch_for(struct bed *b, const struct bed_object *o, struct slice upload) {

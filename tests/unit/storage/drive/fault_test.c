@@ -174,7 +174,7 @@ Test(fault, a_failed_commit_at_the_start_is_the_end) {
   cr_assert_eq(drive_attach(&bed.opt, store, &bed.drive, &error), ERR_DRIVE_FAILED);
   cr_assert_eq(trace[puts], 'c', "%s", trace);
   cr_assert(strstr(error.text, bed.path) && strstr(error.text, "EIO"), "%s", error.text);
-  bed.drive = NULL;
+  bed.drive = nullptr;
 }
 
 Test(fault, a_failed_commit_at_the_stop_is_remembered) {

@@ -190,7 +190,7 @@ Test(format, a_directory_of_somebody_else_names_uid_and_chown) {
 
 Test(format, a_second_opener_is_told_who_has_it) {
   struct bed b;
-  struct drive *second = NULL;
+  struct drive *second = nullptr;
   char pid[32];
   bed_start(&b);
   snprintf(pid, sizeof pid, "pid %d", (int)getpid());

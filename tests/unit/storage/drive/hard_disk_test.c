@@ -185,7 +185,7 @@ Test(hard_disk, a_client_waits_for_a_region_but_not_for_ever) {
   struct peer_request req = bed_accept_request(&o);
   struct drive_job job = {.req = &req, .reply = &reply, .done = note_answer};
   bed.drive->regions_reading = 1;
-  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &lanes), 0);
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, nullptr, nullptr, &lanes), 0);
   const uint64_t began_ms = monotonic_ms();
   lanes_submit(lanes, &job);
   while (!answered) usleep(1000);
@@ -213,7 +213,7 @@ Test(hard_disk, a_write_that_waits_behind_background_work_counts_as_load) {
   background.origin = ORIGIN_BACKGROUND;
   struct drive_job job = {.req = &background, .reply = &replies[0], .done = submit_late_job};
   late_job = (struct drive_job){.req = &of_client, .reply = &replies[1], .done = note_answer};
-  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &slow_lanes), 0);
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, nullptr, nullptr, &slow_lanes), 0);
   lanes_submit(slow_lanes, &job);
   while (!answered) usleep(1000);
   lanes_retire(slow_lanes, "");
@@ -245,7 +245,7 @@ static void serve_crowd(uint8_t origin) {
     crowd[i].job = (struct drive_job){.req = req, .reply = &crowd[i].reply, .done = note_answer};
     list_push_back(&jobs, &crowd[i].job.link);
   }
-  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &lanes), 0);
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, nullptr, nullptr, &lanes), 0);
   lanes_submit_all(lanes, &jobs);
   lanes_stop(lanes);
   cr_assert_eq(answered, CROWD);
@@ -283,7 +283,7 @@ Test(hard_disk, a_run_that_the_disk_refuses_fails_the_drive) {
 static bool is_cached(int fd, uint64_t offset) {
   unsigned char resident = 0;
   offset -= offset % (uint64_t)getpagesize();
-  void *page = mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, (off_t)offset);
+  void *page = mmap(nullptr, 1, PROT_NONE, MAP_SHARED, fd, (off_t)offset);
   cr_assert(page != MAP_FAILED && mincore(page, 1, &resident) == 0);
   munmap(page, 1);
   return resident & 1;
@@ -374,7 +374,7 @@ Test(hard_disk, a_cold_page_starts_the_warmer) {
   warmer_free(bed.drive->warmer); /* The start may have used up its pass. */
   bed.drive->warmer = warmer_new(bed.path, UINT64_MAX);
   const int fd = cold_index();
-  void *page = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 2 * WARMER_STEP_BYTES);
+  void *page = mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, 2 * WARMER_STEP_BYTES);
   cr_assert(page != MAP_FAILED && madvise(page, 1, MADV_RANDOM) == 0);
   cr_assert_not(is_cached(fd, 3 * MIB));
   cr_assert_eq(drive_guarded(bed.drive, touch, page), 0);

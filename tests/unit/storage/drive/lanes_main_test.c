@@ -31,8 +31,8 @@ struct waiting {
 
 static void waiting_init(struct waiting *w) {
   memset(w, 0, sizeof *w);
-  pthread_mutex_init(&w->mutex, NULL);
-  pthread_cond_init(&w->cond, NULL);
+  pthread_mutex_init(&w->mutex, nullptr);
+  pthread_cond_init(&w->cond, nullptr);
 }
 
 static void waiting_done(struct drive_job *job) {
@@ -151,7 +151,7 @@ static void *worker_main(void *arg) {
   for (unsigned i = 0; i < KEYS_PER_THREAD; i++) BED_CHECK(waiting_wait(&commits[i]) == 0);
   free(commits);
   free(w);
-  return NULL;
+  return nullptr;
 }
 
 static void check_many_threads(void) {
@@ -161,14 +161,14 @@ static void check_many_threads(void) {
   struct worker workers[THREADS];
   struct drive_stats stats;
   bed_start(&b);
-  BED_CHECK(lanes_start(TAKE(b.drive), 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(TAKE(b.drive), 2, nullptr, nullptr, &lanes) == 0);
   for (unsigned i = 0; i < THREADS; i++) {
     workers[i] = (struct worker){.lanes = lanes, .number = i};
-    BED_CHECK(pthread_create(&workers[i].thread, NULL, worker_main, &workers[i]) == 0);
+    BED_CHECK(pthread_create(&workers[i].thread, nullptr, worker_main, &workers[i]) == 0);
   }
   unsigned acked = 0;
   for (unsigned i = 0; i < THREADS; i++) {
-    pthread_join(workers[i].thread, NULL);
+    pthread_join(workers[i].thread, nullptr);
     acked += workers[i].acked;
   }
   drive_stats_get(lanes_drive(lanes), &stats);
@@ -232,7 +232,7 @@ static void check_group_commit(void) {
   bed_start(&b);
   gate_install(b.drive);
   pthread_mutex_lock(&gate);
-  BED_CHECK(lanes_start(TAKE(b.drive), 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(TAKE(b.drive), 2, nullptr, nullptr, &lanes) == 0);
   for (unsigned i = 0; i < CROWD; i++) {
     crowd_accept(&accepts[i], &objects[i], keys[i], i);
     waiting_init(&flags[i]);
@@ -312,7 +312,7 @@ static void check_stop(void) {
   char key[16];
   struct drive_stats stats;
   bed_start(&b);
-  BED_CHECK(lanes_start(TAKE(b.drive), 1, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(TAKE(b.drive), 1, nullptr, nullptr, &lanes) == 0);
   crowd_accept(&w, &o, key, 1);
   BED_CHECK(run(lanes, &w) == 0);
   waiting_init(&flag);
@@ -335,7 +335,7 @@ static void check_refused_seal(void) {
   struct waiting w;
   struct bed_object o;
   bed_start(&b);
-  BED_CHECK(lanes_start(TAKE(b.drive), 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(TAKE(b.drive), 2, nullptr, nullptr, &lanes) == 0);
   bed_object(&o, "k", ROW_PUT, 1, BIG_BYTES, 1, 1);
   waiting_init(&w);
   w.req = bed_request(PEER_STAGE, "");
@@ -368,7 +368,7 @@ static bool fault_once(const char *dir) {
   BED_CHECK(fd >= 0 && ftruncate(fd, 4096) == 0 && pwrite(fd, "x", 1, 0) == 1 && fsync(fd) == 0);
   BED_CHECK(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED) == 0);
   long before = faults_now();
-  volatile const char *page = mmap(NULL, 4096, PROT_READ, MAP_SHARED, fd, 0);
+  volatile const char *page = mmap(nullptr, 4096, PROT_READ, MAP_SHARED, fd, 0);
   BED_CHECK(page != MAP_FAILED && page[0] == 'x');
   munmap((void *)(uintptr_t)page, 4096);
   close(fd);
@@ -381,7 +381,7 @@ static void check_cold(void) {
   struct bed b;
   struct drive_lanes *lanes;
   bed_start(&b);
-  BED_CHECK(lanes_start(TAKE(b.drive), 1, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(TAKE(b.drive), 1, nullptr, nullptr, &lanes) == 0);
   struct peer_request req = bed_request(PEER_READ, "k");
   struct peer_reply reply;
   BED_CHECK(lanes_read_here(lanes, &req, &reply));
@@ -403,7 +403,7 @@ static void check_cold(void) {
 static void stage_on_hard_disk(struct bed *b, struct bed_object *objects, unsigned count) {
   bed_start(b);
   b->opt.rotational = CONFIG_ON;
-  b->opt.now_ms = NULL;
+  b->opt.now_ms = nullptr;
   bed_reopen(b);
   b->drive->published.level = b->drive->incarnation.level = LEVEL_REPAIR;
   for (unsigned i = 0; i < count; i++) {
@@ -429,7 +429,7 @@ static void check_chunks_share_a_batch(unsigned count) {
   struct waiting accepts[GROUP];
   struct drive_lanes *lanes;
   stage_on_hard_disk(&b, objects, GROUP);
-  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(b.drive, 2, nullptr, nullptr, &lanes) == 0);
   for (unsigned i = 0; i < count; i++) {
     if (i > 0) idle_clock_sleep(1);
     accept_while_others_arrive(lanes, &objects[i], &accepts[i]);
@@ -459,7 +459,7 @@ static void check_only_a_slow_disk_waits(bool slow) {
   ops = *b.drive->store->ops;
   if (slow) ops.file_sync = sync_with_seeks;
   b.drive->store->ops = &ops;
-  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(b.drive, 2, nullptr, nullptr, &lanes) == 0);
   bool all_waited = true;
   for (unsigned i = 0; i < ARRAY_LEN(accepts); i++) {
     const uint64_t began_ms = b.drive->now_ms();
@@ -483,7 +483,7 @@ static void check_last_part_is_not_held(void) {
   ops = *b.drive->store->ops;
   ops.file_sync = sync_with_seeks;
   b.drive->store->ops = &ops;
-  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(b.drive, 2, nullptr, nullptr, &lanes) == 0);
   for (unsigned i = 0; i < GROUP; i++) accept_while_others_arrive(lanes, &objects[i], &accepts[i]);
   for (unsigned i = 0; i < GROUP; i++) BED_CHECK(waiting_wait(&accepts[i]) == 0);
   const uint64_t answered_ms = b.drive->now_ms();
@@ -510,7 +510,7 @@ static void check_repairs_are_answered_in_time(void) {
   struct bed_object objects[3];
   struct waiting w;
   struct drive_lanes *lanes;
-  stage_on_hard_disk(&b, NULL, 0);
+  stage_on_hard_disk(&b, nullptr, 0);
   for (unsigned i = 0; i < ARRAY_LEN(objects); i++) {
     bed_object(&objects[i], &"abc"[i], ROW_PUT, 1, 100, 1 + i, 1 + i);
     BED_CHECK(bed_accept(&b, &objects[i]).err == 0);
@@ -519,7 +519,7 @@ static void check_repairs_are_answered_in_time(void) {
   ops = *(real = b.drive->store->ops);
   ops.commit = commit_slowly;
   b.drive->store->ops = &ops;
-  BED_CHECK(lanes_start(b.drive, 2, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(b.drive, 2, nullptr, nullptr, &lanes) == 0);
   waiting_init(&w);
   idle_clock_sleep(1000);
   pthread_mutex_lock(&lanes->mutex);
@@ -547,7 +547,7 @@ static void check_idle_trash(void) {
   struct bed_object objects[2], tomb;
   struct drive_lanes *lanes;
   bed_start(&b);
-  b.opt.now_ms = NULL;
+  b.opt.now_ms = nullptr;
   b.opt.trash_delay_ms = 4000;
   bed_reopen(&b);
   for (unsigned i = 0; i < ARRAY_LEN(objects); i++) {
@@ -562,7 +562,7 @@ static void check_idle_trash(void) {
     idle_clock_sleep(300);
   }
   BED_CHECK(bed_files(&b) == 2);
-  BED_CHECK(lanes_start(b.drive, 1, NULL, NULL, &lanes) == 0);
+  BED_CHECK(lanes_start(b.drive, 1, nullptr, nullptr, &lanes) == 0);
   for (unsigned polls = 0; bed_files(&b) == 2 && polls < 200; polls++) idle_clock_sleep(50);
   idle_clock_sleep(50);
   BED_CHECK(bed_files(&b) == 0);
@@ -572,8 +572,8 @@ static void check_idle_trash(void) {
 
 int main(void) {
   idle_clock_start();
-  setvbuf(stdout, NULL, _IOLBF, 0);
-  log_setup(LOG_ERROR, NULL);
+  setvbuf(stdout, nullptr, _IOLBF, 0);
+  log_setup(LOG_ERROR, nullptr);
   check_many_threads();
   check_group_commit();
   check_chunks_share_a_batch(GROUP);

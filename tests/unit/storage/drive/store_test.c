@@ -42,7 +42,7 @@ static unsigned draw_key(void) {
 }
 
 static void check_read(struct store_txn *txn, const struct model *m) {
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k = {0}, v = {0};
   unsigned at = draw_key();
   if (draw(2)) {
@@ -65,7 +65,7 @@ static void check_read(struct store_txn *txn, const struct model *m) {
 
 static void change(struct store_txn *txn, struct model *m, unsigned puts_in_ten) {
   static const uint8_t value[VALUE_BYTES_MAX];
-  struct store_cursor *held = NULL;
+  struct store_cursor *held = nullptr;
   unsigned at = draw_key();
   if (draw(8) == 0) CHECK(store_cursor_open(txn, TABLE, &held) == 0);
   if (draw(20000) == 0) {
@@ -82,7 +82,7 @@ static void change(struct store_txn *txn, struct model *m, unsigned puts_in_ten)
 }
 
 static struct store_txn *check_snapshot(struct store *store, const struct model *m) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   CHECK(store_begin(store, false, &txn) == 0);
   for (unsigned i = 0; i < 50; i++) check_read(txn, m);
   return txn;
@@ -90,13 +90,13 @@ static struct store_txn *check_snapshot(struct store *store, const struct model 
 
 Test(store, agrees_with_a_model_while_a_table_grows_and_empties) {
   struct bed b;
-  struct store *store = NULL;
+  struct store *store = nullptr;
   struct model durable = {{0}};
   bed_format(&b);
   cr_assert_eq(store_lmdb_open(b.path, BED_MAP_BYTES, false, &store), 0);
   for (unsigned round = 0; round < 120; round++) {
     struct model before = durable, open = durable;
-    struct store_txn *txn = NULL, *early = check_snapshot(store, &durable);
+    struct store_txn *txn = nullptr, *early = check_snapshot(store, &durable);
     CHECK(store_begin(store, true, &txn) == 0);
     for (unsigned i = 0; i < 1500; i++) {
       change(txn, &open, round % 12 < 6 ? 1 + draw(9) : 0);
@@ -118,7 +118,7 @@ Test(store, agrees_with_a_model_while_a_table_grows_and_empties) {
 }
 
 static void commit_changes(struct store *store, struct model *m, unsigned puts_in_ten) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   CHECK(store_begin(store, true, &txn) == 0);
   for (unsigned i = 0; i < 1500; i++) change(txn, m, puts_in_ten);
   CHECK(store_commit(txn) == 0);
@@ -126,7 +126,7 @@ static void commit_changes(struct store *store, struct model *m, unsigned puts_i
 
 Test(store, a_trim_spares_the_pages_of_an_old_reader) {
   struct bed b;
-  struct store *store = NULL;
+  struct store *store = nullptr;
   struct model now = {{0}};
   bed_format(&b);
   cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
@@ -153,7 +153,7 @@ char *mdb_version(int *major, int *minor, int *patch) {
   *major = 0;
   *minor = 9;
   *patch = fake_patch ? fake_patch : 24;
-  return NULL;
+  return nullptr;
 }
 
 int mdb_reader_list(MDB_env *env, MDB_msg_func *func, void *ctx) {
@@ -165,7 +165,7 @@ int mdb_reader_list(MDB_env *env, MDB_msg_func *func, void *ctx) {
 /* Returns whether a trim gives the blocks of free pages back. */
 static bool trims(int patch, const char *line) {
   struct bed b;
-  struct store *store = NULL;
+  struct store *store = nullptr;
   struct model now = {{0}};
   struct stat before, after;
   char path[sizeof b.path + 16];
@@ -188,9 +188,9 @@ static bool trims(int patch, const char *line) {
 }
 
 Test(store, an_unknown_lmdb_is_not_trimmed) {
-  if (!trims(0, NULL)) cr_skip_test("this file system gives no pages back");
+  if (!trims(0, nullptr)) cr_skip_test("this file system gives no pages back");
   cr_assert(trims(31, "        12 7f00ab -\n"));
-  cr_assert(!trims(99, NULL));
+  cr_assert(!trims(99, nullptr));
   cr_assert(!trims(0, "        12 7f00ab txn=3\n"));
   cr_assert(!trims(0, "        12 7f00ab 3 900\n"));
   cr_assert(!trims(0, "(no reader locks)\n"));
@@ -210,8 +210,8 @@ int fstatvfs(int fd, struct statvfs *buf) {
 Test(store, a_commit_that_meets_a_full_disk_is_refused) {
   static const uint8_t value[1 << 20];
   struct bed b;
-  struct store *store = NULL;
-  struct store_txn *txn = NULL;
+  struct store *store = nullptr;
+  struct store_txn *txn = nullptr;
   struct model now = {{0}};
   struct rlimit limit;
   bed_format(&b);
@@ -251,8 +251,8 @@ int fdatasync(int fd) {
 
 Test(store, a_failed_sync_on_a_full_disk_is_no_refusal) {
   struct bed b;
-  struct store *store = NULL;
-  struct store_txn *txn = NULL;
+  struct store *store = nullptr;
+  struct store_txn *txn = nullptr;
   bed_format(&b);
   cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
   CHECK(store_begin(store, true, &txn) == 0);

@@ -18,14 +18,14 @@ static void begin(fiber_fn *fn) {
   fake_bed_open(&bed, 1);
   began_ms = bed.now_ms;
   active = active_peak = ended = 0;
-  FAKE_CHECK(fiber_start(&bed.env, NULL, "test", fn, NULL) == 0);
+  FAKE_CHECK(fiber_start(&bed.env, nullptr, "test", fn, nullptr) == 0);
 }
 
 static void *finish(void *arg) {
   fake_run(&bed);
   FAKE_CHECK(bed.env.fibers.count == 0);
   fake_bed_close(&bed);
-  return NULL;
+  return nullptr;
 }
 
 static void run(fiber_fn *fn, uint64_t stop_ms) {
@@ -34,7 +34,7 @@ static void run(fiber_fn *fn, uint64_t stop_ms) {
     fake_run_for(&bed, stop_ms);
     fibers_stop(&bed.env);
   }
-  finish(NULL);
+  finish(nullptr);
 }
 
 /* An operation that takes 100 ms, or 5 more after a cancel. */
@@ -57,14 +57,15 @@ static void operation_cancel(void *arg) {
 }
 
 static _waits_ int operate(bool cancellable, uint64_t timeout_ms) {
-  struct operation op = {FIBER_WAIT(NULL, cancellable ? operation_cancel : NULL, &op, timeout_ms),
-                         {operation_end}};
+  struct operation op = {
+      FIBER_WAIT(nullptr, cancellable ? operation_cancel : nullptr, &op, timeout_ms),
+      {operation_end}};
   env_timer_start(&bed.env, &op.timer, 100);
   return fiber_await(&op.wait, 0);
 }
 
 static _waits_ void awaits(void *arg) {
-  struct fiber_wait wait = FIBER_WAIT(NULL);
+  struct fiber_wait wait = FIBER_WAIT(nullptr);
   FAKE_CHECK(fiber_await(&wait, -ENOMEM) == -ENOMEM);
   fiber_done(&wait, ERR_CONFLICT);
   FAKE_CHECK(fiber_await(&wait, 0) == ERR_CONFLICT);
@@ -94,18 +95,18 @@ static _waits_ int item(void *failing, size_t i) {
 }
 
 static _waits_ void for_each(void *arg) {
-  FAKE_CHECK(fiber_for_each(10, 3, item, NULL) == 0);
+  FAKE_CHECK(fiber_for_each(10, 3, item, nullptr) == 0);
   FAKE_CHECK(ended == 10 && active_peak == 3 && elapsed_ms() == 400);
   FAKE_CHECK(fiber_for_each(10, 3, item, &bed) == ERR_CORRUPT && active == 0 && ended == 17);
 }
 
 static _waits_ void parent(void *arg) {
-  FAKE_CHECK(fiber_for_each(10, 3, item, NULL) == ERR_CANCELLED);
+  FAKE_CHECK(fiber_for_each(10, 3, item, nullptr) == ERR_CANCELLED);
 }
 
 static _waits_ void cancel_reaches_grandchildren(void *arg) {
   struct fiber_group group = {0};
-  fiber_spawn(&group, 1, parent, NULL);
+  fiber_spawn(&group, 1, parent, nullptr);
   fiber_group_cancel(&group);
   fiber_join(&group);
   FAKE_CHECK(ended == 3 && elapsed_ms() == 5 && !fiber_cancelled());
@@ -125,7 +126,7 @@ static _waits_ void conditions(void *arg) {
   struct fiber_cond cond = {0};
   for (int i = 0; i < 2; i++) fiber_spawn(&group, 2, listener, &cond);
   fiber_sleep(30);
-  fibers_describe(&bed.env, described, NULL);
+  fibers_describe(&bed.env, described, nullptr);
   FAKE_CHECK(ended == 2);
   fiber_cond_broadcast(&cond);
   fiber_join(&group);
@@ -150,14 +151,14 @@ static _waits_ void errno_follows_the_thread(void *arg) {
 
 static _waits_ void reused_stack_keeps_signals_blocked(void *arg) {
   sigset_t blocked;
-  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && sigismember(&blocked, SIGUSR1));
+  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, nullptr, &blocked) == 0 && sigismember(&blocked, SIGUSR1));
 }
 
 static void block_signal(void) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGUSR1);
-  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, &set, NULL) == 0);
+  FAKE_CHECK(pthread_sigmask(SIG_BLOCK, &set, nullptr) == 0);
 }
 
 #ifndef __SANITIZE_THREAD__ /* It takes almost a MiB for each fiber. */
@@ -167,9 +168,9 @@ static _waits_ void sleeper(void *arg) {
 
 static _waits_ void out_of_stacks(void *arg) {
   struct fiber_group group = {0};
-  while (fiber_start(&bed.env, &group, "sleeper", sleeper, NULL) == 0) continue;
+  while (fiber_start(&bed.env, &group, "sleeper", sleeper, nullptr) == 0) continue;
   FAKE_CHECK(group.count == FIBERS_MAX - 1);
-  FAKE_CHECK(fiber_for_each(4, 4, item, NULL) == 0 && ended == 4 && active_peak == 1);
+  FAKE_CHECK(fiber_for_each(4, 4, item, nullptr) == 0 && ended == 4 && active_peak == 1);
   fiber_group_cancel(&group);
   fiber_join(&group);
 }
@@ -192,6 +193,7 @@ int main(void) {
   run(out_of_stacks, 0);
 #endif
   begin(errno_follows_the_thread);
-  FAKE_CHECK(pthread_create(&other, NULL, finish, NULL) == 0 && pthread_join(other, NULL) == 0);
+  FAKE_CHECK(pthread_create(&other, nullptr, finish, nullptr) == 0 &&
+             pthread_join(other, nullptr) == 0);
   return 0;
 }

@@ -49,7 +49,7 @@ static void *poster_main(void *arg) {
     *l = (struct letter){.mail.deliver = letter_deliver, .poster = poster, .number = i};
     mailbox_post(office.box, &l->mail);
   }
-  return NULL;
+  return nullptr;
 }
 
 static void test_mailbox_order(void) {
@@ -58,13 +58,13 @@ static void test_mailbox_order(void) {
   CHECK(mailbox_open(&loop, &office.box) == 0);
   pthread_t threads[POSTERS];
   for (uintptr_t i = 0; i < POSTERS; i++)
-    CHECK(pthread_create(&threads[i], NULL, poster_main, (void *)i) == 0);
+    CHECK(pthread_create(&threads[i], nullptr, poster_main, (void *)i) == 0);
   unsigned echoes = POSTERS * DIV_UP(MAILS, 16);
   while (office.total < POSTERS * MAILS + echoes) uv_run(&loop, UV_RUN_ONCE);
   mailbox_close(office.box);
   uv_run(&loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&loop) == 0);
-  for (unsigned i = 0; i < POSTERS; i++) CHECK(pthread_join(threads[i], NULL) == 0);
+  for (unsigned i = 0; i < POSTERS; i++) CHECK(pthread_join(threads[i], nullptr) == 0);
   CHECK(office.echoes == echoes);
   printf("ok mailbox: %u mails of %d threads in order\n", office.total, POSTERS);
 }
@@ -81,7 +81,7 @@ static void last_deliver(struct mail *m) {
 static void *last_main(void *arg) {
   struct last *l = arg;
   mailbox_post(l->box, &l->mail);
-  return NULL;
+  return nullptr;
 }
 
 static void test_mailbox_close_at_once(void) {
@@ -91,10 +91,10 @@ static void test_mailbox_close_at_once(void) {
     struct last l = {.mail.deliver = last_deliver};
     CHECK(mailbox_open(&loop, &l.box) == 0);
     pthread_t thread;
-    CHECK(pthread_create(&thread, NULL, last_main, &l) == 0);
+    CHECK(pthread_create(&thread, nullptr, last_main, &l) == 0);
     uv_run(&loop, UV_RUN_DEFAULT);
     CHECK(uv_loop_close(&loop) == 0);
-    CHECK(pthread_join(thread, NULL) == 0);
+    CHECK(pthread_join(thread, nullptr) == 0);
   }
   printf("ok mailbox: closed on the last delivery\n");
 }
@@ -155,7 +155,7 @@ static void *loop_main(void *arg) {
   uv_run(&loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&loop) == 0);
   free(jobs);
-  return NULL;
+  return nullptr;
 }
 
 static void test_works(void) {
@@ -166,10 +166,10 @@ static void test_works(void) {
   memset(runs, 0, sizeof runs);
   for (int i = 0; i < LOOPS; i++) {
     runs[i].lanes = lanes;
-    CHECK(pthread_create(&threads[i], NULL, loop_main, &runs[i]) == 0);
+    CHECK(pthread_create(&threads[i], nullptr, loop_main, &runs[i]) == 0);
   }
   for (int i = 0; i < LOOPS; i++) {
-    CHECK(pthread_join(threads[i], NULL) == 0);
+    CHECK(pthread_join(threads[i], nullptr) == 0);
     CHECK(runs[i].done == WORKS);
   }
   cpu_lanes_stop(lanes);

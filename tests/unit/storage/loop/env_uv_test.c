@@ -18,7 +18,7 @@ struct bed {
 
 static void bed_open(struct bed *b, uint64_t buffer_bytes) {
   cr_assert_eq(uv_loop_init(&b->loop), 0);
-  cr_assert_eq(env_uv_open(&b->loop, NULL, buffer_bytes, &b->uv), 0);
+  cr_assert_eq(env_uv_open(&b->loop, nullptr, buffer_bytes, &b->uv), 0);
   b->env = env_uv_env(b->uv);
 }
 
@@ -123,7 +123,7 @@ Test(env_timer, one_without_delay_does_not_wait_for_a_late_one) {
   bed_open(&b, 1 << 20);
   struct probe now = {.timer.fire = probe_fire, .bed = &b}, late = now;
   env_timer_start(b.env, &late.timer, 5);
-  uv_walk(&b.loop, timer_delay, NULL);
+  uv_walk(&b.loop, timer_delay, nullptr);
   uv_sleep(6);
   env_timer_start(b.env, &now.timer, 0);
   uv_run(&b.loop, UV_RUN_NOWAIT);
@@ -153,7 +153,7 @@ Test(env_timer, re_arming_at_zero_lets_the_loop_turn) {
   env_timer_start(b.env, &p.timer, 0);
   run_until(&b, &p.fired);
   cr_assert_geq(turns, 99, "only %u turns for 100 timers", turns);
-  uv_close((uv_handle_t *)&idle, NULL);
+  uv_close((uv_handle_t *)&idle, nullptr);
   bed_close(&b);
 }
 
@@ -270,7 +270,7 @@ static void waiter_ready(struct env_buf_wait *w, int err) {
   x->ready = true;
   x->err = err;
   x->order = ++waiter_order;
-  cr_assert_eq(err == 0, w->buf.data != NULL);
+  cr_assert_eq(err == 0, w->buf.data != nullptr);
 }
 
 static struct waiter waiter_of(struct bed *b, size_t size, uint64_t wait_ms) {
@@ -494,14 +494,14 @@ static void clock_start(struct env *e, struct env_timer *t, uint64_t delay) {
 }
 static void clock_stop(struct env *e, struct env_timer *t) {
   t->armed = false;
-  container_of(e, struct clock_env, env)->armed = NULL;
+  container_of(e, struct clock_env, env)->armed = nullptr;
 }
 static void clock_go(struct clock_env *c, uint64_t ms) {
   c->now += ms;
   struct env_timer *t = c->armed;
   if (!t || t->due_ms > c->now) return;
   t->armed = false;
-  c->armed = NULL;
+  c->armed = nullptr;
   t->fire(t);
 }
 
@@ -510,7 +510,7 @@ Test(buf_pool, idle_buffers_are_given_back) {
       .now_ms = clock_now, .timer_start = clock_start, .timer_stop = clock_stop};
   struct clock_env c = {.env = {&ops}, .now = 1000};
   struct buf_pool pool;
-  buf_pool_init(&pool, &c.env, 1 << 20, NULL);
+  buf_pool_init(&pool, &c.env, 1 << 20, nullptr);
   struct env_buf a = {0}, b = {0};
   cr_assert(buf_pool_try(&pool, 8192, &a));
   cr_assert(buf_pool_try(&pool, 65536, &b));
@@ -538,7 +538,7 @@ Test(buf_pool, a_busy_pool_fills_huge_pages_within_its_budget) {
   struct clock_env c = {.env = {&ops}, .now = 1000};
   struct buf_pool pool;
   struct env_buf_wait waits[COUNT] = {0};
-  buf_pool_init(&pool, &c.env, (uint64_t)COUNT * WINDOW, NULL);
+  buf_pool_init(&pool, &c.env, (uint64_t)COUNT * WINDOW, nullptr);
   for (int i = 0; i < COUNT; i++) {
     waits[i].size = WINDOW;
     cr_assert(buf_pool_get(&pool, &waits[i]));

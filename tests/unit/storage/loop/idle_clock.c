@@ -52,7 +52,7 @@ static bool thread_sleeps(const char *id) {
   if (fd < 0) return false; /* It has just ended. */
   syscall(SYS_read, fd, line, sizeof line - 1);
   syscall(SYS_close, fd);
-  return strstr(line, ") S ") != NULL;
+  return strstr(line, ") S ") != nullptr;
 }
 
 static bool others_sleep(DIR *threads) {
@@ -72,7 +72,7 @@ static void *ticker_main(void *threads) {
     advance(passed_ns < most_ns ? passed_ns : most_ns);
     last_ns += passed_ns;
   }
-  return NULL;
+  return nullptr;
 }
 
 REPLACES int clock_gettime(clockid_t id, struct timespec *ret_now) {
@@ -104,7 +104,7 @@ void idle_clock_start(void) {
   memcpy(&real_clockwait, &found, sizeof found);
   pthread_t ticker;
   DIR *threads = opendir("/proc/self/task");
-  if (!found || !threads || pthread_create(&ticker, NULL, ticker_main, threads) != 0) abort();
+  if (!found || !threads || pthread_create(&ticker, nullptr, ticker_main, threads) != 0) abort();
   pthread_detach(ticker);
 }
 

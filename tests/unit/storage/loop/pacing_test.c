@@ -36,7 +36,7 @@ static void expect(uint32_t near_us, const char *wanted) {
   cr_assert_eq(listen(listening, 1), 0);
   cr_assert_eq(getsockname(listening, (struct sockaddr *)&at, &len), 0);
   cr_assert_eq(connect(ends[0], (struct sockaddr *)&at, len), 0);
-  ends[1] = accept(listening, NULL, NULL);
+  ends[1] = accept(listening, nullptr, nullptr);
   for (unsigned i = 0; i < ARRAY_LEN(ends); i++) {
     char name[NAME_BYTES];
     pacing_choose(ends[i], near_us);

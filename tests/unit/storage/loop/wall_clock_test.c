@@ -26,8 +26,8 @@ static void heard(unsigned peer, uint64_t own_ms) {
 }
 
 Test(wall_clock, alone_shows_its_own) {
-  cr_assert_eq(shown(5, NULL, 0), 5);
-  cr_assert_eq(shown(-HOUR_MS, NULL, 0), -HOUR_MS);
+  cr_assert_eq(shown(5, nullptr, 0), 5);
+  cr_assert_eq(shown(-HOUR_MS, nullptr, 0), -HOUR_MS);
 }
 
 Test(wall_clock, small_differences_are_nobodys_business) {

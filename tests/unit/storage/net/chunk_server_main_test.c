@@ -1,5 +1,6 @@
 /* chunk_server_main_test.c: a chunk server against raw sockets that behave and misbehave. Runs
  * under TSan. */
+/* mark.seconds(25) */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +53,7 @@ static void send_request(struct raw *r, uint32_t stream, uint16_t drive,
   frame_put_request(&w, drive, req);
   uint32_t bulk = frame_request_bulk(req);
   raw_frame(r, FRAME_REQUEST, stream, slice_of(w.data, w.len),
-            slice_of(bulk ? req->units[0].data : NULL, bulk));
+            slice_of(bulk ? req->units[0].data : nullptr, bulk));
   byte_writer_free(&w);
 }
 
@@ -177,7 +178,7 @@ static void accept_of(struct peer_request *req, uint8_t id, const char *key, uin
   *req = (struct peer_request){
       .verb = PEER_ACCEPT, .timeout_ms = 20000, .slot = 1, .key = slice_of(key, strlen(key))};
   for (unsigned i = 0; i < 6; i++) row.digests[i].bytes[0] = (uint8_t)(i + 1);
-  CHECK(row_encode(&row, NULL, 0, &req->bucket, req->key, ret_row, &len) == 0);
+  CHECK(row_encode(&row, nullptr, 0, &req->bucket, req->key, ret_row, &len) == 0);
   req->row = slice_of(*ret_row, len);
 }
 
@@ -309,7 +310,7 @@ static void *send_stages(void *arg) {
     send_request(s->r, i, 2, &req);
     free(data);
   }
-  return NULL;
+  return nullptr;
 }
 
 static void test_memory_is_bounded(struct toy_host *n) {
@@ -320,7 +321,7 @@ static void test_memory_is_bounded(struct toy_host *n) {
   struct sender s = {&r, 3 * fit};
   pthread_t thread;
   toy_hold(toy, true);
-  CHECK(pthread_create(&thread, NULL, send_stages, &s) == 0);
+  CHECK(pthread_create(&thread, nullptr, send_stages, &s) == 0);
   CHECK(toy_wait(&toy->counts.in_flight, fit));
   idle_clock_sleep(200);
   CHECK(toy_get(&toy->counts.in_flight) == fit); /* not one more */
@@ -335,7 +336,7 @@ static void test_memory_is_bounded(struct toy_host *n) {
     uint32_t stream;
     CHECK(reply_err(&r, &stream) == 0);
   }
-  pthread_join(thread, NULL);
+  pthread_join(thread, nullptr);
   CHECK(toy_get(&toy->counts.in_flight_max) == fit);
   CHECK(toy_get(&toy->counts.crc_errors) == 0);
   raw_close(&r);
@@ -345,7 +346,7 @@ static void test_memory_is_bounded(struct toy_host *n) {
 static void test_pausing_drive(void) {
   TEST("a silent drive is held to its share of the memory only when its pause is over");
   static struct toy_host n = {.suspect[2] = true};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   struct raw r = shaken(&n);
   struct sender half = {&r, CHUNK_SERVER_BUFFER_BYTES / PEER_UNIT_BYTES_MAX / 2}, one = {&r, 1};
   uint32_t stream;
@@ -459,7 +460,7 @@ static void test_stop_finishes_calls(void) {
   TEST("a server that stops says so, finishes the calls it has, then says goodbye");
   static struct toy_host n;
   n = (struct toy_host){0};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   struct toy *toy = &n.toys[2];
   struct raw r = shaken(&n);
   struct peer_request req = read_of(SLICE_LIT("k"));
@@ -482,7 +483,7 @@ static void test_stop_finishes_calls(void) {
   CHECK(reply_err(&r, &stream) == 0 && stream == 5);
   CHECK(raw_bye(&r, why) && strcmp(why, err_words(ERR_SHUTDOWN)) == 0);
   raw_close(&r);
-  pthread_join(n.thread, NULL);
+  pthread_join(n.thread, nullptr);
   CHECK(listen_probe(n.address) == 0); /* the port is free again */
 }
 
@@ -490,7 +491,7 @@ static void test_bootstrap_serves_controls_only(void) {
   TEST("in bootstrap CONTROL is served and no drive is");
   static struct toy_host n;
   n = (struct toy_host){.bootstrap = true};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   struct raw r = shaken(&n);
   struct frame_header head;
   uint8_t *meta;
@@ -528,7 +529,7 @@ static void test_refusals(void) {
   n = (struct toy_host){0};
   char why[HELLO_WORDS_BYTES_MAX];
   bed_log_begin();
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   const struct {
     const char *secret, *canonical, *host, *words;
   } cases[] = {
@@ -559,10 +560,10 @@ static void test_refusals(void) {
 int main(void) {
   idle_clock_start();
   static struct toy_host n;
-  bed_map(&client_map, 0, NULL, NULL);
+  bed_map(&client_map, 0, nullptr, nullptr);
   bed_policy_open(&client_policy, &client_map, "s3cret");
   n.unusable[3] = true;
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   test_garbage_closes_only_its_connection(&n);
   test_frames_out_of_place(&n);
   test_requests_are_checked(&n);

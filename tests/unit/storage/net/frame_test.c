@@ -43,7 +43,7 @@ static struct peer_request full_request(uint8_t verb) {
   if (verb == PEER_STAGE || verb == PEER_ACCEPT || verb == PEER_FETCH) {
     req.unit_count = 3;
     for (unsigned i = 0; i < 3; i++)
-      req.units[i] = (struct peer_unit){NULL, 1000 + i, 0xdead0000u + i};
+      req.units[i] = (struct peer_unit){nullptr, 1000 + i, 0xdead0000u + i};
   }
   return req;
 }
@@ -156,13 +156,13 @@ Test(frame, flipped_bytes_never_read_beyond_the_end) {
 Test(frame, header_refuses_any_flipped_bit) {
   struct frame_header h = {FRAME_REPLY, 5, 100, 200, 0xabcd}, back;
   uint8_t bytes[FRAME_HEADER_BYTES];
-  const char *why = NULL;
+  const char *why = nullptr;
   frame_header_encode(&h, bytes);
   cr_assert_eq(frame_header_decode(bytes, &back, &why), 0);
   cr_assert_eq(back.meta_crc, 0xabcdu);
   for (unsigned bit = 0; bit < 8 * FRAME_HEADER_BYTES; bit++) {
     bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
-    why = NULL;
+    why = nullptr;
     cr_assert_eq(frame_header_decode(bytes, &back, &why), ERR_PROTOCOL, "bit %u", bit);
     cr_assert_not_null(why);
     bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
@@ -172,7 +172,7 @@ Test(frame, header_refuses_any_flipped_bit) {
 Test(frame, header_refuses_unknown_types_and_oversized_frames) {
   uint8_t bytes[FRAME_HEADER_BYTES];
   struct frame_header back = {.stream = 9};
-  const char *why = NULL;
+  const char *why = nullptr;
   for (unsigned type = 0; type < 256; type++) {
     const struct frame_type_info *info = frame_type_info((uint8_t)type);
     struct frame_header h = {.type = (uint8_t)type};
@@ -257,7 +257,7 @@ Test(frame, replies_go_there_and_back_and_refuse_every_cut) {
   struct frame_reply r = {.err = ERR_PROMISED,
                           .columns = {3, {1, 2}},
                           .unit_count = 2,
-                          .units = {{NULL, 10, 11}, {NULL, 12, 13}},
+                          .units = {{nullptr, 10, 11}, {nullptr, 12, 13}},
                           .body = SLICE_LIT("a body")},
                      back = {.columns.flags = 77};
   struct byte_writer w = {0};

@@ -26,7 +26,7 @@
 #define ROW SLICE_LIT("row")
 #define CURSOR SLICE_LIT("cursor")
 #define SLOTS SLICE_LIT("\x01\xff")
-#define UNITS .unit_count = 2, .units = {{NULL, 10, 11}, {NULL, 12, 13}}
+#define UNITS .unit_count = 2, .units = {{nullptr, 10, 11}, {nullptr, 12, 13}}
 #define AT_BUCKET .pool = 3, .epoch = 6, .bucket = {{0xb1, [15] = 0xbf}}
 #define AT_KEY AT_BUCKET, .partition = 1023, .slot = 2, .key = KEY
 /* clang-format on */

@@ -171,8 +171,8 @@ struct ends {
 };
 
 static void ends_open(struct ends *e, const char *secret1, const char *secret2) {
-  bed_map(&e->map1, 0, NULL, NULL);
-  bed_map(&e->map2, 1, NULL, NULL);
+  bed_map(&e->map1, 0, nullptr, nullptr);
+  bed_map(&e->map2, 1, nullptr, nullptr);
   bed_policy_open(&e->p1, &e->map1, secret1);
   bed_policy_open(&e->p2, &e->map2, secret2);
 }
@@ -241,9 +241,9 @@ Test(handshake, a_reload_refuses_the_old_secret_and_ends_its_connections) {
 
 static int renew(const struct handshake *from, const char *secret, struct handshake *to) {
   uint8_t message[RENEWAL_BYTES];
-  cr_assert_eq(renewal_prove(from, NULL, slice_str(secret), message), 0);
-  cr_assert_eq(renewal_take(to, NULL, slice_of(message, sizeof message - 1)), REFUSED_SECRET);
-  return renewal_take(to, NULL, slice_of(message, sizeof message));
+  cr_assert_eq(renewal_prove(from, nullptr, slice_str(secret), message), 0);
+  cr_assert_eq(renewal_take(to, nullptr, slice_of(message, sizeof message - 1)), REFUSED_SECRET);
+  return renewal_take(to, nullptr, slice_of(message, sizeof message));
 }
 
 Test(handshake, only_a_proof_of_the_new_secret_keeps_a_connection) {

@@ -136,7 +136,7 @@ int raw_listen(char address[32]) {
 }
 
 struct raw raw_accept(int listen_fd) {
-  struct raw r = {.fd = accept(listen_fd, NULL, NULL)};
+  struct raw r = {.fd = accept(listen_fd, nullptr, nullptr)};
   CHECK(r.fd >= 0);
   raw_options(r.fd);
   return r;
@@ -148,7 +148,7 @@ struct raw raw_connect(const char *address) {
   char *colon = strrchr(host, ':');
   *colon = 0;
   struct sockaddr_in sin = {.sin_family = AF_INET,
-                            .sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10))};
+                            .sin_port = htons((uint16_t)strtoul(colon + 1, nullptr, 10))};
   CHECK(inet_pton(AF_INET, host, &sin.sin_addr) == 1);
   struct raw r = {.fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   CHECK(r.fd >= 0);

@@ -88,7 +88,7 @@ static void *lane_main(void *arg) {
   struct drive_lanes *lanes = arg;
   pthread_mutex_lock(&lanes->lock);
   while (!lanes->stop) {
-    struct list *l = lanes->open ? list_pop_front(&lanes->queue) : NULL;
+    struct list *l = lanes->open ? list_pop_front(&lanes->queue) : nullptr;
     if (!l) {
       pthread_cond_wait(&lanes->wake, &lanes->lock);
       continue;
@@ -105,7 +105,7 @@ static void *lane_main(void *arg) {
     pthread_mutex_lock(&lanes->lock);
   }
   pthread_mutex_unlock(&lanes->lock);
-  return NULL;
+  return nullptr;
 }
 
 static void lanes_open(struct drive_lanes *lanes, bool open) {
@@ -128,12 +128,12 @@ static void bed_open(struct bed *b, bool in_service) {
   memset(b, 0, sizeof *b);
   bed = b;
   CHECK(uv_loop_init(&b->loop) == 0);
-  CHECK(env_uv_open(&b->loop, NULL, 1 << 20, &b->env) == 0);
-  pthread_mutex_init(&b->lanes.lock, NULL);
-  pthread_cond_init(&b->lanes.wake, NULL);
+  CHECK(env_uv_open(&b->loop, nullptr, 1 << 20, &b->env) == 0);
+  pthread_mutex_init(&b->lanes.lock, nullptr);
+  pthread_cond_init(&b->lanes.wake, nullptr);
   list_init(&b->lanes.queue);
-  CHECK(pthread_create(&b->lanes.thread, NULL, lane_main, &b->lanes) == 0);
-  CHECK(peer_local_new(b->env, 3, in_service ? &b->lanes : NULL, &b->peer) == 0);
+  CHECK(pthread_create(&b->lanes.thread, nullptr, lane_main, &b->lanes) == 0);
+  CHECK(peer_local_new(b->env, 3, in_service ? &b->lanes : nullptr, &b->peer) == 0);
   CHECK(b->peer->local && b->peer->drive == 3);
 }
 
@@ -142,7 +142,7 @@ static void bed_close(struct bed *b) {
   b->lanes.stop = true;
   pthread_cond_signal(&b->lanes.wake);
   pthread_mutex_unlock(&b->lanes.lock);
-  CHECK(pthread_join(b->lanes.thread, NULL) == 0);
+  CHECK(pthread_join(b->lanes.thread, nullptr) == 0);
   peer_local_free(b->peer);
   env_uv_close(b->env);
   uv_run(&b->loop, UV_RUN_DEFAULT);

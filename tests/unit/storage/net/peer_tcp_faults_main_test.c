@@ -29,19 +29,19 @@ static void *raw_node_main(void *arg) {
   CHECK(raw_shake(&r, &n->policy.policy, &n->map, HELLO_LISTENER, why) == 0);
   n->act(&r, n);
   raw_close(&r);
-  return NULL;
+  return nullptr;
 }
 
 static void raw_node_start(struct raw_node *n, void (*act)(struct raw *, struct raw_node *)) {
   *n = (struct raw_node){.act = act};
   n->listen_fd = raw_listen(n->address);
-  bed_map(&n->map, 1, NULL, n->address);
+  bed_map(&n->map, 1, nullptr, n->address);
   bed_policy_open(&n->policy, &n->map, "s3cret");
-  CHECK(pthread_create(&n->thread, NULL, raw_node_main, n) == 0);
+  CHECK(pthread_create(&n->thread, nullptr, raw_node_main, n) == 0);
 }
 
 static void raw_node_stop(struct raw_node *n) {
-  pthread_join(n->thread, NULL);
+  pthread_join(n->thread, nullptr);
   close(n->listen_fd);
 }
 
@@ -78,7 +78,7 @@ static uint8_t bulk_bytes[2 * UNIT];
 static size_t cut_at; /* set before the thread starts */
 
 static struct frame_reply fetch_reply(void) {
-  return (struct frame_reply){.unit_count = 2, .units = {{NULL, UNIT, 1}, {NULL, UNIT, 2}}};
+  return (struct frame_reply){.unit_count = 2, .units = {{nullptr, UNIT, 1}, {nullptr, UNIT, 2}}};
 }
 
 static void act_die_in_reply(struct raw *r, struct raw_node *n) {

@@ -87,7 +87,7 @@ static void test_payloads(struct client *c, struct toy_host *n) {
     for (unsigned k = 0; k < CHUNKS; k++) {
       struct peer_request req = stage_of((uint8_t)(50 + k), 0, UNITS);
       req.verb = PEER_FETCH;
-      uint8_t *room = round ? malloc(UNITS * (size_t)PEER_UNIT_BYTES_MAX) : NULL;
+      uint8_t *room = round ? malloc(UNITS * (size_t)PEER_UNIT_BYTES_MAX) : nullptr;
       for (unsigned i = 0; i < UNITS; i++) {
         req.units[i].len = PEER_UNIT_BYTES_MAX; /* more room than is needed */
         req.units[i].data =
@@ -115,7 +115,7 @@ static void test_drive_state(struct client *c, struct toy_host *n) {
   CHECK(!peer_host_drive(c->host, 3)->up && peer_host_drive(c->host, 2)->up);
   CHECK(ask_wait(c, &a, 3, &req) == ERR_DRIVE_FAILED);
   CHECK(toy_get(&n->toys[3].counts.served) == 0);
-  CHECK(peer_host_drive(c->host, 0) == NULL && peer_host_drive(c->host, 4) == NULL);
+  CHECK(peer_host_drive(c->host, 0) == nullptr && peer_host_drive(c->host, 4) == nullptr);
   req = read_of("failed", 5000);
   CHECK(ask_wait(c, &a, 2, &req) == ERR_DRIVE_FAILED);
   CHECK(!peer_host_drive(c->host, 2)->up);
@@ -232,14 +232,14 @@ static void test_serials_without_memory(struct client *c) {
   req.row = SLICE_LIT("row");
   c->policy.policy.put_pong = put_no_pong;
   CHECK(ask_wait(c, &a, 2, &req) == -ENOMEM);
-  c->policy.policy.put_pong = NULL;
+  c->policy.policy.put_pong = nullptr;
 }
 
 static void test_real_server(enum config_switch encrypt) {
   static struct toy_host n;
   static struct client c;
   n = (struct toy_host){.unusable[3] = true};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   client_open(&c, n.address, "s3cret");
   c.policy.policy.encrypt = encrypt;
   struct asked a;
@@ -279,7 +279,7 @@ static void test_comes_back(void) {
   char address[32];
   bed_log_begin();
   n = (struct toy_host){0};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   memcpy(address, n.address, sizeof address);
   client_open(&c, address, "s3cret");
   run_connected(&c, true);
@@ -307,8 +307,8 @@ static void refused(struct toy_host *n, const char *secret, const char *canonica
                     const char *here, const char *there) {
   static struct client c;
   bed_log_begin();
-  toy_host_start(n, 1, NULL);
-  bed_map(&c.map, 0, NULL, n->address);
+  toy_host_start(n, 1, nullptr);
+  bed_map(&c.map, 0, nullptr, n->address);
   bed_policy_open(&c.policy, &c.map, secret);
   if (canonical) c.policy.canonical = canonical;
   if (host) c.policy.host_id = host;
@@ -330,17 +330,17 @@ static void test_refusals(void) {
   TEST("refusals are logged in words at both ends");
   static struct toy_host n;
   n = (struct toy_host){0};
-  refused(&n, "wrong", NULL, NULL, ") refused us: cluster secret differs",
+  refused(&n, "wrong", nullptr, nullptr, ") refused us: cluster secret differs",
           "refused host n1 from 127.0.0.1: cluster secret differs");
   n = (struct toy_host){0};
-  refused(&n, "s3cret", "three hosts", NULL,
+  refused(&n, "s3cret", "three hosts", nullptr,
           ") refused us: membership differs: they have \"three hosts\"",
           "refused host n1 from 127.0.0.1: membership differs: they have \"three hosts\"");
   n = (struct toy_host){0};
-  refused(&n, "s3cret", NULL, "n9", ") refused us: no host n9 is known here",
+  refused(&n, "s3cret", nullptr, "n9", ") refused us: no host n9 is known here",
           "refused host n9 from 127.0.0.1: no host n9 is known here");
   n = (struct toy_host){.host_id = "n5"}; /* here it is the connector who refuses */
-  refused(&n, "s3cret", NULL, NULL, "): the address of host n2 leads to host n5",
+  refused(&n, "s3cret", nullptr, nullptr, "): the address of host n2 leads to host n5",
           "refused us: the address of host n2 leads to host n5");
 }
 

@@ -22,7 +22,7 @@ static struct peer *drive(void) {
 
 static void begin(void) {
   remote = (struct toy_host){0};
-  toy_host_start(&remote, 1, NULL);
+  toy_host_start(&remote, 1, nullptr);
   client_open(&c, remote.address, "s3cret");
   run_connected(&c, true);
 }
@@ -98,7 +98,7 @@ static void test_pong_clears_a_drive_whose_call_was_cancelled(void) {
 
 static void test_pong_names_a_drive_that_hangs(void) {
   remote = (struct toy_host){.suspect[DRIVE + 1] = true, .level = LEVEL_NEWEST};
-  toy_host_start(&remote, 1, NULL);
+  toy_host_start(&remote, 1, nullptr);
   client_open(&c, remote.address, "s3cret");
   run_connected(&c, true);
   RUN_UNTIL(peer_host_drive(c.host, DRIVE + 1)->suspect && !drive()->suspect);
@@ -113,7 +113,7 @@ static void test_pong_names_a_drive_that_hangs(void) {
 /* Makes c.host a follower in a large cluster, beside a scout that is connected. */
 static void begin_large(void) {
   begin();
-  peer_host_close(c.host, NULL, NULL);
+  peer_host_close(c.host, nullptr, nullptr);
   while (c.map.host_count <= PEER_EAGER_HOSTS_MAX) c.map.hosts[c.map.host_count++].id = "other";
   CHECK(peer_host_new_as(PEER_SCOUT, c.env, &c.map, 1, &c.policy.policy, &scout) == 0);
   c.host = scout;
@@ -124,7 +124,7 @@ static void begin_large(void) {
 }
 
 static void end_large(void) {
-  peer_host_close(scout, NULL, NULL);
+  peer_host_close(scout, nullptr, nullptr);
   client_close(&c);
 }
 

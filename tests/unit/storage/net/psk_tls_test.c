@@ -117,11 +117,11 @@ Test(psk_tls, the_sender_changes_its_key) {
 }
 
 static SSL *server_with_certificate(void) {
-  EVP_PKEY *pair = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+  EVP_PKEY *pair = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
   X509 *certificate = X509_new();
   X509_gmtime_adj(X509_getm_notBefore(certificate), 0);
   X509_gmtime_adj(X509_getm_notAfter(certificate), 60);
-  cr_assert(X509_set_pubkey(certificate, pair) && X509_sign(certificate, pair, NULL));
+  cr_assert(X509_set_pubkey(certificate, pair) && X509_sign(certificate, pair, nullptr));
   SSL_CTX *context = SSL_CTX_new(TLS_server_method());
   SSL *ssl = SSL_new(context);
   cr_assert(SSL_use_certificate(ssl, certificate) && SSL_use_PrivateKey(ssl, pair));

@@ -28,7 +28,7 @@ static struct {
 
 static int number(const char *text, struct addrinfo **ret_all) {
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
-  return getaddrinfo(text, NULL, &hints, ret_all);
+  return getaddrinfo(text, nullptr, &hints, ret_all);
 }
 
 static int ns_lookup(const char *host, const char *service, const struct addrinfo *hints,
@@ -74,7 +74,7 @@ static void test_answers(void) {
   TEST("an address with its port, another one each time, words where there is none");
   struct resolver_question q = {0};
   struct sockaddr_storage a;
-  const char *why = NULL;
+  const char *why = nullptr;
   for (unsigned i = 0; i < 4; i++) {
     CHECK(ask_name(&q, "two", &a, &why) == 0);
     CHECK(a.ss_family == (i % 2 ? AF_INET6 : AF_INET));
@@ -83,7 +83,7 @@ static void test_answers(void) {
     else
       CHECK(((struct sockaddr_in6 *)&a)->sin6_port == htons(4711));
   }
-  CHECK(why == NULL);
+  CHECK(why == nullptr);
   CHECK(ask_name(&q, "nowhere", &a, &why) == ERR_NOT_FOUND);
   CHECK(strcmp(why, gai_strerror(EAI_AGAIN)) == 0);
 }
@@ -144,7 +144,7 @@ static void test_connects(void) {
   pthread_mutex_unlock(&ns.lock);
   bed_log_begin();
   n = (struct toy_host){0};
-  toy_host_start(&n, 1, NULL);
+  toy_host_start(&n, 1, nullptr);
   snprintf(address, sizeof address, "late%s", strchr(n.address, ':'));
   unsigned before = lookups_begun();
   client_open(&c, address, "s3cret");

@@ -63,8 +63,8 @@ Test(stream_span, a_frame_that_the_socket_takes_in_part_stays_whole) {
   cr_assert_eq(memcmp(got + 5, bytes, sizeof bytes), 0);
   cr_assert_eq(memcmp(got + len - 5, plain, 5), 0);
 
-  uv_close((uv_handle_t *)&s.tcp, NULL);
-  uv_close((uv_handle_t *)&s.flush, NULL);
+  uv_close((uv_handle_t *)&s.tcp, nullptr);
+  uv_close((uv_handle_t *)&s.flush, nullptr);
   uv_run(&loop, UV_RUN_DEFAULT);
   cr_assert_eq(uv_loop_close(&loop), 0);
 }

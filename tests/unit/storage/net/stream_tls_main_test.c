@@ -146,7 +146,7 @@ int main(void) {
   signal(SIGPIPE, SIG_IGN); /* as the server does */
   test_addresses();
   stages_fill();
-  toy_host_start(&host, 1, NULL);
+  toy_host_start(&host, 1, nullptr);
   client_open(&client, host.address, "s3cret");
   run_connected(&client, true);
   CHECK(peer_host_encrypted(client.host)); /* by `auto` at both ends */

@@ -21,7 +21,7 @@ void client_open_as(struct client *c) {
 }
 
 void client_open(struct client *c, const char *address, const char *secret) {
-  bed_map(&c->map, 0, NULL, address);
+  bed_map(&c->map, 0, nullptr, address);
   bed_policy_open(&c->policy, &c->map, secret);
   client_open_as(c);
 }

@@ -46,7 +46,7 @@ static struct toy_unit *unit_find(struct toy *t, const struct peer_request *req,
     if (u->number == number && u->slot == req->slot && id128_eq(&u->data_id, &req->chunk.data_id))
       return u;
   }
-  return NULL;
+  return nullptr;
 }
 
 static int toy_stage(struct toy *t, const struct peer_request *req) {
@@ -161,7 +161,7 @@ static const struct peer_ops toy_ops = {toy_send, toy_cancel};
 static void server_stopped(void *arg) {
   struct toy_host *n = arg;
   __atomic_store_n(&n->stopped, true, __ATOMIC_SEQ_CST);
-  uv_close((uv_handle_t *)&n->stop, NULL);
+  uv_close((uv_handle_t *)&n->stop, nullptr);
 }
 
 static void stop_asked(uv_async_t *async) {
@@ -185,7 +185,7 @@ static void *toy_host_main(void *arg) {
     list_init(&t->calls);
     list_init(&t->chunks);
     bool ours = n->map.drives[i].host == n->self;
-    n->local[i] = ours && !n->unusable[i] && !n->bootstrap ? &t->peer : NULL;
+    n->local[i] = ours && !n->unusable[i] && !n->bootstrap ? &t->peer : nullptr;
   }
   CHECK(chunk_server_start(n->env, &n->map, n->local, &n->policy.policy, n->address, &n->server) ==
         0);
@@ -195,7 +195,7 @@ static void *toy_host_main(void *arg) {
   uv_run(&n->loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&n->loop) == 0); /* no handle is left behind */
   cpu_lanes_stop(n->lanes);
-  return NULL;
+  return nullptr;
 }
 
 void toy_host_start(struct toy_host *n, unsigned self, const char *address) {
@@ -204,7 +204,7 @@ void toy_host_start(struct toy_host *n, unsigned self, const char *address) {
     snprintf(n->address, sizeof n->address, "%s", address);
   else
     bed_free_address(n->address);
-  bed_map(&n->map, self, self == 0 ? n->address : NULL, self == 1 ? n->address : NULL);
+  bed_map(&n->map, self, self == 0 ? n->address : nullptr, self == 1 ? n->address : nullptr);
   bed_policy_open(&n->policy, &n->map, n->secret ? n->secret : "s3cret");
   if (n->cluster_name) n->policy.cluster_name = n->cluster_name;
   if (n->canonical) n->policy.canonical = n->canonical;
@@ -212,8 +212,8 @@ void toy_host_start(struct toy_host *n, unsigned self, const char *address) {
   n->policy.level = n->level;
   memcpy(n->policy.unusable, n->unusable, sizeof n->unusable);
   n->stop_sent = n->stopped = false;
-  CHECK(pthread_barrier_init(&n->ready, NULL, 2) == 0);
-  CHECK(pthread_create(&n->thread, NULL, toy_host_main, n) == 0);
+  CHECK(pthread_barrier_init(&n->ready, nullptr, 2) == 0);
+  CHECK(pthread_create(&n->thread, nullptr, toy_host_main, n) == 0);
   pthread_barrier_wait(&n->ready);
 }
 
@@ -224,7 +224,7 @@ void toy_host_stop_begin(struct toy_host *n) {
 
 void toy_host_stop(struct toy_host *n) {
   toy_host_stop_begin(n);
-  pthread_join(n->thread, NULL);
+  pthread_join(n->thread, nullptr);
   pthread_barrier_destroy(&n->ready);
   for (unsigned i = 0; i < 4; i++) {
     struct toy *t = &n->toys[i];

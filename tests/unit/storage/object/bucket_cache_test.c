@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 Test(bucket_cache, the_cache_is_bounded_and_keeps_the_newest) {
-  struct bucket_cache *cache = NULL;
+  struct bucket_cache *cache = nullptr;
   struct bucket_info info = {.created_ms = 1}, got;
-  cr_assert_eq(bucket_cache_new(NULL, &cache), 0);
+  cr_assert_eq(bucket_cache_new(nullptr, &cache), 0);
   for (unsigned i = 0; i < 5000; i++) {
     snprintf(info.name, sizeof info.name, "n%u", i);
     bucket_cache_store(cache, &info, 100 + i);

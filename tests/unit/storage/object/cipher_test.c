@@ -106,9 +106,9 @@ Test(object_cipher, what_the_drives_hold_tells_nothing) {
   for (int ciphered = 0; ciphered < 2; ciphered++)
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
       struct fake_cluster *c = open_cluster();
-      uint8_t *data = marked_bytes(sizes[i]), *stored = NULL;
+      uint8_t *data = marked_bytes(sizes[i]), *stored = nullptr;
       size_t len = 0;
-      put(c, data, sizes[i], ciphered ? right_key : NULL);
+      put(c, data, sizes[i], ciphered ? right_key : nullptr);
       cr_assert_eq(bed_get(c, KEY, &stored, &len), 0); /* as it is stored: without a key */
       cr_assert_eq(len, sizes[i]);
       bool clear = memmem(stored, len, MARK, 8);

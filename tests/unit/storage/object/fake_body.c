@@ -140,5 +140,5 @@ void fake_sink_resume(struct fake_sink *s) {
 void fake_sink_close(struct fake_sink *s) {
   FAKE_CHECK(!s->writing);
   free(s->data);
-  s->data = NULL;
+  s->data = nullptr;
 }

@@ -9,7 +9,7 @@
 extern const struct peer_ops fake_peer_ops;
 
 static char *text(const char *format, unsigned a) {
-  char *s = NULL;
+  char *s = nullptr;
   FAKE_CHECK(asprintf(&s, format, a) > 0);
   return s;
 }
@@ -288,12 +288,12 @@ static void slot_store(struct fake_cluster *c, struct slice key, unsigned slot,
 
 static struct fake_object store(struct fake_cluster *c, struct slice key, struct row *row,
                                 const struct encoded *e, uint32_t rows, uint32_t chosen) {
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t bytes_len = 0;
   row->ver = object_layer_mint(&c->objects, &row->ver);
   row->mtime_ms = env_wall_ms(&c->bed->env);
   row->op_id = version_as_id(&row->ver);
-  FAKE_CHECK(row_encode(row, NULL, 0, &c->bucket.uuid, key, &bytes, &bytes_len) == 0);
+  FAKE_CHECK(row_encode(row, nullptr, 0, &c->bucket.uuid, key, &bytes, &bytes_len) == 0);
   for (unsigned i = 0; i < fake_place(c, key).n; i++)
     if (rows >> i & 1) slot_store(c, key, i, e, row, slice_of(bytes, bytes_len), chosen >> i & 1);
   free(bytes);
@@ -307,7 +307,7 @@ struct fake_object fake_object_store(struct fake_cluster *c, struct slice key, c
                     .size = len,
                     .etag = SLICE_LIT("0123456789abcdef0123456789abcdef")};
   struct encoded e = {0};
-  if (len == 0) return store(c, key, &row, NULL, rows, chosen);
+  if (len == 0) return store(c, key, &row, nullptr, rows, chosen);
   env_random(&c->bed->env, row.data_id.bytes, sizeof row.data_id.bytes);
   row.holders = c->holders;
   row.rule = c->holders ? RULE_HOLDERS : RULE_FIRST_W;
@@ -322,5 +322,5 @@ struct fake_object fake_object_store(struct fake_cluster *c, struct slice key, c
 struct fake_object fake_tomb_store(struct fake_cluster *c, struct slice key, uint32_t rows,
                                    uint32_t chosen) {
   struct row row = {.kind = ROW_TOMB, .profile = c->map->pools[c->pool].profile};
-  return store(c, key, &row, NULL, rows, chosen);
+  return store(c, key, &row, nullptr, rows, chosen);
 }

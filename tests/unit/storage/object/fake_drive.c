@@ -48,7 +48,7 @@ static struct list *key_seek(struct fake_drive *d, const struct id128 *bucket, s
 struct fake_key *fake_drive_key(struct fake_drive *d, const struct id128 *bucket,
                                 struct slice key) {
   struct list *at = key_seek(d, bucket, key);
-  if (at == &d->keys || key_order(at, bucket, key) != 0) return NULL;
+  if (at == &d->keys || key_order(at, bucket, key) != 0) return nullptr;
   return container_of(at, struct fake_key, link);
 }
 
@@ -70,18 +70,18 @@ static struct fake_key *key_make(struct fake_drive *d, const struct peer_request
 struct fake_row *fake_drive_newest(struct fake_drive *d, const struct id128 *bucket,
                                    struct slice key) {
   struct fake_key *k = fake_drive_key(d, bucket, key);
-  return k && !list_empty(&k->rows) ? container_of(k->rows.next, struct fake_row, link) : NULL;
+  return k && !list_empty(&k->rows) ? container_of(k->rows.next, struct fake_row, link) : nullptr;
 }
 
 struct fake_row *fake_drive_row(struct fake_drive *d, const struct id128 *bucket, struct slice key,
                                 const struct version *ver) {
   struct fake_key *k = fake_drive_key(d, bucket, key);
-  if (!k) return NULL;
+  if (!k) return nullptr;
   list_foreach(it, &k->rows) {
     struct fake_row *row = container_of(it, struct fake_row, link);
     if (version_cmp(&row->ver, ver) == 0) return row;
   }
-  return NULL;
+  return nullptr;
 }
 
 static struct fake_blob *blob_find(struct fake_drive *d, const struct id128 *data_id, bool whole) {
@@ -89,7 +89,7 @@ static struct fake_blob *blob_find(struct fake_drive *d, const struct id128 *dat
     struct fake_blob *b = container_of(it, struct fake_blob, link);
     if (id128_eq(&b->data_id, data_id) && b->whole == whole) return b;
   }
-  return NULL;
+  return nullptr;
 }
 
 struct fake_blob *fake_drive_chunk(struct fake_drive *d, const struct id128 *data_id) {
@@ -152,7 +152,7 @@ static void row_drop(struct fake_drive *d, struct fake_row *row) {
   struct id128 data_id = row->data_id;
   bool has_data = row->has_data;
   row_free(row);
-  struct fake_blob *b = has_data ? blob_find(d, &data_id, true) : NULL;
+  struct fake_blob *b = has_data ? blob_find(d, &data_id, true) : nullptr;
   if (b && !data_is_named(d, &data_id)) b->trash_ms = d->bed->now_ms + FAKE_TRASH_MS;
 }
 
@@ -420,7 +420,7 @@ static void serve_discard(struct fake_drive *d, const struct peer_request *req) 
 
 static void serve_bucket(struct fake_drive *d, const struct peer_request *req,
                          struct peer_reply *reply) {
-  struct fake_bucket *found = NULL;
+  struct fake_bucket *found = nullptr;
   list_foreach(it, &d->buckets) {
     struct fake_bucket *b = container_of(it, struct fake_bucket, link);
     if (id128_eq(&b->bucket, &req->bucket)) found = b;
@@ -576,21 +576,21 @@ bool fake_drive_corrupt_unit(struct fake_drive *d, const struct id128 *data_id, 
 bool fake_drive_drop_chunk(struct fake_drive *d, const struct id128 *data_id) {
   struct fake_blob *b = fake_drive_chunk(d, data_id);
   blob_free(b);
-  return b != NULL;
+  return b != nullptr;
 }
 
 bool fake_drive_forget_row(struct fake_drive *d, const struct id128 *bucket, struct slice key,
                            const struct version *ver) {
   struct fake_row *row = fake_drive_row(d, bucket, key, ver);
   if (row) row_drop(d, row);
-  return row != NULL;
+  return row != nullptr;
 }
 
 bool fake_drive_unflag(struct fake_drive *d, const struct id128 *bucket, struct slice key,
                        const struct version *ver) {
   struct fake_row *row = fake_drive_row(d, bucket, key, ver);
   if (row) row->chosen = false;
-  return row != NULL;
+  return row != nullptr;
 }
 
 unsigned fake_drive_row_count(struct fake_drive *d) {
@@ -620,7 +620,7 @@ unsigned fake_drive_chunk_count(struct fake_drive *d) {
 }
 
 bool fake_drive_has_chunk(struct fake_drive *d, const struct id128 *data_id) {
-  return fake_drive_chunk(d, data_id) != NULL;
+  return fake_drive_chunk(d, data_id) != nullptr;
 }
 
 uint32_t fake_drive_heal(struct fake_drive *d, const struct id128 *bucket, struct slice key,

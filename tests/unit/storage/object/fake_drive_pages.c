@@ -30,9 +30,9 @@ static int rows_fill(struct fake_drive *d, struct fake_key *k, struct peer_rows 
 
 /* The newest row's inline chunk, units put end to end. malloc'ed, or NULL. */
 static uint8_t *inline_fill(struct fake_drive *d, struct peer_rows *rows) {
-  if (rows->count == 0 || !row_has_data(&rows->rows[0].row)) return NULL;
+  if (rows->count == 0 || !row_has_data(&rows->rows[0].row)) return nullptr;
   struct fake_blob *b = fake_drive_chunk(d, &rows->rows[0].row.data_id);
-  if (!b || !b->is_inline || b->unit_count > PEER_UNITS_MAX) return NULL;
+  if (!b || !b->is_inline || b->unit_count > PEER_UNITS_MAX) return nullptr;
   size_t len = 0;
   for (unsigned i = 0; i < b->unit_count; i++) len += b->units[i].len;
   uint8_t *bytes = malloc(len ? len : 1);
@@ -53,7 +53,7 @@ void fake_drive_read_page(struct fake_drive *d, const struct peer_request *req,
   struct peer_rows *rows = calloc(1, sizeof *rows);
   FAKE_CHECK(rows);
   struct fake_key *k = fake_drive_key(d, &req->bucket, req->key);
-  uint8_t *inline_bytes = NULL;
+  uint8_t *inline_bytes = nullptr;
   if (d->floors[req->pool]) rows->floor = d->floors[req->pool][req->partition];
   if (k) {
     rows->promised = k->promised;

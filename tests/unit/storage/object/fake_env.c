@@ -143,7 +143,7 @@ static bool buffer_fits(const struct fake_bed *bed, size_t size) {
 
 static void buffer_wait_end(struct fake_bed *bed, struct env_buf_wait *w, int err) {
   fake_timer_stop(&bed->env, &w->timer);
-  w->priv[0] = NULL;
+  w->priv[0] = nullptr;
   w->ready(w, err);
 }
 
@@ -179,7 +179,7 @@ static void buffer_wait_expired(struct env_timer *t) {
 static bool fake_buf_get(struct env *env, struct env_buf_wait *w) {
   struct fake_bed *bed = bed_of(env);
   FAKE_CHECK(w->ready && w->size > 0);
-  FAKE_CHECK(w->priv[0] == NULL); /* not waiting already */
+  FAKE_CHECK(w->priv[0] == nullptr); /* not waiting already */
   if (list_empty(&bed->waiters) && buffer_fits(bed, w->size)) {
     buffer_make(bed, w->size, &w->buf);
     return true;

@@ -53,7 +53,7 @@ static void room_fill(struct peer_request *req, int pattern) {
 }
 
 static struct fake_fault *fault_due(struct fake_peer *p, uint8_t verb) {
-  struct fake_fault *due = NULL;
+  struct fake_fault *due = nullptr;
   for (unsigned i = 0; i < FAKE_FAULTS_MAX; i++) {
     struct fake_fault *f = &p->faults[i];
     if (!f->used || (f->verb != FAKE_ANY_VERB && f->verb != verb)) continue;
@@ -129,8 +129,8 @@ static void flight_end(struct fake_flight *f, int err) {
   p->cluster->trace[f->trace].err = call->reply.err;
   p->in_flight--;
   list_remove(&f->link);
-  call->peer = NULL;
-  call->priv[0] = NULL;
+  call->peer = nullptr;
+  call->priv[0] = nullptr;
   free(f);
   call->done(call);
 }
@@ -206,7 +206,7 @@ static void trace_add(struct fake_flight *f) {
 static void fake_send(struct peer *peer, struct peer_call *call) {
   struct fake_peer *p = fake_of(peer);
   FAKE_CHECK(call->done);
-  FAKE_CHECK(call->priv[0] == NULL); /* sent while in flight, or not zeroed */
+  FAKE_CHECK(call->priv[0] == nullptr); /* sent while in flight, or not zeroed */
   FAKE_CHECK(call->req.verb > 0 && call->req.verb < PEER_VERB_END);
   FAKE_CHECK(call->req.timeout_ms > 0);
   FAKE_CHECK(call->req.unit_count <= PEER_UNITS_MAX);

@@ -9,7 +9,7 @@
 #define FIBER_TEST(suite, name)                                                       \
   static _waits_ void name(void *unused);                                             \
   Test(suite, name) {                                                                 \
-    cr_assert_eq(fiber_start(&bed.env, NULL, "test", name, NULL), 0);                 \
+    cr_assert_eq(fiber_start(&bed.env, nullptr, "test", name, nullptr), 0);           \
     while (bed.env.fibers.count) cr_assert(fake_step(&bed), "a fiber waits forever"); \
   }                                                                                   \
   static _waits_ void name(void *unused)

@@ -10,7 +10,7 @@ void get_bed_go(struct reading *r, uint64_t size) {
   uint64_t len = r->len ? r->len : size;
   if (r->close || len == 0) {
     object_get_close(r->get);
-    r->get = NULL;
+    r->get = nullptr;
     r->ended = true;
   } else {
     object_get_read(r->get, r->offset, len, &r->sink.sink);
@@ -24,7 +24,7 @@ static void on_found(void *arg, struct object_get *get, int err, const struct ro
   r->found_err = err;
   if (err < 0) {
     FAKE_CHECK(!row);
-    r->get = NULL;
+    r->get = nullptr;
     r->ended = true;
     return;
   }
@@ -41,7 +41,7 @@ static void on_done(void *arg, int err, bool sent_any) {
   r->done_called = true;
   r->done_err = err;
   r->sent_any = sent_any;
-  r->get = NULL;
+  r->get = nullptr;
   r->ended = true;
 }
 

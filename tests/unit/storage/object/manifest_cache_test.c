@@ -52,9 +52,9 @@ Test(manifest_cache, a_sealed_read_takes_no_manifest_that_was_not_checked_agains
   const struct id128 bucket = {{1}};
   const struct row row = {.data_id = {{2}}}, other = {.data_id = {{3}}};
   const struct object_key key = {.manifest = {{4}}};
-  manifest_unref(add(manifest_key_of(&bucket, &row, NULL), 100));
-  cr_assert(has(manifest_key_of(&bucket, &row, NULL)));
-  cr_assert_not(has(manifest_key_of(&bucket, &other, NULL)));
+  manifest_unref(add(manifest_key_of(&bucket, &row, nullptr), 100));
+  cr_assert(has(manifest_key_of(&bucket, &row, nullptr)));
+  cr_assert_not(has(manifest_key_of(&bucket, &other, nullptr)));
   cr_assert_not(has(manifest_key_of(&bucket, &row, &key)));
 }
 

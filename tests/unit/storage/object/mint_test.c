@@ -24,7 +24,7 @@ static void teardown(void) {
 static void check_order(void) {
   uint64_t last = 0;
   for (unsigned i = 0; i < 9; i++) {
-    const uint64_t hlc = object_layer_mint(loops[i % 3 == 0], NULL).hlc;
+    const uint64_t hlc = object_layer_mint(loops[i % 3 == 0], nullptr).hlc;
     cr_assert_gt(hlc, last);
     cr_assert_eq(hlc >> VERSION_HLC_SHIFT, env_wall_ms(&bed.env));
     last = hlc;

@@ -26,7 +26,7 @@ static void entries_read(struct entries *e, const char *path) {
   cr_assert(dir);
   for (struct dirent *d; (d = readdir(dir));) {
     char link[512], target[128] = {0};
-    if (d->d_name[0] == '.' || (unsigned)strtoul(d->d_name, NULL, 10) == (unsigned)dirfd(dir))
+    if (d->d_name[0] == '.' || (unsigned)strtoul(d->d_name, nullptr, 10) == (unsigned)dirfd(dir))
       continue;
     snprintf(link, sizeof link, "%s/%s", path, d->d_name);
     ssize_t n = readlink(link, target, sizeof target - 1);
@@ -96,7 +96,7 @@ static int put(struct fake_cluster *c, const uint8_t *data, size_t len, uint8_t 
   struct object_put_args args = {.bucket = &c->bucket,
                                  .key = KEY,
                                  .kind = kind,
-                                 .body = kind == ROW_PUT ? &body.body : NULL,
+                                 .body = kind == ROW_PUT ? &body.body : nullptr,
                                  .conditions = {.if_none_match_any = only_new}};
   cr_assert_eq(object_put_start(&c->objects, &args, put_done, &out, &handle), 0);
   fake_run(c->bed);
@@ -152,8 +152,8 @@ Test(object_noio, nothing_is_opened) {
   cr_assert_eq(put(c, data, OBJECT_BYTES, ROW_PUT, false), 0);
   cr_assert_eq(get(c, data, OBJECT_BYTES), 0);
   cr_assert_eq(list(c), 1);
-  cr_assert_eq(put(c, NULL, 0, ROW_TOMB, false), 0);
-  cr_assert_eq(get(c, NULL, 0), ERR_NO_SUCH_KEY);
+  cr_assert_eq(put(c, nullptr, 0, ROW_TOMB, false), 0);
+  cr_assert_eq(get(c, nullptr, 0), ERR_NO_SUCH_KEY);
   cr_assert_eq(put(c, data, 1, ROW_PUT, true), 0);
   cr_assert_gt(looks, 50);
   fake_cluster_close(c);

@@ -38,7 +38,7 @@ void put_run_open_delete(struct put_run *r, struct fake_cluster *c, const char *
   memset(r, 0, sizeof *r);
   put_run_common(r, c, key);
   r->args.kind = ROW_TOMB;
-  r->args.body = NULL;
+  r->args.body = nullptr;
 }
 
 void put_run_start(struct put_run *r) {
@@ -130,14 +130,14 @@ int bed_get(struct fake_cluster *c, const char *key, uint8_t **ret_data, size_t 
   if (r.err == 0) {
     *ret_len = r.sink.len;
     *ret_data = r.sink.data;
-    r.sink.data = NULL;
+    r.sink.data = nullptr;
   }
   fake_sink_close(&r.sink);
   return r.err;
 }
 
 bool bed_reads_as(struct fake_cluster *c, const char *key, const void *data, size_t len) {
-  uint8_t *got = NULL;
+  uint8_t *got = nullptr;
   size_t got_len = 0;
   if (bed_get(c, key, &got, &got_len) < 0) return false;
   bool same = slice_eq(slice_of(got, got_len), slice_of(data, len));

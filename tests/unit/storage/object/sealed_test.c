@@ -128,7 +128,7 @@ Test(sealed, windows_of_changing_width) {
 
 Test(sealed, no_other_key_or_form_gives_a_byte) {
   begin(4, 2, "reed_sol_van", 5000, true);
-  cr_assert_not(reads(NULL, 0, 1));
+  cr_assert_not(reads(nullptr, 0, 1));
   cr_assert_not(reads(&(struct object_key){.bytes = "right"}, 0, 1));
   cr_assert_not(reads(&(struct object_key){.bytes = "wrong", .sealed = true}, 0, 1));
   end();
@@ -138,7 +138,7 @@ static void every_forgery(unsigned k, unsigned m, const char *technique, unsigne
   size_t len = (size_t)stripes * k * ROOM - 1000;
   for (uint32_t forged = 0; forged <= slots_all(k + m); forged++) {
     begin(k, m, technique, len, true);
-    slots_foreach(i, forged) forge(i, stripes / 2, NULL);
+    slots_foreach(i, forged) forge(i, stripes / 2, nullptr);
     const struct codec *codec = cluster->objects.codecs[cluster->bucket.pool];
     uint32_t sound = slots_all(k + m) & ~forged;
     cr_assert_eq(reads(&key, 0, len), codec_decodable(codec, sound), "%s %x", technique, forged);
@@ -162,7 +162,7 @@ Test(sealed, forged_units_are_erasures_in_every_pattern) {
 Test(sealed, forged_parity_is_found_and_reported) {
   begin(4, 2, "reed_sol_van", 80 * ROOM, true);
   cr_assert(fake_drive_drop_chunk(&bed_slot(cluster, KEY, 1)->drive, &data_id));
-  forge(4, 3, NULL);
+  forge(4, 3, nullptr);
   cr_assert(reads(&key, 0, 80 * ROOM));
   cr_assert_eq(reported(), 1u << 1 | 1u << 4);
   cr_assert_eq(cluster->objects.stats.crc_failures, 1);
@@ -257,8 +257,8 @@ Test(sealed, forged_chunks_are_found_after_a_move) {
   for (uint32_t forged = 0; forged <= slots_all(5); forged++) {
     begin(4, 2, "reed_sol_van", len, true);
     recode(3, 2 * UNIT, len);
-    forge(2, 0, NULL); /* in an earlier batch */
-    slots_foreach(i, forged) forge(i, 15, NULL);
+    forge(2, 0, nullptr); /* in an earlier batch */
+    slots_foreach(i, forged) forge(i, 15, nullptr);
     const bool whole = reads_recoded(len, 0, len);
     cr_assert_eq(whole, slots_count(forged) <= 2, "%x", forged);
     cr_assert_eq(recoded_bad & ~forged & ~4u, 0, "%x: a sound chunk was blamed", forged);

@@ -51,7 +51,7 @@ static void begin(unsigned hosts, unsigned each) {
  * force. */
 static unsigned arrive(struct caps caps) {
   struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
-  struct placement *again = NULL;
+  struct placement *again = nullptr;
   layout_put(&w, p);
   cr_assert_eq(layout_get(slice_of(w.data, w.len), &again), 0, "a drive has two slots");
   placement_free(again);

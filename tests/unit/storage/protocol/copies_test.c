@@ -36,7 +36,7 @@ static void begin(unsigned hosts, unsigned each, unsigned copies) {
 
 static int stored_again(void) {
   struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
-  struct placement *again = NULL;
+  struct placement *again = nullptr;
   layout_put(&w, p);
   int err = layout_get(slice_of(w.data, w.len), &again);
   cr_assert(err < 0 || (again->copies == p->copies && again->resize == p->resize));

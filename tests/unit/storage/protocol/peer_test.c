@@ -12,9 +12,9 @@ static const struct slice key = {(const uint8_t *)"key", 3};
 
 static struct slice tomb_bytes(uint64_t hlc) {
   struct row row = {.ver = {hlc, 1}, .kind = ROW_TOMB, .op_id = {{1}}};
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), 0);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), 0);
   return slice_of(bytes, len);
 }
 
@@ -28,7 +28,7 @@ static struct slice sample_rows(struct peer_rows *rows) {
   rows->inline_chunk = slice_of(chunk, sizeof chunk);
   rows->inline_crcs[0] = 11;
   rows->inline_crcs[1] = 22;
-  uint8_t *body = NULL;
+  uint8_t *body = nullptr;
   size_t len = 0;
   cr_assert_eq(peer_rows_encode(rows, &body, &len), 0);
   for (unsigned i = 0; i < 2; i++) free((void *)(uintptr_t)rows->rows[i].bytes.data);
@@ -51,7 +51,7 @@ Test(peer, rows_survive) {
 
 Test(peer, a_reply_without_rows_is_a_reply) {
   struct peer_rows rows = {.floor = {3, 0}}, got;
-  uint8_t *body = NULL;
+  uint8_t *body = nullptr;
   size_t len = 0;
   cr_assert_eq(peer_rows_encode(&rows, &body, &len), 0);
   cr_assert_eq(peer_rows_decode(slice_of(body, len), &bucket, key, &got), 0);
@@ -89,7 +89,7 @@ Test(peer, rows_out_of_order_are_refused) {
   struct peer_rows rows = {.count = 2, .rows = rows.rows_room}, got;
   rows.rows[0].bytes = tomb_bytes(5);
   rows.rows[1].bytes = tomb_bytes(5);
-  uint8_t *body = NULL;
+  uint8_t *body = nullptr;
   size_t len = 0;
   cr_assert_eq(peer_rows_encode(&rows, &body, &len), 0);
   cr_assert_eq(peer_rows_decode(slice_of(body, len), &bucket, key, &got), ERR_PROTOCOL);

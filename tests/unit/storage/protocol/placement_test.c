@@ -44,7 +44,7 @@ static struct bed *bed_new(unsigned hosts, const unsigned *drives_of, const unsi
 }
 
 static struct placement *build(const struct bed *b) {
-  struct placement *p = NULL;
+  struct placement *p = nullptr;
   cr_assert_eq(placement_build(&b->map, &p), 0);
   cr_assert_eq(p->epoch, PLACEMENT_EPOCH_FIRST);
   return p;
@@ -83,16 +83,16 @@ static void expect_worst(unsigned hosts, const unsigned *drives_of, const unsign
 }
 
 Test(placement, caps_are_fair_and_raised_only_as_far_as_needed) {
-  expect_worst(6, (unsigned[]){1, 1, 1, 1, 1, 1}, NULL, 4, 2, 1, 1);
-  expect_worst(3, (unsigned[]){4, 4, 4}, NULL, 4, 2, 2, 2);
-  expect_worst(8, (unsigned[]){2, 2, 2, 2, 2, 2, 2, 2}, NULL, 4, 2, 1, 1);
+  expect_worst(6, (unsigned[]){1, 1, 1, 1, 1, 1}, nullptr, 4, 2, 1, 1);
+  expect_worst(3, (unsigned[]){4, 4, 4}, nullptr, 4, 2, 2, 2);
+  expect_worst(8, (unsigned[]){2, 2, 2, 2, 2, 2, 2, 2}, nullptr, 4, 2, 1, 1);
   /* one small host: 6 = 1 + 3 + 2, so 3 and never more */
-  expect_worst(3, (unsigned[]){1, 9, 2}, NULL, 4, 2, 3, 3);
+  expect_worst(3, (unsigned[]){1, 9, 2}, nullptr, 4, 2, 3, 3);
   /* two zones of three hosts: three a zone, one a host */
   expect_worst(6, (unsigned[]){3, 3, 3, 3, 3, 3}, (unsigned[]){0, 0, 0, 1, 1, 1}, 4, 2, 1, 3);
   /* zones come first: one host of zone 0 must give three of its drives */
   expect_worst(4, (unsigned[]){4, 2, 2, 2}, (unsigned[]){0, 1, 1, 1}, 4, 2, 3, 3);
-  expect_worst(1, (unsigned[]){6}, NULL, 4, 2, 6, 6);
+  expect_worst(1, (unsigned[]){6}, nullptr, 4, 2, 6, 6);
 }
 
 /* Ceph's create_rule: four hosts of five drives, 2+2, the host as the domain that fails together.
@@ -104,7 +104,7 @@ Test(placement, create_rule) {
     unsigned k, m, host_max;
   } rules[] = {{2, 2, 1}, {3, 3, 2}};
   for (unsigned i = 0; i < ARRAY_LEN(rules); i++) {
-    struct bed *b = bed_new(4, drives, NULL, rules[i].k, rules[i].m, false);
+    struct bed *b = bed_new(4, drives, nullptr, rules[i].k, rules[i].m, false);
     struct placement *p = build(b);
     unsigned host, zone;
     worst(b, p, &host, &zone); /* all slots taken, no drive twice */
@@ -116,7 +116,8 @@ Test(placement, create_rule) {
 }
 
 Test(placement, every_drive_gets_a_fair_share_of_every_slot) {
-  struct bed *b = bed_new(12, (unsigned[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, NULL, 4, 2, false);
+  struct bed *b =
+      bed_new(12, (unsigned[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, nullptr, 4, 2, false);
   struct placement *p = build(b);
   unsigned total[12] = {0}, first[12] = {0};
   for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
@@ -133,7 +134,8 @@ Test(placement, every_drive_gets_a_fair_share_of_every_slot) {
 
 Test(placement, one_more_drive_moves_at_most_one_slot_of_a_partition) {
   unsigned drives[8] = {1, 1, 1, 1, 1, 1, 1, 1}, moved = 0;
-  struct bed *a = bed_new(7, drives, NULL, 2, 2, false), *b = bed_new(8, drives, NULL, 2, 2, false);
+  struct bed *a = bed_new(7, drives, nullptr, 2, 2, false),
+             *b = bed_new(8, drives, nullptr, 2, 2, false);
   struct placement *pa = build(a), *pb = build(b);
   for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
     uint32_t was = 0, is = 0;
@@ -154,7 +156,8 @@ Test(placement, one_more_drive_moves_at_most_one_slot_of_a_partition) {
 
 Test(placement, the_table_depends_on_names_and_not_on_numbers) {
   unsigned drives[4] = {2, 3, 1, 4};
-  struct bed *a = bed_new(4, drives, NULL, 3, 2, false), *b = bed_new(4, drives, NULL, 3, 2, true);
+  struct bed *a = bed_new(4, drives, nullptr, 3, 2, false),
+             *b = bed_new(4, drives, nullptr, 3, 2, true);
   struct placement *pa = build(a), *pb = build(b);
   for (unsigned pool = 0; pool < 2; pool++)
     for (unsigned part = 0; part < PARTITIONS_USUAL; part++)
@@ -163,9 +166,9 @@ Test(placement, the_table_depends_on_names_and_not_on_numbers) {
                          b->map.drives[placement_slots(pb, pool, part)[s]].name);
 
   /* and the stored form is read back under another numbering */
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
-  struct placement *got = NULL;
+  struct placement *got = nullptr;
   cr_assert_eq(placement_encode(pa, &a->map, &bytes, &len), 0);
   cr_assert_leq(len, PLACEMENT_BYTES_MAX);
   cr_assert_eq(placement_decode(slice_of(bytes, len), &b->map, &got), 0);
@@ -183,10 +186,11 @@ Test(placement, the_table_depends_on_names_and_not_on_numbers) {
 
 Test(placement, a_table_that_is_cut_or_of_other_drives_is_refused) {
   unsigned drives[6] = {1, 1, 1, 1, 1, 1}, fewer[6] = {2, 2, 2, 0, 0, 0};
-  struct bed *a = bed_new(6, drives, NULL, 4, 2, false), *b = bed_new(3, fewer, NULL, 4, 2, false);
-  struct bed *c = bed_new(6, drives, NULL, 3, 2, false);
-  struct placement *p = build(a), *got = NULL;
-  uint8_t *bytes = NULL, one[SHA256_LEN], two[SHA256_LEN];
+  struct bed *a = bed_new(6, drives, nullptr, 4, 2, false),
+             *b = bed_new(3, fewer, nullptr, 4, 2, false);
+  struct bed *c = bed_new(6, drives, nullptr, 3, 2, false);
+  struct placement *p = build(a), *got = nullptr;
+  uint8_t *bytes = nullptr, one[SHA256_LEN], two[SHA256_LEN];
   size_t len = 0;
   cr_assert_eq(placement_encode(p, &a->map, &bytes, &len), 0);
   for (size_t cut = 0; cut < len; cut += cut < 200 ? 1 : 97)
@@ -209,8 +213,8 @@ Test(placement, a_table_that_is_cut_or_of_other_drives_is_refused) {
 
 Test(placement, a_pool_with_too_few_drives_is_refused) {
   unsigned drives[3] = {1, 1, 1};
-  struct bed *b = bed_new(3, drives, NULL, 2, 2, false);
-  struct placement *p = NULL;
+  struct bed *b = bed_new(3, drives, nullptr, 2, 2, false);
+  struct placement *p = nullptr;
   cr_assert_eq(placement_build(&b->map, &p), ERR_INVALID);
   cr_assert_null(p);
   free(b);

@@ -26,7 +26,7 @@ static struct row sample_row(void) {
 
 static struct slice encode(const struct row *row, const struct attr *attrs, unsigned count,
                            struct slice key) {
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   cr_assert_eq(row_encode(row, attrs, count, &bucket, key, &bytes, &len), 0);
   return slice_of(bytes, len);
@@ -61,7 +61,7 @@ Test(row, an_object_in_parts_has_a_manifest_of_its_own_length) {
   struct row row = sample_row(), got = {0};
   row.size = 1ull << 42;
   row.manifest_len = 70000;
-  struct slice key = SLICE_LIT("k"), bytes = encode(&row, NULL, 0, key);
+  struct slice key = SLICE_LIT("k"), bytes = encode(&row, nullptr, 0, key);
   struct row_peek peek;
   cr_assert_eq(row_decode(bytes, &bucket, key, &got), 0);
   cr_assert(got.size == row.size && got.manifest_len == 70000 && got.mtime_ms == row.mtime_ms);
@@ -71,7 +71,7 @@ Test(row, an_object_in_parts_has_a_manifest_of_its_own_length) {
   uint8_t *none;
   size_t len;
   row.manifest_len = MANIFEST_BYTES_MAX + 1;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &none, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &none, &len), ERR_INVALID);
 }
 
 Test(row, re_encoding_at_another_version_keeps_the_attributes) {
@@ -80,7 +80,7 @@ Test(row, re_encoding_at_another_version_keeps_the_attributes) {
   struct slice key = SLICE_LIT("k"), bytes = encode(&row, attrs, 2, key);
   cr_assert_eq(row_decode(bytes, &bucket, key, &got), 0);
   got.ver.hlc++;
-  struct slice second = encode(&got, NULL, 0, key);
+  struct slice second = encode(&got, nullptr, 0, key);
   cr_assert_eq(row_decode(second, &bucket, key, &again), 0);
   cr_assert_eq(again.ver.hlc, row.ver.hlc + 1);
   cr_assert(again.attr_count == 2 && slice_eq(row_attr_find(&again, "b"), SLICE_LIT("2")));
@@ -106,7 +106,7 @@ Test(row, every_flipped_bit_is_noticed) {
 
 Test(row, a_row_under_another_key_or_bucket_is_corrupt) {
   struct row row = sample_row(), got = {.size = 77};
-  struct slice bytes = encode(&row, NULL, 0, SLICE_LIT("k1"));
+  struct slice bytes = encode(&row, nullptr, 0, SLICE_LIT("k1"));
   cr_assert_eq(row_decode(bytes, &bucket, SLICE_LIT("k2"), &got), ERR_CORRUPT);
   cr_assert_eq(row_decode(bytes, &other_bucket, SLICE_LIT("k1"), &got), ERR_CORRUPT);
   cr_assert_eq(got.size, 77, "untouched on failure");
@@ -117,8 +117,8 @@ Test(row, tombstones_and_empty_objects_carry_no_digests) {
   struct row put = sample_row(), tomb = {.ver = {1, 1}, .kind = ROW_TOMB, .op_id = {{1}}}, got;
   put.size = 0;
   put.data_id = (struct id128){0};
-  struct slice key = SLICE_LIT("k"), a = encode(&put, NULL, 0, key),
-               b = encode(&tomb, NULL, 0, key);
+  struct slice key = SLICE_LIT("k"), a = encode(&put, nullptr, 0, key),
+               b = encode(&tomb, nullptr, 0, key);
   cr_assert_lt(a.len, 6 * 16 + 80);
   cr_assert_eq(row_decode(a, &bucket, key, &got), 0);
   cr_assert(!row_has_data(&got));
@@ -130,27 +130,27 @@ Test(row, tombstones_and_empty_objects_carry_no_digests) {
 }
 
 Test(row, nonsense_is_refused_before_it_is_written) {
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len = 0;
   struct slice key = SLICE_LIT("k");
   struct row row = sample_row();
   row.kind = 3;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   row = sample_row();
   row.kind = ROW_TOMB;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   row = sample_row();
   row.data_id = (struct id128){0};
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   row = sample_row();
   row.profile.k = 0;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   row = sample_row();
   row.profile.k = 31;
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   row = sample_row();
   row.ver = (struct version){0};
-  cr_assert_eq(row_encode(&row, NULL, 0, &bucket, key, &bytes, &len), ERR_INVALID);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &bucket, key, &bytes, &len), ERR_INVALID);
   cr_assert_null(bytes);
 }
 
@@ -158,16 +158,16 @@ Test(row, the_size_limit_is_exact_and_a_full_row_can_be_re_proposed) {
   static uint8_t value[ROW_BYTES_MAX + 1];
   struct row row = sample_row(), got;
   struct slice key = SLICE_LIT("k");
-  struct slice empty = encode(&row, NULL, 0, key);
+  struct slice empty = encode(&row, nullptr, 0, key);
   size_t room = ROW_BYTES_MAX - empty.len - 4 - 1;
   struct attr attr = {SLICE_LIT("a"), slice_of(value, room)};
   struct slice full = encode(&row, &attr, 1, key);
   cr_assert_eq(full.len, ROW_BYTES_MAX);
   cr_assert_eq(row_decode(full, &bucket, key, &got), 0);
-  struct slice again = encode(&got, NULL, 0, key);
+  struct slice again = encode(&got, nullptr, 0, key);
   cr_assert_eq(again.len, ROW_BYTES_MAX);
 
-  uint8_t *bytes = NULL;
+  uint8_t *bytes = nullptr;
   size_t len;
   attr.value.len++;
   cr_assert_eq(row_encode(&row, &attr, 1, &bucket, key, &bytes, &len), ERR_TOO_LARGE);

@@ -11,8 +11,8 @@
 static const char *words_of(const char *system, bool crowded) {
   static char words[SURVIVAL_WORDS_BYTES_MAX];
   char text[1024];
-  struct cluster_map *map = NULL;
-  struct placement *p = NULL;
+  struct cluster_map *map = nullptr;
+  struct placement *p = nullptr;
   snprintf(text, sizeof text,
            "cluster c\nhost a zone a\nhost b zone b\nhost c zone c\n"
            "drive a/1\ndrive a/2\ndrive b/1\ndrive c/1\npool system technique %s drives all\n"

@@ -65,15 +65,16 @@ static void scene_move(struct scene *s, unsigned slot, bool runs) {
  *   v  is verifying its chunks after a loss */
 static void scene_poll(struct scene *s, const char *drives, uint16_t partition) {
   struct heal_tally t = {partition, POOL, .has_data = !strchr(drives, 'r'),
-                         .aside = strchr(drives, 'x') != NULL, .count = 1};
+                         .aside = strchr(drives, 'x') != nullptr, .count = 1};
   for (unsigned d = 0; drives[d]; d++) {
     const char c = drives[d];
-    s->evidence.drives[d] = (struct drive_evidence){.up = c != 'o',
-                                                    .votes = !strchr("os", c),
-                                                    .full = c == 'f',
-                                                    .unverified = c == 'v',
-                                                    .unknown = strchr("uv", c) ? "unknown" : NULL,
-                                                    .tallies = SLICE_LIT("")};
+    s->evidence.drives[d] =
+        (struct drive_evidence){.up = c != 'o',
+                                .votes = !strchr("os", c),
+                                .full = c == 'f',
+                                .unverified = c == 'v',
+                                .unknown = strchr("uv", c) ? "unknown" : nullptr,
+                                .tallies = SLICE_LIT("")};
     if (strchr("lrx", c)) t.missing |= 1u << d;
     if (strchr("mp", c)) scene_move(s, d, c == 'm');
   }

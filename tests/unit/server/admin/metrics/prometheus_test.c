@@ -48,7 +48,7 @@ Test(metrics, beyond_the_limit_is_told) {
 Test(metrics, head) {
   struct byte_writer out = {.max = 4096};
   metric_head(&out, "m_total", "counter", "What \\ and\nthat");
-  metric_sample(&out, "m_total", NULL, NULL, UINT64_MAX);
+  metric_sample(&out, "m_total", nullptr, nullptr, UINT64_MAX);
   cr_assert(slice_eq(slice_of(out.data, out.len),
                      SLICE_LIT("# HELP m_total What \\\\ and\\nthat\n# TYPE m_total counter\n"
                                "m_total 18446744073709551615\n")));

@@ -25,7 +25,7 @@ static int parse(const char *line) {
   snprintf(text, sizeof text, "%s", line);
   while (rest)
     if (*(argv[argc] = strsep(&rest, " "))) argc++;
-  argv[argc] = NULL;
+  argv[argc] = nullptr;
   struct cmd c = *cmd_find(argv[0]);
   struct cmd_form forms[CMD_FORMS_MAX + 1] = {0};
   for (size_t i = 0; c.forms[i].verb; i++) {
@@ -40,7 +40,7 @@ static int parse(const char *line) {
   dup2(fileno(out), STDOUT_FILENO);
   dup2(fileno(out), STDERR_FILENO);
   const int status = cmd_run(&c, argc - 1, argv + 1);
-  fflush(NULL);
+  fflush(nullptr);
   for (int i = 0; i < 2; i++) {
     dup2(saved[i], STDOUT_FILENO + i);
     close(saved[i]);
@@ -53,7 +53,7 @@ static int parse(const char *line) {
 
 Test(cmd_table, every_form_has_help_that_names_its_options) {
   char line[256];
-  for (const struct cmd *c = cmd_next(NULL); c; c = cmd_next(c)) {
+  for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c)) {
     for (const struct cmd_form *f = c->forms; f->verb; f++) {
       for (int brief = 0; brief < 2; brief++) {
         snprintf(line, sizeof line, "%s %s %s", c->name, f->verb, brief ? "-h" : "--help");

@@ -6,7 +6,7 @@
 #include "server/copy/format/layout.h"
 
 static struct byte_writer facts_of(const char *head) {
-  struct byte_writer facts = {NULL};
+  struct byte_writer facts = {nullptr};
   struct slice lines = slice_str(head);
   for (struct slice name, value; remote_headers_next(&lines, &name, &value);)
     facts_add(&facts, name, value);
@@ -60,18 +60,18 @@ Test(copy_facts, documents) {
       {facts_add_acl_xml, ACL(GRANT("<URI>" ALL "</URI>", "READ")), "x-amz-acl:public-read\n"},
       {facts_add_acl_xml, ACL(GRANT("<ID>a</ID>", "READ") GRANT("<URI>" ALL "</URI>", "READ")),
        "x-amz-grant-read:id=\"a\",uri=\"" ALL "\"\n"},
-      {facts_add_acl_xml, "<Error/>", NULL},
+      {facts_add_acl_xml, "<Error/>", nullptr},
       {facts_add_tags_xml,
        "<Tagging><TagSet><Tag><Key>b "
        "</Key><Value>&amp;</Value></Tag><Tag><Key>a</Key></Tag></TagSet></Tagging>",
        FACT_TAGS ":a=&b%20=%26\n"},
-      {facts_add_tags_xml, "the object itself", NULL},
-      {facts_add_tags, "a=%", NULL},
+      {facts_add_tags_xml, "the object itself", nullptr},
+      {facts_add_tags, "a=%", nullptr},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    struct byte_writer facts = {NULL};
-    cr_assert_eq(cases[i].add(&facts, slice_str(cases[i].xml)), cases[i].want != NULL, "case %zu",
-                 i);
+    struct byte_writer facts = {nullptr};
+    cr_assert_eq(cases[i].add(&facts, slice_str(cases[i].xml)), cases[i].want != nullptr,
+                 "case %zu", i);
     cr_assert(slice_eq(slice_of(facts.data, facts.len), slice_str(cases[i].want)), "case %zu", i);
     byte_writer_free(&facts);
   }

@@ -53,12 +53,12 @@ Test(copy_lineage, only_a_lineage_is_left_out_of_the_facts) {
   static const struct {
     const char *name, *value, *kept; /* NULL: there is no header */
   } cases[] = {
-      {FACT_LINEAGE, TEXT, NULL},
+      {FACT_LINEAGE, TEXT, nullptr},
       {FACT_LINEAGE, "", ""},
       {FACT_LINEAGE, "report.txt", "report.txt"},
       {FACT_LINEAGE, THEIRS "/5000/a.txt", THEIRS "/5000/a.txt"},
       {FACT_LINEAGE, THEIRS "//a", THEIRS "//a"},
-      {"Cache-Control", DIRECTIVE, NULL},
+      {"Cache-Control", DIRECTIVE, nullptr},
       {FACT_CACHE, "," DIRECTIVE, ""},
       {FACT_CACHE, "max-age=1, private=\"a\"," DIRECTIVE, "max-age=1, private=\"a\""},
       {FACT_CACHE, "public," DIRECTIVE " ," DIRECTIVE, "public"},
@@ -70,7 +70,7 @@ Test(copy_lineage, only_a_lineage_is_left_out_of_the_facts) {
       {FACT_CACHE, "\"" TEXT "\"", "\"" TEXT "\""},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    _cleanup_(byte_writer_free) struct byte_writer facts = {NULL};
+    _cleanup_(byte_writer_free) struct byte_writer facts = {nullptr};
     struct slice name, value;
     facts_add(&facts, slice_str(cases[i].name), slice_str(cases[i].value));
     struct slice lines = written(&facts);

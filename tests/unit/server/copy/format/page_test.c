@@ -46,12 +46,12 @@ Test(copy_page, keys_order_and_markers) {
        "a%3Ab:1,>a%3Ac:"},
       {LIST(OBJECT("%255A", "1", 1) MORE URL "<NextKeyMarker>%5Bx%5D</NextKeyMarker>"),
        "%5A:1,>[x]:"},
-      {LIST(MORE), NULL},
-      {"<ListVersionsResult>" OBJECT("a", "1", 1), NULL},
-      {"<html/>", NULL},
-      {LIST(OBJECT("", "1", 1)), NULL},
-      {LIST(OBJECT("a%00", "1", 1) URL), NULL},
-      {LIST("<Version><Key>a</Key>" AT(1) "</Version>"), NULL},
+      {LIST(MORE), nullptr},
+      {"<ListVersionsResult>" OBJECT("a", "1", 1), nullptr},
+      {"<html/>", nullptr},
+      {LIST(OBJECT("", "1", 1)), nullptr},
+      {LIST(OBJECT("a%00", "1", 1) URL), nullptr},
+      {LIST("<Version><Key>a</Key>" AT(1) "</Version>"), nullptr},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     struct page page;

@@ -24,11 +24,11 @@ static void store_start(struct remote *remote, struct remote_call *c) {
   remote_got_status(c, a->status);
   if (a->header) remote_got_header(c, slice_str(a->header), slice_str(a->value));
   if (remote_got_bytes(c, slice_str(a->body)) == slice_str(a->body).len)
-    remote_got_end(c, a->err, NULL);
+    remote_got_end(c, a->err, nullptr);
 }
 
 static void store_cancel(struct remote *remote, struct remote_call *c) {
-  remote_got_end(c, ERR_CANCELLED, NULL);
+  remote_got_end(c, ERR_CANCELLED, nullptr);
 }
 
 static void set_up(void) {
@@ -115,7 +115,7 @@ FIBER_TEST(remote, a_cancellation_ends_an_attempt_and_a_pause) {
   for (first.status = 0; first.status <= 500; first.status += 500) {
     struct fiber_group reader = {0};
     attempts = 0;
-    fiber_spawn(&reader, 1, read_main, NULL);
+    fiber_spawn(&reader, 1, read_main, nullptr);
     fiber_sleep(1);
     fiber_group_cancel(&reader);
     fiber_join(&reader);

@@ -36,7 +36,7 @@ static void store_close(void) {
 
 static _waits_ int store_accept(void) {
   int fd;
-  while ((fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK)) < 0) fiber_sleep(1);
+  while ((fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK)) < 0) fiber_sleep(1);
   return fd;
 }
 
@@ -86,7 +86,7 @@ static _waits_ void test_calls_share_the_connections(void *unused) {
   const int fd = store_accept();
   for (int i = 0; i < 4; i++) store_answer(fd);
   fiber_join(&calls);
-  CHECK(accept(listener, NULL, NULL) < 0);
+  CHECK(accept(listener, nullptr, nullptr) < 0);
 
   put_start(1, ERR_CANCELLED);
   put_start(1, ERR_CANCELLED);
@@ -114,12 +114,12 @@ static _waits_ void test_stall_retires_idle_connections(void *unused) {
 
 int main(void) {
   uv_loop_t loop;
-  struct env_uv *env = NULL;
+  struct env_uv *env = nullptr;
   signal(SIGPIPE, SIG_IGN);
-  CHECK(uv_loop_init(&loop) == 0 && env_uv_open(&loop, NULL, 0, &env) == 0);
-  env_uv_run_fiber(env, test_slow_line_is_no_stall, NULL);
-  env_uv_run_fiber(env, test_calls_share_the_connections, NULL);
-  env_uv_run_fiber(env, test_stall_retires_idle_connections, NULL);
+  CHECK(uv_loop_init(&loop) == 0 && env_uv_open(&loop, nullptr, 0, &env) == 0);
+  env_uv_run_fiber(env, test_slow_line_is_no_stall, nullptr);
+  env_uv_run_fiber(env, test_calls_share_the_connections, nullptr);
+  env_uv_run_fiber(env, test_stall_retires_idle_connections, nullptr);
   env_uv_close(env);
   uv_run(&loop, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&loop) == 0);

@@ -28,12 +28,12 @@ static struct directory_result last;
 
 static _waits_ void call_main(void *arg) {
   struct call *c = arg;
-  struct s3_identity *caller = NULL;
+  struct s3_identity *caller = nullptr;
   struct directory_result result;
   char body[512];
   snprintf(body, sizeof body, "%s", c->body ? c->body : "{}");
   for (char *quote; (quote = strchr(body, '\''));) *quote = '"';
-  json_auto_t *in = json_loads(body, 0, NULL);
+  json_auto_t *in = json_loads(body, 0, nullptr);
   if (c->as && await_users_find(users, slice_str(c->as), false, &caller) < 0) abort();
   const struct directory_request r = {c->kind,
                                       c->verb,
@@ -51,7 +51,7 @@ static _waits_ void call_main(void *arg) {
 }
 
 static void start(struct call *c) {
-  cr_assert_eq(fiber_start(cluster->objects.env, NULL, "test", call_main, c), 0);
+  cr_assert_eq(fiber_start(cluster->objects.env, nullptr, "test", call_main, c), 0);
 }
 
 static enum directory_error finish(struct call *c) {
@@ -76,12 +76,12 @@ static void setup(void) {
   cr_assert_eq(users_new(&cluster->objects, &cluster->config, &users), 0);
   EXPECT(OK, POLICIES, CHANGE, "p", POLICY("'s3:*'"));
   EXPECT(OK, POLICIES, CHANGE, "desk", POLICY("['admin:EnableUser','admin:*ServiceAccount*']"));
-  EXPECT(OK, USERS, CREATE, NULL, "{'name':'root'}");
-  EXPECT(OK, USERS, CREATE, NULL, "{'name':'anna','policies':['p']}");
-  EXPECT(OK, USERS, CREATE, NULL, "{'name':'desk','policies':['desk']}");
-  EXPECT(OK, KEYS, CREATE, NULL, "{'user':'root','access_key':'ROOT','secret_key':'12345678'}");
-  EXPECT(OK, KEYS, CREATE, NULL, "{'user':'anna','access_key':'ANNA','secret_key':'12345678'}");
-  EXPECT(OK, KEYS, CREATE, NULL, "{'user':'desk','access_key':'DESK','secret_key':'12345678'}");
+  EXPECT(OK, USERS, CREATE, nullptr, "{'name':'root'}");
+  EXPECT(OK, USERS, CREATE, nullptr, "{'name':'anna','policies':['p']}");
+  EXPECT(OK, USERS, CREATE, nullptr, "{'name':'desk','policies':['desk']}");
+  EXPECT(OK, KEYS, CREATE, nullptr, "{'user':'root','access_key':'ROOT','secret_key':'12345678'}");
+  EXPECT(OK, KEYS, CREATE, nullptr, "{'user':'anna','access_key':'ANNA','secret_key':'12345678'}");
+  EXPECT(OK, KEYS, CREATE, nullptr, "{'user':'desk','access_key':'DESK','secret_key':'12345678'}");
 }
 
 static void teardown(void) {
@@ -97,12 +97,12 @@ Test(directory, each_refusal_has_its_code) {
   EXPECT(INVALID, USERS, CHANGE, "anna", "{'add_groups':['g', 1]}");
   EXPECT(MALFORMED_POLICY, POLICIES, CHANGE, "q", "{'Statement':1}");
   EXPECT(MALFORMED_POLICY, KEYS, CHANGE, "ANNA", "{'policy':1}");
-  EXPECT(NO_SUCH_USER, KEYS, CREATE, NULL, "{'user':'bert'}");
+  EXPECT(NO_SUCH_USER, KEYS, CREATE, nullptr, "{'user':'bert'}");
   EXPECT(NO_SUCH_KEY, KEYS, LIST, "BERT");
   EXPECT(NO_SUCH_GROUP, GROUPS, LIST, "g");
   EXPECT(NO_SUCH_GROUP, USERS, CHANGE, "anna", "{'add_groups':['g']}");
   EXPECT(NO_SUCH_POLICY, USERS, CHANGE, "anna", "{'remove_policies':['q']}");
-  EXPECT(NAME_TAKEN, USERS, CREATE, NULL, "{'name':'anna'}");
+  EXPECT(NAME_TAKEN, USERS, CREATE, nullptr, "{'name':'anna'}");
   EXPECT(POLICY_ATTACHED, POLICIES, REMOVE, "p");
   EXPECT(BUILT_IN, POLICIES, CHANGE, "readonly", POLICY("'s3:*'"));
   EXPECT(NO_OVERRIDE, POLICIES, REMOVE, "readonly");
@@ -114,13 +114,13 @@ Test(directory, each_refusal_has_its_code) {
 
 Test(directory, no_caller_gets_more_rights_than_it_has) {
   EXPECT(DENIED, USERS, CHANGE, "bert", "{'enabled':true}", "ANNA");
-  EXPECT(DENIED, KEYS, CREATE, NULL, "{'user':'desk'}", "ANNA");
-  EXPECT(NO_SUCH_KEY, KEYS, REMOVE, "DESK", NULL, "ANNA");
+  EXPECT(DENIED, KEYS, CREATE, nullptr, "{'user':'desk'}", "ANNA");
+  EXPECT(NO_SUCH_KEY, KEYS, REMOVE, "DESK", nullptr, "ANNA");
   EXPECT(OK, USERS, CHANGE, "anna", "{'enabled':true}", "DESK");
   EXPECT(DENIED, USERS, CHANGE, "anna", "{'policies':[]}", "DESK");
   EXPECT(DENIED, USERS, CHANGE, "desk", "{'add_policies':['p']}", "DESK");
   EXPECT(DENIED, USERS, CHANGE, "root", "{'enabled':true}", "DESK");
-  EXPECT(DENIED, KEYS, CREATE, NULL, "{'user':'root'}", "DESK");
+  EXPECT(DENIED, KEYS, CREATE, nullptr, "{'user':'root'}", "DESK");
   EXPECT(NO_SUCH_KEY, KEYS, CHANGE, "ROOT", "{'secret_key':'87654321'}", "DESK");
   EXPECT(DENIED, KEYS, LIST, .as = "DESK", .secrets = true);
   EXPECT(OK, KEYS, LIST, .as = "ROOT", .secrets = true);
@@ -140,10 +140,10 @@ Test(directory, an_unreadable_document_does_not_count_as_absent) {
   cluster->on_request = mute_one_key;
   cluster->on_request_arg = (char[]){"policy/p"};
   EXPECT(UNAVAILABLE, USERS, CHANGE, "anna", "{'add_policies':['readonly','writeonly']}");
-  EXPECT(UNAVAILABLE, USERS, LIST, NULL);
+  EXPECT(UNAVAILABLE, USERS, LIST, nullptr);
   cluster->on_request_arg = (char[]){"user/anna"};
   EXPECT(UNAVAILABLE, POLICIES, REMOVE, "p");
-  cluster->on_request_arg = NULL;
+  cluster->on_request_arg = nullptr;
   cr_assert_eq(policies_of("anna"), 1);
 }
 
@@ -169,7 +169,7 @@ Test(directory, concurrent_requests_do_not_exceed_the_limit_of_own_keys) {
   struct call calls[20];
   unsigned counts[DIRECTORY_UNAVAILABLE + 1] = {0};
   for (int i = 2; i < DIRECTORY_OWN_KEYS_MAX; i++)
-    EXPECT(OK, KEYS, CREATE, NULL, "{'user':'anna'}");
+    EXPECT(OK, KEYS, CREATE, nullptr, "{'user':'anna'}");
   for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
     calls[i] = CALL(KEYS, CREATE, .as = "ANNA");
     start(&calls[i]);

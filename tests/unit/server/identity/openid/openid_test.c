@@ -23,7 +23,7 @@ _waits_ int fetch(struct fetch_session *session, const struct fetch_request *req
   requests++;
   *ret_answer = (struct fetch_answer){.body.max = request->answer_bytes_max};
   if (!published) return 503;
-  _cleanup_free_ char *key = cjose_jwk_to_json(published, false, NULL);
+  _cleanup_free_ char *key = cjose_jwk_to_json(published, false, nullptr);
   put_bytes(&ret_answer->body, SLICE_LIT("{\"keys\":["));
   put_bytes(&ret_answer->body, slice_str(key));
   put_bytes(&ret_answer->body, SLICE_LIT("]}"));
@@ -46,8 +46,8 @@ static void set_up(void) {
   static const struct config config = {.providers = &provider, .provider_count = 1};
   fake_bed_open(&bed, 1);
   openid = openid_new(&bed.env, &config);
-  published = old_key = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, NULL);
-  new_key = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, NULL);
+  published = old_key = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, nullptr);
+  new_key = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, nullptr);
 }
 
 static void tear_down(void) {
@@ -63,13 +63,13 @@ TestSuite(openid, .init = set_up, .fini = tear_down);
 static _waits_ enum openid_verdict verdict(const cjose_jwk_t *key, const char *changes) {
   json_auto_t *claims = json_pack("{ss ss ss ss si}", "iss", ISSUER, "aud", "kofn", "sub", "ann",
                                   "policy", "readonly", "exp", 2000000000);
-  json_object_update_new(claims, json_loads(changes, 0, NULL));
+  json_object_update_new(claims, json_loads(changes, 0, nullptr));
   _cleanup_free_ char *text = json_dumps(claims, 0);
-  cjose_header_t *header = cjose_header_new(NULL);
-  cjose_header_set(header, "alg", "ES256", NULL);
-  cjose_jws_t *jws = cjose_jws_sign(key, header, (const uint8_t *)text, strlen(text), NULL);
-  const char *token = NULL;
-  cr_expect(cjose_jws_export(jws, &token, NULL));
+  cjose_header_t *header = cjose_header_new(nullptr);
+  cjose_header_set(header, "alg", "ES256", nullptr);
+  cjose_jws_t *jws = cjose_jws_sign(key, header, (const uint8_t *)text, strlen(text), nullptr);
+  const char *token = nullptr;
+  cr_expect(cjose_jws_export(jws, &token, nullptr));
   _cleanup_(openid_result_free) struct openid_result r =
       openid_verify(openid, &(struct openid_query){slice_str(token)});
   cjose_jws_release(jws);
@@ -114,7 +114,7 @@ static _waits_ int count_refused(void *count, size_t i) {
 
 FIBER_TEST(openid, the_callers_of_all_loops_are_bounded_too) {
   unsigned refused = 0;
-  published = NULL;
+  published = nullptr;
   for (size_t i = 0; i < ARRAY_LEN(of_loops); i++)
     of_loops[i] = *openid_provider(openid, SLICE_LIT("idp"));
   fiber_for_each(PROVIDERS_WAITS_MAX + 1, PROVIDERS_WAITS_MAX + 1, count_refused, &refused);
@@ -124,7 +124,7 @@ FIBER_TEST(openid, the_callers_of_all_loops_are_bounded_too) {
 
 static _waits_ int count_waiting_sign_ins(void *count, size_t i) {
   const uint64_t begun_ms = bed.now_ms;
-  json_auto_t *visit = NULL;
+  json_auto_t *visit = nullptr;
   code_flow_begin(&(struct code_flow){.provider = openid_provider(openid, SLICE_LIT("idp"))},
                   &visit);
   *(unsigned *)count += bed.now_ms > begun_ms;
@@ -150,7 +150,7 @@ FIBER_TEST(openid, a_key_that_is_rotated_during_a_refresh_is_found) {
 
 FIBER_TEST(openid, the_keys_of_a_provider_that_is_down_serve_for_a_day) {
   cr_expect_eq(verdict(old_key, "{}"), OPENID_PROVEN);
-  published = NULL;
+  published = nullptr;
   fiber_sleep(25 * HOUR_MS);
   cr_expect_eq(verdict(old_key, "{}"), OPENID_PROVEN);
   fiber_sleep(2 * HOUR_MS);

@@ -9,7 +9,7 @@
 static const struct s3_grants_asker owner = {.canonical_id = ANN, .owner = true};
 static const struct s3_grants_asker bucket_owner = {.canonical_id = ANN, .bucket_owner = true};
 static const struct s3_grants_asker other = {.canonical_id = BOB};
-static const struct s3_grants_asker anonymous = {.canonical_id = NULL};
+static const struct s3_grants_asker anonymous = {.canonical_id = nullptr};
 
 static unsigned of(const char *text, const struct s3_grants_asker *asker) {
   return s3_grants_of(slice_str(text), asker);
@@ -37,7 +37,7 @@ Test(s3_grants, canned) {
   }
   cr_assert_null(s3_grants_canned(SLICE_LIT("public")).data);
   cr_assert_null(s3_grants_canned(SLICE_LIT("READ *")).data);
-  cr_assert_eq(s3_grants_of((struct slice){NULL, 0}, &owner), 15, "nothing stored is private");
+  cr_assert_eq(s3_grants_of((struct slice){nullptr, 0}, &owner), 15, "nothing stored is private");
 }
 
 Test(s3_grants, made_and_read_back) {

@@ -17,7 +17,7 @@ static const char *why;
 /* Statements are written with single quotes. One that begins with a principal is a bucket's. */
 static struct policy *parse(const char *statement) {
   char json[1024];
-  struct policy *p = NULL;
+  struct policy *p = nullptr;
   snprintf(json, sizeof json, "{'version':'2012-10-17','STATEMENT':[{%s}]} rest", statement);
   for (char *c = json; (c = strchr(c, '\'')); c++) *c = '"';
   const int err = (statement[1] == 'P' ? policy_parse : policy_parse_identity)(
@@ -67,12 +67,12 @@ Test(minio_policy, actions_and_resources) {
       {ALLOW("s3:*") ON("b/${jwt:email}"), "s3:GetObject", "b/${jwt:email}", true},
       {ALLOW("s3:*") ON("b/${jwt:name}/*"), "s3:GetObject", "b/ann/k", false},
       {ALLOW("*") ON("b/*"), "s3:GetObject", "c/k", false},
-      {ALLOW("*") ON("b/*"), "admin:CreateUser", NULL, false},
-      {ALLOW("*") ON("*"), "admin:CreateUser", NULL, true},
+      {ALLOW("*") ON("b/*"), "admin:CreateUser", nullptr, false},
+      {ALLOW("*") ON("*"), "admin:CreateUser", nullptr, true},
       {ALLOW("*") ON("*"), "kofn:ImportObject", "b/k", false},
       {DENY("*") ON("b/*"), "s3:GetObject", "c/k", true},
-      {DENY("*"), "sts:AssumeRole", NULL, false},
-      {DENY("admin:*") ON("b"), "admin:CreateUser", NULL, true},
+      {DENY("*"), "sts:AssumeRole", nullptr, false},
+      {DENY("admin:*") ON("b"), "admin:CreateUser", nullptr, true},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++)
     cr_expect_eq(applies(cases[i].statement, cases[i].action, cases[i].path), cases[i].applies,
@@ -129,9 +129,9 @@ Test(minio_policy, refusals_name_the_cause) {
 
 Test(minio_policy, warns_of_what_is_ignored) {
   static const char *const cases[][2] = {
-      {ALLOW("s3:ListBucket") ON("b/*"), NULL},
-      {PUBLIC ALLOW("s3:GetObject") ON("b/*"), NULL},
-      {DENY("s3:DeleteObjectVersion") ON("b/*"), NULL},
+      {ALLOW("s3:ListBucket") ON("b/*"), nullptr},
+      {PUBLIC ALLOW("s3:GetObject") ON("b/*"), nullptr},
+      {DENY("s3:DeleteObjectVersion") ON("b/*"), nullptr},
       {PUBLIC DENY("s3:*") ON("b/*"), "only to anonymous callers"},
       {PUBLIC ALL, "replace the bucket's policy"},
       {"'Principal':{'AWS':'ann'}," ALL, "has no effect"},

@@ -17,7 +17,7 @@ static const char *flaw_under(const char *version, const char *statement) {
   char json[1024];
   struct policy *p;
   const char *why;
-  bool bucket = strstr(statement, "Principal") != NULL;
+  bool bucket = strstr(statement, "Principal") != nullptr;
   snprintf(json, sizeof json, "{'Version':'%s','Statement':[{%s%s},{%s}]}", version,
            bucket ? "'Principal':'*'," : "", ALLOW("'*'", BOTH), statement);
   for (char *c = json; (c = strchr(c, '\'')); c++) *c = '"';
@@ -25,7 +25,7 @@ static const char *flaw_under(const char *version, const char *statement) {
   cr_assert_eq(err, 0, "%s: %s", json, why);
   bool found = policy_flaw_find(p, words);
   policy_free(p);
-  return found ? words : NULL;
+  return found ? words : nullptr;
 }
 
 Test(policy_flaw, names_the_cause) {

@@ -35,7 +35,7 @@ static enum policy_verdict ask(const struct policy *p, const struct policy_princ
 }
 
 static struct policy *parse(const char *json) {
-  struct policy *p = NULL;
+  struct policy *p = nullptr;
   const char *why = "?";
   cr_assert_eq(policy_parse(slice_str(json), DIALECT_AWS, &p, &why), 0, "%s: %s", json,
                why ? why : "no memory");
@@ -277,8 +277,8 @@ Test(policy, refused) {
       "{\"Statement\":{\"Effect\":\"Allow\"," IF(
           "\"NumericEquals\":{\"s3:max-keys\":\"ten\"}") "}}"};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-    struct policy *p = NULL;
-    const char *why = NULL;
+    struct policy *p = nullptr;
+    const char *why = nullptr;
     cr_assert_eq(policy_parse(slice_str(bad[i]), DIALECT_AWS, &p, &why), ERR_INVALID, "%s", bad[i]);
     cr_assert(why && !p, "%s", bad[i]);
   }

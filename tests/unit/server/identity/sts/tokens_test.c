@@ -44,7 +44,7 @@ static _waits_ int issue(void) {
 }
 
 static _waits_ int find(void) {
-  struct s3_identity *key = NULL;
+  struct s3_identity *key = nullptr;
   const int err = await_tokens_find(gateways[1], issued.pair.access_key, issued.text, false, &key);
   if (err < 0) return err;
   cr_expect_str_eq(key->secret_key, issued.pair.secret_key);

@@ -34,7 +34,7 @@ Test(s3_region, what_a_bucket_may_name) {
       {"us-east-1", "us-east-1", "eu-west-1", true},
       {"us-east-1", "us-east-1", "us-gov-east-1", true},
       {"us-east-1", "us-east-1", "EU", true},
-      {"us-east-1", NULL, "eu-west-1", true},
+      {"us-east-1", nullptr, "eu-west-1", true},
       {"us-east-1", "us-east-1", "mars", false},
       {"us-east-1", "us-east-1", "eu-west-x", false},
       {"us-east-1", "us-east-1", "eu-WEST-1", false},
@@ -44,8 +44,8 @@ Test(s3_region, what_a_bucket_may_name) {
       {"us-east-1", "eu-west-1", "us-east-1", true}, /* the server's */
       {"us-east-1", "garage", "garage", true},
       {"garage", "eu-west-1", "garage", true},
-      {"garage", NULL, "garage", true},
-      {"garage", NULL, "eu-west-1", false},
+      {"garage", nullptr, "garage", true},
+      {"garage", nullptr, "eu-west-1", false},
       {"garage", "us-east-1", "eu-west-1", true},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++)
@@ -55,7 +55,7 @@ Test(s3_region, what_a_bucket_may_name) {
   char longest[100] = "";
   memset(longest, 'a', 95);
   memcpy(longest + 95, "-b-1", 5);
-  cr_assert_not(s3_region_allowed(op_for("us-east-1", NULL), slice_str(longest)));
+  cr_assert_not(s3_region_allowed(op_for("us-east-1", nullptr), slice_str(longest)));
 }
 
 Test(s3_region, where_a_bucket_lies) {
@@ -71,8 +71,8 @@ Test(s3_region, where_a_bucket_lies) {
     const struct s3_op *op = op_for(cases[i][0], "us-east-1");
     cr_assert(slice_eq(s3_region_of(op, &bucket), slice_str(cases[i][2])), "case %zu", i);
   }
-  cr_assert_not(s3_region_elsewhere(op_for("garage", NULL), SLICE_LIT("")));
-  cr_assert_not(s3_region_elsewhere(op_for("garage", NULL), SLICE_LIT("fast")));
-  cr_assert_not(s3_region_elsewhere(op_for("garage", NULL), SLICE_LIT("us-east-1")));
-  cr_assert(s3_region_elsewhere(op_for("us-east-1", NULL), SLICE_LIT("EU")));
+  cr_assert_not(s3_region_elsewhere(op_for("garage", nullptr), SLICE_LIT("")));
+  cr_assert_not(s3_region_elsewhere(op_for("garage", nullptr), SLICE_LIT("fast")));
+  cr_assert_not(s3_region_elsewhere(op_for("garage", nullptr), SLICE_LIT("us-east-1")));
+  cr_assert(s3_region_elsewhere(op_for("us-east-1", nullptr), SLICE_LIT("EU")));
 }

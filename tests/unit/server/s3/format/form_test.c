@@ -170,14 +170,14 @@ static int check(const char *conditions, const char *name, const char *value) {
 }
 
 Test(s3_form_policy, allows) {
-  cr_assert_eq(check(WHOLE, NULL, NULL), 0, "%s", policy.words);
-  cr_assert_eq(check("{\"bUcKeT\":\"buck\"},{\"KEY\":\"up/file.txt\"}", NULL, NULL), 0);
+  cr_assert_eq(check(WHOLE, nullptr, nullptr), 0, "%s", policy.words);
+  cr_assert_eq(check("{\"bUcKeT\":\"buck\"},{\"KEY\":\"up/file.txt\"}", nullptr, nullptr), 0);
   cr_assert_eq(check(WHOLE ",[\"EQ\",\"$Acl\",\"private\"]", "acl", "private"), 0);
   cr_assert_eq(check(WHOLE ",[\"starts-with\",\"$x-amz-meta-a\",\"\"]", "x-amz-meta-a", "x"), 0);
-  cr_assert_eq(check(WHOLE ",[\"starts-with\",\"$acl\",\"\"]", NULL, NULL), 0);
+  cr_assert_eq(check(WHOLE ",[\"starts-with\",\"$acl\",\"\"]", nullptr, nullptr), 0);
   cr_assert_eq(check(WHOLE, "x-ignore-this", "x"), 0);
   cr_assert_eq(check(WHOLE, "x-amz-checksum-crc32", "x"), 0);
-  cr_assert_eq(check(WHOLE ",[\"content-length-range\",1,\"10\"]", NULL, NULL), 0);
+  cr_assert_eq(check(WHOLE ",[\"content-length-range\",1,\"10\"]", nullptr, nullptr), 0);
   cr_assert_eq(policy.min, 1);
   cr_assert_eq(policy.max, 10);
 }
@@ -186,22 +186,26 @@ Test(s3_form_policy, denies) {
   int denied = S3E_ACCESS_DENIED;
   cr_assert_eq(check(WHOLE, "acl", "private"), denied); /* not named */
   cr_assert_not_null(strstr(policy.words, "acl"));
-  cr_assert_eq(check("[\"starts-with\",\"$key\",\"up/\"]", NULL, NULL), denied);
-  cr_assert_eq(check("{\"bucket\":\"buck\"}", NULL, NULL), denied);
-  cr_assert_eq(check("{\"bucket\":\"other\"},[\"starts-with\",\"$key\",\"\"]", NULL, NULL), denied);
-  cr_assert_eq(check("{\"bucket\":\"buck\"},[\"starts-with\",\"$key\",\"down/\"]", NULL, NULL),
-               denied);
-  cr_assert_eq(check("{\"bucket\":\"buck\"},{\"key\":\"up/${filename}\"}", NULL, NULL), denied);
-  cr_assert_eq(check(WHOLE ",{\"acl\":\"private\"}", "acl", "Private"), denied);
-  cr_assert_eq(check(WHOLE ",{\"acl\":\"private\"}", NULL, NULL), denied);
-  cr_assert_eq(check_with("{\"expiration\":\"2025-11-30T00:00:00Z\",\"conditions\":[" WHOLE "]}",
-                          NULL, NULL),
+  cr_assert_eq(check("[\"starts-with\",\"$key\",\"up/\"]", nullptr, nullptr), denied);
+  cr_assert_eq(check("{\"bucket\":\"buck\"}", nullptr, nullptr), denied);
+  cr_assert_eq(check("{\"bucket\":\"other\"},[\"starts-with\",\"$key\",\"\"]", nullptr, nullptr),
                denied);
   cr_assert_eq(
-      check_with("{\"expiration\":\"" EAST_OF_NOW "\",\"conditions\":[" WHOLE "]}", NULL, NULL),
+      check("{\"bucket\":\"buck\"},[\"starts-with\",\"$key\",\"down/\"]", nullptr, nullptr),
       denied);
-  cr_assert_eq(
-      check_with("{\"expiration\":\"" WEST_OF_NOW "\",\"conditions\":[" WHOLE "]}", NULL, NULL), 0);
+  cr_assert_eq(check("{\"bucket\":\"buck\"},{\"key\":\"up/${filename}\"}", nullptr, nullptr),
+               denied);
+  cr_assert_eq(check(WHOLE ",{\"acl\":\"private\"}", "acl", "Private"), denied);
+  cr_assert_eq(check(WHOLE ",{\"acl\":\"private\"}", nullptr, nullptr), denied);
+  cr_assert_eq(check_with("{\"expiration\":\"2025-11-30T00:00:00Z\",\"conditions\":[" WHOLE "]}",
+                          nullptr, nullptr),
+               denied);
+  cr_assert_eq(check_with("{\"expiration\":\"" EAST_OF_NOW "\",\"conditions\":[" WHOLE "]}",
+                          nullptr, nullptr),
+               denied);
+  cr_assert_eq(check_with("{\"expiration\":\"" WEST_OF_NOW "\",\"conditions\":[" WHOLE "]}",
+                          nullptr, nullptr),
+               0);
 }
 
 Test(s3_form_policy, is_no_policy) {
@@ -232,8 +236,8 @@ Test(s3_form_policy, is_no_policy) {
                                            "[\"content-length-range\",6,5]",
                                            "[\"content-length-range\",\"a\",5]"};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(check_with(bad[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT, "%s", bad[i]);
+    cr_assert_eq(check_with(bad[i], nullptr, nullptr), S3E_INVALID_POLICY_DOCUMENT, "%s", bad[i]);
   for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-    cr_assert_eq(check(conditions[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT, "%s",
+    cr_assert_eq(check(conditions[i], nullptr, nullptr), S3E_INVALID_POLICY_DOCUMENT, "%s",
                  conditions[i]);
 }

@@ -24,7 +24,7 @@ static void rules_are(const char *text) {
   char xml[2000];
   const char *why = "";
   s3_lifecycle_free(rules);
-  rules = NULL;
+  rules = nullptr;
   int len = snprintf(xml, sizeof xml, "<LifecycleConfiguration>%s</LifecycleConfiguration>", text);
   cr_assert_eq(s3_lifecycle_parse(slice_of(xml, (size_t)len), &rules, &why), 0, "%s: %s", xml, why);
 }
@@ -35,7 +35,7 @@ static const struct s3_lifecycle_object object = {
 static unsigned kinds_of(const struct s3_lifecycle *l) {
   unsigned kinds = 0;
   for (unsigned kind = S3_LIFECYCLE_OBJECTS; kind <= S3_LIFECYCLE_UPLOADS; kind *= 2)
-    if (s3_lifecycle_next_prefix(l, (enum s3_lifecycle_of)kind, NULL)) kinds |= kind;
+    if (s3_lifecycle_next_prefix(l, (enum s3_lifecycle_of)kind, nullptr)) kinds |= kind;
   return kinds;
 }
 
@@ -91,7 +91,7 @@ Test(s3_lifecycle, delete_markers) {
 }
 
 Test(s3_lifecycle, uploads) {
-  const struct s3_lifecycle_rule *rule = NULL;
+  const struct s3_lifecycle_rule *rule = nullptr;
   rules_are(RULE("<Prefix>a/</Prefix>", ABORT));
   cr_assert_eq(kinds_of(rules), S3_LIFECYCLE_UPLOADS);
   cr_assert_eq(s3_lifecycle_upload_ms(rules, SLICE_LIT("a/x"), 1000, DAY, &rule), 4000);
@@ -103,8 +103,8 @@ Test(s3_lifecycle, what_is_not_offered_is_named) {
   static const char *const names[] = {"Transition", "NoncurrentVersionTransition"};
   for (size_t i = 0; i < ARRAY_LEN(names); i++) {
     char xml[400];
-    const char *why = NULL;
-    struct s3_lifecycle *none = NULL;
+    const char *why = nullptr;
+    struct s3_lifecycle *none = nullptr;
     int len = snprintf(xml, sizeof xml,
                        "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status>" ABORT
                        "<%s/></Rule></LifecycleConfiguration>",
@@ -120,9 +120,9 @@ Test(s3_lifecycle, minimum_is_stored_beside_the_rules) {
   rules_are(RULE("<Prefix>a/</Prefix>", ABORT));
   for (size_t i = 0; i < ARRAY_LEN(values); i++) {
     struct byte_writer alone = {.max = 4000}, stored = {.max = 4000};
-    struct s3_lifecycle *read = NULL;
+    struct s3_lifecycle *read = nullptr;
     enum s3_lifecycle_minimum minimum;
-    const char *why = NULL;
+    const char *why = nullptr;
     cr_assert_eq(s3_lifecycle_minimum_read(slice_str(values[i]), &minimum), 0);
     s3_lifecycle_write(rules, 1, &alone);
     s3_lifecycle_write(rules, 1, &stored);

@@ -32,7 +32,7 @@ Test(s3_lock, what_is_stored_comes_back) {
   struct s3_lock none;
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
     cr_assert_eq(s3_lock_decode(slice_str(bad[i]), &none), ERR_CORRUPT, "\"%s\"", bad[i]);
-  cr_assert_eq(s3_lock_decode((struct slice){NULL, 0}, &none), 0);
+  cr_assert_eq(s3_lock_decode((struct slice){nullptr, 0}, &none), 0);
   cr_assert(none.mode == S3_LOCK_NONE && none.hold == S3_HOLD_UNSET && !none.deleted);
 }
 
@@ -89,7 +89,7 @@ Test(s3_lock, dates_keep_their_milliseconds) {
 Test(s3_lock, rules_of_a_bucket) {
   struct s3_lock_rule rule = {0};
   struct s3_lock lock = {.hold = S3_HOLD_ON}, own = lock_of(G, NOW + 5);
-  cr_assert_eq(s3_lock_rule_read(SLICE_LIT(RULE("<Years>2</Years>")), &rule, NULL), 0);
+  cr_assert_eq(s3_lock_rule_read(SLICE_LIT(RULE("<Years>2</Years>")), &rule, nullptr), 0);
   cr_assert_lt(s3_lock_default(&lock, &rule, 0), 0);
   cr_assert_eq(s3_lock_default(&lock, &rule, NOW), 0);
   cr_assert_eq(s3_lock_default(&own, &rule, 0), 0);
@@ -106,5 +106,6 @@ Test(s3_lock, rules_of_a_bucket) {
              {"<ObjectLockConfiguration/>", S3E_MALFORMED_XML},
              {"<Retention/>", S3E_MALFORMED_XML}};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(s3_lock_rule_read(slice_str(bad[i].xml), &rule, NULL), bad[i].e, "%s", bad[i].xml);
+    cr_assert_eq(s3_lock_rule_read(slice_str(bad[i].xml), &rule, nullptr), bad[i].e, "%s",
+                 bad[i].xml);
 }

@@ -38,7 +38,7 @@ static void ask(const char *name, ...) {
   for (count = 0; name; name = va_arg(args, const char *))
     headers[count++] = (struct http_header){slice_str(name), slice_str(va_arg(args, const char *))};
   va_end(args);
-  words = NULL;
+  words = nullptr;
 }
 
 static struct s3_sse sse;
@@ -55,23 +55,23 @@ static struct s3_sse client(const char *prefix) {
 
 #define REFUSES(s, error, ...)                                         \
   do {                                                                 \
-    ask(__VA_ARGS__, NULL);                                            \
+    ask(__VA_ARGS__, nullptr);                                         \
     int refused_ = take(s);                                            \
     cr_assert_eq(refused_, (error), "%s: %s", #__VA_ARGS__,            \
                  refused_ > 0 ? s3_error_code(refused_) : "accepted"); \
   } while (0)
 
 Test(s3_sse, keys_of_the_server) {
-  ask(NULL);
+  ask(nullptr);
   cr_assert_eq(take(&two), 0);
   cr_assert_eq(sse.kind, S3_SSE_NONE);
-  ask(S3_SSE, "AES256", NULL);
+  ask(S3_SSE, "AES256", nullptr);
   cr_assert_eq(take(&two), 0);
   cr_assert(sse.kind == S3_SSE_SERVER && sse.key[0] == 1);
-  ask(S3_SSE, "aws:kms", NULL);
+  ask(S3_SSE, "aws:kms", nullptr);
   cr_assert_eq(take(&two), 0);
   cr_assert(sse.kind == S3_SSE_KMS && sse.key[0] == 1);
-  ask(S3_SSE, "aws:kms", S3_SSE_KMS_KEY, "second", NULL);
+  ask(S3_SSE, "aws:kms", S3_SSE_KMS_KEY, "second", nullptr);
   cr_assert_eq(take(&two), 0);
   cr_assert(sse.kind == S3_SSE_KMS && sse.key[0] == 2);
   cr_assert_str_eq(sse.name, "second");
@@ -90,7 +90,7 @@ Test(s3_sse, wrong_requests) {
 }
 
 Test(s3_sse, keys_of_clients) {
-  ask(CUSTOMER(KEY_A, MD5_A), NULL);
+  ask(CUSTOMER(KEY_A, MD5_A), nullptr);
   cr_assert_eq(take(&none), 0, "%s", words); /* which need no key of ours */
   cr_assert(sse.kind == S3_SSE_CLIENT && sse.key[0] == 'A' && sse.key[31] == 'A');
   cr_assert_str_eq(sse.md5, MD5_A);
@@ -111,21 +111,21 @@ Test(s3_sse, keys_of_clients) {
 }
 
 static int reopen(const struct config *s, const char *text, const struct s3_sse *from) {
-  words = NULL;
+  words = nullptr;
   return s3_sse_open(s, slice_str(text), from, &sse, &words);
 }
 
 Test(s3_sse, objects_of_the_server) {
   char text[S3_SSE_TEXT_BYTES];
   struct s3_sse no_key = {S3_SSE_NONE}, with_key;
-  ask(S3_SSE, "aws:kms", S3_SSE_KMS_KEY, "second", NULL);
+  ask(S3_SSE, "aws:kms", S3_SSE_KMS_KEY, "second", nullptr);
   cr_assert_eq(take(&two), 0);
   struct slice stored = s3_sse_encode(&sse, salt, text);
   cr_assert_eq(stored.len, strlen(text));
   cr_assert_eq(reopen(&two, text, &no_key), 0);
   cr_assert(sse.kind == S3_SSE_KMS && sse.key[0] == 2);
   cr_assert_str_eq(sse.name, "second");
-  ask(CUSTOMER(KEY_A, MD5_A), NULL);
+  ask(CUSTOMER(KEY_A, MD5_A), nullptr);
   with_key = client(S3_SSE_CUSTOMER);
   cr_assert_eq(reopen(&two, text, &with_key), S3E_INVALID_REQUEST);
 
@@ -146,9 +146,9 @@ Test(s3_sse, objects_of_clients) {
   static const uint8_t other_salt[S3_SSE_SALT_LEN] = {8};
   char text[S3_SSE_TEXT_BYTES], again[S3_SSE_TEXT_BYTES];
   struct s3_sse no_key = {S3_SSE_NONE}, a, b;
-  ask(CUSTOMER(KEY_A, MD5_A), NULL);
+  ask(CUSTOMER(KEY_A, MD5_A), nullptr);
   a = client(S3_SSE_CUSTOMER);
-  ask(CUSTOMER(KEY_B, MD5_B), NULL);
+  ask(CUSTOMER(KEY_B, MD5_B), nullptr);
   b = client(S3_SSE_CUSTOMER);
   (void)s3_sse_encode(&a, salt, text);
   (void)s3_sse_encode(&a, other_salt, again);
@@ -173,7 +173,7 @@ Test(s3_sse, objects_of_clients) {
 
 Test(s3_sse, keys_of_the_source_of_a_copy) {
   ask(S3_SSE_COPY_CUSTOMER "algorithm", "AES256", S3_SSE_COPY_CUSTOMER "key", KEY_B,
-      S3_SSE_COPY_CUSTOMER "key-md5", MD5_B, S3_SSE, "AES256", NULL);
+      S3_SSE_COPY_CUSTOMER "key-md5", MD5_B, S3_SSE, "AES256", nullptr);
   struct s3_sse source = client(S3_SSE_COPY_CUSTOMER);
   cr_assert(source.kind == S3_SSE_CLIENT && source.key[0] == 'B');
   cr_assert_eq(client(S3_SSE_CUSTOMER).kind, S3_SSE_NONE);
@@ -191,8 +191,8 @@ Test(s3_sse, keys_of_the_source_of_a_copy) {
 static struct s3_sse_rule rule;
 
 static int rule_of(const char *xml) {
-  words = NULL;
-  return s3_sse_rule_read(slice_str(xml), &rule, NULL, &words);
+  words = nullptr;
+  return s3_sse_rule_read(slice_str(xml), &rule, nullptr, &words);
 }
 
 Test(s3_sse, rules_of_buckets) {
@@ -204,15 +204,15 @@ Test(s3_sse, rules_of_buckets) {
   cr_assert_eq(s3_sse_rule_read(slice_str(kms), &rule, &w, &words), 0);
   cr_assert(rule.kind == S3_SSE_KMS && strcmp(rule.name, "second") == 0);
   struct s3_sse_rule again; /* as it is kept, it is read */
-  cr_assert_eq(s3_sse_rule_read(slice_of(w.data, w.len), &again, NULL, &words), 0);
+  cr_assert_eq(s3_sse_rule_read(slice_of(w.data, w.len), &again, nullptr, &words), 0);
   cr_assert_eq(again.kind, rule.kind);
   cr_assert_str_eq(again.name, rule.name);
   byte_writer_free(&w);
 
-  ask(NULL);
+  ask(nullptr);
   cr_assert_eq(s3_sse_read(&two, headers, 0, &rule, &sse, &words), 0);
   cr_assert(sse.kind == S3_SSE_KMS && sse.key[0] == 2);
-  ask(S3_SSE, "AES256", NULL); /* the request's word counts */
+  ask(S3_SSE, "AES256", nullptr); /* the request's word counts */
   cr_assert_eq(s3_sse_read(&two, headers, count, &rule, &sse, &words), 0);
   cr_assert(sse.kind == S3_SSE_SERVER && sse.key[0] == 1);
   /* A host without the key stores nothing in clear. */

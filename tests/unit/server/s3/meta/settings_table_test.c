@@ -31,7 +31,7 @@ static void expect_signed(const char *query, const char *part) {
   struct sigv4_request r = {.query = slice_str(query)};
   struct sigv2 a = {.sub_resource = s3_route_sub_resource};
   struct byte_writer w = {.max = 1024};
-  cr_assert(sigv2_string_to_sign(&r, &a, (struct slice){NULL, 0}, &w));
+  cr_assert(sigv2_string_to_sign(&r, &a, (struct slice){nullptr, 0}, &w));
   cr_assert(memmem(w.data, w.len, part, strlen(part)), "%s is not signed", part);
   byte_writer_free(&w);
 }

@@ -15,22 +15,22 @@ static void is(const char *text, const char *bucket, const char *key, const char
   cr_assert_str_eq(src.bucket, bucket, "%s", text);
   cr_assert(slice_eq(src.key, slice_str(key)), "%s: key %.*s", text, (int)src.key.len,
             (const char *)src.key.data);
-  cr_assert_eq(src.version.data != NULL, version != NULL, "%s", text);
+  cr_assert_eq(src.version.data != nullptr, version != nullptr, "%s", text);
   if (version) cr_assert(slice_eq(src.version, slice_str(version)), "%s", text);
 }
 
 Test(s3_copy_source, spellings) {
-  is("buck/key", "buck", "key", NULL);
-  is("/buck/key", "buck", "key", NULL);
-  is("/buck//key", "buck", "/key", NULL);
-  is("%2Fbuck%2Fa%2Fb", "buck", "a/b", NULL);
-  is("buck/a+b%20c%2Bd", "buck", "a b c+d", NULL);
-  is("buck/%252F", "buck", "%2F", NULL); /* decoded once */
+  is("buck/key", "buck", "key", nullptr);
+  is("/buck/key", "buck", "key", nullptr);
+  is("/buck//key", "buck", "/key", nullptr);
+  is("%2Fbuck%2Fa%2Fb", "buck", "a/b", nullptr);
+  is("buck/a+b%20c%2Bd", "buck", "a b c+d", nullptr);
+  is("buck/%252F", "buck", "%2F", nullptr); /* decoded once */
   is("buck/k?versionId=null", "buck", "k", "null");
-  is("buck/k%3FversionId=x", "buck", "k?versionId=x", NULL);
-  is("buck/k?x=1", "buck", "k?x=1", NULL);
-  is("buck/gr\xc3\xbcn", "buck", "gr\xc3\xbcn", NULL);
-  is("buck/%ff", "buck", "\xff", NULL);
+  is("buck/k%3FversionId=x", "buck", "k?versionId=x", nullptr);
+  is("buck/k?x=1", "buck", "k?x=1", nullptr);
+  is("buck/gr\xc3\xbcn", "buck", "gr\xc3\xbcn", nullptr);
+  is("buck/%ff", "buck", "\xff", nullptr);
 }
 
 Test(s3_copy_source, refusals) {
@@ -67,16 +67,17 @@ static int conditions(const char *name1, const char *value1, const char *name2,
 #define MODIFIED "x-amz-copy-source-if-modified-since"
 
 Test(s3_copy_conditions, each_and_their_precedence) {
-  cr_assert_eq(conditions(MATCH, "\"tag\"", NULL, NULL), 0);
-  cr_assert_eq(conditions(MATCH, "other", NULL, NULL), 412);
-  cr_assert_eq(conditions(NONE_MATCH, "tag", NULL, NULL), 412);
-  cr_assert_eq(conditions(NONE_MATCH, "other", NULL, NULL), 0);
-  cr_assert_eq(conditions(UNMODIFIED, OLDER, NULL, NULL), 412);
-  cr_assert_eq(conditions(UNMODIFIED, SAME, NULL, NULL), 0);
-  cr_assert_eq(conditions(MODIFIED, OLDER, NULL, NULL), 0);
-  cr_assert_eq(conditions(MODIFIED, SAME, NULL, NULL), 412);
-  cr_assert_eq(conditions(MODIFIED, "Sun, 30 Nov 2025 16:53:50 GMT", NULL, NULL), 0); /* to come */
-  cr_assert_eq(conditions(MODIFIED, "then", NULL, NULL), 0);
+  cr_assert_eq(conditions(MATCH, "\"tag\"", nullptr, nullptr), 0);
+  cr_assert_eq(conditions(MATCH, "other", nullptr, nullptr), 412);
+  cr_assert_eq(conditions(NONE_MATCH, "tag", nullptr, nullptr), 412);
+  cr_assert_eq(conditions(NONE_MATCH, "other", nullptr, nullptr), 0);
+  cr_assert_eq(conditions(UNMODIFIED, OLDER, nullptr, nullptr), 412);
+  cr_assert_eq(conditions(UNMODIFIED, SAME, nullptr, nullptr), 0);
+  cr_assert_eq(conditions(MODIFIED, OLDER, nullptr, nullptr), 0);
+  cr_assert_eq(conditions(MODIFIED, SAME, nullptr, nullptr), 412);
+  cr_assert_eq(conditions(MODIFIED, "Sun, 30 Nov 2025 16:53:50 GMT", nullptr, nullptr),
+               0); /* to come */
+  cr_assert_eq(conditions(MODIFIED, "then", nullptr, nullptr), 0);
   cr_assert_eq(conditions(MATCH, "tag", UNMODIFIED, OLDER), 0);
   cr_assert_eq(conditions(NONE_MATCH, "other", MODIFIED, SAME), 0);
   cr_assert_eq(conditions(NONE_MATCH, "tag", MODIFIED, OLDER), 412);

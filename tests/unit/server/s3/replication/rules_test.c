@@ -73,8 +73,8 @@ Test(replication_rules, the_highest_priority_decides) {
       {{SLICE_LIT("\xc3\xa4/x"), &none, .existing = true}, false, false},
       {{SLICE_LIT("\xc3\xb6"), &none}, false, true},
       {{SLICE_LIT("\xc3\xb6"), &some}, true, true},
-      {{SLICE_LIT("\xc3\xb6"), NULL}, true, true},
-      {{SLICE_LIT("\xc3\xb6"), NULL, .marker = true}, false, true},
+      {{SLICE_LIT("\xc3\xb6"), nullptr}, true, true},
+      {{SLICE_LIT("\xc3\xb6"), nullptr, .marker = true}, false, true},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     cr_assert_eq(s3_replication_selects(r, 0, &cases[i].object), cases[i].first, "%zu", i);

@@ -6,7 +6,7 @@
 static void names(const char *host, const char *domains, const char *bucket) {
   char name[S3_BUCKET_NAME_MAX + 1];
   struct slice got = s3_host_bucket(slice_str(host), domains, name);
-  cr_assert_eq(got.data == NULL, bucket == NULL, "%s under %s", host, domains);
+  cr_assert_eq(got.data == nullptr, bucket == nullptr, "%s under %s", host, domains);
   if (bucket) cr_assert(slice_eq(got, slice_str(bucket)), "%s under %s", host, domains);
 }
 
@@ -29,10 +29,10 @@ Test(s3_host, path_style) {
                                       "127.0.0.1:9000",  "[::1]:9000",
                                       "localhost",       "",
                                       ":9000",           "h"};
-  for (size_t i = 0; i < ARRAY_LEN(hosts); i++) names(hosts[i], "s3.example.com", NULL);
-  names("s3.localhost", "localhost", NULL);
-  names("photos.s3.example.com", "", NULL);
-  names("photos.s3.example.com", NULL, NULL);
-  names("s3.example.com", "example.com,s3.example.com", NULL);
-  names("s3.example.com", "s3.example.com,example.com", NULL);
+  for (size_t i = 0; i < ARRAY_LEN(hosts); i++) names(hosts[i], "s3.example.com", nullptr);
+  names("s3.localhost", "localhost", nullptr);
+  names("photos.s3.example.com", "", nullptr);
+  names("photos.s3.example.com", nullptr, nullptr);
+  names("s3.example.com", "example.com,s3.example.com", nullptr);
+  names("s3.example.com", "s3.example.com,example.com", nullptr);
 }

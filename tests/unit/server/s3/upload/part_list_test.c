@@ -235,7 +235,7 @@ Test(s3_parts_choose, the_size_that_was_said) {
 
 static int sum_parse(const char *algorithm, const char *type, struct s3_upload_sum *sum) {
   const char *why;
-  struct slice none = {NULL, 0};
+  struct slice none = {nullptr, 0};
   return s3_upload_sum_parse(algorithm ? slice_str(algorithm) : none, type ? slice_str(type) : none,
                              sum, &why);
 }
@@ -244,21 +244,12 @@ Test(s3_upload_sum, kinds_and_types) {
   static const struct {
     const char *algorithm, *type;
     int full; /* -1: refused */
-  } cases[] = {{"CRC32", NULL, 0},
-               {"CRC32C", NULL, 0},
-               {"SHA1", NULL, 0},
-               {"SHA256", NULL, 0},
-               {"CRC64NVME", NULL, 1},
-               {"CRC32", "FULL_OBJECT", 1},
-               {"crc32c", "FULL_OBJECT", 1},
-               {"CRC32", "COMPOSITE", 0},
-               {"SHA256", "COMPOSITE", 0},
-               {"SHA1", "FULL_OBJECT", -1},
-               {"SHA256", "FULL_OBJECT", -1},
-               {"MD4", NULL, -1},
-               {"CRC64NVME", "COMPOSITE", -1},
-               {"CRC32", "HALF", -1},
-               {NULL, "COMPOSITE", -1}};
+  } cases[] = {
+      {"CRC32", nullptr, 0},          {"CRC32C", nullptr, 0},        {"SHA1", nullptr, 0},
+      {"SHA256", nullptr, 0},         {"CRC64NVME", nullptr, 1},     {"CRC32", "FULL_OBJECT", 1},
+      {"crc32c", "FULL_OBJECT", 1},   {"CRC32", "COMPOSITE", 0},     {"SHA256", "COMPOSITE", 0},
+      {"SHA1", "FULL_OBJECT", -1},    {"SHA256", "FULL_OBJECT", -1}, {"MD4", nullptr, -1},
+      {"CRC64NVME", "COMPOSITE", -1}, {"CRC32", "HALF", -1},         {nullptr, "COMPOSITE", -1}};
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     struct s3_upload_sum sum = {0};
     int err = sum_parse(cases[i].algorithm, cases[i].type, &sum);
@@ -268,6 +259,6 @@ Test(s3_upload_sum, kinds_and_types) {
     cr_assert_eq(sum.full, cases[i].full, "%zu", i);
   }
   struct s3_upload_sum sum = {true};
-  cr_assert_eq(sum_parse(NULL, NULL, &sum), 0);
+  cr_assert_eq(sum_parse(nullptr, nullptr, &sum), 0);
   cr_assert_not(sum.on);
 }

@@ -271,7 +271,7 @@ Test(appender, only_a_chunk_with_an_unusual_head_is_copied_again) {
   for (unsigned i = 2; i < OBJECTS; i++) {
     free(TAKE(bed.drive->appender.buffers[0].data));
     stage_and_seal(i);
-    cr_assert_eq(bed.drive->appender.buffers[0].data != NULL, i == 2);
+    cr_assert_eq(bed.drive->appender.buffers[0].data != nullptr, i == 2);
     cr_assert_eq(apply(i), 0);
   }
   const uint8_t *second_block = bed.drive->stages.memory.map + STAGE_BLOCK_BYTES;

@@ -172,7 +172,7 @@ Test(keys, seeks_behind_a_nul_byte) {
                {"a\0", 2, "a\x01"},
                {"\0", 1, "a"},
                {"a\x01\0", 3, "aa"},
-               {"b\0c", 3, NULL}};
+               {"b\0c", 3, nullptr}};
   struct bed b;
   struct store *store;
   struct store_txn *txn;
@@ -189,7 +189,7 @@ Test(keys, seeks_behind_a_nul_byte) {
   for (unsigned i = 0; i < ARRAY_LEN(cases); i++)
     for (int after = 0; after < 2; after++) {
       cr_assert_eq(key_walk_seek(&w, slice_of(cases[i].from, cases[i].len), after), 0);
-      cr_assert_eq(key_walk_next(&w, &row), cases[i].want != NULL, "case %u", i);
+      cr_assert_eq(key_walk_next(&w, &row), cases[i].want != nullptr, "case %u", i);
       if (cases[i].want) cr_assert(slice_eq(w.key, slice_str(cases[i].want)), "case %u", i);
     }
   key_walk_close(&w);

@@ -27,7 +27,7 @@ static void key_write(unsigned i, uint64_t size) {
   struct peer_request req = bed_accept_request(&o);
   req.bucket = buckets[i % 2];
   req.partition = (uint16_t)placement_partition(&req.bucket, req.key);
-  cr_assert_eq(row_encode(&o.row, NULL, 0, &req.bucket, req.key, &bytes, &req.row.len), 0);
+  cr_assert_eq(row_encode(&o.row, nullptr, 0, &req.bucket, req.key, &bytes, &req.row.len), 0);
   req.row.data = bytes;
   drive_batch_apply(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);

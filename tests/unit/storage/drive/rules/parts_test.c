@@ -38,9 +38,9 @@ static void encode(struct bed_object *o, enum key_space space, const char *attr)
   struct attr attrs[1] = {{.name = slice_str(attr ? attr : "a"), .value = SLICE_LIT("")}};
   free(o->bytes);
   o->bucket = bucket_of(space);
-  cr_assert_eq(
-      row_encode(&o->row, attrs, attr != NULL, &o->bucket, slice_str(o->key), &o->bytes, &o->len),
-      0);
+  cr_assert_eq(row_encode(&o->row, attrs, attr != nullptr, &o->bucket, slice_str(o->key), &o->bytes,
+                          &o->len),
+               0);
 }
 
 static int commit(const struct bed_object *o) {
@@ -62,7 +62,7 @@ static void part(struct bed_object *o, const struct id128 *of, unsigned number, 
   bed_object(o, text, ROW_PUT, ver, size, 20000 + number * 100 + ver, 100000 + number * 100 + ver);
   o->row.keep = true;
   o->row.op_id = version_as_id(&o->row.ver);
-  encode(o, SPACE_PARTS, NULL);
+  encode(o, SPACE_PARTS, nullptr);
 }
 
 static int put_part_of(const struct id128 *of, unsigned number, unsigned ver) {
@@ -138,7 +138,7 @@ static void put_done(unsigned ver, unsigned first, const char *kept) {
   struct attr attrs[] = {{SLICE_LIT(UPLOAD_FIRST_ATTR), slice_str(text)},
                          {SLICE_LIT(UPLOAD_DONE_ATTR), slice_str(kept)}};
   struct bed_object o;
-  register_row(&o, ROW_TOMB, ver, NULL);
+  register_row(&o, ROW_TOMB, ver, nullptr);
   free(o.bytes);
   cr_assert_eq(row_encode(&o.row, attrs, 2, &o.bucket, slice_str(o.key), &o.bytes, &o.len), 0);
   cr_assert_eq(bed_accept(&bed, &o).err, 0);
@@ -155,7 +155,7 @@ static void object_row(struct bed_object *o, unsigned kind, unsigned ver, unsign
   o->row.op_id = version_as_id(&named);
   if (kind == ROW_PUT) o->row.manifest_len = SIZE; /* as long as what stands under the data id */
   if (kind == ROW_KILLED) o->row = row_killed(&o->row.op_id, false, 1);
-  encode(o, SPACE_OBJECTS, NULL);
+  encode(o, SPACE_OBJECTS, nullptr);
 }
 
 static int accept_object(unsigned kind, unsigned ver, unsigned op) {
@@ -226,7 +226,7 @@ Test(parts, an_aborted_upload_lets_them_go) {
   struct id128 before = upload, behind = upload;
   before.bytes[11]--;
   behind.bytes[11]++;
-  put_register(ROW_PUT, 1, NULL);
+  put_register(ROW_PUT, 1, nullptr);
   put_parts(3);
   cr_assert_eq(put_part_of(&upload, 2, 2), 0); /* again: both stay */
   cr_assert_eq(put_part_of(&before, 4, 1), 0);
@@ -234,7 +234,7 @@ Test(parts, an_aborted_upload_lets_them_go) {
   cr_assert_eq(parts_left(), 4);
 
   struct bed_object tomb;
-  register_row(&tomb, ROW_TOMB, 5, NULL);
+  register_row(&tomb, ROW_TOMB, 5, nullptr);
   cr_assert_eq(bed_accept(&bed, &tomb).err, 0);
   cr_assert_eq(parts_left(), 4, "the drive does not know yet that it is chosen");
   cr_assert_eq(commit(&tomb), 0);
@@ -255,9 +255,9 @@ Test(parts, an_aborted_upload_lets_them_go) {
 Test(parts, trash_waits_for_a_get_that_will_come_to_them) {
   struct bed_object first, tomb;
   part(&first, &upload, 1, 1, SIZE);
-  put_register(ROW_PUT, 1, NULL);
+  put_register(ROW_PUT, 1, nullptr);
   put_parts(3);
-  register_row(&tomb, ROW_TOMB, 5, NULL);
+  register_row(&tomb, ROW_TOMB, 5, nullptr);
   cr_assert_eq(bed_accept(&bed, &tomb).err, 0);
   cr_assert_eq(commit(&tomb), 0);
   cr_assert_eq(parts_left(), 0);
@@ -279,7 +279,7 @@ Test(parts, trash_waits_for_a_get_that_will_come_to_them) {
 Test(parts, an_abort_whose_commit_came_first_lets_them_go) {
   struct bed_object tomb;
   put_parts(1);
-  register_row(&tomb, ROW_TOMB, 5, NULL);
+  register_row(&tomb, ROW_TOMB, 5, nullptr);
   cr_assert_eq(commit(&tomb), 0);
   cr_assert_eq(parts_left(), 1);
   cr_assert_eq(bed_accept(&bed, &tomb).err, 0);
@@ -288,7 +288,7 @@ Test(parts, an_abort_whose_commit_came_first_lets_them_go) {
 }
 
 Test(parts, a_completed_upload_keeps_them) {
-  put_register(ROW_PUT, 1, NULL);
+  put_register(ROW_PUT, 1, nullptr);
   put_parts(2);
   choose_object(ROW_PUT, 4, 4);
   put_register(ROW_TOMB, 5, UPLOAD_DONE_ATTR);
@@ -397,7 +397,7 @@ Test(parts, an_object_that_is_proposed_again_keeps_them) {
 Test(parts, an_abort_waits_for_the_last_row_that_names_them) {
   put_parts(2);
   cr_assert_eq(accept_object(ROW_PUT, 4, 4), 0);
-  put_register(ROW_TOMB, 5, NULL);
+  put_register(ROW_TOMB, 5, nullptr);
   cr_assert_eq(parts_left(), 2);
   cr_assert_eq(put_part_of(&upload, 3, 6), ERR_UPLOAD_OVER);
   cr_assert_eq(object_request(PEER_PROMISE, 6).err, 0);
@@ -411,7 +411,7 @@ Test(parts, a_late_part_is_refused) {
   struct id128 other = bed_id(501);
   struct bed_object o;
   put_parts(1);
-  put_register(ROW_TOMB, 5, NULL);
+  put_register(ROW_TOMB, 5, nullptr);
   cr_assert_eq(put_part_of(&upload, 2, 9), ERR_UPLOAD_OVER, "at once");
   cr_assert_eq(parts_left(), 0);
   cr_assert_eq(put_part_of(&upload, 1, 9), ERR_UPLOAD_OVER);
@@ -427,7 +427,7 @@ Test(parts, a_late_part_is_refused) {
   struct version named = bed_ver(9);
   struct id128 op = version_as_id(&named);
   o.row = row_killed(&op, true, 1);
-  encode(&o, SPACE_PARTS, NULL);
+  encode(&o, SPACE_PARTS, nullptr);
   o.unit_count = 0;
   cr_assert_eq(bed_accept(&bed, &o).err, 0, "a mark only takes away");
   bed_object_free(&o);
@@ -436,7 +436,7 @@ Test(parts, a_late_part_is_refused) {
 /* Else it could be chosen by drives of which some have no part of it. */
 Test(parts, an_object_whose_parts_went_is_refused) {
   put_parts(1);
-  put_register(ROW_TOMB, 5, NULL);
+  put_register(ROW_TOMB, 5, nullptr);
   cr_assert_eq(accept_object(ROW_PUT, 6, 6), ERR_UPLOAD_OVER);
   choose_object(ROW_TOMB, 8, 8);
   cr_assert_eq(accept_object(ROW_PUT, 6, 6), 0, "it is needless, and that may be said");
@@ -445,14 +445,14 @@ Test(parts, an_object_whose_parts_went_is_refused) {
 Test(parts, a_bucket_that_is_being_deleted_refuses_them) {
   struct bed_object open, tomb;
   struct peer_request req = bed_request(PEER_BUCKET, "");
-  put_register(ROW_PUT, 1, NULL);
+  put_register(ROW_PUT, 1, nullptr);
   req.bucket = bucket_of(SPACE_OBJECTS);
   req.set_bucket.state = BUCKET_DELETING;
   req.ver = bed_ver(3);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(put_part_of(&upload, 1, 4), ERR_BUCKET_DELETING);
-  register_row(&open, ROW_PUT, 5, NULL);
-  register_row(&tomb, ROW_TOMB, 5, NULL);
+  register_row(&open, ROW_PUT, 5, nullptr);
+  register_row(&tomb, ROW_TOMB, 5, nullptr);
   cr_assert_eq(bed_accept(&bed, &open).err, ERR_BUCKET_DELETING);
   cr_assert_eq(bed_accept(&bed, &tomb).err, 0);
   bed_object_free(&open);
@@ -525,7 +525,7 @@ Test(parts, each_manifest_has_a_data_id_that_names_the_upload) {
 
 Test(parts, a_large_drop_goes_on_after_a_restart) {
   put_parts(200);
-  put_register(ROW_TOMB, 5, NULL);
+  put_register(ROW_TOMB, 5, nullptr);
   cr_assert_eq(parts_left_of(&upload), 200);
   struct peer_reply reply = bed_promise(&bed, "other", 1); /* any transaction takes some along */
   free(reply.body);
@@ -554,7 +554,7 @@ Test(parts, unreadable_rows_do_not_hold_up_the_others) {
     bed_object_free(&o);
   }
   cr_assert_eq(drive_batch_commit(bed.drive), 0);
-  put_register(ROW_TOMB, 80, NULL);
+  put_register(ROW_TOMB, 80, nullptr);
   cr_assert_eq(parts_left(), 1, "the part that cannot be read");
   cr_assert_neq(drive_gc(bed.drive, 256), 0, "there is an end to it");
 }
@@ -569,7 +569,7 @@ Test(parts, a_restart_sweeps_neither_parts_nor_manifests) {
   bed_object(&manifest, "k", ROW_PUT, 4, FILE_SIZE, 1, 500);
   manifest.row.manifest_len = FILE_SIZE;
   manifest.row.size = 5ull << 30;
-  encode(&manifest, SPACE_OBJECTS, NULL);
+  encode(&manifest, SPACE_OBJECTS, nullptr);
   cr_assert_eq(bed_accept_staged(&bed, &manifest).err, 0);
   cr_assert_eq(commit(&manifest), 0);
   put_register(ROW_TOMB, 5, UPLOAD_DONE_ATTR);

@@ -67,7 +67,7 @@ Test(rules, accept_stores_and_survives_a_restart) {
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.rows, 1);
   cr_assert_eq(stats.undecided, 0);
-  expect_rows("other", 0, NULL, -1);
+  expect_rows("other", 0, nullptr, -1);
 }
 
 Test(rules, accept_again_is_an_ack_until_a_promise) {
@@ -84,7 +84,7 @@ static void give_rule(struct bed_object *o, enum row_rule rule) {
   o->row.rule = rule;
   o->row.holders = rule == RULE_HOLDERS ? 0x3f : 0;
   uint8_t *bytes;
-  cr_assert_eq(row_encode(&o->row, NULL, 0, &o->bucket, slice_str(o->key), &bytes, &o->len), 0);
+  cr_assert_eq(row_encode(&o->row, nullptr, 0, &o->bucket, slice_str(o->key), &bytes, &o->len), 0);
   free(o->bytes);
   o->bytes = bytes;
   cr_assert_eq(row_decode(slice_of(bytes, o->len), &o->bucket, slice_str(o->key), &o->row), 0);
@@ -175,7 +175,7 @@ Test(rules, another_epoch_is_refused) {
   read.epoch = 0;
   drive_read(bed.drive, &read, &reply);
   cr_assert_eq(reply.err, ERR_STALE_EPOCH);
-  expect_rows("k", 0, NULL, -1);
+  expect_rows("k", 0, nullptr, -1);
   bed_object_free(&o);
 }
 
@@ -264,12 +264,12 @@ Test(rules, data_needs_its_chunk) {
   uint8_t *bytes;
   size_t len;
   row.digests[BED_SLOT].bytes[0] ^= 1;
-  cr_assert_eq(row_encode(&row, NULL, 0, &o.bucket, slice_str("k"), &bytes, &len), 0);
+  cr_assert_eq(row_encode(&row, nullptr, 0, &o.bucket, slice_str("k"), &bytes, &len), 0);
   bad = req;
   bad.row = slice_of(bytes, len);
   cr_assert_eq(bed_apply(&bed, &bad).err, ERR_CORRUPT);
   free(bytes);
-  expect_rows("k", 0, NULL, -1);
+  expect_rows("k", 0, nullptr, -1);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(bed_fetch(&bed, &o), 0);
   bed_object_free(&o);
@@ -339,7 +339,7 @@ Test(rules, promise_is_granted_above_everything_only) {
 
 Test(rules, commit_of_an_absent_row_is_ignored) {
   bed_commit(&bed, "k", 10, 0x3);
-  expect_rows("k", 0, NULL, -1);
+  expect_rows("k", 0, nullptr, -1);
   struct drive_stats stats;
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.heal_entries, 0);
@@ -438,7 +438,7 @@ Test(rules, undecided_lists_each_kept_version) {
     bed_object(&o, "k", ROW_PUT, ver, 100, ver / 2, ver / 2);
     o.row.keep = true;
     uint8_t *plain = o.bytes;
-    cr_assert_eq(row_encode(&o.row, NULL, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
+    cr_assert_eq(row_encode(&o.row, nullptr, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
     cr_assert_eq(bed_accept(&bed, &o).err, 0);
     free(plain);
     bed_object_free(&o);
@@ -510,7 +510,7 @@ Test(rules, discard_drops_only_what_is_dead) {
   cr_assert_eq(reply.err, 0);
   free(reply.body);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
-  expect_rows("k", 0, NULL, -1);
+  expect_rows("k", 0, nullptr, -1);
   struct drive_stats stats;
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.undecided, 0);
@@ -687,7 +687,7 @@ Test(rules, long_keys_live_like_short_ones) {
   memset(key, 'k', KEY_BYTES_MAX);
   cr_assert_eq(accept_put(key, 10, 100, 1, 1).err, 0);
   key[KEY_BYTES_MAX - 1] = 'j';
-  expect_rows(key, 0, NULL, -1);
+  expect_rows(key, 0, nullptr, -1);
   cr_assert_eq(accept_put(key, 20, 100, 2, 2).err, 0);
   bed_commit(&bed, key, 20, 1);
   expect_rows(key, VERS(20), 0);

@@ -31,7 +31,7 @@ static void object(struct bed_object *o, unsigned kind, unsigned how, uint64_t v
   o->row.marker = how & MARKER;
   if (kind == ROW_KILLED) o->row = row_killed(&o->row.op_id, how & KEEP, 1);
   free(o->bytes);
-  cr_assert_eq(row_encode(&o->row, NULL, 0, &o->bucket, SLICE_LIT("k"), &o->bytes, &o->len), 0);
+  cr_assert_eq(row_encode(&o->row, nullptr, 0, &o->bucket, SLICE_LIT("k"), &o->bytes, &o->len), 0);
 }
 
 static struct peer_reply accept_as(unsigned kind, unsigned how, uint64_t ver, uint64_t op,
@@ -493,7 +493,7 @@ static void accept_foreign(unsigned kind, uint64_t op, bool withdrawn) {
   object(&o, kind, KEEP, op, op);
   row_set_foreign(&o.row, &(struct foreign){.id = slice_str(id), .withdrawn = withdrawn}, room);
   free(o.bytes);
-  cr_assert_eq(row_encode(&o.row, NULL, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
+  cr_assert_eq(row_encode(&o.row, nullptr, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
   struct peer_request req = bed_accept_request(&o);
   if (kind == ROW_KILLED) req.unit_count = 0;
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
@@ -547,7 +547,7 @@ static uint64_t read_beneath(uint64_t upper, const char *id) {
   struct peer_reply reply;
   struct peer_rows rows;
   req.ver = bed_ver(upper);
-  req.read = (struct read_request){.by_op = true, .by_name = id != NULL, .beneath = true};
+  req.read = (struct read_request){.by_op = true, .by_name = id != nullptr, .beneath = true};
   if (id) req.read.op_id = version_id_name(slice_str(id));
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
@@ -576,7 +576,7 @@ Test(versions, a_version_beneath_another_learns_what_it_must_stand_above) {
   accept_foreign(ROW_PUT, 9, false);
   put(0, 10);
   cr_assert_eq(read_beneath(6, "id-9"), 9, "an earlier attempt");
-  cr_assert_eq(read_beneath(6, NULL), 10, "another null version");
+  cr_assert_eq(read_beneath(6, nullptr), 10, "another null version");
   cr_assert_eq(accept_as(ROW_PUT, KEEP, 11, 6, 0).err, 0);
   cr_assert_eq(read_beneath(6, "new"), 4, "the upper version may have been proposed again");
   cr_assert_eq(read_beneath(8, "new"), 11, "a lower one may not");

@@ -83,7 +83,7 @@ static void check_at(const struct state *s, unsigned table, unsigned *at, int er
 static void check_range(struct store_txn *txn, const struct state *s, unsigned table, unsigned at,
                         unsigned steps) {
   uint8_t key[STORE_KEY_BYTES_MAX];
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k = {0}, v = {0};
   int err = store_get(txn, FIRST_TABLE + table, key_of(at, key), &v);
   CHECK(err == (s->values[table][at].size ? 0 : ERR_NOT_FOUND));
@@ -114,7 +114,7 @@ static unsigned number_of(struct store_txn *txn) {
 
 /* Returns the number of the state that a reader finds. */
 static unsigned check_store(struct store *store) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   const unsigned least = acked;
   CHECK(store_begin(store, false, &txn) == 0);
   const unsigned number = number_of(txn);
@@ -155,7 +155,7 @@ static int file_open(const struct bed *b, unsigned file, int flags) {
 }
 
 static struct store *store_open(const struct bed *b, bool create) {
-  struct store *store = NULL;
+  struct store *store = nullptr;
   CHECK(store_lmdb_open(b->path, plan.limit_bytes, create, &store) == 0);
   return store;
 }
@@ -187,7 +187,7 @@ static void disk_cut_and_check(void) {
 /* Returns the file if the call is watched, and then holds the mutex until call_end. */
 static struct file *call_begin(int fd) {
   struct stat st;
-  if (in_call || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) return NULL;
+  if (in_call || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) return nullptr;
   pthread_mutex_lock(&disk.mutex);
   for (unsigned i = 0; disk.watches && i < FILES; i++) {
     if (disk.files[i].inode != st.st_ino) continue;
@@ -195,7 +195,7 @@ static struct file *call_begin(int fd) {
     return &disk.files[i];
   }
   pthread_mutex_unlock(&disk.mutex);
-  return NULL;
+  return nullptr;
 }
 
 static ssize_t call_end(struct file *f, bool syncs, ssize_t result) {
@@ -227,7 +227,7 @@ static ssize_t disk_write(int fd, const struct iovec *iov, int count, off_t offs
 static struct logged *_Atomic sync_outlasts;
 
 static void sync_wait_for_close(void) {
-  struct logged *l = atomic_exchange_explicit(&sync_outlasts, NULL, memory_order_relaxed);
+  struct logged *l = atomic_exchange_explicit(&sync_outlasts, nullptr, memory_order_relaxed);
   for (bool stopping = !l; !stopping; usleep(1000)) {
     pthread_mutex_lock(&l->mutex);
     stopping = l->stopping;
@@ -309,7 +309,7 @@ static void case_end(void) {
 
 static int change_one(struct store_txn *txn, struct state *s, unsigned table, unsigned at,
                       bool puts) {
-  uint8_t key[STORE_KEY_BYTES_MAX], *room = NULL;
+  uint8_t key[STORE_KEY_BYTES_MAX], *room = nullptr;
   struct value *v = &s->values[table][at];
   if (!puts) {
     int err = store_del(txn, FIRST_TABLE + table, key_of(at, key));
@@ -329,7 +329,7 @@ static int change_one(struct store_txn *txn, struct state *s, unsigned table, un
 /* Changes a run of keys, as a queue's consumer does, while a cursor stands before them. */
 static int change_run(struct store_txn *txn, struct state *s, unsigned count, bool puts) {
   const unsigned table = draw(TABLES), first = draw(3) ? draw(plan.keys) : 1;
-  struct store_cursor *c = NULL;
+  struct store_cursor *c = nullptr;
   struct slice k = {0}, v = {0};
   unsigned at = 0;
   CHECK(store_cursor_open(txn, FIRST_TABLE + table, &c) == 0);
@@ -369,7 +369,7 @@ enum ending { ABORT, DIRECT, LOGGED };
 static int transact(struct store *store, enum ending ending) {
   const unsigned number = acked + 1;
   struct state next = states[number - 1];
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   uint8_t value[4];
   CHECK(number < STATES_MAX);
   store_be32(value, number);
@@ -413,17 +413,17 @@ static void *reader_main(void *arg) {
     atomic_store_explicit(&r->number, check_store(r->store), memory_order_relaxed);
     usleep(draw(300));
   }
-  return NULL;
+  return nullptr;
 }
 
 static void readers_see_whole_states(const struct plan *p, unsigned count) {
-  struct store_txn *old = NULL;
+  struct store_txn *old = nullptr;
   case_begin(p);
   struct store *store = store_open(&bed, false);
   struct reader readers[2] = {{.store = store}, {.store = store}};
   readers_stop = false;
   for (unsigned i = 0; i < 2; i++)
-    CHECK(pthread_create(&readers[i].thread, NULL, reader_main, &readers[i]) == 0);
+    CHECK(pthread_create(&readers[i].thread, nullptr, reader_main, &readers[i]) == 0);
   for (unsigned i = 0, old_number = 0; i < count; i++) {
     CHECK(transact(store, ending_draw(40)) == 0);
     CHECK(check_store(store) == acked);
@@ -437,7 +437,7 @@ static void readers_see_whole_states(const struct plan *p, unsigned count) {
   }
   store_abort(old);
   readers_stop = true;
-  for (unsigned i = 0; i < 2; i++) pthread_join(readers[i].thread, NULL);
+  for (unsigned i = 0; i < 2; i++) pthread_join(readers[i].thread, nullptr);
   store->ops->close(store);
   case_end();
 }
@@ -501,8 +501,8 @@ static void log_fill(unsigned count) {
 
 static void damage_is_no_end(void) {
   static const size_t places[] = {0, 9, WAL_HEAD_BYTES + 9};
-  struct store *store = NULL;
-  struct store_txn *txn = NULL;
+  struct store *store = nullptr;
+  struct store_txn *txn = nullptr;
   log_fill(4);
   for (size_t record = 0; record < 3; record++) {
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
@@ -532,7 +532,7 @@ static void log_remove(void) {
 }
 
 static void only_an_ended_log_may_be_missing(bool ends) {
-  struct store *store = NULL;
+  struct store *store = nullptr;
   log_fill(3);
   if (ends) {
     store = store_open(&bed, false);
@@ -549,7 +549,7 @@ static void only_an_ended_log_may_be_missing(bool ends) {
 }
 
 static int fill_one(struct store *store, uint32_t number) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   int err = store_begin(store, true, &txn);
   if (err == 0) err = store_put(txn, STORE_INLINE, slice_of(&number, 4), slice_of(noise, 17000));
   if (err < 0) {
@@ -562,7 +562,7 @@ static int fill_one(struct store *store, uint32_t number) {
 
 /* The log takes nothing that the tree cannot. */
 static void a_full_tree_has_all_that_was_acknowledged(void) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   uint32_t count = 0;
   int err;
   case_begin(&narrow);
@@ -581,7 +581,7 @@ static void an_idle_index_empties_its_log(void) {
   struct store *store = store_open(&bed, false);
   CHECK(transact(store, LOGGED) == 0);
   for (unsigned waited_ms = 0, layered = 1; layered; waited_ms += 20) {
-    struct store_txn *txn = NULL;
+    struct store_txn *txn = nullptr;
     CHECK(waited_ms < 60000 && store_begin(store, false, &txn) == 0);
     layered = txn->store == store;
     store_abort(txn);
@@ -596,7 +596,7 @@ static void an_idle_index_empties_its_log(void) {
 }
 
 static void a_checkpoint_may_commit_during_the_close(void) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   log_fill(2);
   struct store *store = store_open(&bed, false);
   CHECK(transact(store, LOGGED) == 0 && store_begin(store, true, &txn) == 0);
@@ -615,7 +615,7 @@ static void a_checkpoint_may_commit_during_the_close(void) {
 
 /* Each overwrite of one object adds a row and deletes the last. */
 static void overwrites_leave_no_keys_to_step_over(void) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   log_fill(1);
   struct store *store = store_open(&bed, false);
   for (uint32_t n = 1, last = 0; n <= 300; last = n++) {
@@ -632,7 +632,7 @@ static void overwrites_leave_no_keys_to_step_over(void) {
 
 /* Logs the same keys at each call, and returns how often their checkpoint syncs the tree. */
 static unsigned syncs_for_many_keys(struct store *store) {
-  struct store_txn *txn = NULL;
+  struct store_txn *txn = nullptr;
   const unsigned before = disk.files[TREE].syncs, count = 2500;
   CHECK(store_begin(store, true, &txn) == 0);
   for (uint32_t n = 0; n < count; n++)
@@ -659,7 +659,7 @@ static void a_hard_disk_writes_a_run_of_new_keys_in_one_step(void) {
 
 int main(int argc, char **argv) {
   idle_clock_start();
-  if (argc > 1) seed = strtoull(argv[1], NULL, 10);
+  if (argc > 1) seed = strtoull(argv[1], nullptr, 10);
   for (size_t i = 0; i < sizeof noise; i++) noise[i] = (uint8_t)draw(256);
   damage_is_no_end();
   only_an_ended_log_may_be_missing(false);

@@ -40,7 +40,7 @@ static void disk(const char *name, const char *vendor, const char *model, const 
 
 static void stack(const char *name, const char *member, const char *link_name) {
   char from[64], to[64];
-  put(name, "slaves", NULL, NULL);
+  put(name, "slaves", nullptr, nullptr);
   snprintf(from, sizeof from, "%s/slaves/%s", name, link_name);
   snprintf(to, sizeof to, "../../%s", member);
   cr_assert_eq(symlink(to, from), 0);
@@ -54,12 +54,12 @@ Test(rotation, only_physical_disks_are_believed) {
       {"sata", "ATA     ", "ST4000NM0035-1V4", "1", ROTATION_YES},
       {"sas", "SEAGATE ", "ST8000NM0075    ", "1", ROTATION_YES},
       {"ssd", "ATA     ", "Samsung SSD 870 ", "0", ROTATION_NO},
-      {"nvme", NULL, "INTEL SSDPE2KX010T8", "0", ROTATION_NO},
+      {"nvme", nullptr, "INTEL SSDPE2KX010T8", "0", ROTATION_NO},
       {"emulated", "ATA     ", "QEMU HARDDISK   ", "1", ROTATION_UNKNOWN},
-      {"cloud", NULL, "Amazon Elastic Block Store", "0", ROTATION_UNKNOWN},
+      {"cloud", nullptr, "Amazon Elastic Block Store", "0", ROTATION_UNKNOWN},
       {"raid", "DELL    ", "PERC H730P Mini ", "1", ROTATION_UNKNOWN},
-      {"virtio", "0x1af4", NULL, "1", ROTATION_UNKNOWN},
-      {"loop", NULL, NULL, "0", ROTATION_UNKNOWN},
+      {"virtio", "0x1af4", nullptr, "1", ROTATION_UNKNOWN},
+      {"loop", nullptr, nullptr, "0", ROTATION_UNKNOWN},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     disk(cases[i].name, cases[i].vendor, cases[i].model, cases[i].flag);
@@ -81,7 +81,7 @@ Test(rotation, a_stack_is_as_slow_as_its_slowest_disk) {
 }
 
 Test(rotation, memory_measures_as_quick_unless_the_operator_says_otherwise) {
-  const char *const paths[] = {NULL, "/dev/shm", "missing", "/dev/shm"};
+  const char *const paths[] = {nullptr, "/dev/shm", "missing", "/dev/shm"};
   enum config_switch found[ARRAY_LEN(paths)];
   if (access("/dev/shm", W_OK) != 0) cr_skip_test("there is no /dev/shm");
   spin_up_drives(paths, ARRAY_LEN(paths), CONFIG_AUTO, found);

@@ -62,7 +62,7 @@ static _waits_ unsigned pass(void) {
   list_push_back(&activity.local.tasks, &kept.task.link);
   queue_add(drives[0], 1);
   if (other_pages) runner.poll->drives[drives[1]] = runner.poll->drives[drives[0]];
-  task_heal.run(&kept.task, NULL);
+  task_heal.run(&kept.task, nullptr);
   return pages;
 }
 

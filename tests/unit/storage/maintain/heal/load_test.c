@@ -162,10 +162,10 @@ static void reply_page(const struct model *d, const struct peer_request *req,
 
 static void reply_look(const struct model *d, uint64_t object, struct byte_writer *w) {
   struct peer_look look = {.client_ms = d->client_ms, .has_chunk = d != drives};
-  _cleanup_free_ uint8_t *bytes = NULL;
+  _cleanup_free_ uint8_t *bytes = nullptr;
   if (d != drives || stages[object] != LACKS_ROW) {
     const struct row row = row_of(object);
-    FAKE_CHECK(row_encode(&row, NULL, 0, &place.bucket, KEY, &bytes, &look.bytes.len) == 0);
+    FAKE_CHECK(row_encode(&row, nullptr, 0, &place.bucket, KEY, &bytes, &look.bytes.len) == 0);
     look.bytes.data = bytes;
     look.chosen = true;
     look.queued = d == drives;
@@ -223,7 +223,7 @@ static void model_cancel(struct peer *peer, struct peer_call *call) {}
 
 static unsigned puts_among(struct list *jobs) {
   unsigned count = 0;
-  list_foreach(it, jobs) count += container_of(it, struct job, link)->put != NULL;
+  list_foreach(it, jobs) count += container_of(it, struct job, link)->put != nullptr;
   return count;
 }
 
@@ -241,7 +241,7 @@ static _waits_ void writer_commit(struct model *d) {
   disk_flush(d, AREA_LOG, 0, !puts);
   d->puts += puts;
   count_puts(d, -(int)puts);
-  for (struct list *it = NULL; it != last;) {
+  for (struct list *it = nullptr; it != last;) {
     it = list_pop_front(&d->writes);
     fake_event_start(&bed, &container_of(it, struct job, link)->event, hop(), job_answer);
   }
@@ -294,7 +294,7 @@ static _waits_ void rebuild_run(void *arg) {
 int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
                   struct rebuild **ret_rebuild) {
   *ret_rebuild = xmemdup(&(struct rebuild){*args}, sizeof **ret_rebuild);
-  return fiber_start(o->env, NULL, "rebuild", rebuild_run, *ret_rebuild);
+  return fiber_start(o->env, nullptr, "rebuild", rebuild_run, *ret_rebuild);
 }
 
 const struct peer_unit *rebuild_units(const struct rebuild *rb, unsigned slot,
@@ -339,12 +339,12 @@ static _waits_ void client(void *arg) {
 }
 
 static void start(unsigned count, fiber_fn *fn, void *arg) {
-  while (count--) cr_assert_eq(fiber_start(&bed.env, NULL, "test", fn, arg), 0);
+  while (count--) cr_assert_eq(fiber_start(&bed.env, nullptr, "test", fn, arg), 0);
 }
 
 static void open_bed(void) {
   static const struct peer_ops ops = {model_send, model_cancel};
-  static const struct task_type *const types[] = {&task_heal, NULL};
+  static const struct task_type *const types[] = {&task_heal, nullptr};
   const struct runner_options options = {.bandwidth = BANDWIDTH_AUTO};
   fake_bed_open(&bed, 1);
   cluster = fake_cluster_open(&bed, DRIVES, 1, 2, 1, "reed_sol_van", 65536);
@@ -401,7 +401,7 @@ static unsigned p99_ms_during(uint64_t ms) {
 
 static void check_share(void) {
   const uint64_t run_ms = 30000;
-  start(CLIENTS, client, NULL);
+  start(CLIENTS, client, nullptr);
   const unsigned alone_ms = p99_ms_during(run_ms);
   queue(3000, LACKS_CHUNK);
   run_until(HEALED, 1);
@@ -424,7 +424,7 @@ Test(load, it_also_does_so_if_the_sources_are_far_away) {
 Test(load, a_heal_at_full_width_gives_way_to_writers) {
   queue(5000, LACKS_CHUNK);
   run_until(HEALED, 500);
-  start(CLIENTS, client, NULL);
+  start(CLIENTS, client, nullptr);
   fake_run_for(&bed, 2000);
   for (unsigned i = 0; i < 20; i++, fake_run_for(&bed, SAMPLE_MS))
     cr_assert(share_is_busy(runner, drives[0].peer->drive));
@@ -440,7 +440,7 @@ static uint64_t heal_ms(unsigned count) {
 Test(load, a_few_writes_prolong_a_heal_by_at_most_half) {
   const uint64_t idle_ms = heal_ms(2000);
   think_ms = 700;
-  start(4, client, NULL);
+  start(4, client, nullptr);
   cr_assert_leq(heal_ms(2000), idle_ms * 3 / 2);
 }
 
@@ -473,7 +473,7 @@ static void check_time_left(unsigned count) {
 
 Test(load, the_time_left_is_right_beside_writers) {
   hop_ms = 3;
-  start(CLIENTS, client, NULL);
+  start(CLIENTS, client, nullptr);
   check_time_left(1200);
 }
 

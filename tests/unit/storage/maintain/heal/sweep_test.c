@@ -47,7 +47,7 @@ Test(sweep, at_the_start) {
     char key[16];
     snprintf(key, sizeof key, "key%u", i);
     cr_assert(is_decided(c, key), "%s", key);
-    uint8_t *got = NULL;
+    uint8_t *got = nullptr;
     size_t len;
     int err = bed_get(c, key, &got, &len);
     cr_assert_eq(err, i % 6 >= 4 ? 0 : ERR_NO_SUCH_KEY, "%s: %s", key, err_name(err));

@@ -58,7 +58,7 @@ static _waits_ void run_once(void *unused) {
 static unsigned reads_in(unsigned minutes) {
   reads = 0;
   for (unsigned i = 0; i < 2 * minutes; i++) {
-    cr_assert_eq(fiber_start(&bed.env, NULL, "purge", run_once, NULL), 0);
+    cr_assert_eq(fiber_start(&bed.env, nullptr, "purge", run_once, nullptr), 0);
     fake_run_for(&bed, 30000);
   }
   return reads;

@@ -8,7 +8,7 @@
 Test(guard, holds_from_the_move_until_the_eviction) {
   static struct cluster_map map = {.drive_count = 1};
   static struct slot_move moves[PARTITIONS_USUAL];
-  static struct placement p = {.pool_count = 2, .moves = {NULL, moves}};
+  static struct placement p = {.pool_count = 2, .moves = {nullptr, moves}};
   _cleanup_free_ struct state_poll *c = xcalloc(1, sizeof *c + sizeof c->drives[0]);
   c->map = &map;
   c->drives[0].heard = true;
@@ -18,7 +18,7 @@ Test(guard, holds_from_the_move_until_the_eviction) {
   cr_assert(!guard_holds_destroyed(c, &p, 0));
   moves[3].former = 0;
   cr_assert(guard_holds_destroyed(c, &p, 0));
-  p.moves[1] = NULL;
+  p.moves[1] = nullptr;
   p.drives[0].left = 1;
   cr_assert(guard_holds_destroyed(c, &p, 0));
   c->drives[0].state.evicted = 1;

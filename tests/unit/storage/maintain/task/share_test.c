@@ -93,7 +93,7 @@ Test(share, a_light_load_leaves_repair_two_thirds) {
 Test(share, urgent_repair_gets_a_quarter_and_at_most_doubles_the_latency) {
   urgent = true;
   for (unsigned clients = 1; clients <= 32; clients += clients / 2 + 1) {
-    start(clients, client, NULL);
+    start(clients, client, nullptr);
     const double part = run();
     cr_assert_geq(part, 0.249, "%u clients leave %f", clients, part);
     cr_assert_leq(disks[0].slowest_ms, 2 * clients * REQUEST_MS);
@@ -102,14 +102,14 @@ Test(share, urgent_repair_gets_a_quarter_and_at_most_doubles_the_latency) {
 
 Test(share, other_repair_gives_way_even_within_a_long_chunk) {
   for (steps = 1; steps <= 10000; steps *= 10000) {
-    start(8, client, NULL);
+    start(8, client, nullptr);
     const double part = run();
     cr_assert(part > 0.05 && part < 0.2, "%u steps get %f", steps, part);
   }
 }
 
 Test(share, other_repair_keeps_a_tenth_beside_one_client) {
-  start(1, client, NULL);
+  start(1, client, nullptr);
   cr_assert_gt(run(), 0.1);
 }
 
@@ -143,13 +143,13 @@ Test(share, a_drive_stays_busy_while_its_writers_wait_for_another) {
 
 Test(share, a_fixed_bandwidth_ignores_the_clients) {
   pace_set(&runner, 1u << 30);
-  start(8, client, NULL);
+  start(8, client, nullptr);
   cr_assert_gt(run(), 0.75);
 }
 
 static _waits_ void child(void *arg) {
   fiber_sleep(1);
-  cr_assert_eq(origin_is_background(), arg != NULL);
+  cr_assert_eq(origin_is_background(), arg != nullptr);
 }
 
 static void parent(void *arg) {
@@ -158,8 +158,8 @@ static void parent(void *arg) {
 }
 
 Test(share, only_the_children_of_background_work_are_background_work) {
-  start(1, parent, NULL);
-  start(1, child, NULL);
+  start(1, parent, nullptr);
+  start(1, child, nullptr);
   fake_run(&bed);
   cr_assert_not(origin_is_background());
 }

@@ -87,7 +87,7 @@ Test(bucket, an_old_entry_lets_the_quotas_be_read_beside_it, .init = setup, .fin
     cr_assert_eq(lookup(o, "photos", true).err, 0);
     cr_assert_eq(writes_expected, for_write);
   }
-  o->allowances = NULL;
+  o->allowances = nullptr;
 }
 
 Test(bucket, every_bucket_begins_in_the_instance_that_releases_know, .init = setup,
@@ -167,7 +167,7 @@ Test(bucket, of_racing_creates_exactly_one_prevails) {
     unsigned won = 0;
     for (unsigned i = 0; i < 5; i++) {
       struct object_layer *o = i ? fake_cluster_gateway(cluster) : &cluster->objects;
-      bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){NULL, 0},
+      bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){nullptr, 0},
                     DIALECT_UNSET, answered, &a[i]);
     }
     fake_run(&bed);
@@ -373,7 +373,7 @@ static void die_at_push(struct fake_cluster *c, struct fake_peer *p,
 static void leave_deleting(const char *name) {
   cluster->on_request = die_at_push;
   cr_assert_eq(delete (&cluster->objects, name), ERR_UNAVAILABLE);
-  cluster->on_request = NULL;
+  cluster->on_request = nullptr;
   all_up();
   fake_run(&bed);
   cr_assert_eq(stored(name).info.state, BUCKET_DELETING);
@@ -483,8 +483,8 @@ Test(bucket, racing_creates_and_deletes_end_decided) {
     for (unsigned i = 0; i < 6; i++) {
       struct object_layer *o = fake_cluster_gateway(cluster);
       if (i % 2)
-        bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){NULL, 0},
-                      DIALECT_UNSET, answered, &a[i]);
+        bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"),
+                      (struct slice){nullptr, 0}, DIALECT_UNSET, answered, &a[i]);
       else
         bucket_delete(o, SLICE_LIT("b"), answered, &a[i]);
       fake_run_for(&bed, fake_random_below(&bed, 20));
@@ -582,7 +582,7 @@ Test(bucket, a_row_with_a_field_missing_or_senseless_is_corrupt, .init = setup, 
     if (i >= 0) attrs[i].value = slice_str(bad[i]);
     for (unsigned leave_out = 0; leave_out < 2; leave_out++) {
       if (leave_out && i >= 0) attrs[i].name = SLICE_LIT("x");
-      uint8_t *bytes = NULL;
+      uint8_t *bytes = nullptr;
       size_t len = 0;
       struct row got;
       struct bucket_row bucket;

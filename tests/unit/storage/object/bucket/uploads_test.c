@@ -23,7 +23,7 @@ static void answered(void *arg, int err, const struct bucket_info *info) {
 }
 
 static void put_answered(void *arg, const struct object_put_result *result) {
-  answered(arg, result->err, NULL);
+  answered(arg, result->err, nullptr);
 }
 
 static int wait_for(struct answer *a) {
@@ -35,7 +35,7 @@ static int wait_for(struct answer *a) {
 static int create(const char *name) {
   struct answer a = {0};
   bucket_create(&cluster->objects, slice_str(name), cluster->pool, SLICE_LIT("root"),
-                (struct slice){NULL, 0}, DIALECT_UNSET, answered, &a);
+                (struct slice){nullptr, 0}, DIALECT_UNSET, answered, &a);
   return wait_for(&a);
 }
 
@@ -127,7 +127,7 @@ Test(bucket_uploads, a_bucket_that_stays_keeps_them) {
 static void sneak(struct fake_cluster *c, struct fake_peer *p, const struct peer_request *req) {
   if (req->verb != PEER_BUCKET) return;
   struct bucket_info own = c->bucket;
-  c->on_request = NULL;
+  c->on_request = nullptr;
   c->bucket = bucket;
   fake_object_store(c, SLICE_LIT("sneaked"), (const uint8_t *)"x", 1, 63u, 63u);
   c->bucket = own;
@@ -145,7 +145,7 @@ Test(bucket_uploads, a_bucket_that_comes_back_keeps_them) {
 Test(bucket_uploads, one_that_may_not_be_chosen_ends_too) {
   struct bucket_info info = uploads(), own = cluster->bucket;
   cluster->bucket = info;
-  fake_object_store(cluster, register_key(0), NULL, 0, 7u, 0);
+  fake_object_store(cluster, register_key(0), nullptr, 0, 7u, 0);
   cluster->bucket = own;
   cr_assert_eq(delete ("b"), 0);
   cr_assert_eq(ended_at(0), 6);

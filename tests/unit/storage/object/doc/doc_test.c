@@ -76,14 +76,14 @@ Test(doc, comes_back_as_it_was_in_every_size, .init = setup, .fini = teardown) {
   for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
     char key[32];
     snprintf(key, sizeof key, "size/%zu", sizes[i]);
-    cr_assert_eq(doc_put(o, key, slice_of(text, sizes[i]), NULL), 0);
+    cr_assert_eq(doc_put(o, key, slice_of(text, sizes[i]), nullptr), 0);
     struct answer *a = doc_get(other, key);
     cr_assert_eq(a->err, 0, "%zu bytes: %s", sizes[i], err_name(a->err));
     cr_assert_eq(a->len, sizes[i]);
     cr_assert(memcmp(a->text, text, sizes[i]) == 0, "%zu bytes", sizes[i]);
   }
-  cr_assert_eq(doc_write_start(o, &set, SLICE_LIT("k"), slice_of(text, DOC_BYTES_MAX + 1), NULL,
-                               was_written, NULL),
+  cr_assert_eq(doc_write_start(o, &set, SLICE_LIT("k"), slice_of(text, DOC_BYTES_MAX + 1), nullptr,
+                               was_written, nullptr),
                ERR_TOO_LARGE);
   cr_assert_eq(doc_get(o, "none")->err, ERR_NO_SUCH_KEY);
   free(text);
@@ -92,8 +92,8 @@ Test(doc, comes_back_as_it_was_in_every_size, .init = setup, .fini = teardown) {
 Test(doc, is_swapped_only_where_it_is_what_was_read, .init = setup, .fini = teardown) {
   struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   char first[ETAG_BYTES_MAX + 1];
-  cr_assert_eq(doc_put(o, "k", SLICE_LIT("one"), NULL), 0);
-  cr_assert_eq(doc_put(other, "k", SLICE_LIT("two"), NULL), ERR_PRECONDITION, "there is one");
+  cr_assert_eq(doc_put(o, "k", SLICE_LIT("one"), nullptr), 0);
+  cr_assert_eq(doc_put(other, "k", SLICE_LIT("two"), nullptr), ERR_PRECONDITION, "there is one");
   snprintf(first, sizeof first, "%s", doc_get(other, "k")->etag);
   cr_assert_eq(doc_put(other, "k", SLICE_LIT("two"), first), 0);
   cr_assert_eq(doc_put(o, "k", SLICE_LIT("three"), first), ERR_PRECONDITION);
@@ -103,11 +103,11 @@ Test(doc, is_swapped_only_where_it_is_what_was_read, .init = setup, .fini = tear
   cr_assert_eq(doc_put(o, "k", SLICE_LIT("one"), second), 0);
   cr_assert_str_neq(doc_get(o, "k")->etag, first);
   cr_assert_eq(doc_put(o, "k", SLICE_LIT("x"), first), ERR_PRECONDITION);
-  struct slice none = {NULL, 0};
+  struct slice none = {nullptr, 0};
   cr_assert_eq(doc_put(o, "k", none, second), ERR_PRECONDITION, "an old one is not removed");
   cr_assert_eq(doc_put(o, "k", none, "*"), 0);
   cr_assert_eq(doc_get(other, "k")->err, ERR_NO_SUCH_KEY);
-  cr_assert_eq(doc_put(other, "k", SLICE_LIT("again"), NULL), 0);
+  cr_assert_eq(doc_put(other, "k", SLICE_LIT("again"), nullptr), 0);
 }
 
 Test(doc, of_two_that_create_it_at_once_one_does, .init = setup, .fini = teardown) {
@@ -118,10 +118,10 @@ Test(doc, of_two_that_create_it_at_once_one_does, .init = setup, .fini = teardow
     snprintf(key, sizeof key, "race/%u", i);
     memset(&a, 0, sizeof a);
     memset(&b, 0, sizeof b);
-    cr_assert_eq(doc_write_start(o, &set, slice_str(key), SLICE_LIT("a"), NULL, was_written, &a),
+    cr_assert_eq(doc_write_start(o, &set, slice_str(key), SLICE_LIT("a"), nullptr, was_written, &a),
                  0);
     cr_assert_eq(
-        doc_write_start(other, &set, slice_str(key), SLICE_LIT("b"), NULL, was_written, &b), 0);
+        doc_write_start(other, &set, slice_str(key), SLICE_LIT("b"), nullptr, was_written, &b), 0);
     cr_assert(fake_run_while_not(&bed, &a.done) && fake_run_while_not(&bed, &b.done));
     cr_assert(a.err != 0 || b.err != 0, "both were told that they made it");
     struct answer *r = doc_get(o, key);
@@ -132,7 +132,7 @@ Test(doc, of_two_that_create_it_at_once_one_does, .init = setup, .fini = teardow
 
 Test(doc, survives_drives_and_says_when_too_few_answer, .init = setup, .fini = teardown) {
   struct object_layer *o = &cluster->objects;
-  cr_assert_eq(doc_put(o, "k", SLICE_LIT("text"), NULL), 0);
+  cr_assert_eq(doc_put(o, "k", SLICE_LIT("text"), nullptr), 0);
   fake_peer_down(&cluster->drives[0]);
   fake_peer_down(&cluster->drives[1]);
   struct answer *a = doc_get(o, "k");
@@ -140,7 +140,7 @@ Test(doc, survives_drives_and_says_when_too_few_answer, .init = setup, .fini = t
   cr_assert_eq(a->len, 4u);
   for (unsigned i = 0; i < 6; i++) fake_peer_down(&cluster->drives[i]);
   cr_assert_eq(doc_get(o, "k")->err, ERR_UNAVAILABLE);
-  cr_assert_lt(doc_put(o, "k2", SLICE_LIT("text"), NULL), 0);
+  cr_assert_lt(doc_put(o, "k2", SLICE_LIT("text"), nullptr), 0);
   for (unsigned i = 0; i < 6; i++) fake_peer_up(&cluster->drives[i]);
   cr_assert_eq(doc_get(o, "k")->err, 0);
 }

@@ -95,7 +95,7 @@ Test(object_get, rot_is_decoded_around_counted_and_queued_once) {
 }
 
 static void damage_count(void *count, const struct log_warning *w) {
-  *(unsigned *)count += strstr(w->text, "missing or damaged") != NULL;
+  *(unsigned *)count += strstr(w->text, "missing or damaged") != nullptr;
 }
 
 Test(object_get, a_drive_that_is_late_with_a_write_is_not_called_damaged) {

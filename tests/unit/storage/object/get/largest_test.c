@@ -43,7 +43,7 @@ static void manifest_store(struct get_bed *b) {
     cr_assert_eq(row_decode(slice_of(old, stored->len), bucket, KEY, &row), 0);
     row.manifest_len = (uint32_t)b->len;
     row.size = LARGEST;
-    cr_assert_eq(row_encode(&row, NULL, 0, bucket, KEY, &stored->bytes, &stored->len), 0);
+    cr_assert_eq(row_encode(&row, nullptr, 0, bucket, KEY, &stored->bytes, &stored->len), 0);
     free(old);
   }
 }

@@ -57,9 +57,9 @@ static struct object_list *start(const char *prefix, const char *delimiter, cons
                                   .delimiter = slice_str(delimiter),
                                   .from = slice_str(from),
                                   .limit = limit};
-  struct object_list *list = NULL;
+  struct object_list *list = nullptr;
   memset(&page, 0, sizeof page);
-  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, NULL, &list), 0);
+  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, nullptr, &list), 0);
   cr_assert(!page.done, "never inside the start");
   return list;
 }
@@ -161,7 +161,7 @@ static unsigned model_page(const char *prefix, const char *delimiter, const char
   char last[64] = "", skip[64] = "";
   const char *hit = *delimiter && strncmp(from, prefix, strlen(prefix)) == 0
                         ? strstr(from + strlen(prefix), delimiter)
-                        : NULL;
+                        : nullptr;
   if (hit && hit[strlen(delimiter)] == 0) snprintf(skip, sizeof skip, "%s", from);
   *more = false;
   for (unsigned i = 0; i < model_count; i++) {
@@ -171,7 +171,7 @@ static unsigned model_page(const char *prefix, const char *delimiter, const char
     if (*skip && strncmp(key, skip, strlen(skip)) == 0) continue;
     char item[64];
     snprintf(item, sizeof item, "%s", key);
-    char *at = *delimiter ? strstr(item + strlen(prefix), delimiter) : NULL;
+    char *at = *delimiter ? strstr(item + strlen(prefix), delimiter) : nullptr;
     if (at) at[strlen(delimiter)] = 0;
     if (at && strcmp(item, last) == 0) continue;
     if (count == limit) {
@@ -406,13 +406,13 @@ Test(object_list, arguments_out_of_range_are_refused) {
   setup();
   static uint8_t text[KEY_BYTES_MAX + 1];
   struct object_list_args args = {.bucket = &cluster->bucket, .limit = 0};
-  struct object_list *l = NULL;
-  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, NULL, &l), ERR_INVALID);
+  struct object_list *l = nullptr;
+  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, nullptr, &l), ERR_INVALID);
   args.limit = 1001;
-  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, NULL, &l), ERR_INVALID);
+  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, nullptr, &l), ERR_INVALID);
   args.limit = 1;
   args.prefix = slice_of(text, sizeof text);
-  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, NULL, &l), ERR_INVALID);
+  cr_assert_eq(object_list_start(&cluster->objects, &args, page_came, nullptr, &l), ERR_INVALID);
   cr_assert_null(l);
   teardown();
 }

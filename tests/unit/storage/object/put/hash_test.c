@@ -64,7 +64,7 @@ static void put_with_slow(enum lane_kind slow, const struct object_key *key) {
 }
 
 Test(put_hash, a_staged_window_is_not_read_into_before_it_is_hashed) {
-  for (enum lane_kind slow = 0; slow < LANE_KINDS; slow++) put_with_slow(slow, NULL);
+  for (enum lane_kind slow = 0; slow < LANE_KINDS; slow++) put_with_slow(slow, nullptr);
 }
 
 Test(put_hash, a_cipher_waits_for_the_hash) {

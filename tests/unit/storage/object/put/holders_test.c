@@ -80,7 +80,7 @@ static void promise_at_slot_1(struct fake_cluster *c, struct fake_peer *p,
   promise.ver.hlc++;
   fake_drive_serve(&p->drive, &promise, &reply);
   free(reply.body);
-  c->on_request = NULL;
+  c->on_request = nullptr;
 }
 
 Test(put_holders, a_write_that_meets_a_promise_does_without_a_silent_drive) {

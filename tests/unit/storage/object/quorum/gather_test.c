@@ -20,7 +20,7 @@ static void setup(void) {
   cluster = fake_cluster_open(&bed, 6, 1, 4, 2, "reed_sol_van", 4096);
   place = fake_place(cluster, key);
   steps = close_at = asked_more = 0;
-  gather = NULL;
+  gather = nullptr;
 }
 
 static void teardown(void) {
@@ -168,10 +168,10 @@ Test(gather, a_slow_drive_is_asked_behind_the_others, .init = setup, .fini = tea
 Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = setup,
      .fini = teardown) {
   struct object_layer *o = &cluster->objects;
-  struct version last = object_layer_mint(o, NULL), seen = {last.hlc + 1000, 3};
+  struct version last = object_layer_mint(o, nullptr), seen = {last.hlc + 1000, 3};
   for (unsigned i = 0; i < 50; i++) {
     bed.wall_skew_ms = i % 2 ? -VERSION_FUTURE_MS_MAX / 2 : 0;
-    struct version v = object_layer_mint(o, i == 10 ? &seen : NULL);
+    struct version v = object_layer_mint(o, i == 10 ? &seen : nullptr);
     cr_assert_gt(v.hlc, last.hlc);
     cr_assert_geq(v.hlc >> VERSION_HLC_SHIFT, (uint64_t)FAKE_WALL_START_MS);
     if (i == 10) cr_assert_gt(v.hlc, seen.hlc);
@@ -187,16 +187,16 @@ Test(gather, a_stamp_from_the_far_future_concerns_its_key_only_at_level_3, .init
      .fini = teardown) {
   cluster->level = LEVEL_HOLDERS;
   struct object_layer *o = &cluster->objects;
-  struct version far = object_layer_mint(o, NULL);
+  struct version far = object_layer_mint(o, nullptr);
   far.hlc += (uint64_t)3600000 << VERSION_HLC_SHIFT;
   object_layer_saw(o, &far);
-  cr_assert_lt(object_layer_mint(o, NULL).hlc, far.hlc);
+  cr_assert_lt(object_layer_mint(o, nullptr).hlc, far.hlc);
   cr_assert_gt(object_layer_mint(o, &far).hlc, far.hlc);
-  cr_assert_lt(object_layer_mint(o, NULL).hlc, far.hlc,
+  cr_assert_lt(object_layer_mint(o, nullptr).hlc, far.hlc,
                "what was minted for that key is no measure");
   /* Our own clock was wrong, and is right again. */
   bed.wall_skew_ms = 3600000;
-  struct version wrong = object_layer_mint(o, NULL);
+  struct version wrong = object_layer_mint(o, nullptr);
   bed.wall_skew_ms = 0;
-  cr_assert_lt(object_layer_mint(o, NULL).hlc, wrong.hlc);
+  cr_assert_lt(object_layer_mint(o, nullptr).hlc, wrong.hlc);
 }

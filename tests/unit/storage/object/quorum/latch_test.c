@@ -72,14 +72,14 @@ Test(latch, the_next_writer_goes_above_the_last_promise) {
   open_cluster();
   struct writer first, next;
   writer_start(&first, KEY, LATCH_EXCLUSIVE);
-  struct version promise = object_layer_mint(&c->objects, NULL);
+  struct version promise = object_layer_mint(&c->objects, nullptr);
   promise.hlc += 10000ull << VERSION_HLC_SHIFT;
   c->objects.hlc_last = promise;
   writer_end(&first);
   c->objects.hlc_last = (struct version){0}; /* as at another gateway */
-  cr_assert_lt(object_layer_mint(&c->objects, NULL).hlc, promise.hlc);
+  cr_assert_lt(object_layer_mint(&c->objects, nullptr).hlc, promise.hlc);
   writer_start(&next, KEY, LATCH_SHARED);
-  cr_assert_gt(object_layer_mint(&c->objects, NULL).hlc, promise.hlc);
+  cr_assert_gt(object_layer_mint(&c->objects, nullptr).hlc, promise.hlc);
   writer_end(&next);
   close_cluster();
 }

@@ -92,7 +92,7 @@ static void bed_start(struct bed *b, uint32_t healthy) {
   b->done = false;
   b->windows = 0;
   memset(b->got, 0, b->len);
-  cr_assert_eq(stripe_reader_open(&b->c->objects, &b->place, &b->row, healthy, b->want, NULL,
+  cr_assert_eq(stripe_reader_open(&b->c->objects, &b->place, &b->row, healthy, b->want, nullptr,
                                   on_window, b, &b->reader),
                0);
   bed_next(b);
