@@ -137,4 +137,5 @@ set_tests_properties(tree.layers tree.tidy tree.waits tree.imports tree.manual t
 set_property(TEST tree.ci APPEND PROPERTY LABELS slow)
 
 add_subdirectory(released)
+add_subdirectory(stored)
 add_subdirectory(proof)

@@ -19,16 +19,17 @@ function(kofn_released_tests commit suffix)
   endforeach()
 endfunction()
 
-set(upgrades interface:test_interface upgrade:test_upgrade level:test_level load:test_upgrade_load)
+set(upgrades upgrade:test_upgrade level:test_level)
 kofn_released_tests(f969d0a "" ${upgrades} checksums:test_mixed_checksums tls:test_mixed_tls sse:test_sse
   rescue:test_rescue_released move:test_move)
-kofn_released_tests(661c1bf _second load:test_upgrade_load)
-kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:test_cost
+kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided
   quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)
-kofn_released_tests(4fa5c83 _fourth interface:test_interface upgrade:test_upgrade level:test_level
+kofn_released_tests(4fa5c83 _fourth ${upgrades}
   dialects:test_upgrade_dialects import:test_import_again leap:test_upgrade_leap clone:test_mixed_clone
   failed_keys:test_failed_keys stamps:test_stamps site_restore:test_site_restore sites:test_mixed_sites
   trace:test_mixed_trace)
 kofn_released_tests(93e7455 _fifth ${upgrades} clone_crash:test_clone_crash misread:test_misread
   contention:test_mixed_contention slashes:test_upgrade_slashes keys:test_upgrade_keys grants:test_upgrade_grants
   old_backup:test_old_backup)
+# The last release. Its level is still today's, so its hosts can go back even after the last one is upgraded.
+kofn_released_tests(3490992e _sixth ${upgrades} interface:test_interface load:test_upgrade_load cost:test_cost)

@@ -4,8 +4,8 @@ import shutil
 import subprocess
 import sys
 
-RELEASES = {"f969d0a": ("0.1.0", 1), "661c1bf": ("0.1.0", 1), "879d91f": ("0.2.0", 2),  # version and level
-            "4fa5c83": ("0.3.0", 3), "93e7455": ("0.4.0", 4)}
+RELEASES = {"f969d0a": ("0.1.0", 1), "879d91f": ("0.2.0", 2), "4fa5c83": ("0.3.0", 3),  # version and level
+            "93e7455": ("0.4.0", 4), "3490992e": ("0.5.0", 5)}
 SKIPPED = 77
 CLONE = pathlib.Path(__file__).resolve().parents[2]
 

@@ -22,11 +22,11 @@ TODAY_SOURCE = history.CLONE
 TODAY = pathlib.Path(os.environ["KOFN_BIN"])
 SOURCE = pathlib.Path(os.environ["KOFN_RELEASED_DIR"]).resolve() / COMMIT
 BINARY = SOURCE / "build" / "kofn"
-SWITCHES = BINARY.with_name("kofn-switches")  # Only the tests of level 2 need it.
-PROGRAMS = [BINARY, SWITCHES] if LEVEL == 2 else [BINARY]
+SWITCHES = BINARY.with_name("kofn-switches")
+PROGRAMS = [BINARY, SWITCHES]
 # Without optimisation and debug information a build takes half the time. These flags also override CFLAGS and LDFLAGS.
-OPTIONS = ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-w", "-DCMAKE_EXE_LINKER_FLAGS=",
-           f"-DKOFN_TESTS={SWITCHES in PROGRAMS}"]
+# The releases up to 0.5.0 expect an initializer to clear the whole union, as the compilers of their time did.
+OPTIONS = ["-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-w -fzero-init-padding-bits=unions", "-DCMAKE_EXE_LINKER_FLAGS="]
 
 
 def cache_directory():

@@ -27,7 +27,7 @@ SETTINGS = {
     "cors": ("<CORSConfiguration><CORSRule><AllowedOrigin>http://a.example</AllowedOrigin>"
              "<AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>", "a.example"),
     "lifecycle": ("<LifecycleConfiguration><Rule><ID>old</ID><Filter/><Status>Enabled</Status>"
-                  "<Expiration><Days>900</Days></Expiration></Rule></LifecycleConfiguration>", "900"),
+                  "<Expiration><Days>30000</Days></Expiration></Rule></LifecycleConfiguration>", "30000"),
     "ownershipControls": ("<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
                           "</OwnershipControls>", "ObjectWriter"),
     "publicAccessBlock": ("<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>"
@@ -79,17 +79,21 @@ class Probe:
 
 
 class Stock:
-    """What was stored through one host, under names that begin with `name`."""
+    """What was stored through one host, under names that begin with `name`. Nothing expires before 2099."""
+    data = staticmethod(random.randbytes)
+    encrypted_sizes = (100, 300_007)
 
     def __init__(self, c, host, name):
         self.c, self.host, self.name = c, host, name
         self.probes, self.open = [], []
-        jobs = [(self.sizes, pool) for pool, _, _ in POOLS] + [(self.setting, s) for s in SETTINGS]
-        jobs += [(f,) for f in (self.attributes, self.versions, self.locks, self.uploads, self.accounts)]
         # Side by side, because each change of a bucket's settings takes a second.
         with concurrent.futures.ThreadPoolExecutor(6) as threads:
-            for job in [threads.submit(*job) for job in jobs]:
+            for job in [threads.submit(*job) for job in self.jobs()]:
                 job.result()
+
+    def jobs(self):
+        jobs = [(self.sizes, pool) for pool, _, _ in POOLS] + [(self.setting, s) for s in SETTINGS]
+        return jobs + [(f,) for f in (self.attributes, self.versions, self.locks, self.uploads, self.accounts)]
 
     def check(self, host, degraded=()):
         for probe in self.probes:
@@ -111,7 +115,7 @@ class Stock:
 
     def put(self, bucket, key, size=100, headers=None, read=None):
         """Stores an object that is to stay, and returns the path that names its version."""
-        path, data = self.c.path(bucket, key), random.randbytes(size)
+        path, data = self.c.path(bucket, key), self.data(size)
         version = self.ask("PUT", path, data, headers).headers["x-amz-version-id"]
         path += f"?versionId={version}" if version else ""
         self.later(path, data, headers=read)
@@ -148,7 +152,7 @@ class Stock:
             self.later(f"/{b}/{name}", b"x", headers={"x-amz-checksum-mode": "ENABLED"})
             self.later(f"/{b}/{name}?attributes", text, headers={"x-amz-object-attributes": "Checksum,ETag"})
         for name, headers, read in (("s3", S3, None), ("kms", KMS, None), ("c", client_key("a"), client_key("a"))):
-            for size in (100, 300_007):
+            for size in self.encrypted_sizes:
                 self.put(b, f"sse-{name}-{size}", size, headers, read)
         self.later(f"/{b}/sse-c-100", status=400)
         for path in (f"/{b}/gone", f"/{b}-gone"):
@@ -180,7 +184,7 @@ class Stock:
         held = self.put(b, "held")
         self.ask("PUT", held + "&legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
         self.ask("PUT", f"/{b}?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
-                 "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>9</Days></DefaultRetention></Rule>"
+                 "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>30000</Days></DefaultRetention></Rule>"
                  "</ObjectLockConfiguration>")
         self.later(retained + "&retention", "COMPLIANCE")
         # The release rounds this date up to a second. Sending it again must not count as shortening.
