@@ -324,7 +324,7 @@ def main():
         (work / "share/kofn").mkdir(parents=True)
         shutil.copy(work / "kofn.yaml", work / "share/kofn")
         for name in ("apt", "systemctl", "scp"):
-            (work / "bin" / name).write_text(f'#!/bin/sh\nexec {sys.executable} {work}/stand_ins.py {name} "$@"\n')
+            (work / "bin" / name).write_text(f'#!/bin/sh\nexec "{sys.executable}" {work}/stand_ins.py {name} "$@"\n')
         for file in (work / "setup.sh", *(work / "bin").iterdir()):
             file.chmod(0o755)
         return subprocess.run([*isolated, sys.executable, "-B", __file__, work]).returncode

@@ -1,6 +1,7 @@
 """test_release.py: what `./run release` refuses, signs and reads from the Dockerfile. A script replaces the build,
 so this takes seconds. test_dist.py tests the real downloads."""
 import pathlib
+import shlex
 import shutil
 import subprocess
 import sys
@@ -11,7 +12,7 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(SOURCE / "config/package/release"))
 import dockerfile  # noqa: E402
 
-RELEASE = f"{sys.executable} -B config/package/release/dist.py"
+RELEASE = f"{shlex.quote(sys.executable)} -B config/package/release/dist.py"
 COMMIT = "git add -A; git -c user.name=test -c user.email=test@kofn.invalid commit -qm test"
 BUILD = """#!/bin/sh -e
 cd "$(dirname "$0")/../.."
