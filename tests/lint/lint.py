@@ -3,8 +3,7 @@
 clang-tidy is the only slow one. It checks the files that changed since they last passed, the newest change first,
 stops after TIDY_BUDGET_S and names the files that it left out. A change to a header counts for every file that
 includes it. With --all it checks every file and has no budget. With --since it has no budget either, and checks the
-files that differ from that commit, each header through one file that includes it. --new-since adds the files
-that another commit lacks.
+files that differ from that commit, each header through one file that includes it.
 
 Any finding gives exit status 1, and so does a missing tool.
 """
@@ -75,18 +74,16 @@ def newest_first(sources):
     return sorted(sources, key=lambda s: 0 if dirty.intersection(inputs_of(s)) else age.get(s, 0))
 
 
-def differing(commit, *options):
-    diff = run("git", "diff", "--name-only", "--no-renames", *options, commit, "--")
+def differing(commit):
+    diff = run("git", "diff", "--name-only", "--no-renames", commit, "--")
     if diff.returncode:
         sys.exit(f"cannot compare with {commit}: {diff.stdout.splitlines()[0]}")
     return diff.stdout.split()
 
 
-def changed_since(commit, new_since, sources):
+def changed_since(commit, sources):
     """Returns the sources that differ from the commit, and for each header that differs one source that includes it."""
     changed = {*differing(commit), *run("git", "ls-files", "--others", "--exclude-standard").stdout.split()}
-    if new_since:
-        changed.update(differing(new_since, "--diff-filter=A"))
     if ".clang-tidy" in changed:
         return sources
     chosen = []
@@ -98,7 +95,7 @@ def changed_since(commit, new_since, sources):
     return chosen
 
 
-def clang_tidy(everything, since, new_since):
+def clang_tidy(everything, since):
     database = CACHE / "clang-tidy"
     for directory in (database, PASSED):
         directory.mkdir(parents=True, exist_ok=True)
@@ -130,7 +127,7 @@ def clang_tidy(everything, since, new_since):
             stamp.touch()
         return True
 
-    sources = changed_since(since, new_since, files("*.c")) if since else newest_first(files("*.c"))
+    sources = changed_since(since, files("*.c")) if since else newest_first(files("*.c"))
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(check, sources))
     if left_out:
@@ -151,10 +148,7 @@ def main():
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("--all", action="store_true", help="run clang-tidy on every file, however long it takes")
     scope.add_argument("--since", metavar="COMMIT", help="run clang-tidy on the files that differ from this commit")
-    parser.add_argument("--new-since", metavar="COMMIT", help="with --since: also on the files that this commit lacks")
     args = parser.parse_args()
-    if args.new_since and not args.since:
-        parser.error("--new-since needs --since")
     os.chdir(ROOT)
     checks = {
         "clang-format": lambda: passes("clang-format-22", "--dry-run", "--Werror", *files("*.[ch]")),
@@ -163,7 +157,7 @@ def main():
         "shellcheck": lambda: passes("shellcheck", "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
                                      *files("*.sh")),
         "eslint": eslint,
-        "clang-tidy": lambda: clang_tidy(args.all, args.since, args.new_since),
+        "clang-tidy": lambda: clang_tidy(args.all, args.since),
     }
     failed = []
     for name, check in checks.items():
