@@ -3,7 +3,7 @@ import re
 
 from cluster import SOURCE
 
-ROW = re.compile(r'\{(GET|HEAD|PUT|POST|DELETE), (SERVICE|BUCKET|OBJECT),\s*(?:NULL|"([\w-]+)"),\s*"(\w+)",([^{}]*)\}')
+ROW = re.compile(r'\{(GET|HEAD|PUT|POST|DELETE), (SERVICE|BUCKET|OBJECT),\s*(?:nullptr|"([\w-]+)"),\s*"(\w+)",([^{}]*)\}')
 PATHS = {"SERVICE": "/", "BUCKET": "/{b}", "OBJECT": "/{b}/{k}"}
 
 
