@@ -67,7 +67,8 @@ uint32_t crc32c_run_at(unsigned i, uint32_t crc, const void *data, size_t len) {
 #define CRC_SMALL 1 /* armv8, or the table */
 #endif
 
-static unsigned small_at, large_at; /* in the table; the same for every length where absent */
+/* These are indexes of the table. Only x86-64 has a kernel for large inputs. */
+[[maybe_unused]] static unsigned small_at, large_at;
 static pthread_once_t choose_once = PTHREAD_ONCE_INIT;
 
 static void choose(void) {
