@@ -29,8 +29,7 @@ FOREIGN_MARKERS = (
 )
 # What no server can pass here, or only Ceph's, by name.
 FOREIGN = (
-    (r"cksum_helper|crc64nvme|if_(none_)?match|contentlength_negative|buckets_paginated",
-     "needs a newer boto3 than Debian 12 has"),
+    (r"buckets_paginated", "the test expects an account without buckets, but other tests run beside it"),
     (r"_bad_(authorization|date_none|contentlength)_?",
      "botocore puts the header back that the test takes away or changes"),
     (r"tenant", "Ceph's tenants in the names of buckets"),

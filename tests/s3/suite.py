@@ -12,12 +12,14 @@ import collections
 import json
 import os
 import pathlib
+import platform
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import time
+import venv
 
 import lists
 from kit import INSTALL_LIMIT_S
@@ -27,8 +29,8 @@ COMMIT = "8f0ae7b"
 ORIGIN = "https://github.com/ceph/s3-tests"
 FILES = ("s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
 HERE = pathlib.Path(__file__).resolve().parent
-PYTHON = os.environ.get("KOFN_S3_PYTHON", "/usr/bin/python3")  # the one that Debian's packages belong to
-MODULES = ("pytest", "pytest_timeout", "xdist", "boto3", "munch", "isodate", "requests", "pytz", "dateutil")
+VENV = HERE.parents[1] / ".cache/s3-tests" / platform.python_version()
+PYTHON = VENV / "bin/python3"
 SKIPPED = 77
 TEST_LIMIT_S = 300  # one test compares 16 MiB in the client by copying them 16,000 times
 RUN_LIMIT_S = 3600
@@ -71,13 +73,11 @@ def find_source(given, at_hand):
     return cache
 
 
-def check_python():
-    code = f"import {', '.join(MODULES)}; print(boto3.__version__, pytest.__version__)"
-    done = subprocess.run([PYTHON, "-c", code], capture_output=True, text=True)
-    if done.returncode != 0:
-        skip(f"{PYTHON} lacks a module: {(done.stderr.strip().splitlines() or ['?'])[-1]} (`./run s3-test` installs "
-             f"them)")
-    return done.stdout.split()
+def install_packages() -> None:
+    venv.create(VENV, symlinks=True)
+    subprocess.run([sys.executable, "-m", "pip", "--python", PYTHON, "install", "--quiet",
+                    "--disable-pip-version-check", "-r", HERE / "requirements.txt"],
+                   check=True, timeout=INSTALL_LIMIT_S)
 
 
 def section(name, user, *more):
@@ -103,7 +103,7 @@ def pytest(source, conf, record, arguments, limit_s=RUN_LIMIT_S):
     """Runs pytest in the suite and returns the recorded lines."""
     env = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "PYTEST", "S3TEST"))}
     env.update(S3TEST_CONF=str(conf), AWS_DEFAULT_REGION="us-east-1", PYTHONPATH=str(HERE), PYTHONDONTWRITEBYTECODE="1",
-               BOTO_DISABLE_CRT="true")  # the signatures in C that come with awscli refuse an empty region
+               AWS_EC2_METADATA_DISABLED="true")
     command = [PYTHON, "-m", "pytest", "-p", "record", "-p", "no:cacheprovider", f"--record={record}", "-q",
                "--no-header",
                # other forms parse the suite's 18,000 lines anew for each line of a traceback
@@ -224,9 +224,9 @@ def main():
     parser.add_argument("--report", type=pathlib.Path, help="a JSON file with all that failed and why")
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that what was started is ended
-    versions = check_python()
     source = find_source(args.source, args.at_hand)
-    print(f"ceph/s3-tests from {source}, boto3 {versions[0]}, pytest {versions[1]}", flush=True)
+    install_packages()
+    print(f"ceph/s3-tests from {source}", flush=True)
     directory = scratch(args.dir)
     started = time.monotonic()
     try:
