@@ -427,7 +427,7 @@ def machine(directory: pathlib.Path) -> Figures:
 
 
 def compile_tool(path: pathlib.Path, source: str = "kofn-load.c") -> None:
-    subprocess.run(["cc", "-O2", "-std=gnu11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-pthread", "-o", str(path),
+    subprocess.run(["gcc", "-O2", "-std=gnu23", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-pthread", "-o", str(path),
                     f"-I{HERE.parents[1]}", str(HERE / source), "-lssl", "-lcrypto"], check=True)
 
 

@@ -1,5 +1,4 @@
 """failing_disk.py: a preloaded library that makes the syncs of one drive fail or lag, or its writes or reads hang."""
-import os
 import subprocess
 
 PRELOAD = r"""
@@ -55,5 +54,5 @@ HANGS(ssize_t, splice, fd, (int fd, void *at, int to, void *to_at, size_t len, u
 def build_preload(directory, text=PRELOAD):
     source, library = directory / "failing.c", directory / "failing.so"
     source.write_text(text)
-    subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"], check=True)
+    subprocess.run(["gcc", "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"], check=True)
     return library
