@@ -3,7 +3,8 @@ import re
 
 from cluster import SOURCE
 
-ROW = re.compile(r'\{(GET|HEAD|PUT|POST|DELETE), (SERVICE|BUCKET|OBJECT),\s*(?:nullptr|"([\w-]+)"),\s*"(\w+)",([^{}]*)\}')
+ROW = re.compile(r'\{(GET|HEAD|PUT|POST|DELETE), (SERVICE|BUCKET|OBJECT),'
+                 r'\s*(?:nullptr|"([\w-]+)"),\s*"(\w+)",([^{}]*)\}')
 PATHS = {"SERVICE": "/", "BUCKET": "/{b}", "OBJECT": "/{b}/{k}"}
 
 
