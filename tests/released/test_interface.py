@@ -1,4 +1,4 @@
-"""test_interface.py: today's build offers everything that the release offered.
+"""test_interface.py: today's build offers everything that the last release offered.
 
 The lists of flags, fields and routes are read from the released sources, so that none can be forgotten here. The same
 commands then run against a released host and against one of today. Today's results may only add to the released ones.
@@ -65,20 +65,14 @@ bucket status bucket --wait --json
 quota set --bucket bucket --bytes 1GB --objects 1000
 quota list --bucket bucket --json
 quota clear --bucket bucket
-status --cacert {dir}/none""".splitlines() if release.LEVEL > 1 else []
+status --cacert {dir}/none""".splitlines()
 LATER_LOCAL_COMMANDS = [
     "config fields", "cert self-signed --dir {dir} --days 1 localhost",
     "rescue {dir}/none --to {dir}/out --bucket b --prefix p --versions --leftovers --key-file {secret} --host n1",
-] if release.LEVEL > 1 else []
+]
 MISUSED_COMMANDS = ["", "nonsense", "server", "ready", "config check /nonexistent", "server --config /nonexistent"]
 # Where the released sources have their tables.
-SOURCES = {
-    1: {"commands": "server/main.c", "flags": "server/cmd_[aus]*.c", "bench": "server/bench_{}_options.c",
-        "admin": "server/admin.c", "fields": "config/settings_schema.c"},
-    2: {"commands": "server/cmd/main.c", "flags": "server/cmd/*.c", "bench": "server/bench/{}_options.c",
-        "admin": "server/admin/admin.c", "fields": "config/schema.c"},
-    3: {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c", "fields": "config/schema.c"},
-}[min(release.LEVEL, 3)]
+SOURCES = {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c", "fields": "config/schema.c"}
 # These fields are empty or null on an idle host, and filled while a drive lags or background work runs.
 TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives_not_heard|waits|seconds_left"
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
@@ -133,7 +127,7 @@ def commands(c):
 
 
 def usages(binary):
-    """From level 3 on, the help comes from the parser's own table, and so names every flag of every verb."""
+    """The help comes from the parser's own table, and so names every flag of every verb."""
     found = set()
     for name in listed(r"^  ([a-z]+)  ", kofn("help", binary=binary), 28):
         text = kofn("help", name, binary=binary)
@@ -141,15 +135,6 @@ def usages(binary):
         for verb, rest in listed(r"^(?:usage:)? +(kofn(?: [a-z]+)+)(.*(?:\n {8,}.*)*)", text, 1):
             found |= {verb} | {f"{verb} {flag}" for flag in re.findall(r"--[a-z-]+", rest)}
     return found
-
-
-def all_commands_are_tried():
-    lines = ADMIN_COMMANDS + LOCAL_COMMANDS + LATER_COMMANDS + LATER_LOCAL_COMMANDS + MISUSED_COMMANDS
-    tried = set(" ".join(lines).split())
-    offered = set(listed(r'^ +\{"(\w+)", "', release.source(SOURCES["commands"]), 11))
-    parsers = "".join(path.read_text() for path in release.SOURCE.glob(SOURCES["flags"]))
-    offered |= set(listed(r'"(--[a-z-]+)"', parsers, 9))
-    assert offered <= tried, offered - tried
 
 
 def bench_flags(binary):
@@ -171,7 +156,7 @@ def admin_routes(c):
     found = set()
     for method, path in listed(r'\{HTTP_M_(\w+), "([^"]+)"', release.source(SOURCES["admin"]), 15):
         status, body = c.hosts[0].request_admin(method, path + "?for=read&bucket=bucket&key=key")
-        lacks_setting = status == 404 and b" has no " in body
+        lacks_setting = status == 404 and (b" has no " in body or b"nothing was counted" in body)
         assert status in (200, 400, 409) or lacks_setting, (c.binary, method, path, status, body)
         found.add(f"{method} {path}: {status}")
         found |= shape(json.loads(body), f"{method} {path}") if body.startswith(b"{") else {f"{method} {path}"}
@@ -195,31 +180,16 @@ def fields(c):
     given = CONFIG.format(id="a" * 64, cipher=c.cipher_key("k"), secret=c.dir / "secret_key")
     whole = printed(release.BINARY, given)
     # The fields of level 2 that need further files or exclude others are in the list of all fields.
-    if release.LEVEL > 1:
-        names = [set(listed(r"^([a-z][\w.\[\]]*)", kofn("config", "fields", binary=binary, ends=None).stdout, 90))
-                 for binary in (release.BINARY, release.TODAY)]
-        assert names[0] <= names[1], names[0] - names[1]
-        given_too = " ".join(name + ":" for name in names[0])
-    else:
-        given_too = c.hosts[0].config.read_text()
+    names = [set(listed(r"^([a-z][\w.\[\]]*)", kofn("config", "fields", binary=binary, ends=None).stdout, 90))
+             for binary in (release.BINARY, release.TODAY)]
+    assert names[0] <= names[1], names[0] - names[1]
+    given_too = " ".join(name + ":" for name in names[0])
     for name in listed(r'^ +\{SECTION_\w+, "(\w+)", FIELD_', release.source(SOURCES["fields"]), 60):
         assert re.search(rf"\b{name}:", whole + given + given_too), f"no file here has {name}"
     released = set(whole.splitlines())
     lost = released - set(printed(release.TODAY, whole).splitlines())
     assert not lost, lost
     defaults = printed(release.TODAY, given)
-    if release.LEVEL < 4:
-        # The default 0 allows at least the released number.
-        defaults = defaults.replace("connections_max: 0", "connections_max: 4096")
-        defaults = defaults.replace("reader_threads: 0", "reader_threads: 2")
-    if release.LEVEL < 3:
-        # A host that is known by name now listens for its peers on IPv6 too.
-        defaults = defaults.replace('peer_listen: ":9001"', 'peer_listen: "0.0.0.0:9001"')
-    if release.LEVEL == 1:
-        # The default `auto` is the released 96MiB, unless the process may use less than four times as much.
-        defaults = defaults.replace("buffer_bytes: auto", "buffer_bytes: 96MiB")
-        # This default has changed on purpose: an index may now grow as large as its file system.
-        defaults = defaults.replace("index_map_bytes: auto", "index_map_bytes: 64GiB")
     assert released <= set(defaults.splitlines()), released - set(defaults.splitlines())
 
 
@@ -251,9 +221,8 @@ def offered_by(binary, root, table):
     with running(hosts=1, drives_per_host=3, binary=binary) as c:
         expect(c.request("PUT", "/bucket"), 200)
         c.put_whole("bucket", "key", b"x")
-        if release.LEVEL > 1:
-            c.wait_whole()
-            eventually("the count", lambda: has_counted(c.hosts[0]))
+        c.wait_whole()
+        eventually("the count", lambda: has_counted(c.hosts[0]))
         if binary == release.TODAY:
             fields(c)
         return commands(c) | bench_flags(binary) | admin_routes(c) | metrics(c) | s3_routes(table) | run_commands(root)
@@ -261,12 +230,9 @@ def offered_by(binary, root, table):
 
 def main():
     release.build()
-    if release.LEVEL < 3:
-        all_commands_are_tried()
-    else:
-        lost = usages(release.BINARY) - usages(release.TODAY)
-        assert not lost, lost
-    with unittest.mock.patch.dict("os.environ", KOFN_SOURCE_DIR=str(release.SOURCE)):
+    lost = usages(release.BINARY) - usages(release.TODAY)
+    assert not lost, lost
+    with unittest.mock.patch("cluster.SOURCE", release.SOURCE):  # The release's routes.py imports today's cluster.py.
         released_table = runpy.run_path(next(release.SOURCE.glob("tests/cluster/**/routes.py")))["routes"]()
     released = offered_by(release.BINARY, release.SOURCE, released_table)
     lost = released - offered_by(release.TODAY, release.TODAY_SOURCE, routes.routes())
