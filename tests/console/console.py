@@ -15,13 +15,12 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cluster/bed"))
+import npm  # noqa: E402
 import sites  # noqa: E402
 from cluster import free_ports  # noqa: E402
 from wire import running  # noqa: E402
 
 WORK = HERE.parents[1] / "build/console-test"
-# These run on the Node.js 18 of Debian 12.
-PACKAGES = {"playwright-core": "1.56.1", "axe-core": "4.14.1", "oidc-provider": "8.8.1"}
 SKIPPED = 77
 
 
@@ -31,16 +30,11 @@ def isolated(*command):
 
 
 def lacking():
-    for program in ("chromium", "node", "npm", "unshare", "ip"):
+    for program in ("chromium", "unshare", "ip"):
         if not shutil.which(program):
             return f"{program} is not installed"
     if subprocess.run(isolated("true"), check=False).returncode:
         return "this user cannot make a network namespace"
-    WORK.mkdir(parents=True, exist_ok=True)
-    (WORK / "package.json").write_text(json.dumps({"private": True, "dependencies": PACKAGES}))
-    install = ["npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"]
-    if subprocess.run(install, cwd=WORK, check=False).returncode:
-        return f"npm cannot install {' and '.join(PACKAGES)}"
     return None
 
 
@@ -114,13 +108,15 @@ def main():
     parser.add_argument("--only", default="", metavar="REGEX", help="run the scenes whose names match")
     parser.add_argument("--keys", type=int, default=600, help="the length of the long list, at least 300")
     parser.add_argument("--pictures", action="store_true", help="write the pictures of the README and the manual")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--modules", help=argparse.SUPPRESS)
     args = parser.parse_args()
-    if not args.inside:
+    if not args.modules:
         if reason := lacking():
             print(reason)
             return SKIPPED
-        os.execvp("unshare", isolated(sys.executable, "-B", __file__, "--inside", *sys.argv[1:]))
+        WORK.mkdir(parents=True, exist_ok=True)
+        modules = npm.install("console", "playwright-core", "axe-core", "oidc-provider")
+        os.execvp("unshare", isolated(sys.executable, "-B", __file__, "--modules", modules, *sys.argv[1:]))
     if not args.only:
         default_port()
     return scenes(args)

@@ -10,7 +10,7 @@ import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 
 export const bed = JSON.parse(process.env.BED);
-export const library = createRequire(`${bed.work}/`);
+export const library = createRequire(`${bed.modules}/`);
 export const [host] = bed.hosts;
 
 const DESK = { width: 1280, height: 720 };
