@@ -179,7 +179,8 @@ def walk(s3):
         for get in ("bucket_versioning", "object_lock_configuration", "bucket_tagging",
                     "bucket_lifecycle_configuration", "bucket_notification_configuration"):
             with contextlib.suppress(botocore.exceptions.ClientError):
-                found[bucket, get] = without(getattr(s3, f"get_{get}")(Bucket=bucket), "ResponseMetadata")
+                setting = without(getattr(s3, f"get_{get}")(Bucket=bucket), "ResponseMetadata")
+                found[bucket, get] = without(setting, "TransitionDefaultMinimumObjectSize")  # MinIO does not send it.
         found[bucket] = order = {"Versions": [], "DeleteMarkers": []}
         for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket):
             for kind, entries in order.items():
@@ -361,7 +362,8 @@ def certify(work):
     subprocess.run([*new, "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign", "-keyout", work / "ca.key", "-out", ca],
                    check=True)
     subprocess.run([*new, "-subj", "/CN=minio", "-addext", "subjectAltName=IP:127.0.0.1", "-CA", ca, "-CAkey",
-                    work / "ca.key", "-keyout", certs / "private.key", "-out", certs / "public.crt"], check=True)
+                    work / "ca.key", "-addext", "basicConstraints=CA:FALSE", "-keyout", certs / "private.key",
+                    "-out", certs / "public.crt"], check=True)
     return ca
 
 
