@@ -4,16 +4,19 @@
 set -euo pipefail
 shopt -s globstar
 cd "$(dirname "$0")/../.."
-packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static)
+packages=(ca-certificates libc6-dev-arm64-cross qemu-user-static)
 ./run packages "${packages[@]}" >/dev/null 2>&1 || { echo "${packages[*]} cannot be installed"; exit 77; }
+config/package/toolchain.sh .cache/toolchain/arm64 arm64 || { echo "the cross compiler cannot be installed"; exit 77; }
+PATH=$PWD/.cache/toolchain/arm64/bin:$PATH
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 # Headers that are the same everywhere, without those of this machine's C library.
 mkdir "$dir/include"
 cp -r /usr/include/isa-l* /usr/include/{yaml,xxhash}.h /usr/include/openssl "$dir/include/"
-cp -r /usr/include/"$(gcc -dumpmachine)"/openssl/. "$dir/include/openssl/"
-flags=(-std=gnu11 -D_GNU_SOURCE -DKOFN_VERSION='""' -I. -isystem "$dir/include" -O2 -Wall -Wextra -Werror -Wno-unused-parameter
-  -Wno-missing-field-initializers)
+cp -r /usr/include/"$(uname -m)-linux-gnu"/openssl/. "$dir/include/openssl/"
+libc=/usr/aarch64-linux-gnu
+flags=(-std=gnu23 -D_GNU_SOURCE -DKOFN_VERSION='""' -I. -isystem "$dir/include" -isystem "$libc/include" "-B$libc/lib/" -O2
+  -fzero-init-padding-bits=all -Wall -Wextra -Werror -Wno-unused-parameter -Wno-missing-field-initializers)
 count=0
 for f in {config,codec,storage/protocol,storage/object}/**/*.c; do
   aarch64-linux-gnu-gcc "${flags[@]}" -fsyntax-only "$f"
@@ -23,7 +26,7 @@ aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/xor_neon.c codec/xor/neo
 qemu-aarch64-static "$dir/xor_neon"
 aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/crc64_pmull.c codec/sum/crc64.c -o "$dir/crc64_pmull"
 qemu-aarch64-static "$dir/crc64_pmull"
-aarch64-linux-gnu-gcc "${flags[@]}" -D_FORTIFY_SOURCE=2 -DWITHOUT_JANSSON -static tests/unit/storage/fiber/*.c \
-  tests/unit/storage/object/fake_env.c storage/fiber/*.c storage/object/origin.c -o "$dir/fibers"
+aarch64-linux-gnu-gcc "${flags[@]}" -fhardened -mbranch-protection=pac-ret+bti -DWITHOUT_JANSSON -static-pie \
+  tests/unit/storage/fiber/*.c tests/unit/storage/object/fake_env.c storage/fiber/*.c storage/object/origin.c -o "$dir/fibers"
 qemu-aarch64-static "$dir/fibers"
 echo "$count files compile for arm64; its XOR and CRC64 kernels and its fibers are right"

@@ -33,8 +33,8 @@ def libraries(program: Entry, system: Tree, arch: str) -> dict[str, str]:
 
 def launcher(arch: str) -> Entry:
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([f"{TRIPLETS[arch]}-gcc", "-O2", "-Wall", "-Wextra", "-Werror", "-fhardened", "-Wno-hardened",
-                        "-static-pie", "-Wl,-z,relro,-z,now", "-s", "-o", f"{folder}/kofn", "launcher.c"],
+        subprocess.run([f"{TRIPLETS[arch]}-gcc", "-O2", "-Wall", "-Wextra", "-Werror", "-fhardened", "-static-pie",
+                        "-s", "-o", f"{folder}/kofn", "launcher.c"],
                        cwd=pathlib.Path(__file__).parent, check=True)
         return Entry(pathlib.Path(folder, "kofn").read_bytes(), 0o755)
 
