@@ -83,14 +83,16 @@ target_include_directories(kofn_options INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_options(kofn_options INTERFACE
   -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wpointer-arith -Wwrite-strings
   -Wno-unused-parameter -Wno-missing-field-initializers -fno-strict-aliasing -fstack-protector-strong)
+set(gcc $<C_COMPILER_ID:GNU>)
 # kofn relies on an initializer to clear the whole of a union. clang always does that.
-target_compile_options(kofn_options INTERFACE $<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
+target_compile_options(kofn_options INTERFACE $<${gcc}:-fzero-init-padding-bits=all>)
+# The tests preload libraries into hosts, so a sanitizer's runtime is linked statically in order to come first.
 if(KOFN_SANITIZE STREQUAL "address")
   target_compile_options(kofn_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer)
-  target_link_options(kofn_options INTERFACE -fsanitize=address,undefined)
+  target_link_options(kofn_options INTERFACE -fsanitize=address,undefined "$<${gcc}:-static-libasan;-static-libubsan>")
 elseif(KOFN_SANITIZE STREQUAL "thread")
   target_compile_options(kofn_options INTERFACE -fsanitize=thread -fno-omit-frame-pointer)
-  target_link_options(kofn_options INTERFACE -fsanitize=thread)
+  target_link_options(kofn_options INTERFACE -fsanitize=thread $<${gcc}:-static-libtsan>)
   add_library(tsan_close OBJECT tests/proof/tsan_close.c)
   target_compile_options(tsan_close PRIVATE -D_GNU_SOURCE -fPIC)
   target_link_libraries(kofn_options INTERFACE tsan_close $<TARGET_OBJECTS:tsan_close>)
