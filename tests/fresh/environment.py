@@ -53,7 +53,7 @@ def main(directory: str, *packages: str) -> None:
     files = set(dpkg_query("-L", *with_dependencies(list(packages), dpkg_query("-W", "-f", FIELDS))))
     files |= {"/usr" + path for path in files if path.startswith("/bin/")}
     links = {path.name: str(path) for path in PROGRAMS.iterdir() if owned_path(path) in files}
-    links |= {name: shutil.which(program) or sys.exit(f"{program} is not on PATH") for name, program in TOOLCHAIN.items()}
+    links |= {name: shutil.which(tool) or sys.exit(f"{tool} is not on PATH") for name, tool in TOOLCHAIN.items()}
     for name, target in links.items():
         pathlib.Path(directory, name).symlink_to(target)
 

@@ -57,7 +57,7 @@ def sbom(deb, usr):
 
 
 def independence(binary):
-    """The program must not look for its loader or libraries in the toolchain. sbom() checks which libraries it needs."""
+    """The program must not look for its loader or libraries in the toolchain. sbom() checks the other names."""
     headers = run("readelf", "--wide", "--dynamic", "--program-headers", binary, env=os.environ | {"LC_ALL": "C"})
     assert re.search(r"interpreter: /lib(64)?/ld-linux", headers), headers
     assert not re.search(r"RPATH|RUNPATH|libgcc_s|libatomic", headers), headers
