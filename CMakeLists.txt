@@ -33,7 +33,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   # Fibers change stacks with a long jump, so the program must not claim to support a shadow stack.
   set(branches.x86_64 -fcf-protection=branch)
   set(branches.aarch64 -mbranch-protection=pac-ret+bti)
-  add_compile_options(-fhardened -Wno-hardened ${branches.${CMAKE_SYSTEM_PROCESSOR}})
+  # -fhardened alone takes the level of _FORTIFY_SOURCE from the C library for which GCC was built.
+  add_compile_options(-fhardened -Wno-hardened -D_FORTIFY_SOURCE=3 ${branches.${CMAKE_SYSTEM_PROCESSOR}})
   add_link_options(-fhardened -Wno-hardened)
 else()
   add_compile_options(-UNDEBUG)

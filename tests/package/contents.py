@@ -63,6 +63,13 @@ def independence(binary):
     assert not re.search(r"RPATH|RUNPATH|libgcc_s|libatomic", headers), headers
 
 
+def hardening(binary):
+    """The build silences GCC's notice that it has left out a part of -fhardened."""
+    headers = run("readelf", "--wide", "--dynamic", "--dyn-syms", binary, env=os.environ | {"LC_ALL": "C"})
+    assert re.search(r"Flags: NOW PIE", headers), headers
+    assert "__memcpy_chk" in headers and "__stack_chk_fail" in headers, headers
+
+
 def system_calls(names):
     calls = {name for name in names if name[0] != "@"}
     for group in set(names) - calls:
@@ -91,4 +98,5 @@ def check(deb, folder):
     completion(folder / "usr/share")
     sbom(deb, folder / "usr")
     independence(folder / "usr/bin/kofn")
+    hardening(folder / "usr/bin/kofn")
     sandbox(next(folder.rglob("kofn.service")), folder / "usr/bin/kofn")
