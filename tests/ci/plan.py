@@ -126,7 +126,8 @@ TIER_2 = (
           "tests/package.json", "tests/console/"),
     Suite("stored", "codec/ storage/ config/cluster_ server/s3/meta/ server/s3/history/ server/s3/format/ "
           "server/identity/ server/keys/ server/notify/ server/catalog/ server/copy/ server/replicate/ server/import/ "
-          "server/cmd/import/ server/cmd/site/ server/rescue/", "tests/stored/"),
+          "server/cmd/import/ server/cmd/site/ server/rescue/ tests/released/stock tests/released/history",
+          "tests/stored/"),
     Suite("sites", f"tests/sites/ tests/sim/ {REPLICATION} {FEED} server/cmd/site/ server/cmd/import/ server/import/ "
           "server/lifecycle/ server/identity/* server/identity/directory/"),
     Suite("simulator", f"tests/sim/ {QUORUMS} {REPAIR} storage/maintain/rebalance/ storage/maintain/migrate/"),
@@ -135,26 +136,27 @@ TIER_2 = (
 # Tier 3 repeats other tests in another build, at greater length, with old programs or on other systems. The subject is
 # what that difference is there to check. Without a subject, only --all runs a suite.
 TIER_3 = (
-    Suite("dist"),
+    Suite("dist", "config/package/release/ tests/package/test_dist"),
     Suite("containers", f"{BUILD} tests/docker/ docker/* docker/minio/ .dockerignore README.md "
           "docs/deploy/docker.md docs/deploy/from-minio.md"),
-    Suite("release-tests"),
+    Suite("release-tests", "tests/released/own_tests"),
     Suite("s3-tests"),
     Suite("released", "tests/released/CMakeLists.txt tests/released/test_ tests/released/history "
           "tests/released/release tests/released/stock tests/released/upgrading storage/protocol/wire/ "
-          "storage/protocol/level.h storage/net/handshake storage/net/hello storage/drive/format"),
+          "storage/protocol/level.h storage/protocol/peer storage/protocol/maintain storage/protocol/layout "
+          "storage/net/frame storage/net/handshake storage/net/hello storage/cluster/report storage/drive/format"),
     Suite("long"),  # Its subject is each test that has a long form.
     Suite("asan-cluster", f"CMakeLists.txt {FIBERS} storage/loop/ config/base/alloc"),
     Suite("threads", "CMakeLists.txt tests/proof/tsan_close.c storage/fiber/ storage/loop/ storage/drive/lanes "
           "server/host/worker server/host/handover"),
-    Suite("packages", f"{BUILD} tests/package/ tests/proof/netns config/package/ docs/start/install.md "
+    Suite("packages", f"{BUILD} run tests/package/ tests/proof/netns config/package/ docs/start/install.md "
           "docs/start/first-bucket.md docs/deploy/three-hosts.md docs/run/service.md"),
     Suite("helm", "docker/helm/ tests/docker/ tests/proof/netns docs/deploy/kubernetes.md"),
     Suite("asan-units", "CMakeLists.txt tests/fuzz/ config/base/ storage/fiber/ codec/ server/http/ server/xml/"),
     Suite("asan-simulators", FIBERS),
     Suite("arm64", f"{BUILD} tests/arm64/ codec/xor/ codec/sum/ codec/lanes/ storage/fiber/stack"),
     Suite("fresh", f"{BUILD} run tests/fresh/ tests/CMakeLists.txt tests/requirements.txt"),
-    Suite("fuzz"),
+    Suite("fuzz", "tests/fuzz/fuzz.py tests/fuzz/CMakeLists.txt"),
 )
 SUITES = {suite.name: suite for suite in (*TIER_3, *TIER_2)}  # The longest suites are of tier 3, so they start first.
 

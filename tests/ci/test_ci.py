@@ -11,7 +11,7 @@ import pytest
 import plan
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-ONLY_ALL = {"dist", "release-tests", "s3-tests", "fuzz"}
+ONLY_ALL = {"s3-tests"}
 # It records its arguments, and exits with $STATUS if they contain $FAILING.
 MOCK = '''#!/bin/sh
 echo "${0##*/} $*" >>"$CALLS"
@@ -118,7 +118,7 @@ def test_every_test_selects_a_suite_that_runs_it():
     "tests/cluster/host/test_minio_swap.py": "slow-minio",
     "tests/cluster/host/test_memory.py": "slow-host long",
     "docs/internals/protocol.md": "",
-    "run": "fresh",
+    "run": "fresh packages",
 }.items())
 def test_what_a_path_selects(path, suites):
     assert suites_of(path) == set(suites.split())
