@@ -98,9 +98,12 @@ REPLACES int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex
 }
 
 void idle_clock_start(void) {
-  /* RTLD_NEXT would skip a ThreadSanitizer that is linked statically. */
-  void *found = dlsym(RTLD_DEFAULT, "__interceptor_pthread_cond_clockwait");
-  if (!found) found = dlsym(RTLD_NEXT, "pthread_cond_clockwait");
+#ifdef __SANITIZE_THREAD__ /* It is linked statically, so RTLD_NEXT would skip it. */
+  extern typeof(pthread_cond_clockwait) __interceptor_pthread_cond_clockwait;
+  void *found = __interceptor_pthread_cond_clockwait;
+#else
+  void *found = dlsym(RTLD_NEXT, "pthread_cond_clockwait");
+#endif
   memcpy(&real_clockwait, &found, sizeof found);
   pthread_t ticker;
   DIR *threads = opendir("/proc/self/task");
