@@ -34,7 +34,7 @@ static uint64_t race_sample(struct race *r, unsigned v, uint64_t n, uint64_t *fi
 }
 
 static void race_run(struct race *r) {
-  uint64_t n[VARIANTS_MAX], first = 0;
+  uint64_t n[VARIANTS_MAX] = {}, first = 0;
   for (unsigned v = 0; v < r->variants; v++) {
     uint64_t ns;
     for (n[v] = 1; (ns = race_sample(r, v, n[v], &first)) * 4 < r->sample_ns; n[v] *= 4) continue;

@@ -84,7 +84,7 @@ static const struct minio_drive *drive_served_by(const struct minio_volume *v,
   _cleanup_free_ char *word = nullptr;
   for (size_t cap = 0; words && !found && getdelim(&word, &cap, 0, words) > 0;)
     found = drive_named(v, process, word);
-  if (words) fclose(words);
+  if (words) fclose(words); /* NOLINT(clang-analyzer-unix.Malloc): `word` has a cleanup. */
   return found;
 }
 
