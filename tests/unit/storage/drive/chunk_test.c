@@ -61,7 +61,8 @@ static void chunk_path(char out[512]) {
     char path[128];
     snprintf(path, sizeof path, "%s/data/%02x", bed.path, i);
     DIR *dir = opendir(path);
-    for (struct dirent *e; dir && (e = readdir(dir));)
+    if (!dir) abort();
+    for (struct dirent *e; (e = readdir(dir));)
       if (e->d_name[0] != '.') snprintf(out, 512, "%s/%s", path, e->d_name);
     closedir(dir);
   }
