@@ -35,9 +35,10 @@ def test_no_getrandom(work, hosts, drives):
 
 
 def test_oldest_kernel(work):
-    probe = subprocess.run([*old_machine.KERNEL, sys.executable, "-c", "import os; os.pidfd_open(os.getpid())"],
-                           capture_output=True, text=True)
-    assert f"[Errno {errno.ENOSYS}]" in probe.stderr, "the filter lets a call of Linux 5.3 through"
+    # A Python that was built for an old C library lacks os.pidfd_open.
+    pidfd_open = "import ctypes; ctypes.CDLL(None, use_errno=True).syscall(434, 1, 0); exit(ctypes.get_errno())"
+    probe = subprocess.run([*old_machine.KERNEL, sys.executable, "-c", pidfd_open])
+    assert probe.returncode == errno.ENOSYS, "the filter lets a call of Linux 5.3 through"
     old_machine.exercise(work, old_machine.KERNEL)
 
 
