@@ -35,7 +35,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
   set(branches.aarch64 -mbranch-protection=pac-ret+bti)
   # -fhardened alone takes the level of _FORTIFY_SOURCE from the C library for which GCC was built.
   add_compile_options(-fhardened -Wno-hardened -D_FORTIFY_SOURCE=3 ${branches.${CMAKE_SYSTEM_PROCESSOR}})
-  add_link_options(-fhardened -Wno-hardened)
+  add_link_options("$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-fhardened;-Wno-hardened>")
 else()
   add_compile_options(-UNDEBUG)
 endif()
