@@ -98,5 +98,4 @@ def check(deb, folder):
     completion(folder / "usr/share")
     sbom(deb, folder / "usr")
     independence(folder / "usr/bin/kofn")
-    hardening(folder / "usr/bin/kofn")
     sandbox(next(folder.rglob("kofn.service")), folder / "usr/bin/kofn")

@@ -52,6 +52,7 @@ def checksums(work):
     for arch in architectures():
         for release in SUITES:
             contents.check(download(f"debian{release}-{arch}.deb"), work / f"{release}-{arch}")
+            contents.hardening(work / f"{release}-{arch}/usr/bin/kofn")
         program = hashlib.sha256((work / f"13-{arch}/usr/bin/kofn").read_bytes()).hexdigest()
         for kind in ("linux", "image", "minio-image"):
             sbom = json.loads(download(f"{kind}-{arch}.spdx.json").read_text())

@@ -78,6 +78,8 @@ def prepare(work, release, whole):
         foreign = SOURCE / f"build-package/{release}-arm64/kofn.deb"
         scenes.append((arm64, 1, with_download(work, release, foreign, "qemu-user")))
     contents.check(deb, work / f"contents-{release}")
+    if whole:  # Otherwise the package holds the program of build/.
+        contents.hardening(work / f"contents-{release}/usr/bin/kofn")
     say(release, "man pages, completion and SBOM")
     layers = with_download(work, release, deb)
     if not whole:
