@@ -24,7 +24,7 @@ from real_minio import ROOT
 from single import Single
 from spelling import WAYS, keys_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150)]
 
 SEED = int(os.environ.get("KOFN_RIGHTS_SEED", "1"))
 USERS, GROUPS, REQUESTS = 24, 4, 4000

@@ -24,7 +24,7 @@ from scratch import scratch
 from sites import Link
 from wire import eventually, expect, running
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150)]
 
 CATALOG = f"""
 buckets:

@@ -25,7 +25,8 @@ from program import kofn
 from scratch import scratch
 from wire import eventually, expect
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root"),
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(400),
+              pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root"),
               pytest.mark.unshare("--mount")]
 MKFS = {"ext4": ["-b4096", "-m0"], "xfs": [], "btrfs": []}
 MIB = 1 << 20

@@ -14,7 +14,7 @@ from real_minio import PORT
 from sign import quote
 from wire import eventually
 
-pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150), real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 REDUCED = {"x-amz-storage-class": "REDUCED_REDUNDANCY"}  # 3+1 instead of 2+2
 HOLD = {"legal-hold": ""}
 

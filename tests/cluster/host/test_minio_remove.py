@@ -14,7 +14,7 @@ from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, contents, damage, f
 from minio_volume import KMS, MIB, SSE, VERSIONING, noise, put, s3
 from real_minio import PORT
 
-pytestmark = [pytest.mark.slow, real_minio.needed, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250), real_minio.needed, pytest.mark.unshare("--net", "--mount")]
 TAGS = b"<Tagging><TagSet><Tag><Key>by</Key><Value>kofn</Value></Tag></TagSet></Tagging>"
 
 

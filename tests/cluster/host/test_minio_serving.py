@@ -22,7 +22,7 @@ from real_minio import ADMIN, PORT, ROOT, request
 from sign import UNSIGNED, Signed
 from wire import eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.unshare("--net", "--mount")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150), pytest.mark.unshare("--net", "--mount")]
 HELD_MAX = 256
 CLIENT = "127.0.0.7"
 STORE = types.SimpleNamespace(hosts=[types.SimpleNamespace(address="127.0.0.1", s3_port=PORT)],

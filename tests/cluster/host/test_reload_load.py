@@ -17,7 +17,8 @@ from sites import remote, targets
 from webhooks import Receiver, notifying
 from wire import CLUSTERS, eventually, expect, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150),
+              pytest.mark.skipif(not shutil.which("openssl"), reason="there is no `openssl`")]
 # A configuration with these takes about 60 KB, so that a leak of each would show.
 RULES = [{"claim": "team", "value": f"{i:0120}", "policies": "readonly"} for i in range(256)]
 

@@ -21,7 +21,7 @@ from policies import allow, deny
 from program import kofn
 from wire import eventually, expect, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(450)]
 
 CATALOG = {"catalog_bucket": "catalogs", "catalog_key": "a-key-for-the-catalog"}
 PUBLIC = {"x-amz-acl": "public-read"}

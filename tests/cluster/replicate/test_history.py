@@ -14,7 +14,7 @@ from odd_store import Bucket, odd_store
 from program import kofn
 from wire import eventually, expect, running
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150)]
 
 NOW = {"x-kofn-import-at": "now"}
 REPLICA = {"x-kofn-import-time": "2001-01-01T00:00:00Z", "x-kofn-import-replica": "true"}

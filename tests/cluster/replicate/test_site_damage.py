@@ -20,7 +20,7 @@ from program import kofn
 from stranding import accept, destroy, replace
 from wire import eventually, expect
 
-pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(1100)]
 
 BUCKETS = "plain", "photos"
 

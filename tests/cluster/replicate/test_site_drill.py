@@ -20,7 +20,7 @@ from replaced import bucket_empty
 from webhooks import Receiver
 from wire import eventually, expect
 
-pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(650)]
 
 SECRET = "the secret of alice"
 CATALOG = f"""

@@ -23,7 +23,7 @@ from replaced import (
 )
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(700)]
 
 NEW = b"of the new one"
 

@@ -12,7 +12,7 @@ from program import kofn
 from replaced import MARKER, assert_stays_out, markers, on_own_line, points_delete, replacement, successors
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(700)]
 
 NEW = b"of the new one"
 LINEAGE = "x-amz-meta-kofn-replaces"

@@ -10,7 +10,7 @@ from program import kofn
 from replaced import MARKER, markers, on_own_line, replacement
 from wire import expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
 
 OWN = MARKER + "0" * 32
 

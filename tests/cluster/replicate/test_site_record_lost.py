@@ -24,7 +24,7 @@ from replaced import (
 )
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(450)]
 
 NEW = b"of the new one"
 DOUBT = "may have been replaced"

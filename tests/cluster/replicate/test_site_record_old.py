@@ -9,7 +9,7 @@ from program import kofn
 from replaced import assert_stays_out, markers, on_own_line, points_delete, replacement, successors
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(400)]
 
 NO_RECORD = b"PUT /catalogs/.points/"
 

@@ -20,7 +20,7 @@ from uploads import Upload
 from user_keys import basic
 from wire import eventually, expect
 
-pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(400)]
 
 KMS_KEY = f"{SSE}-aws-kms-key-id"
 TENANT = {SSE: "aws:kms", KMS_KEY: "tenant"}

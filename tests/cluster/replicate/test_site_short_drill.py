@@ -16,7 +16,7 @@ from drill import Drill, catalog, catalog_round, contents, copied
 from program import TIMEOUT_S, kofn
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(900)]
 
 CATALOG = "{users: {alice: {}}, buckets: {plain: {ownership: ObjectWriter}, vault: {object_lock: true}, gone: {}}}"
 

@@ -13,7 +13,7 @@ from program import kofn
 from replaced import MARKER, assert_stays_out, markers, on_own_line, replacement, successors
 from wire import eventually, expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(850)]
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from odd_store import document, error, odd_store, tag
 from scratch import scratch
 from wire import expect
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(150)]
 
 TAGS = {"x-amz-tagging": "a=b"}
 SELECTS = tag("Tag", tag("Key", "a") + tag("Value", "b"))
