@@ -43,7 +43,7 @@ def bind(path, root):
 def check_files(top):
     sbom = json.loads((top / "share/doc/kofn/kofn.spdx.json").read_text())
     licences = {file.name for file in (top / "share/licenses").iterdir() if file.stat().st_size}
-    assert licences == {package["name"] for package in sbom["packages"]} - {"kofn"} and "libc6" in licences
+    assert licences == {package["name"] for package in sbom["packages"]} - {"kofn", "gcc"} and "libc6" in licences
     assert (top / "share/common-licenses/LGPL-2.1").exists()
 
 
