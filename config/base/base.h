@@ -19,6 +19,8 @@
 #define _cleanup_(fn) __attribute__((cleanup(fn)))
 /* Marks a flexible array. `member` is its allocated length, and is set before the array is used. */
 #define _counted_by_(member) __attribute__((counted_by(member)))
+/* The hardened build clears every local variable. This exempts a large one on a hot path. */
+#define _uninitialized_ __attribute__((uninitialized))
 #define _printf_(fmt, args) __attribute__((format(printf, fmt, args)))
 /* Moves a pointer out of a variable: the variable is NULL afterwards. */
 #define TAKE(p)            \

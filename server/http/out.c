@@ -200,7 +200,7 @@ static void sink_write(struct sink *sink, const struct slice *slices, unsigned c
   ex->sink_cb = cb;
   ex->sink_arg = arg;
   ex->sink_err = 0;
-  uv_buf_t bufs[SINK_SLICES_MAX + 3];
+  _uninitialized_ uv_buf_t bufs[SINK_SLICES_MAX + 3];
   unsigned n = 0;
   size_t bytes = 0;
   for (unsigned i = 0; i < count; i++) bytes += slices[i].len;

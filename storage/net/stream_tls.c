@@ -110,7 +110,7 @@ static int record_add(struct record *r, struct psk_tls *tls, struct slice piece)
 
 /* Encrypts and sends one batch from the outbox. The writes that it uses up move to `finished`. */
 static int batch_write(struct stream *s, struct list *finished) {
-  struct record record;
+  _uninitialized_ struct record record;
   record.len = 0;
   size_t room = BATCH_BYTES_MAX;
   psk_tls_output_expect(s->tls, MIN(room, s->outbox_bytes));

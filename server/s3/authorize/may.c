@@ -253,7 +253,7 @@ static bool caller_denies(struct s3_may *m, struct question *q, const char *mini
 }
 
 bool may_action(struct s3_may *m, const char *action, struct slice key) {
-  struct question q;
+  _uninitialized_ struct question q;
   question_init(&q, m, action, key);
   if (!q.r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &q.r);
   if (!may_decide(m, action, &q.r))

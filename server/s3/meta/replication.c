@@ -212,7 +212,7 @@ void s3_replication_header(struct s3_op *op, const struct row *row) {
   if (!op->settings->replication || !op->s3->board) return;
   if (row_foreign(row, &foreign) && foreign.replica) return;
   const struct slice stored = row_attr_find(row, S3_TAGS_ATTR);
-  struct s3_tags tags;
+  _uninitialized_ struct s3_tags tags;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   if (stored.len && s3_tags_decode(&tags, stored) < 0) return;
   struct s3_board_question q = {.config = op->s3->config,

@@ -185,7 +185,7 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
 static enum s3_error collect_tags(struct s3_op *op, const struct http_header *headers,
                                   unsigned count) {
   struct slice text = find(headers, count, "x-amz-tagging");
-  struct s3_tags tags;
+  _uninitialized_ struct s3_tags tags;
   struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   if (!text.data) return S3E_NONE;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);

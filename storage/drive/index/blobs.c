@@ -156,7 +156,7 @@ static bool inline_is_cut(struct drive *d, size_t len) {
 
 static int pieces_put(struct drive *d, struct slice blob_key, const struct peer_request *req,
                       size_t len) {
-  uint8_t value[INLINE_CUT_BYTES_MAX];
+  _uninitialized_ uint8_t value[INLINE_CUT_BYTES_MAX];
   struct piece_key k;
   inline_encode(req, value);
   int err = batch_put(d, STORE_INLINE, blob_key, slice_of(value, STORE_PAGE_VALUE_BYTES));

@@ -254,8 +254,8 @@ static bool rows_has_chunk(struct store_txn *txn, const struct peer_request *req
 
 int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
-  struct peer_rows rows;
-  struct inline_chunk chunk;
+  _uninitialized_ struct peer_rows rows;
+  _uninitialized_ struct inline_chunk chunk;
   struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
   run.killed.max = (size_t)PEER_KILLED_MAX * PEER_KILLED_BYTES;
   rows.count = rows.inline_unit_count = rows.killed_count = 0;
