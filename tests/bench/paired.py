@@ -2,16 +2,17 @@
 
 A shared machine changes its speed from second to second. Both builds therefore run all the time, and take short turns
 at each load. The figure is the median of the ratios of neighbouring turns. The build that fills its caches first can
-be 5 % slower, so each is the first in one of two passes.
+be 5 % slower, so each is the first in one of two passes. The first pass sets the number of turns for both.
 """
+import itertools
 import shutil
-import statistics
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import stores
 import subjects
+import turns
 import writes
 from page import MIB, Table, size_words
 
@@ -23,9 +24,11 @@ SMALL, PAGE_KEYS = 4 * KIB, 1000
 # size: connections, and the objects that GETs read
 LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
 DELETE_CONNECTIONS = 16
-TURNS, TURN_SECONDS, TURN_KEYS_MAX = 10, 0.25, 100_000
+TURN_SECONDS, TURN_KEYS_MAX = 0.25, 100_000
+# A load that is still uncertain gets no more turns once it has taken this long, or one build has stored this much.
+LOAD_SECONDS_MAX, LOAD_BYTES_MAX = 50, 4096 * MIB
 FILL_SECONDS_MAX, SETTLE_SECONDS = 60, 2
-TRICKLE_BYTES_S = 20 * SMALL
+TRICKLE_BYTES_S, TRICKLE_SECONDS_MAX = 20 * SMALL, 120
 Rates = dict[str, dict[str, list[float]]]  # load, build: the rate of each turn
 
 
@@ -33,7 +36,7 @@ class Pair:
     def __init__(self, bench: "Bench", layout: str, order: tuple[str, str], rates: Rates) -> None:
         self.bench, self.order, self.rates = bench, order, rates
         self.both = [bench.start(subjects.kofn(bench.dir, writes.builds(bench)[name], layout, name)) for name in order]
-        self.turns = bench.args.rounds or (2 if bench.args.quick else TURNS)
+        self.given_turns = bench.args.rounds or (2 if bench.args.quick else 0)
         self.stored: dict[tuple[str, int, int], int] = {}  # subject, size and turn: the objects that its PUTs made
 
     def send(self, subject: subjects.Kofn, method: str, size: int, connections: int, prefix: str, keys: int,
@@ -45,10 +48,18 @@ class Pair:
             raise RuntimeError(f"{subject.name}: {method} of {size} bytes: {got['error'] or 'no answer'}")
         return got["requests"], got["requests"] / got["seconds"]
 
-    def compare(self, load: str, rate: Callable[[subjects.Kofn, int], float]) -> None:
+    def compare(self, load: str, rate: Callable[[subjects.Kofn, int], float],
+                allows: Callable[[int], bool] = lambda _turn: True) -> None:
         self.bench.say(f"{self.both[0].name}: {load}")
         rates = self.rates.setdefault(load, {"this": [], "other": []})
-        for turn in range(self.turns):
+        count, end = self.given_turns or len(rates["this"]), time.monotonic() + LOAD_SECONDS_MAX
+
+        def is_due(turn: int) -> bool:
+            if count:
+                return turn < count
+            return turns.is_due(rates["this"], rates["other"], may_extend=time.monotonic() < end and allows(turn))
+
+        for turn in itertools.takewhile(is_due, itertools.count()):
             for at in (turn % 2, 1 - turn % 2):
                 rates[self.order[at]].append(rate(self.both[at], turn))
 
@@ -59,7 +70,7 @@ class Pair:
 
     def gets_beside_writes(self) -> None:
         """The reads then go through the log's keys in memory."""
-        trickles = [self.bench.load(subject, "PUT", SMALL, 1, FILL_SECONDS_MAX, "trickle/", TURN_KEYS_MAX,
+        trickles = [self.bench.load(subject, "PUT", SMALL, 1, TRICKLE_SECONDS_MAX, "trickle/", TURN_KEYS_MAX,
                                     rate=TRICKLE_BYTES_S).start() for subject in self.both]
         try:
             self.gets(SMALL, ", beside 20 PUTs a second")
@@ -82,7 +93,10 @@ class Pair:
                                                                       f"put{size}/{turn}/", TURN_KEYS_MAX)
             return each_s
 
-        self.compare(f"PUT {size_words(size)} x{LOADS[size][0]}", rate)
+        def allows(turn: int) -> bool:
+            return size * sum(self.stored[self.both[0].name, size, past] for past in range(turn)) < LOAD_BYTES_MAX
+
+        self.compare(f"PUT {size_words(size)} x{LOADS[size][0]}", rate, allows)
 
     def deletes(self, subject: subjects.Kofn, turn: int) -> float:
         return self.send(subject, "DELETE", SMALL, DELETE_CONNECTIONS, f"put{SMALL}/{turn}/",
@@ -100,16 +114,11 @@ class Pair:
             self.compare("list page of 1,000", self.pages)
             self.gets_beside_writes()
             self.puts(SMALL)
-            self.compare(f"DELETE 4 KiB x{DELETE_CONNECTIONS}", self.deletes)
+            self.compare(f"DELETE 4 KiB x{DELETE_CONNECTIONS}", self.deletes,
+                         lambda turn: (self.both[0].name, SMALL, turn) in self.stored)
         for size in sizes:
             if size != SMALL:
                 self.puts(size)
-
-
-def row_of(this: list[float], other: list[float]) -> list[str]:
-    ratios = sorted(a / b for a, b in zip(this, other, strict=True))
-    return [f"{statistics.median(this):,.0f}", f"{statistics.median(other):,.0f}", f"{statistics.median(ratios):.2f}",
-            f"{ratios[len(ratios) // 4]:.2f} to {ratios[-1 - len(ratios) // 4]:.2f}"]
 
 
 def measure(bench: "Bench") -> Table:
@@ -125,6 +134,6 @@ def measure(bench: "Bench") -> Table:
             for subject in pair.both:
                 subject.stop()
                 shutil.rmtree(subject.cluster.dir)
-        rows += [[layout, load, *row_of(**both)] for load, both in rates.items()]
+        rows += [[layout, load, *turns.row_of(**both)] for load, both in rates.items()]
     return ("Requests a second of this build and another, in short turns",
-            ["layout", "load", "this", "other", "ratio", "the middle half of the ratios"], rows)
+            ["layout", "load", "this", "other", "ratio", "its 95 % confidence interval", "turns"], rows)
