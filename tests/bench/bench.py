@@ -490,7 +490,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
     parser.add_argument("--rounds", type=count,
                         help="5 unless given, with --quick 2; for the part `stores` 3 and 1; on modelled hardware 1; "
-                        "for `paired` as many as the noise of each load requires")
+                        "for `paired` as many as the noise of each load requires, with --quick 2")
     parser.add_argument("--seconds", type=seconds_of,
                         help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
                         f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number")

@@ -25,7 +25,7 @@ SMALL, PAGE_KEYS = 4 * KIB, 1000
 LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
 DELETE_CONNECTIONS = 16
 TURN_SECONDS, TURN_KEYS_MAX = 0.25, 100_000
-# A load that is still uncertain gets no more turns once it has taken this long, or one build has stored this much.
+# A load that is still uncertain gets no more turns once it has taken this long, or stored this much in a build.
 LOAD_SECONDS_MAX, LOAD_BYTES_MAX = 50, 4096 * MIB
 FILL_SECONDS_MAX, SETTLE_SECONDS = 60, 2
 TRICKLE_BYTES_S, TRICKLE_SECONDS_MAX = 20 * SMALL, 120
@@ -74,6 +74,8 @@ class Pair:
                                     rate=TRICKLE_BYTES_S).start() for subject in self.both]
         try:
             self.gets(SMALL, ", beside 20 PUTs a second")
+            if any(trickle.process.poll() is not None for trickle in trickles):
+                raise RuntimeError(f"the PUTs beside the GETs failed, or ended after {TRICKLE_SECONDS_MAX} s")
         finally:
             for trickle in trickles:
                 trickle.process.kill()
@@ -94,7 +96,8 @@ class Pair:
             return each_s
 
         def allows(turn: int) -> bool:
-            return size * sum(self.stored[self.both[0].name, size, past] for past in range(turn)) < LOAD_BYTES_MAX
+            return all(size * sum(self.stored[subject.name, size, past] for past in range(turn)) < LOAD_BYTES_MAX
+                       for subject in self.both)
 
         self.compare(f"PUT {size_words(size)} x{LOADS[size][0]}", rate, allows)
 

@@ -35,5 +35,5 @@ def is_due(this: list[float], other: list[float], may_extend: bool) -> bool:
 def row_of(this: list[float], other: list[float]) -> list[str]:
     ratios = ratios_of(this, other)
     interval = interval_of(ratios)
-    return [f"{statistics.median(this):,.0f}", f"{statistics.median(other):,.0f}", f"{statistics.median(ratios):.2f}",
+    return [f"{statistics.median(this):,.0f}", f"{statistics.median(other):,.0f}", f"{statistics.median(ratios):.3f}",
             f"{interval[0]:.2f} to {interval[1]:.2f}" if interval else "too few turns", str(len(ratios))]

@@ -2,12 +2,15 @@
 import random
 import statistics
 import sys
+import types
+from unittest import mock
 
 import pytest
 
 from cluster import SOURCE
 
 sys.path.append(str(SOURCE / "tests/bench"))
+import paired
 import turns
 
 
@@ -43,7 +46,30 @@ def test_a_noisy_load_shows_a_loss_of_a_tenth():
     assert not wrong
 
 
+def test_both_passes_take_the_same_turns_and_delete_only_what_they_put(monkeypatch):
+    """PUTs are noisy in the first pass only, and DELETEs are too noisy ever to be certain."""
+    dice, rates = random.Random(1), {}
+    bench = mock.Mock(args=types.SimpleNamespace(rounds=None, quick=False), start=lambda subject: subject)
+    monkeypatch.setattr(paired.writes, "builds", lambda _: {"this": "new", "other": "old"})
+    monkeypatch.setattr(paired.subjects, "kofn", lambda *words: types.SimpleNamespace(name=words[1]))
+    monkeypatch.setattr(paired.time, "sleep", lambda _: None)
+    monkeypatch.setattr(paired.Pair, "gets_beside_writes", lambda _: None)
+    monkeypatch.setattr(paired.Pair, "pages", lambda *_: 1)
+    for order, put_noise in ((("this", "other"), 5), (("other", "this"), 0)):
+        noise = {"GET": 0, "PUT": put_noise, "DELETE": 5}
+
+        def send(subject, method, size, *_, noise=noise):
+            rate = {"new": 2, "old": 1}[subject.name] + dice.random() * noise[method]
+            return paired.LOAD_BYTES_MAX // 16 // size, rate
+
+        pair = paired.Pair(bench, "one", order, rates)
+        pair.send = send
+        pair.measure([paired.SMALL])
+    assert turns.row_of(**rates["GET 4 KiB x64"]) == ["2", "1", "2.000", "2.00 to 2.00", "20"]
+    assert [turns.row_of(**rates[load])[-1] for load in ("PUT 4 KiB x64", "DELETE 4 KiB x16")] == ["32", "32"]
+
+
 def test_the_row():
     this = [900, 950, 980, 1000, 1100, 1200]
-    assert turns.row_of(this, [1000] * 6) == ["990", "1,000", "0.99", "0.90 to 1.20", "6"]
-    assert turns.row_of([1, 3], [2, 2]) == ["2", "2", "1.00", "too few turns", "2"]
+    assert turns.row_of(this, [1000] * 6) == ["990", "1,000", "0.990", "0.90 to 1.20", "6"]
+    assert turns.row_of([1, 3], [2, 2]) == ["2", "2", "1.000", "too few turns", "2"]
