@@ -490,10 +490,11 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
     parser.add_argument("--rounds", type=count,
                         help="5 unless given, with --quick 2; for the part `stores` 3 and 1; on modelled hardware 1; "
-                        "for `paired` as many as the noise of each load requires, with --quick 2")
+                        "for each of the two passes of `paired` as many as its noise requires, with --quick 2")
     parser.add_argument("--seconds", type=seconds_of,
                         help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
-                        f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number")
+                        f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number; not for "
+                        "`paired`")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
     parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
@@ -537,6 +538,11 @@ def arguments() -> argparse.Namespace:
     for source, path in programs.items():
         if path and not args.saved and not shutil.which(path):
             parser.error(f"{source}: {path} is not a program")
+    if args.parts == ["paired"] and not args.saved:
+        if not set(args.sizes or ()) <= paired.LOADS.keys():
+            parser.error(f"--sizes: the part `paired` has only {', '.join(map(str, paired.LOADS))}")
+        if not args.other:
+            parser.error("the part `paired` needs --other PROGRAM")
     return args
 
 

@@ -52,6 +52,8 @@ def hardware_words(result: Figures) -> str:
 
 
 def machine_words(result: Figures) -> str:
+    if not result["cells"] and list(result["tables"]) == ["paired"]:  # Its table counts its own turns.
+        return f"{hardware_words(result)}; {result['begun']}"
     return (f"{hardware_words(result)}; {result['rounds']} interleaved rounds of {result['step_seconds']:g} s, "
             f"{result['begun']}")
 

@@ -34,7 +34,7 @@ Rates = dict[str, dict[str, list[float]]]  # load, build: the rate of each turn
 
 class Pair:
     def __init__(self, bench: "Bench", layout: str, order: tuple[str, str], rates: Rates) -> None:
-        self.bench, self.order, self.rates = bench, order, rates
+        self.bench, self.layout, self.order, self.rates = bench, layout, order, rates
         self.both = [bench.start(subjects.kofn(bench.dir, writes.builds(bench)[name], layout, name)) for name in order]
         self.given_turns = bench.args.rounds or (2 if bench.args.quick else 0)
         self.stored: dict[tuple[str, int, int], int] = {}  # subject, size and turn: the objects that its PUTs made
@@ -50,8 +50,8 @@ class Pair:
 
     def compare(self, load: str, rate: Callable[[subjects.Kofn, int], float],
                 allows: Callable[[int], bool] = lambda _turn: True) -> None:
-        self.bench.say(f"{self.both[0].name}: {load}")
         rates = self.rates.setdefault(load, {"this": [], "other": []})
+        self.bench.say(f"{self.layout}, pass {2 if rates['this'] else 1} of 2: {load}")
         count, end = self.given_turns or len(rates["this"]), time.monotonic() + LOAD_SECONDS_MAX
 
         def is_due(turn: int) -> bool:
@@ -138,5 +138,6 @@ def measure(bench: "Bench") -> Table:
                 subject.stop()
                 shutil.rmtree(subject.cluster.dir)
         rows += [[layout, load, *turns.row_of(**both)] for load, both in rates.items()]
-    return ("Requests a second of this build and another, in short turns",
+    return (f"Requests a second of this build and another, in turns of {TURN_SECONDS} s; the ratio is the median of "
+            "this / other over neighbouring turns",
             ["layout", "load", "this", "other", "ratio", "its 95 % confidence interval", "turns"], rows)

@@ -84,6 +84,8 @@ def test_the_manual_gets_figures_and_no_goals(work):
     (["--dir", "/missing"], {}, "/missing is not a writable directory"),
     (["--kofn", "/missing"], {}, "/missing is not a program"),
     (["--rounds", "0"], {}, "`0` is not a whole number above 0"),
+    (["--sizes", "4069"], {}, "has only 4096, 65536"),
+    ([], {}, "needs --other"),
     ([], {"MINIO_BIN": "/missing"}, "MINIO_BIN: /missing is not a program"),
 ])
 def test_a_typo_is_refused_before_anything_is_measured(words, variables, cause):
