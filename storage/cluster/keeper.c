@@ -120,8 +120,8 @@ static void job_set_losses(struct own_drive *o, char *report) {
 
 static void losses_log(const struct own_drive *o, const char *report) {
   log_warn("drive",
-           "%s gets a new index from its checkpoint and the intact records of its log, and keeps "
-           "that log as index/log.damaged.*",
+           "%s gets a new index from the intact parts of the old one, and keeps what is damaged as "
+           "index.damaged or index/log.damaged.*",
            own_name(o));
   for (const char *end; (end = strchr(report, '\n')); report = end + 1)
     log_warn("drive", "%s: %.*s", own_name(o), (int)(end - report), report);
@@ -144,7 +144,9 @@ static int job_salvage(struct own_drive *o, const struct drive_options *opt, int
   char *report = nullptr;
   int err = salvage_run(opt, serves_redundant_pool(o->cluster->map, o->drive), commits, &report);
   if (err == ERR_CORRUPT || (err < 0 && (cause != ERR_CORRUPT || opt->rebuilds))) return cause;
-  if (err < 0) return error_words(e, err, "%s: salvaging its log: %s", own_path(o), err_words(err));
+  if ((err == ERR_NO_SPACE || err == -ENOSPC) && !opt->irreplaceable) return cause;
+  if (err < 0)
+    return error_words(e, err, "%s: salvaging its index: %s", own_path(o), err_words(err));
   if (commits) losses_log(o, report);
   job_set_losses(o, report);
   if (commits && !opt->trusted)
@@ -156,10 +158,10 @@ static int job_salvage(struct own_drive *o, const struct drive_options *opt, int
   if (!opt->irreplaceable) return cause;
   return error_words(
       e, OWN_LOG_DAMAGED,
-      "its log is damaged, and no other drive can rebuild it. `kofn drive check %s` "
+      "its %s is damaged, and no other drive can rebuild it. `kofn drive check %s` "
       "lists what is lost and changes nothing; `kofn drive check %s --trust` accepts "
       "that loss and serves what is intact",
-      own_name(o), own_name(o));
+      strstr(report, SALVAGE_TREE_DAMAGED) == report ? "index" : "log", own_name(o), own_name(o));
 }
 
 /* Takes the report of the open drive, if it has one, and says why it was not trusted. */
@@ -169,7 +171,7 @@ static void job_note_salvaged(struct own_drive *o, struct drive_error *outcome) 
   job_set_losses(o, report);
   if (o->job.action == DRIVE_TRUST)
     error_words(outcome, 0,
-                "%s is not trusted, because other drives have what its log has lost. It copies "
+                "%s is not trusted, because other drives have what it has lost. It copies "
                 "that as soon as they are online; bring them back, or replace those that are "
                 "destroyed",
                 own_name(o));

@@ -122,6 +122,8 @@ _must_check_ int drive_index_compact(const struct drive_options *opt,
                                      struct drive_error *ret_error);
 _must_check_ int drive_index_renew(const struct drive_options *opt, const char *canonical,
                                    struct slice table, struct drive_error *ret_error);
+/* Gives the tree the second name `index.damaged`. The caller holds the lock. */
+_must_check_ int drive_index_keep(const char *path);
 /* Takes the lock for other work on that index. Returns the descriptor that holds it. */
 _must_check_ int drive_index_lock(const struct drive_options *opt, struct drive_error *ret_error);
 /* Makes the directories of chunks that a drive which is not open has lost. Without them,

@@ -3,7 +3,7 @@
  *   drive.id       the identity: lines of text with a CRC; written last, by rename
  *   drive.id.new   marks an unfinished format
  *   lock           flock'ed by the process that has it open; holds its pid
- *   index/         LMDB and its log; it may be a link (index_location.h)
+ *   index/         LMDB, its sums and its log; it may be a link (index_location.h)
  *   data/00..1f/   chunk files
  *
  * drive.id.new is created first. It distinguishes an interrupted format from a lost drive.id;
@@ -262,6 +262,7 @@ static int format_index(const char *path, int fd, uint64_t map_bytes, struct sto
   if (err < 0) return err;
   if (unlinkat(fd, "index/data.mdb", 0) != 0 && errno != ENOENT && errno != ENOTDIR) return -errno;
   if (unlinkat(fd, "index/lock.mdb", 0) != 0 && errno != ENOENT && errno != ENOTDIR) return -errno;
+  if (unlinkat(fd, "index/sums", 0) != 0 && errno != ENOENT && errno != ENOTDIR) return -errno;
   err = store_lmdb_open(path, map_bytes, true, ret_store);
   if (err < 0) return err;
   int index_fd = openat(fd, "index", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -625,13 +626,23 @@ static void index_trim(int fd, off_t size) {
 }
 
 /* Keeps the larger of two damaged indexes, because an interrupted renewal leaves an empty one. */
-static int index_set_aside(int fd) {
+static int index_set_aside(int fd, bool stays) {
   struct stat now, kept;
   if (fstatat(fd, "index/data.mdb", &now, 0) != 0) return errno == ENOENT ? 0 : -errno;
   const char *aside = index_is_linked(fd) ? "index/" DAMAGED_FILE : DAMAGED_FILE;
   if (fstatat(fd, aside, &kept, 0) == 0 && kept.st_size > now.st_size) return 0;
   index_trim(fd, now.st_size);
-  return renameat(fd, "index/data.mdb", fd, aside) == 0 ? 0 : -errno;
+  if (!stays) return renameat(fd, "index/data.mdb", fd, aside) == 0 ? 0 : -errno;
+  (void)unlinkat(fd, aside, 0);
+  return linkat(fd, "index/data.mdb", fd, aside, 0) == 0 ? 0 : -errno;
+}
+
+int drive_index_keep(const char *path) {
+  const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  const int err = index_set_aside(fd, true);
+  close(fd);
+  return err;
 }
 
 int drive_index_renew(const struct drive_options *opt, const char *canonical, struct slice table,
@@ -643,7 +654,7 @@ int drive_index_renew(const struct drive_options *opt, const char *canonical, st
   int lock_fd = lock_take(fd, opt->path, ret_error);
   int err = lock_fd < 0 ? lock_fd : id_read(fd, &id);
   id.newcomer = true;
-  if (err == 0) err = index_set_aside(fd);
+  if (err == 0) err = index_set_aside(fd, false);
   if (err == 0) err = format_index(opt->path, fd, opt->index_map_bytes, &store);
   if (err == 0) err = drive_format_sys(store, &id, canonical, table);
   if (store) store->ops->close(store);

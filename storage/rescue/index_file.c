@@ -1,11 +1,4 @@
-/* index_file.c: walks the B+trees of an LMDB file (see index_file.h).
- *
- *   page   number u64 | unused u16 | kind u16 | end of offsets u16 | unused u16 | offsets u16...
- *   node   in a branch: child u48 | key length u16 | key
- *          in a leaf: value length u32 | flags u16 | key length u16 | key | value, or its page u64
- *
- * Pages 0 and 1 describe the last two transactions. Each names the root of a tree that maps the
- * names of the tables to their records. */
+/* index_file.c: walks the B+trees of an LMDB file (see index_file.h and page.h). */
 #include "storage/rescue/index_file.h"
 
 #include <fcntl.h>
@@ -14,24 +7,8 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "storage/drive/pages/page.h"
 
-#define PAGE_BYTES_MIN 4096
-#define PAGE_BYTES_MAX 32768
-#define PAGE_KIND_AT 10
-#define PAGE_OFFSETS_END_AT 12
-#define PAGE_HEAD_BYTES 16
-#define PAGE_BRANCH 1
-#define PAGE_LEAF 2
-#define PAGE_NONE UINT64_MAX /* the root of an empty table */
-#define NODE_HEAD_BYTES 8
-#define NODE_OVERFLOWS 1
-#define META_SIGNATURE 0x1beefc0deull /* the magic number and format 1 */
-#define META_PAGE_BYTES_AT 40
-#define META_ROOT_AT 128
-#define META_TXN_AT 144
-#define META_BYTES 152
-#define TABLE_ROOT_AT 40
-#define TABLE_BYTES 48
 #define ALL_RECORDS MEMTABLE_OPEN
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
@@ -55,12 +32,6 @@ struct meta {
   uint64_t root, txn;
 };
 
-static uint64_t load_le(const uint8_t *at, unsigned len) {
-  uint64_t value = 0;
-  while (len-- > 0) value = value << 8 | at[len];
-  return value;
-}
-
 bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset) {
   for (size_t done = 0; done < len;) {
     ssize_t n = pread(fd, (uint8_t *)out + done, len - done, (off_t)(offset + done));
@@ -71,15 +42,16 @@ bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset) {
 }
 
 /* Returns the i-th node of a page and its key, or NULL if the node cannot be one. */
-static const uint8_t *node_at(const struct index_file *f, const struct index_level *l, unsigned i,
-                              struct slice *ret_key) {
-  size_t at = load_le(l->page + PAGE_HEAD_BYTES + 2 * (size_t)i, 2);
-  if (at < PAGE_HEAD_BYTES || at + NODE_HEAD_BYTES > f->page_bytes) return nullptr;
-  size_t len = load_le(l->page + at + 6, 2);
+static const struct page_node *node_at(const struct index_file *f, const struct index_level *l,
+                                       unsigned i, struct slice *ret_key) {
+  const struct page_node *node = page_node((const void *)l->page, i);
+  const size_t at = (size_t)((const uint8_t *)node - l->page);
+  if (at < sizeof(struct page) || at + sizeof *node > f->page_bytes) return nullptr;
   bool keyless = !l->leaf && i == 0; /* a branch's first child takes all lower keys */
-  if (at + NODE_HEAD_BYTES + len > f->page_bytes || (len == 0 && !keyless)) return nullptr;
-  *ret_key = slice_of(l->page + at + NODE_HEAD_BYTES, keyless ? 0 : len);
-  return l->page + at;
+  if (at + sizeof *node + node->key_len > f->page_bytes || (!node->key_len && !keyless))
+    return nullptr;
+  *ret_key = slice_of(node->key, keyless ? 0 : node->key_len);
+  return node;
 }
 
 /* Loads a page. One with bad or unordered nodes is still used, for the sake of the others. */
@@ -90,13 +62,13 @@ static bool level_load(struct index_file *f, struct index_level *l, uint64_t num
   if (!l->page) l->page = calloc(1, f->page_bytes);
   if (!l->page || !rescue_read_at(f->fd, l->page, f->page_bytes, number * f->page_bytes))
     return false;
-  uint64_t kind = load_le(l->page + PAGE_KIND_AT, 2) & (PAGE_BRANCH | PAGE_LEAF);
-  uint64_t end = load_le(l->page + PAGE_OFFSETS_END_AT, 2);
-  if (load_le(l->page, 8) != number || (kind != PAGE_BRANCH && kind != PAGE_LEAF)) return false;
-  if (end < PAGE_HEAD_BYTES + 2 || end > f->page_bytes) return false;
+  const struct page *page = (const void *)l->page;
+  const unsigned kind = page->kind & (PAGE_BRANCH | PAGE_LEAF);
+  if (page->number != number || (kind != PAGE_BRANCH && kind != PAGE_LEAF)) return false;
+  if (page->offsets_end < sizeof *page + 2 || page->offsets_end > f->page_bytes) return false;
   l->number = number;
   l->leaf = kind == PAGE_LEAF;
-  l->count = (unsigned)(end - PAGE_HEAD_BYTES) / 2;
+  l->count = page_node_count(page);
   struct slice before = {0}, key = {0};
   for (unsigned i = 0; i < l->count; i++, before = key)
     if (!node_at(f, l, i, &key) || (i > 0 && slice_cmp(before, key) >= 0)) f->damaged = true;
@@ -121,11 +93,11 @@ static void cursor_seek(struct index_cursor *c, uint64_t page, struct slice key)
     struct index_level *l = &c->levels[c->depth - 1];
     for (page = PAGE_NONE; l->next < l->count; l->next++) {
       struct slice at;
-      const uint8_t *node = node_at(c->file, l, l->next, &at);
+      const struct page_node *node = node_at(c->file, l, l->next, &at);
       if (!node) continue;
       int order = slice_cmp(at, key);
       if (order > 0 || (order == 0 && l->leaf)) break;
-      if (!l->leaf) page = load_le(node, 6);
+      if (!l->leaf) page = node_child(node);
     }
   }
 }
@@ -146,18 +118,18 @@ static bool tree_next(struct index_cursor *c, struct index_entry *ret_entry) {
       c->depth--;
       continue;
     }
-    const uint8_t *node = node_at(c->file, l, l->next++, &key);
+    const struct page_node *node = node_at(c->file, l, l->next++, &key);
     if (!node) continue;
     if (!l->leaf) {
-      (void)cursor_descend(c, load_le(node, 6));
+      (void)cursor_descend(c, node_child(node));
       continue;
     }
     const uint8_t *rest = key.data + key.len;
     *ret_entry =
         (struct index_entry){.key = key,
                              .rest = {rest, (size_t)(l->page + c->file->page_bytes - rest)},
-                             .value_len = (uint32_t)load_le(node, 4),
-                             .overflows = node[4] & NODE_OVERFLOWS};
+                             .value_len = node->child_or_value_len,
+                             .overflows = node->flags & NODE_OVERFLOWS};
     return true;
   }
   return false;
@@ -185,9 +157,9 @@ bool index_next(struct index_cursor *c, struct index_entry *ret_entry) {
 bool index_value(struct index_file *f, const struct index_entry *e, void *out, size_t cap) {
   bool ok = e->value_len <= cap && e->rest.len >= (e->overflows ? 8 : e->value_len);
   if (ok && e->overflows) {
-    uint64_t page = load_le(e->rest.data, 8);
+    uint64_t page = page_load_u64(e->rest.data);
     ok = page < f->page_count &&
-         rescue_read_at(f->fd, out, e->value_len, page * f->page_bytes + PAGE_HEAD_BYTES);
+         rescue_read_at(f->fd, out, e->value_len, page * f->page_bytes + sizeof(struct page));
   } else if (ok) {
     memcpy(out, e->rest.data, e->value_len);
   }
@@ -202,12 +174,11 @@ void index_cursor_close(struct index_cursor *c) {
 
 /* Tries each page size, because the page that tells it may be the damaged one. */
 static struct meta meta_read(int fd, uint64_t number) {
-  uint8_t m[META_BYTES];
+  struct page_meta m;
   for (uint32_t size = PAGE_BYTES_MIN; size <= PAGE_BYTES_MAX; size *= 2)
-    if (rescue_read_at(fd, m, sizeof m, number * size) &&
-        load_le(m + PAGE_HEAD_BYTES, 8) == META_SIGNATURE &&
-        load_le(m + META_PAGE_BYTES_AT, 4) == size)
-      return (struct meta){size, load_le(m + META_ROOT_AT, 8), load_le(m + META_TXN_AT, 8)};
+    if (rescue_read_at(fd, &m, sizeof m, number * size) && m.signature == META_SIGNATURE &&
+        m.free.page_bytes == size)
+      return (struct meta){size, m.main.root, m.txn};
   return (struct meta){0};
 }
 
@@ -219,12 +190,12 @@ static bool tables_find(struct index_file *f, const struct meta *meta, uint64_t 
   for (unsigned i = 0; i < INDEX_TABLE_COUNT; i++) {
     struct slice name = slice_str(table_names[i]);
     struct index_entry e;
-    uint8_t record[TABLE_BYTES] = {0};
+    struct page_tree record = {};
     cursor_seek(&c, meta->root, name);
     bool found =
-        index_next(&c, &e) && slice_eq(e.key, name) && index_value(f, &e, record, sizeof record);
+        index_next(&c, &e) && slice_eq(e.key, name) && index_value(f, &e, &record, sizeof record);
     if (!found && i <= INDEX_INLINE) return false; /* a rescue can do without the others */
-    f->roots[i] = found ? load_le(record + TABLE_ROOT_AT, 8) : PAGE_NONE;
+    f->roots[i] = found ? record.root : PAGE_NONE;
   }
   return true;
 }

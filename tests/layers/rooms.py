@@ -5,7 +5,8 @@ those may use in turn. A new folder needs a row here and a line in docs/internal
 """
 
 FILES_MAX = 32  # in one room
-LARGE = ["server/host", "server/replicate", "storage/cluster"]  # These have one job each, and may have more files.
+# These have one job each, and may have more files.
+LARGE = ["server/host", "server/replicate", "storage/cluster", "storage/drive/store"]
 
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6
@@ -30,7 +31,8 @@ USES = {
     "storage/protocol": ["codec"],
     "storage/protocol/wire": ["storage/protocol"],
     "storage/protocol/feed": ["storage/protocol"],
-    "storage/drive/store": ["config", "codec/sum"],
+    "storage/drive/pages": ["config/util", "codec/sum"],
+    "storage/drive/store": ["config", "storage/drive/pages"],
     "storage/drive/chunk": ["storage/drive/store", "storage/protocol"],
     "storage/drive/index": ["storage/protocol/wire", "storage/protocol/feed", "storage/drive/chunk"],
     "storage/drive/rules": ["storage/drive/index"],

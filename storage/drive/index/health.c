@@ -27,8 +27,13 @@ void drive_dismiss(struct drive *d, const char *why) {
 int drive_fail(struct drive *d, const char *what, int err) {
   char why[sizeof d->failure];
   snprintf(why, sizeof why, "%s: %s (%s)", what, err_words(err), err_name(err));
-  drive_dismiss(d, why);
+  if (err == STORE_DAMAGED) d->damaged = true;
+  drive_dismiss(d, err == STORE_DAMAGED ? "its index is damaged" : why);
   return ERR_DRIVE_FAILED;
+}
+
+bool drive_is_damaged(const struct drive *d) {
+  return d->damaged;
 }
 
 bool drive_failed(const struct drive *d) {

@@ -3,6 +3,8 @@
  *   WORK_HEAL:                            scan the queue -> sort by the time of the write -> pages
  *   WORK_ALL:  all rows in key order -> scan them again -> sort by segment and offset    -> pages
  *
+ * Before WORK_ALL lists a row, it has the store check every page of the index on the disk.
+ *
  * The lists of work.c stay the only source, so the order cannot lose a row. Pages are empty during
  * a scan. One sort covers a *window* of the list, which is all of it unless the sorter runs out of
  * space. A sort ends with the process, but each cursor says enough to repeat it:
@@ -134,10 +136,26 @@ static int rows_take(struct order_page *p, struct peer_work *e) {
   return MIN(found, 0);
 }
 
+/* Returns 1 if the whole index has been checked. Otherwise it ends the page, which is empty. */
+static int index_page(struct order_page *p) {
+  struct store *store = p->d->store;
+  struct byte_reader r = byte_reader_of(p->req->work.cursor);
+  uint64_t position = get_u8(&r) == WORK_CURSOR_INDEX ? get_u64(&r) : 0;
+  uint8_t cursor[1 + sizeof position] = {WORK_CURSOR_INDEX};
+  int done = store->ops->scrub ? store->ops->scrub(store, &position) : 1;
+  while (done == 0 && p->d->now_ms() < p->deadline_ms) done = store->ops->scrub(store, &position);
+  store_be64(cursor + 1, position);
+  if (done == 0) peer_keys_put_end(p->entries, slice_of(cursor, sizeof cursor));
+  return done;
+}
+
 static int rows_page(struct order_page *p) {
+  const struct slice cursor = p->req->work.cursor;
+  const bool in_index = cursor.len == 1 || cursor.data[0] == WORK_CURSOR_INDEX;
   struct list_cursor at = {0};
-  int err;
-  if (p->req->work.cursor.len > 1) cursor_set(&at, p->req->work.cursor);
+  int err = in_index ? index_page(p) : 1;
+  if (err <= 0) return err;
+  if (!in_index) cursor_set(&at, cursor);
   at.bytes[0] &= (uint8_t)~WORK_CURSOR_DISK_ORDER;
   do {
     err = list_step(p, &at, rows_take);

@@ -41,7 +41,7 @@ static bool link_find(struct store_txn *txn, enum store_table table, const uint8
 }
 
 /* Follows the contexts of an index key up to its bucket. Only a long key costs a walk of rows. */
-static void lost_row_name(struct store_txn *txn, struct lost_row *lost) {
+void lost_row_name(struct store_txn *txn, struct lost_row *lost) {
   const struct slice tail = row_key_tail(index_key_slice(&lost->row_key));
   struct index_key link = lost->row_key;
   memcpy(lost->key, tail.data, tail.len);

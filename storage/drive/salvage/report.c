@@ -159,15 +159,52 @@ static void say_loss(struct salvage *s, const struct lost_row *lost) {
   say(s, " %s\n", lost->kind == ROW_KILLED ? "comes back" : "is current");
 }
 
-void salvage_report(struct salvage *s) {
-  size_t unsaid_count = 0;
-  say(s, "%s. Its last checkpoint is intact.\n",
+/* The key is that of a row, a flag or a link, and may be empty. */
+static void say_bound(struct salvage *s, const char *words, struct slice key) {
+  struct lost_row lost = {};
+  const struct slice row_key = row_key_is_valid(key) ? key : slice_of(key.data, key.len - 1);
+  if (!key.len || !row_key_is_valid(row_key) || !index_key_set(&lost.row_key, row_key)) return;
+  lost_row_name(s->txn, &lost);
+  say(s, "%s", words);
+  say_key(s, &lost);
+}
+
+static void say_tree(struct salvage *s) {
+  const uint64_t *pages = s->tree.page_counts, rows = s->drive.batch.counters.rows;
+  say(s, SALVAGE_TREE_DAMAGED ". Pages lost: %" PRIu64 ".\n", s->tree.page_count);
+  if (pages[STORE_ROWS])
+    say(s, "Versions lost with them: %" PRIu64 ". Older versions of their keys become current.\n",
+        s->rows_before - MIN(rows, s->rows_before));
+  struct byte_reader r = byte_reader_of(slice_of(s->tree.row_gaps.data, s->tree.row_gaps.len));
+  while (byte_reader_left(&r) && !r.failed && s->report.len < s->report.max / 2) {
+    say(s, "  one page of keys");
+    say_bound(s, " from ", get_str16(&r));
+    say_bound(s, " up to ", get_str16(&r));
+    say(s, "\n");
+  }
+  if (pages[STORE_ROWS] || pages[STORE_INLINE] || pages[STORE_PIECE] || pages[STORE_BLOB])
+    say(s, "After `kofn scrub start --wait`, `kofn lost list` names objects that lack data.\n");
+  else if (!pages[STORE_CTX])
+    say(s, "No object is lost.\n");
+  if (pages[STORE_FEED]) say(s, "Replicas and webhooks may miss some of the latest changes.\n");
+}
+
+static void say_log(struct salvage *s) {
+  say(s, "%s.%s\n",
       s->ends_early ? SALVAGE_ENDS_EARLY ": it is damaged, or an older copy"
-                    : "The log of this drive's index is damaged");
+                    : "The log of this drive's index is damaged",
+      s->tree.rebuilt ? "" : " Its last checkpoint is intact.");
   say(s,
       "Transactions since then: %" PRIu64 " intact, %" PRIu64
       " lost. Flipped bits corrected: %" PRIu64 ".\n",
       s->replayed_count, s->lost_count, s->corrected_count);
+}
+
+void salvage_report(struct salvage *s) {
+  const bool unsure = s->log_damaged && s->drive.incarnation.serial > s->opt->serial_known + 1;
+  size_t unsaid_count = 0;
+  if (s->tree.rebuilt) say_tree(s);
+  if (s->log_damaged) say_log(s);
   if (s->lost.len) say(s, "Changes that this drive has lost:\n");
   salvage_foreach(struct lost_row, lost, s->lost) {
     if (s->report.len + 2 * (size_t)LINE_BYTES_MAX < s->report.max)
@@ -181,11 +218,11 @@ void salvage_report(struct salvage *s) {
         "The loss may undo %swrites, overwrites or deletions that have left no "
         "trace.\n",
         s->lost.len ? "further " : "");
-  else if (s->drive.incarnation.serial > s->opt->serial_known + 1)
+  else if (unsure)
     say(s, "The host does not remember the last transaction, so later ones may be missing.\n");
-  else
+  else if (s->log_damaged)
     say(s, "No transaction that this host knows of is lost.\n");
-  if (s->shared && (s->lost_count || s->drive.incarnation.serial > s->opt->serial_known + 1))
+  if (s->shared && (s->lost_count || s->tree.page_count || unsure))
     say(s, SALVAGE_WARNING
         " with --force, with an older copy, or if other drives are damaged too, --trust can also "
         "undo acknowledged changes in this drive's redundant pools. That includes buckets, users "

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "storage/drive/salvage/state.h"
-#include "storage/drive/store/store_offline.h"
 
 /* ---- the file ---- */
 
@@ -129,20 +128,20 @@ static int salvage_commit(struct salvage *s) {
   if (err == 0) err = batch_del(d, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_SALVAGED), slice_of(s->report.data, s->report.len));
-  if (err == 0) err = log_keep(s);
+  if (err == 0 && s->log_damaged) err = log_keep(s);
   return err < 0 ? err : store_commit(TAKE(s->txn));
 }
 
 static int salvage_apply(struct salvage *s) {
   struct drive *d = &s->drive;
   struct slice mark;
-  int err = store_get(s->txn, STORE_SYS, SLICE_LIT(WAL_MARK_KEY), &mark);
-  if (err == 0) err = wal_mark_decode(mark, &s->mark);
-  if (err == 0) err = store_check_tables(s->txn);
-  if (err == 0) err = log_load(s);
-  if (err == 0) err = log_replay(s);
+  const bool logs = store_get(s->txn, STORE_SYS, SLICE_LIT(WAL_MARK_KEY), &mark) == 0;
+  int err = logs ? wal_mark_decode(mark, &s->mark) : sys_load(d, s->txn);
+  if (err == 0 && logs) err = log_load(s);
+  if (err == 0 && logs) err = log_replay(s);
   if (err < 0) return err;
-  if (!s->log_damaged) return ERR_CORRUPT;
+  if (!s->log_damaged && !s->tree.rebuilt) return ERR_CORRUPT;
+  s->rows_before = d->counters.rows;
   d->batch.txn = s->txn;
   d->batch.counters = d->counters;
   d->batch.incarnation = d->incarnation;
@@ -167,6 +166,7 @@ static void salvage_free(struct salvage *s) {
   byte_writer_free(&s->flagged);
   byte_writer_free(&s->lost);
   byte_writer_free(&s->report);
+  byte_writer_free(&s->tree.row_gaps);
   free(s->drive.canonical);
   free(s->drive.table);
   free(s->log);
@@ -182,17 +182,23 @@ int salvage_run(const struct drive_options *opt, bool shared, bool commits, char
   s->commits = commits;
   s->drive.wall_ms = opt->wall_ms;
   s->named.max = s->flagged.max = s->dropped.max = s->lost.max = SALVAGE_LIST_BYTES_MAX;
-  s->report.max = SALVAGE_REPORT_BYTES_MAX;
+  s->report.max = s->tree.row_gaps.max = SALVAGE_REPORT_BYTES_MAX;
   const int lock_fd = drive_index_lock(opt, &why);
   int err = MIN(lock_fd, 0);
-  if (err == 0) err = store_lmdb_open_tree(opt->path, opt->index_map_bytes, &s->drive.store);
+  if (err == 0) /* A preview of a tree costs a whole copy, so only an operator's choice gets one. */
+    err = store_lmdb_salvage(opt->path, opt->index_map_bytes, commits || opt->irreplaceable,
+                             &s->tree, &s->drive.store);
   if (err == 0) {
     struct store *store = s->drive.store;
     err = store->ops->guarded(store, salvage_guarded, s) < 0 ? ERR_CORRUPT : s->err;
     store->ops->close(store);
   }
+  if (err == 0 && s->tree.rebuilt && commits) err = drive_index_keep(opt->path);
+  if (err == 0 && s->tree.rebuilt && commits) err = store_lmdb_install(opt->path);
+  if (s->tree.rebuilt) store_lmdb_compact_drop(opt->path);
   if (lock_fd >= 0) close(lock_fd);
   if (err == 0) *ret_report = (char *)TAKE(s->report.data);
   salvage_free(s);
-  return err == ERR_NOT_FOUND || err == ERR_DRIVE_FAILED || err == -EUCLEAN ? ERR_CORRUPT : err;
+  return err == ERR_NOT_FOUND || err == ERR_DRIVE_FAILED || err == STORE_DAMAGED ? ERR_CORRUPT
+                                                                                 : err;
 }

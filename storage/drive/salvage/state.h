@@ -4,6 +4,7 @@
 
 #include "storage/drive/index/index.h"
 #include "storage/drive/salvage/salvage.h"
+#include "storage/drive/store/store_offline.h"
 #include "storage/drive/store/wal.h"
 
 #define SALVAGE_LIST_BYTES_MAX (256u << 20)
@@ -39,6 +40,9 @@ struct salvage {
   struct store_txn *txn;
   bool shared, commits;
   int err;
+
+  struct tree_loss tree;
+  uint64_t rows_before; /* as the drive has counted them */
 
   uint8_t *log;
   size_t log_bytes;
@@ -78,6 +82,8 @@ _must_check_ int salvage_repair(struct salvage *s);
 /* losses.c */
 /* Returns false unless the entry is one of STORE_UNDECIDED whose two copies of the key agree. */
 bool named_key_decode(const struct wal_entry *e, struct named_key *ret_named);
+/* Finds bucket and key from `row_key`, which may be that of a flag too. */
+void lost_row_name(struct store_txn *txn, struct lost_row *lost);
 /* `ref` may be NULL. */
 void losses_add(struct salvage *s, struct slice row_key, const struct key_ref *ref, uint8_t kind);
 /* Adds the rows that are legible in the damaged parts of the log, and those that lack data. */

@@ -1,6 +1,6 @@
 /* index_space.c: see index_space.h.
  *
- * LMDB's table 0 maps the number of a transaction to the pages that it has freed. A trim holds the
+ * LMDB's free list maps the number of a transaction to the pages that it has freed. A trim holds the
  * write lock, and punches only the pages that the next transaction may overwrite. No reader and
  * neither meta page refers to them, so a trim needs no sync and is safe at any crash. */
 #include "storage/drive/store/index_space.h"
@@ -25,7 +25,6 @@
 #define WORKING_PART 8              /* of ahead_bytes: free pages that commits keep reusing */
 #define WORKING_FREE_PART 256       /* of all free pages, since a trim reads their whole list */
 #define TRIM_MS_MAX 100
-#define FREE_TABLE 0
 /* A trim relies on LMDB's internals. These are the versions of Debian 12 and 13. */
 #define TRIM_LMDB_OLDEST MDB_VERINT(0, 9, 24)
 #define TRIM_LMDB_NEWEST MDB_VERINT(0, 9, 31)
@@ -126,11 +125,13 @@ static int ahead_release(struct index_blocks *b) {
   return fsync(b->fd) == 0 ? 0 : -EIO;
 }
 
-void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes) {
+void index_blocks_open(struct index_blocks *b, MDB_env *env, struct pages *pages,
+                       uint64_t limit_bytes) {
   MDB_stat stat = {0};
   (void)mdb_env_stat(env, &stat); /* These two fail only for a null pointer. */
   (void)mdb_env_get_fd(env, &b->fd);
   b->env = env;
+  b->pages = pages;
   b->page_bytes = stat.ms_psize;
   b->ahead_bytes = MIN(AHEAD_BYTES_MAX, limit_bytes / 4);
   const bool holes_free = holes_free_pages(b->fd, b->page_bytes);
@@ -221,37 +222,27 @@ static size_t page_set_seek(const struct page_set *set, size_t page, bool member
   return set->count;
 }
 
-static size_t number_at(MDB_val v, size_t index) {
-  size_t number;
-  memcpy(&number, (const uint8_t *)v.mv_data + index * sizeof number, sizeof number);
-  return number;
-}
-
 /* A list is a count and so many pages, the highest first. Returns false if it is damaged. */
-static bool page_set_add(struct page_set *set, MDB_val list) {
-  const size_t room = list.mv_size / sizeof(size_t);
-  if (room == 0 || number_at(list, 0) >= room) return false;
-  for (size_t i = 1, above = set->count; i <= number_at(list, 0); i++) {
-    const size_t page = number_at(list, i);
-    if (page < 2 || page >= above) return false;
+static bool page_set_add(struct page_set *set, struct slice list) {
+  const size_t room = list.len / sizeof(size_t);
+  if (room == 0 || page_load_u64(list.data) >= room) return false;
+  for (size_t i = 1, above = set->count; i <= page_load_u64(list.data); i++) {
+    const size_t page = page_load_u64(list.data + i * sizeof page);
+    if (page < PAGE_FIRST || page >= above) return false;
     set->words[page / 64] |= 1ull << page % 64;
     above = page;
   }
   return true;
 }
 
-static bool free_pages_read(MDB_env *env, size_t oldest, struct page_set *set) {
-  MDB_txn *txn; /* Only a read transaction may open the free table. */
-  MDB_cursor *cursor = nullptr;
-  MDB_val k, v;
-  if (mdb_txn_begin(env, nullptr, MDB_RDONLY, &txn) != 0) return false;
-  int rc = mdb_cursor_open(txn, FREE_TABLE, &cursor);
-  while (rc == 0 && (rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT)) == 0)
-    if (k.mv_size != sizeof oldest || (number_at(k, 0) < oldest && !page_set_add(set, v)))
-      rc = MDB_CORRUPTED;
-  if (cursor) mdb_cursor_close(cursor);
-  mdb_txn_abort(txn);
-  return rc == MDB_NOTFOUND;
+static bool free_pages_read(const struct pages_snapshot *snapshot, size_t oldest,
+                            struct page_set *set) {
+  struct pages_cursor cursor = {snapshot, PAGES_FREE_LIST};
+  struct slice k, v;
+  int err;
+  while ((err = pages_next(&cursor, &k, &v)) == 0)
+    if (k.len != sizeof oldest || (page_load_u64(k.data) < oldest && !page_set_add(set, v))) break;
+  return err == ERR_NOT_FOUND;
 }
 
 /* LMDB shows its readers only as text: a process, a thread, and a snapshot's number or "-". Returns
@@ -289,13 +280,16 @@ static bool pages_punch(struct index_blocks *b, const struct page_set *set) {
 
 static void trim_locked(struct index_blocks *b, size_t last_txn) {
   MDB_envinfo info;
+  struct pages_snapshot snapshot;
   size_t oldest = last_txn;
+  pages_snapshot(b->pages, &snapshot);
   if (mdb_env_info(b->env, &info) != 0 || info.me_last_txnid != last_txn) return;
+  if (snapshot.txn != last_txn) return;
   if (mdb_reader_list(b->env, reader_note, &oldest) < 0) b->can_trim = false;
   if (!b->can_trim || oldest == b->trimmed_txn) return;
   struct page_set set = {calloc(info.me_last_pgno / 64 + 1, 8), info.me_last_pgno + 1};
   if (b->trim_page == 0) b->trim_txn = oldest;
-  if (set.words && free_pages_read(b->env, oldest, &set) && pages_punch(b, &set)) {
+  if (set.words && free_pages_read(&snapshot, oldest, &set) && pages_punch(b, &set)) {
     b->trim_page = 0;
     b->trimmed_txn = b->trim_txn;
   }

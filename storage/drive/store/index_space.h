@@ -12,10 +12,12 @@
 #include <lmdb.h>
 #include <stdatomic.h>
 
+#include "storage/drive/pages/pages.h"
 #include "storage/drive/store/store_files.h"
 
 struct index_blocks {
   MDB_env *env;
+  struct pages *pages;
   int fd;
   uint32_t page_bytes;
   uint64_t ahead_bytes; /* Between half and all of this is allocated ahead. */
@@ -35,7 +37,8 @@ struct index_blocks {
 };
 
 /* These calls read LMDB's map, so the caller guards them. */
-void index_blocks_open(struct index_blocks *b, MDB_env *env, uint64_t limit_bytes);
+void index_blocks_open(struct index_blocks *b, MDB_env *env, struct pages *pages,
+                       uint64_t limit_bytes);
 /* Returns true if a commit has failed with `rc` because the disk was full, and has had no effect.
  * Another program can take the free blocks at any time. The caller clears errno beforehand.
  * `witness_fd` is the index file, opened separately before the commit. */

@@ -45,6 +45,7 @@ enum store_table {
 };
 
 #define STORE_OVERWRITTEN (-ETXTBSY)
+#define STORE_DAMAGED (-EUCLEAN) /* A page of the index has failed its check. */
 #define STORE_KEY_BYTES_MAX 511
 #define STORE_PAGE_VALUE_BYTES 4080u /* A longer value needs consecutive pages. */
 #define INLINE_CUT_BYTES_MAX (5 * (size_t)STORE_PAGE_VALUE_BYTES) /* A longer value is never cut. */
@@ -97,7 +98,8 @@ struct store_ops {
   int (*get)(struct store_txn *txn, enum store_table table, struct slice key,
              struct slice *ret_value);
   int (*put)(struct store_txn *txn, enum store_table table, struct slice key, struct slice value);
-  /* Works like put, but the caller fills in the value, before any other call. */
+  /* Works like put, but the caller fills in the value, before any other call. It is not for the
+   * tables that have copies (tree.h). */
   int (*reserve)(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                  uint8_t **ret_value);
   int (*del)(struct store_txn *txn, enum store_table table, struct slice key);
@@ -150,9 +152,13 @@ struct store_ops {
   /* Gives the index's free pages to a file system that is close to this reserve, now and after
    * later commits. The writer calls it, guarded and between transactions. It may be NULL. */
   void (*trim)(struct store *s, uint64_t reserve_bytes);
+  /* Checks a piece of the index on the disk, and advances *position, which begins at 0. Returns 1 at
+   * the end. The caller guards it. It may be NULL. */
+  int (*scrub)(struct store *s, uint64_t *position);
   uint64_t (*random)(struct store *s);
-  /* Runs fn(arg), and returns -EIO if a read error in the mapped index interrupts it. Borrowed
-   * slices may be read only inside such a call, and with no lock held. */
+  /* Runs fn(arg). Returns -EIO if a read error in the mapped index interrupts it, and STORE_DAMAGED
+   * if a damaged page does. Borrowed slices may be read only inside such a call, and with no lock
+   * held. */
   int (*guarded)(struct store *s, void (*fn)(void *arg), void *arg);
   void (*close)(struct store *s);
 };
@@ -235,8 +241,9 @@ static inline void store_file_close(struct store_file *f) {
 _must_check_ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
                                  struct store **ret_store);
 
-/* Reads the whole index from the disk, past the page cache. Returns ERR_CORRUPT if it is missing or
- * damaged, and -errno if the disk fails. No store may have it open. */
+/* Reads the whole index from the disk, past the page cache. Rewrites a damaged one if that loses
+ * nothing. Returns ERR_CORRUPT if it is missing or stays damaged, and -errno if the disk fails. No
+ * store may have it open. */
 _must_check_ int store_lmdb_check(const char *path, uint64_t index_map_bytes);
 /* Rewrites the index without its free pages. No store may have it open. */
 _must_check_ int store_lmdb_compact(const char *path, uint64_t index_map_bytes);

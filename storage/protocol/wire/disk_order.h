@@ -8,6 +8,8 @@
 /* The first cursor is this byte, and all later ones have this bit in their first byte. Releases up
  * to 0.4.0 start their scrub again when they find such a cursor. */
 #define WORK_CURSOR_DISK_ORDER 0x80u
+/* This byte and a position stand for the check of the index. 0.5.0 goes on with the rows. */
+constexpr uint8_t WORK_CURSOR_INDEX = 0xc0;
 /* A sorted list's cursor begins with this byte, a random page id and the bytes of the chunks that
  * are left. The rest says where a new sort would resume. */
 #define WORK_CURSOR_SORTED 0xffu
