@@ -9,6 +9,7 @@
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/stored_headers.h"
@@ -171,6 +172,16 @@ static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
   return S3E_NONE;
 }
 
+/* Refuses headers that would fail the complete, when the client has sent all parts. */
+static enum s3_error create_check_size(struct s3_op *op) {
+  _cleanup_(s3_note_free) struct s3_note note = {0};
+  const struct s3_change change = s3_change_by(op, op->key, S3_EVENT_COMPLETE);
+  struct slice bytes;
+  if (s3_change_note(&change, FEED_CREATED, &note, &bytes) < 0) return S3E_SLOW_DOWN;
+  const bool fits = upload_attrs_fit(op->write.attrs, op->write.attr_count, bytes.len);
+  return fits ? S3E_NONE : S3E_METADATA_TOO_LARGE;
+}
+
 void s3_upload_create(struct s3_op *op) {
   const struct http_request *req = op->req;
   const char *words;
@@ -188,6 +199,7 @@ void s3_upload_create(struct s3_op *op) {
     refused = S3E_INVALID_REQUEST;
   }
   if (!refused) refused = create_note(op, u);
+  if (!refused) refused = create_check_size(op);
   if (refused)
     s3_answer_refusal(op, refused);
   else if (upload_create_start(op->s3->objects, &op->bucket, op->key, op->write.attrs,

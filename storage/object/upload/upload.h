@@ -14,6 +14,9 @@
 #include "storage/protocol/upload_key.h"
 
 /* ---- create ---- */
+/* Returns whether all later rows of an upload with these attributes fit, if its complete has a note
+ * of this length. */
+bool upload_attrs_fit(const struct attr *attrs, unsigned attr_count, size_t note_len);
 /* Reports the new id, or ERR_UNAVAILABLE, ERR_TOO_LARGE, ERR_NO_SPACE, ERR_BUCKET_DELETING or
  * ERR_UNKNOWN_OUTCOME. */
 typedef void (*upload_create_cb)(void *arg, int err, const struct id128 *upload);
