@@ -162,6 +162,13 @@ static int segment_take(struct drive *d, const struct peer_request *req, const s
   return blob_put(d, &name, len);
 }
 
+/* Returns the pool whose rules for a full drive apply. A manifest that is proposed again may use
+ * the reserve. It replaces the one in the upload's register, and an abort may depend on it. */
+static unsigned room_pool(const struct peer_request *req, const struct row *row) {
+  struct version named = version_of_id(&row->op_id);
+  return row->manifest_len && version_cmp(&named, &row->ver) != 0 ? MAP_POOL_SYSTEM : req->pool;
+}
+
 /* One transaction swaps the records, so a damaged chunk stays until its successor is durable. */
 static int chunk_take(struct drive *d, const struct peer_request *req, const struct row *row,
                       bool replaces) {
@@ -169,7 +176,7 @@ static int chunk_take(struct drive *d, const struct peer_request *req, const str
   if (d->batch.offered)
     return segment_take(d, req, row, replaces); /* drive_append has checked it */
   int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
-  if (err == 0 && !replaces && drive_refuses_data(d, req->pool, !req->to_segment))
+  if (err == 0 && !replaces && drive_refuses_data(d, room_pool(req, row), !req->to_segment))
     err = ERR_NO_SPACE;
   if (err == 0 && req->to_segment) return segment_take(d, req, row, replaces);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
@@ -190,7 +197,7 @@ static int accept_chunk(struct drive *d, const struct peer_request *req, const s
   int err = chunk_present(d->batch.txn, &row->data_id, req->slot);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
   bool present = err == 0;
-  if (!present && drive_index_refuses(d, req->pool)) return ERR_NO_SPACE;
+  if (!present && drive_index_refuses(d, room_pool(req, row))) return ERR_NO_SPACE;
   err = chunk_take(d, req, row, present);
   if (err != ERR_NO_CHUNK) return err;
   /* A chunk from before the drive's rejoin does not count until it has been read. */

@@ -36,9 +36,10 @@ static _Atomic uint64_t *put_full_ms(const struct object_put *put, unsigned slot
   return &put->o->full_ms[put->place.peers[slot]->drive];
 }
 
-/* A drive that refuses objects still takes the records of the system pool. */
+/* A drive that refuses objects still takes the records of the system pool, and the manifest of
+ * an interrupted complete. */
 static bool put_uses_reserve(const struct object_put *put) {
-  return put->place.pool == MAP_POOL_SYSTEM;
+  return put->place.pool == MAP_POOL_SYSTEM || put->name.again;
 }
 
 uint32_t put_full_slots(const struct object_put *put) {

@@ -2,7 +2,7 @@
  *
  * The register decides between an abort and a complete. An abort deletes it under the condition
  * that it is open. If it is `completing`, the abort first finds out whether the object exists, and
- * opens the register again if not. In a versioned bucket the abort finishes the complete instead,
+ * deletes the register if not. In a versioned bucket the abort finishes the complete instead,
  * or reports ERR_CONFLICT if that complete had conditions. */
 #include <errno.h>
 #include <stdlib.h>
@@ -45,7 +45,9 @@ static void abort_put(void *arg, const struct object_put_result *result) {
 
 static void abort_completed(void *arg, const struct upload_complete_result *result) {
   struct upload_abort *a = arg;
-  if (result->err == ERR_CONFLICT || result->err == ERR_PRECONDITION)
+  if (result->aborted)
+    abort_end(a, 0);
+  else if (result->err == ERR_CONFLICT || result->err == ERR_PRECONDITION)
     abort_look(a);
   else
     abort_end(a, result->err == 0 ? ERR_NO_SUCH_KEY : result->err);

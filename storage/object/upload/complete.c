@@ -186,7 +186,10 @@ static void register_reopened(void *arg, const struct object_put_result *result)
   struct upload_complete *c = arg;
   int why = c->result.err, err = result->err;
   bool changed = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
-  if (why != ERR_OVERTAKEN)
+  c->result.aborted = !c->args.choose && err == 0;
+  if (!c->args.choose)
+    complete_answer(c, changed ? ERR_CONFLICT : err);
+  else if (why != ERR_OVERTAKEN)
     complete_answer(c, why); /* whatever the register says: nothing will come of that version */
   else if (err == 0 || changed)
     complete_begin(c);
@@ -194,14 +197,15 @@ static void register_reopened(void *arg, const struct object_put_result *result)
     complete_answer(c, ERR_UNAVAILABLE);
 }
 
-/* Opens the register again, because the version that it names will never exist. */
+/* Opens the register again, because the version that it names will never exist. An abort deletes it
+ * instead, which full drives allow. */
 static void register_reopen(struct upload_complete *c) {
   struct object_put *put;
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
-                                 .kind = ROW_PUT,
+                                 .kind = c->args.choose ? ROW_PUT : ROW_TOMB,
                                  .attrs = c->reg.open_attrs.attrs,
-                                 .attr_count = c->reg.open_attrs.count,
+                                 .attr_count = c->args.choose ? c->reg.open_attrs.count : 0,
                                  .etag = SLICE_LIT(UPLOAD_OPEN),
                                  .conditions.if_match = slice_str(c->name.text)};
   if (object_put_start(c->o, &args, register_reopened, c, &put) < 0)
@@ -327,11 +331,12 @@ static void complete_propose(struct upload_complete *c) {
                               .first = c->reg.first,
                               .look_only = complete_only_looks(c),
                               .name = complete_name};
+  const bool stores = c->object.size > 0 && !upload.look_only;
   memory_body_init(&c->object.body, c->o->env, manifest);
   struct object_put_args args = {.bucket = &c->bucket,
                                  .key = c->key,
                                  .kind = ROW_PUT,
-                                 .body = c->object.size > 0 ? &c->object.body.body : nullptr,
+                                 .body = stores ? &c->object.body.body : nullptr,
                                  .attrs = c->object.attrs.attrs,
                                  .attr_count = c->object.attrs.count,
                                  .conditions = c->args.conditions,

@@ -98,6 +98,7 @@ struct upload_complete_result {
    * `choose`. */
   int err;
   bool no_object;
+  bool aborted; /* Without `choose`: the version was given up, and the upload is gone. */
   enum write_condition unmet; /* the false condition, with ERR_PRECONDITION */
   char etag[ETAG_BYTES_MAX + 1];
   struct id128 op_id; /* names the version, where `keep` */
