@@ -81,7 +81,8 @@ static struct slice secret_of(const struct config *s) {
 
 static const char *waiting_key(const struct reload *r) {
   const struct config *s = r->loaded ? r->loaded : r->host->config;
-  return r->default_key ? s->encryption.keys[0].name : nullptr;
+  const struct config_cipher_key *first = s->encryption.keys;
+  return r->default_key && cipher_key_verdict(first->key) != KEY_SURPLUS ? first->name : nullptr;
 }
 
 static bool admin_port_is_open(const struct config *s) {
@@ -209,6 +210,17 @@ static int key_place(const struct config *s, const struct config_cipher_key *key
  * other hosts and clients will still write, so the operator has to confirm the loss too. */
 static _waits_ int keys_check(struct reload *r, const struct config *old, struct candidate *c,
                               const char *drop_keys) {
+  for (unsigned i = 0; i < c->config->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &c->config->encryption.keys[i];
+    if (known_keys_judge(&r->keeper.record, c->config, key) != KEY_SURPLUS ||
+        cipher_key_verdict(key->key) == KEY_SURPLUS)
+      continue;
+    snprintf(c->error.text, sizeof c->error.text,
+             "encryption.keys: the key %s would exceed the limit of %d keys, which includes the "
+             "retired ones",
+             key->name, CIPHER_KEYS_KNOWN_MAX);
+    return ERR_CONFIG;
+  }
   bool drops = false;
   for (unsigned i = 0; i < old->encryption.key_count; i++) {
     const struct config_cipher_key *key = &old->encryption.keys[i];
@@ -326,7 +338,17 @@ static _waits_ void default_key_choose(struct reload *r, struct worker *w) {
   cipher_keys_set_choosing(false);
 }
 
+/* A start cannot refuse a key that the record has no room for, so the next one is the default. */
+static bool default_key_is_surplus(const struct config *s) {
+  return s->encryption.default_key + 1 < s->encryption.key_count &&
+         cipher_key_verdict(s->encryption.keys[s->encryption.default_key].key) == KEY_SURPLUS;
+}
+
 static _waits_ int default_key_advance(struct reload *r, struct worker *w) {
+  if (default_key_is_surplus(w->config)) {
+    r->default_key = ++w->config->encryption.default_key;
+    return other_workers_switch(r);
+  }
   const char *name = waiting_key(r);
   if (!name || cipher_key_verdict(w->config->encryption.keys[0].key) != KEY_ACCEPTED ||
       reload_find_differing_host(w, LABEL_KEY, name, ASK_MS) >= 0)
@@ -485,7 +507,7 @@ void reload_follow(struct worker *w) {
     key_keeper_follow(&r->keeper);
     r->keeper.reload_waits |= r->candidate != nullptr;
     const bool unfinished = cipher_keys_are_choosing() || !r->urls_stored || r->default_key ||
-                            json_array_size(r->unscanned) ||
+                            default_key_is_surplus(w->config) || json_array_size(r->unscanned) ||
                             rotation_is_pending(&r->rotation, w->config);
     const bool due = r->candidate || (unfinished && env_now_ms(w->objects.env) >= r->retry_ms);
     if (due && !r->task.count)

@@ -21,7 +21,8 @@ struct key_fingerprint {
 };
 struct key_fingerprint key_fingerprint_of(const uint8_t key[CIPHER_KEY_LEN]);
 
-enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED };
+/* KEY_SURPLUS means that the record has no room for the key. */
+enum key_verdict { KEY_UNCHECKED, KEY_ACCEPTED, KEY_CHANGED, KEY_SURPLUS };
 enum key_verdict cipher_key_verdict(const uint8_t key[CIPHER_KEY_LEN]);
 /* Returns whether the moved keys are loaded and, for a write, all keys of `s` have a verdict. */
 bool cipher_keys_ready(const struct config *s, bool for_write);

@@ -234,7 +234,8 @@ static bool is_counted(const struct key_keeper *k) {
 }
 
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
-  return k->has_survey && cipher_key_verdict(key->key) == KEY_CHANGED &&
+  const enum key_verdict verdict = cipher_key_verdict(key->key);
+  return k->has_survey && (verdict == KEY_CHANGED || verdict == KEY_SURPLUS) &&
          !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, nullptr);
 }
 
@@ -302,6 +303,13 @@ static void check_conclude(struct key_keeper *k, int err) {
   k->has_checked |= err == 0;
   k->failures = err < 0 ? k->failures + 1 : 0;
   k->obstacle.text[0] = 0;
+  for (unsigned i = 0; i < k->s3->config->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &k->s3->config->encryption.keys[i];
+    if (cipher_key_verdict(key->key) == KEY_SURPLUS)
+      snprintf(k->obstacle.text, sizeof k->obstacle.text,
+               "does not write with the encryption key %s, which exceeds the limit of %d keys",
+               key->name, CIPHER_KEYS_KNOWN_MAX);
+  }
   if (k->disputed)
     snprintf(k->obstacle.text, sizeof k->obstacle.text,
              "does not write with an encryption key that differs on another host, until a count "

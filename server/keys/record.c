@@ -98,7 +98,8 @@ enum key_verdict known_keys_judge(const struct known_keys *r, const struct confi
     if (strcmp(e->name, key->name) != 0 || key_configured(s, e->fingerprint.hex)) continue;
     if (!own || !known_keys_opens(r, s, e->fingerprint.hex)) return KEY_CHANGED;
   }
-  return own ? KEY_ACCEPTED : KEY_UNCHECKED;
+  if (own) return KEY_ACCEPTED;
+  return r->count < CIPHER_KEYS_KNOWN_MAX ? KEY_UNCHECKED : KEY_SURPLUS;
 }
 
 /* ---- moved keys ---- */

@@ -70,9 +70,11 @@ static enum s3_error sse_check_accepted(struct s3_op *op) {
   }
   const enum key_verdict verdict = cipher_key_verdict(key);
   if (verdict == KEY_ACCEPTED) return S3E_NONE;
-  op->refusal = verdict == KEY_CHANGED
-                    ? "This host's encryption key differs from the cluster's key of that name."
-                    : "This host has not yet compared its encryption key with the cluster's.";
+  static const char *const refusals[] = {
+      [KEY_UNCHECKED] = "This host has not yet compared its encryption key with the cluster's.",
+      [KEY_CHANGED] = "This host's encryption key differs from the cluster's key of that name.",
+      [KEY_SURPLUS] = "This encryption key exceeds the cluster's limit of keys."};
+  op->refusal = refusals[verdict];
   return S3E_UNAVAILABLE;
 }
 
