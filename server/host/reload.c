@@ -156,16 +156,18 @@ _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const
 
 /* ---- encryption keys ---- */
 
-static _waits_ bool keeper_ask_hosts(struct key_keeper *k, json_t *fingerprints) {
+static _waits_ bool keeper_ask_hosts(struct key_keeper *k, const char *member,
+                                     json_t *fingerprints) {
   struct worker *w = container_of(k->s3, struct worker, s3);
+  bool all_told = true;
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
-    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h])) return false;
-    json_auto_t *summary = reload_ask_summary(w, h, w->objects.peer_timeout_ms);
-    json_t *told = json_object_get(json_object_get(summary, "keys"), "fingerprints");
-    if (json_object_update(fingerprints, told) < 0) return false;
+    const bool online = w->peer_hosts[h] && peer_host_connected(w->peer_hosts[h]);
+    json_auto_t *summary = online ? reload_ask_summary(w, h, w->objects.peer_timeout_ms) : nullptr;
+    json_t *told = json_object_get(json_object_get(summary, "keys"), member);
+    all_told &= json_object_update(fingerprints, told) == 0;
   }
-  return true;
+  return all_told;
 }
 
 static _waits_ struct key_poll keys_poll(struct worker *w, uint64_t connect_ms, uint64_t ask_ms) {
@@ -206,8 +208,8 @@ static int key_place(const struct config *s, const struct config_cipher_key *key
   return -1;
 }
 
-/* Objects need a key's bytes, and the settings of buckets need its name. A count cannot see what
- * other hosts and clients will still write, so the operator has to confirm the loss too. */
+/* Objects need a key's bytes, and the settings of buckets need its name. A host that keeps the key
+ * may write with it later, so the operator has to confirm the loss too. */
 static _waits_ int keys_check(struct reload *r, const struct config *old, struct candidate *c,
                               const char *drop_keys) {
   for (unsigned i = 0; i < c->config->encryption.key_count; i++) {
@@ -463,6 +465,7 @@ static _waits_ void candidate_run(struct reload *r, struct worker *w, struct can
   if (err == 0) err = rotation_check(w, c->config, &c->error);
   if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
     err = candidate_apply(r, w, c);
+  cipher_keys_bar(nullptr);
   if (err == 0) err = candidate_rotate(r, w, c);
   if (err == ERR_CANCELLED) return;
   r->refused = err < 0;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "codec/sum/digest.h"
+#include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "config/config.h"
 
@@ -22,6 +23,8 @@ struct moved_key {
 };
 
 static pthread_mutex_t checked_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct list writes = {&writes, &writes}; /* under checked_lock, like the next */
+static json_t *barred;
 static struct {
   void (*wake)(void *arg);
   void *wake_arg;
@@ -85,6 +88,23 @@ bool cipher_key_name_is_moved(struct slice name) {
   for (unsigned i = 0; i < table.moved_count; i++)
     if (slice_eq(name, slice_str(table.moved[i].name))) return true;
   return false;
+}
+
+bool key_write_begin(struct key_write *w, const uint8_t key[CIPHER_KEY_LEN]) {
+  w->fingerprint = key_fingerprint_of(key);
+  pthread_mutex_lock(&checked_lock);
+  const bool allowed = !json_object_get(barred, w->fingerprint.hex);
+  list_remove(&w->link);
+  if (allowed) list_push_back(&writes, &w->link);
+  pthread_mutex_unlock(&checked_lock);
+  return allowed;
+}
+
+void key_write_end(struct key_write *w) {
+  if (!w->fingerprint.hex[0]) return;
+  pthread_mutex_lock(&checked_lock);
+  list_remove(&w->link);
+  pthread_mutex_unlock(&checked_lock);
 }
 
 uint64_t cipher_keys_request_check(void) {
@@ -209,6 +229,23 @@ void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]) 
   m->key.name = m->name;
   m->fingerprint = fingerprint;
   table.moved_count++;
+}
+
+json_t *cipher_keys_in_writes(void) {
+  json_t *used = alloc_checked(json_object());
+  pthread_mutex_lock(&checked_lock);
+  list_foreach(at, &writes) {
+    json_object_set(used, container_of(at, struct key_write, link)->fingerprint.hex, json_true());
+  }
+  pthread_mutex_unlock(&checked_lock);
+  return used;
+}
+
+void cipher_keys_bar(json_t *fingerprints) {
+  pthread_mutex_lock(&checked_lock);
+  json_decref(barred);
+  barred = fingerprints;
+  pthread_mutex_unlock(&checked_lock);
 }
 
 uint64_t cipher_keys_last_ticket(void) {

@@ -6,8 +6,11 @@
 #ifndef KOFN_SERVER_IDENTITY_CIPHER_KEYS_H
 #define KOFN_SERVER_IDENTITY_CIPHER_KEYS_H
 
+#include <jansson.h>
+
 #include "codec/sum/cipher.h"
 #include "config/base/config_types.h"
+#include "config/base/list.h"
 #include "storage/fiber/fiber.h"
 
 #define CIPHER_KEYS_KNOWN_MAX 200 /* in the life of a cluster; their record is one document */
@@ -34,6 +37,16 @@ bool cipher_keys_are_pending(void);
 /* Returns the moved key with this fingerprint, which stays valid, or NULL. */
 const struct config_cipher_key *cipher_key_moved(struct slice fingerprint);
 bool cipher_key_name_is_moved(struct slice name);
+
+/* A running write, which will need its key although no count can find it yet. It starts zeroed. */
+struct key_write {
+  struct list link;
+  struct key_fingerprint fingerprint;
+};
+/* Returns false if a reload is about to remove the key. */
+_must_check_ bool key_write_begin(struct key_write *w, const uint8_t key[CIPHER_KEY_LEN]);
+/* Does nothing for a write that has not begun. */
+void key_write_end(struct key_write *w);
 
 /* Asks the keeper for a check, and returns a ticket for cipher_keys_checked. */
 uint64_t cipher_keys_request_check(void);
@@ -73,6 +86,11 @@ void cipher_keys_set_choosing(bool choosing);
 void cipher_keys_set_pending(bool pending);
 void cipher_keys_set_plaintext_rule(struct plaintext_rule rule);
 void cipher_keys_add_moved(const char *name, const uint8_t key[CIPHER_KEY_LEN]);
+/* Returns {FINGERPRINT: true} for the keys of this host's running writes. */
+json_t *cipher_keys_in_writes(void);
+/* No write begins with the keys that this object names, until a call with NULL. The table takes
+ * over the reference. */
+void cipher_keys_bar(json_t *fingerprints);
 /* Returns the newest ticket, which the keeper passes to cipher_keys_end_check after its check. */
 uint64_t cipher_keys_last_ticket(void);
 void cipher_keys_end_check(uint64_t ticket);

@@ -52,9 +52,9 @@ static _waits_ void counter_main(void *arg) {
     for (unsigned i = 0; i < k->record.count; i++)
       json_object_set_new(unheld, k->record.entries[i].fingerprint.hex, json_true());
     const bool early = object_layer_level(k->s3->objects) < LEVEL_SECRETS;
-    bool known = k->ask_hosts(k, held);
+    bool known = k->ask_hosts(k, "fingerprints", held);
     key_count_run(k->s3, k->counting);
-    known = known && k->ask_hosts(k, held);
+    known = known && k->ask_hosts(k, "fingerprints", held);
     while (k->checker.count && fiber_cond_wait(&k->progress, RETRY_MS) != ERR_CANCELLED) continue;
     key_count_free(&k->count);
     json_decref(k->unheld);
@@ -351,6 +351,9 @@ static _waits_ void checker_main(void *arg) {
 void key_keeper_follow(struct key_keeper *k) {
   struct object_layer *o = k->s3->objects;
   if (!o) return; /* The worker has failed to start. */
+  json_auto_t *before = k->writing;
+  k->writing = cipher_keys_in_writes();
+  if (!json_equal(before, k->writing)) k->summary_changed(k);
   const bool due = env_now_ms(o->env) >= k->check_due_ms || k->level != object_layer_level(o) ||
                    !cipher_keys_checked(cipher_keys_last_ticket());
   if (due && !k->checker.count && !o->env->fibers.stopping)
@@ -379,12 +382,13 @@ _waits_ void key_keeper_await_first_check(struct key_keeper *k) {
 }
 
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s) {
-  return json_pack("{s:o, s:s*, s:s*}", "fingerprints", fingerprints_of(s), "problem",
-                   k->problem.text[0] ? k->problem.text : nullptr, "warning",
+  return json_pack("{s:o, s:O*, s:s*, s:s*}", "fingerprints", fingerprints_of(s), "writing",
+                   k->writing, "problem", k->problem.text[0] ? k->problem.text : nullptr, "warning",
                    k->obstacle.text[0] ? k->obstacle.text : nullptr);
 }
 
 void key_keeper_close(struct key_keeper *k) {
   key_count_free(&k->count);
   json_decref(TAKE(k->unheld));
+  json_decref(TAKE(k->writing));
 }

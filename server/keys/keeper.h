@@ -34,9 +34,9 @@ struct key_poll {
 struct key_keeper {
   /* The owner sets these, and zeroes the rest. */
   struct s3 *s3;
-  /* Adds the "fingerprints" of the other hosts' summaries to an object. It waits, and returns false
-   * if a host does not tell them. */
-  bool (*ask_hosts)(struct key_keeper *k, json_t *fingerprints);
+  /* Adds this member of the other hosts' summaries to an object. It waits, and returns false if a
+   * host does not tell it. */
+  bool (*ask_hosts)(struct key_keeper *k, const char *member, json_t *fingerprints);
   /* It waits, and the result is about the keys that the host has on return. */
   struct key_poll (*poll_hosts)(struct key_keeper *k);
   /* It waits, and looks for another host that has a key of `record`. */
@@ -56,6 +56,7 @@ struct key_keeper {
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
   bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
   struct key_message problem, obstacle;
+  json_t *writing; /* cipher_keys_in_writes, as the summary has it */
 
   struct key_count *count, *counting; /* the last one that has ended, and the one that runs */
   json_t *unheld;      /* the recorded fingerprints that no host had before or after `count` */
@@ -80,8 +81,8 @@ _must_check_ int key_keeper_count(struct key_keeper *k);
 /* Returns whether the cluster has refused this configured key from the start, and the survey has
  * found no data with it. Until the survey ends, a refused key may be the original. */
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key);
-/* Returns {"fingerprints": {FINGERPRINT: true}, "problem", "warning"}. The last two may be
- * absent, and continue a sentence that begins with the host. */
+/* Returns {"fingerprints": {FINGERPRINT: true}, "writing": likewise, "problem", "warning"}. The
+ * last two may be absent, and continue a sentence that begins with the host. */
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s);
 
 /* Reads the record, which is empty if there is none. `doc` gets the ETag for a write. */

@@ -6,6 +6,8 @@
 #define RACES_MAX 8
 #define COUNT_MS 20000 /* A short count comes first, because it finds most needs. */
 #define STOP_COUNT_MS 2000
+#define WRITES_LOOKS 5
+#define WRITES_LOOK_MS 600 /* Hosts renew their summaries sooner. */
 
 #define REFUSE(why, ...) (snprintf((why)->text, sizeof(why)->text, __VA_ARGS__), ERR_REFUSED)
 
@@ -96,7 +98,35 @@ static struct key_use loss_sum(const struct known_keys *r, const struct key_coun
   return sum;
 }
 
-/* `c` has the limits of the count. Returns ERR_TIMEOUT if they have left the question open. */
+/* Bars the keys that `next` loses, and waits briefly for the writes that use them on any host. A
+ * count that follows then finds all that this host ever writes with them. */
+static _waits_ int writes_drain(struct key_keeper *k, const struct known_keys *r,
+                                const struct config *next, struct key_message *why) {
+  json_t *lost = alloc_checked(json_object()), *name;
+  const char *fingerprint;
+  for (const struct key_entry *e = k->record.entries; e < k->record.entries + k->record.count; e++)
+    if (known_keys_opens(r, k->s3->config, e->fingerprint.hex) &&
+        !known_keys_opens(r, next, e->fingerprint.hex))
+      json_object_set_new(lost, e->fingerprint.hex, alloc_checked(json_string(e->name)));
+  cipher_keys_bar(lost);
+  const char *busy = nullptr;
+  for (unsigned i = 0; i == 0 || (busy && i < WRITES_LOOKS); i++) {
+    fiber_sleep(WRITES_LOOK_MS);
+    json_auto_t *used = cipher_keys_in_writes();
+    k->ask_hosts(k, "writing", used);
+    busy = nullptr;
+    json_object_foreach(lost, fingerprint, name) {
+      if (json_object_get(used, fingerprint)) busy = json_string_value(name);
+    }
+  }
+  if (!busy) return 0;
+  return REFUSE(
+      why, "the key %s is used by a write that has not ended; first run `kofn encryption move`",
+      busy);
+}
+
+/* `c` has the limits of the count. Returns ERR_TIMEOUT if they have left the question open, as a
+ * sample does that finds no need. */
 static _waits_ int removal_count(struct key_keeper *k, const struct config *next,
                                  struct key_count *c, struct key_message *why) {
   bool counted = false;
@@ -110,6 +140,7 @@ static _waits_ int removal_count(struct key_keeper *k, const struct config *next
     struct config_cipher_key *key = &s->encryption.keys[i];
     const bool stays = known_keys_opens(r, next, key_fingerprint_of(key->key).hex);
     if (key_was_never_used(k, key) || (stays && !name_is_lost(r, next, key->name))) continue;
+    if (!counted && !c->sample && writes_drain(k, r, next, why) < 0) return ERR_REFUSED;
     if (!counted) key_count_run(k->s3, c);
     counted = true;
     const struct key_use loss = loss_sum(r, c, key, next);
@@ -123,7 +154,7 @@ static _waits_ int removal_count(struct key_keeper *k, const struct config *next
                     "run `kofn encryption move %s`",
                     key->name, err_words(c->err), key->name);
   }
-  return counted && !c->complete ? ERR_TIMEOUT : 0;
+  return counted && (c->sample || !c->complete) ? ERR_TIMEOUT : 0;
 }
 
 _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,

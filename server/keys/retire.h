@@ -8,7 +8,9 @@
 /* Moves the key with this name to the current one (record.h). It can be repeated. */
 _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message *why);
 /* Refuses unless a complete count finds no need for what the host would lose by taking the keys of
- * `next`. That can take hours. A moved key needs no count. */
+ * `next`, and no write uses it. That can take hours. A moved key needs no count. New writes with
+ * these keys are barred until the caller, once `next` is in force or refused, lifts that with
+ * cipher_keys_bar. */
 _waits_ int key_removal_check(struct key_keeper *k, const struct config *next,
                               struct key_message *why);
 /* Returns whether `next`, which lacks this key, is known to open its objects all the same. */

@@ -69,9 +69,10 @@ static enum s3_error sse_check_accepted(struct s3_op *op) {
     key = of_digests->key;
   }
   const enum key_verdict verdict = cipher_key_verdict(key);
-  if (verdict == KEY_ACCEPTED) return S3E_NONE;
+  if (verdict == KEY_ACCEPTED && key_write_begin(&op->write.key_write, key)) return S3E_NONE;
   static const char *const refusals[] = {
       [KEY_UNCHECKED] = "This host has not yet compared its encryption key with the cluster's.",
+      [KEY_ACCEPTED] = "This host is removing the encryption key.",
       [KEY_CHANGED] = "This host's encryption key differs from the cluster's key of that name.",
       [KEY_SURPLUS] = "This encryption key exceeds the cluster's limit of keys."};
   op->refusal = refusals[verdict];

@@ -40,6 +40,7 @@ static void logs_wait_interval(struct s3_bucket_logs *logs) {
 static void op_freep(struct s3_op **op) {
   s3_settings_unref((*op)->settings);
   explicit_bzero(&(*op)->sse, sizeof(*op)->sse);
+  key_write_end(&(*op)->write.key_write);
   free(*op);
 }
 

@@ -25,6 +25,7 @@ static void op_free(struct s3_op *op) {
   free(op->auth.unnamed_bytes);
   explicit_bzero(&op->auth, sizeof op->auth); /* a password, or a key made of one */
   explicit_bzero(&op->sse, sizeof op->sse);
+  key_write_end(&op->write.key_write);
   free(op->log.reason);
   latch_free(op->latch);
   free(op->state);

@@ -10,6 +10,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/users.h"
 #include "server/s3/format/error.h"
 #include "server/s3/format/lock.h"
@@ -40,6 +41,7 @@ struct s3_op_authorize {
 struct s3_op_write {
   struct attr attrs[ATTR_COUNT_MAX];
   unsigned attr_count;
+  struct key_write key_write;
   char sse_etag[ID128_HEX_LEN + 1];
   bool sse_least; /* use SSE-S3 by default, because the source of the copy is encrypted */
 };
