@@ -35,7 +35,7 @@ TOOLS = " ".join(f"tests/proof/{name}" for name in ("CMakeLists.txt", "clock_fau
 BUILD = "CMakeLists.txt config/package/toolchain.sh .python-version"
 FIBERS = "storage/fiber/ storage/await/"
 QUORUMS = "storage/protocol/ storage/object/* storage/object/quorum/ storage/object/put/ storage/drive/rules/"
-DISKS = "storage/drive/* storage/drive/store/ storage/drive/chunk/ storage/drive/index/"
+DISKS = "storage/drive/* storage/drive/pages/ storage/drive/store/ storage/drive/chunk/ storage/drive/index/"
 REPAIR = "storage/drive/maintain/ storage/maintain/* storage/maintain/state/ storage/maintain/task/ " \
          "storage/maintain/heal/ storage/maintain/purge/"
 HANDLERS = "server/s3/* server/s3/request/ server/s3/format/ server/s3/dialect/ server/s3/bucket/ server/s3/object/ " \

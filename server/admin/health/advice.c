@@ -76,9 +76,9 @@ static const struct {
     [PROBLEM_LOG_DAMAGED] = {"log_damaged",
                              {"to list what is lost and then serve what is intact, run "
                               "`{kofn} drive check {drive} --trust`"},
-                             "the changes in the damaged part of the log are undone, deletions "
-                             "too; without --trust the command only lists "
-                             "them. The log is kept, and no chunk is erased"},
+                             "the changes in the damaged part of the log or index are undone, "
+                             "deletions too; without --trust the command only lists them. The "
+                             "damaged file is kept, and no chunk is erased"},
     [PROBLEM_NO_REDUNDANCY] = {"no_redundancy",
                                {"no other drive has its data; once the cause is fixed, run " CHECK,
                                 OR "save the remaining objects for a new store: {rescue}"}},

@@ -192,9 +192,9 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(trust), "--trust", nullptr,
             "returns a drive that has lost writes to service with the data that it still has. Use "
             "it only if the other drives cannot rebuild it: deleted objects can come back. If its "
-            "log is damaged, the command first lists what is lost, and may ask for confirmation "
-            "unless --yes is given. Drives that have lost their indexes then erase all data "
-            "that is unknown to the drives in service. Run `kofn rescue` first."},
+            "log or index is damaged, the command first lists what is lost, and may ask for "
+            "confirmation unless --yes is given. Drives that have lost their indexes then erase "
+            "all data that is unknown to the drives in service. Run `kofn rescue` first."},
            {AT(wait), "--wait", nullptr,
             "returns when the drive is replaced and every drive has all its metadata and chunks, "
             "or when the data of a destroyed drive has moved."},

@@ -1,7 +1,7 @@
 /* index_space.c: see index_space.h.
  *
- * LMDB's free list maps the number of a transaction to the pages that it has freed. A trim holds the
- * write lock, and punches only the pages that the next transaction may overwrite. No reader and
+ * LMDB's free list maps the number of a transaction to the pages that it has freed. A trim holds
+ * the write lock, and punches only the pages that the next transaction may overwrite. No reader and
  * neither meta page refers to them, so a trim needs no sync and is safe at any crash. */
 #include "storage/drive/store/index_space.h"
 

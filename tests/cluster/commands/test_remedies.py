@@ -343,6 +343,7 @@ def damage_indexes(t, drives):
         for drive in drives:
             with open(drive / "index/data.mdb", "r+b") as index:
                 index.write(bytes(64))
+            (drive / "index/sums").unlink()  # With them, the drive would repair its index.
 
 
 def test_only_small_objects():
