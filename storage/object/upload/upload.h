@@ -14,9 +14,18 @@
 #include "storage/protocol/upload_key.h"
 
 /* ---- create ---- */
+/* A row's own fields and what a complete adds take up to 1.5 KiB: digests, ETag, checksum, lock,
+ * the fields of an import and the state `completing`. The rest is for a note that has grown. */
+constexpr size_t UPLOAD_COMPLETE_BYTES_MAX = 2048;
+
 /* Returns whether all later rows of an upload with these attributes fit, if its complete has a note
  * of this length. */
-bool upload_attrs_fit(const struct attr *attrs, unsigned attr_count, size_t note_len);
+static inline bool upload_attrs_fit(const struct attr *attrs, unsigned count, size_t note_len) {
+  size_t len = UPLOAD_COMPLETE_BYTES_MAX + note_len;
+  for (unsigned i = 0; i < count; i++) len += 4 + attrs[i].name.len + attrs[i].value.len;
+  return len <= ROW_BYTES_MAX;
+}
+
 /* Reports the new id, or ERR_UNAVAILABLE, ERR_TOO_LARGE, ERR_NO_SPACE, ERR_BUCKET_DELETING or
  * ERR_UNKNOWN_OUTCOME. */
 typedef void (*upload_create_cb)(void *arg, int err, const struct id128 *upload);
