@@ -84,7 +84,7 @@ static bool row_name(const struct row *reg, struct version *ret_name) {
 /* For a completed upload with no row on this drive, sets *ret_gone if its version was killed or, in
  * a bucket that never kept versions, overwritten. */
 static int version_is_gone(struct store_txn *txn, const struct index_key *prefix,
-                           const struct row *tomb, bool *ret_gone) {
+                           const struct key_ref *ref, const struct row *tomb, bool *ret_gone) {
   bool kept = !slice_eq(row_attr_find(tomb, UPLOAD_DONE_ATTR), SLICE_LIT(UPLOAD_DONE_PLAIN));
   struct version first;
   struct named_rows it;
@@ -97,7 +97,7 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
     int c = version_cmp(&at.ver, &first);
     err = 0;
     if (c < 0) break;
-    if (row_peek(at.value, &peek) < 0 || !at.chosen) continue;
+    if (!at.chosen || row_peek_sound(at.value, &ref->bucket, ref->key, &peek) < 0) continue;
     *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && !peek.keep && peek.kind != ROW_KILLED;
   }
   named_rows_close(&it);
@@ -118,7 +118,7 @@ static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
   err = key_row_newest(txn, &reg_prefix, &at);
   bool done = err > 0 && at.chosen && row_decode(at.value, &bucket, key, &reg) == 0 &&
               reg.kind == ROW_TOMB && row_attr_find(&reg, UPLOAD_DONE_ATTR).data;
-  return done ? version_is_gone(txn, prefix, &reg, ret_gone) : MIN(err, 0);
+  return done ? version_is_gone(txn, prefix, ref, &reg, ret_gone) : MIN(err, 0);
 }
 
 /* Records that the drive dropped a row of the object, or acknowledged it without storing it, and
@@ -207,7 +207,7 @@ int drive_register_chosen(struct drive *d, const struct key_ref *ref,
   object.bucket = space_uuid(&ref->bucket, SPACE_OBJECTS);
   err = keys_find(txn, &object.bucket, object.key, &prefix);
   if (err == 0) err = parts_named(txn, &prefix, &object, &upload, &named);
-  if (err == 0 && !over && !named) err = version_is_gone(txn, &prefix, &row, &over);
+  if (err == 0 && !over && !named) err = version_is_gone(txn, &prefix, &object, &row, &over);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   struct key_ref parts = parts_ref(ref, &upload, key);
   return over ? parts_end(d, &parts, !named) : 0;
