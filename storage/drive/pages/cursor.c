@@ -1,6 +1,4 @@
-/* cursor.c: reads the trees of a snapshot, and checks each page on the way (see pages.h).
- *
- * A page can change in the second after its check, so no offset in it is believed either. */
+/* cursor.c: reads the trees of a snapshot, and checks each page on the way (see pages.h). */
 #include <stdatomic.h>
 #include <unistd.h>
 
@@ -76,8 +74,7 @@ static int cursor_descend(struct pages_cursor *c, uint64_t number, struct slice 
 static int cursor_place(struct pages_cursor *c, struct slice key) {
   const uint64_t root = c->snapshot->trees[c->tree].root;
   const struct page *leaf = c->depth ? cursor_leaf(c) : nullptr;
-  if (leaf && page_checked(c->snapshot, leaf->number) == leaf &&
-      slice_cmp(node_key(page_node(leaf, 0)), key) <= 0 &&
+  if (leaf && slice_cmp(node_key(page_node(leaf, 0)), key) <= 0 &&
       slice_cmp(key, node_key(page_node(leaf, page_node_count(leaf) - 1))) <= 0) {
     c->at[c->depth - 1] = page_search(leaf, key);
     return 0;
@@ -86,19 +83,32 @@ static int cursor_place(struct pages_cursor *c, struct slice key) {
   return root == PAGE_NONE ? ERR_NOT_FOUND : cursor_descend(c, root, key);
 }
 
+/* Goes to the page on the right or left of the one at this level, and to its nearest node. */
+static int cursor_step(struct pages_cursor *c, unsigned level, bool right) {
+  unsigned depth = level;
+  while (depth > 0 && c->at[depth - 1] == (right ? page_node_count(c->path[depth - 1]) - 1 : 0))
+    depth--;
+  if (depth == 0) return ERR_NOT_FOUND;
+  c->at[depth - 1] += right ? 1 : -1;
+  for (c->depth = 0; depth <= level; depth++) {
+    const struct page *page =
+        page_checked(c->snapshot, node_child(page_node(c->path[depth - 1], c->at[depth - 1])));
+    if (!page || page->kind != c->path[depth]->kind) return ERR_CORRUPT;
+    c->path[depth] = page;
+    c->at[depth] = right ? 0 : (uint16_t)(page_node_count(page) - 1);
+  }
+  c->depth = depth;
+  return 0;
+}
+
 /* Moves a cursor that is behind the last node of its leaf to the next leaf. */
 static int cursor_settle(struct pages_cursor *c) {
   if (cursor_is_at_node(c)) return 0;
-  unsigned depth = c->depth - 1;
-  while (depth > 0 && c->at[depth - 1] + 1u >= page_node_count(c->path[depth - 1])) depth--;
-  if (depth == 0) return ERR_NOT_FOUND;
-  c->depth = depth;
-  const uint64_t number = node_child(page_node(c->path[depth - 1], ++c->at[depth - 1]));
+  const int err = cursor_step(c, c->depth - 1, true);
   /* The nodes of a page lie in no order, so the processor cannot foresee a scan's next one. */
-  for (unsigned at = 0; number < c->snapshot->page_count && at < PAGE_BYTES_MIN;
-       at += CACHE_LINE_BYTES)
-    __builtin_prefetch((const uint8_t *)page_at(c->snapshot->pages, number) + at);
-  return cursor_descend(c, number, (struct slice){});
+  for (unsigned at = 0; err == 0 && at < PAGE_BYTES_MIN; at += CACHE_LINE_BYTES)
+    __builtin_prefetch((const uint8_t *)cursor_leaf(c) + at);
+  return err;
 }
 
 static int cursor_read(const struct pages_cursor *c, struct slice *ret_key,
@@ -168,12 +178,25 @@ static int value_head_restore(const struct pages_cursor *c) {
   return n == sizeof head ? 0 : ERR_CORRUPT;
 }
 
-/* A deletion may merge each page of its path with a neighbour. */
+static int first_leaf_check(const struct pages_cursor *c, unsigned level) {
+  struct pages_cursor below = {c->snapshot};
+  return cursor_descend(&below, c->path[level]->number, (struct slice){});
+}
+
+/* Deletions may refill each page of the path from its neighbours, until it is a quarter full. A
+ * branch then takes its new key from a first leaf. */
 static int neighbours_check(const struct pages_cursor *c) {
-  for (unsigned level = 0; level + 1 < c->depth; level++) {
-    const unsigned at = c->at[level];
-    if (!page_checked(c->snapshot, node_child(page_node(c->path[level], at ? at - 1 : 1))))
-      return ERR_CORRUPT;
+  const uint32_t page_bytes = c->snapshot->pages->page_bytes;
+  for (unsigned i = 2; i < 2 * c->depth; i++) {
+    const unsigned level = i / 2;
+    struct pages_cursor side = *c;
+    int err = first_leaf_check(c, level);
+    for (uint32_t bytes = 0; err == 0 && bytes < page_bytes / 2;) {
+      err = cursor_step(&side, level, i % 2);
+      if (err == 0) err = first_leaf_check(&side, level);
+      bytes += page_bytes - side.path[level]->nodes_begin;
+    }
+    if (err == ERR_CORRUPT) return err;
   }
   return 0;
 }
@@ -184,7 +207,11 @@ int pages_prepare(struct pages_cursor *c, struct slice key, enum pages_use use) 
   const bool found = err == 0;
   if (found && (use == PAGES_PUT || use == PAGES_DELETE)) err = value_head_restore(c);
   if (err == ERR_CORRUPT || c->depth == 0 || use < PAGES_STEP) return err == ERR_CORRUPT ? err : 0;
-  if (use == PAGES_DELETE && neighbours_check(c) < 0) return ERR_CORRUPT;
+  if (use == PAGES_DELETE) {
+    if (c->deleted_in != cursor_leaf(c) && neighbours_check(c) < 0) return ERR_CORRUPT;
+    c->deleted_in = cursor_leaf(c);
+    return 0;
+  }
   struct pages_cursor next = *c;
   next.at[next.depth - 1] += found;
   return cursor_settle(&next) == ERR_CORRUPT ? ERR_CORRUPT : 0;

@@ -71,6 +71,7 @@ struct seal {
   struct pages *pages;
   struct pages_snapshot snapshot;
   struct byte_writer next; /* struct visit: the level below */
+  uint64_t entry_counts[PAGES_TREE_COUNT];
   bool whole, damaged;
 };
 
@@ -86,19 +87,13 @@ static void seal_add(struct seal *s, struct visit v) {
     put_bytes(&s->next, slice_of(&v, sizeof v));
 }
 
-static void seal_record(struct seal *s, uint64_t number, unsigned tree, unsigned kind) {
+/* A page that is not sound gets a sum that it fails, and so counts as a lost leaf. */
+static void seal_record(struct seal *s, uint64_t number, unsigned tree, unsigned kind, bool sound) {
   struct page_sum sum = {0, s->snapshot.txn & SUM_TXN_MASK, true, kind & 7, tree & 31};
   (void)page_sum_compute(s->pages, page_at(s->pages, number), &sum);
+  if (!sound) sum.crc = ~sum.crc;
   sums_set(&s->pages->sums, number, sum);
-}
-
-/* Gives a page a sum that it fails. As a leaf it counts as lost, and so do the pages below it. */
-static void seal_condemn(struct seal *s, uint64_t number, unsigned tree) {
-  seal_record(s, number, tree, PAGE_LEAF);
-  struct page_sum sum = sums_get(&s->pages->sums, number);
-  sum.crc = ~sum.crc;
-  sums_set(&s->pages->sums, number, sum);
-  s->damaged = true;
+  s->damaged |= !sound;
 }
 
 static unsigned table_of(const struct pages *p, const struct page_node *node) {
@@ -143,18 +138,16 @@ static void seal_node(struct seal *s, const struct visit *v, unsigned index) {
     const uint64_t first = page_load_u64(node_rest(node).data);
     const uint64_t count = node_value_page_count(node, p->page_bytes);
     for (uint64_t i = 0; i < count && seal_is_new(s, first + i); i++)
-      seal_record(s, first + i, v->tree, PAGE_VALUE);
+      seal_record(s, first + i, v->tree, PAGE_VALUE, true);
   }
 }
 
 static void seal_visit(struct seal *s, const struct visit *v) {
   const struct page *page = page_at(s->pages, v->number);
-  const bool damaged_before = s->damaged, sound = page_is_sound(s->pages, v);
-  s->damaged = !sound;
-  if (sound) seal_record(s, v->number, v->tree, page->kind);
+  const bool sound = page_is_sound(s->pages, v);
+  seal_record(s, v->number, v->tree, sound ? page->kind : PAGE_LEAF, sound);
+  if (sound && page->kind == PAGE_LEAF) s->entry_counts[v->tree] += page_node_count(page);
   for (unsigned i = 0; sound && i < page_node_count(page); i++) seal_node(s, v, i);
-  if (s->damaged) seal_condemn(s, v->number, v->tree);
-  s->damaged |= damaged_before;
 }
 
 static int visit_cmp(const void *a, const void *b) {
@@ -189,7 +182,7 @@ static uint64_t free_count(struct slice list) {
   return list.len < 8 ? 0 : MIN(page_load_u64(list.data), list.len / 8 - 1);
 }
 
-/* Each replaced page is checked once more, so that no damage passes into a new page unnoticed. */
+/* A replaced page that pages_prepare has missed must not pass its damage on to a new one. */
 static int seal_release(struct seal *s) {
   struct sums *sums = &s->pages->sums;
   struct slice key, list;
@@ -208,13 +201,15 @@ static int seal_release(struct seal *s) {
   return 0;
 }
 
-static void seal_check_free_list(struct seal *s) {
+/* No live page of a whole tree is free, and each table has as many entries as its record says. */
+static void seal_check_whole(struct seal *s) {
   struct pages_cursor c = {&s->snapshot, PAGES_FREE_LIST};
-  for (struct slice key, list; !s->damaged && pages_next(&c, &key, &list) == 0;) {
+  for (struct slice key, list; !s->damaged && pages_next(&c, &key, &list) == 0;)
     for (uint64_t i = 1; i <= free_count(list); i++)
       (void)seal_is_new(s, page_load_u64(list.data + 8 * i));
-    if (s->damaged) seal_condemn(s, c.path[c.depth - 1]->number, PAGES_FREE_LIST);
-  }
+  for (unsigned i = 0; i < PAGES_TREE_COUNT; i++)
+    if (i != PAGES_UNKNOWN_TABLE && i != PAGES_FREE_LIST)
+      s->damaged |= s->entry_counts[i] != s->snapshot.trees[i].entry_count;
 }
 
 /* ---- sealing ---- */
@@ -230,10 +225,12 @@ static struct pages_snapshot snapshot_of(struct pages *p, const struct page_meta
   for (unsigned i = 0; i < PAGES_TREE_COUNT; i++) s.trees[i].root = PAGE_NONE;
   s.trees[PAGES_FREE_LIST].root = meta->free.root;
   s.trees[PAGES_MAIN_TREE].root = meta->main.root;
+  s.trees[PAGES_MAIN_TREE].entry_count = meta->main.entry_count;
   return s;
 }
 
-static int snapshot_publish(struct pages *p, struct pages_snapshot *s) {
+static int snapshot_find_tables(struct pages_snapshot *s) {
+  const struct pages *p = s->pages;
   struct pages_cursor c = {s, PAGES_MAIN_TREE};
   struct slice name, value;
   int err;
@@ -243,11 +240,7 @@ static int snapshot_publish(struct pages *p, struct pages_snapshot *s) {
     s->trees[tree] = (typeof(s->trees[0])){t->root, t->entry_count};
     s->used_bytes += (t->branch_count + t->leaf_count + t->value_page_count) * p->page_bytes;
   }
-  if (err != ERR_NOT_FOUND) return err;
-  pthread_mutex_lock(&p->mutex);
-  p->sealed = *s;
-  pthread_mutex_unlock(&p->mutex);
-  return 0;
+  return err == ERR_NOT_FOUND ? 0 : err;
 }
 
 /* A whole tree must reach `known_total`, unless that is 0. If only its structure is damaged, the
@@ -255,32 +248,38 @@ static int snapshot_publish(struct pages *p, struct pages_snapshot *s) {
 static int seal_run(struct pages *p, uint64_t known_total) {
   const struct page_meta *meta = meta_newest(p);
   struct seal s = {p, snapshot_of(p, meta), {.max = SIZE_MAX / 2}, .whole = p->sums.total == 0};
-  const uint64_t total_before = p->sums.total;
+  struct sums_head head = {meta->txn, .total_before = p->sums.total,
+                           .meta_crcs = {meta_crc(page_at(p, 0)), meta_crc(page_at(p, 1))},
+                           .page_bytes = (uint16_t)p->page_bytes};
   int err = sums_grow(&p->sums, s.snapshot.page_count);
   if (err < 0) return err == -ENOMEM ? -ENOBUFS : err;
   seal_add(&s, (struct visit){meta->free.root, PAGES_FREE_LIST});
   seal_add(&s, (struct visit){meta->main.root, PAGES_MAIN_TREE});
-  if (s.damaged) s.next.len = 0;
   err = seal_walk(&s);
-  if (err == 0 && s.whole) seal_check_free_list(&s);
-  if (err == 0 && !s.whole) err = s.damaged ? ERR_CORRUPT : seal_release(&s);
-  if (err == 0 && known_total && known_total != p->sums.total) err = ERR_CORRUPT;
-  if (err < 0 || (s.damaged && p->sums.total == 0)) return err < 0 ? err : ERR_CORRUPT;
-  p->sums.file->head = (struct sums_head){meta->txn,
-                                          p->sums.total,
-                                          total_before,
-                                          {meta_crc(page_at(p, 0)), meta_crc(page_at(p, 1))},
-                                          p->page_bytes};
+  if (err < 0) return err;
+  s.damaged = s.damaged || snapshot_find_tables(&s.snapshot) < 0;
+  if (s.whole) seal_check_whole(&s);
+  if (!s.whole && (s.damaged || seal_release(&s) < 0)) return ERR_CORRUPT;
+  if (known_total && known_total != p->sums.total) return ERR_CORRUPT;
+  head.total = p->sums.total;
+  head.flawed = s.damaged;
+  p->sums.file->head = head;
   err = sums_save(&p->sums);
-  return err < 0 ? err : s.damaged ? ERR_CORRUPT : snapshot_publish(p, &s.snapshot);
+  if (err < 0 || s.damaged) return err < 0 ? err : ERR_CORRUPT;
+  pthread_mutex_lock(&p->mutex);
+  p->sealed = s.snapshot;
+  pthread_mutex_unlock(&p->mutex);
+  return 0;
 }
 
 int pages_seal(struct pages *p) {
   return meta_newest(p)->txn == p->sealed.txn ? 0 : seal_run(p, 0);
 }
 
-void pages_snapshot_renew(struct pages_snapshot *s) {
+bool pages_snapshot_renew(struct pages_snapshot *s) {
+  const uint64_t before = s->second;
   s->second = monotonic_ms() / 1000;
+  return s->second != before;
 }
 
 void pages_snapshot(struct pages *p, struct pages_snapshot *ret_snapshot) {
@@ -357,10 +356,11 @@ int pages_attach(struct pages *p, const void *map, int fd) {
   p->page_bytes = ((const struct page_meta *)map)->free.page_bytes;
   const struct page_meta *meta = meta_newest(p);
   const bool current = p->sums_fit && head.txn == meta->txn;
+  if (p->sums_fit && head.flawed) return ERR_CORRUPT;
   if (current && p->sums.total == head.total) {
-    struct pages_snapshot s = snapshot_of(p, meta);
-    const int err = sums_grow(&p->sums, s.page_count);
-    return err < 0 ? err : snapshot_publish(p, &s);
+    p->sealed = snapshot_of(p, meta);
+    const int err = sums_grow(&p->sums, p->sealed.page_count);
+    return err < 0 ? err : snapshot_find_tables(&p->sealed);
   }
   if (!p->sums_fit || !sums_undo(&p->sums, meta->txn, current ? head.total_before : head.total))
     for (uint64_t page = 0; page < p->sums.count; page++)

@@ -55,13 +55,15 @@ struct pages_snapshot {
   } trees[PAGES_TREE_COUNT];
 };
 void pages_snapshot(struct pages *p, struct pages_snapshot *ret_snapshot);
-/* Makes a snapshot that is used again check its pages again. */
-void pages_snapshot_renew(struct pages_snapshot *s);
+/* Makes a snapshot that is used again check its pages again. Returns true if its checks have
+ * expired, and its cursors must then begin anew. */
+bool pages_snapshot_renew(struct pages_snapshot *s);
 
-/* The caller sets the first two members and zeroes `depth`. A cursor can be copied. */
+/* The caller sets the first two members and zeroes the next two. A cursor can be copied. */
 struct pages_cursor {
   const struct pages_snapshot *snapshot;
   unsigned tree, depth;
+  const struct page *deleted_in; /* the last leaf whose neighbours have been checked */
   const struct page *path[PAGE_DEPTH_MAX];
   uint16_t at[PAGE_DEPTH_MAX];
 };

@@ -96,6 +96,7 @@ static int losses_count(const struct reader *r) {
     return ERR_CORRUPT;
   for (uint64_t number = 0; number < sums->count; number++) {
     const struct page_sum sum = sums_get(sums, number);
+    r->remains->unsure |= head->flawed || (sum.live && sum.table == PAGES_UNKNOWN_TABLE);
     if (!sum.live || sum.kind == PAGE_BRANCH || sum.table >= r->pages->table_count) continue;
     page_count++;
     r->remains->page_counts[sum.table]++;

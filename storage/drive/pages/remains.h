@@ -16,6 +16,7 @@ struct remains {
   void *arg;
   /* The pages that hold entries, and the lost ones. Both are known before the first callback. */
   uint64_t page_counts[PAGES_TREE_COUNT], lost_counts[PAGES_TREE_COUNT];
+  bool unsure; /* The damage is older than the sums, so more may be lost. */
 };
 
 /* Returns ERR_CORRUPT if the sums are unusable, or if most of the leaves are lost. */

@@ -22,7 +22,10 @@ struct page_sum {
 struct sums_head {
   uint64_t txn, total, total_before; /* The last is that of the transaction before. */
   uint32_t meta_crcs[2];
-  uint32_t page_bytes, crc;
+  uint16_t page_bytes;
+  uint16_t
+      flawed; /* The tree was damaged before it had sums, so they may lack some of its pages. */
+  uint32_t crc;
 };
 
 struct sums_file {

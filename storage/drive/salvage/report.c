@@ -171,8 +171,10 @@ static void say_bound(struct salvage *s, const char *words, struct slice key) {
 
 static void say_tree(struct salvage *s) {
   const uint64_t *pages = s->tree.page_counts, rows = s->drive.batch.counters.rows;
-  say(s, SALVAGE_TREE_DAMAGED ". Pages lost: %" PRIu64 ".\n", s->tree.page_count);
-  if (pages[STORE_ROWS])
+  say(s, SALVAGE_TREE_DAMAGED ". Pages lost: %" PRIu64 "%s.\n", s->tree.page_count,
+      s->tree.unsure ? " or more" : "");
+  const bool lost_rows = pages[STORE_ROWS] || s->tree.unsure;
+  if (lost_rows)
     say(s, "Versions lost with them: %" PRIu64 ". Older versions of their keys become current.\n",
         s->rows_before - MIN(rows, s->rows_before));
   struct byte_reader r = byte_reader_of(slice_of(s->tree.row_gaps.data, s->tree.row_gaps.len));
@@ -182,7 +184,7 @@ static void say_tree(struct salvage *s) {
     say_bound(s, " up to ", get_str16(&r));
     say(s, "\n");
   }
-  if (pages[STORE_ROWS] || pages[STORE_INLINE] || pages[STORE_PIECE] || pages[STORE_BLOB])
+  if (lost_rows || pages[STORE_INLINE] || pages[STORE_PIECE] || pages[STORE_BLOB])
     say(s, "After `kofn scrub start --wait`, `kofn lost list` names objects that lack data.\n");
   else if (!pages[STORE_CTX])
     say(s, "No object is lost.\n");
@@ -222,7 +224,7 @@ void salvage_report(struct salvage *s) {
     say(s, "The host does not remember the last transaction, so later ones may be missing.\n");
   else if (s->log_damaged)
     say(s, "No transaction that this host knows of is lost.\n");
-  if (s->shared && (s->lost_count || s->tree.page_count || unsure))
+  if (s->shared && (s->lost_count || s->tree.rebuilt || unsure))
     say(s, SALVAGE_WARNING
         " with --force, with an older copy, or if other drives are damaged too, --trust can also "
         "undo acknowledged changes in this drive's redundant pools. That includes buckets, users "

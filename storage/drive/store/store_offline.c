@@ -18,29 +18,10 @@ struct offline_call {
   int fd, err;
 };
 
-/* Checks that a table has as many entries as it says, in order. */
-static int table_walk(struct store_txn *txn, enum store_table table) {
-  struct store_cursor *c = nullptr;
-  struct slice k = {0}, v, last = {0};
-  uint64_t count = 0;
-  int err = store_cursor_open(txn, table, &c);
-  if (!c) return err;
-  err = store_cursor_seek(c, last, &k, &v);
-  for (; err == 0 && slice_cmp(last, k) < 0; count++) {
-    last = k;
-    err = store_cursor_next(c, &k, &v);
-  }
-  store_cursor_close(c);
-  return err == ERR_NOT_FOUND && count == store_count(txn, table) ? 0 : ERR_CORRUPT;
-}
-
 static void check_run(void *arg) {
   struct offline_call *c = arg;
-  struct store_txn *txn = nullptr;
   for (uint64_t position = 0; c->err == 0;) c->err = c->store->ops->scrub(c->store, &position);
-  if (c->err > 0) c->err = store_begin(c->store, false, &txn);
-  for (unsigned i = 0; i < STORE_TABLE_COUNT && c->err == 0; i++) c->err = table_walk(txn, i);
-  store_abort(txn);
+  c->err = MIN(c->err, 0);
 }
 
 /* Opens the index and reads all of it. It keeps a sound one open if there is a `ret_store`. */
@@ -85,6 +66,7 @@ static int rebuild_take(void *arg, unsigned table, struct slice key, struct slic
     table = key.data[0];
     key = slice_of(key.data + 1, key.len - 1);
     if (!table_is_copied(table) || !r->remains.lost_counts[table]) return 0;
+    if (r->remains.unsure) return 0; /* A release without copies may have run. */
   }
   int err = r->txn ? 0 : store_begin(r->store, true, &r->txn);
   if (err == 0) err = store_put(r->txn, table, key, value);
@@ -112,11 +94,13 @@ static void rebuild_run(void *arg) {
       remains_read(&(struct pages_options){tree_tables, TREE_TABLE_COUNT, data, sums}, &r->remains);
   if (r->err == 0 && r->txn) r->err = store_commit(TAKE(r->txn));
   store_abort(TAKE(r->txn));
-  const bool copied = r->remains.page_counts[TREE_COPIES] && !r->remains.lost_counts[TREE_COPIES];
+  const bool copied = r->remains.page_counts[TREE_COPIES] && !r->remains.lost_counts[TREE_COPIES] &&
+                      !r->remains.unsure;
   for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) {
     r->loss->page_counts[i] = copied && table_is_copied(i) ? 0 : r->remains.lost_counts[i];
     r->loss->page_count += r->loss->page_counts[i];
   }
+  r->loss->unsure = r->remains.unsure;
 }
 
 static int tree_rebuild(const char *path, uint64_t index_map_bytes, struct tree_loss *loss,
@@ -156,7 +140,7 @@ static bool tree_repair(const char *path, uint64_t index_map_bytes) {
   struct rebuild count = {path, .loss = &loss};
   struct store *store = nullptr;
   rebuild_run(&count);
-  if (count.err < 0 || loss.page_count) return false;
+  if (count.err < 0 || loss.page_count || loss.unsure) return false;
   if (store_lmdb_salvage(path, index_map_bytes, true, &loss, &store) < 0) return false;
   store->ops->close(store);
   const bool repaired = loss.rebuilt && !loss.page_count && store_lmdb_install(path) == 0;

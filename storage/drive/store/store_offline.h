@@ -27,6 +27,7 @@ _must_check_ int store_lmdb_copy(struct store *store, int fd);
 /* What a tree has lost with its damaged pages. The caller frees `row_gaps`. */
 struct tree_loss {
   bool rebuilt;
+  bool unsure; /* It may have lost more than these pages. */
   uint64_t page_counts[STORE_TABLE_COUNT], page_count;
   struct byte_writer row_gaps; /* pairs of str16: the keys around a lost page, or empty ones */
 };

@@ -123,6 +123,10 @@ static void fingers_close(struct lmdb_txn *t) {
   for (unsigned i = 0; i < TREE_TABLE_COUNT; i++) finger_close(t, i);
 }
 
+static void places_forget(struct lmdb_txn *t) {
+  for (unsigned i = 0; i < TREE_TABLE_COUNT; i++) t->places[i].depth = 0;
+}
+
 static void snapshot_end(struct lmdb_txn *t) {
   if (!t->has_snapshot) return;
   mdb_txn_reset(t->mdb);
@@ -175,7 +179,7 @@ static int txn_begin(struct store *store, bool write, struct store_txn **ret_txn
   struct store_lmdb *s = lmdb_of(store);
   struct lmdb_txn *t = write ? nullptr : kept_take(s);
   if (t && t->has_snapshot) {
-    pages_snapshot_renew(&t->snapshot);
+    if (pages_snapshot_renew(&t->snapshot)) places_forget(t);
     *ret_txn = &t->txn;
     return 0;
   }
@@ -194,7 +198,7 @@ static int txn_begin(struct store *store, bool write, struct store_txn **ret_txn
     return rc == MDB_READERS_FULL ? -ENOMEM : lmdb_err(rc);
   }
   pages_snapshot(s->pages, &t->snapshot);
-  for (unsigned i = 0; i < TREE_TABLE_COUNT; i++) t->places[i].depth = 0;
+  places_forget(t);
   t->era = era;
   t->has_snapshot = true;
   *ret_txn = &t->txn;

@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "storage/drive/pages/page.h"
@@ -93,7 +95,8 @@ int fdatasync(int fd) {
 struct work {
   struct store *store;
   struct model model;
-  unsigned missing_count, puts_in_ten;
+  unsigned missing_count;
+  unsigned amount; /* of a change: its puts in ten operations; of a drain: its keys */
   int err;
 };
 
@@ -105,7 +108,7 @@ static void work_change(void *arg) {
   for (unsigned i = 0; i < 100; i++) {
     const unsigned t = draw(ARRAY_LEN(tables)), key = draw(KEYS);
     const unsigned before = w->model.stamps[t][key];
-    const unsigned after = w->model.stamps[t][key] = draw(10) < w->puts_in_ten ? ++stamp : 0;
+    const unsigned after = w->model.stamps[t][key] = draw(10) < w->amount ? ++stamp : 0;
     const int err = after ? store_put(txn, tables[t], key_of(key), value_of(after))
                           : store_del(txn, tables[t], key_of(key));
     CHECK(err == (after || before ? 0 : ERR_NOT_FOUND));
@@ -145,8 +148,8 @@ static void work_scrub(void *arg) {
 }
 
 /* Runs the steps on the index. Returns false if the store reports damage. */
-static bool store_passes(void (*const steps[])(void *arg), unsigned puts_in_ten) {
-  struct work w = {.model = model, .puts_in_ten = puts_in_ten};
+static bool store_passes(void (*const steps[])(void *arg), unsigned amount) {
+  struct work w = {.model = model, .amount = amount};
   int err = store_lmdb_open(bed.path, MAP_BYTES, false, &w.store);
   for (; err == 0 && *steps; steps++) {
     err = w.store->ops->guarded(w.store, *steps, &w);
@@ -157,11 +160,10 @@ static bool store_passes(void (*const steps[])(void *arg), unsigned puts_in_ten)
   CHECK(err == 0 || err == STORE_DAMAGED || err == ERR_CORRUPT);
   return err == 0;
 }
-#define PASSES(puts_in_ten, ...) \
-  store_passes((void (*const[])(void *)){__VA_ARGS__, nullptr}, puts_in_ten)
+#define PASSES(amount, ...) store_passes((void (*const[])(void *)){__VA_ARGS__, nullptr}, amount)
 
 static void history_make(void) {
-  struct work w = {.puts_in_ten = 7};
+  struct work w = {.amount = 7};
   if (getpagesize() != PAGE) cr_skip_test("this machine has larger pages");
   bed_format(&bed);
   CHECK(store_lmdb_open(bed.path, MAP_BYTES, false, &w.store) == 0);
@@ -324,14 +326,95 @@ Test(damage, a_tree_without_sums_is_checked_for_its_structure) {
     if (!page_has_nodes(page, PAGE) || page->kind != PAGE_LEAF) continue;
     const struct page_node *node = page_node(page, 0);
     if (node->key_len != KEY_BYTES) continue;
-    /* the flag of duplicate keys, or a key that is above all others */
-    const size_t at = (size_t)((const uint8_t *)node - tree.bytes) + (page_in_test % 2 ? 4 : 8);
+    /* the flag of duplicate keys, a key that is above all others, or the number of nodes */
+    size_t at = (size_t)((const uint8_t *)node - tree.bytes) + (page_in_test % 2 ? 4 : 8);
+    if (page_in_test % 3 == 0) at = page_in_test * PAGE + offsetof(struct page, offsets_end);
     files_restore();
     file_store("data.mdb", &(uint8_t){tree.bytes[at] ^ 12}, 1, at);
     if (PASSES(0, work_scrub)) continue;
     file_store(INDEX_SUMS_FILE, no_head, sizeof no_head, 0);
-    CHECK(!PASSES(0, work_scrub));
+    CHECK(store_lmdb_check(bed.path, MAP_BYTES) == ERR_CORRUPT);
     tried_count++;
   }
   cr_assert_gt(tried_count, 10);
+}
+
+/* ---- damage that an open store meets ---- */
+
+static uint64_t ahead_s;
+
+int clock_gettime(clockid_t clock, struct timespec *ret) {
+  const int result = (int)syscall(SYS_clock_gettime, clock, ret);
+  ret->tv_sec += (time_t)ahead_s;
+  return result;
+}
+
+static void work_peek(void *arg) {
+  struct work *w = arg;
+  struct store_txn *txn = nullptr;
+  CHECK(store_begin(w->store, false, &txn) == 0);
+  for (unsigned t = 0; t < ARRAY_LEN(tables); t++) {
+    unsigned key = 0;
+    while (!w->model.stamps[t][key]) key++;
+    CHECK(store_get(txn, tables[t], key_of(key), &(struct slice){}) == 0);
+  }
+  store_abort(txn);
+}
+
+/* The walk begins in the leaf of the last read, so it would not pass the branches. */
+static void work_walk_later(void *arg) {
+  struct work *w = arg;
+  struct store_txn *txn = nullptr;
+  const uint16_t one_node = sizeof(struct page) + 2;
+  file_store("data.mdb", &one_node, 2, page_in_test * PAGE + offsetof(struct page, offsets_end));
+  ahead_s += 2;
+  CHECK(store_begin(w->store, false, &txn) == 0);
+  for (unsigned t = 0; t < ARRAY_LEN(tables); t++) {
+    struct store_cursor *c = nullptr;
+    struct slice k, v;
+    unsigned key = 0;
+    uint64_t count = 0;
+    while (!w->model.stamps[t][key]) key++;
+    CHECK(store_cursor_open(txn, tables[t], &c) == 0);
+    for (int err = store_cursor_seek(c, key_of(key), &k, &v); err == 0; count++)
+      err = store_cursor_next(c, &k, &v);
+    store_cursor_close(c);
+    CHECK(count == store_count(txn, tables[t]));
+  }
+  store_abort(txn);
+}
+
+Test(damage, a_kept_snapshot_checks_its_branches_again) {
+  unsigned noticed_count = 0;
+  for (page_in_test = PAGE_FIRST; page_in_test < tree.len / PAGE; page_in_test++) {
+    if (((const struct page *)(tree.bytes + page_in_test * PAGE))->kind != PAGE_BRANCH) continue;
+    files_restore();
+    noticed_count += !PASSES(0, work_peek, work_walk_later);
+  }
+  cr_assert_gt(noticed_count, 0);
+}
+
+/* Queues are emptied like this, and their first leaf then takes over the ones behind it. */
+static void work_drain(void *arg) {
+  struct work *w = arg;
+  struct store_txn *txn = nullptr;
+  CHECK(store_begin(w->store, true, &txn) == 0);
+  for (unsigned key = 0; key < w->amount; key++) {
+    CHECK(store_forget(txn, tables[0], key_of(key)) == 0);
+    w->model.stamps[0][key] = 0;
+  }
+  w->err = store_commit(txn);
+}
+
+Test(damage, deletions_check_the_pages_that_they_may_merge) {
+  static const uint8_t zeros[PAGE];
+  for (page_in_test = PAGE_FIRST; page_in_test < tree.len / PAGE; page_in_test++) {
+    const struct page *page = (const void *)(tree.bytes + page_in_test * PAGE);
+    if (!page_has_nodes(page, PAGE) || page->kind != PAGE_LEAF) continue;
+    const struct slice first = node_key(page_node(page, 0));
+    if (first.len != KEY_BYTES) continue;
+    files_restore();
+    file_store("data.mdb", zeros, PAGE, page_in_test * PAGE);
+    (void)PASSES(load_be32(first.data + KEY_BYTES - 4), work_drain, work_compare);
+  }
 }
