@@ -169,12 +169,19 @@ static void cache_add_huge(struct buf_pool *p, unsigned class) {
   for (uint64_t at = 0; at < bytes; at += each) cache_add(p, map + before + at, class);
 }
 
+static uint64_t short_share(const struct buf_pool *p) {
+  return p->budget >= BUF_SHARED_BUDGET_MIN ? p->budget / 16 : 0;
+}
+
 /* Returns ERR_SLOW_DOWN if the size can never be served, and ERR_UNAVAILABLE if it cannot now. */
 static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   if (size == 0 || size > p->budget) return ERR_SLOW_DOWN;
   unsigned class;
   uint64_t charge = charge_of(p, size, &class);
   if (charge > p->budget) return ERR_SLOW_DOWN; /* the budget ends within its last page */
+  const bool leaves_share = size > BUF_SHORT_BYTES && charge <= p->budget / 2;
+  if (leaves_share && p->out + charge + short_share(p) > p->budget + p->loan)
+    return ERR_UNAVAILABLE;
   void *data;
   if (class < BUF_CLASS_COUNT && list_empty(&p->free[class])) cache_add_huge(p, class);
   if (class < BUF_CLASS_COUNT && !list_empty(&p->free[class])) {
@@ -219,18 +226,28 @@ static void wait_expired(struct env_timer *t) {
   serve_waiters(p); /* the next one may want less */
 }
 
+/* Keeps the queue sorted by turn_ms. */
+static void wait_enqueue(struct buf_pool *p, struct env_buf_wait *w) {
+  struct list *next = &p->waiting;
+  w->turn_ms = env_now_ms(p->env) + (w->yields ? BUF_YIELD_MS : 0);
+  while (next->prev != &p->waiting &&
+         container_of(next->prev, struct env_buf_wait, link)->turn_ms > w->turn_ms)
+    next = next->prev;
+  list_push_back(next, &w->link);
+}
+
 bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w) {
   assert(!w->priv[0]);
   w->buf = (struct env_buf){0};
-  int err = list_empty(&p->waiting) || w->size > p->budget ? pool_take(p, w->size, &w->buf)
-                                                           : ERR_UNAVAILABLE;
+  const bool overtakes = w->size > p->budget || (w->size <= BUF_SHORT_BYTES && short_share(p));
+  int err = overtakes || list_empty(&p->waiting) ? pool_take(p, w->size, &w->buf) : ERR_UNAVAILABLE;
   if (err == 0) return true;
   w->priv[0] = p;
   w->priv[1] = WAIT_PENDING;
   list_init(&w->link);
   if (err == ERR_UNAVAILABLE) {
     stat_add(&p->waits, 1);
-    list_push_back(&p->waiting, &w->link);
+    wait_enqueue(p, w);
     w->timer.fire = wait_expired;
     if (w->wait_ms > 0) env_timer_start(p->env, &w->timer, w->wait_ms);
     return false;

@@ -3,9 +3,12 @@
  * The budget counts buffers that are handed out and buffers that are cached. Sizes are rounded up
  * to classes (4 KiB, then powers of two and one and a half times them); a buffer that comes back is
  * kept warm in its class, and given back to the kernel after BUF_IDLE_MS, or earlier where another
- * class needs the room. Waiters are served strictly in order. All calls must run on the loop's
- * thread. A request that waits for a buffer does not read its socket, so TCP slows the client
- * down.
+ * class needs the room. Waiters are served in order, unless they yield. All calls must run on the
+ * loop's thread. A request that waits for a buffer does not read its socket, so TCP slows the
+ * client down.
+ *
+ * A *short* buffer does not queue if there is room for it, and longer ones leave a sixteenth of the
+ * budget free. Long transfers therefore cannot delay requests for small objects.
  *
  * buf_pool_try may go beyond the budget with a *loan* from the host's reserve. What the pool has
  * not needed for BUF_LOAN_MS goes back. */
@@ -16,8 +19,11 @@
 
 #define BUF_IDLE_MS 10000
 #define BUF_LOAN_MS 100
+#define BUF_YIELD_MS 10000 /* for so long, later waiters overtake one that yields */
 #define BUF_PAGE_BYTES 4096u
 #define BUF_CLASS_COUNT 64
+#define BUF_SHORT_BYTES (48u << 10)      /* less than any stripe of the default unit */
+#define BUF_SHARED_BUDGET_MIN (4u << 20) /* A smaller budget has no share for short buffers. */
 
 struct buf_pool {
   struct env *env;                  /* timers and the clock; not its buffers */

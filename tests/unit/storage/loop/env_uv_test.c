@@ -288,6 +288,38 @@ static struct env_buf take(struct bed *b, size_t size) {
   return buf;
 }
 
+Test(env_buf, long_buffers_leave_a_share_to_short_ones) {
+  struct bed b;
+  struct env_buf held[15];
+  bed_open(&b, 4096 * KIB);
+  for (size_t i = 0; i < ARRAY_LEN(held); i++) held[i] = take(&b, 256 * KIB);
+  struct waiter stripe = waiter_of(&b, 64 * KIB, 0);
+  cr_assert(!env_buf_get(b.env, &stripe.wait));
+  struct env_buf small = take(&b, BUF_SHORT_BYTES);
+  env_buf_put(b.env, &small);
+  for (size_t i = 0; i < ARRAY_LEN(held); i++) env_buf_put(b.env, &held[i]);
+  run_until(&b, &stripe.ready);
+  env_buf_put(b.env, &stripe.wait.buf);
+  struct env_buf all = take(&b, 4096 * KIB);
+  env_buf_put(b.env, &all);
+  bed_close(&b);
+}
+
+Test(env_buf, a_wait_that_yields_is_overtaken) {
+  struct bed b;
+  bed_open(&b, 256 * KIB);
+  struct env_buf all = take(&b, 256 * KIB);
+  struct waiter slow = waiter_of(&b, 128 * KIB, 0), fast = waiter_of(&b, 128 * KIB, 0);
+  slow.wait.yields = true;
+  cr_assert(!env_buf_get(b.env, &slow.wait) && !env_buf_get(b.env, &fast.wait));
+  env_buf_put(b.env, &all);
+  run_until(&b, &slow.ready);
+  cr_assert(fast.ready && fast.order < slow.order);
+  env_buf_put(b.env, &slow.wait.buf);
+  env_buf_put(b.env, &fast.wait.buf);
+  bed_close(&b);
+}
+
 Test(env_buf, the_budget_is_never_exceeded_and_waiters_are_served_in_order) {
   struct bed b;
   bed_open(&b, 256 * KIB);
@@ -538,7 +570,7 @@ Test(buf_pool, a_busy_pool_fills_huge_pages_within_its_budget) {
   struct clock_env c = {.env = {&ops}, .now = 1000};
   struct buf_pool pool;
   struct env_buf_wait waits[COUNT] = {0};
-  buf_pool_init(&pool, &c.env, (uint64_t)COUNT * WINDOW, nullptr);
+  buf_pool_init(&pool, &c.env, (uint64_t)COUNT * WINDOW * 16 / 15 + 1, nullptr);
   for (int i = 0; i < COUNT; i++) {
     waits[i].size = WINDOW;
     cr_assert(buf_pool_get(&pool, &waits[i]));
