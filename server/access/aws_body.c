@@ -120,12 +120,18 @@ static void body_read(struct body *body, uint8_t *dst, size_t len, body_cb cb, v
 
 static void body_cancel(struct body *body) {
   struct aws_body *b = container_of(body, struct aws_body, body);
-  if (!b->reading) return;
-  body_fail(b, ERR_CANCELLED);
-  if (b->raw_reading) b->raw->ops->cancel(b->raw);
+  if (b->reading) body_fail(b, ERR_CANCELLED);
+  b->raw->ops->cancel(b->raw);
 }
 
-static const struct body_ops aws_body_ops = {body_read, body_cancel};
+static size_t body_await(struct body *body, struct body_want want, body_cb cb, void *arg) {
+  struct aws_body *b = container_of(body, struct aws_body, body);
+  if (!b->raw->ops->await) return BODY_ALL_ARRIVED;
+  want.left -= MIN(want.left, b->pending.len);
+  return b->raw->ops->await(b->raw, want, cb, arg);
+}
+
+static const struct body_ops aws_body_ops = {body_read, body_cancel, body_await};
 
 void aws_body_init(struct aws_body *b, struct env *env, struct body *raw,
                    enum aws_chunked_kind kind, uint64_t length) {

@@ -20,16 +20,21 @@ bool http_body_over(const struct http_exchange *ex) {
   }
 }
 
-bool http_body_skippable(const struct http_exchange *ex) {
+bool http_body_is_in_input(const struct http_exchange *ex) {
   const struct http_conn *conn = ex->req.conn;
-  if (ex->framing == HTTP_FRAMING_LENGTH)
-    return ex->left <= conn->in_len || ex->left - conn->in_len <= HTTP_DRAIN_BYTES_MAX;
+  if (ex->framing == HTTP_FRAMING_LENGTH) return ex->left <= conn->in_len;
   if (ex->framing != HTTP_FRAMING_CHUNKED) return true;
   struct http_chunked ahead = ex->chunked;
   struct slice in = {conn->in, conn->in_len};
   size_t n;
   return http_chunked_decode(&ahead, &in, nullptr, SIZE_MAX, &n) == 0 &&
          ahead.state == HTTP_CHUNK_DONE;
+}
+
+bool http_body_skippable(const struct http_exchange *ex) {
+  if (http_body_is_in_input(ex)) return true;
+  return ex->framing == HTTP_FRAMING_LENGTH &&
+         ex->left - ex->req.conn->in_len <= HTTP_DRAIN_BYTES_MAX;
 }
 
 void http_body_fail(struct http_exchange *ex, int err) {
@@ -41,7 +46,7 @@ void http_body_fail(struct http_exchange *ex, int err) {
 
 size_t http_body_direct(struct http_exchange *ex, uint8_t **ret_at) {
   struct http_read *r = &ex->read;
-  if (!r->active || r->done) return 0;
+  if (!r->active || r->done || !r->dst) return 0;
   uint64_t room = 0;
   if (ex->framing == HTTP_FRAMING_LENGTH) room = ex->left;
   if (ex->framing == HTTP_FRAMING_CHUNKED && ex->chunked.state == HTTP_CHUNK_DATA)
@@ -87,7 +92,7 @@ static int body_take(struct http_conn *conn, uint8_t *dst, size_t cap, size_t *r
 bool http_body_fill(struct http_conn *conn) {
   struct http_exchange *ex = conn->ex;
   struct http_read *r = &ex->read;
-  if (!r->active || r->done) return false;
+  if (!r->active || r->done || !r->dst) return false;
   if (ex->put_back.data) {
     r->got = MIN(r->len, ex->put_back.len - ex->put_back.at);
     memcpy(r->dst, ex->put_back.data + ex->put_back.at, r->got);
@@ -148,4 +153,5 @@ static void body_cancel(struct body *b) {
   http_conn_wake(ex->req.conn);
 }
 
-const struct body_ops http_body_ops = {.read = body_read, .cancel = body_cancel};
+const struct body_ops http_body_ops = {
+    .read = body_read, .cancel = body_cancel, .await = http_body_await};

@@ -37,6 +37,8 @@ static void input_save(struct http_conn *conn) {
   if (conn->in_len == 0) {
     free(TAKE(conn->buf));
     conn->buf_cap = 0;
+    conn->server->gather_bytes -= conn->gather_bytes;
+    conn->gather_bytes = 0;
     conn->in = nullptr;
     return;
   }
@@ -61,12 +63,12 @@ static size_t input_reserve(struct http_conn *conn) {
   assert(input_is_own(conn));
   if (conn->in != conn->buf) memmove(conn->buf, conn->in, conn->in_len);
   conn->in = conn->buf;
-  if (conn->buf_cap - conn->in_len < HTTP_INPUT_SMALL_BYTES / 4 &&
-      conn->buf_cap < HTTP_READ_BYTES) {
-    uint8_t *bigger = realloc(conn->buf, HTTP_READ_BYTES);
+  const size_t cap = MAX(HTTP_READ_BYTES, conn->gather_bytes);
+  if (conn->buf_cap - conn->in_len < HTTP_INPUT_SMALL_BYTES / 4 && conn->buf_cap < cap) {
+    uint8_t *bigger = realloc(conn->buf, cap);
     if (!bigger) return 0;
     conn->buf = bigger;
-    conn->buf_cap = HTTP_READ_BYTES;
+    conn->buf_cap = cap;
     conn->in = bigger;
   }
   return conn->buf_cap - conn->in_len;
@@ -77,6 +79,8 @@ static size_t input_room(const struct http_conn *conn) {
   const struct http_exchange *ex = conn->ex;
   switch (conn->phase) {
     case HTTP_PHASE_REQUEST:
+      if (http_body_is_awaited(ex))
+        return MIN(ex->wait.input_max - MIN(ex->wait.input_max, conn->in_len), HTTP_READ_BYTES);
       if (ex->read.active && !ex->read.done) break;
       if (!http_body_over(ex) || conn->in_len >= HTTP_AHEAD_BYTES_MAX) return 0;
       return HTTP_AHEAD_BYTES_MAX - conn->in_len;
@@ -208,6 +212,7 @@ static bool step_deliver(struct http_exchange *ex) {
   if (ex->read.active && ex->read.done) {
     struct http_read r = ex->read;
     ex->read = (struct http_read){0};
+    if (!r.dst) http_wait_release_socket(ex);
     r.cb(r.arg, r.err, r.err < 0 ? 0 : r.got);
     return true;
   }
@@ -427,7 +432,7 @@ void http_conn_start(struct http_conn *conn) {
 static void check_request(struct http_conn *conn, uint64_t now) {
   struct http_exchange *ex = conn->ex;
   uint64_t limit = conn->server->limits.body_timeout_ms;
-  if (ex->writing) {
+  if (ex->writing || http_sink_is_awaited(ex)) {
     size_t unsent = conn->transport.ops->unsent(&conn->transport);
     if (unsent < ex->seen_unsent) conn->moved_ms = now;
     ex->seen_unsent = unsent;

@@ -6,6 +6,7 @@
  *   msg.c     a request's head: finds its end, checks it, fills struct http_request
  *   body.c    a request's body: pulled by the handler, or skipped
  *   out.c     the answer: head, body, sink
+ *   wait.c    a handler that waits for its client without a buffer
  *   inner.c   a request that a handler makes for its client, without a connection
  *   relay.c   a request that another process answers
  *
@@ -43,13 +44,23 @@ enum http_framing { HTTP_FRAMING_NONE, HTTP_FRAMING_LENGTH, HTTP_FRAMING_CHUNKED
 
 /* A body read of the handler. */
 struct http_read {
-  uint8_t *dst;
+  uint8_t *dst; /* NULL for body_ops.await */
   size_t len, got;
   body_cb cb;
   void *arg;
   int err;
   bool active; /* the callback is owed */
   bool done;   /* and may run now */
+};
+
+/* The last `await` of the body or the sink. */
+struct http_wait {
+  struct env_timer timer;
+  struct body_want want;
+  uint64_t began_ms;
+  size_t arrived;    /* at the last look */
+  size_t input_max;  /* The connection gathers the body until its input has so many bytes. */
+  bool holds_socket; /* The socket does not report single bytes as readable. */
 };
 
 /* One request and its answer. Freed when the handler has answered, no callback is owed to it and
@@ -65,6 +76,7 @@ struct http_exchange {
   bool handled;  /* `handle` was called: callbacks may be owed */
   bool answered; /* http_respond, http_end or http_reset was called */
   bool gone_told;
+  struct http_wait wait;
 
   /* body */
   enum http_framing framing;
@@ -125,6 +137,7 @@ struct http_conn {
   size_t in_len;
   uint8_t *buf;
   size_t buf_cap;
+  size_t gather_bytes; /* its part of the server's, until the input is empty */
   struct http_scan scan;
   unsigned blank_lines;
   enum http_read_into into;
@@ -160,6 +173,7 @@ struct http_server {
   unsigned handles_open;
   struct list conns, awake, spare_conns, spare_exchanges;
   unsigned conns_open, conns_throttled, spare_conn_count, spare_exchange_count;
+  size_t gather_bytes; /* what inputs may hold of bodies that are awaited (wait.c) */
   struct env_timer sweep;
   uint64_t sweep_ms;
   bool draining, drained_told;
@@ -184,6 +198,14 @@ struct http_refusal {
 
 static inline struct http_exchange *http_exchange_of(const struct http_request *req) {
   return container_of(req, struct http_exchange, req);
+}
+
+static inline bool http_body_is_awaited(const struct http_exchange *ex) {
+  return ex->read.active && !ex->read.done && !ex->read.dst;
+}
+
+static inline bool http_sink_is_awaited(const struct http_exchange *ex) {
+  return ex->sink_active && !ex->sink_done && !ex->writing;
 }
 
 /* ---- server.c ---- */
@@ -234,6 +256,8 @@ _must_check_ int http_head_parse(struct http_exchange *ex, struct slice head,
 extern const struct body_ops http_body_ops;
 /* Returns whether the whole body was consumed from the connection. */
 bool http_body_over(const struct http_exchange *ex);
+/* Returns whether reading the rest of the body needs nothing from the socket. */
+bool http_body_is_in_input(const struct http_exchange *ex);
 /* Returns whether the rest of the body is certainly short enough to skip, which is never known of
  * chunks that have not arrived. Otherwise the answer must announce the close, or a proxy would send
  * another client's request on this connection and see it fail. */
@@ -246,6 +270,12 @@ bool http_body_fill(struct http_conn *conn);
 /* Drops body bytes; ERR_TOO_LARGE beyond HTTP_DRAIN_BYTES_MAX. */
 _must_check_ int http_body_skip(struct http_conn *conn);
 void http_body_fail(struct http_exchange *ex, int err);
+
+/* ---- wait.c ---- */
+size_t http_body_await(struct body *b, struct body_want want, body_cb cb, void *arg);
+size_t http_sink_await(struct sink *sink, size_t least, sink_cb cb, void *arg);
+/* Makes the socket report every byte again. */
+void http_wait_release_socket(struct http_exchange *ex);
 
 /* ---- out.c ---- */
 extern const struct sink_ops http_sink_ops;

@@ -225,7 +225,7 @@ static void sink_write(struct sink *sink, const struct slice *slices, unsigned c
   http_conn_wake(conn);
 }
 
-const struct sink_ops http_sink_ops = {.write = sink_write};
+const struct sink_ops http_sink_ops = {.write = sink_write, .await = http_sink_await};
 
 /* ---- the handler's calls ---- */
 

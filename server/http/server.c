@@ -86,6 +86,7 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
 
 void http_exchange_free(struct http_server *s, struct http_exchange *ex) {
   if (!ex) return;
+  if (ex->wait.timer.armed) env_timer_stop(s->env, &ex->wait.timer);
   if (ex->put_back.data) explicit_bzero(ex->put_back.data, ex->put_back.len);
   free(TAKE(ex->put_back.data));
   if (s->spare_exchange_count == HTTP_SPARE_EXCHANGES_MAX ||

@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-#include "config/base/base.h"
+#include "storage/loop/tcp_queue.h"
 
 /* The connection embeds this struct and sets `ops` and `events`. */
 struct transport {
@@ -49,6 +49,9 @@ struct transport_ops {
   int (*write)(struct transport *t, struct transport_write *w, uv_buf_t *bufs, unsigned count);
   /* Returns how many written bytes the client has not acknowledged yet. */
   size_t (*unsent)(struct transport *t);
+  /* These work as tcp_queue_unread and tcp_queue_room. They are NULL if there is no socket. */
+  struct tcp_unread (*unread)(struct transport *t, size_t wanted);
+  size_t (*room)(struct transport *t, size_t least);
   /* Ends the sending direction after the queued bytes. Reading goes on. */
   int (*shutdown)(struct transport *t);
   /* Closes now and fails the queued writes. With `reset` the client sees an error, not an end. */

@@ -58,14 +58,24 @@ static int tcp_write(struct transport *t, struct transport_write *w, uv_buf_t *b
   return uv_write(&w->req, stream_of(t), bufs, count, on_written);
 }
 
+static int fd_of(struct transport *t) {
+  uv_os_fd_t fd;
+  return uv_fileno((uv_handle_t *)&t->tcp, &fd) == 0 ? fd : -1;
+}
+
+static struct tcp_unread tcp_unread(struct transport *t, size_t wanted) {
+  return tcp_queue_unread(fd_of(t), wanted);
+}
+
+static size_t tcp_room(struct transport *t, size_t least) {
+  return tcp_queue_room(fd_of(t), least);
+}
+
 static size_t tcp_unsent(struct transport *t) {
   size_t n = uv_stream_get_write_queue_size(stream_of(t));
-  uv_os_fd_t fd;
   int queued = 0;
   /* Bytes that the kernel took may wait there for a slow client. */
-  if (uv_fileno((uv_handle_t *)&t->tcp, &fd) == 0 && ioctl(fd, SIOCOUTQ, &queued) == 0 &&
-      queued > 0)
-    n += (size_t)queued;
+  if (ioctl(fd_of(t), SIOCOUTQ, &queued) == 0 && queued > 0) n += (size_t)queued;
   return n;
 }
 
@@ -99,6 +109,8 @@ const struct transport_ops transport_tcp = {
     .read_stop = tcp_read_stop,
     .write = tcp_write,
     .unsent = tcp_unsent,
+    .unread = tcp_unread,
+    .room = tcp_room,
     .shutdown = tcp_shutdown,
     .close = tcp_close,
     .tls_version = tcp_tls_version,

@@ -439,6 +439,8 @@ struct tls_transport tls_transport_of(SSL_CTX *ctx, struct tls_stats *stats, boo
       .read_stop = tls_read_stop,
       .write = tls_write,
       .unsent = tls_unsent,
+      .unread = transport_tcp.unread,
+      .room = transport_tcp.room,
       .shutdown = tls_shutdown,
       .close = tls_close,
       .tls_version = tls_version,

@@ -141,13 +141,17 @@ static void post_body_read(struct body *b, uint8_t *dst, size_t len, body_cb cb,
 static void post_body_cancel(struct body *b) {
   struct post_op *p = container_of(b, struct post_op, body);
   p->cancelled = true;
-  if (p->reading)
-    p->op->source->ops->cancel(p->op->source);
-  else if (p->cb)
-    env_timer_start(post_env(p), &p->kick, 0);
+  p->op->source->ops->cancel(p->op->source);
+  if (!p->reading && p->cb) env_timer_start(post_env(p), &p->kick, 0);
 }
 
-static const struct body_ops post_body_ops = {.read = post_body_read, .cancel = post_body_cancel};
+static size_t post_body_await(struct body *b, struct body_want want, body_cb cb, void *arg) {
+  struct body *from = container_of(b, struct post_op, body)->op->source;
+  return from->ops->await ? from->ops->await(from, want, cb, arg) : BODY_ALL_ARRIVED;
+}
+
+static const struct body_ops post_body_ops = {
+    .read = post_body_read, .cancel = post_body_cancel, .await = post_body_await};
 
 /* ---- the answer ---- */
 

@@ -51,7 +51,8 @@ static void raw_read(struct body *b, uint8_t *dst, size_t len, body_cb cb, void 
   r->dst = dst, r->want = len, r->cb = cb, r->arg = arg;
 }
 static void raw_cancel(struct body *b) {
-  container_of(b, struct raw, body)->cancelled = true;
+  struct raw *r = container_of(b, struct raw, body);
+  r->cancelled = r->cb != nullptr;
 }
 static const struct body_ops raw_ops = {raw_read, raw_cancel};
 

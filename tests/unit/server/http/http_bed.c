@@ -14,6 +14,8 @@
 
 #define PIECE_BYTES 65536
 
+bool bed_awaits;
+
 void bed_check(bool ok, const char *file, int line, const char *what) {
   if (ok) return;
   fprintf(stderr, "%s:%d: failed: %s\n", file, line, what);
@@ -58,6 +60,8 @@ static void toy_free(struct toy *t) {
 static void toy_sent(void *arg, int err);
 
 static void toy_send(struct toy *t) {
+  if (bed_awaits && t->left && !t->req->sink.ops->await(&t->req->sink, PIECE_BYTES, toy_sent, t))
+    return;
   size_t n = (size_t)MIN(t->left, (uint64_t)PIECE_BYTES);
   for (size_t i = 0; i < n; i++) t->out[i] = bed_byte(t->total - t->left + i);
   t->slice = slice_of(t->out, n);
@@ -112,13 +116,26 @@ static void toy_body_over(struct toy *t) {
 
 static void toy_read(void *arg, int err, size_t n);
 
-static void toy_pull(struct toy *t) {
+static void toy_arrived(void *arg, int err, size_t n) {
+  struct toy *t = arg;
+  if (err < 0) {
+    toy_read(t, err, 0);
+    return;
+  }
+  CHECK(n >= t->piece);
   if (t->cap - t->len < t->piece) {
     t->cap = t->len + t->piece * 2 + 4096;
     t->data = realloc(t->data, t->cap);
     if (!t->data) abort();
   }
   t->req->body.ops->read(&t->req->body, t->data + t->len, t->piece, toy_read, t);
+}
+
+static void toy_pull(struct toy *t) {
+  const struct body_want want = {.least = t->piece, .most = t->piece};
+  struct body *body = &t->req->body;
+  const size_t n = bed_awaits ? body->ops->await(body, want, toy_arrived, t) : t->piece;
+  if (n) toy_arrived(t, 0, n);
 }
 
 static void toy_read(void *arg, int err, size_t n) {

@@ -21,6 +21,9 @@
 
 #include "server/http/http.h"
 
+/* If this is set, the handler awaits its client before each read and write. */
+extern bool bed_awaits;
+
 struct bed {
   pthread_t thread;
   struct http_limits limits;

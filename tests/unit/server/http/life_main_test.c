@@ -310,15 +310,16 @@ static void many_idle(void) {
 static const struct {
   const char *name;
   void (*run)(void);
+  bool also_awaited;
 } tests[] = {
     {"half close", half_close},
     {"death while the handler works", death_while_the_handler_works},
-    {"death in the body", death_in_the_body},
-    {"death in the answer", death_in_the_answer},
+    {"death in the body", death_in_the_body, true},
+    {"death in the answer", death_in_the_answer, true},
     {"header and idle timeouts", header_and_idle_timeouts},
-    {"body timeout", body_timeout},
-    {"slow readers", slow_readers},
-    {"cancelled reads", cancelled_reads},
+    {"body timeout", body_timeout, true},
+    {"slow readers", slow_readers, true},
+    {"cancelled reads", cancelled_reads, true},
     {"too many connections", too_many_connections},
     {"drain", drain},
     {"abort", abort_all},
@@ -336,6 +337,9 @@ int main(void) {
     printf("http life: %s\n", tests[i].name);
     fflush(stdout);
     tests[i].run();
+    bed_awaits = tests[i].also_awaited;
+    if (bed_awaits) tests[i].run();
+    bed_awaits = false;
   }
   printf("http life: %zu checks passed\n", ARRAY_LEN(tests));
   return 0;
