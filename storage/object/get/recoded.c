@@ -88,6 +88,11 @@ static void write_begin(struct sink *sink, const struct slice *slices, unsigned 
   env_work(r->o->env, &r->write.work);
 }
 
+static size_t write_await(struct sink *sink, size_t least, sink_cb cb, void *arg) {
+  struct sink *out = container_of(sink, struct recoded, inner.sink)->out;
+  return out->ops->await ? out->ops->await(out, least, cb, arg) : SIZE_MAX;
+}
+
 static int inner_start(struct recoded *r) {
   struct get_stream_args *args = &r->inner.args;
   args->avoid = r->search.avoid;
@@ -124,7 +129,7 @@ static void inner_ended(void *arg, int err, bool sent_any, uint32_t bad) {
 
 int recoded_start(struct object_layer *o, const struct get_stream_args *args,
                   struct recoded **ret_recoded) {
-  static const struct sink_ops ops = {write_begin};
+  static const struct sink_ops ops = {write_begin, write_await};
   const struct row *row = args->row;
   const struct id128 id = instance_blob(&args->place->bucket, &row->data_id);
   const struct seal_blob blob = stripe_seal_blob(&id, args->part);

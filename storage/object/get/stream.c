@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "storage/object/get/recoded.h"
+#include "storage/object/quorum/stripe_load.h"
 #include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
@@ -20,7 +21,7 @@ struct get_stream {
   uint32_t tag_len;    /* at the end of each unit */
   uint64_t per_stripe; /* object bytes in a full stripe */
   struct stripe_reader *reader;
-  struct flow flow;
+  struct flow own_flow, *flow;
   struct sink *sink;
   get_stream_cb cb;
   void (*step)(void *arg, bool asked_all);
@@ -32,7 +33,8 @@ struct get_stream {
   struct slice slices[SINK_SLICES_MAX]; /* of the write that goes on */
   unsigned slice_count;
   uint64_t write_bytes;
-  bool reading, writing, sent_any;
+  bool reading, sent_any;
+  bool writing; /* a write or an `await` of the sink is pending */
   int err;
   bool ciphered;
   struct cipher cipher;
@@ -120,9 +122,31 @@ static void stream_window(void *arg, int err, struct stripe_window *window) {
   stream_advance(s);
 }
 
+static void stream_awaited(void *arg, int err) {
+  struct get_stream *s = arg;
+  s->writing = false;
+  if (s->err == 0) s->err = err;
+  stream_advance(s);
+}
+
+/* Returns how many of the `left` stripes may be read now. */
+static uint64_t stream_allowed(struct get_stream *s, uint64_t left) {
+  const unsigned window = flow_window_stripes(nullptr, &s->geometry.profile, left);
+  if (!s->sink->ops->await ||
+      env_buf_is_plentiful(s->o->env, stripe_load_bytes(&s->geometry, s->next_stripe, window)))
+    return left;
+  if (s->writing) return 0;
+  const uint64_t rest = s->end - s->at;
+  const size_t room = s->sink->ops->await(s->sink, MIN(s->per_stripe, rest), stream_awaited, s);
+  s->writing = room == 0;
+  return room >= rest ? left : room / s->per_stripe;
+}
+
 static void stream_read(struct get_stream *s) {
   uint64_t left = s->stripes_end - s->next_stripe;
-  if (left == 0 || s->reading || s->held == WINDOWS_MAX) return;
+  if (left == 0 || s->reading || s->held == WINDOWS_MAX || (s->writing && s->held == 0)) return;
+  s->flow->room = stream_allowed(s, left);
+  if (s->flow->room == 0) return;
   if (s->held > 0) {
     s->reading = stripe_reader_read_ahead(s->reader, s->next_stripe, left);
     return;
@@ -278,7 +302,8 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
     return err;
   }
   stripe_reader_avoid(s->reader, args->avoid);
-  stripe_reader_flow(s->reader, args->flow ? args->flow : &s->flow);
+  s->flow = args->flow ? args->flow : &s->own_flow;
+  stripe_reader_flow(s->reader, s->flow);
   if (args->early)
     get_stream_expect(s);
   else

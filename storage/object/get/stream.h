@@ -6,7 +6,8 @@
  * The reader itself opens sealed units, because it must replace those that fail. A blob that
  * was sealed in another shape takes the way of recoded.h.
  * A stream holds at most two windows, and never waits for a buffer while it holds one. Its reader
- * may fetch further ones (quorum/flow.h). */
+ * may fetch further ones (quorum/flow.h). Unless buffers are plentiful, it awaits the sink
+ * (body.h) and then reads only the stripes that the sink takes at once. */
 #ifndef KOFN_STORAGE_OBJECT_GET_STREAM_H
 #define KOFN_STORAGE_OBJECT_GET_STREAM_H
 

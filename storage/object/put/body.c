@@ -7,7 +7,8 @@
  * Buffers: the first is waited for; the second is only taken where it is free right now, because a
  * PUT that waits for it while it holds the first could be one of many that wait for each other. A
  * window that was staged gives its buffer back while the other is still being read, so that a slow
- * client holds one.
+ * client holds one. Unless buffers are plentiful it holds none: the PUT awaits the bytes (body.h),
+ * and its next window has only the stripes that have arrived.
  *
  * Each window costs some twenty thread switches and a disk write for each drive, whatever its size.
  * A long and fast body therefore gets *wide* windows while the loop has few long bodies and
@@ -73,6 +74,7 @@ static unsigned put_window_stripes(const struct object_put *put) {
 void put_body_shape(struct object_put *put) {
   put->shape.stripes = put_window_stripes(put);
   put->shape.stride = put->profile.unit_bytes;
+  put->body.read_ms = env_now_ms(put->env);
   if (!put->args.body) put->body.ended = true;
   if (!put_length_known(put)) return;
   struct stripe_geometry g = put_geometry(put, put->body.length);
@@ -89,8 +91,13 @@ static size_t put_buffer_of(const struct object_put *put, unsigned stripes) {
   return (size_t)stripes * profile_n(&put->profile) * put->shape.stride;
 }
 
+/* Returns the stripes of the next window, unless it becomes a wide one. */
+static unsigned put_next_stripes(const struct object_put *put) {
+  return put->body.arrived ?: put->shape.stripes;
+}
+
 static size_t put_buffer_size(const struct object_put *put) {
-  return put_buffer_of(put, put->shape.stripes);
+  return put_buffer_of(put, put_next_stripes(put));
 }
 
 unsigned put_window_room(const struct object_put *put, const struct put_window *w) {
@@ -107,7 +114,7 @@ static size_t put_window_capacity(const struct object_put *put, const struct put
  * towards the end, where no further one hides their time and a late drive holds their buffers. */
 static uint64_t put_wide_bytes(const struct object_put *put) {
   if (put->body.seq < PUT_WINDOWS || !put_length_known(put) || put->place.background) return 0;
-  if (put->o->long_puts > WIDE_UPLOADS_MAX) return 0;
+  if (put->o->long_puts > WIDE_UPLOADS_MAX || put->body.arrived) return 0;
   /* A window waits for its last byte, and a full line never makes up for that. */
   if (key_place_farthest(&put->place)->round_trip_ms > WIDE_ROUND_TRIP_MS_MAX) return 0;
   uint64_t took_ms = MAX(env_now_ms(put->env) - put->body.read_ms, 1);
@@ -121,7 +128,7 @@ static uint64_t put_wide_bytes(const struct object_put *put) {
 static void put_window_fit(struct object_put *put, struct put_window *w) {
   uint64_t most = MIN(put_wide_bytes(put) / stripe_data_bytes(&put->profile), PEER_UNITS_MAX);
   size_t spare = env_buf_spare(put->env) + w->buf.size;
-  unsigned stripes = put->shape.stripes;
+  unsigned stripes = put_next_stripes(put);
   while (2 * stripes <= most && WIDE_SPARE_TIMES * put_buffer_of(put, 2 * stripes) <= spare)
     stripes *= 2;
   struct env_buf fitting;
@@ -130,7 +137,7 @@ static void put_window_fit(struct object_put *put, struct put_window *w) {
   if (env_buf_try(put->env, size, &fitting)) { /* The old one stays warm for the next upload. */
     env_buf_put(put->env, &w->buf);
     w->buf = fitting;
-  } else if (size < w->buf.size) {
+  } else if (size <= w->buf.size / 2) {
     env_buf_shrink(put->env, &w->buf, size);
   }
 }
@@ -146,6 +153,49 @@ static void put_buf_ready(struct env_buf_wait *wait, int err) {
   put_unref_advance(put);
 }
 
+/* Narrows the next window. A body for segments is then staged; one for the index stays whole. */
+static void put_window_narrow(struct object_put *put, unsigned stripes) {
+  if (put->shape.appended && stripes < put->shape.stripes) {
+    put->shape.appended = put->shape.is_inline = false;
+    put->shape.stripes = MIN(put->shape.stripes, put_window_stripes(put));
+  }
+  put->body.arrived = put->shape.is_inline ? put->shape.stripes : MIN(stripes, put->shape.stripes);
+}
+
+static void put_body_arrived(struct object_put *put, size_t bytes) {
+  put_window_narrow(put, (unsigned)MIN(bytes / put_stripe_bytes(put), put->shape.stripes));
+}
+
+static void put_body_awaited(void *arg, int err, size_t n) {
+  struct object_put *put = arg;
+  put->body.reading = false;
+  if (put->body.err == 0) put->body.err = err;
+  if (put->body.err == 0) put_body_arrived(put, n);
+  put_unref_advance(put);
+}
+
+/* Returns true if the PUT may take a buffer for its next window. */
+static bool put_body_await(struct object_put *put) {
+  struct body *body = put->args.body;
+  if (!body->ops->await || put->body.arrived || put->body.on_heap ||
+      env_buf_is_plentiful(put->env, put_buffer_size(put)))
+    return true;
+  const struct body_want want = {
+      .least = put_stripe_bytes(put),
+      .most = put->shape.stripes * put_stripe_bytes(put),
+      .left = put_length_known(put) ? put->body.length - put->body.size : 0};
+  const size_t bytes = body->ops->await(body, want, put_body_awaited, put);
+  if (bytes) {
+    put_body_arrived(put, bytes);
+    return true;
+  }
+  put->body.reading = true;
+  put_ref(put);
+  for (unsigned i = 0; i < PUT_WINDOWS; i++)
+    if (put->windows[i].state == WINDOW_FREE) put_window_release(put, &put->windows[i]);
+  return false;
+}
+
 static bool put_window_buffer(struct object_put *put, struct put_window *w) {
   if (w->buf.data) return true;
   struct put_window *other = put_window_of(put, put->body.seq + 1);
@@ -156,9 +206,12 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
   }
   if (other->buf.data)
     return !put->body.on_heap && env_buf_try(put->env, put_buffer_size(put), &w->buf);
-  /* The first buffer is a whole window where memory is plentiful, else one stripe. That choice is
-   * the least width of all later windows. */
-  if (put->body.seq == 0) {
+  /* The buffer is a whole window where memory is spare, else one stripe. Unless the body was
+   * awaited, the first choice is the least width of all later windows. */
+  if (put->body.arrived) {
+    if (env_buf_try(put->env, put_buffer_size(put), &w->buf)) return true;
+    put_window_narrow(put, 1);
+  } else if (put->body.seq == 0) {
     if (env_buf_try(put->env, put_buffer_size(put), &w->buf)) return true;
     if (put->shape.appended && put->shape.stripes > 1)
       put->shape.appended = put->shape.is_inline = false;
@@ -174,8 +227,13 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
     if (!w->buf.data) put->body.err = -ENOMEM;
     return w->buf.data != nullptr;
   }
-  put->body.buf_wait = (struct env_buf_wait){
-      .ready = put_buf_ready, .size = put_buffer_size(put), .wait_ms = put->o->buffer_wait_ms};
+  const bool slow = put->body.arrived && env_now_ms(put->env) - put->body.read_ms > FLOW_SLOW_MS;
+  /* A PUT must not fail because it lets others go first, or has given its buffer back. */
+  const bool patient = slow || (put->body.arrived && put->body.seq > 0);
+  put->body.buf_wait = (struct env_buf_wait){.ready = put_buf_ready,
+                                             .size = put_buffer_size(put),
+                                             .wait_ms = patient ? 0 : put->o->buffer_wait_ms,
+                                             .yields = slow};
   if (env_buf_get(put->env, &put->body.buf_wait)) {
     w->buf = put->body.buf_wait.buf;
     return true;
@@ -251,12 +309,15 @@ static void put_body_read(struct object_put *put) {
     put->body.read_len = 1;
   } else {
     struct put_window *w = put_window_of(put, put->body.seq);
-    if (w->state != WINDOW_FREE || !put_window_buffer(put, w)) return;
+    if (w->state != WINDOW_FREE || !put_body_await(put) || !put_window_buffer(put, w)) return;
     if (!put->body.on_heap) put_window_fit(put, w);
     w->state = WINDOW_READING;
     dst = w->buf.data;
     put->body.read_ms = env_now_ms(put->env);
     put->body.read_len = put_window_capacity(put, w);
+    if (put->body.arrived)
+      put->body.read_len = MIN(put->body.read_len, put->body.arrived * put_stripe_bytes(put));
+    put->body.arrived = 0;
     if (put_length_known(put))
       put->body.read_len = MIN(put->body.read_len, put->body.length - put->body.size);
   }

@@ -152,11 +152,13 @@ struct put_body {
   uint64_t seq;    /* windows read so far */
   uint64_t length; /* as declared, or BODY_LENGTH_UNKNOWN */
   uint64_t size;   /* bytes read so far */
-  bool ended, reading;
+  bool ended;
+  bool reading; /* a read or an `await` of the body is pending */
   bool probing; /* the running read asks for one byte beyond `length`, into `probe` */
   uint8_t probe;
   size_t read_len;  /* bytes that the running or the last read asks for */
-  uint64_t read_ms; /* when that read began */
+  uint64_t read_ms; /* when that read began, or else the body */
+  unsigned arrived; /* stripes that body_ops.await has found for the next read, or 0 */
   struct env_buf_wait buf_wait;
   bool buf_waiting;
   bool on_heap; /* Its buffers are not from the pool. */

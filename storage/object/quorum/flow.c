@@ -1,6 +1,8 @@
 /* flow.c: see flow.h. */
 #include "storage/object/quorum/flow.h"
 
+#include "storage/object/quorum/stripe_load.h"
+
 #define FIRST_INTERVAL_MS 8 /* a window on 1 Gbit/s */
 #define DELAY_MS_MIN 3 /* A shorter one is work of the CPUs, which working ahead cannot hide. */
 #define SPARE_TIMES 4
@@ -45,6 +47,17 @@ bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_
   /* The number of windows is rounded to the nearest. */
   if (4 * delay_ms < (2 * ahead + 1) * interval_ms) return false;
   return env_buf_spare(o->env) >= SPARE_TIMES * buffer_bytes;
+}
+
+bool flow_allows_read(const struct flow *p, struct object_layer *o, const struct key_place *place,
+                      size_t buffer_bytes) {
+  return flow_allows(p, o, place, p->ahead, buffer_bytes) &&
+         env_buf_is_plentiful(o->env, buffer_bytes);
+}
+
+unsigned flow_window_stripes(const struct flow *p, const struct profile *profile, uint64_t left) {
+  if (p && p->room) left = MIN(left, p->room);
+  return (unsigned)MIN(left, stripe_load_stripes_max(profile));
 }
 
 size_t flow_call_begin(struct object_layer *o, const struct peer_request *req) {

@@ -66,7 +66,6 @@ struct stripe_reader {
   uint64_t read_first, read_count;
   uint64_t read_end; /* behind the last stripe that was asked for or is expected */
   struct env_buf_wait wait;
-  unsigned wait_stripes;
   struct env_timer ending; /* delivers end_err from a clean stack */
   int end_err;
   struct stripe_load *load;
@@ -520,7 +519,7 @@ static void buffer_ready(struct env_buf_wait *w, int err) {
   r->o->starved -= !r->place.background;
   w->buf = (struct env_buf){0};
   if (err == 0 && r->state == READER_BUFFER) {
-    load_start(r, &buf, r->wait_stripes);
+    load_start(r, &buf, 1);
     return;
   }
   if (err == 0) env_buf_put(r->o->env, &buf);
@@ -531,7 +530,7 @@ static void buffer_ready(struct env_buf_wait *w, int err) {
 }
 
 static bool buffer_try(struct stripe_reader *r) {
-  unsigned stripes = (unsigned)MIN(r->read_count, stripe_load_stripes_max(&r->geometry.profile));
+  unsigned stripes = flow_window_stripes(r->flow, &r->geometry.profile, r->read_count);
   struct env_buf buf;
   size_t bytes = stripe_load_bytes(&r->geometry, r->read_first, stripes);
   if (!env_buf_try(r->o->env, bytes, &buf)) return false;
@@ -546,8 +545,8 @@ static void buffer_start(struct stripe_reader *r) {
   /* Before the first window the caller can still say 503; later a wait beats a broken answer. */
   r->wait.wait_ms = r->started ? 0 : r->o->buffer_wait_ms;
   r->wait.size = stripe_load_bytes(&r->geometry, r->read_first, 1);
+  r->wait.yields = r->started && flow_is_slow(r->flow, env_now_ms(r->o->env));
   r->wait.ready = buffer_ready;
-  r->wait_stripes = 1;
   r->waiting = true;
   r->o->starved += !r->place.background;
   if (env_buf_get(r->o->env, &r->wait)) buffer_ready(&r->wait, 0);
@@ -620,7 +619,7 @@ void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t coun
     unsigned stripes = (unsigned)MIN(count, stripe_load_stripes_max(&r->geometry.profile));
     size_t bytes = stripe_load_bytes(&r->geometry, first, stripes);
     struct env_buf buf;
-    if (!flow_allows(r->flow, r->o, &r->place, r->flow->ahead, bytes)) return;
+    if (!flow_allows_read(r->flow, r->o, &r->place, bytes)) return;
     struct stripe_load *l =
         env_buf_try(r->o->env, bytes, &buf) ? load_new(r, &buf, first, stripes) : nullptr;
     if (!l) return;
