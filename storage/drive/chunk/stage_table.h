@@ -16,7 +16,7 @@
 #include "storage/drive/chunk/pending_entry.h"
 #include "storage/drive/chunk/stage_memory.h"
 
-#define STAGES_MAX 1024 /* per drive; each may hold a file descriptor */
+#define STAGES_MAX 8192 /* per drive; each slow upload has one, which may hold a descriptor */
 #define STAGE_BUCKETS 1024
 
 enum stage_state { STAGE_OPEN, STAGE_SEALED };
