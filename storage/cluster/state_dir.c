@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "codec/sum/crc32c.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
@@ -182,6 +183,25 @@ static bool incarnations_from_json(const json_t *root, struct state *s) {
   return ok;
 }
 
+static int crc_add(const char *text, size_t len, void *arg) {
+  uint32_t *crc = arg;
+  *crc = crc32c(*crc, text, len);
+  return 0;
+}
+
+/* The CRC covers the members in their order, without white space. Returns -1 if memory runs out. */
+static json_int_t document_crc(const json_t *root) {
+  uint32_t crc = 0;
+  return json_dump_callback(root, crc_add, &crc, JSON_COMPACT) < 0 ? -1 : (json_int_t)crc;
+}
+
+/* Removes the member "crc" and checks it. Releases up to 0.5.0 neither write nor keep it. */
+static bool document_take_crc(json_t *root) {
+  json_auto_t *stored = json_incref(json_object_get(root, "crc"));
+  json_object_del(root, "crc");
+  return !stored || json_integer_value(stored) == document_crc(root);
+}
+
 /* Returns text that the caller frees, or NULL if memory runs out. */
 static char *state_to_json(const struct state *s) {
   json_t *root = json_object(), *drives = json_array();
@@ -212,6 +232,8 @@ static char *state_to_json(const struct state *s) {
   unsigned written = (unsigned)json_array_size(drives);
   json_object_set_new(root, "drives", drives);
   bool whole = written == s->drive_count && incarnations_to_json(s, root);
+  const json_int_t crc = document_crc(root);
+  whole = whole && crc >= 0 && json_object_set_new(root, "crc", json_integer(crc)) == 0;
   char *text = whole ? json_dumps(root, JSON_INDENT(2)) : nullptr;
   json_decref(root);
   return text;
@@ -430,6 +452,7 @@ static int read_state(struct state_dir *dir, struct drive_error *e) {
     json_error_t json_err;
     json_auto_t *root = json_loadb(text, (size_t)len, JSON_REJECT_DUPLICATES, &json_err);
     const char *wrong = root ? state_from_json(root, &dir->state) : json_err.text;
+    if (!wrong && !document_take_crc(root)) wrong = "it fails its checksum";
     if (wrong) err = damaged(e, dir, wrong);
   }
   free(text);

@@ -3,7 +3,7 @@
  * The state records the host's cluster, an interrupted first start, the drives that are out of
  * service, and the last known ids and boot counters of all drives (docs/internals/protocol.md 10).
  * An flock admits one process at a time. The file is replaced atomically, also on a full disk
- * (config/util/state_file.h). */
+ * (config/util/state_file.h). It has a CRC, because a changed id would blame a sound drive. */
 #ifndef KOFN_STORAGE_CLUSTER_STATE_DIR_H
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 

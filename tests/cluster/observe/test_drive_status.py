@@ -50,7 +50,7 @@ def test_usable_space_with_host_offline(work):
             assert usable(unasked, 16 * MIB) == pytest.approx(offline, abs=MIB)
             unasked.kill()
             state = unasked.dir / "state/state.json"
-            state.write_text(state.read_text().replace("room_bytes", "never_measured"))
+            state.write_text(state.read_text().replace("room_bytes", "never_measured").replace('"crc"', '"edited"'))
             c.wait_ready([unasked.start()])
             eventually("an upper bound", lambda: "space: 16.0 MiB used, at most 1." in kofn(unasked, "status"))
             assert status(unasked)["summary"]["usable_bytes"] is None

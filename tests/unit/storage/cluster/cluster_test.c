@@ -322,6 +322,9 @@ Test(cluster, a_damaged_state_is_refused) {
       "sed 's/\"cluster_id\": \"../\"cluster_id\": \"/' kept > state-0/state.json",
       "sed 's/n0.d1/n0\\/d0/' kept > state-0/state.json",
       "grep -v canonical kept > state-0/state.json",
+      "sed 's/\"boot_counter\": 1/\"boot_counter\": 3/' kept > state-0/state.json",
+      "sed 's/\"cluster_id\": \"..../\"cluster_id\": \"0000/' kept > state-0/state.json",
+      "sed 's/zone n0/zone n1/' kept > state-0/state.json",
   };
   for (unsigned i = 0; i < ARRAY_LEN(damages); i++) {
     cluster_bed_sh(&b, "%s; ! cmp -s kept state-0/state.json", damages[i]);
