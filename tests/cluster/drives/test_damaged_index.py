@@ -1,0 +1,100 @@
+"""test_damaged_index.py: one flipped bit at a row in the index of a stopped drive costs no object, and no host."""
+import signal
+
+import pytest
+
+from heal_bed import B, drives, start, status, stored, whole
+from index_pages import pages_of
+from plan_bed import apply, file_of, moves
+from program import kofn
+from wire import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
+
+COUNT = 600
+# Each is an offset in the row's node, and a bit.
+DUPLICATES = 4, 0x04  # With this flag, LMDB follows a null pointer.
+KEY_LENGTH = 6, 0x40  # The key cannot be decoded.
+CONTEXT = 15, 0x01  # The row seems to be another bucket's, which ends a walk and misleads a search.
+
+
+def damage(drive, offset, bit):
+    """Hits an early row that is in the middle of its leaf, where every search in that leaf begins."""
+    for page in (page for page in pages_of(drive) if page.table == "row" and len(page.keys) == len(page.nodes) > 2):
+        row, after = page.keys[(len(page.keys) - 1) // 2:][:2]
+        if b"object" in row and after.startswith(row):  # A row's C flag follows it.
+            with open(drive / "index/data.mdb", "r+b") as index:
+                index.seek(page.nodes[row] + offset)
+                changed = index.read(1)[0] ^ bit
+                index.seek(page.nodes[row] + offset)
+                index.write(bytes([changed]))
+            return
+    raise AssertionError("no leaf has a row in its middle")
+
+
+def check(store):
+    store.check()
+    assert store.c.list_keys(B) == sorted(path.split("/")[2] for path in store.bodies)
+
+
+def scrub(store):
+    """A scrub that meets the damage is interrupted. The one after the repair must read every row."""
+    host = store.host
+
+    def is_complete():
+        assert host.alive(), f"the host has ended with {host.process.returncode}"
+        if status(host)["summary"]["verdict"] != "healthy" or kofn(host, "scrub", "start", ends=None).returncode:
+            return False
+        eventually("the scrub ends", lambda: not any(d.get("scrub", {"runs": d["up"]})["runs"]
+                                                     for d in drives(host).values()))
+        return all(d.get("scrub", {}).get("rows_read", 0) >= COUNT for d in drives(host).values()
+                   if d["state"] != "gone")
+    eventually("a scrub reads every row", is_complete)
+
+
+def rebalance(store):
+    """A new drive takes the place of the damaged one."""
+    c, host = store.c, store.host
+    host.drives[0] = host.dir / "new"
+    host.drives[0].mkdir()
+    c.write_config(host)
+    eventually("the file is applied", lambda: apply(c, file_of(c), "--force", ends=None).returncode == 0)
+    eventually("the rebalance ends", lambda: not (now := moves(c))["slots_left"] and not now["slots_moving"], 120)
+
+
+def move(store):
+    eventually("the bucket moves",
+               lambda: kofn(store.host, "bucket", "move", B, "other", "--wait", "--force", ends=None).returncode == 0)
+
+
+CASES = {"read_follows_null": (2, 1, DUPLICATES, check),
+         "scrub_follows_null": (2, 1, DUPLICATES, scrub),
+         "scrub_ends_early": (2, 1, CONTEXT, scrub),
+         "scrub_stalls": (2, 1, KEY_LENGTH, scrub),
+         "rebalance_ends_early": (2, 1, CONTEXT, rebalance),
+         "mirror_hides_objects": (1, 1, CONTEXT, check),
+         "move_from_mirror_ends_early": (1, 1, CONTEXT, move),
+         "move_from_lone_drive_ends_early": (1, 0, CONTEXT, move)}
+
+
+@pytest.mark.parametrize(("k", "m", "flipped", "meet"), CASES.values(), ids=CASES)
+def test_flipped_bit(k, m, flipped, meet):
+    """The host repairs the drive unasked. Afterwards everything is readable, also without another drive"""
+    pools = [(name, f"{k}+{m}", "") for name in ("default", "other")]
+    with stored("1 host", drives_per_host=k + m, pools=pools, repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", COUNT, (3000,))
+        whole(c)
+        assert host.kill(signal.SIGTERM) == 0
+        damage(host.drives[0], *flipped)
+        start(c, host)
+        meet(store)
+        if meet is check:  # After a rebalance or a move, a scrub would hide what they have left out.
+            scrub(store)
+        eventually("the status is healthy", lambda: status(host)["summary"]["verdict"] == "healthy")
+        whole(c)
+        if m:
+            assert host.kill(signal.SIGTERM) == 0
+            host.drives[-1].rename(host.dir / "pulled")
+            start(c, host)
+        check(store)
