@@ -117,7 +117,7 @@ TIER_2 = (
           "tests/package.json", "tests/s3/"),
     proofs("hosts", "pulls heal members black_box storms",
            f"{QUORUMS} storage/maintain/heal/ storage/maintain/rebalance/ storage/cluster/* storage/net/"),
-    proofs("drives", "kills power_cuts io_errors full_drive",
+    proofs("drives", "kills power_cuts io_errors full_drive damage",
            f"{DISKS} storage/drive/maintain/ storage/cluster/state_dir"),
     proofs("ports", "https tls_scan proxies alerts",
            "server/http/ server/tls/ server/admin/metrics/ docker/monitoring/ docs/deploy/proxies.md "

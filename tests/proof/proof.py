@@ -26,8 +26,8 @@ import blocks
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-SUITES = ("kills", "pulls", "power_cuts", "io_errors", "full_drive", "heal", "members", "black_box", "storms",
-          "https", "tls_scan", "proxies", "alerts")
+SUITES = ("kills", "pulls", "power_cuts", "io_errors", "full_drive", "damage", "heal", "members", "black_box",
+          "storms", "https", "tls_scan", "proxies", "alerts")
 # These mostly wait, so their short forms run beside the others. The whole forms report times, and run one at a time.
 WAITING = ("pulls", "heal", "members", "https", "tls_scan", "proxies", "alerts")
 SKIPPED = 77
