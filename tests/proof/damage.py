@@ -7,6 +7,7 @@ follows the advice of the status. At last the trial pulls as many other drives a
 
 No host may die. With redundancy, every GET and list must be right at once. A lone drive must never give wrong bytes,
 may lose only what the damage can have hit, and must report the loss before a client gets a 404 or an older value.
+If the damaged page has a bucket's record, the trial ends once `kofn lost list` names that loss.
 
 `--seed SEED --trial N` repeats the choices of one trial. The store gets new random ids, which can move the damage to
 another entry. For the same bytes, give both runs `--stores DIR`. Trials mostly wait, so several run side by side.
@@ -49,23 +50,24 @@ class Campaign:
         self.histories[name] = pickle.loads(saved.read_bytes())
 
     def run(self, plan):
-        """Returns the commands that the operator needed, the number of lost objects, and what went wrong."""
+        """Returns the commands that the operator needed, what a lone drive has lost, and what went wrong."""
         try:
             c = self.idle[plan.layout].get_nowait()  # A cluster keeps its ports until this process ends.
         except queue.Empty:
             c = LAYOUTS[plan.layout].cluster(tempfile.mkdtemp(dir=self.work))
         trial, started = Trial(plan, self.histories[plan.layout], c, self.arguments.hang, self.ended), time.monotonic()
         failure = trial.run()
+        lost = "a bucket" if trial.lost_bucket else "objects" if trial.lost else "nothing"
         if (failure or self.arguments.verbose) and not self.ended.is_set():
             suite.say(f"{'FAILED' if failure else 'passed'} {plan}; {trial.words}; {time.monotonic() - started:.1f} s; "
                       f"commands: {', '.join(dict.fromkeys(trial.commands)) or 'none'}; "
-                      f"{failure or f'{len(trial.lost)} lost'}")
+                      f"{failure or f'{lost} lost'}")
         for host in c.hosts:
             if failure and self.arguments.keep and host.log.exists():
                 shutil.copy(host.log, self.directory / f"trial-{plan.number}-{host.id}.log")
             shutil.rmtree(host.dir, ignore_errors=True)
         self.idle[plan.layout].put(c)
-        return set(trial.commands), len(trial.lost), failure
+        return set(trial.commands), lost, failure
 
     def run_all(self, plans):
         for name in dict.fromkeys(plan.layout for plan in plans):
@@ -101,10 +103,11 @@ def run(arguments, directory):
     assert not failed, f"{len(failed)} of {len(plans)} trials fail; repeat one with --trial: {failed}"
     targets = collections.Counter(plan.target for plan in plans)
     commands = collections.Counter(command for used, _, _ in outcomes for command in used)
+    losses = collections.Counter(lost for _, lost, _ in outcomes)
     done = f"{len(plans):,} trials at {', '.join(sorted({plan.layout for plan in plans}))} " \
            f"({', '.join(f'{targets[target]} {target}' for target in TARGETS if targets[target])})"
     return done, (f"{(time.monotonic() - started) / len(plans):.1f} s a trial; a lone drive lost objects in "
-                  f"{sum(lost > 0 for _, lost, _ in outcomes)}; the operator needed "
+                  f"{losses['objects']}, and a bucket's record in {losses['a bucket']}; the operator needed "
                   f"{', '.join(f'`{command}` in {count}' for command, count in commands.most_common()) or 'nothing'}")
 
 

@@ -6,6 +6,7 @@ import pathlib
 import index_pages
 import remains
 import segment_file
+from damage_history import KEPT, PLAIN
 from index_pages import PAGE
 from log_file import HEAD
 
@@ -13,16 +14,18 @@ TARGETS = {"index": 10, "log": 3, "segment": 2, "chunk": 2, "small": 2, "state":
 SMALL_FILES = {"state.json": 6, "serials": 2, "drive.id": 2, "sums": 3}  # weights; any other has 1
 KINDS = ("bit", "bits", "zeros", "stale")
 BITS_MAX = 10
+BUCKET_NAMES = (PLAIN.encode(), KEPT.encode())
 STRAY_SHARE = 0.1  # of the trials aim anywhere in a file, and not only at the bytes in use
 
 
 @dataclasses.dataclass
 class Spot:
-    """Bytes within one page of a file. A lone drive may lose `objects` objects if they are damaged."""
+    """Bytes within one page of a file. A lone drive may lose `objects` objects with them, and perhaps a bucket."""
     path: pathlib.Path
     span: range
     what: str
     objects: int = 0
+    has_bucket: bool = False
 
 
 def spots_in(path, start, end, what, objects=0):
@@ -31,7 +34,9 @@ def spots_in(path, start, end, what, objects=0):
 
 
 def index_spots(drive):
-    return [Spot(drive / "index/data.mdb", span, page.table, len(page.keys))
+    """No object's key begins with the name of a bucket, so a row with such a key is that bucket's record."""
+    return [Spot(drive / "index/data.mdb", span, page.table, len(page.keys),
+                 page.table == "row" and any(key[8:].startswith(BUCKET_NAMES) for key in page.nodes))
             for page in index_pages.pages_of(drive) for span in page.used if span]
 
 
@@ -99,7 +104,7 @@ class Damage:
 
     def __init__(self, rng, target, kind, drive, earlier):
         self.rng, self.home, self.earlier = rng, drive.parent, earlier
-        self.words, self.objects = [], 0
+        self.words, self.objects, self.hits_bucket = [], 0, False
         self.spots = spots = spots_of(target, drive)
         if target in ("small", "state"):
             paths = sorted({spot.path for spot in spots})
@@ -134,8 +139,9 @@ class Damage:
 
     def note(self, spot, offset, words):
         self.words.append(f"{words} at {offset} of {spot.path.name} ({spot.what})")
-        self.objects += max((other.objects for other in self.spots
-                             if other.path == spot.path and other.span.start // PAGE == offset // PAGE), default=0)
+        hit = [other for other in self.spots if other.path == spot.path and other.span.start // PAGE == offset // PAGE]
+        self.objects += max((other.objects for other in hit), default=0)
+        self.hits_bucket |= any(other.has_bucket for other in hit)
 
     def replace_page(self, spot, data, words):
         offset = spot.span.start // PAGE * PAGE

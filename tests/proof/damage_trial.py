@@ -1,4 +1,5 @@
 """damage_trial.py: one trial of the suite `damage`, with the client that judges it and the operator who repairs."""
+import contextlib
 import http.client
 import itertools
 import json
@@ -21,6 +22,10 @@ POLL_S = 0.1
 REFUSED = 2  # the exit status of a host that refuses to start
 FAILED = "failed"  # in place of a value: a 5xx, or a body that breaks off
 WAITS = ("kofn heal watch", "kofn cluster status --wait")  # The operator polls the status instead.
+
+
+class BucketLost(Exception):
+    """S3 cannot reach the objects of such a bucket, so nothing is left to check."""
 
 
 class Plan:
@@ -48,7 +53,7 @@ class Trial:
         self.lone = history.layout.m == 0
         self.named, self.trusted = set(), False  # what kofn has said about its losses
         self.lost, self.commands, self.problem, self.tries = set(), [], (None, 0.0), {}
-        self.running, self.status = [], {}
+        self.running, self.status, self.lost_bucket = [], {}, False
         self.words, self.said = "", ""  # the damage, and the output of the last command
 
     # ---- hosts ----
@@ -144,13 +149,21 @@ class Trial:
         self.said = kofn(self.host, *words, ends=None)
         self.trusted |= "--trust" in words
         self.problem = (None, 0.0)
+        if "--trust" in words and self.said.returncode == 0:
+            self.judge_buckets()
         return self.said.returncode == 0
+
+    def losses(self):
+        return [json.loads(line) for line in kofn(self.host, "lost", "list", "--json", ends=None).stdout.splitlines()]
+
+    def judge_buckets(self):
+        """Ends the trial if a lone drive has lost a bucket's record with the damaged page, and kofn says so."""
+        if self.lone and self.damage.hits_bucket and any(loss.get("no_record") == "bucket" for loss in self.losses()):
+            raise BucketLost
 
     def forget(self):
         """Deletes the objects that kofn lists as lost, because they block a move and the verdict `healthy`."""
-        listed = kofn(self.host, "lost", "list", "--json", ends=None).stdout
-        entries = [json.loads(line) for line in listed.splitlines()]
-        if names := {f"{entry['bucket']}/{entry['key']}" for entry in entries if "key" in entry}:
+        if names := {f"{loss['bucket']}/{loss['key']}" for loss in self.losses() if "key" in loss}:
             assert self.lone, f"kofn lists {sorted(names)} as lost"
             self.named |= names
             self.commands.append("lost forget")
@@ -179,13 +192,15 @@ class Trial:
     def get(self, connection, path):
         """Returns (body, ETag), None or FAILED."""
         connection.request("GET", path, headers=self.c.auth())
-        answer = connection.getresponse()
-        try:
-            body = answer.read()
-        except http.client.IncompleteRead as e:
+        answer, pieces = connection.getresponse(), []
+        with contextlib.suppress(ConnectionResetError):
+            pieces.extend(iter(answer.read1, b""))
+        body = b"".join(pieces)
+        if answer.length:
             connection.close()
-            assert any(value and value[0].startswith(e.partial) for value in self.values[path]), f"{path}: wrong bytes"
+            assert any(value and value[0].startswith(body) for value in self.values[path]), f"{path}: wrong bytes"
             return FAILED
+        answer.close()
         assert answer.status in (200, 404) or answer.status >= 500, f"GET {path}: {answer.status} {body[:300]!r}"
         return (body, answer.headers["ETag"]) if answer.status == 200 else None if answer.status == 404 else FAILED
 
@@ -341,6 +356,9 @@ class Trial:
         """Returns what went wrong, or None."""
         try:
             self.steps()
+            return None
+        except BucketLost:
+            self.lost_bucket = True
             return None
         except (AssertionError, OSError, http.client.HTTPException) as e:
             self.ended.wait(POLL_S)  # A dying host closes its connections before it can be reaped.
