@@ -137,8 +137,9 @@ static bool keeps_only_copy(const struct scene *s, unsigned d) {
 /* Only a drive whose data is out of reach is ever called destroyed. */
 static enum problem problem_of_drive(const struct scene *s, unsigned d) {
   if (keeps_only_copy(s, d)) return PROBLEM_ONLY_COPY;
-  if (is_draining(s, d)) return PROBLEM_DRAINING;
   const enum problem problem = problem_of_fault(s, d);
+  /* A drive that waits to be trusted drains only afterwards, because no other has its rows. */
+  if (is_draining(s, d) && problem != PROBLEM_ONLY_OLD_COPIES) return PROBLEM_DRAINING;
   const bool gone = problem == PROBLEM_HOST_DOWN || problem == PROBLEM_DISK_MISSING ||
                     problem == PROBLEM_DRIVE_HANGS;
   const bool overdue = s->moves->p->drives[d].status == PLACED_OUT || s->map->drives[d].removed;

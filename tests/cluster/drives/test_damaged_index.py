@@ -1,10 +1,10 @@
-"""test_damaged_index.py: one flipped bit at a row in the index of a stopped drive costs no object, and no host."""
+"""test_damaged_index.py: a flipped bit at a row of an index costs no object, and a zeroed page only its own."""
 import signal
 
 import pytest
 
 from heal_bed import B, drives, start, status, stored, whole
-from index_pages import pages_of
+from index_pages import PAGE, pages_of
 from plan_bed import apply, file_of, moves
 from program import kofn
 from wire import eventually
@@ -52,14 +52,22 @@ def scrub(store):
     eventually("a scrub reads every row", is_complete)
 
 
-def rebalance(store):
+def begin_rebalance(store):
     """A new drive takes the place of the damaged one."""
     c, host = store.c, store.host
     host.drives[0] = host.dir / "new"
     host.drives[0].mkdir()
     c.write_config(host)
     eventually("the file is applied", lambda: apply(c, file_of(c), "--force", ends=None).returncode == 0)
+
+
+def await_rebalance(c):
     eventually("the rebalance ends", lambda: not (now := moves(c))["slots_left"] and not now["slots_moving"], 120)
+
+
+def rebalance(store):
+    begin_rebalance(store)
+    await_rebalance(store.c)
 
 
 def move(store):
@@ -98,3 +106,23 @@ def test_flipped_bit(k, m, flipped, meet):
             host.drives[-1].rename(host.dir / "pulled")
             start(c, host)
         check(store)
+
+
+def test_lone_drive_loses_a_page_while_it_drains():
+    """The rebalance cannot go on until the drive is trusted, so the status must not advise waiting for it"""
+    with stored("1 host", drives_per_host=1, pool="1+0", repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", COUNT)
+        assert host.kill(signal.SIGTERM) == 0
+        page = [page for page in pages_of(host.drives[0]) if page.table == "row" and page.nodes][-2]
+        with open(host.drives[0] / "index/data.mdb", "r+b") as index:
+            index.seek(page.number * PAGE)
+            index.write(bytes(PAGE))
+        start(c, host)
+        begin_rebalance(store)
+        eventually("the status asks for a trust", lambda: "drive check n1/d1 --trust" in kofn(c, "status", ends=None))
+        kofn(c, "drive", "check", "n1/d1", "--trust")
+        await_rebalance(c)
+        for key in page.keys:
+            store.bodies.pop(f"/{B}/{key[8:].partition(b'\0')[0].decode()}", None)
+        store.check()
