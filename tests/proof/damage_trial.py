@@ -21,7 +21,8 @@ SEQUELS = ("scrub", "rebalance", "move")
 POLL_S = 0.1
 REFUSED = 2  # the exit status of a host that refuses to start
 FAILED = "failed"  # in place of a value: a 5xx, or a body that breaks off
-WAITS = ("kofn heal watch", "kofn cluster status --wait")  # The operator polls the status instead.
+# The operator polls the status in place of waiting, and takes no precautions.
+SKIPPED = ("kofn heal watch", "kofn cluster status --wait", "kofn rescue")
 
 
 class BucketLost(Exception):
@@ -138,8 +139,8 @@ class Trial:
 
     def follow(self, step):
         command = step["next"] or ""
-        assert "kofn rescue" not in command, f"only a rescue is left: {self.status['summary']['problem']}"
-        if not command.startswith("kofn ") or command in WAITS:
+        assert "for a new store" not in step["action"], f"only a rescue is left: {self.status['summary']['problem']}"
+        if not command.startswith("kofn ") or command.startswith(SKIPPED):
             return True
         words = shlex.split(command)[1:]
         if words[:2] == ["drive", "replace"]:
