@@ -241,6 +241,8 @@ class Trial:
         try:
             for path, values in self.values.items():
                 self.judge(f"{when}, a GET", path, self.get(connection, path), values, final)
+        except (OSError, http.client.HTTPException) as e:
+            raise AssertionError(f"{when}, GET {path[:80]}: {e!r}") from e
         finally:
             connection.close()
         for bucket, versions in ((PLAIN, False), (KEPT, False), (KEPT, True)):
