@@ -25,11 +25,9 @@ enum { SEARCH_UNDECIDED = 0xf0, SEARCH_BUCKETS, SEARCH_USERS, SEARCHES_OVER };
 static_assert(SCAN_POOL_END >= SEARCHES_OVER, "no search follows a repair");
 
 static void lost_add(struct lost_scan *scan, const struct loss *loss) {
-  static const char *const states[] = {[LOSS_WAITING] = "waiting",
-                                       [LOSS_FINAL] = "lost",
-                                       [LOSS_FORGOTTEN] = "forgotten",
-                                       [LOSS_OUTDATED] = "outdated",
-                                       [LOSS_REPAIRED] = "mended"};
+  static const char *const states[] = {[LOSS_WAITING] = "waiting",   [LOSS_DAMAGED] = "damaged",
+                                       [LOSS_FINAL] = "lost",        [LOSS_FORGOTTEN] = "forgotten",
+                                       [LOSS_OUTDATED] = "outdated", [LOSS_REPAIRED] = "mended"};
   static const char *const kinds[] = {[LOSS_VERSION] = "version",
                                       [LOSS_UPLOAD] = "upload",
                                       [LOSS_SETTINGS] = "settings",

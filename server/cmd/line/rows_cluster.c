@@ -257,7 +257,8 @@ const struct cmd cmd_rows_cluster[] = {
    FORMS({"list", cmd_lost_list, .options = {AT(json)},
           "lists the objects, versions and incomplete uploads that have too few chunks. An entry "
           "is `lost` if it is unrecoverable, and `waiting` if the missing chunks may be on an "
-          "offline drive that is not declared destroyed. It also lists keys whose last write has "
+          "offline drive that is not declared destroyed. It is `damaged` if some bytes of a part "
+          "cannot be read; replace or delete the object. It also lists keys whose last write has "
           "an unknown outcome, and buckets and users whose records are lost."},
          {"forget", cmd_lost_forget, .options = {AT(yes)},
           "deletes the `lost` entries, but not the `waiting` ones. It lists them and asks for "

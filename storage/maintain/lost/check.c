@@ -4,7 +4,8 @@
  *   a blob:  LOOK at all slots -> VERIFY those that are in doubt -> count
  *
  * A chunk is gone only if its drive says so or is declared destroyed. A damaged chunk counts as
- * there, because its other stripes may be good. */
+ * there, because its other stripes may be good. The heal queue has no object's name for a part, so
+ * a damaged part is a finding of its own. */
 #include "storage/maintain/lost/check.h"
 
 #include "storage/await/open.h"
@@ -17,6 +18,8 @@ struct blob {
   struct row row;
   struct slice encoded;       /* the row as a drive has it; points into `looks` */
   uint32_t present, possible; /* the slots that have their chunk, and those that may have it */
+  uint32_t damaged;           /* those whose drive has the chunk, and has queued it for healing */
+  bool ended;                 /* Nothing needs it any more. */
   struct peer_call looks[MAP_SLOTS_MAX];
 };
 
@@ -48,13 +51,14 @@ static void blob_read_look(struct blob *b, unsigned slot) {
     b->possible |= 1u << slot;
     return;
   }
-  if (look.ended) b->present = slots_all(b->place.n); /* Nothing needs it any more. */
+  b->ended |= look.ended;
   if (row_decode(look.bytes, &b->place.bucket, b->key, &row) < 0 ||
       !id128_eq(&row.data_id, &b->row.data_id))
     return;
   b->row = row;
   b->encoded = look.bytes;
   if (look.has_chunk && !look.queued) b->present |= 1u << slot;
+  if (look.has_chunk && look.queued) b->damaged |= 1u << slot;
 }
 
 /* The last call asks the former drive of a slot that moves. */
@@ -88,9 +92,11 @@ static _waits_ enum finding blob_check(const struct loss_subject *q, const struc
   await_peers(b.looks, b.place.n);
   for (unsigned i = 0; i < b.place.n; i++)
     if (b.looks[i].peer) blob_read_look(&b, i);
-  if (b.encoded.len && !blob_decodes(&b, b.present)) blob_verify(&b);
+  if (!b.ended && b.encoded.len && !blob_decodes(&b, b.present)) blob_verify(&b);
   for (unsigned i = 0; i < b.place.n; i++) peer_call_release(&b.looks[i]);
-  if (blob_decodes(&b, b.present)) return FOUND_READABLE;
+  if (b.ended || blob_decodes(&b, b.present & ~b.damaged)) return FOUND_READABLE;
+  if (blob_decodes(&b, b.present))
+    return space_of(space) == SPACE_PARTS ? FOUND_DAMAGED : FOUND_READABLE;
   /* Under a newer layout, or in a drop, the chunks may be on drives that were not asked. */
   const bool sure = b.encoded.len && q->poll->placement == o->placement &&
                     !placement_leaving(q->poll->placement, b.place.pool);

@@ -8,6 +8,7 @@
 /* The worse finding has the higher value. */
 enum finding {
   FOUND_READABLE,
+  FOUND_DAMAGED, /* a part has enough chunks, but too many of them are known to be damaged */
   FOUND_WAITING, /* a drive that is absent and not declared destroyed may have what it lacks */
   FOUND_LOST,
 };

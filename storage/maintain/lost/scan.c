@@ -160,6 +160,7 @@ static _waits_ int row_check(void *rows, size_t i) {
   const enum finding finding = loss_check(q);
   r->is_loss = finding != FOUND_READABLE;
   r->state = finding == FOUND_LOST ? LOSS_FINAL : LOSS_WAITING;
+  if (finding == FOUND_DAMAGED) r->state = LOSS_DAMAGED;
   if (finding != FOUND_LOST || r->scan->action != SCAN_FORGET) return 0;
   const int err = row_forget(r);
   if (err == 0)

@@ -27,6 +27,7 @@ struct loss {
   enum loss_kind { LOSS_VERSION, LOSS_UPLOAD, LOSS_SETTINGS, LOSS_RECORD } kind;
   enum loss_state {
     LOSS_WAITING, /* for a drive that is away */
+    LOSS_DAMAGED, /* Its other bytes can be read, so it is never forgotten. */
     LOSS_FINAL,
     LOSS_FORGOTTEN,
     LOSS_OUTDATED, /* These two are of a record. */
