@@ -163,17 +163,20 @@ class Trial:
             raise BucketLost
 
     def forget(self):
-        """Deletes the objects that kofn lists as lost, because they block a move and the verdict `healthy`."""
-        if names := {f"{loss['bucket']}/{loss['key']}" for loss in self.losses() if "key" in loss}:
-            assert self.lone, f"kofn lists {sorted(names)} as lost"
-            self.named |= names
+        """Deletes the objects that kofn lists as lost or damaged, which block a move and the verdict `healthy`."""
+        states = {f"{loss['bucket']}/{loss['key']}": loss["state"] for loss in self.losses() if "key" in loss}
+        lost = {name for name, state in states.items() if state == "lost"}
+        assert self.lone or not lost, f"kofn lists {sorted(lost)} as lost"
+        if lost:
+            self.named |= lost
             self.commands.append("lost forget")
             self.said = kofn(self.host, "lost", "forget", "--yes", ends=None)
-        elif self.lone:  # A chunk that exists but is damaged is on the other list.
-            names = set(re.findall(r"(?m)^(\S+?):? .*set aside", kofn(self.host, "heal", "list", ends=None).stdout))
-            self.named |= names
+        elif self.lone:
+            damaged = set(re.findall(r"(?m)^(\S+): .*set aside", kofn(self.host, "heal", "list", ends=None).stdout))
+            damaged |= {name for name, state in states.items() if state == "damaged"}
+            self.named |= damaged
             for path in self.values:
-                if name_of(path) in names and (path.startswith(f"/{PLAIN}/") or "?" in path):
+                if name_of(path) in damaged and (path.startswith(f"/{PLAIN}/") or "?" in path):
                     self.commands.append("heal list")
                     self.c.request("DELETE", path, host=self.host)
 
