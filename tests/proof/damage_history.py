@@ -26,7 +26,7 @@ class Layout:
         pools = [(name, f"{self.k}+{self.m}", "") for name in ("default", "other")]
         return Cluster(directory, self.hosts, (self.k + self.m) // self.hosts, pools=pools,
                        settings="index_map_bytes: 64MiB\nappend_max: 64KiB\nrotational: off\ntrash_delay: 1d",
-                       server="workers: 1\ncpu_threads: 1\npeer_timeout: 60s", repair="check_after: 100ms")
+                       server="workers: 1\ncpu_threads: 1\npeer_timeout: 20s", repair="check_after: 100ms")
 
 
 LAYOUTS = {"1+0": Layout(1, 0), "1+1": Layout(1, 1), "2+1": Layout(2, 1), "4+2": Layout(4, 2),
