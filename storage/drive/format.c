@@ -25,12 +25,14 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/hex.h"
+#include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "storage/drive/index/warmer.h"
 #include "storage/drive/index_location.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/store/rotation.h"
 #include "storage/drive/store/store_files.h"
+#include "storage/drive/store/store_offline.h"
 #include "storage/drive/store/wal.h"
 
 #define ID_FILE "drive.id"
@@ -38,6 +40,7 @@
 #define LOCK_FILE "lock"
 #define DAMAGED_FILE "index.damaged"
 #define ID_FILE_BYTES_MAX 4096
+#define ID_MAP_BYTES_MIN (16ull << 20)
 #define ID_CRC_LINE_BYTES 13 /* "crc " 8 digits LF */
 #define ID_FORMAT "kofn-drive 1"
 
@@ -211,15 +214,6 @@ static int probe_at(int fd, const char *path, enum drive_state *ret_state,
   return 0;
 }
 
-int drive_probe(const char *path, enum drive_state *ret_state, struct drive_identity *ret_identity,
-                struct drive_error *ret_error) {
-  int fd = dir_open(path, ret_error);
-  if (fd < 0) return fd;
-  int err = probe_at(fd, path, ret_state, ret_identity, ret_error);
-  close(fd);
-  return err;
-}
-
 /* ---- the lock ---- */
 
 /* Takes the lock and returns the descriptor that holds it. */
@@ -248,13 +242,69 @@ static int lock_take(int dir_fd, const char *path, struct drive_error *e) {
   return fd;
 }
 
-/* ---- formatting ---- */
+/* ---- probing, which repairs drive.id from the index ---- */
 
 static int write_whole(int fd, const char *text, size_t len) {
   ssize_t n = pwrite(fd, text, len, 0);
   if (n < 0) return -errno;
   return (size_t)n == len ? 0 : -EIO;
 }
+
+struct id_call {
+  struct store *store;
+  struct drive_identity id;
+  int err;
+};
+
+static void id_fetch(void *arg) {
+  struct id_call *c = arg;
+  c->err = sys_read_identity(c->store, &c->id);
+}
+
+/* It overwrites the file in place, which keeps its owner. The next probe repeats a torn write. */
+static int id_rewrite(int dir_fd, const struct drive_identity *id) {
+  char text[ID_FILE_BYTES_MAX];
+  size_t len;
+  int err = id_print(id, text, &len);
+  if (err < 0) return err;
+  const int fd = openat(dir_fd, ID_FILE, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  err = write_whole(fd, text, len);
+  if (err == 0 && (ftruncate(fd, (off_t)len) != 0 || fsync(fd) != 0)) err = -errno;
+  close(fd);
+  return err;
+}
+
+/* The lock keeps this away from an open drive. Another user would leave files of its own. */
+static void id_repair(int dir_fd, const char *path) {
+  struct id_call call = {};
+  struct drive_error why;
+  struct stat st;
+  if (id_read(dir_fd, &call.id) != ERR_CORRUPT) return;
+  if (fstatat(dir_fd, "index/data.mdb", &st, 0) != 0 || st.st_uid != geteuid()) return;
+  const int lock_fd = lock_take(dir_fd, path, &why);
+  if (lock_fd < 0) return;
+  int err = store_lmdb_open_tree(path, MAX((uint64_t)st.st_size, ID_MAP_BYTES_MIN), &call.store);
+  if (call.store) {
+    err = call.store->ops->guarded(call.store, id_fetch, &call) < 0 ? -EIO : call.err;
+    call.store->ops->close(call.store);
+  }
+  if (err == 0 && id_rewrite(dir_fd, &call.id) == 0)
+    log_warn("drive", "%s: " ID_FILE " was damaged, and is repaired from the index", path);
+  close(lock_fd);
+}
+
+int drive_probe(const char *path, enum drive_state *ret_state, struct drive_identity *ret_identity,
+                struct drive_error *ret_error) {
+  int fd = dir_open(path, ret_error);
+  if (fd < 0) return fd;
+  id_repair(fd, path);
+  int err = probe_at(fd, path, ret_state, ret_identity, ret_error);
+  close(fd);
+  return err;
+}
+
+/* ---- formatting ---- */
 
 /* Creates the index, replacing any that an interrupted format left. */
 static int format_index(const char *path, int fd, uint64_t map_bytes, struct store **ret_store) {

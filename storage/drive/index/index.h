@@ -83,6 +83,8 @@ _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 #define SYS_JOINED "joined"     /* the highest version of the cluster when the drive last synced */
 #define FLOOR_KEY "floor"       /* in STORE_PARTITION */
 
+/* Reads what drive.id says from the index. The caller guards this. */
+_must_check_ int sys_read_identity(struct store *store, struct drive_identity *ret_identity);
 /* Writes the sys records of a new drive. */
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,
                                   const char *canonical, struct slice table);

@@ -98,6 +98,16 @@ int drive_format_sys(struct store *store, const struct drive_identity *identity,
   return err;
 }
 
+int sys_read_identity(struct store *store, struct drive_identity *ret_identity) {
+  struct store_txn *txn = nullptr;
+  struct slice value;
+  int err = store_begin(store, false, &txn);
+  if (err == 0) err = store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &value);
+  if (err == 0) err = identity_decode(value, ret_identity);
+  store_abort(txn);
+  return err;
+}
+
 /* Copies a sys record and appends a NUL. */
 static int sys_copy(struct store_txn *txn, const char *name, uint8_t **ret_data, size_t *ret_len) {
   struct slice v;

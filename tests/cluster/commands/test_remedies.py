@@ -233,7 +233,7 @@ def test_failed_drives(t):
     t.is_healthy()
     t.follow("drive_failed", by_hand={"the cause is fixed": pull(second / "drive.id")})
     t.is_healthy()
-    flip(third / "drive.id", 20)
+    (third / "drive.id").unlink()
     t.follow("drive_failed", 1, by_hand={"mount a new disk": lambda: swap(third)})
 
 

@@ -163,7 +163,9 @@ def test_wrong_directories(c):
 
     identity = (da / "drive.id").read_bytes()
     (da / "drive.id").write_bytes(identity.replace(b"host n1", b"host n2"))
+    (da / "index").rename(aside)  # The host would repair the file from its index.
     refused_or_without(c, a, da, "checksum")
+    os.rename(aside, da / "index")
     (da / "drive.id").unlink()
     refused_or_without(c, a, da, "not a kofn drive")
     (da / "drive.id").write_bytes(identity)

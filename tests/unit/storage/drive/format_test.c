@@ -129,7 +129,7 @@ Test(format, a_drive_that_lost_its_id_is_not_empty) {
   bed_remove(b.path);
 }
 
-Test(format, a_spoilt_id_is_refused_for_every_byte) {
+Test(format, a_spoilt_id_is_repaired_for_every_byte) {
   struct bed b;
   char path[128], text[4096];
   bed_format(&b);
@@ -142,9 +142,9 @@ Test(format, a_spoilt_id_is_refused_for_every_byte) {
     struct drive_identity id;
     char bad = text[i] ^ 4;
     cr_assert_eq(pwrite(fd, &bad, 1, i), 1);
-    cr_assert_eq(drive_probe(b.path, &state, &id, &error), ERR_CONFIG, "byte %zd", i);
-    cr_assert(said("drive.id"));
-    cr_assert_eq(pwrite(fd, &text[i], 1, i), 1);
+    cr_assert_eq(drive_probe(b.path, &state, &id, &error), 0, "byte %zd", i);
+    cr_assert_eq(pread(fd, &bad, 1, i), 1);
+    cr_assert_eq(bad, text[i]);
   }
   cr_assert_eq(drive_open(&b.opt, &b.drive, &error), 0, "%s", error.text);
   close(fd);
