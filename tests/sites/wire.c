@@ -201,8 +201,8 @@ static uint8_t transport_tls_version(const struct transport *t) {
 }
 
 const struct transport_ops wire_transport = {
-    transport_open,   transport_read_start, transport_read_stop, transport_write,
-    transport_unsent, transport_shutdown,   transport_close,     transport_tls_version};
+    transport_open,   transport_read_start,           transport_read_stop, transport_write,
+    transport_unsent, .shutdown = transport_shutdown, transport_close,     transport_tls_version};
 
 REPLACE(int, listener_start, struct listener *l, struct env_uv *loop, const char *address) {
   struct port *port = xcalloc(1, sizeof *port);

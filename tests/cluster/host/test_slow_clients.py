@@ -112,17 +112,17 @@ def test_downloads_that_pause_stop_nobody(c):
 
 
 def test_thousands_of_begun_uploads_stop_nobody():
-    """Each has staged its first stripe on the one drive."""
+    """Each has a stage on the one drive."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    data, server = BIG[:3 * MIB], "buffer_bytes: 16MiB\nbuffer_wait: 1h\nbody_timeout: 1h"
+    data, pause, server = BIG[:3 * MIB], 140 * KIB, "buffer_bytes: 16MiB\nbuffer_wait: 1h\nbody_timeout: 1h"
     with running(hosts=1, drives_per_host=1, pool="1+0", server=server) as c, contextlib.ExitStack() as stack:
         c.make_bucket(BUCKET)
         wires = [stack.enter_context(connect(c)) for _ in range(3000)]
         for n, w in enumerate(wires):
             first, body = upload(c, "length", f"slow{n}", data)
-            w.send(first + body[:70 * KIB])
+            w.send(first + body[:pause])
         eventually("the stages", lambda: len(list(c.hosts[0].drives[0].glob("data/*/*"))) > 2000, 120)
         others_are_served(c, "length")
         for w in wires[::100]:
-            w.send(body[70 * KIB:])
+            w.send(body[pause:])
             expect_stored(w, data)
