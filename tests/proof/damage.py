@@ -7,7 +7,6 @@ follows the advice of the status. At last the trial pulls as many other drives a
 
 No host may die. With redundancy, every GET and list must be right at once. A lone drive must never give wrong bytes,
 may lose only what the damage can have hit, and must report the loss before a client gets a 404 or an older value.
-If the damaged page has a bucket's record, the trial ends once `kofn lost list` names that loss.
 
 `--seed SEED --trial N` repeats the choices of one trial. The store gets new random ids, which can move the damage to
 another entry. For the same bytes, give both runs `--stores DIR`. Trials mostly wait, so several run side by side.
@@ -57,7 +56,7 @@ class Campaign:
             c = LAYOUTS[plan.layout].cluster(tempfile.mkdtemp(dir=self.work))
         trial, started = Trial(plan, self.histories[plan.layout], c, self.arguments.hang, self.ended), time.monotonic()
         failure = trial.run()
-        lost = "a bucket" if trial.lost_bucket else "objects" if trial.lost else "nothing"
+        lost = "objects" if trial.lost else "nothing"
         if (failure or self.arguments.verbose) and not self.ended.is_set():
             suite.say(f"{'FAILED' if failure else 'passed'} {plan}; {trial.words}; {time.monotonic() - started:.1f} s; "
                       f"commands: {', '.join(dict.fromkeys(trial.commands)) or 'none'}; "
@@ -107,7 +106,7 @@ def run(arguments, directory):
     done = f"{len(plans):,} trials at {', '.join(sorted({plan.layout for plan in plans}))} " \
            f"({', '.join(f'{targets[target]} {target}' for target in TARGETS if targets[target])})"
     return done, (f"{(time.monotonic() - started) / len(plans):.1f} s a trial; a lone drive lost objects in "
-                  f"{losses['objects']}, and a bucket's record in {losses['a bucket']}; the operator needed "
+                  f"{losses['objects']}; the operator needed "
                   f"{', '.join(f'`{command}` in {count}' for command, count in commands.most_common()) or 'nothing'}")
 
 

@@ -6,7 +6,6 @@ import pathlib
 import index_pages
 import remains
 import segment_file
-from damage_history import KEPT, PLAIN
 from index_pages import PAGE
 from log_file import HEAD
 
@@ -14,18 +13,16 @@ TARGETS = {"index": 10, "log": 3, "segment": 2, "chunk": 2, "small": 2, "state":
 SMALL_FILES = {"state.json": 6, "serials": 2, "drive.id": 2, "sums": 3}  # weights; any other has 1
 KINDS = ("bit", "bits", "zeros", "stale")
 BITS_MAX = 10
-BUCKET_NAMES = (PLAIN.encode(), KEPT.encode())
 STRAY_SHARE = 0.1  # of the trials aim anywhere in a file, and not only at the bytes in use
 
 
 @dataclasses.dataclass
 class Spot:
-    """Bytes within one page of a file. A lone drive may lose `objects` objects with them, and perhaps a bucket."""
+    """Bytes within one page of a file. A lone drive may lose `objects` objects with them."""
     path: pathlib.Path
     span: range
     what: str
     objects: int = 0
-    has_bucket: bool = False
 
 
 def spots_in(path, start, end, what, objects=0):
@@ -34,9 +31,7 @@ def spots_in(path, start, end, what, objects=0):
 
 
 def index_spots(drive):
-    """No object's key begins with the name of a bucket, so a row with such a key is that bucket's record."""
-    return [Spot(drive / "index/data.mdb", span, page.table, len(page.keys),
-                 page.table == "row" and any(key[8:].startswith(BUCKET_NAMES) for key in page.nodes))
+    return [Spot(drive / "index/data.mdb", span, page.table, len(page.keys))
             for page in index_pages.pages_of(drive) for span in page.used if span]
 
 
@@ -104,7 +99,7 @@ class Damage:
 
     def __init__(self, rng, target, kind, drive, earlier):
         self.rng, self.home, self.earlier = rng, drive.parent, earlier
-        self.words, self.objects, self.hits_bucket = [], 0, False
+        self.words, self.objects = [], 0
         self.spots = spots = spots_of(target, drive)
         if target in ("small", "state"):
             paths = sorted({spot.path for spot in spots})
@@ -141,7 +136,6 @@ class Damage:
         self.words.append(f"{words} at {offset} of {spot.path.name} ({spot.what})")
         hit = [other for other in self.spots if other.path == spot.path and other.span.start // PAGE == offset // PAGE]
         self.objects += max((other.objects for other in hit), default=0)
-        self.hits_bucket |= any(other.has_bucket for other in hit)
 
     def replace_page(self, spot, data, words):
         offset = spot.span.start // PAGE * PAGE

@@ -25,10 +25,6 @@ FAILED = "failed"  # in place of a value: a 5xx, or a body that breaks off
 SKIPPED = ("kofn heal watch", "kofn cluster status --wait", "kofn rescue")
 
 
-class BucketLost(Exception):
-    """S3 cannot reach the objects of such a bucket, so nothing is left to check."""
-
-
 class Plan:
     """The choices of trial `number`. Consecutive trials take the layouts in turn."""
 
@@ -54,7 +50,7 @@ class Trial:
         self.lone = history.layout.m == 0
         self.named, self.trusted = set(), False  # what kofn has said about its losses
         self.lost, self.commands, self.problem, self.tries = set(), [], (None, 0.0), {}
-        self.running, self.status, self.lost_bucket = [], {}, False
+        self.running, self.status = [], {}
         self.words, self.said = "", ""  # the damage, and the output of the last command
 
     # ---- hosts ----
@@ -150,17 +146,10 @@ class Trial:
         self.said = kofn(self.host, *words, ends=None)
         self.trusted |= "--trust" in words
         self.problem = (None, 0.0)
-        if "--trust" in words and self.said.returncode == 0:
-            self.judge_buckets()
         return self.said.returncode == 0
 
     def losses(self):
         return [json.loads(line) for line in kofn(self.host, "lost", "list", "--json", ends=None).stdout.splitlines()]
-
-    def judge_buckets(self):
-        """Ends the trial if a lone drive has lost a bucket's record with the damaged page, and kofn says so."""
-        if self.lone and self.damage.hits_bucket and any(loss.get("no_record") == "bucket" for loss in self.losses()):
-            raise BucketLost
 
     def forget(self):
         """Deletes the objects that kofn lists as lost or damaged, which block a move and the verdict `healthy`."""
@@ -362,9 +351,6 @@ class Trial:
         """Returns what went wrong, or None."""
         try:
             self.steps()
-            return None
-        except BucketLost:
-            self.lost_bucket = True
             return None
         except (AssertionError, OSError, http.client.HTTPException) as e:
             self.ended.wait(POLL_S)  # A dying host closes its connections before it can be reaped.

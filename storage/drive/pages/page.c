@@ -16,11 +16,10 @@ bool page_holds(const struct page *page, uint32_t page_bytes, const struct page_
   return offset + sizeof *node + node->key_len + rest_len <= page_bytes;
 }
 
-bool page_crc(const struct page *page, uint32_t page_bytes, uint16_t covered_bytes,
-              uint32_t *ret_crc) {
+bool page_crc(const struct page *page, uint32_t page_bytes, bool with_values, uint32_t *ret_crc) {
   if (!page_has_nodes(page, page_bytes)) return false;
   uint32_t crc = crc32c(0, page, page->offsets_end);
-  if (page->kind == PAGE_BRANCH || covered_bytes == PAGE_COVERS_ALL) {
+  if (page->kind == PAGE_BRANCH || with_values) {
     const uint8_t *nodes = (const uint8_t *)page + page->nodes_begin;
     *ret_crc = crc32c(crc, nodes, page_bytes - page->nodes_begin);
     return true;
@@ -28,11 +27,8 @@ bool page_crc(const struct page *page, uint32_t page_bytes, uint16_t covered_byt
   for (unsigned i = 0; i < page_node_count(page); i++) {
     const struct page_node *node = page_node(page, i);
     if (!page_holds(page, page_bytes, node)) return false;
-    const struct slice rest = node_rest(node);
-    const bool whole = node->flags & NODE_OVERFLOWS || rest.len <= covered_bytes;
-    crc = crc32c(crc, node, sizeof *node + node->key_len + (whole ? rest.len : 0));
-    if (!whole && covered_bytes)
-      crc = crc32c(crc, rest.data + rest.len - covered_bytes, covered_bytes);
+    const size_t rest_len = node->flags & NODE_OVERFLOWS ? node_rest(node).len : 0;
+    crc = crc32c(crc, node, sizeof *node + node->key_len + rest_len);
   }
   *ret_crc = crc;
   return true;

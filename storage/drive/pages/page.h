@@ -91,10 +91,7 @@ static inline uint64_t node_value_page_count(const struct page_node *node, uint3
 bool page_has_nodes(const struct page *page, uint32_t page_bytes);
 bool page_holds(const struct page *page, uint32_t page_bytes, const struct page_node *node);
 
-/* Computes the CRC of the used bytes of a branch or leaf. Of each value it takes only the last
- * `covered_bytes`, unless that is PAGE_COVERS_ALL. Returns false if the page is malformed. */
-constexpr uint16_t PAGE_COVERS_ALL = UINT16_MAX;
-bool page_crc(const struct page *page, uint32_t page_bytes, uint16_t covered_bytes,
-              uint32_t *ret_crc);
+/* Computes the CRC of the used bytes of a branch or leaf. Returns false if it is malformed. */
+bool page_crc(const struct page *page, uint32_t page_bytes, bool with_values, uint32_t *ret_crc);
 
 #endif

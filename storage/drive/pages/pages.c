@@ -25,9 +25,8 @@ uint32_t meta_crc(const void *meta) {
 
 static bool page_sum_compute(const struct pages *p, const void *bytes, struct page_sum *sum) {
   if (sum->kind == PAGE_VALUE) sum->crc = crc32c(0, bytes, p->page_bytes);
-  const uint16_t covered_bytes =
-      tree_is_self_checking(p, sum->table) ? p->tables[sum->table].covered_bytes : PAGE_COVERS_ALL;
-  return sum->kind == PAGE_VALUE || page_crc(bytes, p->page_bytes, covered_bytes, &sum->crc);
+  return sum->kind == PAGE_VALUE ||
+         page_crc(bytes, p->page_bytes, !tree_is_self_checking(p, sum->table), &sum->crc);
 }
 
 bool page_matches(const struct pages *p, const void *bytes, struct page_sum sum) {

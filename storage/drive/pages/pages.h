@@ -20,10 +20,9 @@ enum : unsigned { PAGES_UNKNOWN_TABLE = 29, PAGES_FREE_LIST, PAGES_MAIN_TREE, PA
 
 struct pages_table {
   const char *name;
-  /* The values have checksums of their own, so that damage to one costs only that value. The sums
-   * then cover `covered_bytes` at its end, and nothing of a value that has its own pages. */
+  /* The values have checksums of their own. The sums leave them out, so that damage to one costs
+   * only that value. */
   bool self_checking;
-  uint16_t covered_bytes;
 };
 
 struct pages_options {

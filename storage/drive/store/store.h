@@ -18,6 +18,8 @@
 
 /* The record of STORE_SYS that begins with the number of the drive's format. */
 #define SYS_IDENTITY "identity"
+/* The uuid of the rows that give the buckets their names. */
+#define STORE_BUCKET_NAMES "kofn bucket name"
 
 enum store_table {
   STORE_SYS,       /* name -> record: identity, counters, membership */

@@ -65,7 +65,7 @@ static int rebuild_take(void *arg, unsigned table, struct slice key, struct slic
   if (table == TREE_COPIES) {
     table = key.data[0];
     key = slice_of(key.data + 1, key.len - 1);
-    if (!table_is_copied(table) || !r->remains.lost_counts[table]) return 0;
+    if (table >= STORE_TABLE_COUNT || !r->remains.lost_counts[table]) return 0;
     if (r->remains.unsure) return 0; /* A release without copies may have run. */
   }
   int err = r->txn ? 0 : store_begin(r->store, true, &r->txn);
@@ -141,7 +141,7 @@ static bool tree_repair(const char *path, uint64_t index_map_bytes) {
   struct store *store = nullptr;
   rebuild_run(&count);
   if (count.err < 0 || loss.page_count || loss.unsure) return false;
-  if (store_lmdb_salvage(path, index_map_bytes, true, &loss, &store) < 0) return false;
+  if (store_lmdb_salvage(path, index_map_bytes, true, &loss, &store) < 0 || !store) return false;
   store->ops->close(store);
   const bool repaired = loss.rebuilt && !loss.page_count && store_lmdb_install(path) == 0;
   store_lmdb_compact_drop(path);

@@ -17,11 +17,10 @@
 #define INDEX_READERS_KEPT 64
 #define INDEX_ENTRY_BYTES 16 /* estimated overhead of an entry */
 
-/* The sums cover the CRC at the end of a row, and the link to a context, which has none. */
 const struct pages_table tree_tables[TREE_TABLE_COUNT] = {
     [STORE_SYS] = {"sys"},
     [STORE_CTX] = {"ctx"},
-    [STORE_ROWS] = {"row", .self_checking = true, .covered_bytes = 8},
+    [STORE_ROWS] = {"row"},
     [STORE_UNDECIDED] = {"und"},
     [STORE_PROMISED] = {"prom"},
     [STORE_PARTITION] = {"part"},
@@ -311,8 +310,17 @@ static int copy_change(struct lmdb_txn *t, unsigned table, struct slice key, MDB
   return value ? finger_put(t, TREE_COPIES, key, value, 0) : finger_del(t, TREE_COPIES, key);
 }
 
-static bool copy_follows(const struct lmdb_txn *t, unsigned table) {
-  return table_is_copied(table) && lmdb_of(t->txn.store)->has_copies;
+/* Finds the bytes with which the copied keys of a table begin. Returns false if there are none. */
+static bool copies_prefix(struct lmdb_txn *t, unsigned table, struct slice *ret_prefix) {
+  *ret_prefix = (struct slice){};
+  if (table != STORE_ROWS) return table_is_copied(table);
+  return finger_get(t, STORE_CTX, SLICE_LIT(STORE_BUCKET_NAMES), PAGES_GET, ret_prefix) == 0;
+}
+
+static bool copy_follows(struct lmdb_txn *t, unsigned table, struct slice key) {
+  struct slice prefix;
+  return lmdb_of(t->txn.store)->has_copies && copies_prefix(t, table, &prefix) &&
+         slice_starts_with(key, prefix);
 }
 
 /* ---- entries ---- */
@@ -340,14 +348,14 @@ static int lmdb_put(struct store_txn *txn, enum store_table table, struct slice 
   MDB_val v = val_of(value);
   put_count(t, key.len, value.len);
   /* The copy comes first, because the value may lie in the page that the other put changes. */
-  const int err = copy_follows(t, table) ? copy_change(t, table, key, &v) : 0;
+  const int err = copy_follows(t, table, key) ? copy_change(t, table, key, &v) : 0;
   return err < 0 ? err : finger_put(t, table, key, &v, 0);
 }
 
 static int lmdb_reserve(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                         uint8_t **ret_value) {
   MDB_val v = {len, nullptr};
-  assert(!table_is_copied(table));
+  assert(!copy_follows(txn_of(txn), table, key));
   put_count(txn_of(txn), key.len, len);
   int err = finger_put(txn_of(txn), table, key, &v, MDB_RESERVE);
   if (err == 0) *ret_value = v.mv_data;
@@ -356,15 +364,15 @@ static int lmdb_reserve(struct store_txn *txn, enum store_table table, struct sl
 
 static int lmdb_del(struct store_txn *txn, enum store_table table, struct slice key) {
   struct lmdb_txn *t = txn_of(txn);
-  int err = copy_follows(t, table) ? copy_change(t, table, key, nullptr) : 0;
-  if (err == 0) err = finger_del(t, table, key);
+  int err = copy_follows(t, table, key) ? copy_change(t, table, key, nullptr) : 0;
+  if (err == 0 || err == ERR_NOT_FOUND) err = finger_del(t, table, key);
   t->changes += err != ERR_NOT_FOUND;
   return err;
 }
 
 static int lmdb_clear(struct store_txn *txn, enum store_table table) {
   txn_of(txn)->changes++;
-  if (table_is_copied(table)) lmdb_of(txn->store)->has_copies = false;
+  if (table_is_copied(table) || table == STORE_ROWS) lmdb_of(txn->store)->has_copies = false;
   return table_drop(txn_of(txn), table);
 }
 
@@ -406,7 +414,7 @@ static void lmdb_cursor_close(struct store_cursor *cursor) {
 /* The check at the new key covers its value, and the next step. */
 static int writer_move(struct lmdb_cursor *c, MDB_val k, MDB_cursor_op op, struct slice *ret_key,
                        struct slice *ret_value) {
-  MDB_val v;
+  MDB_val v = {};
   int err = op == MDB_NEXT ? 0 : writer_prepare(c->txn, c->table, slice_of_val(k), PAGES_STEP);
   if (err == 0) err = lmdb_err(mdb_cursor_get(c->mdb, &k, &v, op));
   if (err == 0) err = writer_prepare(c->txn, c->table, slice_of_val(k), PAGES_STEP);
@@ -435,10 +443,11 @@ static int lmdb_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
 
 static int copies_add(struct lmdb_txn *t, enum store_table table) {
   struct store_cursor *c = nullptr;
-  struct slice key, value;
-  int err = lmdb_cursor_open(&t->txn, table, &c);
+  struct slice prefix, key, value;
+  int err = copies_prefix(t, table, &prefix) ? lmdb_cursor_open(&t->txn, table, &c) : 0;
   if (!c) return err;
-  for (err = lmdb_cursor_seek(c, (struct slice){}, &key, &value); err == 0;) {
+  err = lmdb_cursor_seek(c, prefix, &key, &value);
+  while (err == 0 && slice_starts_with(key, prefix)) {
     MDB_val v = val_of(value);
     err = copy_change(t, table, key, &v);
     if (err == 0) err = lmdb_cursor_next(c, &key, &value);
@@ -455,7 +464,7 @@ static int copies_renew(struct lmdb_txn *t) {
     err = lmdb_err(mdb_dbi_open(t->mdb, tree_tables[TREE_COPIES].name, MDB_CREATE, copies));
   if (err == 0) err = table_drop(t, TREE_COPIES);
   for (unsigned table = 0; err == 0 && table < STORE_TABLE_COUNT; table++)
-    if (table_is_copied(table)) err = copies_add(t, table);
+    err = copies_add(t, table);
   return err;
 }
 

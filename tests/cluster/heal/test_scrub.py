@@ -148,6 +148,7 @@ def test_in_index(c, store):
     with away(c, host, sig=signal.SIGTERM):
         index = c.dir / slot["drive"] / "index" / "data.mdb"
         index.write_bytes(index.read_bytes().replace(b"a-mark-in", b"A-mark-in"))
+        index.with_name("sums").unlink()  # The damage is from a release without them.
     whole(c)
     assert " 2 to repair" in kofn(c, "scrub", "start", "--drive", slot["drive"], "--wait")
     wait_mended(c, "row")

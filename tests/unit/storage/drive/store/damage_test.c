@@ -22,7 +22,7 @@ constexpr size_t PAGE = 4096;
 constexpr size_t FILE_BYTES_MAX = 4 << 20;
 constexpr uint64_t MAP_BYTES = 16 << 20;
 /* A plain table, one with a copy, and one whose values have no sums. */
-static const enum store_table tables[] = {STORE_ASIDE, STORE_CTX, STORE_ROWS};
+static const enum store_table tables[] = {STORE_ROWS, STORE_CTX, STORE_INLINE};
 
 struct model {
   unsigned stamps[ARRAY_LEN(tables)][KEYS]; /* 0: no entry */
@@ -131,7 +131,7 @@ static void work_compare(void *arg) {
       w->missing_count += stamp && err == ERR_NOT_FOUND;
       if (err == ERR_NOT_FOUND) continue;
       CHECK(err == 0 && stamp && v.len == value_of(stamp).len);
-      CHECK(tables[t] == STORE_ROWS || slice_eq(v, value_of(stamp)));
+      CHECK(tables[t] == STORE_INLINE || slice_eq(v, value_of(stamp)));
       CHECK(at == 0 && slice_eq(k, key_of(key)) && slice_eq(listed, v));
       at = store_cursor_next(c, &k, &listed);
     }
@@ -203,7 +203,8 @@ static bool salvage_check(void) {
   w.store->ops->close(w.store);
   CHECK(loss.page_count == 1 && !loss.page_counts[STORE_CTX]);
   CHECK(w.missing_count >= 1 && w.missing_count <= LEAF_ENTRIES_MAX);
-  CHECK((loss.row_gaps.len > 0) == loss.page_counts[STORE_ROWS]);
+  const struct page *page = (const void *)(tree.bytes + page_in_test * PAGE);
+  CHECK((loss.row_gaps.len > 0) == (loss.page_counts[STORE_ROWS] && page->kind == PAGE_LEAF));
   byte_writer_free(&loss.row_gaps);
   return true;
 }
