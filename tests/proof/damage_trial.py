@@ -145,6 +145,7 @@ class Trial:
         self.commands.append(" ".join(word for word in words if "/" not in word))
         self.said = kofn(self.host, *words, ends=None)
         self.trusted |= "--trust" in words
+        self.named |= set(re.findall(r"(?m)^  (\S+): parts are lost", self.said.stdout))
         self.problem = (None, 0.0)
         return self.said.returncode == 0
 

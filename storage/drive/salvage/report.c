@@ -169,6 +169,44 @@ static void say_bound(struct salvage *s, const char *words, struct slice key) {
   say_key(s, &lost);
 }
 
+/* Returns the size of the parts that the drive has of an object. */
+static uint64_t parts_size(struct salvage *s, struct key_ref object, const struct row *manifest) {
+  const struct id128 upload = upload_of_data(&manifest->data_id);
+  uint8_t prefix[PARTS_PREFIX_LEN];
+  struct key_walk walk = {0};
+  struct key_row at;
+  struct row row;
+  uint64_t size = 0;
+  object.partition = placement_partition(&object.bucket, object.key);
+  const struct key_ref parts = parts_ref(&object, &upload, prefix);
+  const bool walks =
+      walk_begin(s, &parts.bucket, &walk) && key_walk_seek(&walk, parts.key, false) == 0;
+  while (walks && key_walk_next(&walk, &at) > 0 && slice_starts_with(walk.key, parts.key))
+    if (row_decode(at.value, &parts.bucket, walk.key, &row) == 0) size += row.size;
+  key_walk_close(&walk);
+  return size;
+}
+
+/* No scrub finds these objects, because their own rows are sound. */
+static void say_objects_without_parts(struct salvage *s, const struct id128 *bucket) {
+  struct key_walk walk = {0};
+  struct key_row at;
+  struct row row;
+  const bool walks = walk_begin(s, bucket, &walk);
+  while (walks && s->report.len < s->report.max / 2 && key_walk_next(&walk, &at) > 0) {
+    const struct key_ref ref = {.bucket = *bucket, .key = walk.key};
+    if (row_decode(at.value, bucket, walk.key, &row) < 0 || !row.manifest_len ||
+        parts_size(s, ref, &row) >= row.size)
+      continue;
+    say(s, "  ");
+    say_bucket(s, bucket);
+    say(s, "/");
+    say_name(s, walk.key);
+    say(s, ": parts are lost, so it cannot be read; replace or delete it\n");
+  }
+  key_walk_close(&walk);
+}
+
 static void say_tree(struct salvage *s) {
   const uint64_t *pages = s->tree.page_counts, rows = s->drive.batch.counters.rows;
   say(s, SALVAGE_TREE_DAMAGED ". Pages lost: %" PRIu64 "%s.\n", s->tree.page_count,
@@ -183,6 +221,14 @@ static void say_tree(struct salvage *s) {
     say_bound(s, " from ", get_str16(&r));
     say_bound(s, " up to ", get_str16(&r));
     say(s, "\n");
+  }
+  struct index_key k = {0};
+  for (struct slice v; lost_rows && keys_seek(s->txn, STORE_CTX, &k, &v) == 0;
+       k.bytes[k.len++] = 0) {
+    struct id128 space;
+    memcpy(&space, k.bytes, sizeof space);
+    if (k.len == sizeof space && space_of(&space) == SPACE_OBJECTS)
+      say_objects_without_parts(s, &space);
   }
   if (lost_rows || pages[STORE_INLINE] || pages[STORE_PIECE] || pages[STORE_BLOB])
     say(s, "After `kofn scrub start --wait`, `kofn lost list` names objects that lack data.\n");

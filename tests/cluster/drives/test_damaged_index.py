@@ -126,3 +126,30 @@ def test_lone_drive_loses_a_page_while_it_drains():
         for key in page.keys:
             store.bodies.pop(f"/{B}/{key[8:].partition(b'\0')[0].decode()}", None)
         store.check()
+
+
+def test_lone_drive_says_what_it_loses():
+    """The first page of rows has the bucket's record, which survives it, and the last one has an object's part"""
+    with stored("1 host", drives_per_host=1, pool="1+0", repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", COUNT)
+        in_parts = store.complete(*store.begin("parts", [3000]))
+        store.fill("z", 30)  # These keep the row of that object out of the last page.
+        assert host.kill(signal.SIGTERM) == 0
+        leaves = [page for page in pages_of(host.drives[0]) if page.table == "row" and page.nodes]
+        pages = [p for p in leaves if any(key[8:].startswith(B.encode()) or b"00001\0" in key for key in p.keys)]
+        with open(host.drives[0] / "index/data.mdb", "r+b") as index:
+            for page in (*pages, leaves[len(leaves) // 2]):
+                index.seek(page.number * PAGE)
+                index.write(bytes(PAGE))
+        host.start()  # It reads the records of its buckets at once.
+        eventually("the status asks for a trust", lambda: "drive check n1/d1 --trust" in kofn(c, "status", ends=None))
+        said = kofn(c, "drive", "check", "n1/d1", "--trust")
+        first = leaves[len(leaves) // 2].keys[0][8:].partition(b"\0")[0].decode()
+        assert f"one page of keys from {B}/{first} up to {B}/object" in said
+        assert f"{B}/parts: parts are lost" in said and (host.drives[0] / "index.damaged").exists()
+        del store.bodies[in_parts]
+        for key in (key for page in (*pages, leaves[len(leaves) // 2]) for key in page.keys):
+            store.bodies.pop(f"/{B}/{key[8:].partition(b'\0')[0].decode(errors='replace')}", None)
+        assert len(store.bodies) > COUNT - 60
+        store.check()
