@@ -15,8 +15,8 @@
 
 /* ---- create ---- */
 /* A row's own fields and what a complete adds take up to 1.5 KiB: digests, ETag, checksum, lock,
- * the fields of an import and the state `completing`. The rest is for a note that has grown. */
-constexpr size_t UPLOAD_COMPLETE_BYTES_MAX = 2048;
+ * the fields of an import and the state `completing`. More would not fit the largest tags. */
+constexpr size_t UPLOAD_COMPLETE_BYTES_MAX = 1536;
 
 /* Returns whether all later rows of an upload with these attributes fit, if its complete has a note
  * of this length. */
