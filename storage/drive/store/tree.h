@@ -8,8 +8,8 @@
 #include "storage/drive/pages/pages.h"
 #include "storage/drive/store/index_space.h"
 
-/* A few small tables lead to everything else, as do the rows of STORE_BUCKET_NAMES. This table has a
- * second copy of these entries, behind the number of their table. Only a salvage reads it. */
+/* A few small tables lead to everything else, as do the rows of STORE_BUCKET_NAMES. This table has
+ * a second copy of these entries, behind the number of their table. Only a salvage reads it. */
 constexpr unsigned TREE_COPIES = STORE_TABLE_COUNT;
 constexpr unsigned TREE_TABLE_COUNT = TREE_COPIES + 1;
 static inline bool table_is_copied(unsigned table) {
