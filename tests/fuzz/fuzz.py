@@ -107,7 +107,7 @@ TARGETS = {
     "layout": (256, {"storage/protocol/layout.c": ["table_get", "pool_get", "layout_read", "layout_get"]}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/index/keys.c": None}),
-    "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk/chunk_file.c": None,
+    "drive_files": (20000, {"storage/drive/id_file.c": DRIVE_ID, "storage/drive/chunk/chunk_file.c": None,
                             "storage/drive/store/store_files.c": ["chunk_name_print", "chunk_name_parse"]}),
     "segment": (2049, {"storage/drive/chunk/segment_file.c": None}),
     "wal": (2073, {"storage/drive/store/memtable.c": None,

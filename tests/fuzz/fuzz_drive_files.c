@@ -1,11 +1,11 @@
 /* fuzz_drive_files.c: files of a drive as a damaged disk may give them back: drive.id, the names of
  * chunk files, a chunk file's header and trailer. Nothing is read from a disk.
  *
- * format.c and store_files.c are compiled in, for what parses is private there. The first byte says
+ * id_file.c and store_files.c are compiled in, for their parsers are private. The first byte says
  * which part, and whether CRCs are made right first. */
 #include "storage/drive/chunk/chunk_file.h"
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
-#include "storage/drive/format.c"
+#include "storage/drive/id_file.c"
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
 #include "storage/drive/store/store_files.c"
 #include "tests/fuzz/fuzz.h"

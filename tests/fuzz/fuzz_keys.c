@@ -3,13 +3,17 @@
  * The input is a small program: put a row, flag one, put an entry that no version of kofn wrote (a
  * damaged or foreign index). Without such entries every look must equal a plain model: rows of a
  * key newest first, all keys of the bucket in byte order, seeks that land where a sorted list says.
- * With them nothing may happen but ERR_CORRUPT and an end. */
+ * With them nothing may happen but a report of damage, and an end. */
 #include "storage/drive/index/keys.h"
 #include "tests/fuzz/fuzz.h"
 
 #define ENTRIES_MAX 400
 #define MODEL_MAX 64
 #define WALK_ROWS_MAX (ENTRIES_MAX * ENTRIES_MAX)
+
+static bool is_damage(int err) {
+  return err == ERR_CORRUPT || err == STORE_DAMAGED;
+}
 
 /* ---- an index in memory: the part of struct store that keys.c uses ---- */
 
@@ -199,7 +203,7 @@ static void put_row(struct world *w, struct slice *in, bool chosen) {
     return;
   }
   if (err < 0) {
-    FUZZ_CHECK(w->damaged && err == ERR_CORRUPT);
+    FUZZ_CHECK(w->damaged && is_damage(err));
     return;
   }
   keys_row(&prefix, &ver, &at);
@@ -242,7 +246,7 @@ static void look_rows(struct world *w, struct slice key) {
   int err = keys_find(w->txn, &bucket, key, &prefix), got;
   while (at < w->count && slice_cmp(w->rows[at].key, key) < 0) at++;
   if (err < 0) {
-    FUZZ_CHECK(err == ERR_NOT_FOUND || err == ERR_INVALID || (w->damaged && err == ERR_CORRUPT));
+    FUZZ_CHECK(err == ERR_NOT_FOUND || err == ERR_INVALID || (w->damaged && is_damage(err)));
     if (!w->damaged) FUZZ_CHECK(at == w->count || !slice_eq(w->rows[at].key, key));
     return;
   }
@@ -255,7 +259,7 @@ static void look_rows(struct world *w, struct slice key) {
     at++;
   }
   key_rows_close(&rows);
-  FUZZ_CHECK(got == 0 || (w->damaged && got == ERR_CORRUPT));
+  FUZZ_CHECK(got == 0 || (w->damaged && is_damage(got)));
   if (!w->damaged) FUZZ_CHECK(at == w->count || !slice_eq(w->rows[at].key, key));
 }
 
@@ -265,7 +269,7 @@ static void look_walk(struct world *w, struct slice from, bool after) {
   unsigned at = 0, seen = 0;
   int got = key_walk_open(w->txn, &bucket, &walk);
   if (got < 0) {
-    FUZZ_CHECK(got == ERR_NOT_FOUND || (w->damaged && got == ERR_CORRUPT));
+    FUZZ_CHECK(got == ERR_NOT_FOUND || (w->damaged && is_damage(got)));
     FUZZ_CHECK(w->count == 0 || w->damaged);
     return;
   }
@@ -281,7 +285,7 @@ static void look_walk(struct world *w, struct slice from, bool after) {
     got = 0;
   }
   key_walk_close(&walk);
-  FUZZ_CHECK(got == 0 || (w->damaged && got == ERR_CORRUPT));
+  FUZZ_CHECK(got == 0 || (w->damaged && is_damage(got)));
   if (!w->damaged) FUZZ_CHECK(at == w->count);
 }
 

@@ -247,7 +247,7 @@ int key_rows_next(struct key_rows *rows, struct key_row *ret_row) {
     return 1;
   }
   if (!rows->have || !slice_starts_with(rows->k, prefix)) return 0;
-  if (rows->k.len != prefix.len + KEYS_VERSION_BYTES) return ERR_CORRUPT; /* a flag with no row */
+  if (rows->k.len != prefix.len + KEYS_VERSION_BYTES) return STORE_DAMAGED; /* a flag with no row */
   struct slice row_key = rows->k;
   ret_row->ver = keys_get_version(row_key.data + prefix.len);
   ret_row->value = rows->v;
@@ -273,10 +273,9 @@ static int walk_to(struct key_walk *w, const struct index_key *at) {
   return look(store_cursor_seek(w->cursor, index_key_slice(at), &w->k, &w->v), &w->have);
 }
 
-static bool walk_at_child(const struct key_walk *w) {
-  return w->k.len == KEYS_CTX_BYTES + KEYS_TAIL_BYTES_MAX + 1 &&
-         w->k.data[w->k.len - 1] == KEYS_CHILD &&
-         !memchr(w->k.data + KEYS_CTX_BYTES, 0, KEYS_TAIL_BYTES_MAX);
+static bool key_is_link(struct slice k) {
+  return k.len == KEYS_CTX_BYTES + KEYS_TAIL_BYTES_MAX + 1 && k.data[k.len - 1] == KEYS_CHILD &&
+         !memchr(k.data + KEYS_CTX_BYTES, 0, KEYS_TAIL_BYTES_MAX);
 }
 
 /* Remembers the child entry that the cursor looks at and makes its ctx the current one. */
@@ -347,7 +346,7 @@ static int walk_to_row(struct key_walk *w) {
   for (;;) {
     bool inside = w->have && w->k.len > KEYS_CTX_BYTES && load_be64(w->k.data) == w->ctx[w->depth];
     int err;
-    if (inside && !walk_at_child(w)) return 1;
+    if (inside && !key_is_link(w->k)) return 1;
     if (inside) {
       struct index_key at = {.len = KEYS_CTX_BYTES};
       err = walk_enter(w);
@@ -369,7 +368,7 @@ int key_walk_next(struct key_walk *w, struct key_row *ret_row) {
   const uint8_t *tail = row_key.data + KEYS_CTX_BYTES;
   const uint8_t *end = memchr(tail, KEYS_END, row_key.len - KEYS_CTX_BYTES);
   if (!end || (size_t)(row_key.data + row_key.len - end) != 1 + KEYS_VERSION_BYTES)
-    return ERR_CORRUPT;
+    return STORE_DAMAGED;
   size_t above = (size_t)w->depth * KEYS_TAIL_BYTES_MAX, tail_len = (size_t)(end - tail);
   if (tail_len > KEYS_TAIL_BYTES_MAX || above + tail_len > KEY_BYTES_MAX) return ERR_CORRUPT;
   memcpy(w->path + above, tail, tail_len);
@@ -382,4 +381,28 @@ int key_walk_next(struct key_walk *w, struct key_row *ret_row) {
 
 void key_walk_close(struct key_walk *w) {
   store_cursor_close(TAKE(w->cursor));
+}
+
+/* ---- the shape of all entries ---- */
+
+bool row_key_is_valid(struct slice k) {
+  return k.len > KEYS_CTX_BYTES + 1 + KEYS_VERSION_BYTES && k.len < KEYS_BYTES_MAX &&
+         memchr(k.data + KEYS_CTX_BYTES, KEYS_END, k.len - KEYS_CTX_BYTES) ==
+             k.data + k.len - KEYS_VERSION_BYTES - 1;
+}
+
+bool keys_entry_fits(struct slice key, struct slice before) {
+  if (row_key_is_valid(key) || key_is_link(key)) return true;
+  return key.len == before.len + 1 && slice_starts_with(key, before) && row_key_is_valid(before) &&
+         key.data[before.len] == KEYS_CHOSEN;
+}
+
+int keys_check(struct store_txn *txn) {
+  struct store_cursor *c = nullptr;
+  struct slice k = {}, before = {}, v;
+  int err = store_cursor_open(txn, STORE_ROWS, &c);
+  if (err == 0) err = store_cursor_seek(c, before, &k, &v);
+  for (; err == 0 && keys_entry_fits(k, before); err = store_cursor_next(c, &k, &v)) before = k;
+  store_cursor_close(c);
+  return err == ERR_NOT_FOUND ? 0 : err < 0 ? err : ERR_CORRUPT;
 }

@@ -73,10 +73,23 @@ static void branch_tell(const struct reader *r, uint64_t number, unsigned table)
   }
 }
 
+/* Returns how many transactions ago an intact leaf of that table was replaced, or UINT32_MAX. */
+static uint32_t fallback_age(const struct reader *r, uint64_t number) {
+  const struct page_sum sum = sums_get(&r->pages->sums, number);
+  const bool fits = !sum.live && sum.kind == PAGE_LEAF && sum.table == r->remains->fallback_table;
+  if (!fits || !r->remains->lost_counts[sum.table] || !page_read(r, number, r->page))
+    return UINT32_MAX;
+  return (uint32_t)(r->pages->sums.file->head.txn - sum.txn) & SUM_TXN_MASK;
+}
+
 static int entries_take(const struct reader *r) {
   const struct sums *sums = &r->pages->sums;
   const struct remains *to = r->remains;
+  uint32_t age = UINT32_MAX - 1;
   int err = 0;
+  for (uint64_t number = 0; number < sums->count; number++) age = MIN(age, fallback_age(r, number));
+  for (uint64_t number = 0; err == 0 && number < sums->count; number++)
+    if (fallback_age(r, number) == age) err = leaf_take(r, number, to->fallback_table);
   for (uint64_t number = 0; err == 0 && number < sums->count; number++) {
     const struct page_sum sum = sums_get(sums, number);
     if (!sum.live || sum.table >= r->pages->table_count) continue;

@@ -14,6 +14,9 @@ struct remains {
   /* Is told of keys between which a leaf is lost. Either may be empty. It may be NULL. */
   void (*miss)(void *arg, unsigned table, struct slice from, struct slice to);
   void *arg;
+  /* If this table has lost a page, `take` first gets the newest intact leaves that it has replaced.
+   * One stretch of damage can hit all that a transaction has written. */
+  unsigned fallback_table;
   /* The pages that hold entries, and the lost ones. Both are known before the first callback. */
   uint64_t page_counts[PAGES_TREE_COUNT], lost_counts[PAGES_TREE_COUNT];
   bool unsure; /* The damage is older than the sums, so more may be lost. */

@@ -104,14 +104,28 @@ static int purge_check(struct salvage *s, const struct index_key *k, struct slic
   return err == ERR_NOT_FOUND ? store_forget(s->txn, STORE_PURGE, row_key) : err;
 }
 
+/* A row whose key was damaged has lost its flag too, and nothing can heal it under that name. */
+static bool row_is_misnamed(struct salvage *s, const struct index_key *k, struct slice value) {
+  struct lost_row lost = {.row_key = *k};
+  struct key_row at = {};
+  struct row_peek peek;
+  if (!s->tree.unsure || key_row_get(s->txn, k, &at) < 0 || at.chosen) return false;
+  lost_row_name(s->txn, &lost);
+  return row_peek_sound(value, &lost.bucket, slice_of(lost.key, lost.key_len), &peek) < 0 ||
+         version_cmp(&peek.ver, &at.ver) != 0;
+}
+
 static int row_check(struct salvage *s, const struct index_key *k, struct slice value) {
-  const struct slice row_key = slice_of(k->bytes, k->len - 1u);
-  s->drive.batch.counters.rows += row_key_is_valid(index_key_slice(k));
-  if (!row_key_is_valid(row_key)) return 0; /* It is no flag. */
+  const struct slice key = index_key_slice(k), row_key = slice_of(k->bytes, k->len - 1u);
+  const bool is_row = row_key_is_valid(key);
+  if (is_row && row_is_misnamed(s, k, value)) return store_del(s->txn, STORE_ROWS, key);
+  s->drive.batch.counters.rows += is_row;
+  if (keys_entry_fits(key, (struct slice){})) return 0;
+  if (!keys_entry_fits(key, row_key)) return store_del(s->txn, STORE_ROWS, key);
   int err = store_get(s->txn, STORE_ROWS, row_key, &value);
   if (err != ERR_NOT_FOUND) return err;
   losses_add(s, row_key, nullptr, 0);
-  return store_del(s->txn, STORE_ROWS, index_key_slice(k));
+  return store_del(s->txn, STORE_ROWS, key);
 }
 
 static int undecided_check(struct salvage *s, const struct index_key *k, struct slice value) {

@@ -230,10 +230,9 @@ static void say_tree(struct salvage *s) {
     if (k.len == sizeof space && space_of(&space) == SPACE_OBJECTS)
       say_objects_without_parts(s, &space);
   }
-  if (lost_rows || pages[STORE_INLINE] || pages[STORE_PIECE] || pages[STORE_BLOB])
-    say(s, "After `kofn scrub start --wait`, `kofn lost list` names objects that lack data.\n");
-  else if (!pages[STORE_CTX])
-    say(s, "No object is lost.\n");
+  say(s,
+      "After `kofn scrub start --wait`, `kofn lost list` and `kofn heal list` name the objects "
+      "whose data is lost or damaged.\n");
   if (pages[STORE_FEED]) say(s, "Replicas and webhooks may miss some of the latest changes.\n");
 }
 
@@ -251,7 +250,7 @@ static void say_log(struct salvage *s) {
 void salvage_report(struct salvage *s) {
   const bool unsure = s->log_damaged && s->drive.incarnation.serial > s->opt->serial_known + 1;
   size_t unsaid_count = 0;
-  if (s->tree.rebuilt) say_tree(s);
+  if (s->tree.rebuilt || s->tree.unsure) say_tree(s);
   if (s->log_damaged) say_log(s);
   if (s->lost.len) say(s, "Changes that this drive has lost:\n");
   salvage_foreach(struct lost_row, lost, s->lost) {
@@ -270,7 +269,7 @@ void salvage_report(struct salvage *s) {
     say(s, "The host does not remember the last transaction, so later ones may be missing.\n");
   else if (s->log_damaged)
     say(s, "No transaction that this host knows of is lost.\n");
-  if (s->shared && (s->lost_count || s->tree.rebuilt || unsure))
+  if (s->shared && (s->lost_count || !s->log_damaged || s->tree.rebuilt || unsure))
     say(s, SALVAGE_WARNING
         " with --force, with an older copy, or if other drives are damaged too, --trust can also "
         "undo acknowledged changes in this drive's redundant pools. That includes buckets, users "

@@ -58,12 +58,6 @@ struct salvage {
 #define salvage_foreach(type, it, list) \
   for (type *it = (void *)(list).data; it && (uint8_t *)it < (list).data + (list).len; it++)
 
-static inline bool row_key_is_valid(struct slice k) {
-  return k.len > KEYS_CTX_BYTES + 1 + KEYS_VERSION_BYTES && k.len < KEYS_BYTES_MAX &&
-         memchr(k.data + KEYS_CTX_BYTES, KEYS_END, k.len - KEYS_CTX_BYTES) ==
-             k.data + k.len - KEYS_VERSION_BYTES - 1;
-}
-
 static inline struct index_key row_key_prefix(struct slice row_key) {
   struct index_key prefix = {0};
   (void)index_key_set(&prefix, slice_of(row_key.data, row_key.len - KEYS_VERSION_BYTES));

@@ -89,7 +89,7 @@ static void rebuild_run(void *arg) {
   char data[PATH_MAX], sums[PATH_MAX];
   index_file_path(r->path, "data.mdb", data);
   index_file_path(r->path, INDEX_SUMS_FILE, sums);
-  r->remains = (struct remains){r->store ? rebuild_take : nullptr, rebuild_miss, r};
+  r->remains = (struct remains){r->store ? rebuild_take : nullptr, rebuild_miss, r, TREE_COPIES};
   r->err =
       remains_read(&(struct pages_options){tree_tables, TREE_TABLE_COUNT, data, sums}, &r->remains);
   if (r->err == 0 && r->txn) r->err = store_commit(TAKE(r->txn));

@@ -1,4 +1,5 @@
 """test_damaged_index.py: a flipped bit at a row of an index costs no object, and a zeroed page only its own."""
+import itertools
 import signal
 
 import pytest
@@ -37,7 +38,7 @@ def check(store):
     assert store.c.list_keys(B) == sorted(path.split("/")[2] for path in store.bodies)
 
 
-def scrub(store):
+def scrub(store, count=COUNT):
     """A scrub that meets the damage is interrupted. The one after the repair must read every row."""
     host = store.host
 
@@ -47,9 +48,14 @@ def scrub(store):
             return False
         eventually("the scrub ends", lambda: not any(d.get("scrub", {"runs": d["up"]})["runs"]
                                                      for d in drives(host).values()))
-        return all(d.get("scrub", {}).get("rows_read", 0) >= COUNT for d in drives(host).values()
+        return all(d.get("scrub", {}).get("rows_read", 0) >= count for d in drives(host).values()
                    if d["state"] != "gone")
     eventually("a scrub reads every row", is_complete)
+
+
+def trust(c):
+    eventually("the status asks for a trust", lambda: "drive check n1/d1 --trust" in kofn(c, "status", ends=None))
+    return kofn(c, "drive", "check", "n1/d1", "--trust")
 
 
 def begin_rebalance(store):
@@ -120,8 +126,7 @@ def test_lone_drive_loses_a_page_while_it_drains():
             index.write(bytes(PAGE))
         start(c, host)
         begin_rebalance(store)
-        eventually("the status asks for a trust", lambda: "drive check n1/d1 --trust" in kofn(c, "status", ends=None))
-        kofn(c, "drive", "check", "n1/d1", "--trust")
+        trust(c)
         await_rebalance(c)
         for key in page.keys:
             store.bodies.pop(f"/{B}/{key[8:].partition(b'\0')[0].decode()}", None)
@@ -143,8 +148,7 @@ def test_lone_drive_says_what_it_loses():
                 index.seek(page.number * PAGE)
                 index.write(bytes(PAGE))
         host.start()  # It reads the records of its buckets at once.
-        eventually("the status asks for a trust", lambda: "drive check n1/d1 --trust" in kofn(c, "status", ends=None))
-        said = kofn(c, "drive", "check", "n1/d1", "--trust")
+        said = trust(c)
         first = leaves[len(leaves) // 2].keys[0][8:].partition(b"\0")[0].decode()
         assert f"one page of keys from {B}/{first} up to {B}/object" in said
         assert f"{B}/parts: parts are lost" in said and (host.drives[0] / "index.damaged").exists()
@@ -153,3 +157,45 @@ def test_lone_drive_says_what_it_loses():
             store.bodies.pop(f"/{B}/{key[8:].partition(b'\0')[0].decode(errors='replace')}", None)
         assert len(store.bodies) > COUNT - 60
         store.check()
+
+
+def test_lone_drive_loses_its_record_and_the_copy():
+    """One transaction writes both, so they often lie side by side"""
+    with stored("1 host", drives_per_host=1, pool="1+0", repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", 100, (100,))
+        assert host.kill(signal.SIGTERM) == 0
+        with open(host.drives[0] / "index/data.mdb", "r+b") as index:
+            for page in pages_of(host.drives[0]):
+                if page.table in ("sys", "copy") and any(key.endswith(b"clean") for key in page.nodes):
+                    index.seek(page.number * PAGE)
+                    index.write(bytes(PAGE))
+        host.start()
+        trust(c)
+        check(store)
+
+
+@pytest.mark.parametrize(("m", "entry"), [(1, 0), (1, 1), (0, 0), (0, 1)])
+def test_key_damaged_before_there_were_sums(m, entry):
+    """The key of a row, or of its flag, becomes another one and keeps its place in the order"""
+    with stored("1 host", drives_per_host=1 + m, pool=f"1+{m}", repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", COUNT, (100,))
+        whole(c)
+        assert host.kill(signal.SIGTERM) == 0
+        page = [page for page in pages_of(host.drives[0]) if page.table == "row" and page.nodes][5]
+        row, flag = next(pair for pair in itertools.pairwise(page.keys[2:]) if pair[1].startswith(pair[0]))
+        with open(host.drives[0] / "index/data.mdb", "r+b") as index:
+            index.seek(page.nodes[flag if entry else row] + 8 + len(row) - 4)
+            index.write((int.from_bytes(row[-4:]) + (1 if entry else -1)).to_bytes(4))
+        (host.drives[0] / "index/sums").unlink()
+        start(c, host)
+        kofn(c, "scrub", "start", ends=None)
+        if not m:
+            name = f"{B}/{row[8:].partition(b'\0')[0].decode()}"
+            assert name in trust(c)
+            if not entry:
+                del store.bodies[f"/{name}"]
+        eventually("the damage is found", lambda: "gets a new index" in host.log_text())
+        scrub(store, COUNT - 1)
+        check(store)
