@@ -240,7 +240,7 @@ static void bit_flip(uint8_t *bytes) {
   size_t at = draw(page_in_test < PAGE_FIRST ? sizeof(struct page_meta) : draw(4) ? 24 : PAGE);
   if (page_has_nodes(page, PAGE) && draw(2))
     at = (size_t)((const uint8_t *)page_node(page, draw(page_node_count(page))) - bytes) + draw(12);
-  bytes[at] ^= (uint8_t)(1u << draw(8));
+  bytes[at % PAGE] ^= (uint8_t)(1u << draw(8));
 }
 
 static void page_zero(uint8_t *bytes) {
