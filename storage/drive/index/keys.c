@@ -397,7 +397,7 @@ bool keys_entry_fits(struct slice key, struct slice before) {
          key.data[before.len] == KEYS_CHOSEN;
 }
 
-int keys_check(struct store_txn *txn) {
+int keys_verify(struct store_txn *txn) {
   struct store_cursor *c = nullptr;
   struct slice k = {}, before = {}, v;
   int err = store_cursor_open(txn, STORE_ROWS, &c);

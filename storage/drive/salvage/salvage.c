@@ -141,7 +141,7 @@ static int salvage_apply(struct salvage *s) {
   if (err == 0 && logs) err = log_replay(s);
   if (err < 0) return err;
   if (!s->log_damaged && !s->tree.rebuilt) {
-    s->tree.unsure = keys_check(s->txn) == ERR_CORRUPT;
+    s->tree.unsure = keys_verify(s->txn) == ERR_CORRUPT;
     if (!s->tree.unsure) return ERR_CORRUPT;
   }
   s->rows_before = d->counters.rows;
