@@ -397,12 +397,63 @@ bool keys_entry_fits(struct slice key, struct slice before) {
          key.data[before.len] == KEYS_CHOSEN;
 }
 
-int keys_verify(struct store_txn *txn) {
+/* Returns the context that a link or a bucket's entry names, or 0 if it has no rows. */
+static uint64_t ctx_if_used(struct store_txn *txn, struct slice value) {
+  struct index_key at;
+  struct slice v;
+  const bool used = value.len == KEYS_CTX_BYTES && index_key_set(&at, value) &&
+                    keys_seek(txn, STORE_ROWS, &at, &v) == 0 &&
+                    slice_starts_with(index_key_slice(&at), value);
+  return used ? load_be64(value.data) : 0;
+}
+
+/* A row's CRC covers its bucket, so no row is sound under a damaged uuid. */
+static bool rows_are_of(struct store_txn *txn, const struct id128 *bucket) {
+  struct key_walk walk;
+  struct key_row at;
+  struct row_peek peek;
+  bool sound = true;
+  int err = key_walk_open(txn, bucket, &walk);
+  if (err == 0) err = key_walk_seek(&walk, (struct slice){}, false);
+  while (err == 0 && key_walk_next(&walk, &at) > 0)
+    if ((sound = row_peek_sound(at.value, bucket, walk.key, &peek) == 0)) break;
+  key_walk_close(&walk);
+  return sound;
+}
+
+/* `unlinked` is the sum of the contexts that have rows, less those that the links of long keys
+ * name. The buckets must account for the rest, or some rows are out of every walk's reach. */
+static int roots_verify(struct store_txn *txn, uint64_t unlinked, uint64_t highest) {
+  struct index_key k = {};
+  struct id128 bucket;
+  struct slice v;
+  int err;
+  for (; (err = keys_seek(txn, STORE_CTX, &k, &v)) == 0; k.bytes[k.len++] = 0) {
+    if (k.len != sizeof bucket) continue;
+    memcpy(&bucket, k.bytes, sizeof bucket);
+    unlinked -= ctx_if_used(txn, v);
+    if (!rows_are_of(txn, &bucket)) return ERR_CORRUPT;
+  }
+  uint64_t next = 1;
+  if (err == ERR_NOT_FOUND) err = ctx_get(txn, STORE_CTX, slice_str(next_ctx_name), &next);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  return unlinked == 0 && highest < next ? 0 : ERR_CORRUPT;
+}
+
+int keys_verify(struct store_txn *txn, bool again) {
   struct store_cursor *c = nullptr;
   struct slice k = {}, before = {}, v;
+  uint64_t ctx = 0, unlinked = 0;
+  const bool first = store_get(txn, STORE_SYS, SLICE_LIT(SYS_VERIFIED), &v) == ERR_NOT_FOUND;
+  if (!first && !again) return 0;
   int err = store_cursor_open(txn, STORE_ROWS, &c);
   if (err == 0) err = store_cursor_seek(c, before, &k, &v);
-  for (; err == 0 && keys_entry_fits(k, before); err = store_cursor_next(c, &k, &v)) before = k;
+  for (; err == 0 && keys_entry_fits(k, before); err = store_cursor_next(c, &k, &v)) {
+    if (load_be64(k.data) != ctx) unlinked += ctx = load_be64(k.data);
+    if (first && key_is_link(k)) unlinked -= ctx_if_used(txn, v);
+    before = k;
+  }
   store_cursor_close(c);
-  return err == ERR_NOT_FOUND ? 0 : err < 0 ? err : ERR_CORRUPT;
+  if (err != ERR_NOT_FOUND) return err < 0 ? err : ERR_CORRUPT;
+  return first ? roots_verify(txn, unlinked, ctx) : 0;
 }

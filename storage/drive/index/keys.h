@@ -119,8 +119,11 @@ _must_check_ int key_walk_next(struct key_walk *w, struct key_row *ret_row);
 void key_walk_close(struct key_walk *w);
 
 /* A key may have been damaged before the index had checksums. The iterators then return
- * STORE_DAMAGED, and keys_verify, which reads all of STORE_ROWS, returns ERR_CORRUPT. */
-_must_check_ int keys_verify(struct store_txn *txn);
+ * STORE_DAMAGED, and keys_verify, which reads all of STORE_ROWS, returns ERR_CORRUPT. It also
+ * proves that a walk of the buckets reaches every row. Once STORE_SYS has SYS_VERIFIED, it leaves
+ * that proof out, because a salvage can leave rows behind, and does nothing without `again`. */
+#define SYS_VERIFIED "verified"
+_must_check_ int keys_verify(struct store_txn *txn, bool again);
 /* Returns whether the key is that of a row, of a link, or of the flag of the entry before it. */
 bool keys_entry_fits(struct slice key, struct slice before);
 bool row_key_is_valid(struct slice k);

@@ -125,6 +125,7 @@ static int salvage_commit(struct salvage *s) {
   incarnation_note_loss(d);
   int err = incarnation_store(d);
   if (err == 0) err = batch_put_counters(d);
+  if (err == 0) err = sys_put_u64(s->txn, SYS_VERIFIED, 1);
   if (err == 0) err = batch_del(d, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_SALVAGED), slice_of(s->report.data, s->report.len));
@@ -141,7 +142,7 @@ static int salvage_apply(struct salvage *s) {
   if (err == 0 && logs) err = log_replay(s);
   if (err < 0) return err;
   if (!s->log_damaged && !s->tree.rebuilt) {
-    s->tree.unsure = keys_verify(s->txn) == ERR_CORRUPT;
+    s->tree.unsure = keys_verify(s->txn, true) == ERR_CORRUPT;
     if (!s->tree.unsure) return ERR_CORRUPT;
   }
   s->rows_before = d->counters.rows;

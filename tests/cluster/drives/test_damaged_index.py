@@ -199,3 +199,54 @@ def test_key_damaged_before_there_were_sums(m, entry):
         eventually("the damage is found", lambda: "gets a new index" in host.log_text())
         scrub(store, COUNT - 1)
         check(store)
+
+
+def flip_before_sums(drive, table, is_hit, offset):
+    """Flips the lowest bit at that offset from the end of a key, in an index as a release without sums leaves it."""
+    pages = pages_of(drive)
+    node, key = next((at, key) for page in pages if page.table == table for key, at in page.nodes.items() if is_hit(key))
+    mark = next(page.nodes[b"verified"] for page in pages if page.table == "sys" and b"verified" in page.nodes)
+    with open(drive / "index/data.mdb", "r+b") as index:
+        for at in (node + 8 + len(key) + offset, mark + 8 + len("verified") - 1):
+            index.seek(at)
+            changed = index.read(1)[0] ^ 1
+            index.seek(at)
+            index.write(bytes([changed]))
+    (drive / "index/sums").unlink()
+
+
+LONG = "long" * 150
+CONTEXTS = {"bucket's context": ("ctx", lambda key: len(key) == 16 and any(key[:8]), 5),
+            "bucket's uuid": ("ctx", lambda key: len(key) == 16 and any(key[:8]), -4),
+            "long key's context": ("row", lambda key: key.endswith(b"long\1"), 5),
+            "next context": ("ctx", lambda key: key == b"next", -1)}
+
+
+@pytest.mark.parametrize("hit", CONTEXTS.values(), ids=CONTEXTS)
+def test_context_damaged_before_there_were_sums(hit):
+    """The tree is well formed, but a walk misses rows. A move must not take the drive's word for it"""
+    pools = [(name, "1+1", "") for name in ("default", "other")]
+    with stored("1 host", drives_per_host=2, pools=pools, repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill(LONG, 20, (100,))
+        whole(c)
+        assert host.kill(signal.SIGTERM) == 0
+        flip_before_sums(host.drives[0], *hit)
+        start(c, host)
+        eventually("the damage is found", lambda: "gets a new index" in host.log_text())
+        move(store)
+        check(store)
+
+
+def test_lone_drive_says_that_rows_are_out_of_reach():
+    with stored("1 host", drives_per_host=1, pool="1+0", repair="check_after: 100ms") as (c, store):
+        host = c.hosts[0]
+        store.fill("object", 20, (100,))
+        kept = dict(store.bodies)
+        store.fill(LONG, 20, (100,))
+        assert host.kill(signal.SIGTERM) == 0
+        flip_before_sums(host.drives[0], *CONTEXTS["long key's context"])
+        host.start()
+        assert "Pages lost: 0 or more" in trust(c)
+        store.bodies = kept
+        check(store)
