@@ -20,9 +20,9 @@
 #define IDLE_MS 1000u
 #define IDLE_ROTATING_MS 3000u /* A hard disk can take over a second between batches of chunks. */
 #define RETRY_MS 1000
-#define STEP_ENTRIES_MAX 512u
-#define STEP_BYTES_MAX (1u << 20)
-#define SHORT_STEP_SHIFT 5
+#define STEP_ENTRIES_MAX 1024u /* half as many on a hard disk, where each may cost a seek */
+#define STEP_BYTES_MAX (2u << 20)
+#define SHORT_STEP_SHIFT 6
 #define WHOLE 1000u
 
 /* ---- generations ---- */
@@ -125,18 +125,18 @@ static bool gap_advance(struct key_gap *gap, struct store_txn *txn, unsigned tab
   return false;
 }
 
-/* Each step costs a hard disk three long seeks, so a run of new keys counts only by its bytes. */
+/* Each step costs a hard disk four long seeks, so a run of new keys counts only by its bytes. */
 static int step_fill(struct checkpoint *c, struct store_txn *txn) {
   const struct generation *g = c->generation;
   const uint64_t number = g->end.number - 1;
   size_t entries = 0, bytes = 0;
   const bool joins_runs = c->logged->options.front->rotates && !c->step_shift;
+  const size_t entries_max = STEP_ENTRIES_MAX >> (joins_runs ? 1 : c->step_shift);
   for (; c->table < STORE_TABLE_COUNT; c->table++) {
     struct key_gap gap = {0};
     if (!c->node) c->node = memtable_seek(&g->memtable, c->table, SLICE_LIT(""), number);
     for (; c->node; c->node = memtable_next(c->node, number), c->nodes_done++) {
-      if (entries >= STEP_ENTRIES_MAX >> c->step_shift || bytes >= STEP_BYTES_MAX >> c->step_shift)
-        return 0;
+      if (entries >= entries_max || bytes >= STEP_BYTES_MAX >> c->step_shift) return 0;
       struct slice key = memtable_key(c->node), value = {0};
       const bool in_run = joins_runs && gap_advance(&gap, txn, c->table, key);
       int err = memtable_value(c->node, number, &value) ? store_put(txn, c->table, key, value)
