@@ -145,11 +145,11 @@ static json_t *use_json(const struct measured *m) {
 
 /* Names each kind of loss that the new pool survives less of, when all drives are there. */
 static json_t *warnings_json(const struct object_layer *o, const struct bucket_info *b) {
-  static const bool absent[MAP_DRIVES_MAX];
+  static const struct drive_facts drives[MAP_DRIVES_MAX];
   json_t *list = json_array();
   if (!is_copied(b)) return list;
-  const struct survived from = outlook_of(o->map, o->placement, b->pool, absent).after,
-                        to = outlook_of(o->map, o->placement, b->move.pool, absent).after;
+  const struct survived from = outlook_of(o->map, o->placement, b->pool, drives).after,
+                        to = outlook_of(o->map, o->placement, b->move.pool, drives).after;
   for (unsigned writes = 0; writes < 2; writes++) {
     const struct losses was = writes ? from.writes : from.reads, is = writes ? to.writes : to.reads;
     const struct {

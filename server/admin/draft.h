@@ -16,6 +16,7 @@ struct draft {
   const struct cluster_map *map;
   struct placement *next;
   const struct weight *weight;
+  struct drive_facts *facts; /* of all drives; the forecast sets `absent` */
   /* The poll does not know the drives that are being added. */
   bool surveyed[MAP_DRIVES_MAX], on_system_disk[MAP_DRIVES_MAX];
   uint64_t free_bytes[MAP_DRIVES_MAX];

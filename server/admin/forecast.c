@@ -15,7 +15,6 @@ struct forecast {
   const struct draft *draft;
   const struct cluster_map *now, *map;
   double slot_bytes[MAP_POOLS_MAX];
-  bool absent[MAP_DRIVES_MAX];
   struct load {
     unsigned before, after; /* slots outside the system pool */
     double bytes_before, bytes_after, bytes_in;
@@ -68,6 +67,11 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   double size = f->draft->next->drives[drive].size_mib * MIB, room = size * FILL_MAX;
   if (l->bytes_in == 0 || size == 0) return nullptr;
   double kept = MAX(reserve == UINT64_MAX ? 0 : (double)reserve, size - room);
+  const uint32_t space = f->draft->facts[drive].disks.space;
+  for (unsigned d = 0; space && d < f->map->drive_count; d++)
+    if (d != drive && f->map->drives[d].host == f->map->drives[drive].host &&
+        f->draft->facts[d].disks.space == space)
+      kept += MAX(f->drives[d].bytes_after - f->drives[d].bytes_before, 0);
   if (f->draft->surveyed[drive])
     room = MIN(room, MAX((double)f->draft->free_bytes[drive] - kept, 0));
   if (s) {
@@ -157,9 +161,9 @@ static json_t *survived_json(struct survived s) {
 }
 
 static struct outlook pool_outlook(const struct forecast *f, unsigned pool) {
-  struct outlook o = outlook_of(f->map, f->draft->next, pool, f->absent);
+  struct outlook o = outlook_of(f->map, f->draft->next, pool, f->draft->facts);
   if (pool < f->now->pool_count) /* The draft may have other zones. */
-    o.before = outlook_now(f->now, f->draft->poll->placement, pool, f->absent);
+    o.before = outlook_now(f->now, f->draft->poll->placement, pool, f->draft->facts);
   return o;
 }
 
@@ -183,11 +187,12 @@ static json_t *drive_json(const struct forecast *f, unsigned drive) {
   const struct load *l = &f->drives[drive];
   const struct placed_drive *placed = &f->draft->next->drives[drive];
   return json_pack("{s:o, s:b, s:b, s:I, s:i, s:i, s:I, s:I, s:b}", "name",
-                   admin_text(f->map->drives[drive].name), "absent", f->absent[drive], "destroyed",
-                   placed->status == PLACED_DESTROYED, "size", (json_int_t)placed->size_mib << 20,
-                   "slots_before", (int)l->before, "slots_after", (int)l->after, "bytes_before",
-                   (json_int_t)l->bytes_before, "bytes_after", (json_int_t)l->bytes_after,
-                   "system_disk", f->draft->on_system_disk[drive]);
+                   admin_text(f->map->drives[drive].name), "absent", f->draft->facts[drive].absent,
+                   "destroyed", placed->status == PLACED_DESTROYED, "size",
+                   (json_int_t)placed->size_mib << 20, "slots_before", (int)l->before,
+                   "slots_after", (int)l->after, "bytes_before", (json_int_t)l->bytes_before,
+                   "bytes_after", (json_int_t)l->bytes_after, "system_disk",
+                   f->draft->on_system_disk[drive]);
 }
 
 json_t *draft_forecast(const struct draft *d) {
@@ -197,11 +202,11 @@ json_t *draft_forecast(const struct draft *d) {
   uint64_t rate = MIN(d->bandwidth, HOST_BYTES_PER_S);
   weigh_slots(&f);
   weigh_drives(&f);
-  layout_drives_used(d->poll->placement, f.absent);
+  bool used[MAP_DRIVES_MAX];
+  layout_drives_used(d->poll->placement, used);
   for (unsigned i = 0; i < f.map->drive_count; i++) {
-    bool listed = f.absent[i] || is_member(f.map, i);
-    f.absent[i] = f.absent[i] && !state_of(d->poll, i);
-    if (listed) json_array_append_new(drives, drive_json(&f, i));
+    d->facts[i].absent = used[i] && !state_of(d->poll, i);
+    if (used[i] || is_member(f.map, i)) json_array_append_new(drives, drive_json(&f, i));
     if (!refusal) refusal = refusal_of(&f, i);
     bytes += f.drives[i].bytes_in;
     of_host[f.map->drives[i].host] += f.drives[i].bytes_in;

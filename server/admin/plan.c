@@ -37,7 +37,8 @@ struct plan {
   bool *timed_out; /* for each host: it did not answer when it was last asked for its layout */
 
   /* Each attempt fills the rest in a copy of its own. */
-  struct state_poll *poll;
+  struct health *health;
+  struct state_poll *poll; /* of `health` */
   struct cluster_map *merged;
   struct draft draft;
   struct config_error error; /* after the draft: why only --force applies it, or "" */
@@ -45,7 +46,7 @@ struct plan {
 };
 
 static void plan_free(struct plan *p) {
-  state_poll_close(p->poll);
+  health_freep(&p->health);
   cluster_map_free(p->merged);
   placement_free(p->draft.next);
   json_decref(p->forecast);
@@ -217,6 +218,7 @@ static _waits_ bool plan_survey(struct plan *p) {
     d->surveyed[i] = found[i].usable;
     d->on_system_disk[i] = found[i].on_system_disk;
     d->free_bytes[i] = found[i].free_bytes;
+    d->facts[i].disks = found[i].disks;
     all_heard = all_heard && found[i].heard;
     if (!found[i].usable)
       map_refuse(&p->error, p->wanted, 0, "drive %s cannot be added: %s%s%s",
@@ -302,10 +304,12 @@ static _waits_ struct admin_reply plan_store(struct plan *p) {
 
 static _waits_ struct admin_reply plan_attempt(struct plan *p) {
   struct worker *w = p->worker;
-  const struct state_poll *c = p->poll = state_poll_take(&w->objects, POLL_PROBING);
+  p->health = admin_health_explain(w, POLL_PROBING);
+  const struct state_poll *c = p->poll = p->health->poll;
   const uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0;
-  p->draft =
-      (struct draft){c, w->host->config, bandwidth, c->map, layout_next(c->placement), &p->weight};
+  p->draft = (struct draft){
+      c,          w->host->config,          bandwidth, c->map, layout_next(c->placement),
+      &p->weight, p->health->reports->facts};
   int err = !p->draft.next ? -ENOMEM : p->wanted ? draft_members(p) : draft_destruction(p);
   if (err == ERR_CONFIG) return admin_message(409, "%s", p->error.text);
   if (err < 0) return admin_error(503, err);

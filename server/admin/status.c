@@ -116,6 +116,15 @@ static const char *status_drive_state(const struct worker *w, const struct healt
   return health->poll->map->drives[d].removed ? "draining" : "up";
 }
 
+static bool shares_disk(const struct health *health, unsigned drive) {
+  const struct cluster_map *map = health->poll->map;
+  for (unsigned d = 0; health->up[drive] && d < map->drive_count; d++)
+    if (d != drive && !map->drives[d].gone &&
+        drives_share_disk(map, health->reports->facts, d, drive))
+      return true;
+  return false;
+}
+
 static void status_drive_report(const struct worker *w, const struct health *health, unsigned d,
                                 json_t *out) {
   const struct drive_report *r = &health->reports->drives[d];
@@ -130,7 +139,7 @@ static void status_drive_report(const struct worker *w, const struct health *hea
                         admin_words("%.*s", (int)r->new_path.len, (const char *)r->new_path.data));
   if (r->medium != MEDIUM_UNKNOWN)
     json_object_set_new(out, "rotational", json_boolean(r->medium == MEDIUM_HARD_DISK));
-  json_object_set_new(out, "shares_file_system", json_boolean(r->sharers > 1 && health->up[d]));
+  json_object_set_new(out, "shares_file_system", json_boolean(shares_disk(health, d)));
   if (health->up[d] && !w->local[d]) return;
   json_object_set_new(out, "trouble",
                       admin_words("%.*s", (int)r->trouble.len, (const char *)r->trouble.data));
@@ -217,11 +226,11 @@ static json_t *status_advice(const struct object_layer *o, const struct map_pool
       object_layer_level(o) < LEVEL_HOLDERS ? " once every host runs this release" : "");
 }
 
-static json_t *status_pool(struct worker *w, unsigned i) {
+static json_t *status_pool(struct worker *w, const struct health *health, unsigned i) {
   const struct map_pool *p = &w->objects.map->pools[i];
   char words[SURVIVAL_WORDS_BYTES_MAX];
   int up = (int)admin_pool_up(w, i);
-  survival_describe(w->objects.map, w->objects.placement, i, words);
+  survival_describe(w->objects.map, w->objects.placement, i, health->reports->facts, words);
   return json_pack("{s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:s, s:b}", "name", p->name,
                    "technique", technique_name(p->profile.technique), "k", p->profile.k, "m",
                    p->profile.m, "stripe_unit", (int)p->profile.unit_bytes, "write_quorum",
@@ -313,18 +322,20 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
       json_array_append_new(hosts, status_host(w, health, &m, &space, &clocks, h));
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
-    json_t *pool = status_pool(w, i);
+    json_t *pool = status_pool(w, health, i);
     status_pool_health(w, health, &space.pools[i], i, pool);
     if (i != MAP_POOL_SYSTEM) space_describe(health, &space.pools[i], pool);
     json_object_set_new(pool, "advice", status_advice(&w->objects, &map->pools[i]));
     json_array_append_new(pools, pool);
   }
-  json_t *doc =
-      json_pack("{s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:b, s:o, s:o}", "version", KOFN_VERSION,
-                "cluster", map->name, "cluster_id", id, "host", map->hosts[map->self].id, "epoch",
-                (int)w->objects.placement->epoch, "xor_kernel", xor_kernel_name(),
-                "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
-                (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
+  bool shares = false;
+  for (unsigned d = 0; d < map->drive_count; d++)
+    shares = shares || (map->drives[d].host == map->self && shares_disk(health, d));
+  json_t *doc = json_pack(
+      "{s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:b, s:o, s:o}", "version", KOFN_VERSION, "cluster",
+      map->name, "cluster_id", id, "host", map->hosts[map->self].id, "epoch",
+      (int)w->objects.placement->epoch, "xor_kernel", xor_kernel_name(), "xor_kernel_large",
+      xor_kernel_large_name(), "drives_share_disk", shares, "hosts", hosts, "pools", pools);
   json_object_set_new(doc, "certificates", status_certificates(w));
   json_object_set_new(doc, "configuration", admin_configuration(w, health));
   const struct clock_spread spread = clock_spread_of(&clocks, map);

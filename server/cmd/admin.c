@@ -49,7 +49,7 @@ static void status_pool(const json_t *p) {
   if (reads < 0)
     printf("cannot read everything now (%lld drives too few), ", -reads);
   else
-    printf("reads survive %lld more drives, ", reads);
+    printf("reads survive %lld more lost chunks, ", reads);
   if (writes < 0)
     printf("cannot write everywhere now (%lld drives too few)\n", -writes);
   else
@@ -171,12 +171,6 @@ void print_status_detail(const json_t *doc) {
   status_print_releases(json_object_get(doc, "hosts"));
   if (json_is_true(json_object_get(doc, "removed")))
     printf("this host has been removed and its data has moved: it may be stopped\n");
-  if (json_is_true(json_object_get(doc, "drives_share_disk")))
-    printf(
-        "drives of this host share a file system: the loss of that disk is the loss of all of "
-        "them%s\n",
-        json_array_size(json_object_get(doc, "hosts")) == 1 ? "; this host survives no disk loss"
-                                                            : "");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
   if (json_object_get(doc, "heal")) {
     printf("heal: ");

@@ -23,6 +23,7 @@
 #include "server/host/capacity.h"
 #include "server/identity/users.h"
 #include "server/tls/tls.h"
+#include "storage/cluster/file_system.h"
 #include "storage/cluster/moved/moved.h"
 #include "storage/cluster/stored.h"
 #include "storage/protocol/survival.h"
@@ -78,8 +79,8 @@ static void describe_first_start(const struct config *s, const struct cluster_ma
     describe_pool(&map->pools[i], words);
   }
   printf(
-      "These figures apply to a new cluster. A cluster that has grown to this layout may survive "
-      "fewer failures; see `kofn status`.\n");
+      "These figures apply to a new cluster. One that has grown to this layout, or whose drives "
+      "share disks, may survive fewer failures; see `kofn status`.\n");
   for (unsigned i = MAP_POOL_SYSTEM + 1; spread_is_asked(s) && i < map->pool_count; i++)
     if (!spread_is_safe(map, &map->pools[i]))
       printf(
@@ -93,10 +94,13 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
                             const struct placement *layout) {
   struct cluster_map *wanted = nullptr;
   struct config_error why;
+  struct drive_facts drives[MAP_DRIVES_MAX] = {};
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == map->self) drives[d].disks = file_system_disks(map->drives[d].path);
   for (unsigned i = 0; i < map->pool_count; i++) {
     char words[SURVIVAL_WORDS_BYTES_MAX];
     if (pool_is_removed(map, i)) continue;
-    survival_describe(map, layout, i, words);
+    survival_describe(map, layout, i, drives, words);
     describe_pool(&map->pools[i], words);
   }
   printf("These figures apply to the layout that this host has stored.\n");

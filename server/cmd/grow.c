@@ -22,6 +22,7 @@
 #include "server/start/minio_files.h"
 #include "server/start/move_record.h"
 #include "server/start/volumes.h"
+#include "storage/cluster/file_system.h"
 
 #define NEW_POOL "redundant"
 #define MINIO_SETTINGS "settings.json" /* server/start/minio_stored.h */
@@ -135,24 +136,23 @@ static int growth_add(struct growth *g, const char *dir) {
 }
 
 static int growth_check_disks(struct growth *g, bool may_share) {
-  dev_t devices[CONFIG_DRIVES_MAX];
+  uint32_t disks[CONFIG_DRIVES_MAX];
   const size_t count = json_array_size(g->drives);
   if (count < 2 || count > CONFIG_DRIVES_MAX)
     return start_refuse(&g->error, "redundancy needs 2 to %d directories in all",
                         CONFIG_DRIVES_MAX);
   for (size_t i = 0; i < count; i++) {
-    struct stat st;
-    if (stat(growth_path(g, i), &st) < 0)
+    disks[i] = file_system_disks(growth_path(g, i)).data;
+    if (!disks[i])
       return start_refuse(&g->error,
                           "cannot examine %s; run this on the host's machine as its user, once "
                           "`kofn status` shows every drive in service",
                           growth_path(g, i));
-    devices[i] = st.st_dev;
     for (size_t j = 0; j < i && i >= g->now->hosts->drive_count && !may_share; j++)
-      if (devices[j] == devices[i])
+      if (disks[j] == disks[i])
         return start_refuse(&g->error,
-                            "%s and %s are on one file system, and would be lost together; mount a "
-                            "disk for each, or give --force",
+                            "%s and %s are on one file system or disk, and would be lost together; "
+                            "mount a disk for each, or give --force",
                             growth_path(g, j), growth_path(g, i));
   }
   return 0;

@@ -271,43 +271,6 @@ static void check_reserve(const struct config *s, const char *path, preflight_wa
   warn(e.text);
 }
 
-/* The counts of what survives know a disk only by its index_path. */
-static int check_index_path(const struct config_drive *first, const struct config_drive *d,
-                            preflight_warn_fn warn, struct config_error *e) {
-  struct stat own, other;
-  int err = check_writable("index_path", d->index_path, R_OK | W_OK | X_OK, 0, e);
-  if (err < 0 || !d->index_path || stat(d->index_path, &own) != 0) return err;
-  while (!first->index_path || stat(first->index_path, &other) != 0 || other.st_dev != own.st_dev)
-    if (first++ == d) return 0;
-  if (strcmp(first->index_path, d->index_path) == 0) return 0;
-  say(e,
-      "index_path: %s and %s are on one file system, but count as two disks; give their drives "
-      "the same index_path, in which each gets a folder",
-      first->index_path, d->index_path);
-  warn(e->text);
-  return 0;
-}
-
-/* The counts of what survives take the disk of an index_path for none of the drives. */
-static void check_index_disk(const struct config_host *self, const struct config_drive *d,
-                             preflight_warn_fn warn) {
-  struct stat index, drive;
-  struct config_error e;
-  if (!d->index_path || stat(d->index_path, &index) != 0 || stat(d->path, &drive) != 0 ||
-      drive.st_dev == index.st_dev)
-    return;
-  for (unsigned i = 0; i < self->drive_count; i++) {
-    if (stat(self->drives[i].path, &drive) != 0 || drive.st_dev != index.st_dev) continue;
-    const char *own = self->drives[i].index_path;
-    if (own && strcmp(own, d->index_path) == 0) continue;
-    say(&e,
-        "index_path: %s is on the file system of the drive %s, but they count as two disks; give "
-        "that drive the same index_path",
-        d->index_path, self->drives[i].path);
-    warn(e.text);
-  }
-}
-
 /* It is no error, because only a running host can rebuild the index. */
 static void check_index_link(const char *path, preflight_warn_fn warn) {
   char target[PATH_MAX];
@@ -327,8 +290,7 @@ static int check_drives(const struct config *s, bool started, preflight_warn_fn 
   for (unsigned i = 0; i < self->drive_count; i++) {
     bool foreign;
     check_index_link(self->drives[i].path, warn);
-    check_index_disk(self, &self->drives[i], warn);
-    int err = check_index_path(self->drives, &self->drives[i], warn, e);
+    int err = check_writable("index_path", self->drives[i].index_path, R_OK | W_OK | X_OK, 0, e);
     if (err < 0) return err;
     err = check_drive(s, self->drives[i].path, &foreign, e);
     if (err == 0) check_reserve(s, self->drives[i].path, warn);

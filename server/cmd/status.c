@@ -277,7 +277,7 @@ static void print_notes(const json_t *doc) {
   }
   if (flag_of(doc, "removed"))
     print_plain("note", "this host has been removed and its data has moved: it may be stopped");
-  if (shares) print_plain("note", "some drives share a file system, and would be lost together");
+  if (shares) print_plain("note", "some drives share a file system or a disk, and count as one");
   if (mixed) print_plain("note", "the hosts run different releases; --verbose names them");
   for (size_t i = 0; (pool = json_array_get(json_object_get(doc, "pools"), i)); i++)
     print_plain("note", text_of(pool, "advice"));

@@ -228,21 +228,6 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
   return 0;
 }
 
-static bool own_stat(const struct own_drive *o, struct stat *ret_stat) {
-  return !own_is_gone(o) && !own_is_silent(o) && stat(own_path(o), ret_stat) == 0;
-}
-
-/* Returns true if two drives of this host share a file system. */
-static bool drives_share_disk(const struct cluster *c) {
-  struct stat a, b;
-  for (unsigned i = 0; i < c->own_count; i++) {
-    if (!own_stat(&c->own[i], &a)) continue;
-    for (unsigned j = 0; j < i; j++)
-      if (own_stat(&c->own[j], &b) && a.st_dev == b.st_dev) return true;
-  }
-  return false;
-}
-
 static int check_drives(struct cluster *c, const struct tally *t, const struct state *s,
                         bool *ret_first_start, struct drive_error *e) {
   bool remembers = !id128_is_zero(&s->cluster_id), begun = !id128_is_zero(&s->init_id);
@@ -320,7 +305,6 @@ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *
   if (err == 0) err = probe_drives(c, &t, e);
   if (err == 0) err = check_named_directories(c, &t, e);
   if (err < 0) return err;
-  c->share_disk = drives_share_disk(c);
   struct state *s = state_lock(c->dir);
   err = check_drives(c, &t, s, ret_first_start, e);
   state_unlock(c->dir);

@@ -486,9 +486,6 @@ void cluster_upgrade_done(struct cluster *c) {
 const struct id128 *cluster_id(const struct cluster *c) {
   return &c->id;
 }
-bool cluster_drives_share_disk(const struct cluster *c) {
-  return c->share_disk;
-}
 
 struct own_drive *own_find(struct cluster *c, unsigned drive) {
   for (unsigned i = 0; i < c->own_count; i++)
@@ -501,9 +498,9 @@ struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive) {
   return o ? o->lanes : nullptr;
 }
 
-uint64_t cluster_drive_device(struct cluster *c, uint16_t drive) {
+struct drive_disks cluster_drive_disks(struct cluster *c, uint16_t drive) {
   struct own_drive *o = own_find(c, drive);
-  return o ? o->device : 0;
+  return o ? (struct drive_disks){o->space, o->disk, o->index_disk} : (struct drive_disks){};
 }
 
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {

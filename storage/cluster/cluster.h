@@ -11,6 +11,7 @@
 #include "storage/drive/lanes.h"
 #include "storage/fiber/fiber.h"
 #include "storage/net/hello.h"
+#include "storage/protocol/outlook.h"
 #include "storage/protocol/placement.h"
 
 struct cluster;
@@ -65,8 +66,8 @@ void cluster_upgrade_done(struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A
  * drive that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
-/* Returns the file system that a drive of this host was opened on, without asking the disk. */
-uint64_t cluster_drive_device(struct cluster *c, uint16_t drive);
+/* Returns where a drive of this host was opened, without asking the disk. */
+struct drive_disks cluster_drive_disks(struct cluster *c, uint16_t drive);
 /* Returns why a drive of this host does not vote, or "". The text lasts until the thread's next
  * call. */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
@@ -75,8 +76,6 @@ const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
 /* Returns true if two machines run as that host (storage/net/runs/runs.h). */
 bool cluster_find_clone(struct cluster *c, unsigned host, struct clone_sighting *ret_clone);
-/* Returns true if drives of this host share a file system. The log and the status report this. */
-bool cluster_drives_share_disk(const struct cluster *c);
 /* What an operator asks of a drive. DRIVE_ASK only asks how the last job has gone. */
 enum drive_action {
   DRIVE_ASK,

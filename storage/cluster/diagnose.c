@@ -44,7 +44,7 @@ static bool lacks_directory(const struct own_drive *o) {
 
 /* A drive that could not be opened will need its share of its file system again, so the others
  * there must not count that space as theirs. Returns 0 if that file system is not mounted. */
-static uint64_t former_device(const struct own_drive *o) {
+static uint32_t former_device(const struct own_drive *o) {
   char path[PATH_MAX];
   struct stat st;
   unsigned missing = 0;
@@ -53,11 +53,11 @@ static uint64_t former_device(const struct own_drive *o) {
     missing += slash[1] != 0;
   const unsigned depth = file_system_mount_depth(path) + missing;
   const unsigned recorded = cluster_incarnation(o->cluster, o->drive).mount_depth;
-  return MIN(depth, MOUNT_DEPTH_ROOT) <= recorded && stat(path, &st) == 0 ? st.st_dev : 0;
+  return MIN(depth, MOUNT_DEPTH_ROOT) <= recorded ? file_system_disks(path).space : 0;
 }
 
 void own_look_for_disk(struct own_drive *o) {
-  if (!o->device) o->device = former_device(o);
+  if (!o->space) o->space = former_device(o);
   const int disk_err = disk_error(o);
   const struct own_diagnosis found = {
       .index_err = look_at(o, "index", AT_SYMLINK_NOFOLLOW) == 0 ? look_at(o, "index", 0) : 0,

@@ -79,10 +79,10 @@ struct own_drive {
   unsigned said_index_percent;       /* what the keeper has warned of */
   bool said_full;
   struct order_watch order_watch;
-  _Atomic uint64_t index_limit_bytes; /* its share of the address space, or 0 */
-  uint8_t mount_depth;                /* at its last opening */
-  _Atomic uint64_t device;            /* of its file system, or 0 if unknown */
-  _Atomic uint64_t chunk_bytes;       /* see struct drive_detail */
+  _Atomic uint64_t index_limit_bytes;       /* its share of the address space, or 0 */
+  uint8_t mount_depth;                      /* at its last opening */
+  _Atomic uint32_t space, disk, index_disk; /* see struct drive_disks */
+  _Atomic uint64_t chunk_bytes;             /* see struct drive_detail */
   _Atomic int disk_err; /* of a drive in trouble: -ENOENT or -EIO if its disk is not there, or 0 */
   const struct file_system_risk *_Atomic risk; /* NULL if none is known */
   struct {
@@ -163,8 +163,7 @@ struct cluster {
     bool met; /* This host is empty, and another one has shown that it holds. */
   } older;
   struct state_dir *dir;
-  struct own_drive *own; /* has room for MAP_DRIVES_MAX */
-  bool share_disk;
+  struct own_drive *own;       /* has room for MAP_DRIVES_MAX */
   bool dry_run;                /* It locks and opens nothing, and asks no other host. */
   uint64_t started_ms;         /* monotonic */
   char *config_summary;        /* under the state's lock; may be NULL */

@@ -68,7 +68,7 @@ static uint16_t sharers_of(const struct own_drive *o) {
   const struct cluster *c = o->cluster;
   uint16_t count = 1;
   for (const struct own_drive *other = c->own; other < c->own + c->own_count; other++)
-    count += other != o && !own_is_gone(other) && o->device && other->device == o->device;
+    count += other != o && !own_is_gone(other) && o->space && other->space == o->space;
   return count;
 }
 
@@ -160,6 +160,10 @@ int reports_answer(struct cluster *c, struct byte_writer *reply) {
   work_report_put(reply, &work);
   state_unlock(c->dir);
   new_paths_put(c, reply);
+  for (const struct own_drive *o = c->own; o < c->own + count; o++) {
+    put_u16(reply, o->drive);
+    drive_disks_put(reply, cluster_drive_disks(c, o->drive));
+  }
   return 0;
 }
 

@@ -13,7 +13,8 @@
  *   a u8: 1 if the host cannot save its state
  *   a struct work_report
  *   for each drive that is named after a former path, a u16 number and its path as a str16
- *   a u16 of 0xffff
+ *   a u16 of 0xffff, at which release 0.5.0 stops reading
+ *   for each drive, a u16 number and its struct drive_disks
  *
  * A host of a release before 0.3.0 refuses the request. */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
@@ -71,6 +72,17 @@ struct drive_report {
   struct slice new_path; /* empty unless the drive is named after a former path */
   struct drive_detail detail;
 };
+
+static inline void drive_disks_put(struct byte_writer *w, struct drive_disks disks) {
+  put_u32(w, disks.space);
+  put_u32(w, disks.data);
+  put_u32(w, disks.index);
+}
+
+static inline struct drive_disks drive_disks_get(struct byte_reader *r) {
+  const uint32_t space = get_u32(r), data = get_u32(r);
+  return (struct drive_disks){space, data, get_u32(r)};
+}
 
 struct slice drive_reports_request(void);
 /* Reads the next entry of an answer, from which it borrows. Returns false at the end. */

@@ -3,11 +3,11 @@
  *   request: CONTROL_SURVEY; each drive: first name str16, path str16
  *   answer:  each drive: size u64, free u64, trouble str16, which is empty if it is usable
  *            then each drive: FOUND_* u8, which releases up to 0.4.0 neither send nor read
+ *            then each drive: struct drive_disks, likewise up to 0.5.0
  *
  * A host that is not connected gets a connection that lasts only as long as the survey. */
 #include "storage/cluster/survey.h"
 
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "config/base/err.h"
@@ -22,8 +22,7 @@
 enum { FOUND_SYSTEM_DISK = 1, FOUND_EMPTY = 2 };
 
 static bool is_on_system_disk(const char *path) {
-  struct stat root, dir;
-  return stat("/", &root) == 0 && stat(path, &dir) == 0 && root.st_dev == dir.st_dev;
+  return file_system_disks("/").space == file_system_disks(path).space;
 }
 
 static int measure_directory(struct cluster *c, const char *name, const char *path,
@@ -55,8 +54,8 @@ static int measure_directory(struct cluster *c, const char *name, const char *pa
 }
 
 /* It runs on a loop, so it does not touch a disk that has failed. Returns FOUND_*. */
-static uint8_t measure(struct cluster *c, const char *name, const char *path,
-                       struct byte_writer *w) {
+static uint8_t measure(struct cluster *c, const char *name, const char *path, struct byte_writer *w,
+                       struct drive_disks *ret_disks) {
   const int drive = cluster_ready(c) ? cluster_map_find_drive(c->map, name) : ERR_NOT_FOUND;
   const struct own_drive *o = drive < 0 ? nullptr : own_find(c, (unsigned)drive);
   struct drive_stats stats = {0};
@@ -71,6 +70,7 @@ static uint8_t measure(struct cluster *c, const char *name, const char *path,
     drive_stats_get(lanes_drive(o->lanes), &stats);
   else
     err = error_words(&e, ERR_DRIVE_FAILED, "%s", cluster_drive_trouble(c, o->drive));
+  if (is_new && err == 0) *ret_disks = file_system_disks(path);
   put_u64(w, stats.total_bytes);
   put_u64(w, stats.free_bytes);
   put_str16(w, slice_str(err == 0 ? "" : e.text[0] ? e.text : err_words(err)));
@@ -85,14 +85,16 @@ static void text_get(struct byte_reader *r, char *out, size_t cap) {
 int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *reply) {
   char name[2 * CONFIG_PATH_BYTES_MAX], path[CONFIG_PATH_BYTES_MAX + 1];
   uint8_t flags[MAP_DRIVES_MAX] = {0};
+  struct drive_disks disks[MAP_DRIVES_MAX] = {};
   unsigned count = 0;
   for (; byte_reader_left(r); count++) {
     text_get(r, name, sizeof name);
     text_get(r, path, sizeof path);
     if (r->failed || count == MAP_DRIVES_MAX) return ERR_PROTOCOL;
-    flags[count] = measure(c, name, path, reply);
+    flags[count] = measure(c, name, path, reply, &disks[count]);
   }
   put_bytes(reply, slice_of(flags, count));
+  for (unsigned i = 0; i < count; i++) drive_disks_put(reply, disks[i]);
   return 0;
 }
 
@@ -158,6 +160,8 @@ static _waits_ void host_ask(struct survey *s, unsigned host, struct peer_host *
     s->drives[d].on_system_disk = flags & FOUND_SYSTEM_DISK;
     s->drives[d].is_empty = flags & FOUND_EMPTY;
   }
+  for (unsigned d = 0; d < map->drive_count && byte_reader_left(&r); d++)
+    if (map->drives[d].host == host) s->drives[d].disks = drive_disks_get(&r);
   if (err < 0 || r.failed) host_failed(s, host, err_words(err < 0 ? err : ERR_PROTOCOL));
 }
 

@@ -15,6 +15,7 @@ struct surveyed_drive {
   bool on_system_disk;                  /* It is not in service yet, and on the root file system. */
   bool is_empty;                        /* False if it has its old disk, or if that is unknown. */
   uint64_t size_bytes, free_bytes;      /* of its file system; 0 if it is not usable */
+  struct drive_disks disks;             /* of a new drive */
   char trouble[SURVEY_WORDS_BYTES_MAX]; /* why it is not usable */
 };
 

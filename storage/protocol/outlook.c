@@ -23,20 +23,30 @@ static int groups_within(const uint16_t *group_of, unsigned count, int spare) {
   return groups;
 }
 
-/* Returns the first slot whose drive is lost together with that of `slot`. */
-static uint16_t disk_of(const struct cluster_map *map, const uint16_t *slots, unsigned slot) {
-  const uint16_t disk = map->drives[slots[slot]].index_disk;
-  unsigned first = disk ? 0 : slot;
-  while (map->drives[slots[first]].index_disk != disk) first++;
-  return (uint16_t)first;
+bool drives_share_disk(const struct cluster_map *map, const struct drive_facts *drives, unsigned a,
+                       unsigned b) {
+  const struct map_drive *one = &map->drives[a], *other = &map->drives[b];
+  const struct drive_disks x = drives[a].disks, y = drives[b].disks;
+  if (one->host != other->host) return false;
+  return (one->index_disk && one->index_disk == other->index_disk) ||
+         (x.data && (x.data == y.data || x.data == y.index)) ||
+         (x.index && (x.index == y.data || x.index == y.index));
 }
 
 static void survived_lower(struct survived *s, const struct cluster_map *map,
-                           const struct map_pool *pool, const uint16_t *slots, uint32_t lost) {
-  uint16_t disks[MAP_SLOTS_MAX], hosts[MAP_SLOTS_MAX], zones[MAP_SLOTS_MAX];
+                           const struct drive_facts *drives, const struct map_pool *pool,
+                           const uint16_t *slots, uint32_t lost) {
+  uint16_t left[MAP_SLOTS_MAX], disks[MAP_SLOTS_MAX], hosts[MAP_SLOTS_MAX], zones[MAP_SLOTS_MAX];
   unsigned count = 0;
   slots_foreach(i, slots_all(pool->n) & ~lost) {
-    disks[count] = disk_of(map, slots, i);
+    left[count] = slots[i];
+    disks[count] = (uint16_t)count;
+    for (unsigned j = 0; j < count; j++) { /* The drive joins all groups that it shares with. */
+      const uint16_t group = disks[j];
+      if (group == count || !drives_share_disk(map, drives, left[j], slots[i])) continue;
+      for (unsigned k = 0; k < count; k++)
+        if (disks[k] == group) disks[k] = (uint16_t)count;
+    }
     hosts[count] = map->drives[slots[i]].host;
     zones[count] = map->hosts[hosts[count]].zone_index;
     count++;
@@ -52,15 +62,16 @@ static void survived_lower(struct survived *s, const struct cluster_map *map,
   }
 }
 
-static uint32_t slots_absent(const uint16_t *slots, unsigned n, const bool *absent) {
+static uint32_t slots_absent(const uint16_t *slots, unsigned n, const struct drive_facts *drives) {
   uint32_t found = 0;
-  for (unsigned s = 0; s < n; s++) found |= (uint32_t)absent[slots[s]] << s;
+  for (unsigned s = 0; s < n; s++) found |= (uint32_t)drives[slots[s]].absent << s;
   return found;
 }
 
 /* Plays the moves, but no change of N. */
 static struct outlook outlook_moves(const struct cluster_map *map, const struct map_pool *mp,
-                                    const struct placement *p, unsigned pool, const bool *absent) {
+                                    const struct placement *p, unsigned pool,
+                                    const struct drive_facts *drives) {
   const struct losses any = {INT_MAX, INT_MAX, INT_MAX, INT_MAX};
   const struct survived all = {any, any};
   const uint16_t *targets = p->target[pool] ? p->target[pool] : p->slots[pool];
@@ -69,50 +80,51 @@ static struct outlook outlook_moves(const struct cluster_map *map, const struct 
     uint16_t slots[MAP_SLOTS_MAX], target[MAP_SLOTS_MAX];
     memcpy(target, targets + (size_t)part * mp->n, mp->n * sizeof *target);
     memcpy(slots, placement_slots(p, pool, part), mp->n * sizeof *slots);
-    uint32_t lost = slots_absent(slots, mp->n, absent);
-    survived_lower(&o.before, map, mp, slots, lost);
-    survived_lower(&o.during, map, mp, slots, lost);
+    uint32_t lost = slots_absent(slots, mp->n, drives);
+    survived_lower(&o.before, map, drives, mp, slots, lost);
+    survived_lower(&o.during, map, drives, mp, slots, lost);
     for (int s; (s = layout_next_slot(map, slots, target, mp->n, lost)) >= 0; o.moves++) {
-      survived_lower(&o.during, map, mp, slots, lost | 1u << s);
+      survived_lower(&o.during, map, drives, mp, slots, lost | 1u << s);
       slots[s] = target[s];
-      lost = slots_absent(slots, mp->n, absent);
+      lost = slots_absent(slots, mp->n, drives);
     }
-    survived_lower(&o.after, map, mp, slots, lost);
+    survived_lower(&o.after, map, drives, mp, slots, lost);
   }
   return o;
 }
 
 /* Lowers `s` to what the system pool survives in a tranche that changes its N. */
 static void survived_in_resize(struct survived *s, const struct cluster_map *map,
-                               const struct placement *p, const bool *absent) {
+                               const struct placement *p, const struct drive_facts *drives) {
   struct map_pool mp = map->pools[MAP_POOL_SYSTEM];
   pool_set_copies(&mp, p->n[MAP_POOL_SYSTEM]);
   struct survived with = *s;
   for (unsigned part = 0; part < p->partitions; part++) {
     const uint16_t *slots = placement_slots(p, MAP_POOL_SYSTEM, part);
-    const uint32_t lost = slots_absent(slots, mp.n, absent);
-    survived_lower(&with, map, &mp, slots, lost);
-    survived_lower(s, map, &mp, slots, lost | 1u << (mp.n - 1));
+    const uint32_t lost = slots_absent(slots, mp.n, drives);
+    survived_lower(&with, map, drives, &mp, slots, lost);
+    survived_lower(s, map, drives, &mp, slots, lost | 1u << (mp.n - 1));
   }
   if (mp.n % 2 == 0) s->writes = with.writes;
 }
 
 struct outlook outlook_of(const struct cluster_map *map, const struct placement *p, unsigned pool,
-                          const bool absent[MAP_DRIVES_MAX]) {
+                          const struct drive_facts drives[MAP_DRIVES_MAX]) {
   struct map_pool mp = map->pools[pool];
-  struct outlook o = outlook_moves(map, &mp, p, pool, absent);
+  struct outlook o = outlook_moves(map, &mp, p, pool, drives);
   struct placement *then = pool == MAP_POOL_SYSTEM && p->copies ? layout_next(p) : nullptr;
   if (!then) return o;
   enum drive_part parts[MAP_DRIVES_MAX];
-  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) parts[d] = absent[d] ? PART_NONE : PART_TAKES;
+  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++)
+    parts[d] = drives[d].absent ? PART_NONE : PART_TAKES;
   if (!then->resize) free(TAKE(then->moves[pool]));
   while (then->resize || (then->copies && copies_begin(map, then, parts))) {
-    survived_in_resize(&o.during, map, then, absent);
+    survived_in_resize(&o.during, map, then, drives);
     o.moves += p->partitions;
     if (copies_end(map, then) < 0) break;
   }
   pool_set_copies(&mp, then->n[pool]);
-  const struct outlook rest = outlook_moves(map, &mp, then, pool, absent);
+  const struct outlook rest = outlook_moves(map, &mp, then, pool, drives);
   o.moves += rest.moves - (p->resize ? p->partitions : 0);
   o.during.reads = losses_least(o.during.reads, rest.during.reads);
   o.during.writes = losses_least(o.during.writes, rest.during.writes);
@@ -122,8 +134,8 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
 }
 
 struct survived outlook_now(const struct cluster_map *map, const struct placement *p, unsigned pool,
-                            const bool absent[MAP_DRIVES_MAX]) {
-  return outlook_moves(map, &map->pools[pool], p, pool, absent).before;
+                            const struct drive_facts drives[MAP_DRIVES_MAX]) {
+  return outlook_moves(map, &map->pools[pool], p, pool, drives).before;
 }
 
 double outlook_excess(const struct cluster_map *map, const struct placement *p, unsigned pool) {

@@ -5,7 +5,7 @@
 #include "storage/protocol/layout.h"
 
 /* The worst partition survives the loss of any so many. A negative `drives` counts those it
- * lacks. A disk that holds several indexes counts as one drive, and takes all their chunks. */
+ * lacks. Drives that share a disk, for data or indexes, count as one with all their chunks. */
 struct losses {
   int drives, hosts, zones, chunks;
 };
@@ -24,13 +24,26 @@ struct outlook {
   struct survived before, during, after;
 };
 
-/* A drive with absent[drive] counts as lost already, and so does each slot while it moves. */
+/* Where a drive lies. The numbers can be compared only within its host, and 0 means unknown. */
+struct drive_disks {
+  uint32_t space;       /* the file system or pool whose free space it uses */
+  uint32_t data, index; /* the disks whose failure ends it */
+};
+
+struct drive_facts {
+  bool absent; /* It counts as lost already, and so does each slot while it moves. */
+  struct drive_disks disks;
+};
+
 struct outlook outlook_of(const struct cluster_map *map, const struct placement *p, unsigned pool,
-                          const bool absent[MAP_DRIVES_MAX]);
+                          const struct drive_facts drives[MAP_DRIVES_MAX]);
 
 /* Returns the outlook's `before` alone, without playing a change of the system pool's N. */
 struct survived outlook_now(const struct cluster_map *map, const struct placement *p, unsigned pool,
-                            const bool absent[MAP_DRIVES_MAX]);
+                            const struct drive_facts drives[MAP_DRIVES_MAX]);
+
+bool drives_share_disk(const struct cluster_map *map, const struct drive_facts *drives, unsigned a,
+                       unsigned b);
 
 /* Returns by how many per cent the pool's fullest drive is above its share at the target. A drive
  * of size 0 counts as an average one. */

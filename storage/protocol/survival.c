@@ -11,10 +11,10 @@ struct survived survival_with_system(struct survived own, struct survived system
 }
 
 void survival_describe(const struct cluster_map *map, const struct placement *p, unsigned pool,
+                       const struct drive_facts drives[MAP_DRIVES_MAX],
                        char out[SURVIVAL_WORDS_BYTES_MAX]) {
-  static const bool absent[MAP_DRIVES_MAX];
-  const struct survived own = outlook_now(map, p, pool, absent),
-                        system = outlook_now(map, p, MAP_POOL_SYSTEM, absent),
+  const struct survived own = outlook_now(map, p, pool, drives),
+                        system = outlook_now(map, p, MAP_POOL_SYSTEM, drives),
                         both = survival_with_system(own, system);
   const struct survival figures = {(unsigned)both.reads.hosts, (unsigned)both.writes.hosts,
                                    (unsigned)MAX(both.reads.drives, 0),
@@ -25,7 +25,7 @@ void survival_describe(const struct cluster_map *map, const struct placement *p,
   const size_t len = strlen(out);
   snprintf(out + len, SURVIVAL_WORDS_BYTES_MAX - len, "%s%s",
            both.reads.drives < both.reads.chunks
-               ? "; the disk of an index_path counts as one drive, but its failure affects several"
+               ? "; drives that share a disk or an index_path count as one"
                : "",
            system_is_weaker ? "; its chunks would survive more, but its bucket and user metadata "
                               "in the system pool does not"

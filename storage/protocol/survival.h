@@ -12,8 +12,9 @@
 /* Lowers what a pool survives by itself to what reads of the system pool survive. */
 struct survived survival_with_system(struct survived own, struct survived system);
 
-/* Describes the pool with all its drives there, as cluster_map_survival does. */
+/* Describes the pool as cluster_map_survival does. */
 void survival_describe(const struct cluster_map *map, const struct placement *p, unsigned pool,
+                       const struct drive_facts drives[MAP_DRIVES_MAX],
                        char out[SURVIVAL_WORDS_BYTES_MAX]);
 
 #endif

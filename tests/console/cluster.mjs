@@ -145,7 +145,7 @@ export async function clusterReplace(person, page) {
   await person.press('Replace n2/d1');
   mkdirSync(disk);
   await person.press('Replace', person.dialog);
-  await person.sees('Healthy; can lose 1 host or 2 drives');
+  await person.sees('Healthy; can lose 1 host or 1 drive');
   assert((await admin('replace?drive=n2/d1')).drives[0].replaced);
   assert.equal((await s3('GET', '/rebuilt/one')).text, 'chunk');
 }
@@ -173,5 +173,5 @@ export async function clusterRisk(person) {
   await person.press('Check n2/d2');
   renameSync(`${disk}.old`, disk);
   await person.confirm('Check');
-  await person.sees('Healthy; can lose 1 host or 2 drives');
+  await person.sees('Healthy; can lose 1 host or 1 drive');
 }

@@ -63,7 +63,7 @@ export async function firstDay(person, page) {
   await person.press('Close');
   await person.follow('Cluster');
   await person.sees(/2\d chunks to rebuild/);
-  await person.sees('Degraded; can lose 1 drive');
+  await person.sees('Degraded; cannot lose another drive');
   assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded0/);
 
   const visitors = setInterval(() => linkWorks().catch(error => person.complaints.push(error.stack)), 300);
@@ -82,7 +82,7 @@ export async function firstDay(person, page) {
     setBandwidth('auto');
   }
   await person.sees('Healthy; can lose');
-  await person.sees('can lose 1 host or 2 drives');
+  await person.sees('can lose 1 host or 1 drive');
   await person.follow('Buckets');
   await person.sees(/free of/, person.region('Capacity'));
   assert.equal(await page.locator('.warn, .bad').count(), 0);

@@ -21,7 +21,7 @@ export async function growing(person) {
   await person.sees('drive n1/d3 is added');
   const plan = person.region('The plan for Pool default · 4+2');
   await person.sees(/About 1\d % of its data moves/, plan);
-  await plan.getByRole('row', { name: 'During 1 drive, 0 hosts 1 drive, 0 hosts', exact: true }).waitFor();
+  await plan.getByRole('row', { name: 'During 0 drives, 0 hosts 0 drives, 0 hosts', exact: true }).waitFor();
   await person.audit('plan');
   await person.confirm('Close');
   assert.equal(await moves.count(), 0);

@@ -200,7 +200,7 @@ export async function upkeep(person) {
   await person.sees('Finished', scrub);
   await order('stop the host');
   await person.sees('Offline', person.region('n3'));
-  await person.sees('0 drive failures', person.region('Pool default · 4+2'));
+  await person.sees('0 lost chunks', person.region('Pool default · 4+2'));
   await person.follow('Users');
   await person.sees(/The cluster is degraded. Host n3 is down/);
   await person.follow('Details');

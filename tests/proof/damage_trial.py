@@ -303,8 +303,9 @@ class Trial:
 
     def pull(self):
         """Takes away as many drives as the status allows, so that reads need the damaged drive and a new one."""
-        allowed = self.look()["drives_may_fail"]
-        assert allowed == self.history.layout.m, f"the status is healthy, but says: {self.look()['tolerance']}"
+        self.look()  # Its summary counts the drives as one, because they share a disk.
+        allowed = min(pool["more_losses_reads"] for pool in self.status["pools"] if not pool["system"])
+        assert allowed == self.history.layout.m, f"the status is healthy, but says: {self.status['pools']}"
         others = [(host, drive) for host in self.c.hosts for drive in host.drives
                   if drive not in (self.drive, self.spare)]
         if len(others) < allowed:

@@ -53,6 +53,11 @@ static void report_parse(struct reports *r, const struct cluster_map *map, unsig
     if (drive < map->drive_count && map->drives[drive].host == host)
       r->drives[drive].new_path = path;
   }
+  while (byte_reader_left(&reader) && !reader.failed) {
+    drive = get_u16(&reader);
+    const struct drive_disks disks = drive_disks_get(&reader);
+    if (drive < map->drive_count && map->drives[drive].host == host) r->facts[drive].disks = disks;
+  }
 }
 
 /* ---- the query ---- */
@@ -129,6 +134,7 @@ _waits_ struct health *admin_health_explain(struct worker *w, enum state_poll_ki
   const int err = cluster_control(w->host->cluster, nullptr, drive_reports_request(), REPORT_MS,
                                   &p->reports->hosts[map->self].bytes);
   report_parse(p->reports, map, map->self, err);
+  p->evidence.facts = p->reports->facts;
   p->stranded = admin_stranded_count(p->poll);
   return p;
 }

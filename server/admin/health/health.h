@@ -24,6 +24,7 @@ struct tls_cert_state admin_certificate(const struct worker *w, unsigned index);
 /* What each host knows of its own drives, so that any host can say why a drive is down. */
 struct reports {
   struct drive_report drives[MAP_DRIVES_MAX];
+  struct drive_facts facts[MAP_DRIVES_MAX]; /* No drive is absent. */
   struct host_report {
     bool answers;                /* also with a refusal, as an earlier release does */
     bool state_unsaved;          /* It cannot write its state directory. */

@@ -172,9 +172,10 @@ void protection_of_pool(const struct evidence *e, unsigned pool, struct pool_hea
 static struct survived pool_survives(const struct evidence *e, const struct pool_health *h,
                                      unsigned pool) {
   const struct map_pool *mp = &e->map->pools[pool];
-  bool absent[MAP_DRIVES_MAX];
-  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) absent[d] = !e->drives[d].up;
-  struct survived s = outlook_now(e->map, e->placement, pool, absent);
+  struct drive_facts drives[MAP_DRIVES_MAX] = {};
+  if (e->facts) memcpy(drives, e->facts, sizeof drives);
+  for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) drives[d].absent = !e->drives[d].up;
+  struct survived s = outlook_now(e->map, e->placement, pool, drives);
   /* A rebalance uses up spare drives, but begins no step that would itself cause an outage. */
   struct pool_health moving = *h;
   if (layout_slots_left(e->placement) > 0) pool_count(e, pool, true, &moving);

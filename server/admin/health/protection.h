@@ -15,6 +15,7 @@ struct evidence {
   const struct cluster_map *map;
   const struct placement *placement;
   unsigned quorums[MAP_POOLS_MAX]; /* Every acknowledged write has reached so many drives. */
+  const struct drive_facts *facts; /* of all drives, or NULL if each counts as a disk */
   struct drive_evidence {
     bool up;    /* Requests reach it. */
     bool votes; /* It has answered, and is in service. */

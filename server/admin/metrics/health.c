@@ -45,8 +45,7 @@ static void metrics_usage(const struct worker *w, const struct health *p, struct
 
 static void metrics_pools(const struct worker *w, const struct health *p, struct byte_writer *out) {
   static const char *const rows[][2] = {
-      {"kofn_pool_reads_survive",
-       "Further drive failures that the least protected object survives"},
+      {"kofn_pool_reads_survive", "Chunks that the least protected object has to spare"},
       {"kofn_pool_protection_known", "1 unless kofn_pool_reads_survive is only a lower bound"},
       {"kofn_pool_objects_unreadable", "Queued objects and parts with too few reachable chunks"},
       {"kofn_pool_new_object_spare",

@@ -70,7 +70,7 @@ static struct disk disk_of(const struct host *h, unsigned drive) {
   if (!lanes || cluster_members(h->cluster)->drives[drive].gone || drive_failed(lanes_drive(lanes)))
     return (struct disk){0};
   drive_stats_get(lanes_drive(lanes), &s);
-  return (struct disk){cluster_drive_device(h->cluster, (uint16_t)drive), s.total_bytes,
+  return (struct disk){cluster_drive_disks(h->cluster, (uint16_t)drive).space, s.total_bytes,
                        MIN(s.free_bytes, s.total_bytes)};
 }
 

@@ -196,20 +196,17 @@ static int server_claim_ports(const struct config *s, bool peers) {
 static void server_say_layout(struct cluster *cluster) {
   const struct cluster_map *map;
   const struct placement *layout = cluster_layout(cluster, &map);
+  struct drive_facts drives[MAP_DRIVES_MAX] = {};
+  for (uint16_t d = 0; d < map->drive_count; d++) drives[d].disks = cluster_drive_disks(cluster, d);
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (i == MAP_POOL_SYSTEM || pool_is_removed(map, i)) continue;
     char words[SURVIVAL_WORDS_BYTES_MAX];
-    survival_describe(map, layout, i, words);
+    survival_describe(map, layout, i, drives, words);
     log_info("server", "pool %s: %u+%u %s on %u drives: %s", map->pools[i].name,
              map->pools[i].profile.k, map->pools[i].profile.m,
              technique_name(map->pools[i].profile.technique), map->pools[i].drive_count, words);
   }
   placement_free(layout);
-  if (cluster_drives_share_disk(cluster))
-    log_warn("server",
-             "drives of this host share a file system: the loss of that disk is the loss of all of "
-             "them%s",
-             map->host_count == 1 ? "; this host survives no disk loss" : "");
 }
 
 struct server {

@@ -7,6 +7,7 @@
 #include "config/util/format.h"
 #include "server/cmd/server/steps.h"
 #include "server/start/minio_files.h"
+#include "storage/cluster/file_system.h"
 
 #define DRIVE_BYTES (88 << 20) /* what an index and its log allocate ahead */
 #define ROW_BYTES 1024
@@ -15,7 +16,7 @@
 #define RESERVE_BYTES_MIN (1 << 30)
 
 struct drive_space {
-  dev_t device;
+  uint32_t device;
   double size, free, needed; /* The size is 0 for a drive that has failed. */
 };
 
@@ -34,10 +35,10 @@ static void drives_measure(const struct attempt *a, const struct copy_progress *
   double total = 0;
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct statvfs fs;
-    struct stat st;
     const char *path = a->only_checks ? a->move->volumes->paths[i] : self->drives[i].path;
-    if (stat(path, &st) < 0 || statvfs(path, &fs) < 0) continue;
-    drives[i] = (struct drive_space){st.st_dev, (double)fs.f_blocks * (double)fs.f_frsize,
+    if (statvfs(path, &fs) < 0) continue;
+    drives[i] = (struct drive_space){file_system_disks(path).space,
+                                     (double)fs.f_blocks * (double)fs.f_frsize,
                                      (double)fs.f_bavail * (double)fs.f_frsize};
     total += drives[i].size;
   }

@@ -9,21 +9,22 @@
 #include "config/config.h"
 #include "config/machine.h"
 #include "server/cmd/answer.h"
+#include "storage/cluster/file_system.h"
 #include "storage/drive/index/reserve.h"
 #include "storage/protocol/assign.h"
 
 /* ---- space ---- */
 
 /* A drive's directory may be still to make, but its disk is mounted at it or just above it. */
-static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes,
+static bool disk_find(const char *path, struct drive_disks *ret_disks, uint64_t *ret_bytes,
                       uint64_t *ret_room_bytes) {
   char copy[CONFIG_PATH_BYTES_MAX + 1];
   struct statvfs fs;
   struct stat st;
   snprintf(copy, sizeof copy, "%s", path);
   if (stat(path, &st) < 0) path = dirname(copy);
-  if (stat(path, &st) < 0 || statvfs(path, &fs) != 0) return false;
-  *ret_device = st.st_dev;
+  if (statvfs(path, &fs) != 0) return false;
+  *ret_disks = file_system_disks(path);
   *ret_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
   const uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize,
                  reserve_bytes = MAX(*ret_bytes / RESERVE_PART, RESERVE_BYTES_MIN);
@@ -37,15 +38,17 @@ static bool sizes_guess(const struct config *config, const struct cluster_map *m
                         struct placement *p, struct offer *o, uint64_t *room_bytes) {
   const struct config_host *own =
       config->host_count == 1 ? config->hosts : config_host_of_machine(config, nullptr);
-  dev_t devices[MAP_DRIVES_MAX];
+  struct drive_disks disks[MAP_DRIVES_MAX];
   uint64_t bytes[MAP_DRIVES_MAX], rooms[MAP_DRIVES_MAX], sum = 0, room_sum = 0;
   bool known = own != nullptr;
   for (unsigned i = 0; known && i < own->drive_count; i++)
-    known = disk_find(own->drives[i].path, &devices[i], &bytes[i], &rooms[i]);
+    known = disk_find(own->drives[i].path, &disks[i], &bytes[i], &rooms[i]);
   for (unsigned i = 0; known && i < own->drive_count; i++) {
     unsigned sharing = 1;
-    for (unsigned j = 0; j < own->drive_count; j++) sharing += j != i && devices[j] == devices[i];
-    o->shares_disk = o->shares_disk || sharing > 1;
+    for (unsigned j = 0; j < own->drive_count; j++) {
+      sharing += j != i && disks[j].space == disks[i].space;
+      o->shares_disk = o->shares_disk || (j != i && disks[j].data == disks[i].data);
+    }
     const uint32_t mib = (uint32_t)MIN(MAX(bytes[i] / sharing >> 20, 1u), UINT32_MAX);
     sum += mib;
     room_sum += rooms[i] / sharing;
@@ -158,6 +161,6 @@ void offers_print(const struct offer *offers, unsigned count, const char *remark
     printf("The space is an estimate, for hosts whose drives are like those of this machine.\n");
   if (offers->shares_disk)
     printf(
-        "WARNING: some drives of this machine share a file system, and would fail together. Are\n"
+        "WARNING: some drives of this machine share a disk, and would fail together. Are\n"
         "their disks mounted?\n");
 }

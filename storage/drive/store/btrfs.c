@@ -69,3 +69,12 @@ void btrfs_apply_quota(int fd, struct store_space *space) {
   }
   close(group_fd);
 }
+
+bool btrfs_has_quota(const char *dir) {
+  struct store_space space = {.total_bytes = UINT64_MAX};
+  const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return false;
+  btrfs_apply_quota(fd, &space);
+  close(fd);
+  return space.has_quota;
+}

@@ -12,5 +12,6 @@
 void btrfs_write_in_place(const char *dir);
 /* Lowers the figures to the limits of the subvolume's own quota group, if it has any. */
 void btrfs_apply_quota(int fd, struct store_space *space);
+bool btrfs_has_quota(const char *dir);
 
 #endif

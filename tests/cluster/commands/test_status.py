@@ -122,7 +122,7 @@ def test_one_host():
     """Drives on one file system share its space, writes can stop before reads, and a long absence is another case."""
     with stored("1 host", drives_per_host=6, pools=[("default", "2+2", ", write_quorum: 4")]) as (c, _):
         host = c.hosts[0]
-        glance(c, "state: healthy; can lose 2 drives, but writes would stop\n.*share a file system")
+        glance(c, "state: healthy; cannot lose a drive\n.*share a file system")
         doc = json.loads(kofn(c, "status", "--json"))
         assert doc["summary"]["free_bytes"] == pytest.approx(doc["hosts"][0]["drives"][0]["free_bytes"] / 2, rel=0.2)
         host.kill(signal.SIGTERM)

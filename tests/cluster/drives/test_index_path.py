@@ -9,7 +9,6 @@ import pytest
 
 from cluster import Cluster
 from heal_bed import FILE, B, Store, away, drives, each, logs, start, status, stored, whole
-from plan_bed import file_of, plan
 from program import kofn
 from wire import eventually
 
@@ -48,15 +47,10 @@ def ssd(host, name):
 
 
 def test_move(c, store):
-    """The index follows the configuration with all that a killed host had acknowledged, and the counts do too"""
+    """The index follows the configuration with all that a killed host had acknowledged"""
     host, disk = c.hosts[0], ssd(c.hosts[0], "ssd")
-    eventually("two drives may fail", lambda: status(host)["summary"]["drives_may_fail"] == 2)
     move(c, host, disk)
     assert places(host) == {disk} and "lacks transactions" not in host.log_text()
-    eventually("one drive may fail", lambda: status(host)["summary"]["drives_may_fail"] == 1)
-    planned = plan(c, file_of(c), host=1)["pools"][-1]
-    assert (planned["before"]["reads"]["drives"], planned["after"]["reads"]["drives"]) == (2, 1)
-    assert "index_path counts as one drive" in kofn("config", "check", host.config)
     store.check_without(c.hosts[1])
 
     with away(c, host):  # The power fails between the two renames of a move.
@@ -70,16 +64,12 @@ def test_move(c, store):
 
 
 def test_mistakes(c, store):
-    """A directory that is missing costs no drive, and two names for one disk get a warning"""
+    """A directory that is missing costs no drive"""
     host = c.hosts[1]
     move(c, host, host.dir / "typo")
     assert places(host) == {*host.drives}
     logs(host, r"moving the index to \S+/typo: .* The index stays where it is")
     assert "index_path" in kofn("config", "check", host.config, ends=None).stderr
-    configure(c, host, ssd(host, "one"))
-    text = host.config.read_text().replace(str(host.index_path), str(ssd(host, "other")), 1)
-    (host.dir / "two.yaml").write_text(text)
-    assert "are on one file system, but count as two disks" in kofn("config", "check", host.dir / "two.yaml")
     move(c, host, None)
 
 
@@ -156,21 +146,5 @@ def test_filled_by_another_program(work):
             (disk / "other").unlink()
             eventually("it has room again", lambda: c.put(B, "more", b"x").status == 200)
             assert "out of service" not in host.log_text()
-    finally:
-        subprocess.run(["umount", disk])
-
-
-@pytest.mark.unshare("--mount")
-def test_ssd_holds_a_drive(work):
-    """Its loss takes both drives, which the counts know only if both name it"""
-    c = Cluster(work / "shared", hosts=1, drives_per_host=2, pool="1+1")
-    host, disk = c.hosts[0], c.hosts[0].drives[1]
-    disk.mkdir(parents=True, exist_ok=True)
-    configure(c, host, disk)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "ssd", disk], check=True)
-    try:
-        assert "count as two disks" not in kofn("config", "check", host.config, ends=None)
-        host.config.write_text("".join(host.config.read_text().rsplit(f", index_path: {disk}", 1)))
-        assert f"file system of the drive {disk}" in kofn("config", "check", host.config, ends=None)
     finally:
         subprocess.run(["umount", disk])

@@ -30,14 +30,14 @@ def test_growth(c):
     system, pool = said["pools"]
     assert pool["moves"] == sum(d["slots_after"] for d in said["drives"][8:]), pool
     assert 0.95 < pool["bytes"] / (12 << 20) * 5 < 1.1, pool
-    for when, reads, writes in (("before", (2, 1), 2), ("during", (1, 0), 1), ("after", (2, 1), 2)):
-        then = pool[when]
+    for when, reads, writes in (("before", (1, 1), 1), ("during", (0, 0), 0), ("after", (1, 1), 1)):
+        then = pool[when]  # The two drives of a host share a disk.
         assert (then["reads"]["drives"], then["reads"]["hosts"], then["writes"]["drives"]) == (*reads, writes), pool
     assert [system[when]["reads"]["hosts"] for when in ("before", "after")] == [1, 2], system
     words = kofn(c, "cluster", "plan", "-", text=text, ends=2)
     assert "would refuse this: -: drive n5/" in words and "start new hosts" in words, words
-    assert "counts as an average one" in words and "during  1 drive, 0 hosts" in words
-    assert words.count("CAUTION") == 1 and "CAUTION: pool default tolerates no host failure" in words, words
+    assert "counts as an average one" in words and "during  0 drives, 0 hosts" in words
+    assert words.count("CAUTION") == 1 and "CAUTION: pool default has no redundancy" in words, words
     assert "CAUTION" not in kofn(c, "cluster", "plan", "--own")
 
 

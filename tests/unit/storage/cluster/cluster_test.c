@@ -65,7 +65,8 @@ Test(cluster, first_start_formats_and_a_second_start_finds_the_same) {
   struct id128 id = *cluster_id(n.cluster);
   cr_assert(!id128_is_zero(&id));
   cr_assert_eq(cluster_placement(n.cluster)->epoch, 1);
-  cr_assert(cluster_drives_share_disk(n.cluster));
+  cr_assert_neq(cluster_drive_disks(n.cluster, 0).data, 0);
+  cr_assert_eq(cluster_drive_disks(n.cluster, 0).data, cluster_drive_disks(n.cluster, 1).data);
   uint64_t boot = boot_counter_of(&n, 0);
   for (uint16_t i = 0; i < 3; i++) {
     cr_assert_not_null(cluster_lanes(n.cluster, i));

@@ -12,7 +12,7 @@ static struct cluster_map map;
 static struct placement *p;
 static char names[MAP_DRIVES_MAX][16];
 static enum drive_part parts[MAP_DRIVES_MAX];
-static bool absent[MAP_DRIVES_MAX];
+static struct drive_facts drives[MAP_DRIVES_MAX];
 
 static void finish(void) {
   placement_free(TAKE(p));
@@ -64,13 +64,13 @@ Test(copies, are_spread_over_the_hosts_in_both_directions) {
   begin(5, 3, 1);
   for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
     copies_aim(p, steps[i].copies);
-    const struct outlook planned = outlook_of(&map, p, 0, absent);
+    const struct outlook planned = outlook_of(&map, p, 0, drives);
     while (p->copies) take_tranche();
     cr_assert_eq(p->n[0], steps[i].copies);
     if (p->target[0]) free(TAKE(p->slots[0]));
     if (p->target[0]) p->slots[0] = TAKE(p->target[0]);
     cr_assert_eq(planned.after.reads.hosts, steps[i].hosts_survived, "row %zu", i);
-    cr_assert_eq(outlook_now(&map, p, 0, absent).reads.hosts, steps[i].hosts_survived);
+    cr_assert_eq(outlook_now(&map, p, 0, drives).reads.hosts, steps[i].hosts_survived);
     cr_assert(planned.during.writes.drives >= 0 || p->n[0] == 1,
               "only a sole copy's move stops writes");
     cr_assert_leq(outlook_excess(&map, p, 0), 100.0 * map.drive_count / partition_count,

@@ -21,7 +21,7 @@ static const char *words_of(const char *system, bool crowded) {
   cr_assert_eq(cluster_map_parse(text, &map), 0);
   cr_assert_eq(placement_build(map, &p), 0);
   for (uint16_t slot = 0; crowded && slot < 3; slot++) p->slots[MAP_POOL_SYSTEM][slot] = slot;
-  survival_describe(map, p, 1, words);
+  survival_describe(map, p, 1, (struct drive_facts[MAP_DRIVES_MAX]){}, words);
   placement_free(p);
   cluster_map_free(map);
   return words;
@@ -44,4 +44,36 @@ Test(survival, one_copy_of_the_buckets_survives_nothing) {
 Test(survival, copies_count_where_they_lie) {
   const char *words = words_of(THREE_COPIES, true);
   cr_assert(strstr(words, "loss of no host") && strstr(words, "loss of any 1 drive"), "%s", words);
+}
+
+Test(survival, drives_that_share_a_disk_count_as_one) {
+  static const struct {
+    struct drive_disks a[3], b; /* Only `data` and `index` matter. */
+    int drives;
+  } cases[] = {
+      {{}, {}, 2},
+      {{{0, 1, 1}, {0, 2, 2}, {0, 3, 3}}, {0, 1, 1}, 2}, /* Each host numbers its own disks. */
+      {{{0, 1, 1}, {0, 1, 1}, {0, 3, 3}}, {0, 4, 4}, 1},
+      {{{0, 1, 9}, {0, 2, 9}, {0, 3, 3}}, {0, 4, 4}, 1},
+      {{{0, 1, 2}, {0, 2, 2}, {0, 3, 3}}, {0, 4, 4}, 1},
+      {{{0, 1, 1}, {0, 1, 1}, {0, 1, 1}}, {0, 4, 4}, 0},
+      {{{0, 1, 1}, {0, 2, 9}, {0, 1, 9}}, {0, 4, 4}, 0}, /* The third joins the other two. */
+  };
+  struct cluster_map *map = nullptr;
+  struct placement *p = nullptr;
+  cr_assert_eq(cluster_map_parse("cluster c\nhost a zone a\nhost b zone b\n"
+                                 "drive a/1\ndrive a/2\ndrive a/3\ndrive b/1\n"
+                                 "pool system technique " THREE_COPIES " drives all\n"
+                                 "pool p technique reed_sol_van k 2 m 2 unit 65536 write_quorum 3 "
+                                 "drives all\n",
+                                 &map),
+               0);
+  cr_assert_eq(placement_build(map, &p), 0);
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    struct drive_facts drives[MAP_DRIVES_MAX] = {[3].disks = cases[i].b};
+    for (unsigned d = 0; d < 3; d++) drives[d].disks = cases[i].a[d];
+    cr_assert_eq(outlook_now(map, p, 1, drives).reads.drives, cases[i].drives, "row %zu", i);
+  }
+  placement_free(p);
+  cluster_map_free(map);
 }
