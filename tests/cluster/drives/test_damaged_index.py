@@ -204,7 +204,7 @@ def test_key_damaged_before_there_were_sums(m, entry):
 def flip_before_sums(drive, table, is_hit, offset):
     """Flips the lowest bit at that offset from the end of a key, in an index as a release without sums leaves it."""
     pages = pages_of(drive)
-    node, key = next((at, key) for page in pages if page.table == table for key, at in page.nodes.items() if is_hit(key))
+    node, key = next((at, key) for p in pages if p.table == table for key, at in p.nodes.items() if is_hit(key))
     mark = next(page.nodes[b"verified"] for page in pages if page.table == "sys" and b"verified" in page.nodes)
     with open(drive / "index/data.mdb", "r+b") as index:
         for at in (node + 8 + len(key) + offset, mark + 8 + len("verified") - 1):

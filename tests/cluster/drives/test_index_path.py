@@ -8,7 +8,7 @@ import time
 import pytest
 
 from cluster import Cluster
-from heal_bed import FILE, B, Store, away, drives, each, logs, start, status, stored, whole
+from heal_bed import FILE, B, Store, away, drives, each, logs, start, stored, whole
 from program import kofn
 from wire import eventually
 

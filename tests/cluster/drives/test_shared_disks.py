@@ -27,7 +27,7 @@ def sh(*command):
 @contextlib.contextmanager
 def cluster(**options):
     """Yields a cluster that has not started, and a function that mounts a file system for as long as it lives."""
-    with scratch() as directory, contextlib.ExitStack() as mounts, Cluster(directory, settings=SETTINGS, **options) as c:
+    with scratch() as top, contextlib.ExitStack() as mounts, Cluster(top, settings=SETTINGS, **options) as c:
         def mount(path, *source):
             path.mkdir(exist_ok=True)
             sh("mount", *(source or ("-t", "tmpfs", "none")), path)
