@@ -27,6 +27,7 @@ struct reader {
   yaml_document_t *doc;
   const struct catalog_secrets *secrets;
   struct catalog_parsed *out;
+  json_t *named; /* the node of out->named that `where` leads to */
   char where[512];
   unsigned depth, faults;
   size_t budget;
@@ -233,6 +234,16 @@ static json_t *read_json_text(struct reader *r, const struct catalog_shape *shap
 static json_t *read_field(struct reader *r, const struct catalog_shape *shape,
                           const yaml_node_t *node);
 
+static json_t *read_named(struct reader *r, const char *name, const struct catalog_shape *shape,
+                          const yaml_node_t *node) {
+  json_t *outer = r->named;
+  json_auto_t *inner = r->named = made(r, node, json_object());
+  put(r, node, outer, name, json_incref(inner));
+  json_t *value = read_field(r, shape, node);
+  r->named = outer;
+  return value;
+}
+
 static json_t *read_scalar(struct reader *r, const struct catalog_shape *shape,
                            const yaml_node_t *node) {
   char wants[CATALOG_WORDS_BYTES], policy[KEY_POLICY_BYTES_MAX + 2];
@@ -292,7 +303,7 @@ static void read_member(struct reader *r, const struct catalog_shape *field,
     refuse(r, node, "is empty, so the rule would delete more; give a value, or leave it out");
   const bool is_dialect = strcmp(field->name, "dialect") == 0;
   if (node_is_null(node) && !field->secret && !is_limit && !is_dialect) return;
-  json_t *value = read_field(r, field, node);
+  json_t *value = read_named(r, field->name, field, node);
   if (value && field->kind != CATALOG_DOCUMENT && catalog_value_is_usual(field, value))
     json_decref(TAKE(value));
   put(r, node, record, field->name, value);
@@ -349,7 +360,7 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
     _cleanup_(catalog_unrefp) json_t *checked = catalog_value_of(shape, name, wants);
     if (!checked) refuse(r, key, "`%.128s` is not %s", name, wants);
     const size_t len = where_enter(r, name, strlen(name), key);
-    json_t *entry = checked ? read_field(r, shape->of, member_node(r, member, false)) : nullptr;
+    json_t *entry = checked ? read_named(r, name, shape->of, member_node(r, member, false)) : nullptr;
     if (entry && is_section && r->faults == faults && !r->stopped)
       settle(r, (enum catalog_section)(shape - catalog_shape.of), name, key, entry);
     put(r, key, table, name, entry);
@@ -398,7 +409,7 @@ static int refuse_text(struct catalog_parsed *out, int err, const struct yaml_te
 static void read_root(yaml_document_t *doc, size_t text_len, const struct catalog_secrets *secrets,
                       struct catalog_parsed *out) {
   const size_t nodes = (size_t)(doc->nodes.top - doc->nodes.start);
-  struct reader r = {doc, secrets, out};
+  struct reader r = {doc, secrets, out, out->named};
   const yaml_node_t *root = yaml_document_get_root_node(doc);
   r.budget = 3 * (NODE_BYTES * nodes + text_len) + CATALOG_BYTES_MAX;
   _cleanup_(catalog_unrefp) json_t *sections = read_item(&r, &catalog_shape, root);
@@ -434,8 +445,8 @@ int catalog_parse(struct slice text, const struct catalog_secrets *secrets,
                   struct catalog_parsed *ret) {
   struct yaml_text_fault fault;
   yaml_parser_t parser;
-  *ret = (struct catalog_parsed){nullptr, json_object(), json_array()};
-  if (!ret->lines || !ret->problems) return -ENOMEM;
+  *ret = (struct catalog_parsed){nullptr, json_object(), json_array(), json_object()};
+  if (!ret->lines || !ret->problems || !ret->named) return -ENOMEM;
   if (!text.data) text = SLICE_LIT("");
   int err = yaml_text_check(text, ANCHORS_MAX, &fault);
   if (err < 0) return refuse_text(ret, err, &fault);
@@ -451,6 +462,7 @@ void catalog_parsed_free(struct catalog_parsed *parsed) {
   json_decref(TAKE(parsed->catalog));
   json_decref(TAKE(parsed->lines));
   json_decref(TAKE(parsed->problems));
+  json_decref(TAKE(parsed->named));
 }
 
 void catalog_problems_place(json_t *problems, const json_t *lines) {

@@ -18,6 +18,9 @@ struct catalog_parsed {
   json_t *catalog;
   json_t *lines;    /* of entries and their fields, by a path such as "users.alice.email" */
   json_t *problems; /* see catalog_problem_add */
+  /* A tree of objects with every name that the file gives a value, even the default, such as
+   * {"users": {"alice": {"enabled": {}}}}. */
+  json_t *named;
 };
 
 /* Fills `ret`, which the caller frees also after an error. ERR_INVALID comes with problems and

@@ -17,6 +17,7 @@
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "server/identity/users_root.h"
+#include "server/s3/meta/acl.h"
 #include "server/s3/replication/rules.h"
 
 struct planner {
@@ -130,6 +131,34 @@ static void keep(struct planner *p, json_t *to, const char *field) {
   if (is && !json_object_get(to, field)) put(p, to, field, json_incref(is));
 }
 
+/* Returns whether a stored field cannot stay beside what the file says, which is in `to`. */
+static bool is_displaced(const char *field, const json_t *named, const json_t *to) {
+  if (strcmp(field, "acl") == 0 || strcmp(field, "grants") == 0)
+    return json_object_get(named, "acl") || json_object_get(named, "grants") ||
+           strcmp(catalog_text(to, "ownership"), S3_OWNER_ENFORCED) == 0;
+  if (strcmp(field, "days") == 0 || strcmp(field, "years") == 0)
+    return json_object_get(named, "mode");
+  if (strcmp(field, "transition_minimum") == 0) return !json_object_get(to, "lifecycle");
+  if (strcmp(field, "create_buckets") == 0) return catalog_dialect(to) == DIALECT_MINIO;
+  return strcmp(field, "key") == 0 && strcmp(catalog_text(to, "algorithm"), "AES256") == 0;
+}
+
+/* Gives the record `to` the fields of `from` that the file does not name. It descends into records
+ * such as a quota, while a list or a table counts as one value. */
+static void unnamed_keep(struct planner *p, const struct catalog_shape *record, const json_t *from,
+                         const json_t *named, json_t *to) {
+  for (const struct catalog_shape *f = record->of; f->name; f++) {
+    json_t *is = json_object_get(from, f->name), *given = json_object_get(to, f->name);
+    const json_t *inner = json_object_get(named, f->name);
+    if (!is || is_displaced(f->name, named, to)) continue;
+    if (!inner && !given) put(p, to, f->name, json_incref(is));
+    if (!inner || f->kind != CATALOG_RECORD || f->list) continue;
+    json_auto_t *merged = given ? json_copy(given) : json_object();
+    unnamed_keep(p, f, is, inner, merged);
+    if (!catalog_value_is_usual(f, merged)) put(p, to, f->name, TAKE(merged));
+  }
+}
+
 /* Only a bucket stores an explicit `aws`; elsewhere that is the default. */
 static void dialect_fill(struct planner *p, json_t *to) {
   if (catalog_dialect(to) == DIALECT_UNSET && catalog_dialect(p->c.from) == DIALECT_MINIO)
@@ -150,6 +179,7 @@ static void backup_rules_keep(struct planner *p, json_t *to) {
   json_auto_t *rules = json_array();
   json_t *rule;
   size_t i;
+  if (!catalog_case_changes(&p->c, "replication")) return;
   json_array_foreach(json_object_get(to, "replication"), i, rule) {
     if (!is_backup_rule(rule)) put(p, rules, nullptr, json_incref(rule));
   }
@@ -249,6 +279,9 @@ static void entry_plan(struct planner *p, const char *name, const json_t *wanted
   c->to = to;
   if (!c->from && c->section == CATALOG_USERS && catalog_user_stays(c->ground, name))
     c->from = plain;
+  if (c->ground->named && c->section != CATALOG_POLICIES)
+    unnamed_keep(p, catalog_entry_shape(c->section), c->from,
+                 catalog_entry(c->ground->named, c->section, name), to);
   dialect_fill(p, to);
   if (c->section == CATALOG_USERS) user_fill(p, to);
   if (c->section == CATALOG_KEYS) keep(p, to, "secret_key");

@@ -4,7 +4,9 @@
  * exceptions keep what the cluster has, because they cannot go back: a canonical id, a secret, and
  * a bucket's owner, pool, location, versioning and object lock. So does a dialect, whose loss could
  * widen rights. What the catalog does not name stays, unless the plan prunes. A user that may not
- * make buckets gets that right only by name. */
+ * make buckets gets that right only by name.
+ *
+ * The plan of a host's start resets nothing: it changes only the fields that the file names. */
 #ifndef KOFN_SERVER_CATALOG_PLAN_H
 #define KOFN_SERVER_CATALOG_PLAN_H
 
@@ -17,6 +19,7 @@ struct catalog_ground {
   const json_t *pools; /* the names of those in use, each with whether it takes buckets yet */
   unsigned level;
   struct id128 seed; /* random; new users get their canonical ids from it */
+  const json_t *named; /* For a start, that of struct catalog_parsed; else NULL. */
 };
 
 struct catalog_plan {

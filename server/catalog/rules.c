@@ -13,6 +13,7 @@
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/principal.h"
 #include "server/s3/format/sse.h"
+#include "server/s3/meta/acl.h"
 #include "server/s3/replication/rules.h"
 
 static void problem(const struct catalog_case *c, const char *field, const char *cause) {
@@ -362,7 +363,9 @@ static void encryption_check(const struct catalog_case *c) {
            key[0] ? " named " : "", key);
 }
 
-static void acl_warn(const struct catalog_case *c, const char *field) {
+static void acl_check(const struct catalog_case *c, const char *field) {
+  if (is_set_anew(c, field) && strcmp(catalog_text(c->to, "ownership"), S3_OWNER_ENFORCED) == 0)
+    refuse(c, field, "the bucket has ACLs switched off; add `ownership: ObjectWriter`");
   if (catalog_dialect(c->to) == DIALECT_MINIO && json_object_get(c->to, field))
     warning(c, field, "an ACL has no effect in the dialect minio; grant the access by a policy");
 }
@@ -376,8 +379,8 @@ static void bucket_check(const struct catalog_case *c) {
     if (json_object_get(grant, "user"))
       reference_check(c, "grants", CATALOG_USERS, catalog_text(grant, "user"));
   }
-  acl_warn(c, "acl");
-  acl_warn(c, "grants");
+  acl_check(c, "acl");
+  acl_check(c, "grants");
   pool_check(c);
   if (c->from) lasting_check(c);
   dialect_order_check(c);

@@ -192,6 +192,7 @@ static _waits_ int attempt_plan(struct attempt *a) {
     json_object_set_new(pools, o->map->pools[i].name, open);
   }
   a->ground = (struct catalog_ground){&a->stored, config, pools, object_layer_level(o)};
+  if (a->job->request.file) a->ground.named = a->job->parsed.named;
   env_random(o->env, &a->ground.seed, sizeof a->ground.seed);
   return await_work(plan_make, a, CATALOG_BYTES_MAX);
 }

@@ -60,7 +60,6 @@ static _waits_ int creation_trim(const struct trim *t, const json_t *change, con
 static _waits_ int expiry_is_revoked(const struct trim *t, const char *name, const json_t *target) {
   const char *is = catalog_text(catalog_entry(t->stored->catalog, CATALOG_KEYS, name), "expires");
   const char *wanted = catalog_text(target, "expires");
-  if (!wanted[0]) return 1;
   return is[0] && strcmp(wanted, is) > 0 ? tombstone_has_term(t->users, name, wanted) : 0;
 }
 

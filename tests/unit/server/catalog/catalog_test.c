@@ -10,6 +10,7 @@
 #include "server/catalog/write.h"
 #include "server/identity/users_record.h"
 #include "server/s3/meta/settings_table.h"
+#include "server/s3/replication/rules.h"
 
 #define HEX16(c) c c c c c c c c c c c c c c c c
 #define ID(c) HEX16(c) HEX16(c) HEX16(c) HEX16(c)
@@ -163,29 +164,32 @@ static const char cluster[] =
     "  full: {owner: a, pool: one, retention: {mode: GOVERNANCE, days: 1}, tags: {k: v}}\n"
     "  void: {owner: root, pool: one, versioning: suspended}\n";
 
-static void plan_of(const char *text, bool prune, unsigned level, struct catalog_plan *plan) {
+static void plan_make(const char *stored, const struct catalog_parsed *file, bool prune,
+                      unsigned level, struct catalog_plan *plan) {
   static const struct config config;
   _cleanup_(catalog_stored_close) struct catalog_stored s = {0};
   _cleanup_(catalog_unrefp) json_t *pools = json_pack("{s:b, s:b}", "one", 1, "two", 1);
-  _cleanup_(catalog_unrefp) json_t *wanted = catalog_of(text);
   cr_assert_eq(catalog_stored_open(&s), 0);
   cr_assert_eq(catalog_stored_add_configured(&s, "root", ID("0")), 0);
   json_decref(s.catalog);
-  s.catalog = catalog_of(cluster);
+  s.catalog = catalog_of(stored);
   json_object_set_new(s.ids, "a", json_string(ID("a")));
   json_object_set_new(s.filled, "full", json_true());
-  const struct catalog_ground ground = {&s, &config, pools, level};
-  cr_assert_eq(catalog_plan_make(wanted, &ground, prune, plan), 0);
+  const struct catalog_ground ground = {&s, &config, pools, level, .named = file->named};
+  cr_assert_eq(catalog_plan_make(file->catalog, &ground, prune, plan), 0);
 }
 
-static void plan_is(const char *text, bool prune, const char *expected) {
-  _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+static void plan_of(const char *text, bool prune, unsigned level, struct catalog_plan *plan) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed file = {catalog_of(text)};
+  plan_make(cluster, &file, prune, level, plan);
+}
+
+static void changes_are(const struct catalog_plan *plan, const char *text, const char *expected) {
   char said[2000] = "";
   FILE *out = fmemopen(said, sizeof said, "w");
   json_t *change, *field;
   size_t i, n;
-  plan_of(text, prune, LEVEL_HOLDERS, &plan);
-  json_array_foreach(plan.changes, i, change) {
+  json_array_foreach(plan->changes, i, change) {
     fprintf(out, "%s %s", catalog_text(change, "action"), catalog_text(change, "name"));
     json_array_foreach(json_object_get(change, "fields"), n, field) {
       fprintf(out, " %s=%s", catalog_text(field, "field"), catalog_text(field, "to"));
@@ -193,8 +197,14 @@ static void plan_is(const char *text, bool prune, const char *expected) {
     fputc(';', out);
   }
   fclose(out);
+  cr_expect_str_eq(said, expected, "%s: %s", text, said);
+}
+
+static void plan_is(const char *text, bool prune, const char *expected) {
+  _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+  plan_of(text, prune, LEVEL_HOLDERS, &plan);
   cr_expect_eq(json_array_size(plan.problems), 0, "%s", text);
-  cr_expect_str_eq(said, expected);
+  changes_are(&plan, text, expected);
 }
 
 Test(catalog, a_plan_changes_only_what_differs) {
@@ -212,6 +222,75 @@ Test(catalog, a_plan_changes_only_what_differs) {
   plan_is("users: {a: {policies: p, create_buckets: true}}", false,
           "change a create_buckets=true;");
   plan_is("buckets: {new: {versioning: off}}", false, "create new owner=root;");
+}
+
+static const char busy_cluster[] =
+    "policies: {p: " ALLOW "}\n"
+    "groups: {g: {enabled: false, policies: p}}\n"
+    "users: {a: {display_name: A, email: a@b, enabled: false, create_buckets: true, groups: g,\n"
+    "            policies: p, quota: {bytes: 1GiB, objects: 5}}}\n"
+    "keys: {a-key: {user: a, name: n, description: d, secret_key: hunter22, enabled: false,\n"
+    "               expires: 2030-01-01, policy: readonly}}\n"
+    "buckets:\n"
+    "  closed: {owner: a, ownership: BucketOwnerEnforced}\n"
+    "  full:\n"
+    "    owner: a\n"
+    "    retention: {mode: GOVERNANCE, days: 1}\n"
+    "    quota: 1GiB\n"
+    "    tags: {k: v}\n"
+    "    encryption: {algorithm: 'aws:kms', key: k, blocked_types: SSE-C}\n"
+    "    leading_slashes: keep\n"
+    "    ownership: ObjectWriter\n"
+    "    acl: public-read\n"
+    "    public_access_block: {block_public_policy: true}\n"
+    "    policy: {Statement: {Effect: Deny, Principal: '*', Action: 's3:*',\n"
+    "                         Resource: 'arn:aws:s3:::full/*'}}\n"
+    "    lifecycle: {expire_days: 1}\n"
+    "    transition_minimum: varies_by_storage_class\n"
+    "    cors: {origins: '*', methods: GET}\n"
+    "    notifications: {webhook: w, events: 's3:ObjectCreated:*'}\n"
+    "    replication: [{id: '" S3_BACKUP_RULE "far', to: far/one, priority: 1},\n"
+    "                  {id: own, to: far/two, priority: 2}]\n"
+    "    logging: {bucket: closed, prefix: logs/}\n";
+
+Test(catalog, a_start_changes_only_what_the_file_names) {
+  static const char *const cases[][3] = {
+      {"{groups: {g: }, users: {a: }, keys: {a-key: {user: a}}, buckets: {full: , closed: }}", ""},
+      {busy_cluster, ""},
+      {"buckets: {full: {object_lock: true, policy: , encryption: 'aws:kms', logging: closed}}",
+       ""},
+      {"groups: {g: {policies: []}}", "change g policies=;"},
+      {"groups: {g: {enabled: true}}", "change g enabled=;"},
+      {"users: {a: {<<: {groups: []}, display_name: a}}", "change a display_name= groups=;"},
+      {"users: {a: {dialect: minio}}", "change a dialect=minio create_buckets=false;"},
+      {"users: {a: {quota: 2GiB}}", "change a quota={bytes: 2GiB, objects: 5};"},
+      {"users: {a: {quota: {bytes: none}}}", "change a quota={objects: 5};"},
+      {"keys: {a-key: {user: a, policy: readwrite}}", "change a-key policy=;"},
+      {"buckets: {full: {quota: none, tags: {x: z}}}", "change full quota= tags={x: z};"},
+      {"buckets: {full: {retention: {mode: GOVERNANCE, years: 1}}}",
+       "change full retention={mode: GOVERNANCE, years: 1};"},
+      {"buckets: {full: {public_access_block: {block_public_acls: true}}}",
+       "change full public_access_block={block_public_acls: true, block_public_policy: true};"},
+      {"buckets: {full: {lifecycle: []}}", "change full lifecycle= transition_minimum=;"},
+      {"buckets: {full: {acl: private}}", "change full acl=;"},
+      {"buckets: {full: {grants: []}}", "change full acl= grants=[];"},
+      {"buckets: {full: {ownership: BucketOwnerEnforced}}",
+       "change full ownership=BucketOwnerEnforced acl=;"},
+      {"buckets: {full: {encryption: AES256}}",
+       "change full encryption={algorithm: AES256, blocked_types: SSE-C};", "has no key"},
+      {"buckets: {closed: {acl: public-read}}", "change closed acl=public-read;", "switched off"},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    _cleanup_(catalog_parsed_free) struct catalog_parsed file = {0};
+    _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+    cr_assert_eq(catalog_parse(slice_str(cases[i][0]), nullptr, &file), 0, "%s", cases[i][0]);
+    plan_make(busy_cluster, &file, false, LEVEL_SECRETS, &plan);
+    changes_are(&plan, cases[i][0], cases[i][1]);
+    if (cases[i][2])
+      problem_is(plan.problems, cases[i][0], cases[i][2]);
+    else
+      cr_expect_eq(json_array_size(plan.problems), 0, "%s", cases[i][0]);
+  }
 }
 
 Test(catalog, a_dialect_waits_for_the_upgrade) {
