@@ -73,6 +73,10 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
                           admin_words("host %s has refused its new configuration and keeps the old "
                                       "one; its log says why, and so does `kofn reload` there",
                                       host));
+  if (json_is_true(json_object_get(summary, "catalog_unapplied")))
+    json_array_append_new(warnings, admin_words("host %s has not applied server.catalog_file; its "
+                                                "log says why, and `kofn reload` there tries again",
+                                                host));
   if (json_array_size(restart))
     json_array_append_new(warnings, admin_words("host %s needs a restart for the change of %s",
                                                 host, labels_join(restart).text));

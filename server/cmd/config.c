@@ -251,17 +251,6 @@ static int load_as_service(const char *path, const char *user, char who[WHO_BYTE
   return err;
 }
 
-static int catalog_check(const struct config *s, struct config_error *err) {
-  _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
-  const char *file = s->server.catalog_file;
-  if (!file || catalog_file_read(file, &parsed) == 0) return 0;
-  json_t *words = catalog_problem_words(json_array_get(parsed.problems, 0), file);
-  snprintf(err->text, sizeof err->text, "server.catalog_file: %.900s; see `kofn help catalog`",
-           words ? json_string_value(words) : file);
-  json_decref(words);
-  return ERR_CONFIG;
-}
-
 int cmd_config(const struct cmd_args *a) {
   const char *path = a->words[0] ? a->words[0] : CMD_CONFIG_PATH;
   const bool check = strcmp(a->verb, "check") == 0;
@@ -278,7 +267,7 @@ int cmd_config(const struct cmd_args *a) {
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
   if (tls_new(s, &tls, &err) < 0) goto out;
   if (check) {
-    if (catalog_check(s, &err) < 0 || config_check(s, map, &err) < 0) goto out;
+    if (catalog_file_check(s->server.catalog_file, &err) < 0 || config_check(s, map, &err) < 0) goto out;
     config_describe_tls(s, tls);
     warn_of_capacity(s, map);
     if (who[0]) printf("The files were %s.\n", who);

@@ -116,6 +116,7 @@ static void summary_publish(const struct reload *r) {
   json_object_set_new(summary, "admin_open", json_boolean(admin_port_is_open(s)));
   json_object_set_new(summary, "default_password", json_boolean(has_default_password(s, w->users)));
   json_object_set_new(summary, "rollback", json_boolean(rollback_release()));
+  json_object_set_new(summary, "catalog_unapplied", json_boolean(w->catalog_jobs.file_unapplied));
   json_object_set_new(summary, "keys",
                       key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
@@ -191,6 +192,10 @@ static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {
 
 static void keeper_summary_changed(struct key_keeper *k) {
   summary_publish(container_of(k, struct reload, keeper));
+}
+
+static void catalog_file_changed(struct catalog_jobs *jobs) {
+  summary_publish(container_of(jobs, struct worker, catalog_jobs)->host->fronts.reload);
 }
 
 static void keeper_wake(void *host) {
@@ -477,6 +482,7 @@ static _waits_ void candidate_run(struct reload *r, struct worker *w, struct can
     log_error("reload", "refused, so the old configuration stays: %s", c->error.text);
   else
     log_info("reload", "the configuration is reloaded");
+  if (!r->refused) catalog_jobs_retry_file(&w->catalog_jobs);
   if (requested) r->answer = TAKE(answer);
   fiber_cond_broadcast(&r->progress);
   if (c->asker > 0)
@@ -610,6 +616,7 @@ void reload_attach(struct reload *r, struct host *h) {
   r->keeper.config_behind = cipher_keys_are_choosing(); /* Requests wait for the first check. */
   r->urls_compared = r->urls_stored = h->config->remote_count == 0;
   r->keeper.summary_changed = keeper_summary_changed;
+  h->workers[0].catalog_jobs.file_changed = catalog_file_changed;
   cipher_keys_open(keeper_wake, h);
   summary_publish(r);
 }

@@ -57,6 +57,7 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   default_password  whether a configured user has the default password of an image
  *   rollback        whether it has KOFN_ROLLBACK_TO
  *   refused         whether its last reload was refused; the reason could quote a secret
+ *   catalog_unapplied  whether its server.catalog_file has failed, or still waits
  *   restart         the changed fields that need a restart
  *   waiting_key     its first encryption key, while it keeps the former default
  *   keys            key_keeper_summary

@@ -112,7 +112,13 @@ static json_t *report_of(const struct attempt *a) {
   return report_refused(a->plan.problems);
 }
 
-static void file_log(const struct job *job, const json_t *report) {
+static void file_mark(struct catalog_jobs *jobs, bool runs, bool unapplied) {
+  jobs->file_runs = runs;
+  jobs->file_unapplied = unapplied;
+  if (jobs->file_changed && !fiber_cancelled()) jobs->file_changed(jobs);
+}
+
+static void file_report(const struct job *job, const json_t *report) {
   const char *file = job->request.file;
   const json_t *item;
   size_t i, created = 0;
@@ -128,12 +134,13 @@ static void file_log(const struct job *job, const json_t *report) {
   }
   json_array_foreach(job->made, i, item) created += catalog_change_is(item, "create");
   const char *state = catalog_text(report, "state");
+  file_mark(job->jobs, false, strcmp(state, "done") != 0);
   if (strcmp(state, "done") == 0)
     log_info("catalog", "applied %s: %zu created, %zu changed", file, created,
              json_array_size(job->made) - created);
   else
     log_line(fiber_cancelled() ? LOG_WARN : LOG_ERROR, "catalog",
-             "%s is not applied: %s; `kofn catalog apply` tries it again", file,
+             "%s is not applied: %s; `kofn reload` tries it again", file,
              strcmp(state, "refused") == 0 ? "it has errors" : catalog_text(report, "error"));
 }
 
@@ -290,7 +297,7 @@ static _waits_ json_t *job_run(struct job *job) {
                    : err < 0          ? report_failed(err_words(-ENOMEM))
                                       : attempts_run(job);
   if (job->request.verb == CATALOG_APPLY) json_object_set(report, "changes", job->made);
-  if (job->request.file) file_log(job, report);
+  if (job->request.file) file_report(job, report);
   catalog_parsed_free(&job->parsed);
   json_decref(TAKE(job->made));
   json_decref(TAKE(job->made_names));
@@ -351,11 +358,13 @@ static _waits_ void file_await(void *arg) {
   const char *file = jobs->s3->config->server.catalog_file;
   const struct catalog_request request = {CATALOG_APPLY, .file = file, .caller = "catalog_file"};
   char id[ID128_HEX_LEN + 1];
+  jobs->file_runs = true;
   const int err = catalog_job_start(jobs, &request, id);
   if (err < 0)
     log_error("catalog", "%s is not applied: %s", file, err_words(err));
   else
     json_decref(catalog_job_wait(jobs, id, FILE_AWAITED_MS));
+  if (jobs->file_runs) file_mark(jobs, err == 0, true);
   __atomic_store_n(&jobs->file_awaited, true, __ATOMIC_SEQ_CST);
 }
 
@@ -365,6 +374,11 @@ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *
   list_init(&jobs->all);
   if (!s3->config->server.catalog_file) return 0;
   return fiber_start(s3->objects->env, nullptr, "catalog_file", file_await, jobs);
+}
+
+void catalog_jobs_retry_file(struct catalog_jobs *jobs) {
+  if (jobs->file_unapplied && !jobs->file_runs)
+    (void)!fiber_start(jobs->s3->objects->env, nullptr, "catalog_file", file_await, jobs);
 }
 
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config) {

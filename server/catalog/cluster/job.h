@@ -18,13 +18,16 @@
 
 #define CATALOG_JOBS_MAX 8
 
-/* The jobs of one loop. A zeroed struct takes none. */
+/* The jobs of one loop. It takes none before catalog_jobs_open. */
 struct catalog_jobs {
   struct s3 *s3;
   struct s3_logs *logs;
   struct list all;
   unsigned count;
   bool file_awaited; /* atomic: the job of server.catalog_file has ended, or lasts too long */
+  bool file_runs;
+  bool file_unapplied; /* That job has failed, or lasts too long. */
+  void (*file_changed)(struct catalog_jobs *jobs); /* reports file_unapplied; may be NULL */
 };
 
 enum catalog_verb { CATALOG_EXPORT, CATALOG_PLAN, CATALOG_APPLY };
@@ -40,8 +43,10 @@ struct catalog_request {
   struct ip from;
 };
 
-/* Opens the zeroed `jobs`, and applies server.catalog_file if the configuration has one. */
+/* Opens `jobs`, and applies server.catalog_file if the configuration has one. */
 _must_check_ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs);
+/* Reads and applies that file again if it has failed. */
+void catalog_jobs_retry_file(struct catalog_jobs *jobs);
 /* Returns whether readiness still waits for that file. Any thread may ask, also before the open. */
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config);
 

@@ -19,6 +19,7 @@
 #include "server/admin/admin.h"
 #include "server/admin/health/space.h"
 #include "server/admin/request/local_token.h"
+#include "server/catalog/cluster/file.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
@@ -395,6 +396,7 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
   cluster_map_free(map);
   if (err == 0) err = cmd_check_pools(*ret_config, e);
   if (err == 0) err = users_check_config(*ret_config, e);
+  if (err == 0) err = catalog_file_check((*ret_config)->server.catalog_file, e);
   if (err == 0)
     err = a->config ? preflight_config(*ret_config, e) : preflight_lists(*ret_config, e);
   return err < 0 ? err : preflight_secrets(*ret_config, false, server_warn, e);
@@ -427,6 +429,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
     ret = cmd_check_pools(s, &err);
   }
   if (ret == 0) ret = users_check_config(s, &err);
+  if (ret == 0) ret = catalog_file_check(s->server.catalog_file, &err);
   if (ret == 0) ret = preflight_config(s, &err);
   if (ret == 0) ret = tls_new(s, &tls, &err);
   if (ret != 0) {

@@ -114,13 +114,44 @@ def test_hosts_apply_one_file_at_their_start(c, work):
             expect(other.request("GET", "/minio/health/live", host=first, auth=False), 200)
             if stops:
                 assert first.kill(signal.SIGTERM) == 0 and "is not applied: the host is stopping" in first.log_text()
-        file.write_text("buckets:\n  late: {versoning: on}\n")
-        assert f"{file}:2: buckets.late.versoning" in kofn("config", "check", first.config, ends=2)
         for h in rest:
             h.start()
-        eventually("it is applied", lambda: f"applied {file}: 1 created" in first.log_text())
-        eventually("the fault is logged", lambda: f"{file}:2: buckets.late.versoning" in rest[0].log_text())
+        eventually("it is applied", lambda: all(f"applied {file}" in h.log_text() for h in other.hosts))
+        assert any(f"applied {file}: 1 created" in h.log_text() for h in other.hosts)
         other.wait_ready()
+
+
+def test_a_start_resets_nothing(work):
+    file = work / "catalog.yaml"
+    file.write_text("{users: {alice: }, keys: {alice-key: {user: alice}}, buckets: {photos: , logs: , vault: }}")
+    with with_webhook(Cluster(work / "c", hosts=1, drives_per_host=3, **SHAPE)) as c:
+        run(c.start(), "apply", EVERYTHING)
+        c.stop()
+        c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(file)})
+        c.wait_ready()
+        assert "0 created, 0 changed" in c.hosts[0].log_text() and export(c, "--secrets") == EVERYTHING
+
+
+def test_a_file_with_an_error_is_never_skipped_silently(work):
+    file = work / "catalog.yaml"
+    with Cluster(work / "c", hosts=2, pool="1+1", server=f"catalog_file: {file}") as c:
+        def warned():
+            return "host n1 has not applied server.catalog_file" in kofn(c, "status", host=1, ends=None)
+
+        assert "No such file" in kofn("server", "--config", c.hosts[0].config, ends=2)
+        file.write_text("buckets:\n  late: {versoning: on}\n")
+        for command in ("config", "check"), ("server", "--config"):
+            assert f"{file}:2: buckets.late.versoning" in kofn(*command, c.hosts[0].config, ends=2)
+        file.write_text("users: {ben: {groups: staff}}")
+        c.start()
+        assert warned() and "the group `staff` is neither" in c.hosts[0].log_text()
+        kofn(c, "status", "--check", ends=1)
+        file.write_text("users: {ben: {grups: staff}}")
+        assert "users.ben.grups" in kofn(c, "reload", ends=None) and warned()
+        file.write_text("users: {ben: }")
+        kofn(c, "reload")
+        eventually("the warning ends", lambda: not warned())
+        kofn(c, "user", "info", "ben")
 
 
 @pytest.mark.after("test_apply_makes_it_so")
