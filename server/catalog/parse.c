@@ -13,11 +13,14 @@
 #include <strings.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "config/key_policy.h"
 #include "config/trim.h"
 #include "config/yaml/text.h"
 #include "server/catalog/entry.h"
 #include "server/catalog/shape.h"
+#include "server/identity/users_record.h"
+#include "server/xml/write.h"
 
 #define ANCHORS_MAX 4096
 #define NODE_BYTES 64 /* what a node costs beside its text */
@@ -441,6 +444,45 @@ static int read_documents(yaml_parser_t *parser, struct slice text,
   return json_array_size(out->problems) ? ERR_INVALID : out->catalog ? 0 : -ENOMEM;
 }
 
+/* Returns the number in an escape of the form backslash, u and four digits, or 0. */
+static unsigned escape_code(const uint8_t *at) {
+  uint8_t two[2];
+  if (at[0] != '\\' || at[1] != 'u' || hex_decode(slice_of(at + 2, 4), two, 2) < 0) return 0;
+  return 256u * two[0] + two[1];
+}
+
+/* libyaml knows no surrogate pairs, and refuses some characters or takes them for line breaks. This
+ * returns the character at `at` in valid JSON if it is such a one, and else 0. */
+static unsigned odd_character(const uint8_t *at, size_t *ret_len) {
+  const bool is_pair = (escape_code(at) & 0xfc00) == 0xd800;
+  *ret_len = is_pair ? 12 : at[0] == '\\' ? 2 : utf8_sequence(slice_of(at, 4));
+  if (is_pair) return 0x10000 + ((escape_code(at) & 0x3ff) << 10) + (escape_code(at + 6) & 0x3ff);
+  if (*ret_len != 3) return at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0) ? at[*ret_len - 1] : 0;
+  const unsigned code = (at[0] & 0x0fu) << 12 | (at[1] & 0x3fu) << 6 | (at[2] & 0x3fu);
+  return code == 0x2028 || code == 0x2029 || code >= 0xfffe ? code : 0;
+}
+
+/* If the text is JSON, this writes it as libyaml needs it, and with the same lines. */
+static void json_to_yaml(struct slice text, struct byte_writer *w) {
+  const size_t mark = slice_starts_with(text, SLICE_LIT("\xef\xbb\xbf")) ? 3 : 0;
+  json_auto_t *valid =
+      json_loadb((const char *)text.data + mark, text.len - mark, JSON_DECODE_INT_AS_REAL, nullptr);
+  for (size_t i = mark, len, token = 0; valid && i < text.len; i += len) {
+    char escape[16];
+    const uint8_t c = text.data[i];
+    const unsigned code = odd_character(text.data + i, &len);
+    if ((c == '\n' || c == '\r') && token < i) { /* A colon must stand in the line of its name. */
+      for (token = i; token + 1 < text.len && text.data[token] <= ' ';) token++;
+      if (text.data[token] == ':') put_u8(w, ':');
+    }
+    if (code)
+      put_bytes(w, slice_of(escape, (size_t)snprintf(escape, sizeof escape, "\\U%08x", code)));
+    else
+      put_bytes(w, c == '\t' || (c == ':' && i == token) ? SLICE_LIT(" ")
+                                                         : slice_of(text.data + i, len));
+  }
+}
+
 int catalog_parse(struct slice text, const struct catalog_secrets *secrets,
                   struct catalog_parsed *ret) {
   struct yaml_text_fault fault;
@@ -448,6 +490,10 @@ int catalog_parse(struct slice text, const struct catalog_secrets *secrets,
   *ret = (struct catalog_parsed){nullptr, json_object(), json_array(), json_object()};
   if (!ret->lines || !ret->problems || !ret->named) return -ENOMEM;
   if (!text.data) text = SLICE_LIT("");
+  _cleanup_(record_text_free) struct byte_writer yaml = {.max = 16 * text.len};
+  json_to_yaml(text, &yaml);
+  if (yaml.failed) return -ENOMEM;
+  if (yaml.len) text = slice_of(yaml.data, yaml.len);
   int err = yaml_text_check(text, ANCHORS_MAX, &fault);
   if (err < 0) return refuse_text(ret, err, &fault);
   if (!yaml_parser_initialize(&parser)) return -ENOMEM;

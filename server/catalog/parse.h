@@ -1,6 +1,6 @@
-/* parse.h: reads a catalog from YAML, and checks all that does not depend on a cluster.
+/* parse.h: reads a catalog from YAML or JSON, and checks all that does not depend on a cluster.
  *
- * It goes on after a fault, so that one run names many. JSON is YAML too. */
+ * It goes on after a fault, so that one run names many. */
 #ifndef KOFN_SERVER_CATALOG_PARSE_H
 #define KOFN_SERVER_CATALOG_PARSE_H
 

@@ -63,6 +63,24 @@ Test(catalog, one_meaning_has_one_form) {
   }
 }
 
+Test(catalog, valid_json_keeps_its_meaning) {
+  static const char *const ids[] = {"\\ud83d\\udcf7",   "\\uD83D\\uDCF7 \\\\ud83d",
+                                    "\xf0\x9f\x93\xb7", "\\u00e4\\/\\\" :",
+                                    "\x7f \xc2\x80",    "a \xc2\x85 b",
+                                    "a \xe2\x80\xa8 b", "\xe2\x82\xac\xef\xbf\xbf"};
+  for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
+    json_auto_t *text = json_sprintf(
+        "\t{\"policies\"\r\n\r\n\t:{\"p\":\t{\"Id\" : \"%s\", \"Statement\":\n"
+        "{\"Effect\":\"Allow\",\"Action\":\"s3:*\",\"Resource\":\"*\"}}}}\n\t\n",
+        ids[i]);
+    json_auto_t *meant = json_loads(json_string_value(text), 0, nullptr);
+    json_auto_t *read = catalog_of(json_string_value(text));
+    cr_expect(json_equal(catalog_entries(meant, CATALOG_POLICIES),
+                         catalog_entries(read, CATALOG_POLICIES)),
+              "%s", ids[i]);
+  }
+}
+
 Test(catalog, a_fault_has_its_line_and_cause) {
   static const char *const cases[][2] = {
       {"# nothing\n", "f:1: the file is empty"},
@@ -76,6 +94,7 @@ Test(catalog, a_fault_has_its_line_and_cause) {
       {"users:\n  a b:", "f:2: users: `a b` is not a name"},
       {"users:\n  a:\n    enabled: maybe", "f:3: users.a.enabled: `maybe` is not true or false"},
       {"users:\n  a:\n    quota: 1,5GB", "f:3: users.a.quota: `1,5GB` is not a size"},
+      {"{\"users\"\n:{\"a\":\n{\"email\":\"\\ud83d\\udcf7\",\n\"mail\":1}}}", "f:4: users.a.mail"},
       {"users: &a {<<: *a}", "an alias contains itself"},
       {"users: {a: {email: \"a\\0b\"}}", "holds a NUL byte"},
       {"keys:\n  abc: {}", "f:2: keys.abc: `user` is missing"},
