@@ -54,23 +54,28 @@ void principal_unref(struct principal *p) {
   free(p);
 }
 
-const char *principal_add_group(struct principal *p, const char *name) {
+const char *principal_add_group(struct principal *p, const char *name, bool disabled) {
   assert(p->group_count < ARRAY_LEN(p->groups));
   char *copy = strdup(name);
+  p->group_is_disabled[p->group_count] = disabled;
   if (copy) p->groups[p->group_count++] = copy;
   return copy;
 }
 
 int principal_add_grant(struct principal *p, struct policy *policy, const char *name,
                         const char *group) {
+  bool only_denies = false;
+  for (unsigned i = 0; i < p->group_count; i++)
+    only_denies |= p->groups[i] == group && p->group_is_disabled[i];
   for (unsigned i = 0; i < p->grant_count; i++)
-    if (p->grants[i].policy == policy) return 0;
+    if (p->grants[i].policy == policy && p->grants[i].only_denies == only_denies) return 0;
   struct principal_grant *grants = realloc(p->grants, (p->grant_count + 1) * sizeof *grants);
   if (!grants) return -ENOMEM;
   p->grants = grants;
   char *copy = name ? strdup(name) : nullptr;
   if (name && !copy) return -ENOMEM;
-  grants[p->grant_count++] = (struct principal_grant){policy_ref(policy), copy, group};
+  grants[p->grant_count++] = (struct principal_grant){policy_ref(policy), copy, group, only_denies};
+  p->has_live_grant |= !only_denies;
   p->condition_keys |= policy_keys_used(policy);
   p->has_minio_policy |= policy && policy_dialect(policy) == DIALECT_MINIO;
   p->wants_tags |= policy && policy_wants_tags(policy);
@@ -88,7 +93,7 @@ enum policy_verdict principal_judge(const struct principal *p, const struct poli
     const struct principal_grant *g = &p->grants[i];
     unsigned statement = 0;
     enum policy_verdict one = g->policy ? policy_judge(g->policy, r, &statement) : POLICY_DENY;
-    if (one == POLICY_NOTHING || one == verdict) continue;
+    if (one == POLICY_NOTHING || one == verdict || (one == POLICY_ALLOW && g->only_denies)) continue;
     verdict = one;
     *reason = (struct reason){g->policy ? REASON_NAMED_POLICY : REASON_UNREADABLE,
                               one == POLICY_ALLOW,

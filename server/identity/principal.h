@@ -17,6 +17,7 @@ struct principal_grant {
   struct policy *policy; /* NULL: it cannot be read, and denies everything */
   char *name;            /* NULL: what cannot be read is the group */
   const char *group;     /* through which it comes; NULL: it is the principal's own */
+  bool only_denies;      /* That group is disabled. */
 };
 
 struct principal {
@@ -34,8 +35,10 @@ struct principal {
   uint32_t times_disabled;
   uint64_t read_ms;      /* when the oldest read behind its groups and policies began */
   struct json_t *claims; /* of an external one: lower-case names to texts or lists of texts */
-  char *groups[USERS_LINKS_MAX]; /* those that exist and are enabled */
+  char *groups[USERS_LINKS_MAX]; /* those that exist */
+  bool group_is_disabled[USERS_LINKS_MAX];
   unsigned group_count, grant_count;
+  bool has_live_grant; /* one that does not come from a disabled group */
   struct principal_grant *grants;
   uint64_t condition_keys; /* that its policies use; see policy_keys_used */
   bool wants_tags, has_minio_policy;
@@ -50,7 +53,7 @@ struct principal *principal_ref(struct principal *p);
 void principal_unref(struct principal *p); /* NULL is allowed */
 
 /* Returns the principal's copy of the name, or NULL without memory. */
-const char *principal_add_group(struct principal *p, const char *name);
+const char *principal_add_group(struct principal *p, const char *name, bool disabled);
 /* Takes a reference to `policy`. `group` is NULL or comes from principal_add_group. */
 _must_check_ int principal_add_grant(struct principal *p, struct policy *policy, const char *name,
                                      const char *group);

@@ -168,11 +168,9 @@ static int lookup_apply(const struct lookup *l, struct principal *p, struct look
       !SITE_MUTANT(link_by_name))
     return 0;
   if (!l->is_group) return principal_add_grant(p, k->policy, link->name, l->group);
-  if (!k->unreadable && !k->group->enabled) {
-    p->in_disabled_group = minio && p->is_stored;
-    return 0;
-  }
-  const char *group = principal_add_group(p, link->name);
+  const bool disabled = !k->unreadable && !k->group->enabled;
+  p->in_disabled_group |= disabled && minio && p->is_stored;
+  const char *group = principal_add_group(p, link->name, disabled);
   if (!group) return -ENOMEM;
   if (k->unreadable) return principal_add_grant(p, nullptr, nullptr, group);
   lookups_add(inherited, l->rights, &k->group->policies, false, group);

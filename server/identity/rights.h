@@ -7,7 +7,7 @@
  *
  * A link whose document is gone, or has another id, gives nothing. A document that is there and
  * cannot be parsed denies everything, and one that the drives cannot give fails the load, because
- * either may hold a Deny. */
+ * either may hold a Deny. For the same reason, a disabled group loses only its Allow. */
 #ifndef KOFN_SERVER_IDENTITY_RIGHTS_H
 #define KOFN_SERVER_IDENTITY_RIGHTS_H
 

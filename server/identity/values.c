@@ -130,7 +130,9 @@ static void from_signed_constant(const struct lookup *l) {
 }
 
 static void from_groups(const struct lookup *l) {
-  for (unsigned i = 0; l->who && i < l->who->group_count; i++) give(l, l->who->groups[i]);
+  for (unsigned i = 0; l->who && i < l->who->group_count; i++)
+    s3_values_add(l->out, l->who->group_is_disabled[i] ? POLICY_KEY_DISABLED_GROUPS : l->key,
+                  slice_str(l->who->groups[i]));
 }
 
 static void from_claims(const struct lookup *l) {

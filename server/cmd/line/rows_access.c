@@ -72,7 +72,7 @@ const struct cmd cmd_rows_access[] = {
          {"list", cmd_group_list, .options = {AT(json)}},
          {"show", cmd_group_list, {{"GROUP"}}, {AT(json)}, "also lists the members."},
          {"disable", cmd_group_change, {{"GROUP"}}, {AT(json)},
-          "keeps the members, but its policies neither allow nor deny."},
+          "keeps the members, and its policies still deny but allow nothing."},
          {"enable", cmd_group_change, {{"GROUP"}}, {AT(json)}},
          {"rm", cmd_group_change, {{"GROUP"}}, {AT(json)},
           "removes the group. A new one of that name has no members.",

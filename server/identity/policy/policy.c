@@ -398,12 +398,26 @@ static bool statement_speaks(const struct policy *p, const struct statement *s,
   return !s->condition || policy_cond_holds(s->condition, s->allow, r, variables);
 }
 
+/* Disabling a group must not give its members more. So an Allow must apply both with and without
+ * the disabled groups in aws:groups, and a Deny in either case. */
+static bool statement_applies(const struct policy *p, const struct statement *s,
+                              const struct policy_request *r) {
+  const bool speaks = statement_speaks(p, s, r);
+  for (unsigned i = 0; speaks == s->allow && i < r->value_count; i++) {
+    if (!slice_eq(r->values[i].key, SLICE_LIT(POLICY_KEY_DISABLED_GROUPS))) continue;
+    struct policy_request as_member = *r;
+    as_member.all_groups = true;
+    return statement_speaks(p, s, &as_member);
+  }
+  return speaks;
+}
+
 enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
                                  unsigned *ret_statement) {
   enum policy_verdict verdict = POLICY_NOTHING;
   for (unsigned i = 0; i < p->count; i++) {
     const struct statement *s = &p->statements[i];
-    if ((s->allow && verdict == POLICY_ALLOW) || !statement_speaks(p, s, r)) continue;
+    if ((s->allow && verdict == POLICY_ALLOW) || !statement_applies(p, s, r)) continue;
     *ret_statement = i;
     if (!s->allow) return POLICY_DENY;
     verdict = POLICY_ALLOW;

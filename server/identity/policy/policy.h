@@ -45,6 +45,7 @@ struct policy_request {
   bool by_name;        /* An Allow counts only if it names the principal, and not through "*". */
   bool by_service;  /* An Allow counts only if it names the action's service, as "admin:*" does. */
   bool any_listing; /* Asks whether some prefix, delimiter and max-keys would be allowed. */
+  bool all_groups;  /* aws:groups has the disabled groups too. Only policy_judge sets this. */
   /* What a policy in MinIO's dialect is asked instead. An action outside S3 leaves this zero. */
   struct {
     struct slice action;

@@ -41,11 +41,17 @@ static bool is_wild(uint8_t c) {
   return c == '*' || c == '?';
 }
 
+static bool value_is_of(const struct policy_request *r, unsigned index, struct slice key) {
+  const struct slice own = r->values[index].key;
+  const bool joins = r->all_groups && slice_eq(own, SLICE_LIT(POLICY_KEY_DISABLED_GROUPS));
+  return slice_eq(joins ? SLICE_LIT(POLICY_KEY_GROUPS) : own, key);
+}
+
 /* The value of a key that has one; data == NULL for none, and for several. */
 static struct slice single_value(const struct policy_request *r, struct slice key) {
   struct slice value = {nullptr, 0};
   for (unsigned i = 0; i < r->value_count; i++) {
-    if (!slice_eq(r->values[i].key, key)) continue;
+    if (!value_is_of(r, i, key)) continue;
     if (value.data) return (struct slice){nullptr, 0};
     value = r->values[i].value;
   }
@@ -396,7 +402,7 @@ static bool key_holds(const struct cond_op *op, struct slice key, const json_t *
   unsigned there = 0, fit = 0;
   char room[32];
   for (unsigned i = 0; i < r->value_count; i++) {
-    if (!slice_eq(r->values[i].key, key)) continue;
+    if (!value_is_of(r, i, key)) continue;
     there++;
     if (!op->is_null && some_fits(op, values, r->values[i].value, variables)) fit++;
   }

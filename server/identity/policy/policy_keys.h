@@ -17,6 +17,7 @@
 
 #define POLICY_KEY_EXISTING_TAG "s3:existingobjecttag/"
 #define POLICY_KEY_GROUPS "aws:groups"
+#define POLICY_KEY_DISABLED_GROUPS "-aws:groups" /* No policy can name it; see policy_judge. */
 #define POLICY_KEY_CLAIM "jwt:"
 #define POLICY_KEY_ID_HEADER "x-amz-server-side-encryption-aws-kms-key-id"
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)

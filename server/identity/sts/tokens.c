@@ -379,7 +379,7 @@ static int issue_admit(const struct tokens_grant *grant, const struct principal 
   const struct policy_request r = {.action = SLICE_LIT("sts:AssumeRoleWithWebIdentity"),
                                    .values = &duration,
                                    .value_count = grant->life_is_asked};
-  if (p->grant_count + p->group_count == 0)
+  if (!p->has_live_grant && !memchr(p->group_is_disabled, false, p->group_count))
     return issue_refuse(issued, "The token names no policy and no enabled group that kofn has.");
   for (unsigned i = 0; i < p->grant_count; i++)
     if (grant_is_minio(&p->grants[i]) && policy_eval(p->grants[i].policy, &r) == POLICY_DENY)

@@ -71,7 +71,7 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
                                            "policy",    "expiration", true};
   const struct principal *caller = call->op->identity->principal;
   json_auto_t *taken = nullptr, *key = nullptr;
-  if (caller->needs_policy && caller->grant_count == 0)
+  if (caller->needs_policy && !caller->has_live_grant)
     return madmin_deny(call, "a user without a policy may do nothing");
   if (!madmin_read_encrypted(call)) return false;
   const char *user = madmin_user_named(call, madmin_text(call->body, "targetUser"));

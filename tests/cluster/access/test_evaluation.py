@@ -27,8 +27,8 @@ def policy_names(row, kind, store):
 
 
 def groups_of(row, store):
-    for kind in ("groups", "disabled_groups"):
-        for n, name in enumerate(policy_names(row, kind, store)):
+    for kind, first in ("disabled_groups", 0), ("groups", len(row.disabled_groups)):
+        for n, name in enumerate(policy_names(row, kind, store), first):
             yield f"{row.name}-{n}", name, kind == "groups"
 
 

@@ -66,7 +66,7 @@ export const accessWords = {
     add: 'New group',
     filter: 'Filter by name, policy or member…',
     members: 'Members',
-    warning: 'The group’s policies no longer apply to its members. This includes their Deny statements.',
+    warning: 'The group’s policies stop allowing anything. Their Deny statements apply until the group is deleted.',
     none: 'No groups yet',
     noneHint: 'A group’s policies apply to all its members.',
   },
