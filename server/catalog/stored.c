@@ -350,7 +350,7 @@ int catalog_stored_finish(struct catalog_stored *s) {
     if (!his && err == 0) err = orphan_revoke(s, name, entry);
     json_object_del(entry, "canonical_id");
     json_object_del(entry, "created");
-    if (!his) put(s->orphans, name, json_true(), &err);
+    if (!his) put_text(s->orphans, name, catalog_text(entry, "user"), "", &err);
     if (!his) json_object_del(keys, name);
   }
   json_object_foreach(buckets, name, entry) {

@@ -19,7 +19,7 @@ struct catalog_stored {
   json_t *ids;        /* of all users, by name */
   json_t *configured; /* the set of the users that have no record */
   json_t *quotas;     /* by canonical id, also of users that are gone */
-  json_t *orphans;    /* the set of the keys whose user is gone */
+  json_t *orphans;    /* the keys whose user is gone, each with that user's name */
   json_t *damaged;    /* the set of paths, such as "users.alice", whose records cannot be read */
   json_t *retired;    /* the last holder's id by retired name, or "" if it was not read */
   json_t *admissions; /* the records configured/NAME; they may be missing if `retired` is empty */

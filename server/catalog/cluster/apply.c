@@ -143,6 +143,15 @@ static void warnings_pass_on(const struct catalog_apply *a, const json_t *change
   }
 }
 
+static bool has_orphans(const struct catalog_apply *a, const char *user) {
+  const char *key;
+  const json_t *of;
+  json_object_foreach(a->stored->orphans, key, of) {
+    if (strcmp(json_string_value(of), user) == 0) return true;
+  }
+  return false;
+}
+
 static _waits_ int account_request(const struct catalog_apply *a, const json_t *change,
                                    enum directory_verb verb) {
   static const enum directory_kind kinds[] = {[CATALOG_POLICIES] = DIRECTORY_POLICIES,
@@ -165,6 +174,8 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
       .at_start = a->at_start,
       .declared_buckets = a->declared_buckets,
       .unadopted = json_object_get(a->retired, unadopted) != nullptr,
+      /* A plan deletes the keys before their user. */
+      .has_no_keys = section == CATALOG_USERS && !has_orphans(a, catalog_text(change, "name")),
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);

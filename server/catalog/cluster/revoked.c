@@ -34,8 +34,7 @@ static _waits_ int secret_is_revoked(const struct trim *t, const json_t *change,
   return tombstone_has_secret(t->users, name, catalog_text(target, "secret_key"));
 }
 
-/* Returns 1 if the entry may be created, else 0 or an error. A user that came back with its
- * canonical id would revive all access keys that it has left behind. */
+/* Returns 1 if the entry may be created, else 0 or an error. */
 static _waits_ int creation_trim(const struct trim *t, const json_t *change, const json_t *target) {
   const enum catalog_section section = catalog_change_section(change);
   const char *name = catalog_text(change, "name");

@@ -23,21 +23,6 @@ static int change(const struct cmd_args *a, const char *route) {
                        a->command, a->words[0]);
 }
 
-/* Removes the keys of a removed user. */
-static int remove_keys(const struct cmd_args *a) {
-  const json_t *key;
-  size_t i;
-  int result = CMD_OK;
-  json_auto_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], nullptr);
-  if (!doc) return CMD_FAILED;
-  json_array_foreach(json_object_get(doc, "keys"), i, key) {
-    json_auto_t *gone =
-        access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), nullptr);
-    if (!gone) result = CMD_FAILED;
-  }
-  return result;
-}
-
 /* Appends the entries of all buckets, with `names_user`. Returns false after a warning. */
 static bool buckets_fetch(const struct cmd_args *a, json_t *buckets) {
   json_auto_t *page = nullptr;
@@ -327,11 +312,10 @@ int cmd_user_change(const struct cmd_args *a) {
   json_auto_t *user = access_ask(a, "DELETE", "users?name=", a->words[0], nullptr);
   json_auto_t *buckets = json_array();
   if (access_finish(a, json_incref(user), "user", a->words[0]) != CMD_OK) return CMD_FAILED;
-  const int result = remove_keys(a);
   buckets_fetch(a, buckets);
   warn_of_bucket_policies(a, buckets);
   warn_of_owned_buckets(buckets, text_of(user, "canonical_id"));
-  return result;
+  return CMD_OK;
 }
 
 int cmd_key_change(const struct cmd_args *a) {

@@ -4,7 +4,7 @@
  *
  * USERS     CREATE takes name and canonical_id. CREATE and CHANGE take display_name, email,
  *           enabled, create_buckets, policies, groups and adopt_files (old_files.h). An entry
- *           adds created and source.
+ *           adds created and source. REMOVE also removes the user's keys.
  * KEYS      CREATE takes user and access_key. CREATE and CHANGE take secret_key, policy, name,
  *           description, expires and enabled. An entry adds created, source and expired.
  * GROUPS    CHANGE takes enabled and policies, and makes the group if there is none. An entry adds
@@ -55,6 +55,7 @@ struct directory_request {
   /* The set of buckets whose policies the caller declares along with a new user; may be NULL. */
   const json_t *declared_buckets;
   bool unadopted; /* A catalog restores a user that had not adopted its files (old_files.h). */
+  bool has_no_keys; /* The caller knows that of a new or removed user, which spares a scan. */
 };
 
 enum directory_error {

@@ -459,3 +459,27 @@ _waits_ bool keys_remove(struct txn *t) {
         json_pack("[s]", "the next start restores this access key if server.catalog_file has it"));
   return txn_write(t, ACCESS_KEY_PREFIX, t->r.name, "removed", answer);
 }
+
+/* Returns the status of a request that has root's rights. */
+static _waits_ int status_of(const struct txn *t, struct directory_request request) {
+  _cleanup_(directory_result_free) struct directory_result result;
+  return directory_call(t->users, &request, &result);
+}
+
+/* The user is looked up after the scan, so that the keys of a new user of that name are safe. */
+_waits_ bool keys_remove_orphans(struct txn *t, const char *user) {
+  if (t->r.has_no_keys) return true;
+  json_auto_t *names = txn_scan(t, ACCESS_KEY_PREFIX, nullptr);
+  if (!names) return false;
+  int status = status_of(t, (struct directory_request){DIRECTORY_USERS, DIRECTORY_LIST, user});
+  if (status == 200) return true;
+  const char *name;
+  NAMES_FOREACH(name, names) {
+    _cleanup_(key_record_wipe) struct key_record k;
+    if (status != 200 && status != 404) break;
+    if (key_record_parse(txn_doc(t, ACCESS_KEY_PREFIX, name), &k) == 0 &&
+        strcmp(k.user, user) == 0 && !users_configured_key(t->users, slice_str(name)))
+      status = status_of(t, (struct directory_request){DIRECTORY_KEYS, DIRECTORY_REMOVE, name});
+  }
+  return status == 200 || status == 404 || txn_fail(t, ERR_UNAVAILABLE);
+}

@@ -86,6 +86,11 @@ _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name
 _waits_ void txn_warn_of_overrides(struct txn *t, const struct users_links *policies,
                                    const char *who, json_t *answer);
 
+/* ---- keys.c ---- */
+
+/* Removes the access keys that name this user, unless it exists. */
+_waits_ bool keys_remove_orphans(struct txn *t, const char *user);
+
 /* ---- tombstones.c ---- */
 
 bool tombstones_are_kept(const struct txn *t);

@@ -240,6 +240,9 @@ _waits_ bool users_create(struct txn *t) {
                                   "dialect", dialect_name(u.dialect));
   if (!tombstone_check_user(t, &u, answer)) return false;
   folders_check_user(t, &u, answer);
+  /* A key that has outlasted the user's removal must not work again with the old canonical id. */
+  const bool restores = txn_has(t, "canonical_id") && !is_root(u.name) && !t->result->error;
+  if (restores && !keys_remove_orphans(t, u.name)) return false;
   user_record_write(&u, &t->text);
   txn_audit_fields(t, "CreateUser", u.name);
   return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, TAKE(answer)));
@@ -274,7 +277,12 @@ _waits_ bool users_remove(struct txn *t) {
   struct user_record u;
   const char *id = user_record_parse(text, &u) == 0 ? u.canonical_id : nullptr;
   txn_audit(t, "RemoveUser", t->r.name, nullptr, nullptr);
-  return txn_write(t, USER_KEY_PREFIX, t->r.name, "removed",
-                   json_pack("{s:s, s:s*, s:[s*]}", "status", "removed", "canonical_id", id,
-                             "warnings", tombstones_are_kept(t) ? nullptr : REMOVED_WARNING));
+  json_t *answer = json_pack("{s:s, s:s*, s:[s*]}", "status", "removed", "canonical_id", id,
+                             "warnings", tombstones_are_kept(t) ? nullptr : REMOVED_WARNING);
+  if (!txn_write(t, USER_KEY_PREFIX, t->r.name, "removed", answer)) return false;
+  /* The user goes first, because that stops all its keys at once, whatever follows. */
+  if (keys_remove_orphans(t, t->r.name)) return true;
+  t->result->error = DIRECTORY_OK;
+  txn_warn(t, answer, json_string("some access keys of the user are still listed, but never work"));
+  return !t->result->error;
 }

@@ -170,11 +170,6 @@ static json_int_t created_of(const json_t *entry) {
   return json_integer_value(json_object_get(entry, "created"));
 }
 
-static _waits_ bool key_remove_as_root(struct madmin_call *call, const char *access_key) {
-  const struct directory_request r = {DIRECTORY_KEYS, DIRECTORY_REMOVE, access_key};
-  return madmin_ask_as_root(call, r, nullptr);
-}
-
 _waits_ bool madmin_user_add(struct madmin_call *call) {
   const char *name = name_asked(call);
   const struct directory_request find_key = {DIRECTORY_KEYS, DIRECTORY_LIST, name, .secrets = true};
@@ -188,9 +183,10 @@ _waits_ bool madmin_user_add(struct madmin_call *call) {
     return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE,
                          "this user is defined in the configuration file");
 
-  /* `kofn user rm` leaves the keys, and they never work for a later user of that name. */
+  /* A key that has outlasted its user never works for a later user of that name. */
   const bool orphaned = key && (!user || (!call->only_own && created_of(key) < created_of(user)));
-  if (orphaned && !key_remove_as_root(call, name)) return false;
+  const struct directory_request remove_key = {DIRECTORY_KEYS, DIRECTORY_REMOVE, name};
+  if (orphaned && !madmin_ask_as_root(call, remove_key, nullptr)) return false;
   if (!add_set_user(call, name, user)) return false;
   if (!key || orphaned) return add_create_key(call, name, user) && madmin_answer_empty(call, 200);
   if (!add_change_key(call, name, key)) return false;
@@ -206,17 +202,10 @@ _waits_ bool madmin_user_status(struct madmin_call *call) {
   return madmin_status_set(call, DIRECTORY_USERS, name_asked(call));
 }
 
-/* For a user that is not stored, the directory says why it cannot be removed. */
 _waits_ bool madmin_user_remove(struct madmin_call *call) {
   const char *name = name_asked(call), *meant = madmin_user_named(call, name);
-  const struct directory_request find_keys = {DIRECTORY_KEYS, DIRECTORY_LIST, .user = name};
-  json_auto_t *user = nullptr, *keys = nullptr;
   if (is_root(meant) || is_caller(call, meant))
     return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
                          "neither root nor the caller can be removed");
-  if (!madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
-  if (is_stored(user) && !madmin_ask_as_root(call, find_keys, &keys)) return false;
-  for (size_t i = 0; i < json_array_size(keys); i++)
-    if (!key_remove_as_root(call, madmin_text(json_array_get(keys, i), "access_key"))) return false;
   return madmin_remove(call, DIRECTORY_USERS, name) && madmin_answer_empty(call, 200);
 }

@@ -6,9 +6,11 @@ import types
 
 import pytest
 
+from cluster import Cluster
 from directory import admin, new_key
 from madmin import Admin
 from policies import allow, policy
+from program import kofn
 from providers import Temporary, sts
 from visitor import Visitor
 from wire import expect, running
@@ -72,6 +74,43 @@ def test_a_new_user_of_an_old_name_inherits_nothing(c):
     for pair, path in (old, "/"), (new, "/diary"), (new, "/box/a"):
         expect(Admin(c, *pair).send("GET", path), 403)
     assert not any(reads())
+
+
+@pytest.mark.parametrize("way", ["command", "console", "mc"])
+def test_a_restored_user_gets_no_key_back(c, way):
+    pair, other = user(c, way, "s3:*"), user(c, f"{way}2")
+    canonical_id = admin(c, "GET", f"users?name={way}")["users"][0]["canonical_id"]
+    reads = derived(c, pair)
+    if way == "command":
+        kofn(c, "user", "rm", way)
+    elif way == "console":
+        desk = Visitor(c, *user(c, "remover", "admin:DeleteUser"))
+        assert desk.send("DELETE", f"host/admin/v1/users?name={way}").status == 200
+    else:
+        assert Admin(c).ask("DELETE", "remove-user", accessKey=way) is None
+    listed = {key["access_key"] for key in admin(c, "GET", "keys")["keys"]}
+    assert pair[0] not in listed and other[0] in listed
+    admin(c, "POST", "users", {"name": way, "canonical_id": canonical_id, "policies": [way]})
+    time.sleep(FRESH_S)
+    expect(Admin(c, *pair).send("GET", "/box/a"), 403)
+    assert not any(reads())
+
+
+@pytest.mark.parametrize("way", ["command", "catalog"])
+def test_a_key_that_has_outlasted_its_user_stays_dead(work, way):
+    """A user who leaves the configuration leaves its stored keys behind."""
+    with Cluster(work, hosts=1, drives_per_host=3, users=["gone"]) as c:
+        pair = new_key(c.start(), "gone")
+        canonical_id = admin(c, "GET", "users?name=gone")["users"][0]["canonical_id"]
+        c.stop()
+        c.users = []
+        c.write_config(c.hosts[0])
+        c.start()
+        if way == "command":
+            kofn(c, "user", "add", "gone", "--canonical-id", canonical_id)
+        else:
+            kofn(c, "catalog", "apply", "-", text=json.dumps({"users": {"gone": {"canonical_id": canonical_id}}}))
+        expect(Admin(c, *pair).send("GET", "/"), 403)
 
 
 def test_a_limited_key_makes_no_key_through_mc(c):

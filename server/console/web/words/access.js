@@ -8,7 +8,7 @@ export const accessWords = {
     fullName: 'Display name (optional)',
     filter: 'Filter by name, group, policy or key…',
     rights: 'Permissions',
-    nameStays: 'Take the name out of all bucket policies before you give it to a new user.',
+    nameStays: 'Its keys are deleted too. Take the name out of all bucket policies before you give it to a new user.',
     makesBuckets: 'Can create buckets without a policy that allows it',
     rightsOf: user => `Permissions of ${user}`,
     warning: 'All access keys of this user stop working. The user’s buckets are kept.',
