@@ -3,6 +3,7 @@
  * A key must never be a way to more rights than its maker has:
  * - Only root touches or sees the keys of root.
  * - A credential that has an inline policy or an expiry cannot create keys or extend their rights.
+ * - A key does not record who has restricted it, so only an operator lifts a restriction.
  * - A list of buckets opens them regardless of their owner, so only root gives one. For other
  *   callers it becomes a JSON policy that only limits the key to those buckets.
  * - A bucket's policy can name a user by a bare word, which also matches an access key. Users who
@@ -57,11 +58,22 @@ static bool needs_user(struct txn *t, enum reach reach, const char *user, const 
       "root's access keys can be managed only with a root key that has no inline policy or expiry");
 }
 
-static bool needs_no_limit(struct txn *t) {
-  return !t->r.caller || !s3_identity_is_limited(t->r.caller) ||
-         txn_refuse(t, DIRECTORY_DENIED,
-                    "temporary credentials and access keys with an inline policy or an expiry "
-                    "cannot create keys or extend their rights");
+/* A host trusts a key for a second after it was revoked, which must not suffice to undo that. So
+ * this also reads the caller's own key anew, if that is a stored one. */
+static _waits_ bool needs_no_limit(struct txn *t) {
+  const struct s3_identity *caller = t->r.caller;
+  _cleanup_(key_record_wipe) struct key_record k;
+  struct slice text;
+  if (caller && s3_identity_is_limited(caller))
+    return txn_refuse(t, DIRECTORY_DENIED,
+                      "temporary credentials and access keys with an inline policy or an expiry "
+                      "cannot create keys or extend their rights");
+  if (!caller || !caller->life.key_created_ms) return true;
+  if (!txn_read(t, ACCESS_KEY_PREFIX, caller->access_key, &text)) return false;
+  return (text.data && key_record_parse(text, &k) == 0 && !k.expires_ms &&
+          strcmp(k.policy, "readwrite") == 0 && k.created_ms == caller->life.key_created_ms &&
+          k.times_disabled == caller->life.key_times_disabled) ||
+         txn_refuse(t, DIRECTORY_DENIED, "your access key has just been revoked or restricted");
 }
 
 /* ---- listing ---- */
@@ -378,7 +390,15 @@ static _waits_ bool key_existing(struct txn *t, const char *action, struct key_r
          txn_refuse(t, DIRECTORY_NO_SUCH_KEY, "no such key");
 }
 
-static bool may_widen(struct txn *t, const struct key_record *k) {
+static bool lifts_restriction(const struct key_record *old, const struct key_record *k) {
+  return (k->enabled && !old->enabled) ||
+         (old->expires_ms && (!k->expires_ms || k->expires_ms > old->expires_ms)) ||
+         (strcmp(old->policy, "readwrite") != 0 &&
+          (strcmp(old->policy, k->policy) != 0 ||
+           (old->dialect == DIALECT_MINIO) != (k->dialect == DIALECT_MINIO)));
+}
+
+static _waits_ bool may_widen(struct txn *t, const struct key_record *k) {
   struct key_policy words;
   const bool opens = key_policy_parse(k->policy, &words) == 0 && words.kind == KEY_POLICY_BUCKETS;
   return needs_no_limit(t) &&
@@ -389,8 +409,9 @@ static bool may_widen(struct txn *t, const struct key_record *k) {
 }
 
 _waits_ bool keys_change(struct txn *t) {
+  static const char action[] = "admin:UpdateServiceAccount";
   _cleanup_(key_record_wipe) struct key_record old = {0};
-  if (!key_existing(t, "admin:UpdateServiceAccount", &old)) return false;
+  if (!key_existing(t, action, &old)) return false;
   secret_try_open(t, &old);
   _cleanup_(key_record_wipe) struct key_record k = old;
   if (!take_fields(t, &k)) return false;
@@ -403,6 +424,7 @@ _waits_ bool keys_change(struct txn *t) {
         t, DIRECTORY_INVALID,
         "enabled: true or false; or name, description, expires, policy, dialect or secret_key");
   if ((terms || (flag && k.enabled)) && !may_widen(t, &k)) return false;
+  if (lifts_restriction(&old, &k) && !txn_is_root(t) && !txn_needs(t, action)) return false;
   if (!tombstone_write_change(t, &old, &k)) return false;
 
   /* Each of these revokes the tokens that the key has issued. */

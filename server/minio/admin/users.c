@@ -151,18 +151,22 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
                                 : madmin_ask_as_root(call, r, nullptr);
 }
 
-/* admin:CreateUser includes the secret, unless the key has an inline policy. A user of the dialect
- * minio may change its own secret, although it may not change its other keys. */
+/* admin:CreateUser includes the secret, unless the key is disabled or has an inline policy. A user
+ * of the dialect minio may change its own secret, although it may not change its other keys. */
 static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
   const char *secret = madmin_text(call->body, "secretKey");
   if (is_enabled(key) && secret[0] && strcmp(madmin_text(key, "secret_key"), secret) == 0)
     return true;
-  const bool included = strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
+  const struct s3_identity *caller = call->op->identity;
+  if (strcmp(name, caller->access_key) == 0 &&
+      strcmp(madmin_text(key, "secret_key"), caller->secret_key) != 0)
+    return madmin_deny(call, "your secret key has just been replaced");
+  const bool included = is_enabled(key) && strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CHANGE, name,
       .in = json_pack("{s:s, s:o*}", "secret_key", secret, "enabled",
-                      call->only_own ? nullptr : json_true())};
+                      is_enabled(key) ? nullptr : json_true())};
   return included ? madmin_ask_as_root(call, r, nullptr) : madmin_ask(call, r, nullptr);
 }
 

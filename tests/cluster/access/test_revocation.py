@@ -113,6 +113,44 @@ def test_a_key_that_has_outlasted_its_user_stays_dead(work, way):
         expect(Admin(c, *pair).send("GET", "/"), 403)
 
 
+def test_a_user_can_only_restrict_its_keys(c):
+    pair = user(c, "dora", "s3:*")
+    console, mc = Visitor(c, *pair), Admin(c, *pair)
+    key, _ = new_key(c, "dora", enabled=False, expires="2990-01-01T00:00:00Z", policy="readonly")
+    path = f"host/admin/v1/keys?access_key={key}"
+    for body in {"enabled": True}, {"expires": None}, {"expires": "2991-01-01T00:00:00Z"}, {"policy": "readwrite"}:
+        assert b"admin:UpdateServiceAccount" in expect(console.send("PUT", path, json.dumps(body)), 403).body
+    for body in ({"newStatus": "on"}, {"newExpiration": "1970-01-01T00:00:00Z"}, {"newPolicy": {}},
+                 {"newExpiration": "2991-01-01T00:00:00Z"}):
+        assert mc.ask("POST", "update-service-account", sealed=body, accessKey=key) == "AccessDenied", body
+    for body in {"enabled": False}, {"expires": "2989-01-01T00:00:00Z"}, {"name": "old"}, {"secret_key": "another one"}:
+        expect(console.send("PUT", path, json.dumps(body)), 200)
+    lifted = json.dumps({"enabled": True, "expires": None, "policy": "readwrite"})
+    expect(Visitor(c, *user(c, "editor", "admin:UpdateServiceAccount")).send("PUT", path, lifted), 200)
+
+
+def test_adding_a_user_again_enables_no_key(c):
+    hirer = Admin(c, *user(c, "hirer", "admin:CreateUser"))
+    new_key(c, "hirer", access_key="hirer", secret_key="the first one", enabled=False)
+    assert hirer.ask("PUT", "add-user", sealed={"secretKey": "the first one"}, accessKey="hirer") == "AccessDenied"
+
+
+def test_a_key_cannot_undo_its_own_revocation(c):
+    """The host still trusts the key at that moment."""
+    user(c, "chief", "admin:*")
+    for change, undo in (({"enabled": False}, {"enabled": True}), ({"expires": "2990-01-01"}, {"expires": None}),
+                         ({"secret_key": "a new secret"}, {"secret_key": "a chosen one"})):
+        pair = new_key(c, "chief")
+        console, path = Visitor(c, *pair), f"keys?access_key={pair[0]}"
+        admin(c, "PUT", path, change)
+        for method, route, body in ("PUT", path, undo), ("POST", "keys", {}):
+            assert console.send(method, f"host/admin/v1/{route}", json.dumps(body)).status in (401, 403), change
+    mc = Admin(c, *new_key(c, "chief", access_key="chief", secret_key="the first one"))
+    expect(mc.send("GET", "/"), 200)
+    admin(c, "PUT", "keys?access_key=chief", {"secret_key": "a new secret"})
+    assert mc.ask("PUT", "add-user", sealed={"secretKey": "a chosen one"}, accessKey="chief") is not None
+
+
 def test_a_limited_key_makes_no_key_through_mc(c):
     user(c, "boss", "admin:*")
     for limit in {"policy": policy(allow("admin:*"))}, {"expires": "2999-01-01T00:00:00Z"}:

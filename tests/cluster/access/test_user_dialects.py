@@ -170,6 +170,8 @@ def test_defaults_of_a_minio_host():
         anna = new_key(c, "anna")
         key, _ = new_key(c, "anna", key=anna, policy=OBJECTS)
         assert dialect(c, "keys", key) == "minio"
+        admin(c, "PUT", f"keys?access_key={key}", {"dialect": "aws"}, 403, key=anna)
+        key, _ = new_key(c, "anna", dialect="minio")
         assert admin(c, "PUT", f"keys?access_key={key}", {"policy": "box=readonly"}, key=anna)["dialect"] == "aws"
         assert add_user(Admin(c), "app") is None and "set server.dialect" not in c.hosts[0].log_text()
 

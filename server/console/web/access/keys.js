@@ -79,8 +79,9 @@ function keyControls(key) {
       refreshAndWarn(changed ? await admin('PUT', path, changes) : {});
     });
   };
-  const mayDisable = (own && session.dialect !== 'minio') || may('UpdateServiceAccount');
-  return [mayDisable && button(words.edit, edit, { 'aria-label': title }),
+  const mayEdit = (own && session.dialect !== 'minio') || may('UpdateServiceAccount');
+  const mayDisable = key.enabled ? mayEdit : may('UpdateServiceAccount');
+  return [mayEdit && button(words.edit, edit, { 'aria-label': title }),
     switches(key, key.access_key, path, say.warning, { mayDisable, mayDelete: own || may('RemoveServiceAccount') })];
 }
 
