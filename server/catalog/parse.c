@@ -363,7 +363,8 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
     _cleanup_(catalog_unrefp) json_t *checked = catalog_value_of(shape, name, wants);
     if (!checked) refuse(r, key, "`%.128s` is not %s", name, wants);
     const size_t len = where_enter(r, name, strlen(name), key);
-    json_t *entry = checked ? read_named(r, name, shape->of, member_node(r, member, false)) : nullptr;
+    json_t *entry =
+        checked ? read_named(r, name, shape->of, member_node(r, member, false)) : nullptr;
     if (entry && is_section && r->faults == faults && !r->stopped)
       settle(r, (enum catalog_section)(shape - catalog_shape.of), name, key, entry);
     put(r, key, table, name, entry);
@@ -478,8 +479,8 @@ static void json_to_yaml(struct slice text, struct byte_writer *w) {
     if (code)
       put_bytes(w, slice_of(escape, (size_t)snprintf(escape, sizeof escape, "\\U%08x", code)));
     else
-      put_bytes(w, c == '\t' || (c == ':' && i == token) ? SLICE_LIT(" ")
-                                                         : slice_of(text.data + i, len));
+      put_bytes(
+          w, c == '\t' || (c == ':' && i == token) ? SLICE_LIT(" ") : slice_of(text.data + i, len));
   }
 }
 

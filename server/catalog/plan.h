@@ -18,7 +18,7 @@ struct catalog_ground {
   const struct config *config;
   const json_t *pools; /* the names of those in use, each with whether it takes buckets yet */
   unsigned level;
-  struct id128 seed; /* random; new users get their canonical ids from it */
+  struct id128 seed;   /* random; new users get their canonical ids from it */
   const json_t *named; /* For a start, that of struct catalog_parsed; else NULL. */
 };
 

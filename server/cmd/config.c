@@ -267,7 +267,8 @@ int cmd_config(const struct cmd_args *a) {
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
   if (tls_new(s, &tls, &err) < 0) goto out;
   if (check) {
-    if (catalog_file_check(s->server.catalog_file, &err) < 0 || config_check(s, map, &err) < 0) goto out;
+    if (catalog_file_check(s->server.catalog_file, &err) < 0 || config_check(s, map, &err) < 0)
+      goto out;
     config_describe_tls(s, tls);
     warn_of_capacity(s, map);
     if (who[0]) printf("The files were %s.\n", who);

@@ -93,7 +93,8 @@ enum policy_verdict principal_judge(const struct principal *p, const struct poli
     const struct principal_grant *g = &p->grants[i];
     unsigned statement = 0;
     enum policy_verdict one = g->policy ? policy_judge(g->policy, r, &statement) : POLICY_DENY;
-    if (one == POLICY_NOTHING || one == verdict || (one == POLICY_ALLOW && g->only_denies)) continue;
+    if (one == POLICY_NOTHING || one == verdict || (one == POLICY_ALLOW && g->only_denies))
+      continue;
     verdict = one;
     *reason = (struct reason){g->policy ? REASON_NAMED_POLICY : REASON_UNREADABLE,
                               one == POLICY_ALLOW,

@@ -26,7 +26,7 @@ struct catalog_jobs {
   unsigned count;
   bool file_awaited; /* atomic: the job of server.catalog_file has ended, or lasts too long */
   bool file_runs;
-  bool file_unapplied; /* That job has failed, or lasts too long. */
+  bool file_unapplied;                             /* That job has failed, or lasts too long. */
   void (*file_changed)(struct catalog_jobs *jobs); /* reports file_unapplied; may be NULL */
 };
 

@@ -54,7 +54,7 @@ struct directory_request {
   bool at_start;      /* server.catalog_file asks, and may return to a secret that it replaces. */
   /* The set of buckets whose policies the caller declares along with a new user; may be NULL. */
   const json_t *declared_buckets;
-  bool unadopted; /* A catalog restores a user that had not adopted its files (old_files.h). */
+  bool unadopted;   /* A catalog restores a user that had not adopted its files (old_files.h). */
   bool has_no_keys; /* The caller knows that of a new or removed user, which spares a scan. */
 };
 

@@ -123,7 +123,8 @@ static _waits_ bool inherited_policy(struct madmin_call *call, const char *user_
   const bool uses_overrides = user && !user->is_root && user->dialect == DIALECT_MINIO;
   json_auto_t *names = user && user->is_root ? json_pack("[s]", "consoleAdmin") : json_array();
   for (unsigned i = 0; user && i < user->grant_count; i++)
-    if (user->grants[i].name && !user->grants[i].only_denies && !names_have(names, user->grants[i].name))
+    if (user->grants[i].name && !user->grants[i].only_denies &&
+        !names_have(names, user->grants[i].name))
       json_array_append_new(names, json_string(user->grants[i].name));
   principal_unref(user);
 

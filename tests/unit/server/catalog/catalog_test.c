@@ -244,7 +244,8 @@ Test(catalog, a_plan_changes_only_what_differs) {
 }
 
 static const char busy_cluster[] =
-    "policies: {p: " ALLOW "}\n"
+    "policies: {p: " ALLOW
+    "}\n"
     "groups: {g: {enabled: false, policies: p}}\n"
     "users: {a: {display_name: A, email: a@b, enabled: false, create_buckets: true, groups: g,\n"
     "            policies: p, quota: {bytes: 1GiB, objects: 5}}}\n"
@@ -268,7 +269,8 @@ static const char busy_cluster[] =
     "    transition_minimum: varies_by_storage_class\n"
     "    cors: {origins: '*', methods: GET}\n"
     "    notifications: {webhook: w, events: 's3:ObjectCreated:*'}\n"
-    "    replication: [{id: '" S3_BACKUP_RULE "far', to: far/one, priority: 1},\n"
+    "    replication: [{id: '" S3_BACKUP_RULE
+    "far', to: far/one, priority: 1},\n"
     "                  {id: own, to: far/two, priority: 2}]\n"
     "    logging: {bucket: closed, prefix: logs/}\n";
 
