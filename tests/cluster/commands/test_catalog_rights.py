@@ -383,8 +383,8 @@ def test_a_restart_revives_no_key(work):
         return {name for name in names if c.request("GET", "/", None, basic(name, secret), auth=False).status == 200}
 
     def start_with(secret):
-        users = {name: {} for name in names} | {"exported": {"canonical_id": "e" * 64}}
-        keys = {name: {"user": name, "secret_key": secret} for name in names}
+        users = {name: {"enabled": True} for name in names} | {"exported": {"canonical_id": "e" * 64}}
+        keys = {name: {"user": name, "secret_key": secret, "enabled": True, "policy": "readwrite"} for name in names}
         keys["shortened"]["expires"] = "2090-01-01"
         keys["edited"] = {"user": "kept"} | edits[secret]
         file.write_text(json.dumps({"users": users, "keys": keys}))

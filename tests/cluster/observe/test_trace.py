@@ -78,7 +78,7 @@ def test_access_keys(c):
             "{} of the user ben is disabled": new_key(c, "ben", enabled=False),
             "{} of the user ben has expired": new_key(c, "ben", expires="2001-01-01T00:00:00Z"),
             "{} of the user off does not work, because the user is disabled": new_key(c, "off"),
-            "{} does not exist": new_key(c, "gone"),
+            "the access key {:.4}... does not exist": new_key(c, "gone"),
             "the access key swap... does not exist": ("swapped-secret", "KEY")}
     admin(c, "PUT", "users?name=off", {"enabled": False})
     admin(c, "DELETE", "users?name=gone")
