@@ -126,6 +126,12 @@ static _waits_ void editor_run(void *user) {
   for (unsigned i = 0; i < 4; i++) step_send(user, PICK(harmless));
 }
 
+/* A user that is made again before the removal has reached its key leaves that key behind. */
+static _waits_ void remaker_run(void *user) {
+  const struct user *u = user;
+  for (unsigned i = 0; i < 20 && step_send(u, u->way->afterwards) == 409; i++) continue;
+}
+
 static _waits_ void prober_run(void *user) {
   while (world.faulty && fiber_sleep(below(6 * SECOND_MS)) == 0) probe(user, chance(0.7));
 }
@@ -139,6 +145,8 @@ static _waits_ int user_play(void *arg, size_t i) {
   if (i > 0) {
     fiber_sleep(below(20));
     u->revoked.began_ms = now_ms();
+    if (u->way->afterwards.method && strcmp(u->way->afterwards.method, "POST") == 0)
+      fiber_spawn(&others, FIBERS_MAX, remaker_run, u);
     step_must(u, u->way->revoke);
     u->revoked.acked_ms = now_ms();
     TRACE("%s has lost its right: %s", u->name.s, u->way->name);
