@@ -5,6 +5,7 @@ the foreground until SIGINT or SIGTERM.
 """
 import argparse
 import base64
+import concurrent.futures
 import contextlib
 import functools
 import hashlib
@@ -15,6 +16,7 @@ import pathlib
 import re
 import secrets
 import shlex
+import shutil
 import signal
 import socket
 import ssl
@@ -82,7 +84,28 @@ def parse_pool(text: str) -> tuple[int, int, str | None]:
     return int(m.group(1)), int(m.group(2)), m.group(3)
 
 
+def token_named_in(refusal: bytes, port: int) -> str:
+    """Reads the token whose places a 401 of the admin port names. A test may have hidden or erased the file."""
+    places = json.loads(refusal)
+    with contextlib.suppress(KeyError, OSError):
+        if os.readlink(places["token_copy"]).startswith(f"/memfd:/admin-{port}.token"):
+            return pathlib.Path(places["token_copy"]).read_text().strip()
+    return pathlib.Path(places["token_file"]).read_text().strip()
+
+
+def connect_from(network: str, address: tuple[str, int], timeout: float) -> socket.socket:
+    """Connects from within the network namespace of that file. Only a short-lived thread enters it."""
+    def connect() -> socket.socket:
+        with open(network) as namespace:
+            os.setns(namespace, os.CLONE_NEWNET)
+        return socket.create_connection(address, timeout)
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        return thread.submit(connect).result()
+
+
 class Host:
+    token = ""  # of the admin port, once it has asked for it
+
     def __init__(self, cluster: "Cluster", index: int) -> None:
         self.cluster, self.index, self.cluster_env = cluster, index, cluster.env
         self.id = f"n{index + 1}"
@@ -140,15 +163,32 @@ class Host:
             return None
         return self.process.wait(STOP_TIMEOUT_S)
 
+    @property
+    def enter(self) -> list[str]:
+        """The words that run a command on the host's own machine, where alone its token works."""
+        return [shutil.which("nsenter") or "nsenter", self.prefix[1]] if self.prefix[:1] == ["nsenter"] else []
+
     def request_admin(self, method: str, path: str, body: bytes | str | None = None,
                       timeout: float = 60) -> tuple[int, bytes]:
-        c = http.client.HTTPConnection(self.address, self.admin_port, timeout=timeout)
-        try:
-            c.request(method, path, body)
-            r = c.getresponse()
-            return r.status, r.read()
-        finally:
-            c.close()
+        """Sends the token. Like a command, it learns from a refusal where that is."""
+        def send() -> tuple[int, bytes]:
+            with contextlib.closing(http.client.HTTPConnection(self.address, self.admin_port, timeout=timeout)) as c:
+                if self.enter:
+                    c.sock = connect_from(self.enter[1].removeprefix("--net="), (c.host, c.port), timeout)
+                c.request(method, path, body, {"Authorization": f"Bearer {self.token}"} if self.token else {})
+                r = c.getresponse()
+                return r.status, r.read()
+
+        status, answer = send()
+        if status != 401:
+            return status, answer
+        self.token = token_named_in(answer, self.admin_port)
+        return send()
+
+    def token_line(self) -> str:
+        """The header line for a test that writes its own request."""
+        self.admin_json("/admin/v1/log")
+        return f"Authorization: Bearer {self.token}"
 
     def admin_json(self, path: str) -> Any:
         status, body = self.request_admin("GET", path)
@@ -503,6 +543,7 @@ class Cluster:
         return {
             "hosts": [{"id": h.id, "pid": h.pid, "s3": h.s3, "admin": h.admin, "drives": [str(d) for d in h.drives],
                        "config": str(h.config), "log": str(h.log), "command": shlex.join(h.command),
+                       "token_file": str(h.dir / f"state/admin-{h.admin_port}.token"),
                        **({"console": h.console} if self.console else {})}
                       for h in self.hosts],
             "access_key": self.access_key, "secret_key": self.secret_key, "pool": self.pool,

@@ -314,8 +314,9 @@ class Clients:
     def where(self, host: Host, failures: list[str]) -> str:
         """Returns what `kofn where` says of the first keys that these failures name."""
         keys = [key for key in self.keys if any(key.path in why for why in failures)][:3]
-        return "".join(subprocess.run([self.c.binary, "where", key.bucket, key.name, host.admin], text=True,
-                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout for key in keys)
+        return "".join(subprocess.run([*host.enter, self.c.binary, "where", key.bucket, key.name, host.admin],
+                                      text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+                       for key in keys)
 
     def recover(self) -> list[str]:
         """Waits until the hosts that are back see all others and every object has all its chunks, and then asks all

@@ -26,12 +26,13 @@ def kofn(*args: Any, host: int = 0, ends: int | None = 0, text: str = "", env: d
 
     If the first argument is a Host, the command goes to its admin port. A Cluster stands for its host number `host`.
     The command's environment is `env` and the options of the sanitizers. `options` are those of subprocess.run."""
+    enter: list[str] = []
     if args and isinstance(args[0], Cluster | Host):
         at = args[0] if isinstance(args[0], Host) else args[0].hosts[host]
-        args, binary = (*args[1:], at.admin.removeprefix("http://")), at.cluster.binary
+        args, binary, enter = (*args[1:], at.admin.removeprefix("http://")), at.cluster.binary, at.enter
     sanitizers = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
-    done = subprocess.run([binary, *args], input=text, env=sanitizers | (env or {}), capture_output=True, text=True,
-                          timeout=TIMEOUT_S, **options)
+    done = subprocess.run([*enter, binary, *args], input=text, env=sanitizers | (env or {}), capture_output=True,
+                          text=True, timeout=TIMEOUT_S, **options)
     assert ends in (None, done.returncode), f"{done.stderr[-400:]!r} from {done}"  # Reports cut long lines.
     assert not any(word in done.stderr for word in SANITIZER_WORDS), done
     return Output(done)
