@@ -20,6 +20,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus."
+      # A target that vanishes, such as a pending pod, has no `up` series.
+      - alert: KofnNoMetrics
+        expr: >-
+          (group by (job) (last_over_time(kofn_build_info[7d])) unless on (job) kofn_build_info)
+          or absent_over_time(kofn_build_info[7d])
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus gets metrics from no host of the cluster, so the other alerts cannot fire."
       - alert: KofnDriveLost
         expr: min by (job, drive) (kofn_drive_up) == 0
         for: 5m
