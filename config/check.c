@@ -465,15 +465,6 @@ static int check_log(struct raw *raw, struct config *s) {
   return schema_refuse(raw, &p, "must be text or json");
 }
 
-static int check_admin_auth(struct raw *raw, const struct config *s) {
-  static const char *const modes[] = {"off", "on", "except_metrics"};
-  if (!s->server.admin_auth) return 0;
-  for (size_t i = 0; i < ARRAY_LEN(modes); i++)
-    if (strcmp(s->server.admin_auth, modes[i]) == 0) return 0;
-  const struct place p = single_place(raw, SECTION_SERVER, "admin_auth");
-  return schema_refuse(raw, &p, "must be off, on or except_metrics");
-}
-
 int raw_check_topology(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
@@ -490,7 +481,6 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = check_access_log(raw, s);
   if (err == 0) err = check_console(raw, s);
   if (err == 0) err = check_log(raw, s);
-  if (err == 0) err = check_admin_auth(raw, s);
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   if (err == 0) err = check_webhooks(raw, s);

@@ -197,10 +197,6 @@ const struct config_host *config_self(const struct config *s) {
   return s->host_count == 1 ? &s->hosts[0] : nullptr;
 }
 
-bool config_admin_is_closed(const struct config *s) {
-  return s->server.admin_auth && strcmp(s->server.admin_auth, "off") != 0;
-}
-
 bool config_address_is_loopback(const char *address) {
   char hostname[256];
   uint16_t port;

@@ -170,9 +170,9 @@ struct config {
     unsigned tls_count;
     bool kernel_tls;
     bool pace_lan;
-    bool metrics_auth;    /* other machines need a key for health and metrics */
-    char *admin_auth;     /* "off", "on" or "except_metrics" */
+    bool public_metrics;
     char admin_token[65]; /* not a field; see server/admin/request/local_token.h */
+    int admin_token_fd;   /* nor is this: the token's copy in memory */
     char *state_dir;
     char *catalog_file; /* or NULL */
     char *region;
@@ -266,8 +266,6 @@ struct config *config_share(struct config *s);
 void config_view_update(struct config *view, const struct config *shared);
 
 const struct config_host *config_self(const struct config *s);
-/* Returns whether server.admin_auth is in effect. */
-bool config_admin_is_closed(const struct config *s);
 /* Returns whether "hostname:port" names a loopback address. It resolves no name but localhost. */
 bool config_address_is_loopback(const char *address);
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
 #include "config/cluster_map.h"
 #include "config/key_policy.h"
 #include "config/trim.h"
@@ -184,10 +185,8 @@ const struct field schema_fields[] = {
      SECOND, 30 * DAY, "12h", 0, "time after which a console session expires"},
     {SECTION_SERVER, "console_share_url", FIELD_TEXT, IN_CONFIG(server.console_share_url), false, 1,
      PATH_MAX_, nullptr, 0, "URL of S3 in share links; default: this host's S3 port"},
-    {SECTION_SERVER, "admin_auth", FIELD_NAME, IN_CONFIG(server.admin_auth), false, 1, NAME_MAX_,
-     nullptr, 0, "require credentials on the admin port: on or except_metrics; default: off"},
-    {SECTION_SERVER, "metrics_auth", FIELD_BOOL, IN_CONFIG(server.metrics_auth), false, 0, 1,
-     "false", 0, "require TLS and an access key from other machines for health and metrics"},
+    {SECTION_SERVER, "public_metrics", FIELD_BOOL, IN_CONFIG(server.public_metrics), false, 0, 1,
+     "false", 0, "serve /metrics, which names buckets and users, without credentials"},
     {SECTION_SERVER, "peer_listen", FIELD_LISTEN, IN_CONFIG(server.peer_listen), false, 1, 65535,
      nullptr, 0, "listener for peers; default: the port of this host's address"},
     {SECTION_SERVER, "state_dir", FIELD_PATH, IN_CONFIG(server.state_dir), false, 1, PATH_MAX_,
@@ -447,6 +446,16 @@ int schema_field_find(enum section section, const char *name, size_t len) {
     if (slice_eq(slice_str(f->name), slice_of(name, len))) return (int)i;
   }
   return ERR_NOT_FOUND;
+}
+
+bool schema_field_is_removed(enum section section, const char *name) {
+  if (section != SECTION_SERVER || (strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
+    return false;
+  log_warn("config",
+           "remove server.%s, which has no effect: the admin port always needs credentials, and "
+           "server.public_metrics opens /metrics",
+           name);
+  return true;
 }
 
 void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {

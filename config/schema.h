@@ -96,6 +96,9 @@ extern const unsigned schema_field_count;
 const struct field *schema_field_at(enum section section, unsigned i);
 /* Returns the field's index within the section, or ERR_NOT_FOUND. */
 int schema_field_find(enum section section, const char *name, size_t len);
+/* Returns whether only earlier releases have the field, and then logs what to do. Such a field is
+ * no error, because the package restarts the host when it is upgraded. */
+bool schema_field_is_removed(enum section section, const char *name);
 /* Describes the allowed values: "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false". */
 void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
 

@@ -125,6 +125,7 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
     }
     p.field = (const char *)key->data.scalar.value;
     int at = schema_field_find(p.section, p.field, key->data.scalar.length);
+    if (at < 0 && schema_field_is_removed(p.section, p.field)) continue;
     if (at < 0) return refuse_unknown(w, &p);
     if (seen[at]) return schema_refuse(w->raw, &p, "given twice (first in line %d)", seen[at]);
     seen[at] = p.line;

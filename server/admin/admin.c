@@ -33,9 +33,10 @@ static struct admin_reply admin_me(struct worker *w, struct http_request *req,
 
 /* A row without a permission is closed: it is ADMIN_MANAGE. */
 const struct admin_route admin_routes[] = {
-    {HTTP_M_GET, "/health/live", admin_live, ADMIN_MONITOR, .is_health_check = true},
-    {HTTP_M_GET, "/health/ready", admin_ready, ADMIN_MONITOR, .is_health_check = true},
-    {HTTP_M_GET, "/metrics", admin_metrics, ADMIN_MONITOR},
+    {HTTP_M_GET, "/health/live", admin_live, ADMIN_HEALTH},
+    {HTTP_M_GET, "/health/ready", admin_ready, ADMIN_HEALTH},
+    {HTTP_M_GET, "/metrics", admin_metrics, ADMIN_INSPECT, .action = "admin:Prometheus",
+     .is_metrics = true},
     {HTTP_M_GET, "/admin/v1/status", admin_status, ADMIN_INSPECT, .action = "admin:ServerInfo"},
     {HTTP_M_GET, "/admin/v1/heal", admin_heal, ADMIN_INSPECT, .action = "admin:Heal"},
     {HTTP_M_GET, "/admin/v1/where", admin_where, ADMIN_INSPECT, .action = "admin:InspectData"},
@@ -57,8 +58,7 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/admin/v1/lost", admin_lost, ADMIN_INSPECT, .action = "admin:Heal"},
     {HTTP_M_POST, "/admin/v1/lost", admin_lost, .action = "admin:Heal"},
     {HTTP_M_DELETE, "/admin/v1/lost", admin_lost, .action = "admin:Decommission"},
-    {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel, ADMIN_INSPECT,
-     .action = "admin:ConfigUpdate"},
+    {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel, .action = "admin:ConfigUpdate"},
     {HTTP_M_GET, "/admin/v1/log", admin_log, ADMIN_INSPECT, .action = "admin:ConsoleLog"},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change, .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/reload", admin_reload, .action = "admin:ConfigUpdate"},

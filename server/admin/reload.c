@@ -143,7 +143,7 @@ static void warn_of_unused_directories(json_t *warnings, const struct worker *w)
 
 json_t *admin_configuration(const struct worker *w, const struct health *health) {
   const struct cluster_map *map = health->poll->map;
-  json_t *warnings = json_array(), *differs = json_object(), *open_ports = json_array(), *hosts;
+  json_t *warnings = json_array(), *differs = json_object(), *hosts;
   json_auto_t *hosts_by_labels = json_object();
   json_auto_t *ours = json_object();
   json_auto_t *defaults = json_array();
@@ -154,8 +154,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     const struct slice told = health->reports->hosts[h].config_summary;
     json_auto_t *summary = json_loadb((const char *)told.data, told.len, 0, nullptr);
     warn_of_state(warnings, map->hosts[h].id, summary);
-    if (json_is_true(json_object_get(summary, "admin_open")))
-      json_array_append_new(open_ports, json_string(map->hosts[h].id));
     if (json_is_true(json_object_get(summary, "default_password")))
       json_array_append_new(defaults, json_string(map->hosts[h].id));
     if (json_is_true(json_object_get(summary, "rollback")))
@@ -176,6 +174,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
                               labels_join(hosts).text, map->hosts[map->self].id, text));
   }
   if (!w->config->file && health->whole) warn_of_unused_directories(warnings, w);
-  return json_pack("{s:o, s:o, s:o, s:o}", "differs", differs, "warnings", warnings,
-                   "open_admin_ports", open_ports, "notes", notes_of(w, defaults, rollbacks));
+  return json_pack("{s:o, s:o, s:o}", "differs", differs, "warnings", warnings, "notes",
+                   notes_of(w, defaults, rollbacks));
 }

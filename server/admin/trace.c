@@ -6,7 +6,6 @@
 
 #include "server/admin/handlers.h"
 #include "server/admin/request/broadcast.h"
-#include "server/http/local_user.h"
 
 #define RECORDS_BYTES_MAX (16u << 20) /* of all hosts together */
 
@@ -27,12 +26,6 @@ static bool host_put(const struct host_answer *p, struct byte_writer *out) {
   return opened;
 }
 
-static void audit_start(struct worker *w, struct http_request *req) {
-  const int uid = req->caller[0] ? -1 : http_peer_uid(req);
-  if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
-  admin_audit(w, req, "asked", &(struct admin_change){"GET", req->target});
-}
-
 _waits_ struct admin_reply admin_trace(struct worker *w, struct http_request *req) {
   const char *fault = s3_trace_query_check(req->query);
   if (fault) return admin_message(400, "%s", fault);
@@ -49,7 +42,7 @@ _waits_ struct admin_reply admin_trace(struct worker *w, struct http_request *re
     opened |= host_put(&b->hosts[h], &out);
   }
   put_bytes(&out, SLICE_LIT("]}"));
-  if (opened) audit_start(w, req);
+  if (opened) admin_audit(w, req, "asked", &(struct admin_change){"GET", req->target});
   if (out.failed) return admin_error(503, -ENOMEM);
   http_header_add(req, "Content-Type", "application/json");
   http_header_add(req, "Cache-Control", "no-store");

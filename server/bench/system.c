@@ -37,7 +37,8 @@ struct variant {
 struct bench {
   const struct bench_system_options *o;
   struct bench_cluster own;
-  struct http_address s3[BENCH_HOSTS_MAX], admin[BENCH_HOSTS_MAX];
+  struct http_address s3[BENCH_HOSTS_MAX];
+  const char *admin[BENCH_HOSTS_MAX];
   unsigned s3_count, admin_count;
   pid_t pids[BENCH_LIST_MAX];
   unsigned pid_count;
@@ -61,14 +62,24 @@ static int fail(const char *what, const char *why) {
   return BENCH_FAILED;
 }
 
+/* Returns the status or an error, and leaves the body in b->answer. */
+static int admin_ask(struct bench *b, unsigned host, const char *method, const char *path,
+                     const char *body) {
+  _cleanup_(fetch_answer_free) struct fetch_answer got = {};
+  const int status = b->o->admin_fetch(b->admin[host], method, path, body, &got);
+  snprintf(b->answer, ANSWER_BYTES, "%.*s", (int)got.body.len,
+           got.body.len ? (const char *)got.body.data : "");
+  return status;
+}
+
 /* ---- what the cluster is ---- */
 
 /* Lines such as: kofn_xor_kernel{kernel="avx2"} 1 */
 static int read_kernels(struct bench *b) {
   static const char head[] = "kofn_xor_kernel{kernel=\"";
-  int status = bench_http(&b->admin[0], "GET", "/metrics", "", nullptr, 0, b->answer, ANSWER_BYTES);
+  int status = admin_ask(b, 0, "GET", "/metrics", nullptr);
   if (status != 200)
-    return fail(b->admin[0].text, status < 0 ? err_words(status) : "does not give its metrics");
+    return fail(b->admin[0], status < 0 ? err_words(status) : "does not give its metrics");
   for (char *at = b->answer; (at = strstr(at, head)) != nullptr;) {
     at += sizeof head - 1;
     char *end = strstr(at, "\"} ");
@@ -81,7 +92,7 @@ static int read_kernels(struct bench *b) {
       memcpy(b->kernels[b->kernel_count++], name, sizeof name);
     at = end;
   }
-  if (!b->kernel_first[0]) return fail(b->admin[0].text, "names no XOR kernel");
+  if (!b->kernel_first[0]) return fail(b->admin[0], "names no XOR kernel");
   for (unsigned i = 0; i < b->o->kernels.count; i++) {
     bool found = strcmp(b->o->kernels.at[i], "none") == 0;
     for (unsigned k = 0; k < b->kernel_count; k++)
@@ -97,24 +108,22 @@ static int read_kernels(struct bench *b) {
 /* Hosts may have chosen differently. Two kernels in use were found by calibration: "auto". */
 static int remember_kernels(struct bench *b) {
   for (unsigned i = 0; i < b->admin_count; i++) {
-    int status = bench_http(&b->admin[i], "GET", "/admin/v1/status", "", nullptr, 0, b->answer,
-                            ANSWER_BYTES);
+    int status = admin_ask(b, i, "GET", "/admin/v1/status", nullptr);
     json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr;
     const char *small = json_string_value(json_object_get(doc, "xor_kernel"));
     const char *large = json_string_value(json_object_get(doc, "xor_kernel_large"));
     bool one = small && large && strcmp(small, large) == 0;
     snprintf(b->kernel_restore[i], sizeof b->kernel_restore[i], "%s", one ? small : "auto");
-    if (!small) return fail(b->admin[i].text, status < 0 ? err_words(status) : "gives no status");
+    if (!small) return fail(b->admin[i], status < 0 ? err_words(status) : "gives no status");
   }
   return BENCH_OK;
 }
 
 static int read_pools(struct bench *b) {
-  int status =
-      bench_http(&b->admin[0], "GET", "/admin/v1/status", "", nullptr, 0, b->answer, ANSWER_BYTES);
+  int status = admin_ask(b, 0, "GET", "/admin/v1/status", nullptr);
   json_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr, *pool;
   size_t i;
-  if (!doc) return fail(b->admin[0].text, status < 0 ? err_words(status) : "gives no status");
+  if (!doc) return fail(b->admin[0], status < 0 ? err_words(status) : "gives no status");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) {
     struct bench_pool p = {.k = (unsigned)json_integer_value(json_object_get(pool, "k")),
                            .m = (unsigned)json_integer_value(json_object_get(pool, "m"))};
@@ -173,7 +182,7 @@ static int open_own(struct bench *b) {
     return BENCH_FAILED;
   for (unsigned h = 0; h < b->own.hosts; h++) {
     b->s3[b->s3_count++] = b->own.s3[h];
-    b->admin[b->admin_count++] = b->own.admin[h];
+    b->admin[b->admin_count++] = b->own.admin[h].text;
     b->pids[b->pid_count++] = b->own.pids[h];
   }
   return BENCH_OK;
@@ -183,9 +192,7 @@ static int open_running(struct bench *b) {
   for (unsigned i = 0; i < b->o->urls.count; i++)
     if (http_address_parse(b->o->urls.at[i], &b->s3[b->s3_count++]) < 0)
       return fail(b->o->urls.at[i], "not an address");
-  for (unsigned i = 0; i < b->o->admins.count; i++)
-    if (http_address_parse(b->o->admins.at[i], &b->admin[b->admin_count++]) < 0)
-      return fail(b->o->admins.at[i], "not an address");
+  for (unsigned i = 0; i < b->o->admins.count; i++) b->admin[b->admin_count++] = b->o->admins.at[i];
   for (unsigned i = 0; i < b->o->pids.count; i++) {
     double user, system;
     b->pids[b->pid_count++] = (pid_t)b->o->pids.at[i];
@@ -272,9 +279,8 @@ static void remove_buckets(struct bench *b) {
 /* ---- variants ---- */
 
 static int set_kernel(struct bench *b, unsigned host, const char *name) {
-  int status = bench_http(&b->admin[host], "PUT", "/admin/v1/xor-kernel", "", name, strlen(name),
-                          b->answer, ANSWER_BYTES);
-  return status == 200 ? BENCH_OK : fail(b->admin[host].text, "does not change its XOR kernel");
+  int status = admin_ask(b, host, "PUT", "/admin/v1/xor-kernel", name);
+  return status == 200 ? BENCH_OK : fail(b->admin[host], "does not change its XOR kernel");
 }
 
 static int use_kernel(struct bench *b, const char *name) {
@@ -454,7 +460,6 @@ static int workload_run(struct bench *b, const char *workload, json_t *rows) {
 /* The last host is stopped; the others serve. */
 static int degrade(struct bench *b) {
   unsigned last = b->own.hosts - 1;
-  char answer[16];
   if (b->own.hosts < 2) return fail("degraded", "needs more than one host");
   bench_progress("stopping host n%u", last + 1);
   bench_cluster_stop_host(&b->own, last);
@@ -464,8 +469,7 @@ static int degrade(struct bench *b) {
     int status = 0;
     for (unsigned i = 0; i < 100 && status != 200 && !bench_stop; i++) {
       bench_pause_ms(SETTLE_MS);
-      status = bench_http(&b->admin[h], "GET", "/health/ready?for=read", "", nullptr, 0, answer,
-                          sizeof answer);
+      status = admin_ask(b, h, "GET", "/health/ready?for=read", nullptr);
     }
     if (status != 200) return fail("degraded", "the others cannot read without the last host");
   }

@@ -13,6 +13,7 @@
 
 #include "server/bench/bench.h"
 #include "server/fetch/connect.h"
+#include "server/fetch/fetch.h"
 
 #define BENCH_HOSTS_MAX 16
 #define BENCH_CONNECTIONS_MAX 256
@@ -25,6 +26,9 @@ struct bench_system_options {
   const char *user, *dir, *json, *html, *against;
   uint64_t hosts, drives, size, objects, passes, connections, rounds, seconds;
   bool quick;
+  /* Sends a request to an admin port with the caller's credentials, as cmd_fetch does. */
+  int (*admin_fetch)(const char *address, const char *method, const char *path, const char *body,
+                     struct fetch_answer *ret_answer);
 };
 
 extern const struct bench_option bench_system_table[];

@@ -11,7 +11,7 @@ const struct bench_option bench_system_table[] = {
      "S3 address of each host of a running cluster; without it, a temporary cluster is started on "
      "loopback"},
     {"admin", 'a', BENCH_TEXTS, AT(admins), 0, 0, "ADDRESS",
-     "admin address of each host of a running cluster"},
+     "admin address of each running host; https://... if remote"},
     {"user", 0, BENCH_TEXT, AT(user), 0, 0, "KEY:SECRET", "credentials for a running cluster"},
     {"pid", 0, BENCH_NUMBERS, AT(pids), 1, 1u << 22, "PID",
      "process id of each host of a running cluster; optional"},
@@ -97,7 +97,8 @@ static int options_check(struct bench_system_options *o, char *why) {
                         "--url, stop a host yourself and measure get");
   for (unsigned i = 0; i < o->urls.count + o->admins.count; i++) {
     const char *text = i < o->urls.count ? o->urls.at[i] : o->admins.at[i - o->urls.count];
-    if (http_address_parse(text, &address) < 0)
+    const bool tls = i >= o->urls.count && strncmp(text, "https://", strlen("https://")) == 0;
+    if (!tls && http_address_parse(text, &address) < 0)
       return bench_refuse(why, "`%.100s` is not an address such as http://127.0.0.1:9000", text);
   }
   return 0;

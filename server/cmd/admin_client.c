@@ -1,7 +1,7 @@
 /* admin_client.c: how every command reaches an admin port: the address, TLS and the signature.
  *
  * A request over TLS is signed if the environment has a key. The secret itself is never sent, so a
- * mistyped hostname cannot give it away. A closed port on this machine gets a proof of its token.
+ * mistyped hostname cannot give it away. A host on this machine gets a proof of its token.
  * Without TLS, a signature is sent only with --host, because a false listener could replay it. */
 #include <arpa/inet.h>
 #include <unistd.h>
@@ -196,30 +196,35 @@ static void bearer_complete(void *arg, int fd) {
   (void)!local_token_prove(b->token, fd, true, b->header + strlen(BEARER));
 }
 
-/* Repeats a request to this machine with the credentials for which the 401 in `answer` asks. */
+/* Repeats a request with the credentials for which the 401 in `answer` asks. */
 static int request_repeat(const struct target *t, struct fetch_request request,
                           struct fetch_answer *answer) {
   json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, nullptr);
   const char *file = json_string_value(json_object_get(doc, "token_file"));
+  const bool may_sign = !t->tls && target_is_local(t);
   struct bearer bearer = {.header = BEARER};
-  const int err = file ? local_token_read(file, t->address, bearer.token) : ERR_NOT_FOUND;
+  const int err = local_token_find(doc, t->address, bearer.token);
   int status = 401;
   if (err == 0) {
     request.authorization = bearer.header;
     request.connected = bearer_complete;
     request.connected_arg = &bearer;
   }
-  if (err == 0 || (options.host && !t->tls)) {
+  if (err == 0 || (may_sign && options.host)) {
     fetch_answer_free(answer);
     *answer = (struct fetch_answer){0};
     status = request_send(t, request, err < 0, answer);
   }
   explicit_bzero(&bearer, sizeof bearer);
-  if (status == 401 && file)
-    fprintf(stderr, "kofn: cannot use the token file %s: %s; a restart of the host repairs it\n",
-            file, err < 0 && err != ERR_INVALID ? err_words(err) : "it has changed");
-  if (status == 401 && !t->tls && !options.host)
-    fprintf(stderr, "kofn: to use an access key without TLS, add `--host http://%s`\n", t->address);
+  if (status != 401) return status;
+  if (file)
+    fprintf(stderr,
+            "kofn: cannot use the token file %s: %s; run this as root or as kofn's user, on the "
+            "host or in its container\n",
+            file, err < 0 && err != ERR_INVALID ? err_words(err) : "it is not this host's");
+  fprintf(stderr, "kofn: to use an access key, set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY");
+  if (may_sign && !options.host) fprintf(stderr, ", and add `--host http://%s`", t->address);
+  fputc('\n', stderr);
   return status;
 }
 
@@ -227,8 +232,8 @@ void cmd_set_timeout(uint64_t timeout_ms) {
   options.timeout_ms = timeout_ms;
 }
 
-int cmd_ask(const char *address, const char *method, const char *path, const char *body,
-            json_t **ret_doc) {
+int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
+              struct fetch_answer *ret_answer) {
   struct target t;
   if (!target_parse(address, &t)) {
     advice_print(ADVICE_ADMIN, "kofn: `%s` is not an admin address", address);
@@ -246,13 +251,15 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
       .body = slice_str(body),
       .timeout_ms = options.timeout_ms,
       .answer_bytes_max = ADMIN_REPLY_BYTES_MAX};
+  const int status = request_send(&t, request, t.tls, ret_answer);
+  return status == 401 ? request_repeat(&t, request, ret_answer) : status;
+}
+
+int cmd_ask(const char *address, const char *method, const char *path, const char *body,
+            json_t **ret_doc) {
   _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
-  int status = request_send(&t, request, t.tls, &answer);
-  if (status == 401 && target_is_local(&t)) status = request_repeat(&t, request, &answer);
+  const int status = cmd_fetch(address, method, path, body, &answer);
   if (status < 0) return status;
-  if (status == 401)
-    fprintf(stderr,
-            "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to an access key of root\n");
   if (slice_starts_with(slice_of(answer.body.data, answer.body.len), SLICE_LIT("<?xml"))) {
     advice_print(ADVICE_ADMIN, "kofn: %s is an S3 port, not an admin port such as 9002", address);
     return ERR_INVALID;

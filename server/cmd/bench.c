@@ -24,5 +24,6 @@ int cmd_bench_system(const struct cmd_args *a) {
   char why[BENCH_WHY_BYTES] = "";
   if (bench_system_options((int)a->word_count + 1, a->words - 1, &o, why) < 0)
     return cmd_misused("bench", "%s", why);
+  o.admin_fetch = cmd_fetch;
   return lead_on(bench_system_run(&o));
 }

@@ -78,6 +78,10 @@ void cmd_set_timeout(uint64_t timeout_ms);
  * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
             json_t **ret_doc);
+/* Like cmd_ask, but gives the answer as it is. The caller zeroes it first, and always frees it. */
+struct fetch_answer;
+int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
+              struct fetch_answer *ret_answer);
 /* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
 /* Appends `text` percent-encoded; false where it does not fit. */

@@ -248,17 +248,9 @@ static void print_minio_files(const json_t *files) {
 }
 
 static void print_configuration_notes(const json_t *configuration) {
-  const struct label_list hosts = labels_join(json_object_get(configuration, "open_admin_ports"));
   const json_t *notes = json_object_get(configuration, "notes");
-  struct sentence s = {""};
   for (size_t i = 0; json_is_string(json_array_get(notes, i)); i++)
     print_plain("note", json_string_value(json_array_get(notes, i)));
-  if (!hosts.text[0]) return;
-  sentence_add(&s,
-               "the admin port of %s answers other machines without credentials; "
-               "server.admin_auth closes it",
-               hosts.text);
-  print_labelled("note", &s);
 }
 
 static void print_notes(const json_t *doc) {

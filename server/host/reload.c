@@ -85,11 +85,6 @@ static const char *waiting_key(const struct reload *r) {
   return r->default_key && cipher_key_verdict(first->key) != KEY_SURPLUS ? first->name : nullptr;
 }
 
-static bool admin_port_is_open(const struct config *s) {
-  return !config_admin_is_closed(s) && !s->server.metrics_auth &&
-         !config_address_is_loopback(s->server.admin_listen);
-}
-
 /* These are the defaults of MinIO's and Bitnami's images. */
 static bool has_default_password(const struct config *s, const struct users *users) {
   for (unsigned i = 0; i < s->user_count; i++) {
@@ -113,7 +108,6 @@ static void summary_publish(const struct reload *r) {
                 fingerprint_secret(secret), "refused", r->refused, "restart", r->restart,
                 "waiting_key", waiting_key(r), "unscanned", r->unscanned);
   json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
-  json_object_set_new(summary, "admin_open", json_boolean(admin_port_is_open(s)));
   json_object_set_new(summary, "default_password", json_boolean(has_default_password(s, w->users)));
   json_object_set_new(summary, "rollback", json_boolean(rollback_release()));
   json_object_set_new(summary, "catalog_unapplied", json_boolean(w->catalog_jobs.file_unapplied));

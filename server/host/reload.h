@@ -53,7 +53,6 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   users           fingerprints_users
  *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
  *   keeps_secret    whether its file has the secret in use as the second one
- *   admin_open      whether its admin port answers other machines without credentials
  *   default_password  whether a configured user has the default password of an image
  *   rollback        whether it has KOFN_ROLLBACK_TO
  *   refused         whether its last reload was refused; the reason could quote a secret

@@ -148,11 +148,9 @@ struct http_conn {
   int dead;                     /* 0, or why the connection is closed: every callback gets it */
   struct http_origin origin;    /* what is known before the transport and the headers speak */
   struct http_preface *preface; /* holds the socket until the transport is opened */
-  int peer_uid;                 /* see local_user.h; valid if has_peer_uid */
-  bool has_peer_uid;
-  bool trusted;   /* its headers may say who asks */
-  bool throttled; /* its address opens connections too fast */
-  bool relayed;   /* it carries one request from another process (relay.h) */
+  bool trusted;                 /* its headers may say who asks */
+  bool throttled;               /* its address opens connections too fast */
+  bool relayed;                 /* it carries one request from another process (relay.h) */
   bool handle_closed, eof, reading, in_turn, overflow;
 };
 

@@ -159,6 +159,8 @@ void http_reset(struct http_request *req);
 void http_continue(struct http_request *req);
 /* Ends the connection after this answer. */
 void http_close_after(struct http_request *req);
+/* Returns the socket of the request's connection, or -1. */
+int http_socket(const struct http_request *req);
 
 /* What a log wants to know about a request that is not yet freed. The texts are static. */
 struct http_facts {

@@ -359,6 +359,11 @@ void http_close_after(struct http_request *req) {
   http_exchange_of(req)->close_after = true;
 }
 
+int http_socket(const struct http_request *req) {
+  uv_os_fd_t fd;
+  return uv_fileno((const uv_handle_t *)&req->conn->transport.tcp, &fd) == 0 ? fd : -1;
+}
+
 struct http_facts http_facts_of(const struct http_request *req) {
   const struct http_exchange *ex = http_exchange_of(req);
   return (struct http_facts){

@@ -1,7 +1,6 @@
 /* health.c: see health.h. */
 #include "server/minio/health.h"
 
-#include "config/config.h"
 #include "server/admin/handlers.h"
 #include "server/admin/request/queue.h"
 #include "server/http/query.h"
@@ -33,7 +32,6 @@ bool minio_health_takes(struct worker *w, struct http_request *req) {
     return false;
   if ((req->method != HTTP_M_GET && req->method != HTTP_M_HEAD) || has_credentials(req))
     return false;
-  if (cluster && w->host->config->server.metrics_auth && !req->origin.local) return false;
   const bool maintenance = cluster && admin_param_is_true(req, "maintenance");
   json_auto_t *obstacle = cluster ? admin_quorum_obstacle(w, writes) : nullptr;
   int status = !obstacle ? 200 : maintenance ? 412 : 503;

@@ -76,15 +76,11 @@ class Sites:
         host.address, host.prefix = self.network.addresses[index], self.network.prefixes[index]
         site.cluster.server = "allow_plain_basic: true"
         site.cluster.write_config(host)
-        # A command proves its user only on loopback. The host has a network namespace of its own.
-        admin = f"{host.address}:{host.admin_port}"
-        host.config.write_text(host.config.read_text().replace(admin, f"0.0.0.0:{host.admin_port}"))
         return site
 
     def command(self, *words: str) -> None:
         host = self.near.cluster.hosts[0]
-        subprocess.run([*host.prefix, host.cluster.binary, *words, f"127.0.0.1:{host.admin_port}"], check=True,
-                       stdout=subprocess.DEVNULL)
+        subprocess.run([*host.prefix, host.cluster.binary, *words, host.admin], check=True, stdout=subprocess.DEVNULL)
 
     def start(self) -> None:
         far, config = self.far.cluster, self.near.cluster.hosts[0].config

@@ -2,11 +2,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, renameSync } from 'node:fs';
-import { Person, bed, host, order, s3 } from './person.mjs';
+import { Person, askAdmin, bed, host, order, s3 } from './person.mjs';
 
 const kofn = (...args) => execFileSync(process.env.KOFN_BIN, [...args, host.admin], { encoding: 'utf8' });
-const admin = async (path, method, body) =>
-  (await fetch(`${host.admin}/admin/v1/${path}`, { method, body: JSON.stringify(body) })).json();
+const admin = async (path, method, body) => (await askAdmin(path, method, JSON.stringify(body))).json();
 
 // Waits until the verdict has the words of the first lines of `kofn status`, and no others.
 async function agreesWithCommand(page) {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { Person, bed, file, host, order, s3, setBandwidth } from './person.mjs';
+import { Person, askAdmin, bed, file, host, order, s3, setBandwidth } from './person.mjs';
 
 export async function session(person, page) {
   await person.signIn(bed.access_key, 'wrong');
@@ -66,7 +66,7 @@ export async function bucketList(person, page) {
     await choice();
     await person.press('Create');
   };
-  const { topology } = await (await fetch(`${host.admin}/admin/v1/cluster`)).json();
+  const { topology } = await (await askAdmin('cluster')).json();
   const input = topology.replace('hosts:\n', '  - {name: cold, k: 4, m: 2}\nhosts:\n');
   execFileSync(process.env.KOFN_BIN, ['cluster', 'apply', '-', host.admin], { input });
   await person.signIn();
@@ -92,7 +92,7 @@ export async function bucketList(person, page) {
 
 export async function minioBucket(person) {
   const body = JSON.stringify({ name: 'moved', dialect: 'minio' });
-  assert((await fetch(`${host.admin}/admin/v1/buckets`, { method: 'POST', body })).ok);
+  assert((await askAdmin('buckets', 'POST', body)).ok);
   await s3('PUT', '/moved/x', 'public');
   await person.opens('moved');
   await person.follow('Settings');

@@ -26,6 +26,12 @@ export async function s3(method, path, body, headers) {
   return { status: answer.statusCode, headers: answer.headers, bytes, text: bytes.toString() };
 }
 
+// Asks the admin port with the host's token.
+export function askAdmin(path, method, body) {
+  const headers = { authorization: `Bearer ${readFileSync(host.token_file, 'utf8').trim()}` };
+  return fetch(`${host.admin}/admin/v1/${path}`, { method, headers, body });
+}
+
 export async function order(what) {
   console.log(`order: ${what}`);
   await once(process.stdin, 'data');

@@ -1,11 +1,11 @@
 // protection.mjs: the scenes about badges, locked objects and the effective permissions of access keys.
 import assert from 'node:assert/strict';
-import { file, host, s3 } from './person.mjs';
+import { askAdmin, file, host, s3 } from './person.mjs';
 
 const LOCKABLE = { 'x-amz-bucket-object-lock-enabled': 'true' };
 
 async function create(kind, body) {
-  const answer = await fetch(`${host.admin}/admin/v1/${kind}`, { method: 'POST', body: JSON.stringify(body) });
+  const answer = await askAdmin(kind, 'POST', JSON.stringify(body));
   assert(answer.ok, await answer.clone().text());
   return answer.json();
 }
@@ -89,8 +89,8 @@ async function readOnlyUser(person, page) {
   }
   await person.drop(file('unwanted', 'x'));
   await person.sees('AccessDenied');
-  await fetch(`${host.admin}/admin/v1/keys?access_key=${key.access_key}`, { method: 'DELETE' });
-  await fetch(`${host.admin}/admin/v1/users?name=viewer`, { method: 'DELETE' });
+  await askAdmin(`keys?access_key=${key.access_key}`, 'DELETE');
+  await askAdmin('users?name=viewer', 'DELETE');
 }
 
 export async function lockedVersions(person, page) {

@@ -179,7 +179,7 @@ def cluster(new_machine):
     machines = {m.name: m.new_disk() for m in map(new_machine, range(4))}
     n1, n2 = machines["n1"], machines["n2"]
     follow(machines, *take("deploy/three-hosts.md"))
-    assert "server.admin_auth" in n2.sh("curl -sS http://127.0.0.1:9002/admin/v1/status")
+    assert "token_file" in n2.sh("curl -sS http://127.0.0.1:9002/admin/v1/status")
     n1.sh("systemctl start kofn; kofn heal watch")
 
     machines["n3"].sh("mv /srv/kofn/d1 /srv/kofn/dead")

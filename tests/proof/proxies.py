@@ -82,7 +82,7 @@ def check_admin_routes(c):
     for method, path in rows:
         for forged in (*FORGED, {"x-forwarded-for": "127.0.0.1"}, {"forwarded": "for=127.0.0.1"}):
             answer = ask(c, Signed(c, method, path, (), c.auth() | forged), tls=False, to=(HOST, c.hosts[0].admin_port))
-            expect(answer, 403 if path.startswith("/admin/") else 200)
+            expect(answer, 200 if path.startswith("/health/") else 403)
 
 
 @contextlib.contextmanager

@@ -47,6 +47,10 @@ void answer_free(struct answer *a) {
   *a = (struct answer){0};
 }
 
+static bool is_for_admin(const struct request *r) {
+  return slice_starts_with(slice_str(r->target), SLICE_LIT("/admin/"));
+}
+
 static void request_write(const struct request *r, const char *address, struct connection *c) {
   static struct signer signer = {.secret_key = SECRET, .region = "us-east-1"};
   WRITER lines = {.max = BODY_BYTES_MAX};
@@ -54,7 +58,10 @@ static void request_write(const struct request *r, const char *address, struct c
   put_bytes(&lines, slice_str(r->headers));
   if (r->body.len) put_bytes(&lines, slice_str(text("content-md5:%s\n", md5_base64(r->body).s).s));
   signer.access_key = r->access_key ? r->access_key : ROOT_KEY;
-  SIM_CHECK(sign_request(&signer, r->method, slice_str(r->target), now_ms(), &lines));
+  if (is_for_admin(r))
+    put_bytes(&lines, SLICE_LIT("authorization:Bearer " ADMIN_TOKEN "\n"));
+  else
+    SIM_CHECK(sign_request(&signer, r->method, slice_str(r->target), now_ms(), &lines));
   put_u8(&lines, 0);
   wire_send(c, slice_str(text("%s %s HTTP/1.0\r\n", r->method, r->target).s));
   wire_send(c, slice_str(text("content-length:%zu\r\n", r->body.len).s));
@@ -70,7 +77,7 @@ static void request_wake(void *cond) {
 }
 
 _waits_ int request_once(const struct request *r, struct answer *ret_answer) {
-  const bool admin = slice_starts_with(slice_str(r->target), SLICE_LIT("/admin/"));
+  const bool admin = is_for_admin(r);
   const struct text any = text("%s.invalid:%d", site_names[r->site], admin ? ADMIN_PORT : S3_PORT);
   const char *address = r->address ? r->address : any.s;
   struct fiber_cond arrived = {0};

@@ -335,6 +335,7 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
   }
   fclose(f);
   if (config_load("kofn.yaml", &config, &error) < 0) run_fail("%s", error.text);
+  memcpy(config->server.admin_token, ADMIN_TOKEN, sizeof ADMIN_TOKEN);
   return config;
 }
 

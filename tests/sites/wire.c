@@ -143,10 +143,10 @@ void wire_kill(struct process *p) {
 
 /* ---- the server's end ---- */
 
-/* Every client counts as root on the server's own machine, which opens the admin port. */
+/* Every client is on the server's own machine. */
 static int transport_open(struct transport *t, uv_loop_t *loop, int fd) {
   struct http_conn *conn = container_of(t, struct http_conn, transport);
-  conn->origin.local = conn->has_peer_uid = true;
+  conn->origin.local = true;
   accepting->transport = t;
   t->state = TAKE(accepting);
   return 0;

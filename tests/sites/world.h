@@ -20,6 +20,7 @@
 #define ROOT_KEY "ROOTKEY"
 #define SITE_KEY "SITEKEY" /* of a prepared second site */
 #define SECRET "the-secret-of-all-keys"
+#define ADMIN_TOKEN "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
 /* Begins a definition that the linker puts in the place of `name`. CMake looks for this macro. */
 #define REPLACE(type, name, ...) \

@@ -3,7 +3,6 @@
  *   read the body -> start a job -> its report, or after WAIT_MS the id under which it goes on */
 #include "server/admin/catalog/handlers.h"
 #include "server/catalog/cluster/job.h"
-#include "server/http/local_user.h"
 #include "server/http/query.h"
 
 #define WAIT_MS 5000 /* The timeouts of a proxy and of a shutdown must be longer. */
@@ -63,11 +62,7 @@ _waits_ struct admin_reply admin_catalog_export(struct worker *w, struct http_re
   struct catalog_request request = {CATALOG_EXPORT};
   if (!flag_read(req, "secrets", &request.secrets))
     return admin_message(400, "the only parameter is secrets=true");
-  if (request.secrets) {
-    const int uid = req->caller[0] ? -1 : http_peer_uid(req);
-    if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
-    admin_audit(w, req, "asked", &(struct admin_change){"GET", req->target});
-  }
+  if (request.secrets) admin_audit(w, req, "asked", &(struct admin_change){"GET", req->target});
   return job_run(w, req, request);
 }
 

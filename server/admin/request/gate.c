@@ -1,9 +1,7 @@
 /* gate.c: see gate.h.
  *
- *   open to this caller? -> parse Authorization -> read the body -> find the key -> judge -> run */
+ *   public, or the token? -> parse Authorization -> read the body -> find key -> judge -> run */
 #include "server/admin/request/gate.h"
-
-#include <unistd.h>
 
 #include "config/base/hex.h"
 #include "config/base/invariant.h"
@@ -11,13 +9,13 @@
 #include "server/access/sigv4.h"
 #include "server/admin/request/local_token.h"
 #include "server/host/services.h"
-#include "server/http/local_user.h"
 #include "server/http/token.h"
 #include "server/identity/users.h"
 #include "server/throttle/throttle.h"
 
 #define WEAK_KEY "this needs an access key of the user root with the policy readwrite"
 #define WRONG_KEY "the access key or its secret is wrong"
+#define METRICS_HINT "; server.public_metrics opens /metrics to everyone"
 
 struct credentials {
   struct slice access_key, basic_secret; /* A signed request has no secret. */
@@ -43,41 +41,20 @@ static bool take_scheme(struct slice *value, const char *scheme) {
   return true;
 }
 
-static bool is_own_user(const struct http_request *req) {
-  const int uid = http_peer_uid(req);
-  return uid == 0 || (uid > 0 && (uid_t)uid == geteuid());
-}
-
 static bool has_token(const struct config *config, const struct http_request *req) {
   struct slice value = http_header_find(req, "authorization");
-  const char *token = config->server.admin_token;
-  char proof[LOCAL_TOKEN_LEN + 1] = "";
-  if (!token[0] || !take_scheme(&value, "bearer ") || value.len != LOCAL_TOKEN_LEN) return false;
-  if (digest_equal(value.data, (const uint8_t *)token, LOCAL_TOKEN_LEN)) return true;
-  return local_token_prove(token, http_socket(req), false, proof) == 0 &&
-         digest_equal(value.data, (const uint8_t *)proof, LOCAL_TOKEN_LEN);
+  return take_scheme(&value, "bearer ") && local_token_admits(config, req, value);
 }
 
-static bool is_closed(const struct admin_route *route, const struct config *config) {
-  if (!config_admin_is_closed(config) || route->is_health_check) return false;
-  return route->permission != ADMIN_MONITOR || strcmp(config->server.admin_auth, "on") == 0;
-}
-
-bool admin_route_is_open(const struct admin_route *route, const struct config *config,
-                         const struct http_request *req) {
-  if (is_closed(route, config)) return has_token(config, req) && is_own_user(req);
-  if (route->permission == ADMIN_MANAGE) return is_own_user(req);
-  if (req->origin.local) return true;
-  /* The status tells more than the metrics, so it is never more open than they are. */
-  return !config->server.metrics_auth &&
-         (route->permission == ADMIN_MONITOR || config->server.tls_count == 0);
+bool admin_route_is_public(const struct admin_route *route, const struct config *config) {
+  return route->permission == ADMIN_HEALTH || (route->is_metrics && config->server.public_metrics);
 }
 
 bool admin_route_takes_key(const struct admin_route *route, const struct operator_asks *asks,
                            struct reason *why) {
   const struct s3_identity *key = asks->caller;
-  const bool inspects = route->permission == ADMIN_INSPECT && only_reads(route);
-  if (route->permission == ADMIN_MONITOR || judges_itself(route)) return true;
+  const bool inspects = route->permission == ADMIN_INSPECT;
+  if (route->permission == ADMIN_HEALTH || judges_itself(route)) return true;
   if (route->action) return operator_judge(asks, route->action, inspects, why) == POLICY_ALLOW;
   if (!operator_is_root(key) || key->session) return false;
   return !s3_identity_is_limited(key) || (key->policy.kind == KEY_POLICY_READONLY && inspects);
@@ -189,7 +166,7 @@ static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
   struct http_request *req = call->req;
   struct worker *w = call->worker;
   /* A route takes a missing key for root's rights. */
-  INVARIANT(call->key || admin_route_is_open(route, w->host->config, req));
+  INVARIANT(call->key || req->caller[0] || admin_route_is_public(route, w->host->config));
   if (call->body_err < 0) return body_refusal(call);
   if (call->body.len > 0 && http_body_put_back(req, call->body) < 0)
     return admin_turn_away(req, 503, "out of memory");
@@ -219,75 +196,44 @@ static _waits_ struct admin_reply serve_with_key(struct admin_call *call) {
 
 /* ---- before it has one ---- */
 
-static bool is_domain_name(struct slice host) {
-  if (host.len == 0 || host.data[0] == '[' || !memchr(host.data, '.', host.len)) return false;
-  for (size_t i = 0; i < host.len; i++)
-    if (!strchr("0123456789.:", host.data[i])) return true;
-  return false;
-}
-
-/* A page can point its own domain name at this machine (DNS rebinding), and its GETs then have no
- * Origin. Scripts may use any name, so the other headers must tell a browser from them. Node.js
- * sends Accept-Language too, but with Sec-Fetch-Mode, which such a page lacks over plain HTTP. Over
- * HTTPS, the certificate does not match the page's name. */
-static bool comes_from_web_page(const struct http_request *req) {
-  if (http_header_find(req, "origin").data) return true;
-  if (req->origin.secure || !is_domain_name(http_header_find(req, "host"))) return false;
-  const struct slice agent = http_header_find(req, "user-agent");
-  if (agent.data && memmem(agent.data, agent.len, "Gecko", strlen("Gecko"))) return true;
-  return http_header_find(req, "accept-language").data &&
-         !http_header_find(req, "sec-fetch-mode").data;
-}
-
-static struct admin_reply ask_for_token(const struct config *config, struct http_request *req) {
-  const struct admin_reply reply =
-      admin_turn_away(req, 401,
-                      "server.admin_auth requires an access key, or the host's token file from "
-                      "root or kofn's user");
-  if (is_own_user(req))
-    json_object_set_new(reply.doc, "token_file", admin_text(local_token_path(config).text));
+/* Tells a caller without usable credentials what to send. A command acts on the token's places. */
+static struct admin_reply turn_away(const struct admin_call *call, int status, const char *fault) {
+  const struct admin_route *route = call->route;
+  const bool local = local_token_applies(call->req);
+  char words[320];
+  snprintf(words, sizeof words, "%s%s%s", fault, local ? "; or the host's token, as Bearer" : "",
+           route->is_metrics ? METRICS_HINT : "");
+  const struct admin_reply reply = admin_turn_away(call->req, status, words);
+  if (local) local_token_describe(call->worker->host->config, reply.doc);
   return reply;
 }
 
 /* Decides how a request without a proven key is served. It may also reply at once. */
 static struct admin_reply admit(struct admin_call *call) {
   const struct admin_route *route = call->route;
+  const struct config *config = call->worker->host->config;
   struct http_request *req = call->req;
-  const bool manages = route->permission == ADMIN_MANAGE;
-  /* A browser lends its user id and its remembered passwords to any page. */
-  if (manages && comes_from_web_page(req))
-    return admin_turn_away(req, 403, "a page in a browser may not manage kofn");
-  if (admin_route_is_open(route, call->worker->host->config, req)) {
-    const int uid = !only_reads(route) || judges_itself(route) ? http_peer_uid(req) : -1;
-    if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
-    /* A GET reads no body, and kofn's own user may take its time to send one. */
-    if (manages || only_reads(route)) call->body_bytes_max = 0;
-    return route->is_health_check && !req->query.len ? route->run(call->worker, req)
-                                                     : ADMIN_CONTINUE;
+  if (route->permission == ADMIN_HEALTH && !req->query.len) return route->run(call->worker, req);
+  const bool by_token = has_token(config, req);
+  if (by_token) snprintf(req->caller, sizeof req->caller, "token");
+  if (by_token || admin_route_is_public(route, config)) {
+    call->body_bytes_max = 0; /* The route reads its own body, if it takes one. */
+    return ADMIN_CONTINUE;
   }
-  const bool closed_here = req->origin.local && is_closed(route, call->worker->host->config);
-  const bool takes_key = req->origin.secure || closed_here;
-  if (!takes_key && manages)
-    return admin_turn_away(
-        req, 403,
-        "kofn is managed from this machine, by the user that kofn runs as or by root; "
-        "or over HTTPS with a key of root (--host)");
-  if (!takes_key)
-    return admin_turn_away(req, 403,
-                           "from another machine this needs HTTPS and an access key (--host)");
+  if (!req->origin.secure && !local_token_applies(req))
+    return turn_away(call, 403, "from another machine this needs HTTPS and an access key (--host)");
   call->serve = serve_with_key;
   /* A request without credentials is refused before its body is read. */
   _cleanup_(credentials_wipe) struct credentials c = {0};
   const char *fault = credentials_parse(call, &c);
-  if (fault && closed_here) return ask_for_token(call->worker->host->config, req);
-  return fault ? admin_turn_away(req, 401, fault) : ADMIN_CONTINUE;
+  return fault ? turn_away(call, 401, fault) : ADMIN_CONTINUE;
 }
 
 void admin_gate(struct worker *w, struct http_request *req, struct s3_identity *key,
                 const struct admin_route *route) {
   struct admin_call call = {
       w, req, req->origin.local ? QUEUE_LOCAL : QUEUE_REMOTE, route->path, serve_admitted, route};
-  if (route->is_health_check) call.queue = QUEUE_HEALTH;
+  if (route->permission == ADMIN_HEALTH) call.queue = QUEUE_HEALTH;
   call.body_bytes_max = route->body_bytes_max ? route->body_bytes_max : ADMIN_BODY_BYTES_MAX;
   const struct admin_reply reply = key ? authorize(w, req, key, route) : admit(&call);
   if (reply.status) {

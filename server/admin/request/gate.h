@@ -1,28 +1,26 @@
 /* gate.h: decides who may use a route of the admin port, by the permission in its row.
  *
- *   permission      open without a key to                  otherwise, over TLS
- *   ADMIN_MANAGE    root and kofn's user on this machine   a readwrite key of root
- *   ADMIN_INSPECT   this machine; without server.tls: all  that, or for a GET a readonly one
- *   ADMIN_MONITOR   all                                    any access key
+ *   permission      who passes
+ *   ADMIN_MANAGE    the token of local_token.h, or a readwrite key of root
+ *   ADMIN_INSPECT   those, or a readonly key of root
+ *   ADMIN_HEALTH    everyone
  *
- * A key also passes where its user's policies allow the row's `action`, within the key's limit.
- * With server.metrics_auth, "all" is only this machine. A key comes as HTTP Basic, or as a
- * signature of version 4 that covers the body.
- *
- * With server.admin_auth, only the health checks, and perhaps the metrics, stay open. This machine
- * sends the token of local_token.h, or a key, for which it needs no TLS. */
+ * A key also passes where its user's policies allow the row's `action`, within the key's limit. It
+ * comes as HTTP Basic, or as a signature of version 4 that covers the body. Only another machine
+ * needs TLS for it. server.public_metrics opens the metrics to everyone. */
 #ifndef KOFN_SERVER_ADMIN_REQUEST_GATE_H
 #define KOFN_SERVER_ADMIN_REQUEST_GATE_H
 
 #include "server/admin/request/queue.h"
 #include "server/identity/operator.h"
 
-/* The strictest is zero, so that a row which says nothing opens nothing. */
-enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
+/* The strictest is zero, so that a row which says nothing opens nothing. A health check without
+ * parameters never waits, and so gets no fiber. */
+enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_HEALTH };
 
 /* A route's handler runs in a fiber of its own, and may wait. */
 typedef _waits_ struct admin_reply admin_handler_fn(struct worker *w, struct http_request *req);
-/* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
+/* The same, for a route that judges the caller itself. `key` is NULL for the token. */
 typedef _waits_ struct admin_reply admin_keyed_handler_fn(struct worker *w,
                                                           struct http_request *req,
                                                           const struct s3_identity *key);
@@ -37,7 +35,7 @@ struct admin_route {
   const char *action;    /* such as "admin:ServerInfo"; NULL: only root */
   /* In place of `run`. Without an `action`, every key passes, and it audits itself. */
   admin_keyed_handler_fn *run_keyed;
-  bool is_health_check; /* Without parameters it never waits, and so needs no fiber. */
+  bool is_metrics;
 };
 
 /* Queues the request for its route, or refuses it. With a `key`, which the caller has proven, it
@@ -51,8 +49,7 @@ _must_check_ int admin_sign_in_check(struct worker *w, const struct http_request
                                      const char *port, struct slice access_key,
                                      const struct s3_identity *key, bool proven);
 
-bool admin_route_is_open(const struct admin_route *route, const struct config *config,
-                         const struct http_request *req);
+bool admin_route_is_public(const struct admin_route *route, const struct config *config);
 /* `why` may be NULL. It is set only by a row with an action. */
 bool admin_route_takes_key(const struct admin_route *route, const struct operator_asks *asks,
                            struct reason *why);

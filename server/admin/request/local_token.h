@@ -1,13 +1,17 @@
-/* local_token.h: the token file that admits local commands under server.admin_auth.
+/* local_token.h: the token that admits commands and scripts on the host's own machine.
  *
- *   request -> 401 with "token_file" -> the command reads that file -> request with a proof
+ *   request -> 401 that says where the token is -> the command reads it -> request with a proof
  *
- * The gate wants both the token and a connection of root or kofn's user. A proxy or a browser has
- * at most the user id, and a leaked token is useless to other users and on other machines. */
+ * Scripts read a file in the state directory. Commands prefer a copy in the host's memory, because
+ * they must work when that directory's disk is full or dead. The kernel lets only root and kofn's
+ * user read either. A leaked token is useless on other machines. */
 #ifndef KOFN_SERVER_ADMIN_REQUEST_LOCAL_TOKEN_H
 #define KOFN_SERVER_ADMIN_REQUEST_LOCAL_TOKEN_H
 
+#include <jansson.h>
+
 #include "config/base/config_types.h"
+#include "server/http/http.h"
 
 #define LOCAL_TOKEN_LEN 64
 
@@ -17,11 +21,18 @@ struct local_token_path {
 struct local_token_path local_token_path(const struct config *s);
 
 /* Sets server.admin_token from the file. It first replaces a file that is missing, damaged or open
- * to other users. Returns 0 or -errno. */
+ * to other users. Returns -errno if that fails; the token and its copy are valid even then. */
 _must_check_ int local_token_load(struct config *s);
-/* Reads the file that the server at `address` has named. It returns ERR_INVALID unless that is a
- * token file for this very port, so that a server cannot ask for other files. */
-_must_check_ int local_token_read(const char *path, const char *address,
+/* Returns whether the request comes from this machine, at loopback or at an address of its own. */
+bool local_token_applies(const struct http_request *req);
+/* Returns whether `bearer` is the token or its proof, and comes from this machine. */
+bool local_token_admits(const struct config *s, const struct http_request *req,
+                        struct slice bearer);
+/* Adds the token's places to the document of a refusal. */
+void local_token_describe(const struct config *s, json_t *refusal);
+/* Reads the token whose places the server at `address` has described. It returns ERR_INVALID unless
+ * that is a token for this very port, so that a server cannot ask for other files. */
+_must_check_ int local_token_find(const json_t *refusal, const char *address,
                                   char ret_token[LOCAL_TOKEN_LEN + 1]);
 /* Writes what a command sends in place of the token, since any local user could be listening on the
  * port: an HMAC of both addresses of the connection `fd`. Returns 0 or -errno. */

@@ -6,7 +6,8 @@
 #define BODIES_BYTES_MAX (64u << 20)
 
 struct admin_reply admin_turn_away(struct http_request *req, int status, const char *words) {
-  if (status == 401) http_header_add(req, "WWW-Authenticate", "Basic realm=\"kofn admin\"");
+  /* Asked for Basic, a browser would remember the key, and send it on behalf of any page. */
+  if (status == 401) http_header_add(req, "WWW-Authenticate", "Bearer realm=\"kofn admin\"");
   if (status == 503) http_header_add(req, "Retry-After", "1");
   http_close_after(req);
   return admin_message(status, "%s", words);

@@ -263,27 +263,11 @@ static _waits_ int health_ask(struct mc *m, const char *check) {
   return call.err < 0 ? 0 : call.status;
 }
 
-/* Under server.metrics_auth only a signed request learns of the quorum. */
-static _waits_ int quorum_ask(struct mc *m) {
-  REQUEST call = {.bucket = SLICE_LIT("minio"),
-                  .key = SLICE_LIT("admin/v3/kofn-quorum"),
-                  .timeout_ms = READY_TIMEOUT_MS};
-  remote_call_header(&call, "user-agent", SLICE_LIT("kofn/" KOFN_VERSION " (like madmin-go)"));
-  if (m->flags[MC_CLUSTER_READ]) remote_call_param(&call, "read", SLICE_LIT("true"));
-  if (mc_try(m, REMOTE_GET, &call)) return 1;
-  fprintf(stderr, "mc: %s\n", call.status == 503 ? "a pool has no quorum" : call.words);
-  return call.status == 403 || call.status == 404 || call.status == 501 ? ERR_REFUSED : 0;
-}
-
-/* Returns 1 if it is ready, 0 if it is not yet, or ERR_REFUSED. */
-static _waits_ int store_is_ready(struct mc *m, const char *name) {
+static _waits_ bool store_is_ready(struct mc *m, const char *name) {
   if (!m->store || json_object_get(m->alias, "default")) return own_host_is_ready(m);
   const int status =
       health_ask(m, m->flags[MC_CLUSTER_READ] ? "health/cluster/read" : "health/cluster");
-  if (status == 200) return 1;
-  if (status < 500 && is_own_alias(m, name) && own_host_is_ready(m)) return 1;
-  if ((status != 403 && status != 404) || health_ask(m, "health/ready") != 200) return 0;
-  return quorum_ask(m);
+  return status == 200 || (status < 500 && is_own_alias(m, name) && own_host_is_ready(m));
 }
 
 _waits_ bool mc_ready(struct mc *m) {
@@ -293,11 +277,6 @@ _waits_ bool mc_ready(struct mc *m) {
     if (strcmp(name, "local") != 0) return false;
     fputs("mc: asking this container's server instead\n", stderr);
   }
-  int ready;
-  while ((ready = store_is_ready(m, name)) == 0) fiber_sleep(READY_PAUSE_MS);
-  if (ready < 0)
-    return mc_fail(
-        "the server hides its quorum (server.metrics_auth). It tells it only to a user's "
-        "own key pair, and not in release 0.4.0");
+  while (!store_is_ready(m, name)) fiber_sleep(READY_PAUSE_MS);
   return mc_say("The cluster '%s' is ready", name);
 }

@@ -36,11 +36,14 @@ void move_progress_show(const struct attempt *a, const char *lead, const char *w
   struct move_shared *shared = a->shared;
   const uint64_t now_ms = uv_hrtime() / 1000000;
   const unsigned next = !shared->progress_at;
-  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "%s%s", lead, words);
+  /* Callers without credentials get this copy, so it ends before the bucket's name. */
+  const char *bucket = strstr(words, ", in ");
+  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "%s%.*s", lead,
+           bucket ? (int)(bucket - words) : MOVE_PROGRESS_BYTES, words);
   shared->progress_at = next;
   if (shared->next_line_ms == 0) shared->next_line_ms = now_ms + FIRST_LINE_MS;
   if (now_ms < shared->next_line_ms) return;
-  move_say(a, LOG_INFO, "%s", shared->progress[next]);
+  move_say(a, LOG_INFO, "%s%s", lead, words);
   shared->next_line_ms = now_ms + LINE_EVERY_MS;
 }
 

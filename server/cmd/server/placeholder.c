@@ -100,7 +100,7 @@ static void client_hold(void *arg, struct http_request *req) {
     p->held[p->held_count++] = req;
 }
 
-/* The progress names a bucket, so other machines do not get it. */
+/* The token does not exist yet. This machine gets the progress without it. */
 static void admin_answer(void *arg, struct http_request *req) {
   const struct move_shared *shared = arg;
   if (liveness_answered(req, "/health/live")) return;

@@ -147,15 +147,6 @@ static int server_local_keys(struct config *s) {
   return config_add_user(s, "root", pair.access_key, pair.secret_key);
 }
 
-static int server_local_token(struct config *s) {
-  const int err = config_admin_is_closed(s) ? local_token_load(s) : 0;
-  const struct local_token_path path = local_token_path(s);
-  if (err < 0)
-    advice_log("server.admin_auth: cannot write %s: %s", path.text,
-               next_file_error(err, s->server.state_dir).text);
-  return err;
-}
-
 static int server_port_failed(const char *name, const char *address, int err) {
   if (err == -EADDRINUSE)
     advice_log("%s: the port of %s is in use by another process%s", name, address,
@@ -243,7 +234,10 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
     return CMD_REFUSED;
   }
   moved_drives_remember(s);
-  if (server_local_keys(s) < 0 || server_local_token(s) < 0) goto out;
+  if (server_local_keys(s) < 0) goto out;
+  const int unwritten = local_token_load(s);
+  if (unwritten < 0)
+    log_warn("server", "cannot write %s: %s", local_token_path(s).text, err_words(unwritten));
   if (!cluster_ready(cluster)) {
     if (map->host_count > 1) supervisor_waiting();
     int err = cluster_first_start(cluster, &server_stop, &why);
@@ -272,7 +266,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
       host_run(s, cluster, cpu, capacity, tls, &fronts) == 0)
     result = CMD_OK;
 out:
-  if (private_ready && config_admin_is_closed(s)) unlink(local_token_path(s).text);
+  if (private_ready) unlink(local_token_path(s).text);
   if (cpu) cpu_lanes_stop(cpu);
   cluster_close(cluster);
   return result;

@@ -9,7 +9,7 @@
 /* info.c */
 madmin_handler madmin_info, madmin_data_usage;
 /* service.c */
-madmin_handler madmin_service, madmin_trace, madmin_quorum;
+madmin_handler madmin_service, madmin_trace;
 /* quota.c */
 madmin_handler madmin_quota_get, madmin_quota_set;
 /* users.c */

@@ -18,8 +18,8 @@
 #define METRICS_ADVICE                                                       \
   "kofn does not offer MinIO's metrics; scrape /metrics on the admin port. " \
   "Open that port with server.admin_listen, in the image "                   \
-  "kofn:minio with KOFN_SERVER_ADMIN_LISTEN=0.0.0.0:9902, and protect it "   \
-  "as docs/run/monitoring.md says"
+  "kofn:minio with KOFN_SERVER_ADMIN_LISTEN=0.0.0.0:9902; see "              \
+  "docs/run/monitoring.md"
 #define KMS_ADVICE                                                              \
   "kofn has no KMS; its keys are encryption.keys or MINIO_KMS_SECRET_KEY, and " \
   "`kofn bucket info` shows a bucket's encryption"
@@ -152,7 +152,6 @@ static void route_run(struct s3_op *op) {
 static const struct madmin_route routes[] = {
     {ROUTE(GET, "ServerInfo"), "info", madmin_info, {"admin:ServerInfo"}, OR_READER},
     {ROUTE(GET, "DataUsageInfo"), "datausageinfo", madmin_data_usage, {"admin:DataUsageInfo"}},
-    {ROUTE(GET, "Quorum"), "kofn-quorum", madmin_quorum, {"admin:ServerInfo"}, OR_OWN},
     {ROUTE(GET, "Trace"), "trace", madmin_trace, {"admin:ServerTrace"}},
     {ROUTE(POST, "Service"), "service", madmin_service, {"admin:ServiceRestart"}},
     {ROUTE(GET, "GetBucketQuota"), "get-bucket-quota", madmin_quota_get,

@@ -33,10 +33,3 @@ _waits_ bool madmin_trace(struct madmin_call *call) {
   return madmin_answer(call, json_pack("{s:i, s:s, s:s, s:s}", "type", 1, "nodename", "kofn",
                                        "funcname", advice, "time", now.text));
 }
-
-/* This is kofn's own route, for `mc ready` where server.metrics_auth hides the health checks. */
-_waits_ bool madmin_quorum(struct madmin_call *call) {
-  json_auto_t *obstacle = admin_quorum_obstacle(call->worker, !madmin_param(call, "read")[0]);
-  if (obstacle) return madmin_refuse(call, MADMIN_UNAVAILABLE, "a pool has no quorum");
-  return madmin_answer_empty(call, 200);
-}

@@ -10,11 +10,14 @@ import json
 import os
 import re
 import signal
+import socket
+import subprocess
 import threading
 
 import pytest
 
-from cluster import SOURCE, Cluster, free_ports
+from cluster import BINARY, SOURCE, Cluster, free_ports
+from directory import admin, new_key
 from program import kofn
 from sign import UNSIGNED, Signed
 from tls_bed import Pair, TlsWire, client, says
@@ -24,14 +27,17 @@ pytestmark = [pytest.mark.slow, pytest.mark.seconds(40)]
 
 ADMIN_C = SOURCE / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
-MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}
+HEALTH = {("GET", "/health/live"), ("GET", "/health/ready")}
+METRICS = ("GET", "/metrics")
 PRIVATE = ("/users", "/keys", "/support", "/destroyed", "/groups", "/policies", "/explain", "/catalog", "/catalog/job",
            "/replication/verify", "/replication/failed", "/buckets/access", "/buckets/settings", "/trace",
            "/site/restore", "/warnings", "/buckets/space", "/encryption/count")
-ANY_KEY = MONITOR | {("GET", "/admin/v1/me")}
+ANY_KEY = HEALTH | {("GET", "/admin/v1/me")}
 READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
 FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"
 PROXIES = "trusted_proxies: [127.0.0.1]\n"
+NEAR = {"tls": False, "preface": b""}
+NOBODY = 65534
 
 
 def send(c, request, tls=True, preface=FAR):
@@ -62,17 +68,16 @@ def c():
 
 def test_routes(c):
     root = basic(c.access_key, c.secret_key)
-    assert MONITOR < READS < ROUTES
-    assert admitted(c, root) == admitted(c, root_key(c, "readwrite")) == admitted(c, tls=False, preface=b"") == ROUTES
+    assert HEALTH < READS < ROUTES
+    assert admitted(c, root) == admitted(c, root_key(c, "readwrite")) == admitted(c, root, **NEAR) == ROUTES
     assert admitted(c, root_key(c, "readonly")) == READS
-    assert admitted(c) == admitted(c, root, tls=False) == MONITOR
+    assert admitted(c) == admitted(c, **NEAR) == admitted(c, root, tls=False) == HEALTH
     for line in (basic(c.access_key, "wrong"), basic(c.access_key, ""), basic("", ""), basic("k" * 300, "s"),
                  "Authorization: Basic !", "Authorization: AWS4-HMAC-SHA256 x", "X-Forwarded-For: 127.0.0.1"):
-        assert admitted(c, line) == MONITOR, line
+        assert admitted(c, line) == HEALTH, line
     everything = '{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}'
     for line in (basic(*c.key_of("bob")), root_key(c, "photos=readwrite"), root_key(c, everything)):
         assert admitted(c, line) == ANY_KEY, line
-    assert ("POST", "/admin/v1/keys") not in admitted(c, root, "Origin: https://page.test")
     file = c.hosts[0].config.read_bytes() + b"#" * 100_000
     assert send(c, head("POST", "/admin/v1/cluster/plan", root, f"Content-Length: {len(file)}") + file) == 200
 
@@ -118,15 +123,39 @@ def test_commands(c):
             says(kofn("status", f"--host={name}:{port}", "--cacert", other.cert, ends=None), 1, "mismatch")
 
 
-def test_metrics_auth():
-    with running("1 host", tls=True, server=PROXIES + "metrics_auth: true\nfailed_sign_ins_per_minute: 2",
-                 users=["bob"]) as c:
-        bob = basic(*c.key_of("bob"))
-        assert admitted(c) == admitted(c, bob, tls=False) == set()
-        assert [send(c, head("GET", "/metrics", basic(c.access_key, "wrong"))) for _ in range(3)] == [401, 401, 503]
-        assert [send(c, head("GET", "/metrics", basic(f"GUESS{i}", "x"))) for i in range(3)] == [401, 401, 503]
-        assert send(c, head("GET", "/metrics", basic(c.key_of("bob")[0], "wrong"))) == 503  # as an unknown key
-        assert admitted(c, bob) == ANY_KEY
+def test_a_browser_is_not_asked_for_a_key(c):
+    """It would remember a key for the scheme Basic, and send it for any page."""
+    for lines in ((), (basic(c.access_key, "wrong"),)):
+        with Wire(c.hosts[0].admin_port) as w:
+            w.send(head("GET", "/admin/v1/status", *lines))
+            answer = list(iter(w.line, b""))
+        assert b" 401 " in answer[0] and b'WWW-Authenticate: Bearer realm="kofn admin"' in answer, answer
+
+
+def test_metrics_need_the_right_to_read_them():
+    with running("1 host", tls=True, server=PROXIES + "failed_sign_ins_per_minute: 2", users=["bob"]) as c:
+        assert [send(c, head(*METRICS, basic(c.access_key, "wrong"))) for _ in range(3)] == [401, 401, 503]
+        assert [send(c, head(*METRICS, basic(f"GUESS{i}", "x"))) for i in range(3)] == [401, 401, 503]
+        assert send(c, head(*METRICS, basic(c.key_of("bob")[0], "wrong"))) == 503  # as an unknown key
+        assert send(c, head(*METRICS, basic(*c.key_of("bob")))) == 403
+        admin(c, "PUT", "policies?name=scrape", {"Statement": {"Effect": "Allow", "Action": "admin:Prometheus"}})
+        kofn(c, "user", "add", "prometheus")
+        kofn(c, "policy", "attach", "scrape", "--user", "prometheus")
+        assert send(c, head(*METRICS, basic(*new_key(c, "prometheus")))) == 200
+
+
+def test_public_metrics():
+    with running("1 host", server=PROXIES + "public_metrics: true") as c:
+        assert admitted(c, tls=False) == admitted(c, **NEAR) == HEALTH | {METRICS}
+        says(kofn("status", "--host", f"127.0.0.1:{c.hosts[0].admin_port}", ends=None), 1, "server.tls")
+
+
+def test_settings_of_earlier_releases_open_nothing():
+    """The package restarts a host at its upgrade, so they must not stop it either."""
+    with running("1 host", server=PROXIES + "admin_auth: off", env={"KOFN_SERVER_METRICS_AUTH": "false"}) as c:
+        assert admitted(c, tls=False) == admitted(c, **NEAR) == HEALTH
+        assert all(f"remove server.{name}_auth" in c.hosts[0].log_text() for name in ("admin", "metrics"))
+        assert "server.public_metrics" in kofn("config", "check", c.hosts[0].config)
 
 
 def heard_by_stranger(c, token_file, env):
@@ -138,7 +167,7 @@ def heard_by_stranger(c, token_file, env):
             heard.extend(self.headers.get_all("Authorization", []))
             self.send_response_only(401)
             self.end_headers()
-            self.wfile.write(json.dumps({"token_file": str(token_file)}).encode())
+            self.wfile.write(json.dumps({"token_file": str(token_file), "token_copy": str(token_file)}).encode())
 
     with http.server.HTTPServer(("127.0.0.1", c.hosts[0].admin_port), Stranger) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,)).start()
@@ -149,89 +178,120 @@ def heard_by_stranger(c, token_file, env):
     return heard
 
 
-@pytest.mark.parametrize("mode", ["on", "except_metrics"])
-def test_admin_auth(work, mode):
+def test_token(work):
     """Being root on this machine is not enough, and the token is worth nothing elsewhere."""
-    with Cluster(work, **CLUSTERS["1 host"], tls=True, server=PROXIES + f"admin_auth: {mode}") as c:
-        host, near = c.hosts[0], {"tls": False, "preface": b""}
-        c.start(wait=None).wait_ready()
+    with Cluster(work, **CLUSTERS["1 host"], tls=True, server=PROXIES) as c:
+        host = c.start().hosts[0]
         file = host.dir / f"state/admin-{host.admin_port}.token"
-        token, root = "Authorization: Bearer " + file.read_text().strip(), basic(c.access_key, c.secret_key)
-        public = MONITOR - {("GET", "/metrics")} if mode == "on" else MONITOR
+        token = "Authorization: Bearer " + file.read_text().strip()
         users = functools.partial(head, "GET", "/admin/v1/users")
-        assert admitted(c, **near) == admitted(c, token, tls=False) == admitted(c, root, tls=False) == public
-        assert [send(c, users(line), **how) for line in (token, root) for how in (near, {})] == [200, 401, 200, 200]
-        for line in (token[:-1], token[:-1] + "x", token + "0", basic(c.access_key, "wrong")):
-            assert send(c, users(line), **near) == 401, line
-        if os.geteuid() == 0:
-            with contextlib.ExitStack() as stack:
-                os.seteuid(65534)
-                stack.callback(os.seteuid, 0)
-                assert admitted(c, **near) == admitted(c, token, **near) == public
+        assert admitted(c, token) == admitted(c, token, tls=False) == HEALTH
+        assert admitted(c, token, **NEAR) == ROUTES
+        for line in (token[:-1], token[:-1] + "x", token + "0", "Authorization: Bearer "):
+            assert send(c, users(line), **NEAR) == 401, line
 
         kofn(c, "user", "add", "ann")
+        assert "CreateUser caller=token " in host.log_text()
         assert "ann" in kofn("user", "list", "--host", f"localhost:{host.admin_port}", "--cacert", c.ca_file)
-        (work / "long.yaml").write_text(host.config.read_text() + "#" * 500_000)
-        kofn(c, "cluster", "plan", work / "long.yaml")
-        file.write_text("damaged")
-        assert f"cannot use the token file {file}" in kofn(c, "status", ends=1)
-        keys = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
-        kofn("status", "--host", f"http://127.0.0.1:{host.admin_port}", env=keys)
+        (work / "long.yaml").write_text("users: {}\n" + "#" * (30 << 20))
+        kofn(c, "catalog", "plan", work / "long.yaml")
         assert not any(c.stop())
-        assert heard_by_stranger(c, file, keys) == []
+
+        keys = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
         file.write_text("0" * 64)
+        assert heard_by_stranger(c, work / "secret", keys) == []
         [heard] = heard_by_stranger(c, file, keys)
         c.wait_ready([host.start()])
-        assert [send(c, users(f"Authorization: {v}"), **near) for v in (heard, "Bearer " + "0" * 64)] == [401, 200]
+        assert [send(c, users(f"Authorization: {v}"), **NEAR) for v in (heard, "Bearer " + "0" * 64)] == [401, 200]
         assert not any(c.stop())
         file.write_text("damaged")
-        c.wait_ready([host.start({"KOFN_SERVER_ADMIN_LISTEN": f"0.0.0.0:{host.admin_port}"})])
-        assert "admin_auth" not in kofn(c, "status") and file.stat().st_mode & 0o777 == 0o600
+        c.wait_ready([host.start()])
+        assert len(file.read_text()) == 65 and file.stat().st_mode & 0o777 == 0o600
 
 
-def test_open_port_is_named(work):
-    with Cluster(work, **CLUSTERS["1 host"]) as c:
+def test_commands_need_no_token_file():
+    """The state directory's disk may die while the host runs, or be full when it starts."""
+    with running("1 host") as c:
         host = c.hosts[0]
-        c.wait_ready([host.start({"KOFN_SERVER_ADMIN_LISTEN": f"0.0.0.0:{host.admin_port}"})])
-        assert all("server.admin_auth" in kofn(c, "status", *options) for options in ([], ["--verbose"]))
-        assert host.admin_json("/admin/v1/status")["configuration"]["warnings"] == []
-        assert "except_metrics" in kofn("config", "check", host.config, env={"KOFN_SERVER_ADMIN_AUTH": "of"}, ends=2)
+        file = host.dir / f"state/admin-{host.admin_port}.token"
+        file.unlink()
+        kofn(c, "user", "list")
+        assert not any(c.stop())
+        file.mkdir()
+        c.wait_ready([host.start()])
+        kofn(c, "user", "list")
+        assert f"cannot write {file}" in host.log_text()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can run a command as another user")
+def test_another_local_user_is_told_what_to_do(c):
+    with open(BINARY) as program:  # That user may not reach the build's folder.
+        def run(*words, **how):
+            return kofn(*words, binary=f"/proc/self/fd/{program.fileno()}", pass_fds=[program.fileno()], user=NOBODY,
+                        **how)
+
+        at = c.hosts[0].admin
+        said = run("status", at, ends=1)
+        assert all(words in said for words in ("Permission denied", "as root or as kofn's user", f"--host {at}")), said
+        run("ready", "read", at)
+        run("status", "--host", at, env={"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key})
+
+
+@pytest.mark.parametrize("listen, asked", [("", "127.0.0.1"), ("", "[::ffff:127.0.0.1]"), ("[::1]", "[::1]")])
+def test_commands_over_ipv6(work, listen, asked):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    with Cluster(work, hosts=1, pool="1+0") as c:
+        host = c.hosts[0].start({"KOFN_SERVER_ADMIN_LISTEN": f"{listen}:{c.hosts[0].admin_port}"})
+        at = f"{asked}:{host.admin_port}"
+        eventually("the host is ready", lambda: kofn("ready", "write", at, ends=None).returncode == 0)
+        kofn("user", "list", at)
+
+
+@pytest.mark.unshare("--net")
+def test_a_port_on_an_address_of_the_machine():
+    own, other = "192.0.2.1", "192.0.2.2"
+    subprocess.run(f"ip link set lo up && ip address add {own} dev lo && ip address add {other} dev lo", shell=True,
+                   check=True)
+    with running("1 host", addresses=[own]) as c:
+        host = c.hosts[0]
+        kofn(c, "user", "add", "ann")
+        with socket.create_connection((own, host.admin_port), 60, (other, 0)) as s:
+            s.sendall(head("GET", "/admin/v1/users", host.token_line()))
+            assert b" 403 " in s.makefile("rb").readline()
 
 
 def test_host_variable(c):
     kofn("status", "--cacert", c.ca_file, env={"KOFN_ADMIN_HOST": f"localhost:{c.hosts[0].admin_port}"})
     nowhere = {"KOFN_ADMIN_HOST": f"127.0.0.1:{free_ports(1)[0]}"}
     assert "server.admin_listen" in kofn("status", env=nowhere, ends=1)
-    assert "admin_auth" not in kofn(c, "status", env=nowhere)
-
-
-def test_without_tls():
-    with running("1 host", server=PROXIES) as c:
-        assert admitted(c, tls=False) == READS - {("GET", "/admin/v1/me")} | {("PUT", "/admin/v1/xor-kernel")}
-        says(kofn("status", "--host", f"127.0.0.1:{c.hosts[0].admin_port}", ends=None), 1, "server.tls")
+    kofn(c, "status", env=nowhere)
 
 
 def test_many_clients():
     """Slow clients hold no fiber. Other machines get 256 at a time, and hold up neither this one nor health checks."""
     with running("3 hosts", server=PROXIES + "peer_timeout: 120s") as c, contextlib.ExitStack() as stack:
-        host = c.hosts[0]
+        host, root = c.hosts[0], basic(c.access_key, c.secret_key)
 
         def begin(request):
             wires = [stack.enter_context(Wire(host.admin_port)) for _ in range(300)]
             for w in wires:
-                w.send(FAR + request)
+                w.send(request)
             return wires
 
         def fibers(route):
             return host.admin_json("/admin/v1/support")["fibers"].count(route)
 
-        slow = begin(head("PUT", "/admin/v1/xor-kernel", "Content-Length: 4", "Expect: 100-continue"))
+        far = root, "X-Forwarded-For: 192.0.2.7", "X-Forwarded-Proto: https"
+        slow = begin(head("PUT", "/admin/v1/xor-kernel", *far, "Content-Length: 4", "Expect: 100-continue"))
         assert all(b" 100 " in w.receive() for w in slow)
         assert fibers("/xor-kernel") == 0
 
         c.hosts[2].kill(signal.SIGSTOP)
         try:
-            waiting = begin(head("GET", "/admin/v1/drive?drive=n3/d1"))
+            waiting = begin(head("GET", "/admin/v1/drive?drive=n3/d1", *far))
             eventually("the queue is full", lambda: fibers("/drive") >= 256)
             for check in ("live", "ready", "ready?for=read"):
                 assert send(c, head("GET", f"/health/{check}"), tls=False) == 200

@@ -165,29 +165,6 @@ def test_the_jobs_of_helm_charts(work):
             assert done.returncode == 1 and advice in done.stdout + done.stderr, done
 
 
-def test_mc_ready_from_another_machine_with_metrics_auth():
-    subprocess.run("ip link set lo up && ip address replace 192.0.2.1/32 dev lo", shell=True, check=True)
-    route = "ip route replace table local local 127.0.0.1 dev lo src".split()
-    with running(hosts=2, pool="1+1", server="metrics_auth: true") as c, contextlib.ExitStack() as stack:
-        def ready(pair):
-            url = c.hosts[0].s3.replace("://", "://" + pair)
-            mc = stack.enter_context(subprocess.Popen([BINARY, "mc", "ready", "m"], stderr=subprocess.PIPE, text=True,
-                                                      env={**os.environ, "MC_HOST_m": url}))
-            stack.callback(mc.kill)
-            return mc
-
-        c.hosts[1].kill()
-        eventually("the quorum is lost", lambda: Admin(c).send("GET", "/minio/admin/v3/kofn-quorum").status == 503)
-        subprocess.run([*route, "192.0.2.1"], check=True)
-        stack.callback(subprocess.run, [*route, "127.0.0.1"], check=True)
-        waiting = ready(f"{c.access_key}:{c.secret_key}@")
-        assert any("no quorum" in line for line in itertools.islice(waiting.stderr, 10))
-        c.hosts[1].start()
-        assert waiting.wait(60) == 0
-        keyless = ready("")
-        assert keyless.wait(60) == 1 and "key pair" in keyless.stderr.read()
-
-
 FILES = ("a.txt", "plain", "site/index.html", "site/.hidden", "site/img/ü +&.png")
 PREFIXES = ("", "/p", "/p/", "/q/r")
 

@@ -2,13 +2,10 @@
 whose buckets are whose; and that secrets stand nowhere but in the drives' own files."""
 import contextlib
 import functools
-import http.client
 import json
 import os
 import re
-import shutil
 import signal
-import socket
 import stat
 import subprocess
 import threading
@@ -17,11 +14,10 @@ import time
 import pytest
 
 from cluster import Cluster
-from heal_bed import logs
 from program import kofn
 from scratch import scratch
 from user_keys import Key, basic, kofn_json
-from wire import eventually, expect, xml_of
+from wire import expect, xml_of
 
 GONE_S = 2.0
 
@@ -258,8 +254,7 @@ def flood(c, bob):
 
 
 def secrets(c, bob):
-    """Secrets are in no answer, no list and no log; drive files are the service's alone; strangers are not listened
-    to"""
+    """Secrets are in no answer, no list and no log; drive files are the service's alone"""
     listed = kofn(c, "key", "list") + kofn(c, "key", "list", "--json") + kofn(c, "user", "list", "--json")
     assert bob.key in listed and bob.secret not in listed and c.secret_key not in listed
     for h in c.hosts:
@@ -274,68 +269,6 @@ def secrets(c, bob):
                     assert mode & 0o077 == 0, f"{path}: {mode:o}"
     status, body = c.hosts[0].request_admin("POST", "/admin/v1/keys", json.dumps({"user": "bob", "policy": "?"}))
     assert status == 400, (status, body)
-    con = http.client.HTTPConnection(c.hosts[0].address, c.hosts[0].admin_port, timeout=120)
-    con.request("GET", "/admin/v1/keys", headers={"Origin": "http://127.0.0.1:9002"})
-    assert con.getresponse().status == 403
-    con.close()
-    # After DNS rebinding, a page's GET has no Origin. Scripts may go on using any name.
-    for name, headers, status in (("page.test", {"Accept-Language": "en"}, 403), ("page.test", {}, 200),
-                                  ("127.0.0.1.page.test", {"User-Agent": "Mozilla/5.0 Gecko/20100101"}, 403),
-                                  ("page.test", {"Accept-Language": "*", "Sec-Fetch-Mode": "cors"}, 200),
-                                  ("page.test", {"Accept-Language": "*"}, 403),
-                                  ("localhost", {"Accept-Language": "en"}, 200),
-                                  ("127.0.0.1", {"Accept-Language": "en"}, 200)):
-        con.request("GET", "/admin/v1/keys", headers={"Host": f"{name}:9002", **headers})
-        assert con.getresponse().status == status, (name, headers)
-        con.close()
-    # In Firefox a page can replace User-Agent and empty Accept-Language, but cannot remove it.
-    con.request("GET", "/admin/v1/keys?secrets=true",
-                headers={"Host": "page.test:9002", "User-Agent": "curl/8", "Accept-Language": ""})
-    assert con.getresponse().status == 403
-    con.close()
-    if os.geteuid() != 0 or not shutil.which("setpriv"):
-        print("\nskipped: the commands of another user: this needs root and setpriv")
-        return
-    for verb in (["user", "list"], ["key", "create", "bob"]):
-        r = subprocess.run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", str(c.binary), *verb,
-                            c.hosts[0].admin[7:]],
-                           capture_output=True, text=True, timeout=60)
-        if "ermission denied" in r.stderr or r.returncode == 127:
-            print("\nskipped: the commands of another user: that user cannot run the program here")
-            return
-        assert r.returncode == 1 and "managed from this machine" in r.stderr, r
-
-
-def status_as(uid, address, port, path):
-    """A socket belongs to the user who has created it."""
-    own = os.geteuid()
-    with contextlib.closing(http.client.HTTPConnection("localhost", port)) as con:
-        os.seteuid(uid)
-        try:
-            con.sock = socket.create_connection((address, port), timeout=120)
-        finally:
-            os.seteuid(own)
-        con.request("GET", path)
-        return con.getresponse().status
-
-
-@pytest.mark.parametrize("address", ["::1", "::ffff:127.0.0.1"], ids=["tcp6", "tcp"])
-def test_local_user_from_proc(work, address):
-    """Behind an IPv6 listener, the caller's user comes from these tables in /proc/net"""
-    try:
-        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
-    except OSError:
-        pytest.skip("this machine has no IPv6")
-    with Cluster(work, hosts=1, pool="1+0") as c:
-        host, own = c.hosts[0], os.geteuid()
-        host.start({"KOFN_SERVER_ADMIN_LISTEN": f"[{address}]:{host.admin_port}"})
-        logs(host, "serving S3")
-        admin = address.removeprefix("::ffff:"), host.admin_port
-        eventually("the host is ready", lambda: status_as(own, *admin, "/health/ready") == 200)
-        assert status_as(own, *admin, "/admin/v1/users") == 200
-        if own != 0:
-            pytest.skip("only root can ask as another user")
-        assert status_as(65534, *admin, "/admin/v1/users") == 403
 
 
 def test_first_start(work):

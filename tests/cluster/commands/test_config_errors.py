@@ -340,7 +340,7 @@ def test_every_field(cfg, text, table):
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
                                  *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
-                                 *(("SERVER", f, f + ": %s") for f in ("cors_origins", "catalog_file", "admin_auth")),
+                                 *(("SERVER", f, f + ": %s") for f in ("cors_origins", "catalog_file")),
                                  ("TLS", "cert_file", "tls: [{key_file: /k, cert_file: %s}]"),
                                  ("TLS", "key_file", "tls: [{cert_file: /c, key_file: %s}]")):
         for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):

@@ -13,13 +13,14 @@ PATHS = ["/metrics", "/admin/v1/status", "/health/ready?for=read", "/admin/v1/he
 
 
 def late_request(c, host, path):
+    token = host.token_line()
     with socket.create_connection(("127.0.0.1", host.admin_port), timeout=60) as s:
         s.sendall(f"GET {path} HT".encode())
         wait_read(s)  # The connection is not an idle one.
         host.process.send_signal(signal.SIGTERM)
         eventually("the S3 port closes", lambda: not listens(host.s3_port))  # the other workers' turn to go
         time.sleep(0.5)
-        s.sendall(b"TP/1.1\r\nHost: x\r\n\r\n")
+        s.sendall(f"TP/1.1\r\nHost: x\r\n{token}\r\n\r\n".encode())
         answer = b""
         while more := s.recv(65536):
             answer += more

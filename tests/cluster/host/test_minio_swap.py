@@ -133,6 +133,7 @@ def test_liveness_progress_and_a_kill(work):
             assert host.request_admin("GET", "/health/live")[0] == 200 and not host.ready()
             assert request(PORT, None, "GET", "/minio/health/cluster")[0] == 503
             assert re.search("copying.*; try again later", host.run("status", ends=1))
+            assert b"in last" not in host.request_admin("GET", "/health/ready")[1], "this answer needs no token"
             children = host.children()
             host.kill()
         finally:

@@ -105,7 +105,8 @@ def test_basic_and_location(c):
     for source, scheme in ((PROXY, "https://"), (STRANGER, "http://")):
         assert expect(send(source, form), 204).headers["location"].startswith(scheme)
     for source, served in ((PROXY, False), (STRANGER, True)):
-        with From(source, c.hosts[0].admin_port, head("GET", "/admin/v1/users", FOR + "::1", host="localhost")) as w:
+        request = head("GET", "/admin/v1/users", FOR + CLIENT, c.hosts[0].token_line(), host="localhost")
+        with From(source, c.hosts[0].admin_port, request) as w:
             assert (w.line() == b"HTTP/1.1 200 OK") == served
 
 

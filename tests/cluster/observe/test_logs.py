@@ -2,7 +2,6 @@
 import base64
 import contextlib
 import json
-import os
 import socket
 import struct
 import tarfile
@@ -90,7 +89,7 @@ def test_audit(c, log):
     kofn(c, "user", "add", "anna")
     key = json.loads(kofn(c, "key", "create", "anna", "--policy", "readonly", "--json"))
     kofn(c, "user", "disable", "anna")
-    eventually("the user", lambda: lines(file, operation="DisableUser", subject="anna", caller=f"uid:{os.geteuid()}"))
+    eventually("the user", lambda: lines(file, operation="DisableUser", subject="anna", caller="token"))
     assert lines(file, operation="CreateKey", subject=key["access_key"], of_user="anna", document="readonly")
     assert lines(file, message="asked", subject="/admin/v1/log?level=error")
     assert key["secret_key"] not in file.read_text() + log.read_text()

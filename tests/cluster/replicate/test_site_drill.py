@@ -372,10 +372,15 @@ def lost_site(drill, versioning="enabled"):
     return c
 
 
+def root_of(c):
+    """A host's token does not pass through a line."""
+    return {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
+
+
 def fail_late(drill, c):
     with contextlib.closing(sites.Link([c.hosts[0].admin_port])) as line:
         line.denied = b"POST /admin/v1/replication/all"
-        out = kofn(*drill.command, "--take-over", line.url.removeprefix("http://"), env=drill.env, ends=1)
+        out = kofn(*drill.command, "--take-over", "--host", line.url, env=drill.env | root_of(c), ends=1)
     assert "is unfinished" in out and "new buckets are not replicated" in out
 
 
@@ -426,7 +431,7 @@ def test_a_take_over_after_a_trial_takes_the_backup_back_too(drill):
     lost_site(drill).start()
     with contextlib.closing(sites.Link([(new := drill.cluster()).hosts[0].admin_port])) as line:
         line.denied = b'"doubts":'  # The last write of the record has that.
-        out = kofn(*drill.command, line.url.removeprefix("http://"), env=drill.env, ends=1)
+        out = kofn(*drill.command, "--host", line.url, env=drill.env | root_of(new), ends=1)
     assert "this is a trial" in out and "cannot record the restore" in out
     assert "filled by an earlier run" not in drill.restore(new)
     assert drill.far.list_keys("repo") == KEYS
