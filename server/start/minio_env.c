@@ -126,12 +126,17 @@ static int take_session(struct translation *t, const char *field, struct minio_v
   return set_server(t, field, text, v->name);
 }
 
+/* MinIO asks for credentials with every other value. */
+static int take_metrics(struct translation *t, const char *field, struct minio_value *v) {
+  return set_server(t, field, strcasecmp(v->text, "public") == 0 ? "true" : "false", v->name);
+}
+
 typedef int (*take_fn)(struct translation *t, const char *field, struct minio_value *v);
 static const take_fn takers[MINIO_EFFECTS] = {
     [OBEY_TEXT] = take_text,       [OBEY_PORT] = take_port,
     [OBEY_DOMAIN] = take_domain,   [OBEY_BROWSER] = take_browser,
     [OBEY_BUCKETS] = take_buckets, [OBEY_ENCRYPTION] = take_encryption,
-    [OBEY_SESSION] = take_session};
+    [OBEY_SESSION] = take_session, [OBEY_METRICS] = take_metrics};
 
 /* ---- webhooks: WEBHOOK + a key + "_ID", or without an id for the one named "_" ---- */
 

@@ -54,6 +54,7 @@ const struct minio_variable minio_variables[] = {
     {"MINIO_CONSOLE_ADDRESS", OBEY_TEXT, "console_listen"},
     {"MINIO_BROWSER", OBEY_BROWSER, "console_listen"},
     {"MINIO_BROWSER_SESSION_DURATION", OBEY_SESSION, "console_session"},
+    {"MINIO_PROMETHEUS_AUTH_TYPE", OBEY_METRICS, "public_metrics"},
 
     {"MINIO_CONFIG_ENV", STOP_IF_SET,
      "`kofn server` reads no such file; set its variables instead, in Compose with env_file"},

@@ -17,6 +17,7 @@ enum minio_effect {
   OBEY_BUCKETS,
   OBEY_ENCRYPTION,
   OBEY_SESSION,
+  OBEY_METRICS,
   OBEY_TOGETHER, /* It is read with others, as part of a key or a webhook. */
   STOP_IF_SET,   /* This and the following effects are protective. */
   STOP_UNLESS_OFF,

@@ -92,7 +92,8 @@ def check_web_app(project):
 
 
 def check_directories(project):
-    assert re.search("such setting: MINIO_(PROMETHEUS_AUTH_TYPE|UPDATE), MINIO_", log_of(project.id("minio")))
+    assert "such setting: MINIO_UPDATE" in log_of(project.id("minio"))
+    assert "kofn_build_info" in docker("exec", project.id("minio"), "curl", "-fsS", "127.0.0.1:9902/metrics")
     docker("exec", project.id("minio"), "kofn", "status")
 
 

@@ -91,7 +91,7 @@ def host(receiver):
                        MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY="on", MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY=receiver.url,
                        MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY="Token t", KOFN_WEBHOOKS_0_DELAY="0s",
                        MINIO_NOTIFY_WEBHOOK_ENABLE="off", MINIO_SITE_REGION="",
-                       MINIO_PROMETHEUS_AUTH_TYPE="not-for-the-log", MINIO_TYPO="x",
+                       MINIO_PROMETHEUS_URL="not-for-the-log", MINIO_PROMETHEUS_AUTH_TYPE="Public", MINIO_TYPO="x",
                        MINIO_PORT="tcp://127.0.0.1:9000", MINIO_SERVICE_HOST="127.0.0.1").running() as started:
             yield started
 
@@ -107,9 +107,16 @@ def test_the_first_request_finds_the_buckets(host):
 def test_the_log_names_what_has_no_effect(host):
     log = host.log_text()
     assert "kofn does not know them: MINIO_TYPO\n" in log
-    assert "kofn has no such setting: MINIO_PROMETHEUS_AUTH_TYPE\n" in log and "not-for-the-log" not in log
+    assert "kofn has no such setting: MINIO_PROMETHEUS_URL\n" in log and "not-for-the-log" not in log
     assert "data1/seeded are not served as objects" in log and "index are no" not in log
     assert "pool default: 2+2" in log
+
+
+def test_public_metrics(host):
+    for path, status in (("/metrics", 200), ("/admin/v1/status", 401)):
+        with contextlib.closing(http.client.HTTPConnection(host.address, host.admin_port)) as connection:
+            connection.request("GET", path)
+            assert connection.getresponse().status == status
 
 
 def test_domain_region_and_key(host):
