@@ -49,6 +49,7 @@ catalog:
 remotes: [] # Such as [{name: backup, url: "https://s3.backup.example.org", secret: backup}].
 
 # Extra kofn configuration, such as {server: {log_format: json}}. It is stored in a ConfigMap, so put secrets in `env`.
+# The pods mount their service account's token only if one of these two names its files, as an OpenID provider may.
 config: {}
 env: []
 
@@ -61,11 +62,9 @@ console:
   # The console always listens on the pod's loopback, for `kubectl port-forward`. This gives it a Service too.
   expose: false
 
-# Requires credentials on the admin port, except for health checks and exposed metrics. `kubectl exec` needs none.
-adminAuth: false
-
 metrics:
-  # This opens the admin port to networkPolicy.metricsFrom. Without adminAuth it also shows the status and object names.
+  # Opens /metrics, which names buckets and users, to networkPolicy.metricsFrom. To require an access key for it, also
+  # set config.server.public_metrics to false.
   expose: false
   serviceMonitor:
     enabled: false # It implies `expose`.

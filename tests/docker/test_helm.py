@@ -36,7 +36,7 @@ MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullS
         "drives": {"count": 2, "storageClass": "local"}, "pools": [{"name": "default", "k": 3, "m": 3}],
         "console": {"expose": True}, "metrics": {"serviceMonitor": {"enabled": True, "labels": {"release": "p"}}},
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
-        "config": {"server": {"connections_max": 1000000}}, "adminAuth": True, "nodeSelector": {"disks": "many"},
+        "config": {"server": {"connections_max": 1000000}}, "nodeSelector": {"disks": "many"},
         "tolerations": [{"operator": "Exists"}], "priorityClassName": "high", "podAnnotations": {"number": 1},
         "catalog": {"secret": "app", "content": {
             "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}},
@@ -78,6 +78,7 @@ def check_lint(work):
                            ("drives.size=10GB", "size"), ("secrets.clusterSecret=short", "at least 16"),
                            ("secrets.existing=mine", "either"), ("encryption.secret=keys", "encryption.keys"),
                            ("console.expose=true", "tls.secret"), ("config.pools=x", "config.pools"),
+                           ("metrics.serviceMonitor.enabled=true,config.server.public_metrics=false", "credentials"),
                            ("config.server.s3_listen=:80", "config.server.s3_listen")):
         done = template(LEAST, "--set", setting, check=False)
         assert done.returncode and words in done.stderr, f"{setting}: {done.stderr}"
@@ -85,6 +86,24 @@ def check_lint(work):
     assert "pool first" in template(grown, check=False).stderr
     render(grown, "--is-upgrade")
     say("helm lint passes, the manual's values render, and wrong ones are refused by name")
+
+
+def check_exposure(_work):
+    def server(values):
+        return yaml.safe_load(render(LEAST | values)["ConfigMap", "store-kofn"]["data"]["kofn.yml"])["server"]
+
+    def mounts_token(values):
+        pod = render(LEAST | values)["StatefulSet", "store-kofn"]["spec"]["template"]["spec"]
+        return pod["automountServiceAccountToken"]
+
+    exposed = {"metrics": {"expose": True}}
+    assert "public_metrics" not in server({}) and server(exposed)["public_metrics"] is True
+    assert server(exposed | {"config": {"server": {"public_metrics": False}}})["public_metrics"] is False
+    assert server({"adminAuth": False}) == server({}), "`--reuse-values` brings this from every release of 0.5.0"
+    page = (SOURCE / "docs/use/temporary-keys.md").read_text()
+    openid = yaml.safe_load(re.search(r"(?s)### Kubernetes.*?```yaml\n(.*?)```", page)[1])
+    assert mounts_token({}) is False and mounts_token({"config": openid}) is True
+    say("the metrics are public and the service account's token is mounted only where the values need that")
 
 
 def check_schemas(work):
@@ -407,7 +426,8 @@ def all_options(work):
         pod.exec("kofn", "heal", "watch")
         assert os.stat(f"/proc/{pod.process.pid}").st_uid == pods.OPENSHIFT_ID and pod.probe("liveness")
         assert b"kofn_build_info" in send((pod.address, 9002), "GET", "/metrics")[1]
-        assert "admin_auth" in pod.exec("curl", "-sS", "http://127.0.0.1:9002/admin/v1/status").stdout
+        assert send((pod.address, 9002), "GET", "/admin/v1/heal")[0] == 403
+        assert "token_file" in pod.exec("curl", "-sS", "http://127.0.0.1:9002/admin/v1/status").stdout
         wait("the catalog is applied", lambda: "catalog applied" in pod.log.read_text())
         curl(0, "/photos", "-u", "app-key:app-secret")
         curl(0, "/box", "-X", "PUT")
@@ -432,8 +452,8 @@ def main():
         say(f"SKIPPED: {why}")
         return 77
     with tempfile.TemporaryDirectory(prefix="kofn-helm-", dir="/var/tmp") as work:
-        for check in (check_lint, check_schemas, check_budget, check_selectors, check_upgrade, check_stop_hook,
-                      check_pods):
+        for check in (check_lint, check_exposure, check_schemas, check_budget, check_selectors, check_upgrade,
+                      check_stop_hook, check_pods):
             try:
                 check(pathlib.Path(work))
             except Skip as why:

@@ -83,8 +83,8 @@ pools: {{ toJson $top.Values.pools }}
   "admin_listen" (print (ternary "127.0.0.1" $all (empty (include "kofn.metricsExposed" .))) ":9002")
   "console_listen" (print (ternary $all "127.0.0.1" .Values.console.expose) ":9003")
   "shutdown_grace" (print (int .Values.stop.graceSeconds) "s") }}
-{{- if .Values.adminAuth }}
-  {{- $_ := set $server "admin_auth" (ternary "on" "except_metrics" (empty (include "kofn.metricsExposed" .))) }}
+{{- if and (include "kofn.metricsExposed" .) (not (hasKey (.Values.config.server | default dict) "public_metrics")) }}
+  {{- $_ := set $server "public_metrics" true }}
 {{- end }}
 {{- if .Values.tls.secret }}
   {{- $_ := set $server "tls" (list (dict "cert_file" "/run/kofn/tls/tls.crt" "key_file" "/run/kofn/tls/tls.key")) }}

@@ -16,7 +16,7 @@ metadata:
     {{ quote $key }}: {{ quote $text }}
     {{- end }}
 spec:
-  automountServiceAccountToken: false
+  automountServiceAccountToken: {{ contains "/run/secrets/kubernetes.io/serviceaccount/" (toJson (list $v.config $v.env)) }}
   # A Service named kofn-server would inject variables that kofn rejects as mistyped settings.
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ add $away $stop }}

@@ -29,11 +29,8 @@
 {{- if and $v.console.expose (not (or $v.tls.secret $server.trusted_proxies $server.allow_plain_basic)) }}
   {{- fail "console.expose: signing in needs tls.secret, or trusted_proxies or allow_plain_basic in config.server" }}
 {{- end }}
-{{- if and $v.metrics.serviceMonitor.enabled $server.metrics_auth }}
-  {{- fail "config.server.metrics_auth: the chart's ServiceMonitor has no credentials; set metrics.expose and write your own" }}
-{{- end }}
-{{- if and $v.metrics.serviceMonitor.enabled (eq (toString $server.admin_auth) "on") }}
-  {{- fail "config.server.admin_auth: the chart's ServiceMonitor has no credentials; set adminAuth=true instead" }}
+{{- if and $v.metrics.serviceMonitor.enabled (eq (toString $server.public_metrics) "false") }}
+  {{- fail "config.server.public_metrics: the chart's ServiceMonitor has no credentials; set metrics.expose and write your own" }}
 {{- end }}
 
 {{- $pods := add $v.hosts $v.leaving }}
