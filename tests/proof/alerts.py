@@ -172,6 +172,12 @@ def faults(c, p):
             (c.dir / "short" / file.name).replace(file)
 
 
+def replay(directory, series, expected):
+    test = {"interval": "1m", "input_series": series, "alert_rule_test": [expected]}
+    (directory / "test.yml").write_text(json.dumps({"rule_files": [str(SHIPPED / "alerts.yml")], "tests": [test]}))
+    subprocess.run(["promtool", "test", "rules", directory / "test.yml"], check=True)
+
+
 def without_parity(directory):
     """A pool without parity never has a spare chunk, which is no fault. promtool replays its metrics."""
     with running("1 host", pools=[("default", "1+0", "")]) as c:
@@ -180,15 +186,24 @@ def without_parity(directory):
             return 'reads_survive{pool="default"} 0' in page and re.findall(r'(?m)^(\S+pool="default"\S+) (\S+)$', page)
         series = [{"series": name, "values": f"{value}x10"} for name, value in eventually("the metrics", samples)]
     silent = {"eval_time": "10m", "alertname": "KofnSpareChunksGone", "exp_alerts": []}
-    test = {"interval": "1m", "input_series": series, "alert_rule_test": [silent]}
-    (directory / "test.yml").write_text(json.dumps({"rule_files": [str(SHIPPED / "alerts.yml")], "tests": [test]}))
-    subprocess.run(["promtool", "test", "rules", directory / "test.yml"], check=True)
+    replay(directory, series, silent)
+
+
+def targets_vanish(directory):
+    """Pending pods are no targets, so they have no `up` series. The other cluster's metrics must not hide that."""
+    series = [{"series": f'{name}{{job="{job}", instance="a"}}', "values": values}
+              for name in ("up", "kofn_build_info") for job, values in (("gone", "1x10 stale"), ("other", "1x60"))]
+    summary = {"summary": re.search(r'(?s)KofnNoMetrics.*?summary: "(.*?)"', RULES)[1]}
+    for given, moment, jobs in ((series, "10m", []), (series, "20m", [{"job": "gone"}]), ([], "10m", [{}])):
+        alerts = [{"exp_labels": {"severity": "critical", **job}, "exp_annotations": summary} for job in jobs]
+        replay(directory, given, {"eval_time": moment, "alertname": "KofnNoMetrics", "exp_alerts": alerts})
 
 
 def run(_arguments, directory):
     subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
     without_parity(directory)
-    c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
+    targets_vanish(directory)
+    c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms\npublic_metrics: true",
                 pools=[("default", "2+1", ""), ("other", "2+1", "")],
                 settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB\nappend_max: 0")
     for host in c.hosts:
@@ -217,6 +232,9 @@ def run(_arguments, directory):
         clock.set(0)
         eventually("the alerts to end", lambda: not p.firing())
         faults(c, p)
+        with p.raises("KofnNoMetrics"):
+            for host in c.hosts:
+                host.kill()
     assert p.fired == set(re.findall(r"alert: (\w+)", RULES)), p.fired
     return ("Prometheus watched three hosts that stopped, filled up, lost the time and a log's target, and got a short "
             "certificate",
