@@ -77,6 +77,9 @@ SOURCES = {"bench": "server/bench/{}_options.c", "admin": "server/admin/admin.c"
 TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives_not_heard|waits|seconds_left"
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
 
+# What was removed on purpose. The changelog has an upgrade step for each.
+REMOVED = re.compile(r"\b(admin_auth|metrics_auth|open_admin_ports)\b")
+
 # The fields that `kofn config print` leaves out unless they are given.
 CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}
 hosts: [{{id: n1, address: "n1:9001", zone: z, drives: [/d1, {{name: d2, path: /d2}}]}}]
@@ -94,6 +97,10 @@ def listed(pattern, text, least):
     found = re.findall(pattern, text, re.M)
     assert len(found) >= least, (pattern, found)
     return found
+
+
+def kept(facts):
+    return {fact for fact in facts if not REMOVED.search(fact)}
 
 
 def shape(value, path):
@@ -182,11 +189,11 @@ def fields(c):
     # The fields of level 2 that need further files or exclude others are in the list of all fields.
     names = [set(listed(r"^([a-z][\w.\[\]]*)", kofn("config", "fields", binary=binary, ends=None).stdout, 90))
              for binary in (release.BINARY, release.TODAY)]
-    assert names[0] <= names[1], names[0] - names[1]
+    assert kept(names[0]) <= names[1], names[0] - names[1]
     given_too = " ".join(name + ":" for name in names[0])
     for name in listed(r'^ +\{SECTION_\w+, "(\w+)", FIELD_', release.source(SOURCES["fields"]), 60):
         assert re.search(rf"\b{name}:", whole + given + given_too), f"no file here has {name}"
-    released = set(whole.splitlines())
+    released = kept(whole.splitlines())
     lost = released - set(printed(release.TODAY, whole).splitlines())
     assert not lost, lost
     defaults = printed(release.TODAY, given)
@@ -235,7 +242,7 @@ def main():
     with unittest.mock.patch("cluster.SOURCE", release.SOURCE):  # The release's routes.py imports today's cluster.py.
         released_table = runpy.run_path(next(release.SOURCE.glob("tests/cluster/**/routes.py")))["routes"]()
     released = offered_by(release.BINARY, release.SOURCE, released_table)
-    lost = released - offered_by(release.TODAY, release.TODAY_SOURCE, routes.routes())
+    lost = kept(released) - offered_by(release.TODAY, release.TODAY_SOURCE, routes.routes())
     assert not lost, "today's build lacks:\n" + "\n".join(sorted(lost))
     print(f"today's build keeps all {len(released)} names of {release.COMMIT}")
 
