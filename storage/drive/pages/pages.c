@@ -317,8 +317,8 @@ int pages_load(const struct pages_options *o, struct pages **ret_pages) {
   return 0;
 }
 
-/* A commit overwrites the older meta page. If both have changed, a release without sums has run, or
- * the file is another one. */
+/* A commit overwrites the older meta page. If both have other numbers, a release without sums has
+ * run, or the file is another one. */
 static int metas_check(struct pages *p, const char *tree_file) {
   const struct sums_head *head = &p->sums.file->head;
   const unsigned last = head->txn % 2;
@@ -334,7 +334,9 @@ static int metas_check(struct pages *p, const char *tree_file) {
   }
   close(fd);
   p->sums_fit = same[last] && (same[!last] || metas[!last].txn == head->txn + 1);
-  return err < 0 || p->sums_fit || (!same[0] && !same[1]) ? err : ERR_CORRUPT;
+  const bool numbered = metas[last].txn == head->txn || metas[!last].txn == head->txn - 1;
+  const bool ours = same[0] || same[1] || (numbered && head->txn > 1);
+  return err < 0 || p->sums_fit || !ours ? err : ERR_CORRUPT;
 }
 
 int pages_open(const struct pages_options *options, struct pages **ret_pages) {

@@ -272,6 +272,17 @@ Test(damage, each_bit_of_a_meta_page_is_noticed) {
   }
 }
 
+/* A start that took this for the work of another release would compute all sums anew. */
+Test(damage, damage_to_both_meta_pages_is_noticed) {
+  for (size_t at = 0; at < sizeof(struct page_meta); at += 5) {
+    files_restore();
+    file_store("data.mdb", &(uint8_t){tree.bytes[at] ^ 1}, 1, at);
+    file_store("data.mdb", &(uint8_t){tree.bytes[PAGE + 94] ^ 8}, 1, PAGE + 94);
+    CHECK(!PASSES(0, work_compare));
+    CHECK(!salvage_check());
+  }
+}
+
 /* ---- sums that are behind, torn or damaged ---- */
 
 /* Afterwards the sums must notice damage again. */
