@@ -155,6 +155,7 @@ enum sim_mutant {
   MUTANT_SCRUB_SKIPS_SUCCESSOR,   /* the scrub skips a chunk whose sorted row was replaced */
   MUTANT_DAMAGE_NOT_INHERITED,    /* a new proposal forgets that its chunk is damaged */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
+  MUTANT_REJOIN_AWAITS_ITSELF,    /* a rejoin waits for a register that needs its own vote */
   MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */
   MUTANT_INSTANCE_REVIVED,        /* a newer state revives an instance that was dropped */
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */

@@ -1,6 +1,7 @@
 /* sim_copies.c: seeds and scripts in which the system pool gains and drops copies. See sim.h.
  *
  * In most of them the clients' keys lie in that pool, so every check of a key applies to it. */
+#include "storage/await/layout.h"
 #include "storage/protocol/copies.h"
 #include "storage/protocol/layout.h"
 #include "tests/sim/sim_play.h"
@@ -275,7 +276,27 @@ static void rot_beside_silent_leaver(void) {
   pass(PURGE_MS);
 }
 
+/* One of two copies accepts a new layout. The other loses its index, and needs that layout. */
+static void index_lost_in_layout_change(void) {
+  begin_with(2);
+  ask(OP_PUT, A);
+  const struct sim_host *holder = &play.s->hosts[layout_place(layer(A)).peers[0]->drive];
+  unsigned lost = A;
+  while (host(lost) != holder) lost <<= 1;
+  struct placement *next = layout_next(play.s->placement);
+  SIM_CHECK(next);
+  fail(PEER_ACCEPT, lost);
+  play.s->resizes = false; /* Otherwise the gates spare the layout. */
+  moves_propose(host(lost), next);
+  pass(100);
+  rejoin(lost);
+  ungate(1);
+  play.s->resizes = true;
+  expect(ask(OP_GET, lost)->err == 0, "the key cannot be read");
+}
+
 const struct sim_script scripts_of_copies[] = {
+    SCRIPT(index_lost_in_layout_change, "1+2 of 4", 60000),
     SCRIPT(gain_behind_a_reader, "1+2 of 4", 60000),
     SCRIPT(drop_behind_a_reader, "1+2 of 4", 60000),
     SCRIPT(ack_of_leaving_slot, "1+2 of 4", 60000),

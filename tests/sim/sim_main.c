@@ -263,6 +263,8 @@ static const struct {
       "a new proposal forgets that its chunk is damaged"),
     M(ROT_COPIED_EARLY, "rot_copied_early", "rot_beside_silent_former",
       "a move copies an unreadable row without waiting"),
+    M(REJOIN_AWAITS_ITSELF, "rejoin_awaits_itself", "index_lost_in_layout_change",
+      "a rejoin waits for a register that needs its own vote"),
     M(ROT_OUTLIVES_PUT, "rot_outlives_put", "rot_is_overwritten",
       "W unreadable rows stay below a newer write"),
     M(INSTANCE_REVIVED, "instance_revived", "register_goes_back",

@@ -116,13 +116,21 @@ static bool sync_has_survivors(const struct sync *s, unsigned pool, unsigned par
   return any;
 }
 
-/* Returns true if the cluster has lost drives for good, and all the rest are sources. */
+/* With two copies of the system pool, a register that was being written stays undecided until both
+ * drives vote. A drive that rejoins can then no more wait for it than one that is written off. */
+static bool sync_is_missed(const struct sync *s, unsigned drive) {
+  return s->written_off[drive] ||
+         (drive == s->self && s->rejoins && !MUTANT(REJOIN_AWAITS_ITSELF) &&
+          s->placement->n[MAP_POOL_SYSTEM] == 2);
+}
+
+/* Returns true if the cluster cannot wait for some drives, and all the rest are sources. */
 static bool sync_has_all_survivors(const struct sync *s) {
   bool used[MAP_DRIVES_MAX], any = false;
   layout_drives_used(s->placement, used);
   for (unsigned d = 0; d < s->map->drive_count; d++) {
-    if (used[d] && !s->written_off[d] && !s->sources[d]) return false;
-    any = any || (used[d] && s->written_off[d]);
+    if (used[d] && !sync_is_missed(s, d) && !s->sources[d]) return false;
+    any = any || (used[d] && sync_is_missed(s, d));
   }
   return any;
 }
@@ -377,7 +385,7 @@ static _waits_ const char *sync_rejoin(struct sync *s) {
   /* A drive that has lost its index has forgotten which tranches it has retired. If the register is
    * among what is lost, the layout that the remaining hosts have told each other stands for it. */
   const int err = await_layout_confirm(s->o);
-  const bool survivors = s->written_off[s->self] && sync_has_all_survivors(s);
+  const bool survivors = sync_is_missed(s, s->self) && sync_has_all_survivors(s);
   if (err < 0 && (err == ERR_CONFLICT || !survivors)) return "the newest layout is not known";
   if (s->has_old_rows && !guard_allows(s->walk.local, ERASE_ALL_ROWS))
     return "it may hold the only copy of some data";
@@ -387,6 +395,8 @@ static _waits_ const char *sync_rejoin(struct sync *s) {
   if (fences) {
     why = sync_open_epochs(s);
     if (!why) why = sync_retire(s);
+    /* A drive that has seen a newer tranche has refused this one. */
+    if (!why && err < 0 && !sync_has_all_survivors(s)) why = "the newest layout is not known";
     if (!why) why = sync_list_buckets(s);
   }
   if (s->wipes || s->loss_is_accepted)
