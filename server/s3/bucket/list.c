@@ -109,8 +109,7 @@ static enum s3_error list_query_parse(struct list_answer *a, const char **words)
       return S3E_INVALID_ARGUMENT;
     }
   } else if (q->start.len > 0) {
-    const bool exact = q->v2 && !s3_behaviour(op->bucket.dialect)->start_is_marker;
-    struct slice from = exact ? q->start : s3_list_marker(q->start, q->prefix, q->delimiter);
+    struct slice from = s3_list_marker(q->start, q->prefix, q->delimiter);
     memcpy(a->from, from.data, from.len);
     a->from_len = from.len;
   }

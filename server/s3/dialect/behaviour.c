@@ -30,7 +30,6 @@ static const struct s3_behaviour minio = {
     .sends_etag_header = true,
     .lists_metadata = true,
     .always_next_marker = true,
-    .start_is_marker = true,
     .anonymous_overrides = true,
 };
 

@@ -39,7 +39,6 @@ struct s3_behaviour {
   bool sends_etag_header; /* also for CopyObject and CompleteMultipartUpload */
   bool lists_metadata;
   bool always_next_marker;  /* also in a list without a delimiter */
-  bool start_is_marker;     /* start-after skips the common prefix that holds it. */
   bool anonymous_overrides; /* response-* parameters that cannot turn an object into a page */
 };
 

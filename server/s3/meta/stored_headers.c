@@ -32,9 +32,13 @@ static const char *const storage_classes[] = {
     "GLACIER_IR", "INTELLIGENT_TIERING", "GLACIER",     "DEEP_ARCHIVE"};
 
 /* Headers whose meaning would be lost if they were ignored. */
-static const char *const refused_headers[] = {
-    "x-amz-server-side-encryption-context", REDIRECT, "x-amz-write-offset-bytes",
-    "x-amz-object-lock-event-hold", "x-minio-fanout-list"};
+static const char *const refused_headers[] = {"x-amz-server-side-encryption-context",
+                                              REDIRECT,
+                                              "x-amz-write-offset-bytes",
+                                              "x-amz-object-lock-event-hold",
+                                              "x-amz-object-lock-event-hold-duration-days",
+                                              "x-amz-object-lock-event-hold-duration-years",
+                                              "x-minio-fanout-list"};
 
 static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
   if (op->write.attr_count == ATTR_COUNT_MAX) return false;

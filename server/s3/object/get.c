@@ -85,8 +85,6 @@ static void get_overrides(struct s3_op *op) {
     struct slice value = s3_param(op, overrides[i].param);
     if (value.data) http_header_add_slice(op->req, slice_str(overrides[i].header), value);
   }
-  if (!op->identity && s3_param(op, "response-content-type").data)
-    http_header_add(op->req, "X-Content-Type-Options", "nosniff");
 }
 
 static void get_attr_header(struct s3_op *op, const struct row *row, const struct attr *attr) {
@@ -130,6 +128,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   http_header_add(op->req, "Last-Modified", date);
   http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
   http_header_add(op->req, "Accept-Ranges", "bytes");
+  http_header_add(op->req, "X-Content-Type-Options", "nosniff");
   s3_lifecycle_header(op, row->size, row->mtime_ms, row_attr_find(row, S3_TAGS_ATTR));
   s3_lock_headers(op, row);
   s3_replication_header(op, row);

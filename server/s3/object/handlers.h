@@ -15,6 +15,7 @@ void s3_objects_delete(struct s3_op *op);
 void s3_object_attributes(struct s3_op *op);
 void s3_get_object_acl(struct s3_op *op);
 void s3_put_object_acl(struct s3_op *op);
+void s3_object_annotations(struct s3_op *op);
 void s3_object_tagging_get(struct s3_op *op);
 void s3_object_tagging_put(struct s3_op *op);
 void s3_object_tagging_delete(struct s3_op *op);

@@ -1,4 +1,4 @@
-/* tags.c: GetObjectTagging, PutObjectTagging, DeleteObjectTagging.
+/* tags.c: GetObjectTagging, PutObjectTagging, DeleteObjectTagging, ListObjectAnnotations.
  *
  *   body -> the version that is there -> s3_amend
  *
@@ -35,6 +35,17 @@ static void tags_show(struct s3_op *op, const struct row *row) {
   s3_answer_xml(op, &w);
 }
 
+/* No object has annotations, but an SDK that copies them lists them first. */
+static void annotations_show(struct s3_op *op) {
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  xml_prolog(&w);
+  xml_open(&w, "ListObjectAnnotationsOutput", XML_S3_NAMESPACE);
+  xml_text(&w, "Annotations", SLICE_LIT(""));
+  xml_text(&w, "AnnotationCount", SLICE_LIT("0"));
+  xml_close(&w, "ListObjectAnnotationsOutput");
+  s3_answer_xml(op, &w);
+}
+
 static void tags_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   op->running.get = nullptr;
@@ -43,7 +54,10 @@ static void tags_known(void *arg, struct object_get *get, int err, const struct 
     return;
   }
   s3_version_show(op, row);
-  tags_show(op, row);
+  if (s3_param(op, "annotation").data)
+    annotations_show(op);
+  else
+    tags_show(op, row);
   object_get_close(get);
 }
 
@@ -95,6 +109,14 @@ static void tags_read(struct s3_op *op, struct slice body) {
 
 void s3_object_tagging_get(struct s3_op *op) {
   tags_begin(op);
+}
+
+void s3_object_annotations(struct s3_op *op) {
+  if (s3_param(op, "annotationName").data)
+    s3_answer_error_words(op, S3E_NOT_IMPLEMENTED,
+                          "GetObjectAnnotation is not offered by this server.");
+  else
+    tags_begin(op);
 }
 
 static bool tags_state(struct s3_op *op, int status) {

@@ -11,8 +11,8 @@
 _must_check_ int s3_list_max_keys(struct slice text, unsigned *ret_max);
 /* encoding-type: absent, empty or "url". */
 _must_check_ int s3_list_encoding(const struct s3_op *op, bool *ret_url);
-/* Returns where a list continues after a marker. A common prefix that holds the marker is not shown
- * again. (start-after of version 2 differs: it shows the rest as that prefix.) */
+/* Returns where a list continues after a marker or start-after. A common prefix that holds the
+ * marker is not shown again. */
 struct slice s3_list_marker(struct slice marker, struct slice prefix, struct slice delimiter);
 /* A key, prefix or delimiter, percent-encoded where the client asked for that. */
 void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slice text);

@@ -35,16 +35,15 @@ def all_keys():
 
 # ---- the model: key -> body ----
 
-def entries_after(model, prefix, delimiter, after, v2):
-    """(is a prefix, name) in byte order, behind `after`; a marker of version 1 is behind all of the common prefix that
-    holds it."""
+def entries_after(model, prefix, delimiter, after):
+    """(is a prefix, name) in byte order, behind `after` and all of the common prefix that holds it."""
     out = []
     for key in sorted(model, key=str.encode):
         if not key.startswith(prefix) or key.encode() <= after.encode():
             continue
         at = key.find(delimiter, len(prefix)) if delimiter else -1
         entry = (True, key[:at + len(delimiter)]) if at >= 0 else (False, key)
-        if entry == (True, after) or (out and out[-1] == entry) or (not v2 and entry[0] and after.startswith(entry[1])):
+        if (out and out[-1] == entry) or (entry[0] and after.startswith(entry[1])):
             continue
         out.append(entry)
     return out
@@ -93,7 +92,7 @@ class Lists:
         for hop in itertools.count():
             host = hosts[hop % len(hosts)]
             page = self.page(host, query)
-            want = entries_after(self.model, prefix, delimiter, after, v2)
+            want = entries_after(self.model, prefix, delimiter, after)
             words = f"{query} at {host.id}"
             assert page.entries == want[:max_keys], self.difference(page.entries, want[:max_keys], words)
             assert page.truncated == (len(want) > max_keys), f"{words}: IsTruncated is {page.truncated}"

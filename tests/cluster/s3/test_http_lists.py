@@ -153,8 +153,8 @@ def model(prefix, delimiter, after):
             continue
         at = key.find(delimiter, len(prefix)) if delimiter else -1
         entry = (True, key[:at + len(delimiter)]) if at >= 0 else (False, key)
-        if entry == (True, after):
-            continue  # all of it was listed before; a start inside a prefix still leaves keys that roll up into it
+        if entry[1].encode() <= after.encode():
+            continue  # a common prefix that holds the start
         if entry not in out:
             out.append(entry)
     return out
