@@ -7,6 +7,7 @@
 #include "config/base/invariant.h"
 #include "config/config.h"
 #include "server/console/op.h"
+#include "server/identity/exposure.h"
 #include "server/identity/sts/tokens.h"
 
 #define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */
@@ -22,10 +23,6 @@ static uint64_t now_ms(const struct console *c) {
 static struct session *session_of(struct console *c, const struct http_request *req) {
   const struct slice cookie = sessions_cookie(http_header_find(req, "cookie"), c->cookie_name);
   return sessions_find(&c->sessions, cookie, now_ms(c));
-}
-
-static bool may_send_secret(const struct console *c, const struct http_request *req) {
-  return req->origin.secure || req->origin.local || c->config->server.allow_plain_basic;
 }
 
 static bool has_secret(const struct session *s, const struct s3_identity *key) {
@@ -54,9 +51,10 @@ static void set_cookie(const struct console *c, struct http_request *req, const 
 }
 
 static struct admin_reply no_session(const struct console *c, const struct http_request *req) {
-  return admin_json(401, json_pack("{s:s, s:o, s:b, s:b}", "error", NO_SESSION, "providers",
-                                   console_providers(c), "may_send_secret", may_send_secret(c, req),
-                                   "anonymous", c->config->server.anonymous));
+  return admin_json(
+      401, json_pack("{s:s, s:o, s:b, s:b}", "error", NO_SESSION, "providers", console_providers(c),
+                     "may_send_secret", !exposure_refuse_plain(&req->origin, c->config),
+                     "anonymous", c->config->server.anonymous));
 }
 
 static struct admin_reply session_reply(struct console *c, const struct session *s,
@@ -120,6 +118,8 @@ static _waits_ struct admin_reply sign_in(struct admin_call *call) {
                             proven);
   if (err == ERR_SLOW_DOWN) return admin_message(503, "%s", throttle_message(THROTTLE_SIGN_INS));
   if (err < 0) return admin_message(403, WRONG_KEY);
+  const char *exposed = exposure_refuse_key(&call->req->origin, secret);
+  if (exposed) return admin_message(403, "%s", exposed);
   return console_session_open(c, call->req, &claimed, call->key);
 }
 
@@ -159,11 +159,12 @@ static _waits_ struct admin_reply session_serve(struct admin_call *call) {
 }
 
 void console_session(struct console *c, struct http_request *req) {
+  const char *exposed = exposure_refuse_plain(&req->origin, c->config);
   if (req->method != HTTP_M_PUT)
     admin_enqueue(&(struct admin_call){c->worker, req, QUEUE_SESSION, "session", session_serve});
-  else if (may_send_secret(c, req))
+  else if (!exposed)
     admin_enqueue(&(struct admin_call){c->worker, req, QUEUE_SIGN_IN, "sign-in", sign_in,
                                        .body_bytes_max = SIGN_IN_BODY_BYTES_MAX});
   else
-    admin_send(req, admin_message(403, "From another machine the console needs HTTPS."));
+    admin_send(req, admin_message(403, "%s", exposed));
 }

@@ -10,6 +10,7 @@
 #include "server/host/restart.h"
 #include "server/host/root_file.h"
 #include "server/host/services.h"
+#include "server/identity/exposure.h"
 #include "server/identity/users.h"
 #include "server/keys/retire.h"
 #include "server/replicate/rules.h"
@@ -85,15 +86,12 @@ static const char *waiting_key(const struct reload *r) {
   return r->default_key && cipher_key_verdict(first->key) != KEY_SURPLUS ? first->name : nullptr;
 }
 
-/* These are the defaults of MinIO's and Bitnami's images. */
 static bool has_default_password(const struct config *s, const struct users *users) {
   for (unsigned i = 0; i < s->user_count; i++) {
     const struct config_user *u = &s->users[i];
     if (!u->access_key) continue;
-    const struct slice secret =
-        slice_str(users ? users_configured_secret(users, u->access_key) : u->secret_key);
-    if (slice_eq(secret, SLICE_LIT("minioadmin")) || slice_eq(secret, SLICE_LIT("miniosecret")))
-      return true;
+    const char *secret = users ? users_configured_secret(users, u->access_key) : u->secret_key;
+    if (secret && exposure_secret_is_public(secret)) return true;
   }
   return false;
 }

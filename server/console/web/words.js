@@ -77,6 +77,6 @@ export const words = {
     hint: 'kofn printed the root credentials at its first start, unless they are set in its configuration.',
     anonymous: 'Authentication is disabled on this server, so you can leave both fields empty.',
     plain: 'This connection would expose your secret key. Use HTTPS (server.tls) or an SSH tunnel. '
-      + 'On a network that you trust, set server.allow_plain_basic.',
+      + 'On a private network that you trust, set server.allow_plain_basic.',
   },
 };

@@ -12,6 +12,7 @@
 #include "config/config.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
+#include "server/identity/exposure.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users_refusal.h"
 #include "server/s3/request/answer.h"
@@ -70,11 +71,8 @@ static uint64_t auth_now(const struct s3_op *op) {
 static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   struct s3_auth *a = &op->auth;
   a->scheme = S3_SCHEME_BASIC;
-  if (!op->req->origin.secure && !op->req->origin.local &&
-      !op->s3->config->server.allow_plain_basic)
-    return auth_refuse(op, S3E_ACCESS_DENIED,
-                       "HTTP Basic is accepted only over TLS or from loopback, unless "
-                       "server.allow_plain_basic is set.");
+  const char *exposed = exposure_refuse_plain(&op->req->origin, op->s3->config);
+  if (exposed) return auth_refuse(op, S3E_ACCESS_DENIED, exposed);
   int len = base64_decode(credentials, a->basic.bytes, sizeof a->basic.bytes);
   const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : nullptr;
   if (!colon) return auth_refuse(op, S3E_ACCESS_DENIED, nullptr);
@@ -484,6 +482,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   op->identity = identity;
   if (!op->gone && !s3_limits_admit_sign_in(op)) return;
+  const char *exposed = err ? nullptr : exposure_refuse_key(&op->req->origin, identity->secret_key);
   /* The client is gone; this only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
@@ -495,6 +494,8 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
     auth_answer(op, token_error(err), nullptr, (struct slice){nullptr, 0});
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, false));
+  else if (exposed)
+    auth_answer(op, S3E_ACCESS_DENIED, exposed, (struct slice){nullptr, 0});
   else
     s3_auth_verify(op, slice_str(identity->secret_key), op->auth.next);
 }
@@ -536,6 +537,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   op->identity = identity;
   if (!op->gone && !s3_limits_admit_sign_in(op)) return;
   if (!op->gone && err == ERR_NOT_FOUND) auth_note_unknown(op);
+  const char *exposed = err ? nullptr : exposure_refuse_key(&op->req->origin, identity->secret_key);
   if (op->gone)
     policy_answer(op, S3E_INTERNAL, nullptr);
   else if (err == ERR_NOT_FOUND)
@@ -544,6 +546,8 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
     policy_answer(op, token_error(err), nullptr);
   else if (err < 0)
     policy_answer(op, s3_op_error(op, err, false), nullptr);
+  else if (exposed)
+    policy_answer(op, S3E_ACCESS_DENIED, exposed);
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
     policy_answer(op, S3E_SIGNATURE_MISMATCH, nullptr);
   else if (s3_limits_admit_user(op))

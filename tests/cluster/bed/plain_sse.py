@@ -8,7 +8,7 @@ from wire import expect
 
 B = "vault"
 PROXIED = "trusted_proxies: [127.0.0.1]\nallow_plain_basic: true\n"
-REMOTE = {"X-Forwarded-For": "203.0.113.7", "X-Forwarded-Proto": "http"}
+REMOTE = {"X-Forwarded-For": "10.0.113.7", "X-Forwarded-Proto": "http"}
 SECURE = REMOTE | {"X-Forwarded-Proto": "https"}
 KEY = client_key("a")
 
