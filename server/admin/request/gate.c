@@ -10,6 +10,7 @@
 #include "server/admin/request/local_token.h"
 #include "server/host/services.h"
 #include "server/http/token.h"
+#include "server/identity/exposure.h"
 #include "server/identity/users.h"
 #include "server/throttle/throttle.h"
 
@@ -150,7 +151,9 @@ static _waits_ struct admin_reply authenticate(struct admin_call *call) {
   const bool proven = call->key && secret_is_proven(call, &c, slice_str(call->key->secret_key));
   err = admin_sign_in_check(call->worker, req, "admin", c.access_key, call->key, proven);
   if (err == ERR_SLOW_DOWN) return admin_turn_away(req, 503, throttle_message(THROTTLE_SIGN_INS));
-  return err < 0 ? admin_turn_away(req, 401, WRONG_KEY) : ADMIN_CONTINUE;
+  if (err < 0) return admin_turn_away(req, 401, WRONG_KEY);
+  const char *exposed = exposure_refuse_key(&req->origin, call->key->secret_key);
+  return exposed ? admin_turn_away(req, 403, exposed) : ADMIN_CONTINUE;
 }
 
 /* ---- in the request's fiber ---- */
