@@ -186,11 +186,6 @@ static int check_users(struct raw *raw, const struct config *s) {
 }
 
 static int check_cipher_keys(struct raw *raw, const struct config *s) {
-  /* A host without a file gets its key later, from server/start. */
-  if (s->file && s->encryption.automatic && s->encryption.key_count == 0) {
-    struct place p = single_place(raw, SECTION_ENCRYPTION, "automatic");
-    return schema_refuse(raw, &p, "needs a key in encryption.keys");
-  }
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     const struct config_cipher_key *k = &s->encryption.keys[i];
     for (unsigned j = 0; j < i; j++) {

@@ -194,7 +194,7 @@ struct config {
     char *access_log;         /* a path or "stderr"; NULL: none */
     char *access_log_format;  /* "text" or "json" */
     enum config_switch allow_plain_sse_c;
-    bool allow_plain_basic;    /* HTTP Basic from beyond loopback without TLS */
+    bool allow_plain_basic;    /* HTTP Basic without TLS from private addresses */
     uint64_t lifecycle_day_ms; /* how long a day of a lifecycle rule is */
     bool sigv2_query;          /* URLs that are signed with version 2 */
     bool sigv2_header;         /* Authorization headers of version 2 */
@@ -224,7 +224,7 @@ struct config {
     struct config_cipher_key *keys;
     unsigned key_count;
     unsigned default_key; /* New objects get this one. It is 0 unless other hosts lack that key. */
-    bool automatic;       /* SSE-KMS for objects whose request and bucket ask for nothing */
+    bool automatic;       /* MinIO's auto-encryption, which only its variables set */
   } encryption;
   struct {
     char *xor_kernel;    /* "auto", or a name; codec/ checks that the CPU supports it */

@@ -247,7 +247,8 @@ const struct field schema_fields[] = {
     {SECTION_SERVER, "anonymous", FIELD_BOOL, IN_CONFIG(server.anonymous), false, 0, 1, "false", 0,
      "disable authentication entirely"},
     {SECTION_SERVER, "allow_plain_basic", FIELD_BOOL, IN_CONFIG(server.allow_plain_basic), false, 0,
-     1, "false", 0, "allow HTTP Basic authentication without TLS from other machines"},
+     1, "false", 0,
+     "accept HTTP Basic and the console's sign-in without TLS from private addresses"},
     {SECTION_SERVER, "allow_plain_sse_c", FIELD_SWITCH, IN_CONFIG(server.allow_plain_sse_c), false,
      0, 0, "auto", 0,
      "allow SSE-C without TLS; auto: from loopback, or from anywhere in the clusters that the "
@@ -261,7 +262,7 @@ const struct field schema_fields[] = {
     {SECTION_SERVER, "sigv2_minio", FIELD_BOOL, IN_CONFIG(server.sigv2_minio), false, 0, 1, "true",
      0, "accept signature version 2 headers from callers with the dialect minio"},
     {SECTION_SERVER, "acls", FIELD_BOOL, IN_CONFIG(server.acls), false, 0, 1, "false", 0,
-     "allow all ACLs in buckets without ownership controls"},
+     "create buckets without ownership controls, and allow all ACLs in such buckets"},
     {SECTION_SERVER, "dialect", FIELD_DIALECT, IN_CONFIG(server.dialect), false, 0, 0, "aws", 0,
      "access rules of new policies and of root's new buckets"},
 
@@ -308,8 +309,6 @@ const struct field schema_fields[] = {
     {SECTION_CODEC, "xor_kernel", FIELD_NAME, IN_CONFIG(codec.xor_kernel), false, 1, NAME_MAX_,
      "auto", 0, "XOR implementation; auto: the fastest, as measured at startup"},
 
-    {SECTION_ENCRYPTION, "automatic", FIELD_BOOL, IN_CONFIG(encryption.automatic), false, 0, 1,
-     "false", 0, "use SSE-KMS where neither the request nor the bucket asks for encryption"},
     {SECTION_ENCRYPTION, "keys", FIELD_LIST, 0, false, 1, CONFIG_CIPHER_KEYS_MAX, nullptr,
      SECTION_CIPHER_KEYS,
      "server-side keys; the first encrypts new objects, the others decrypt old ones"},
@@ -449,12 +448,17 @@ int schema_field_find(enum section section, const char *name, size_t len) {
 }
 
 bool schema_field_is_removed(enum section section, const char *name) {
-  if (section != SECTION_SERVER || (strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
+  if (section == SECTION_ENCRYPTION && strcmp(name, "automatic") == 0)
+    log_warn("config",
+             "remove encryption.automatic, which has no effect: a key encrypts every new object");
+  else if (section == SECTION_SERVER &&
+           !(strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
+    log_warn("config",
+             "remove server.%s, which has no effect: the admin port always needs credentials, and "
+             "server.public_metrics opens /metrics",
+             name);
+  else
     return false;
-  log_warn("config",
-           "remove server.%s, which has no effect: the admin port always needs credentials, and "
-           "server.public_metrics opens /metrics",
-           name);
   return true;
 }
 

@@ -1,12 +1,17 @@
 /* values.c: parses numbers, addresses, paths and keys. A text must be valid as a whole. */
 #include <assert.h>
 #include <ctype.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
@@ -217,12 +222,34 @@ int value_parse_cipher_key(struct slice text, uint8_t out[CONFIG_CIPHER_KEY_LEN]
   return base64_decode(key, out, CONFIG_CIPHER_KEY_LEN) == CONFIG_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
 }
 
+/* With an ACL, the group's bits are only a mask. systemd's LoadCredential makes such a file on a
+ * read-only mount, with one entry for the service's user. Root's commands read it there too. */
+static bool acl_is_private(const char *path) {
+  struct {
+    struct posix_acl_xattr_header head;
+    struct posix_acl_xattr_entry entries[16];
+  } acl;
+  const ssize_t len = getxattr(path, "system.posix_acl_access", &acl, sizeof acl);
+  struct statvfs fs;
+  if (len < (ssize_t)sizeof acl.head || statvfs(path, &fs) < 0) return false;
+  const bool is_visitor = geteuid() == 0 && fs.f_flag & ST_RDONLY;
+  unsigned readers = 0;
+  for (size_t i = 0; i < ((size_t)len - sizeof acl.head) / sizeof *acl.entries; i++) {
+    const struct posix_acl_xattr_entry *e = &acl.entries[i];
+    const unsigned tag = le16toh(e->e_tag);
+    if (!(le16toh(e->e_perm) & ACL_READ) || tag == ACL_USER_OBJ || tag == ACL_MASK) continue;
+    if (tag != ACL_USER || ++readers > 1 || (le32toh(e->e_id) != geteuid() && !is_visitor))
+      return false;
+  }
+  return true;
+}
+
 int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   struct stat st;
   if (stat(path, &st) < 0) return -errno;
   if (!S_ISREG(st.st_mode)) return ERR_INVALID;
-  if (st.st_mode & (S_IRGRP | S_IROTH)) return ERR_REFUSED;
+  if (st.st_mode & (S_IRGRP | S_IROTH) && !acl_is_private(path)) return ERR_REFUSED;
   int len = value_read_secret(path, secret), err = len < 0 && len != ERR_TOO_LARGE ? len : 0;
   if (err == 0) err = value_parse_cipher_key(slice_of(secret, (size_t)MAX(len, 0)), out);
   explicit_bzero(secret, sizeof secret);

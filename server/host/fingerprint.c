@@ -94,7 +94,8 @@ static json_t *reloadable(const struct config *s, const struct hash seed) {
     hash_store(h, out, LABEL_KEY, key->name);
     if (i == 0) hash_store(h, out, "the default encryption key", "");
   }
-  hash_store(hash_item(seed, SECTION_ENCRYPTION, s), out, "encryption.automatic", "");
+  /* A host of 0.5.0 reports a difference if this item is missing. */
+  hash_store(seed, out, "encryption.automatic", "");
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "server/identity/exposure.h"
 #include "server/s3/request/params.h"
 #include "server/start/minio_value.h"
 #include "server/start/minio_variables.h"
@@ -106,14 +107,6 @@ static int take_buckets(struct translation *t, const char *field, struct minio_v
   return err;
 }
 
-static int take_encryption(struct translation *t, const char *field, struct minio_value *v) {
-  bool on;
-  if (minio_parse_bool(v->text, &on) < 0)
-    return start_refuse(t->raw->error, "environment: %s: must be on or off", v->name);
-  struct raw_item *item = &t->raw->singles[SECTION_ENCRYPTION];
-  return set(t, SECTION_ENCRYPTION, item, field, on ? "true" : "false", v->name);
-}
-
 /* A session may be shorter than asked for, but never longer. */
 static int take_session(struct translation *t, const char *field, struct minio_value *v) {
   const int at = schema_field_find(SECTION_SERVER, field, strlen(field));
@@ -133,10 +126,9 @@ static int take_metrics(struct translation *t, const char *field, struct minio_v
 
 typedef int (*take_fn)(struct translation *t, const char *field, struct minio_value *v);
 static const take_fn takers[MINIO_EFFECTS] = {
-    [OBEY_TEXT] = take_text,       [OBEY_PORT] = take_port,
-    [OBEY_DOMAIN] = take_domain,   [OBEY_BROWSER] = take_browser,
-    [OBEY_BUCKETS] = take_buckets, [OBEY_ENCRYPTION] = take_encryption,
-    [OBEY_SESSION] = take_session, [OBEY_METRICS] = take_metrics};
+    [OBEY_TEXT] = take_text,       [OBEY_PORT] = take_port,       [OBEY_DOMAIN] = take_domain,
+    [OBEY_BROWSER] = take_browser, [OBEY_BUCKETS] = take_buckets, [OBEY_SESSION] = take_session,
+    [OBEY_METRICS] = take_metrics};
 
 /* ---- webhooks: WEBHOOK + a key + "_ID", or without an id for the one named "_" ---- */
 
@@ -340,7 +332,7 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
   if (strchr(user.text, ','))
     return start_refuse(e, "environment: %s: an access key with a comma cannot sign requests",
                         user.name);
-  if (strcmp(secret.text, "minioadmin") == 0 || strcmp(secret.text, "miniosecret") == 0)
+  if (exposure_secret_is_public(secret.text))
     start_note(notes,
                "root has MinIO's default password, which is public; set "
                "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
@@ -367,6 +359,17 @@ static int cipher_key_add(struct config *s, const struct minio_value *v, struct 
                       v->name);
 }
 
+static int auto_encryption_set(struct config *s, struct config_error *e) {
+  _cleanup_(minio_value_free) struct minio_value v = {""};
+  int err = minio_value_read("MINIO_KMS_AUTO_ENCRYPTION", &v, e);
+  if (err == 0 && !v.text) err = minio_value_read("MINIO_SSE_AUTO_ENCRYPTION", &v, e);
+  if (err < 0 || !v.text) return err;
+  if (minio_parse_bool(v.text, &s->encryption.automatic) < 0)
+    return start_refuse(e, "environment: %s: must be on or off", v.name);
+  if (!s->encryption.automatic || s->encryption.key_count > 0) return 0;
+  return start_refuse(e, "environment: %s: needs a key in MINIO_KMS_SECRET_KEY", v.name);
+}
+
 int minio_env_add_keys(struct config *s, struct start_notes *notes,
                        struct config_error *ret_error) {
   struct minio_value key = {""};
@@ -374,5 +377,5 @@ int minio_env_add_keys(struct config *s, struct start_notes *notes,
   if (err == 0) err = minio_value_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
   if (err == 0 && key.text) err = cipher_key_add(s, &key, ret_error);
   minio_value_free(&key);
-  return err;
+  return err < 0 ? err : auto_encryption_set(s, ret_error);
 }

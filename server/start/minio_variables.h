@@ -15,7 +15,6 @@ enum minio_effect {
   OBEY_DOMAIN,
   OBEY_BROWSER,
   OBEY_BUCKETS,
-  OBEY_ENCRYPTION,
   OBEY_SESSION,
   OBEY_METRICS,
   OBEY_TOGETHER, /* It is read with others, as part of a key or a webhook. */

@@ -227,10 +227,6 @@ static int start_finish(const struct start *st, struct config *s) {
   if (err == 0 && !st->ignores_minio) err = minio_variables_check(s, st->error);
   if (err == 0 && st->minio) err = minio_env_add_keys(s, st->notes, st->error);
   if (err == 0) err = minio_stored_finish(&st->stored, s, st->notes, st->error);
-  if (err == 0 && s->encryption.automatic && s->encryption.key_count == 0)
-    err = start_refuse(st->error, "environment: %s: needs a key in MINIO_KMS_SECRET_KEY",
-                       getenv("KOFN_ENCRYPTION_AUTOMATIC") ? "KOFN_ENCRYPTION_AUTOMATIC"
-                                                           : "MINIO_KMS_AUTO_ENCRYPTION");
   return err < 0 || st->drives.count > 0 ? err : state_place_choose(s, st->error);
 }
 

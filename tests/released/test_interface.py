@@ -78,7 +78,7 @@ TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
 
 # What was removed on purpose. The changelog has an upgrade step for each.
-REMOVED = re.compile(r"\b(admin_auth|metrics_auth|open_admin_ports)\b")
+REMOVED = re.compile(r"\b(admin_auth|metrics_auth|open_admin_ports|automatic)\b")
 
 # The fields that `kofn config print` leaves out unless they are given.
 CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}

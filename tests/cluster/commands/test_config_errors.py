@@ -334,9 +334,8 @@ def test_every_field(cfg, text, table):
                          ("[{name: k1}]", "keys[0].file: is missing")]:
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
-    for value, words in (("perhaps", "is not one of the choices"), ("true", "needs a key")):
-        cfg.write("\n".join([*lines, "encryption:", f"  automatic: {value}"])).refused(at, "automatic", words)
-    seen |= {("ENCRYPTION", "keys"), ("ENCRYPTION", "automatic")} | {("CIPHER_KEYS", f) for f in good}
+    cfg.write("\n".join([*lines, "encryption:", "  automatic: true"])).refused(at, "automatic", "remove this setting")
+    seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
                                  *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
