@@ -96,7 +96,7 @@ static json_t *s3_json(const struct config *s) {
   return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:s, s:b, s:b, s:I}", "url", url,
                    "own_url", own, "region", admin_text(s->server.region), "encryption_keys", keys,
                    "webhooks", webhooks, "webhook_formats", formats, "encryption_automatic",
-                   s->encryption.automatic, "cors_origins",
+                   s3_sse_default_kind(s) != S3_SSE_NONE, "cors_origins",
                    admin_text(s->server.cors_origins ? s->server.cors_origins : ""), "dialect",
                    dialect_name(s->server.dialect), "acls", s->server.acls, "loopback_only",
                    is_loopback(listen) && is_loopback(s->server.s3_listen), "purge_after_ms",

@@ -17,7 +17,7 @@ struct report {
 };
 
 static bool encrypts(const struct s3_sse_rule *rule, const struct config *config) {
-  if (rule->kind == S3_SSE_NONE) return config->encryption.automatic;
+  if (rule->kind == S3_SSE_NONE) return s3_sse_default_kind(config) != S3_SSE_NONE;
   return !rule->implied || config->encryption.key_count > 0;
 }
 

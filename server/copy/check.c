@@ -108,11 +108,11 @@ static unsigned differing_groups(const struct transfer *t, unsigned groups) {
 }
 
 static bool copy_is_in_clear(const struct transfer *t) {
-  return fact(&t->source, FACT_SSE).data && !fact(&t->target, FACT_SSE).data;
+  return original_sse_asked(&t->source).data && !fact(&t->target, FACT_SSE).data;
 }
 
 static bool restore_would_decrypt(const struct transfer *t) {
-  return fact(&t->source, FACT_SSE).data &&
+  return original_sse_asked(&t->source).data &&
          slice_eq(fact(&t->target, FACT_ORIGINAL_SSE), SLICE_LIT(ORIGINAL_PLAIN));
 }
 

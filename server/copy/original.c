@@ -28,11 +28,15 @@ static struct encryption encryption_of(struct slice sse, struct slice key) {
   return (struct encryption){ENCRYPTION_KMS, slice_of(key.data + at, key.len - at)};
 }
 
+struct slice original_sse_asked(const struct copy_object *o) {
+  return fact(o, FACT_SSE_BY_DEFAULT).data ? (struct slice){} : fact(o, FACT_SSE);
+}
+
 struct encryption original_encryption(const struct transfer *t) {
   const struct copy_restore *restore = t->copy->restore;
   const struct slice stamped = fact(&t->source, FACT_ORIGINAL_SSE), kms = SLICE_LIT(KMS_PREFIX);
   const struct encryption stored =
-      encryption_of(fact(&t->source, FACT_SSE), fact(&t->source, FACT_KMS_KEY));
+      encryption_of(original_sse_asked(&t->source), fact(&t->source, FACT_KMS_KEY));
   if (!restore) return stored;
   if (is_failover_write(t) && !stored.kind) return encryption_of(restore->sse, restore->kms_key);
   /* A client of the second site may have copied a stamp along with other metadata. */

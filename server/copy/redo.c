@@ -109,7 +109,7 @@ static void kept_fill(struct redo *r) {
   remote_headers_add(kept, SLICE_LIT(KEPT_ID), copy->id);
   facts_put(written(&copy->facts), FACTS_KEPT, kept);
   for (size_t i = 0; i < ARRAY_LEN(encryption); i++)
-    if (fact(copy, encryption[i]).data)
+    if (original_sse_asked(copy).data && fact(copy, encryption[i]).data)
       remote_headers_add(kept, slice_str(encryption[i]), fact(copy, encryption[i]));
   alloc_checked(kept->failed ? nullptr : kept->data);
 }

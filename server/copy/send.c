@@ -79,7 +79,8 @@ void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   original_stamp(t, names_key, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!e.kind && is_put_back(t)) remote_call_header(call, "x-kofn-import-plain", SLICE_LIT("true"));
-  if (!e.kind) return;
+  /* A kofn applies its own default. */
+  if (!e.kind && (exact || !s->target_encrypts || !fact(&t->source, FACT_SSE).data)) return;
   INVARIANT(exact || s->target_encrypts);
   remote_call_header(call, FACT_SSE,
                      slice_str(exact && e.kind == ENCRYPTION_KMS ? "aws:kms" : "AES256"));
@@ -281,15 +282,25 @@ static bool deletes_key(const struct transfer *t) {
   return false;
 }
 
+/* What is encrypted only by default also goes to a target that cannot encrypt. */
+static _waits_ enum outcome encryption_try(struct transfer *t) {
+  struct copy_state *s = t->copy->state;
+  if (!fact(&t->source, FACT_SSE).data || t->rules->target.exact || s->target_encrypts)
+    return OUTCOME_OK;
+  if (original_sse_asked(&t->source).data) return multipart_try_encryption(t);
+  if (s->target_lacks_encryption) return OUTCOME_OK;
+  const enum outcome outcome = multipart_try_encryption(t);
+  s->target_lacks_encryption |= outcome == OUTCOME_DENIED;
+  return outcome == OUTCOME_UNREACHABLE ? outcome : OUTCOME_OK;
+}
+
 static _waits_ enum outcome send_once(struct transfer *t) {
   t->is_conditional = t->source.unproven = false;
   t->source.doubts_etag = t->read_twice || t->source.store->lacks & LACKS_TRUE_ETAGS;
   enum outcome outcome = transfer_select(t, DESCRIBE_HEAD | DESCRIBE_BYTES | DESCRIBE_TAGS);
   if (!outcome && t->kept.len) kept_apply(t);
   if (!outcome) outcome = quirks_check_key(t);
-  if (!outcome && fact(&t->source, FACT_SSE).data && !t->rules->target.exact &&
-      !t->copy->state->target_encrypts)
-    outcome = multipart_try_encryption(t);
+  if (!outcome) outcome = encryption_try(t);
   if (!outcome && t->source.listed->marker) outcome = transfer_authorize_deletion(t);
   if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
   if (!outcome) outcome = overwrite_admit(t);

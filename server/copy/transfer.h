@@ -40,6 +40,7 @@ struct copy_state {
   struct tombstones records;    /* likewise */
   bool overwrites;              /* The last changed key had an object at the target. */
   bool target_encrypts;         /* A trial has shown that. */
+  bool target_lacks_encryption; /* A trial since the last full scan has shown that. */
   char unknown_kms_key[256];    /* a key id of SSE-KMS that the target lacks */
   struct list keys;             /* that are being copied, or wait for their turn */
   unsigned streams;
@@ -186,6 +187,8 @@ struct encryption {
   enum { ENCRYPTION_NONE, ENCRYPTION_S3, ENCRYPTION_KMS } kind;
   struct slice key; /* the name of a KMS key, without the rest of an ARN; may be empty */
 };
+/* Returns the object's FACT_SSE, unless it has that only by its kofn's default. */
+struct slice original_sse_asked(const struct copy_object *o);
 /* Returns how the copy of the described version is to be encrypted. */
 struct encryption original_encryption(const struct transfer *t);
 /* Adds the stamp to a write that has its metadata, if the copy needs one and has room for it. */

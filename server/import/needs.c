@@ -146,8 +146,7 @@ static void encryption_check(struct check *c) {
   if (!automatic || json_is_true(json_object_get(c->needs->s3, "encryption_automatic"))) return;
   LEAVE(c,
         "MinIO encrypts every new object (MINIO_KMS_AUTO_ENCRYPTION), and kofn does so only "
-        "with encryption.automatic");
-  line_put(c, "encryption", "  automatic: true");
+        "with a key in encryption.keys");
 }
 
 /* ---- webhooks ---- */

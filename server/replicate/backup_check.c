@@ -119,7 +119,8 @@ static _waits_ void encryption_check(struct check *c, const char *bucket) {
   if (written && remote_call_answer(&c->call, SSE_HEADER).len) return;
   json_array_append_new(
       c->found->problems,
-      catalog_words("encrypted objects would not be copied, because %s does not encrypt (%s); at a "
+      catalog_words("encrypted objects would be copied unencrypted, or not at all if their request "
+                    "or bucket asked for encryption, because %s does not encrypt (%s); at a "
                     "kofn, run `kofn site prepare` with --encryption and reload it, and at another "
                     "store enable SSE-S3",
                     c->site->config->name, written ? "it ignores the header" : c->call.words));

@@ -23,7 +23,7 @@ static bool may_encrypt(const struct s3_op *op) {
   if (!op->route) return false;
   if (op->req->method == HTTP_M_POST) return true;
   if (op->req->method != HTTP_M_PUT || op->route->on != S3_ON_OBJECT) return false;
-  return op->s3->config->encryption.automatic || !op->settings || op->import.on ||
+  return s3_sse_default_kind(op->s3->config) || !op->settings || op->import.on ||
          op->settings->sse.kind != S3_SSE_NONE || http_header_find(op->req, S3_SSE).data ||
          http_header_find(op->req, "x-amz-copy-source").data;
 }
@@ -35,6 +35,8 @@ static bool is_ready(const struct s3_op *op) {
   if (cipher_keys_are_pending() && op->route && (op->req->method == HTTP_M_POST || op->import.on) &&
       http_header_find(op->req, S3_SSE_CUSTOMER "key").data)
     return false;
+  /* From then on it also encrypts by default. */
+  if (cipher_keys_are_pending() && s3_sse_default_kind(s) && may_encrypt(op)) return false;
   return cipher_keys_ready(s, may_encrypt(op));
 }
 

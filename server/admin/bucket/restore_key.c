@@ -74,6 +74,7 @@ static int source_take_attrs(struct source *s, const struct restore_key *k, cons
   for (unsigned i = 0; err == 0 && i < s->attrs.count; i++)
     fingerprint_add(s, s->attrs.attrs[i].name, s->attrs.attrs[i].value);
   if (s3_sse_is_sealed(sse)) sse = slice_of(sse.data + S3_SSE_SEAL_LEN, sse.len - S3_SSE_SEAL_LEN);
+  if (s3_sse_is_by_default(sse)) sse.len = 0; /* A plain version gets that when it comes back. */
   fingerprint_add(s, SLICE_LIT(S3_SSE_ATTR), sse);
   fingerprint_add(s, SLICE_LIT(":etag"), row->etag);
   fingerprint_add(s, SLICE_LIT(":size"), slice_of(&row->size, sizeof row->size));
@@ -134,10 +135,15 @@ static void rewrite_wipe(struct rewrite *r) {
 
 /* The server's key is the old version's, unless that is moved: it may have leaked. The salt, and so
  * the object's key, is new. */
-static void rewrite_encrypt(struct rewrite *r) {
+static _waits_ int rewrite_encrypt(struct rewrite *r) {
   const struct restore_scope *scope = r->k->scope;
+  if (!r->source->sse.kind && s3_sse_default_kind(scope->s3->config) == S3_SSE_SERVER &&
+      cipher_keys_await_current(scope->s3->config) < 0)
+    return ERR_UNAVAILABLE;
   const struct config_cipher_key *current = s3_sse_key_find(scope->s3->config, SLICE_LIT(""));
   struct s3_sse chosen = r->source->sse, *sse = &chosen;
+  s3_sse_default_apply(scope->s3->config, sse);
+  if (sse->kind == S3_SSE_NONE) return 0;
   const struct key_fingerprint old = key_fingerprint_of(sse->key);
   struct id128 salt;
   if (cipher_key_moved(slice_str(old.hex)) && current &&
@@ -156,6 +162,7 @@ static void rewrite_encrypt(struct rewrite *r) {
     r->attrs[r->attr_count++] =
         (struct attr){SLICE_LIT(DIGESTS_UPLOAD_ATTR), slice_str(r->cipher.digests.id)};
   r->attrs[r->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
+  return 0;
 }
 
 /* Appends the bucket's default retention, which begins now, if it has one. */
@@ -188,10 +195,8 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
   if (c->source_replaced) return S3E_INTERNAL;
   put->bucket = &r->k->scope->bucket;
   put->key = r->k->key;
-  if (r->sse_text[0]) {
-    object_get_cipher(get, &s->cipher);
-    put->cipher_key = &r->cipher;
-  }
+  if (s->sse.kind != S3_SSE_NONE) object_get_cipher(get, &s->cipher);
+  if (r->sse_text[0]) put->cipher_key = &r->cipher;
   if (c->part) {
     *offset = c->offset;
     *len = c->len;
@@ -347,8 +352,8 @@ static _waits_ int version_write(const struct restore_key *k, const struct sourc
   INVARIANT(!k->scope->dry_run);
   INVARIANT(!source->obstacle);
   memcpy(r.attrs, source->attrs.attrs, r.attr_count * sizeof *r.attrs);
-  if (source->sse.kind != S3_SSE_NONE) rewrite_encrypt(&r);
-  const int err = source->manifest.parts ? 0 : rewrite_retain(&r, r.attrs, &r.attr_count);
+  int err = rewrite_encrypt(&r);
+  if (err == 0 && !source->manifest.parts) err = rewrite_retain(&r, r.attrs, &r.attr_count);
   if (err < 0) return err;
   if (r.attr_count > ATTR_COUNT_MAX) return ERR_TOO_LARGE;
   if (source->foreign_etag && r.attr_count < ATTR_COUNT_MAX)

@@ -33,6 +33,6 @@ _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_r
   if (admin_param_is_true(req, "encryption"))
     json_object_set_new(
         entry, "automatic_encryption",
-        json_boolean(settings->sse.kind == S3_SSE_NONE && w->s3.config->encryption.automatic));
+        json_boolean(settings->sse.kind == S3_SSE_NONE && s3_sse_default_kind(w->s3.config)));
   return err < 0 ? admin_bucket_failure(err) : admin_json(200, TAKE(entry));
 }

@@ -209,7 +209,7 @@ static void print_settings(const json_t *b) {
     json_t *statements = json_object_get(value, "Statement");
     if (json_array_size(statements)) value = statements;
     if (strcmp(rows[i].field, "encryption") == 0 && flag_of(b, "automatic_encryption"))
-      printf("%-13saws:kms for new objects, by encryption.automatic\n", rows[i].label);
+      printf("%-13sall new objects, with the cluster's key\n", rows[i].label);
     else if (!value && rows[i].always)
       printf("%-13snone\n", rows[i].label);
     for (size_t n = 0; value && (n == 0 || n < json_array_size(value)); n++) {

@@ -149,7 +149,7 @@ _waits_ void import_minio_config_read(struct import_run *r) {
   if (!known && !import_minio_lacks_kms(r))
     import_note(&r->found, CATALOG_BUCKETS, "*",
                 "MinIO does not show whether it has MINIO_KMS_AUTO_ENCRYPTION; if so, kofn needs "
-                "encryption.automatic");
+                "a key in encryption.keys");
   if (encrypted_read(r, "admin/v3/config", &text))
     import_variables_parse(&r->found, slice_of(text.data, text.len), variables);
   if (text.data) explicit_bzero(text.data, text.len);

@@ -12,6 +12,7 @@
 #define FACT_SSE "x-amz-server-side-encryption"
 #define FACT_KMS_KEY FACT_SSE "-aws-kms-key-id"
 #define FACT_SSE_C FACT_SSE "-customer-algorithm"
+#define FACT_SSE_BY_DEFAULT "x-kofn-encrypted-by-default" /* see server/s3/format/sse.h */
 #define FACT_TAGS "x-amz-tagging"
 #define FACT_LOCK_MODE "x-amz-object-lock-mode"
 #define FACT_LOCK_UNTIL "x-amz-object-lock-retain-until-date"

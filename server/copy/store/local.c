@@ -276,6 +276,7 @@ static int facts_from_row(const struct row *row, const struct s3_sse *sse,
   if (sse->kind != S3_SSE_NONE)
     facts_add(facts, SLICE_LIT(FACT_SSE),
               slice_str(sse->kind == S3_SSE_KMS ? "aws:kms" : "AES256"));
+  if (sse->by_default) facts_add(facts, SLICE_LIT(FACT_SSE_BY_DEFAULT), SLICE_LIT("true"));
   if (sse->kind == S3_SSE_KMS) facts_add(facts, SLICE_LIT(FACT_KMS_KEY), slice_str(sse->name));
   if (s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &lock) < 0) return ERR_CORRUPT;
   if (lock.mode != S3_LOCK_NONE) {

@@ -18,6 +18,7 @@
 #define CLIENT_KEY_HASH_LEN 16
 
 #define RULE_ELEMENTS_MAX 16
+#define BY_DEFAULT " default"
 
 static_assert(CONFIG_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
 
@@ -132,6 +133,21 @@ static const struct config_cipher_key *server_key_of(const struct config *s, str
 
 /* ---- what a new object gets ---- */
 
+/* The key of MINIO_KMS_SECRET_KEY has no file. As in MinIO, it encrypts nothing by itself. */
+enum s3_sse_kind s3_sse_default_kind(const struct config *s) {
+  if (s->encryption.automatic) return S3_SSE_KMS;
+  return s->encryption.key_count > 0 && s->encryption.keys[0].file ? S3_SSE_SERVER : S3_SSE_NONE;
+}
+
+/* The default waits for the last host to get a key, because that host could not read the object. */
+void s3_sse_default_apply(const struct config *s, struct s3_sse *sse) {
+  if (sse->kind != S3_SSE_NONE || s3_sse_default_kind(s) != S3_SSE_SERVER ||
+      cipher_keys_are_pending())
+    return;
+  server_use(s3_sse_key_find(s, SLICE_LIT("")), S3_SSE_SERVER, sse);
+  sse->by_default = true;
+}
+
 static enum s3_error read_rule(const struct config *s, const struct s3_sse_rule *rule,
                                struct s3_sse *ret) {
   if (rule->kind == S3_SSE_NONE || (rule->implied && s->encryption.key_count == 0)) return S3E_NONE;
@@ -178,10 +194,13 @@ enum s3_error s3_sse_read(const struct config *s, const struct http_header *head
                   "encryption method specified",
                   ret_words);
   if (ret->kind == S3_SSE_CLIENT) return S3E_NONE;
-  return kind.data || id.data ? read_server(s, kind, id, ret, ret_words) : read_rule(s, rule, ret);
+  if (kind.data || id.data) return read_server(s, kind, id, ret, ret_words);
+  refused = read_rule(s, rule, ret);
+  if (!refused) s3_sse_default_apply(s, ret);
+  return refused;
 }
 
-/* ---- as it is stored: "AES256 HASH NAME", "aws:kms HASH NAME", "client SALT HASH" ---- */
+/* ---- as it is stored: "AES256 HASH NAME[ default]", "aws:kms HASH NAME", "client SALT HASH" ---- */
 
 static void client_hash(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                         uint8_t out[SHA256_LEN]) {
@@ -204,7 +223,8 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
   } else {
     memcpy(first, key_fingerprint_of(sse->key).hex, sizeof first);
   }
-  int len = snprintf(out, S3_SSE_TEXT_BYTES, "%s %s %s", kinds[sse->kind], first, last);
+  int len = snprintf(out, S3_SSE_TEXT_BYTES, "%s %s %s%s", kinds[sse->kind], first, last,
+                     sse->by_default ? BY_DEFAULT : "");
   return slice_of(out, (size_t)len);
 }
 
@@ -227,6 +247,12 @@ static struct slice behind_seal(struct slice text) {
   return slice_of(text.data + S3_SSE_SEAL_LEN, text.len - S3_SSE_SEAL_LEN);
 }
 
+bool s3_sse_is_by_default(struct slice text) {
+  text = behind_seal(text);
+  for (unsigned i = 0; i < 3; i++) next_word(&text);
+  return text.len > 0;
+}
+
 bool s3_sse_hides_digests(struct slice text) {
   return s3_sse_is_client(text) ||
          slice_starts_with(behind_seal(text), slice_str(kinds[S3_SSE_KMS]));
@@ -242,7 +268,7 @@ bool s3_sse_names_key(struct slice text, struct slice *ret_fingerprint, struct s
   text = behind_seal(text);
   next_word(&text);
   *ret_fingerprint = next_word(&text);
-  *ret_name = text;
+  *ret_name = next_word(&text);
   return true;
 }
 
@@ -279,11 +305,12 @@ enum s3_error s3_sse_open(const struct config *s, struct slice text, const struc
   if (kind.len == 0) return S3E_NONE;
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL;
-  const struct config_cipher_key *key = server_key_of(s, text, first);
+  const struct slice name = next_word(&text);
+  const struct config_cipher_key *key = server_key_of(s, name, first);
+  ret->by_default = text.len > 0;
   if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
   /* Answers name the key as it was called at the write, even if it has been renamed. */
-  snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,
-           text.len ? (const char *)text.data : "");
+  snprintf(ret->name, sizeof ret->name, "%.*s", (int)name.len, (const char *)name.data);
   return key ? S3E_NONE : S3E_UNAVAILABLE;
 }
 

@@ -26,7 +26,8 @@
 #define S3_SSE_KEY_MD5_BYTES 25 /* base64, with a NUL */
 #define S3_SSE "x-amz-server-side-encryption"
 #define S3_SSE_KMS_KEY S3_SSE "-aws-kms-key-id"
-#define S3_SSE_CUSTOMER S3_SSE "-customer-" /* algorithm, key, key-md5 */
+#define S3_SSE_CUSTOMER S3_SSE "-customer-"             /* algorithm, key, key-md5 */
+#define S3_SSE_BY_DEFAULT "x-kofn-encrypted-by-default" /* in answers: see s3_sse.by_default */
 #define S3_SSE_NO_KEYS \
   "This server has no keys to encrypt with (encryption.keys in its configuration)."
 #define S3_SSE_COPY_CUSTOMER "x-amz-copy-source-server-side-encryption-customer-"
@@ -35,6 +36,7 @@ enum s3_sse_kind { S3_SSE_NONE, S3_SSE_SERVER, S3_SSE_KMS, S3_SSE_CLIENT };
 
 struct s3_sse {
   enum s3_sse_kind kind;
+  bool by_default; /* Neither request nor bucket has asked for it, so a backup need not keep it. */
   char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the server's key */
   char md5[S3_SSE_KEY_MD5_BYTES];       /* of the client's */
   uint8_t key[CIPHER_KEY_LEN];
@@ -58,6 +60,10 @@ struct http_header;
 _must_check_ enum s3_error s3_sse_client_read(const struct http_header *headers, unsigned count,
                                               const char *prefix, struct s3_sse *ret,
                                               const char **ret_words);
+/* Returns what a new object gets if neither its request nor its bucket asks for encryption. */
+enum s3_sse_kind s3_sse_default_kind(const struct config *s);
+/* Gives an object without encryption the current key, if that is the default. */
+void s3_sse_default_apply(const struct config *s, struct s3_sse *sse);
 /* Decides how a new object is encrypted. */
 _must_check_ enum s3_error s3_sse_read(const struct config *s, const struct http_header *headers,
                                        unsigned count, const struct s3_sse_rule *rule,
@@ -66,6 +72,7 @@ _must_check_ enum s3_error s3_sse_read(const struct config *s, const struct http
 struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                            char out[S3_SSE_TEXT_BYTES]);
 bool s3_sse_is_sealed(struct slice text);
+bool s3_sse_is_by_default(struct slice text);
 /* Returns whether the object needs the client's key. */
 bool s3_sse_is_client(struct slice text);
 /* Returns whether the attribute is of SSE-C or SSE-KMS, for which kofn stores no digest of the

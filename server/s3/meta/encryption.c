@@ -213,6 +213,7 @@ void s3_sse_answer(struct s3_op *op) {
       return;
     case S3_SSE_SERVER:
       http_header_add(op->req, S3_SSE, "AES256");
+      if (sse->by_default) http_header_add(op->req, S3_SSE_BY_DEFAULT, "true");
       return;
     case S3_SSE_KMS:
       http_header_add(op->req, S3_SSE, "aws:kms");

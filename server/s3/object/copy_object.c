@@ -124,7 +124,8 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
   }
   refused = copy_itself_check(op, c);
   if (!refused) refused = copy_tags_check(op, c, row);
-  op->write.sse_least = row_attr_find(row, S3_SSE_ATTR).data;
+  const struct slice sse = row_attr_find(row, S3_SSE_ATTR);
+  op->write.sse_least = sse.data && !s3_sse_is_by_default(sse);
   if (!refused)
     refused = s3_attrs_collect(op, op->req->headers, op->req->header_count,
                                c->replaced | S3_ATTRS_CLASS | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);

@@ -104,10 +104,10 @@ def make_bucket(s3, bucket, versioned):
 
 
 @contextlib.contextmanager
-def cluster(work, store, automatic=False, **remote):
+def cluster(work, store, **remote):
     with Cluster(work, hosts=1, drives_per_host=3, cipher_keys=["one"]) as c:
         sites.add_remotes(c, {"name": "far", "url": store.url, "access_key": PAIR[0], "secret_key": PAIR[1]} | remote)
-        c.hosts[0].start({"KOFN_ENCRYPTION_AUTOMATIC": "true"} if automatic else {})
+        c.hosts[0].start()
         c.wait_ready()
         yield c
 

@@ -47,8 +47,7 @@ def test_nothing_in_clear(c):
     says(open_upload.began, S3)
     says(open_upload.put(1, of(6 * MIB)), S3)
     open_upload.put(2, of(2000))
-    expect(c.put(B, "clear/small", of(4000, CLEAR)), 200)
-    expect(c.put(B, "clear/large", of(300 * KIB, CLEAR)), 200)
+    says(expect(c.put(B, "default", of(300 * KIB), headers={"x-amz-meta-clear": CLEAR.decode()}), 200), S3)
     # What was encrypted stays so where a copy says nothing, and where a client changes its tags.
     says(expect(c.request("PUT", f"/{B}/copy", headers={"x-amz-copy-source": f"{B}/kms/4000"}), 200), S3)
     objects["copy"] = of(4000), {}

@@ -18,6 +18,8 @@ const METADATA_HEADERS = /^(content-type$|x-amz-meta-)/;
 const say = words.transfer;
 
 const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
+// Naming the default encryption would make the copy depend on a backup store that can encrypt.
+const storageOf = stored => pick(stored, stored['x-kofn-encrypted-by-default'] ? /^x-amz-storage/ : STORAGE_HEADERS);
 const exists = place => head(place).then(() => true, () => false);
 
 // A slow answer begins with status 200, so only its ETag shows that the work is done.
@@ -68,7 +70,7 @@ export async function copyObject(source, stored, target, { metadata, protection,
     'x-amz-copy-source': `/${source.bucket}/${source.key}${queryOf({ versionId: source.version })}`,
     'x-amz-copy-source-if-match': stored.etag,
   };
-  const storage = { ...pick(stored, STORAGE_HEADERS), ...protection };
+  const storage = { ...storageOf(stored), ...protection };
   const content = { ...pick(stored, CONTENT_HEADERS), ...metadata ?? pick(stored, METADATA_HEADERS) };
   if (size > PART_BYTES) {
     const described = { ...storage, ...content, ...await tagsOf(source, stored) };

@@ -102,7 +102,7 @@ export const bucketsWords = {
     hint: 'The server encrypts new objects with a key from its configuration.',
     kind: 'Default encryption',
     kinds: {
-      '': 'None, unless the client requests it',
+      '': 'As the server is configured',
       AES256: 'With the first key (SSE-S3)',
       'aws:kms': 'With a named key (SSE-KMS)',
     },
