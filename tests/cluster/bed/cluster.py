@@ -520,9 +520,11 @@ class Cluster:
                 time.sleep(0.03)
             assert time.monotonic() < end, f"no PUT of {key} reaches all its drives: {slots}"
 
-    def make_bucket(self, bucket: str, **kw: Any) -> Answer:
+    def make_bucket(self, bucket: str, acls: bool = False, **kw: Any) -> Answer:
+        """`acls` removes its ownership controls, so that it accepts `public-read`."""
         a = self.request("PUT", f"/{bucket}", **kw)
         assert a.status == 200, a
+        assert not acls or self.request("DELETE", f"/{bucket}?ownershipControls").status == 204
         return a
 
     def list_keys(self, bucket: str, query: str = "", host: Host | int | None = None) -> list[str]:
