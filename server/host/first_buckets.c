@@ -63,6 +63,7 @@ static _waits_ int bucket_make(void *arg, size_t i) {
       .dialect = config->server.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET,
       .versioning = b->versioning,
       .lock = b->lock,
+      .acls = config->server.acls,
       .policy = slice_str(policy[0] ? policy : nullptr)};
   struct bucket_info info = {0};
   struct fiber_wait wait = FIBER_WAIT(&info);

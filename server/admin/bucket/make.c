@@ -55,6 +55,7 @@ static _waits_ struct admin_reply make_for(struct worker *w, struct http_request
                          owner);
   if (err < 0) return admin_error(503, err);
   wanted.owner = slice_str(user.canonical_id);
+  wanted.acls = w->s3.config->server.acls;
   if (wanted.dialect == DIALECT_UNSET) wanted.dialect = dialect_default(w, owner);
 
   struct bucket_info b;

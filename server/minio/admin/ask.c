@@ -3,7 +3,6 @@
 
 #include "config/base/invariant.h"
 #include "config/base/log.h"
-#include "config/config.h"
 #include "server/identity/operator.h"
 
 static const char *const lists[] = {[DIRECTORY_USERS] = "users",
@@ -44,17 +43,6 @@ static void log_warnings(const struct directory_result *result) {
              json_string_value(json_array_get(warnings, i)));
 }
 
-/* A script that calls `mc admin` usually calls `mc mb` too, and expects MinIO's rules there. */
-static void warn_once_of_dialect(const struct config *config) {
-  static bool warned;
-  if (config->server.dialect == DIALECT_MINIO ||
-      __atomic_exchange_n(&warned, true, __ATOMIC_RELAXED))
-    return;
-  log_warn("admin",
-           "mc admin is in use, but buckets that root creates follow AWS's rules, in which the ACL "
-           "public-read publishes an object; for MinIO's rules set server.dialect: minio");
-}
-
 static _waits_ bool ask(struct madmin_call *call, const struct directory_request *r, json_t **ret) {
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const bool reads = r->verb == DIRECTORY_LIST, removes = r->verb == DIRECTORY_REMOVE;
@@ -66,7 +54,6 @@ static _waits_ bool ask(struct madmin_call *call, const struct directory_request
     admin_audit(call->worker, call->op->req, result.message,
                 &(struct admin_change){result.operation, slice_str(result.subject), result.of_user,
                                        result.document});
-    warn_once_of_dialect(call->worker->host->config);
     log_warnings(&result);
   }
   /* A name that is not valid names nothing. */

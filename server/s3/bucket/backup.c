@@ -24,7 +24,6 @@ static void backup_create(struct s3_op *op) {
                                        .dialect = DIALECT_AWS,
                                        .lock = true,
                                        .resumes = true,
-                                       .ownership = SLICE_LIT("BucketOwnerEnforced"),
                                        .lifecycle = op->settings->text[S3_SECTION_LIFECYCLE]};
   if (s3_new_bucket_start(op->s3->objects, &wanted, backup_created, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);

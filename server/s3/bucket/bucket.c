@@ -150,7 +150,8 @@ static enum s3_error bucket_put_headers(struct s3_op *op) {
   put->lock = locked.data && http_slice_is(locked, "true");
   if (s3_acl_is_ignored(op)) return S3E_NONE;
   put->ownership = http_header_find(req, "x-amz-object-ownership");
-  bool enforced = slice_eq(put->ownership, slice_str(kinds[0]));
+  const bool enforced = put->ownership.data ? slice_eq(put->ownership, slice_str(kinds[0]))
+                                            : !op->s3->config->server.acls;
   enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
   enum s3_error refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
   bool known = !put->ownership.data;
@@ -246,7 +247,8 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
                                        .location = location,
                                        .acl = put->acl,
                                        .ownership = put->ownership,
-                                       .tags = put->tags};
+                                       .tags = put->tags,
+                                       .acls = op->s3->config->server.acls};
   if (s3_new_bucket_start(op->s3->objects, &wanted, bucket_put_done, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

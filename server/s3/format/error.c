@@ -13,7 +13,8 @@ static const struct {
     [S3E_ACCESS_FORBIDDEN] = {"AccessForbidden", 403, "CORSResponse: This request is not allowed."},
     [S3E_BAD_REQUEST] = {"BadRequest", 400, "The request is malformed."},
     [S3E_ACL_NOT_SUPPORTED] = {"AccessControlListNotSupported", 400,
-                               "The bucket does not allow ACLs."},
+                               "The bucket does not allow ACLs. Grant access with a bucket policy, "
+                               "or change its ownership controls."},
     [S3E_AUTH_HEADER_MALFORMED] = {"AuthorizationHeaderMalformed", 400,
                                    "The authorization header that you provided is not valid."},
     [S3E_AUTH_QUERY_PARAMETERS] = {"AuthorizationQueryParametersError", 400,

@@ -39,13 +39,13 @@ enum s3_acls s3_acls_of(const struct s3_op *op) {
 
 enum s3_error s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
   static const char *const never[] = {"aws-exec-read", "log-delivery-write"};
-  struct slice acl = s3_grants_canned(name), full = SLICE_LIT("bucket-owner-full-control");
+  struct slice acl = s3_grants_canned(name);
   bool known = acl.data, bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
   for (size_t i = 0; i < ARRAY_LEN(never); i++) known |= slice_eq(name, slice_str(never[i]));
   if (!known) return S3E_INVALID_ARGUMENT;
-  bool fits = acls == S3_ACLS_ALL || acl.len == 0 || slice_eq(name, SLICE_LIT("public-read"));
-  if (acls == S3_ACLS_NONE ? !slice_eq(name, full) : !bucket_owner && !(acl.data && fits))
-    return S3E_ACL_NOT_SUPPORTED;
+  bool fits = acls == S3_ACLS_ALL || acl.len == 0 ||
+              (acls == S3_ACLS_CANNED && slice_eq(name, SLICE_LIT("public-read")));
+  if (!bucket_owner && !(acl.data && fits)) return S3E_ACL_NOT_SUPPORTED;
   /* Where everything is the bucket owner's, these say what is true anyway. */
   *ret_acl = bucket_owner && acls != S3_ACLS_ALL ? SLICE_LIT("") : acl;
   return S3E_NONE;
@@ -237,7 +237,6 @@ static bool is_minio_private(const struct xml_node *list) {
 enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
                               struct slice owner, struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED;
   int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN;
   const struct xml_node *list = xml_child(doc.root, "AccessControlList");
@@ -268,6 +267,7 @@ enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner
                             : s3_acl_document(op, acls, body, slice_str(owner), ret_acl);
   else if (!refused && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER;
+  if (!refused && acls == S3_ACLS_NONE && ret_acl->len > 0) refused = S3E_ACL_NOT_SUPPORTED;
   if (s3_acl_is_ignored(op) && (refused ? refused == S3E_ACL_NOT_SUPPORTED : ret_acl->len > 0))
     return s3_refuse(
         op, S3E_NOT_IMPLEMENTED,

@@ -3,7 +3,8 @@
  * How much of them a bucket takes is up to its ownership controls: none (BucketOwnerEnforced), all
  * (ObjectWriter, BucketOwnerPreferred: what others write is theirs), or, where it has no such
  * controls and the configuration does not say otherwise, `private` and `public-read`. What else
- * could be granted is refused then as S3 does where ACLs are disabled. */
+ * could be granted is refused then as S3 does where ACLs are disabled. An ACL that admits only the
+ * owner is accepted for any object, because many clients send one with every write. */
 #ifndef KOFN_SERVER_S3_META_ACL_H
 #define KOFN_SERVER_S3_META_ACL_H
 

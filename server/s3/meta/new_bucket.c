@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/s3/meta/acl.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "storage/object/bucket/settings.h"
@@ -15,6 +16,7 @@
 struct making {
   struct object_layer *o;
   struct s3_new_bucket wanted;
+  struct byte_writer first; /* the settings with which it is created */
   bucket_cb cb;
   void *arg;
 };
@@ -24,6 +26,7 @@ static void making_report(void *arg, int err, const struct bucket_info *info) {
   bool suspended = err == 0 && m->wanted.lock && info->versioning != VERSIONING_ENABLED;
   if (suspended) err = ERR_CONFLICT; /* A concurrent request suspended it. */
   m->cb(m->arg, err, info);
+  byte_writer_free(&m->first);
   free(m);
 }
 
@@ -56,8 +59,7 @@ static int making_edit(void *arg, struct slice document, struct byte_writer *ret
 static void making_versioned(void *arg, int err, const struct bucket_info *info) {
   struct making *m = arg;
   const struct s3_new_bucket *w = &m->wanted;
-  if (err == 0 &&
-      (w->lock || w->acl.len > 0 || w->ownership.data || w->tags.data || w->policy.data))
+  if (err == 0 && (w->lock || w->acl.len > 0 || w->tags.data || w->policy.data))
     bucket_settings_change(m->o, info, making_edit, making_report, m);
   else
     making_report(m, err, info);
@@ -86,8 +88,15 @@ int s3_new_bucket_start(struct object_layer *o, const struct s3_new_bucket *want
                         void *arg) {
   struct making *m = malloc(sizeof *m);
   if (!m) return -ENOMEM;
-  *m = (struct making){o, *wanted, cb, arg};
-  bucket_create(o, wanted->name, wanted->pool, wanted->owner, wanted->location, wanted->dialect,
-                making_created, m);
+  *m = (struct making){o, *wanted, {.max = S3_ANSWER_BYTES_MAX}, cb, arg};
+  if (!wanted->ownership.data && !wanted->acls) m->wanted.ownership = SLICE_LIT(S3_OWNER_ENFORCED);
+  const struct slice none = {}, first = wanted->resumes ? none : m->wanted.ownership;
+  if (s3_settings_edit(none, S3_SECTION_OWNERSHIP, first, &m->first) < 0 || m->first.failed) {
+    byte_writer_free(&m->first);
+    free(m);
+    return -ENOMEM;
+  }
+  bucket_create_with(o, wanted->name, wanted->pool, wanted->owner, wanted->location,
+                     wanted->dialect, slice_of(m->first.data, m->first.len), making_created, m);
   return 0;
 }

@@ -1,8 +1,8 @@
 /* new_bucket.h: makes a bucket with its first settings, for CreateBucket and for kofn itself.
  *
- *   create -> enable versioning -> store the settings
+ *   create, with its ownership controls -> enable versioning -> store the other settings
  *
- * Versioning comes first, so that a bucket left half made can still get object lock. */
+ * Versioning comes early, so that a bucket left half made can still get object lock. */
 #ifndef KOFN_SERVER_S3_META_NEW_BUCKET_H
 #define KOFN_SERVER_S3_META_NEW_BUCKET_H
 
@@ -18,6 +18,7 @@ struct s3_new_bucket {
   struct slice location; /* its LocationConstraint, or empty; copied */
   /* These sections of the settings are borrowed until the callback. data == NULL: not set. */
   struct slice acl, ownership, tags, policy, lifecycle;
+  bool acls;    /* Without `ownership`, it gets no controls in place of BucketOwnerEnforced. */
   bool resumes; /* It completes a bucket of this owner that exists without any settings. */
 };
 

@@ -15,6 +15,7 @@
 #include "storage/object/bucket/change.h"
 #include "storage/object/bucket/delete.h"
 #include "storage/object/bucket/push.h"
+#include "storage/object/bucket/settings.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/protocol/upload_key.h"
@@ -154,14 +155,20 @@ void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb,
 struct bucket_create {
   struct bucket_change change; /* Its row is that of the bucket that has the name. */
   struct bucket_write write;
-  bool successor; /* of a deleted bucket of that name */
+  struct slice document; /* its first settings */
+  bool successor;        /* of a deleted bucket of that name */
 };
 
 static _waits_ int create_write(struct bucket_create *create) {
   struct bucket_change *c = &create->change;
   struct object_put_result result = {0};
   struct fiber_wait wait = FIBER_WAIT(&result);
-  const int err = fiber_await(
+  struct id128 *settings = &create->write.row.info.settings;
+  int err = create->document.len && id128_is_zero(settings)
+                ? bucket_settings_store(c->o, create->document, settings)
+                : 0;
+  if (err < 0) return err;
+  err = fiber_await(
       &wait, bucket_write_start(c->o, &create->write, ROW_PUT, nullptr, bucket_put_done, &wait));
   c->row = create->write.row;
   c->unknown |= err == ERR_UNKNOWN_OUTCOME;
@@ -200,6 +207,7 @@ static _waits_ int create_confirm(struct object_layer *o, const struct bucket_in
 static _waits_ int create_run(struct bucket_change *c) {
   const struct bucket_create *create = container_of(c, struct bucket_create, change);
   int err = bucket_change_retry(c, BUCKET_CREATE_TRIES, create_attempt);
+  if (err < 0 && !c->unknown) bucket_settings_forget(c->o, &create->write.row.info.settings);
   if (err == 0 && create->successor) fiber_sleep(BUCKET_CACHE_FRESH_MS);
   if (err == 0) err = create_confirm(c->o, &c->row.info);
   if (err == 0) bucket_cache_store(c->o->buckets, &c->row.info, env_now_ms(c->o->env));
@@ -208,7 +216,13 @@ static _waits_ int create_run(struct bucket_change *c) {
 
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, enum dialect dialect, bucket_cb cb, void *arg) {
-  struct bucket_create create = {{o, cb, arg}};
+  bucket_create_with(o, name, pool, owner, location, dialect, (struct slice){}, cb, arg);
+}
+
+void bucket_create_with(struct object_layer *o, struct slice name, unsigned pool,
+                        struct slice owner, struct slice location, enum dialect dialect,
+                        struct slice document, bucket_cb cb, void *arg) {
+  struct bucket_create create = {{o, cb, arg}, .document = document};
   struct bucket_change *c = &create.change;
   struct bucket_info *info = &create.write.row.info;
   bool fits = bucket_name_fits(name) && owner.len < sizeof info->owner &&
