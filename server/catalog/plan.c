@@ -190,6 +190,17 @@ static void backup_rules_keep(struct planner *p, json_t *to) {
   if (json_array_size(rules) > declared) put(p, to, "replication", TAKE(rules));
 }
 
+/* ACLs are disabled in a new bucket, and stay so, unless its entry names an ACL or an ownership. */
+static void ownership_fill(struct planner *p, json_t *to) {
+  const bool enforced = p->c.from
+                            ? strcmp(catalog_text(p->c.from, "ownership"), S3_OWNER_ENFORCED) == 0
+                            : !p->c.ground->config->server.acls;
+  if (enforced && !json_object_get(to, "ownership") && !json_object_get(to, "acl") &&
+      !json_object_get(to, "grants"))
+    put(p, to, "ownership", json_string(S3_OWNER_ENFORCED));
+  if (strcmp(catalog_text(to, "ownership"), "none") == 0) json_object_del(to, "ownership");
+}
+
 static void bucket_fill(struct planner *p, json_t *to) {
   static const char *const lasting[] = {"owner", "pool", "location", "versioning", "object_lock"};
   const json_t *bound = json_object_get(p->c.ground->stored->moving, p->c.name);
@@ -197,6 +208,7 @@ static void bucket_fill(struct planner *p, json_t *to) {
   if (!json_object_get(to, "object_lock")) keep(p, to, "retention");
   for (size_t i = 0; i < ARRAY_LEN(lasting); i++) keep(p, to, lasting[i]);
   backup_rules_keep(p, to);
+  ownership_fill(p, to);
   if (!p->c.from && !json_object_get(to, "owner"))
     put(p, to, "owner", json_string(p->c.usual_owner));
   if (strcmp(catalog_text(to, "versioning"), "off") == 0) json_object_del(to, "versioning");

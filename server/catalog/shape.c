@@ -110,7 +110,7 @@ static const struct catalog_shape bucket_fields[] = {
           {"blocked_types", .element = "BlockedEncryptionTypes/EncryptionType",
            .choices = "NONE SSE-C "})},
   {"leading_slashes", .choices = "drop keep "},
-  {"ownership", .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter "},
+  {"ownership", .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter none "},
   {"acl", .usual = "private",
    .choices = "private public-read public-read-write authenticated-read bucket-owner-read "
               "bucket-owner-full-control "},

@@ -271,6 +271,8 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
                permission);
     import_put(b->found, grants, nullptr, grant);
   }
+  /* The source has ACLs, so its objects may rely on them. Its ownership controls are read later. */
+  if (owner && xml_child_text(owner, "ID").len) set(b, "ownership", json_string("none"));
   size_t i = 0;
   while (i < ARRAY_LEN(canned) && strcmp(others, canned[i][1]) != 0) i++;
   if (i < ARRAY_LEN(canned))

@@ -34,7 +34,12 @@ struct sides {
   json_t *source, *cluster, *base;
 };
 
+static bool has_ownership(const json_t *entry, const char *kind) {
+  return strcmp(catalog_text(entry, "ownership"), kind) == 0;
+}
+
 static json_t *value_of(json_t *entry, const char *field) {
+  if (strcmp(field, "ownership") == 0 && has_ownership(entry, "none")) return nullptr;
   return strcmp(field, DOCUMENT) == 0 ? entry : json_object_get(entry, field);
 }
 
@@ -173,6 +178,13 @@ static json_t *source_value(const struct sides *s, const char *field) {
   return json_incref(value_of(s->source, field));
 }
 
+/* kofn disables the ACLs of a new bucket, which is no conflict with a source without controls. */
+static bool keeps_default(const struct sides *s, const char *field) {
+  return strcmp(field, "ownership") == 0 && has_ownership(s->cluster, "BucketOwnerEnforced") &&
+         !value_of(s->source, field) && !json_object_get(s->base, field) &&
+         !(s->m->force && has_ownership(s->source, "none"));
+}
+
 static void entry_merge(const struct sides *s) {
   const bool early = s->section == CATALOG_BUCKETS && s->m->stage == IMPORT_BEFORE_COPY;
   json_t *to = s->cluster ? json_copy(s->cluster) : json_object();
@@ -182,7 +194,7 @@ static void entry_merge(const struct sides *s) {
   for (size_t i = 0; fields[s->section][i]; i++) {
     const char *field = fields[s->section][i], *by = held_by(s, field);
     const bool published = strcmp(field, "policy") == 0 && value_of(s->cluster, field);
-    if (early && i >= EARLY_FIELDS && !published) continue;
+    if ((early && i >= EARLY_FIELDS && !published) || keeps_default(s, field)) continue;
     if (by) {
       if (!is_old_news(s, field)) held_name(s, field, by);
       continue;
@@ -197,6 +209,8 @@ static void entry_merge(const struct sides *s) {
       to = TAKE(value);
     }
   }
+  if (has_ownership(s->source, "none") && !json_object_get(to, "ownership"))
+    import_put(s->f, to, "ownership", json_string("none"));
   import_put(s->f, catalog_entries(s->m->next, s->section), s->name, next);
   if (changes) import_put(s->f, catalog_entries(s->m->wanted, s->section), s->name, TAKE(to));
   json_decref(to);

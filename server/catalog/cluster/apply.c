@@ -263,11 +263,24 @@ static _waits_ int bucket_make(struct object_layer *o, struct slice name, const 
   const int pool =
       pool_name.len ? s3_new_bucket_pool(o->map, pool_name) : (int)o->map->pool_default;
   if (pool < 0) return ERR_CONFLICT;
+  const struct s3_new_bucket wanted = {
+      name,
+      slice_str(catalog_text(entry, "owner")),
+      (unsigned)pool,
+      catalog_dialect(entry),
+      .location = slice_str(catalog_text(entry, "location")),
+      .ownership = slice_str(json_string_value(json_object_get(entry, "ownership"))),
+      .acls = true};
   struct fiber_wait wait = FIBER_WAIT(ret_bucket);
-  bucket_create(o, name, (unsigned)pool, slice_str(catalog_text(entry, "owner")),
-                slice_str(catalog_text(entry, "location")), catalog_dialect(entry),
-                await_bucket_done, &wait);
-  return fiber_await(&wait, 0);
+  return fiber_await(&wait, s3_new_bucket_start(o, &wanted, await_bucket_done, &wait));
+}
+
+/* Returns whether bucket_make sets the whole entry. That saves the second that a change takes. */
+static bool is_made_whole(const json_t *entry) {
+  static const char *const made[] = {"owner", "pool", "location", "dialect", "ownership", "quota"};
+  size_t count = 0;
+  for (size_t i = 0; i < ARRAY_LEN(made); i++) count += json_object_get(entry, made[i]) != nullptr;
+  return count == json_object_size(entry);
 }
 
 static _waits_ int root_keys_protect(const struct catalog_apply *a) {
@@ -294,7 +307,7 @@ static _waits_ int bucket_change(const struct catalog_apply *a, const json_t *ch
   struct bucket_info bucket;
   const int err =
       creates ? bucket_make(o, name, entry, &bucket) : await_bucket_lookup_anew(o, name, &bucket);
-  if (err < 0) return err;
+  if (err < 0 || (creates && is_made_whole(entry))) return err;
   /* The plan holds only for the bucket and the settings that it has seen. Otherwise it could delete
    * another bucket of that name, or suspend the versioning of one that has got a lock. */
   if (!creates && !catalog_stored_has_seen(a->stored, &bucket)) return ERR_CONFLICT;

@@ -367,6 +367,13 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
   const char *path = stage == RESTORE_PLAN ? "/admin/v1/catalog/plan" : "/admin/v1/catalog/apply";
   const json_t *item;
   size_t i;
+  const char *name;
+  json_t *entry;
+  /* A bucket that had no ownership controls must not get those of a new one. */
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    if (!json_object_get(entry, "ownership"))
+      json_object_set_new(entry, "ownership", json_string("none"));
+  }
   if (stage == RESTORE_BEFORE_OBJECTS) catalog_reduce(r, catalog);
   const int err = text_write(catalog, &text);
   if (err < 0) return FAIL(r, "cannot write the catalog: %s", err_words(err));
