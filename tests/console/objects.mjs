@@ -165,6 +165,7 @@ export async function previews(person, page) {
 
 export async function storedPage(person, page) {
   await person.opens('site');
+  await s3('DELETE', '/site?ownershipControls');
   await s3('PUT', '/site/index.html', '<p>hello', { 'Content-Type': 'text/html', 'x-amz-acl': 'public-read' });
   await page.goto(`${host.s3}/site/index.html`);
   await person.sees('hello');
@@ -186,6 +187,7 @@ export async function tagsAndMetadata(person, page) {
     await person.press('Save', within);
   };
   await person.opens('labels', { 'a%2Bb%20c': '' });
+  await s3('DELETE', '/labels?ownershipControls');
   await s3('PUT', '/labels/a%2Bb%20c', 'body', { ...kept, 'x-amz-acl': 'public-read' });
   await person.follow('a+b c');
   await person.press('Add', tags);

@@ -22,15 +22,16 @@ export async function badges(person, page) {
     + '<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>'
     + '</ServerSideEncryptionConfiguration>');
   await person.signIn();
-  for (const row of ['site Public', 'docs Partly public', 'inbox Public write', 'vault Object lock Encrypted']) {
-    await person.role('cell', `b-${row}`).waitFor();
+  for (const row of ['site Public', 'docs Partly public', 'inbox Public write', 'vault Object lock']) {
+    await person.role('cell', `b-${row} Encrypted`).waitFor();
   }
   await person.audit('badges');
   await s3('PUT', '/b-large');
+  await s3('DELETE', '/b-large?ownershipControls');
   for (let i = 10; i <= 30; i++) await s3('PUT', `/b-large/${i}`, 'x', i === 30 ? { 'x-amz-acl': 'public-read' } : {});
   await page.reload();
   await person.role('cell', 'b-vault Object lock Encrypted').waitFor(); // The buckets are sampled in order.
-  await person.role('cell', 'b-large Object ACLs not fully checked').waitFor();
+  await person.role('cell', /^b-large .*Object ACLs not fully checked/).waitFor();
   await page.getByRole('searchbox').fill('b- public');
   await person.role('link', 'b-vault').waitFor({ state: 'detached' });
   assert.equal(await page.locator('tbody tr').count(), 3);
@@ -51,6 +52,7 @@ export async function badges(person, page) {
 }
 
 async function hiddenSpace(person, page) {
+  await s3('DELETE', '/b-docs?ownershipControls');
   await s3('PUT', '/b-docs/open', 'x', { 'x-amz-acl': 'public-read' });
   await s3('PUT', '/b-vault/old', 'x'.repeat(2048));
   await s3('DELETE', '/b-vault/old');
@@ -58,7 +60,7 @@ async function hiddenSpace(person, page) {
   await s3('PUT', `/b-vault/a%20%2B?partNumber=1&uploadId=${id}`, 'x'.repeat(3072));
   for (let i = 0; i < 60; i++) await s3('POST', '/b-vault/empty?uploads');
   await person.follow('Buckets');
-  await person.role('cell', 'b-docs Public objects').waitFor();
+  await person.role('cell', /^b-docs Public objects/).waitFor();
   await person.follow('b-vault');
   await person.follow('See what still takes space');
   for (const amount of [/^0 B in 0 objects/, /^2 KiB in 1 version/, 'At least 3 KiB in 60 uploads']) {

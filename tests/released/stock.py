@@ -134,7 +134,7 @@ class Stock:
                    headers={"Origin": "http://a.example"})
 
     def attributes(self):
-        b = self.bucket("attributes", {"x-amz-acl": "public-read"})
+        b = self.bucket("attributes", {"x-amz-acl": "public-read", "x-amz-object-ownership": "ObjectWriter"})
         self.later(f"/{b}?acl", "AllUsers")
         for key in ("k" * 1024, "ü/ +&<\x01"):
             self.put(b, key)

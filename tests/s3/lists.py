@@ -40,6 +40,8 @@ FOREIGN = (
     (r"copy_part_enc\[.*-sse-c-|sse_kms_no_key", "Ceph's gateway demands a key where S3 lets clients leave it out"),
     (r"recreate_overwrite_acl",
      "CreateBucket without an ACL is no wish for `private`: clients make their bucket again before each upload"),
+    (r"_bucket_owner_enforced$",
+     "S3 accepts the ACL `private` for an object where ACLs are disabled, and many clients send it"),
 )
 # Pass at times.
 UNSTEADY = {

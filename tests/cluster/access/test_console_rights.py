@@ -111,6 +111,7 @@ def test_public(c, root, dialect):
     everyone = {"Principal": "*", "Resource": f"{ARN}{bucket}/*"}
     spare_root = {"Condition": {"StringNotEquals": {"aws:username": "root"}}} if dialect == "aws" else {}
     admin(c, "POST", "buckets", {"name": bucket, "dialect": dialect})
+    c.request("DELETE", f"/{bucket}?ownershipControls")
     c.put(bucket, "acl", "", headers={"x-amz-acl": "public-read"})
     c.put(bucket, "pub/kept", "")
     for setting, body in [("policy", policy(allow(READ, **everyone, Condition=REFERER))),

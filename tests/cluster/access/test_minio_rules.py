@@ -52,7 +52,7 @@ def test_creating_a_bucket_grants_nothing(s3):
 
 
 def test_a_bucket_changes_its_dialect(c, s3):
-    s3.as_root("PUT", "/both")
+    c.make_bucket("both", acls=True)
     s3.as_root("PUT", "/both/acl", "", PUBLIC_READ, "x")
     s3.as_root("PUT", "/both", "policy", body=policy(allow("s3:GetObject", Resource=ARN + "both/p*", Principal="*"),
                                                      deny("s3:PutObject", Principal="*")))

@@ -147,7 +147,7 @@ def test_writers(c):
         "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>")
     assert ask(c, "GET", f"{b}/key").body == b"x"  # now everything is the bucket owner's
     ask(c, "GET", f"{b}/key", user="bob", status=403)
-    ask(c, "PUT", f"{b}/key", b"x", acl="private", status=400, code="AccessControlListNotSupported")
+    ask(c, "PUT", f"{b}/key", b"x", acl="public-read", status=400, code="AccessControlListNotSupported")
     ask(c, "PUT", f"{b}/key", b"x", acl="bucket-owner-full-control")
 
 
@@ -190,7 +190,8 @@ def test_again(c):
     b, who = made(c, "again"), ids(c)
     ask(c, "PUT", b)
     ask(c, "PUT", b, acl="private")
-    ask(c, "PUT", b, acl="public-read", status=409, code="BucketAlreadyExists")
+    ask(c, "PUT", b, acl="public-read", headers={"x-amz-object-ownership": "ObjectWriter"}, status=409,
+        code="BucketAlreadyExists")
     ask(c, "GET", b, headers={"x-amz-expected-bucket-owner": who["ann"]})
     ask(c, "GET", b, headers={"x-amz-expected-bucket-owner": who["bob"]}, status=403, code="AccessDenied")
     ask(c, "PUT", f"{b}/key", b"x")

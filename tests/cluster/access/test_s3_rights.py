@@ -29,7 +29,8 @@ def lacks(answer, action):
 @pytest.fixture(scope="module")
 def c():
     with running("1 host", users=["ann", "bob"]) as c:
-        for path, headers in (("/box", {}), ("/box/plain", {}), ("/box/tagged", TAGS)):
+        c.make_bucket("box", acls=True, user="ann")
+        for path, headers in (("/box/plain", {}), ("/box/tagged", TAGS)):
             expect(c.request("PUT", path, headers=headers, user="ann"), 200)
         yield c
 
@@ -110,7 +111,7 @@ def test_new_buckets(c, ann, bob):
         lacks(key(c, allow(), deny(f"s3:{action}"))("PUT", "/made", headers, body), action)
     expect(ann("HEAD", "/made"), 404)
     expect(key(c, allow("s3:CreateBucket"))("PUT", "/made", {"x-amz-acl": "private"}), 200)
-    expect(key(c, canned="locked=readwrite")("PUT", "/locked", lock | PUBLIC, tags), 200)
+    expect(key(c, canned="locked=readwrite")("PUT", "/locked", lock | {"x-amz-acl": "private"}, tags), 200)
 
 
 @pytest.mark.after("test_new_buckets")

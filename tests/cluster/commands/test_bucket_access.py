@@ -45,12 +45,13 @@ def reading(bucket, **more):
 
 
 def test_what_opens_a_bucket(c):
-    versioned = {"versioning": "enabled"}
+    acls = {"ownership": "none"}
+    versioned = acls | {"versioning": "enabled"}
     declare(c, closed={}, listed={"acl": "public-read"}, site={"policy": reading("site")},
             office={"policy": reading("office", Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})},
             blocked={"policy": reading("blocked"), "public_access_block": {"restrict_public_buckets": True}},
             ignored={"acl": "public-read", "public_access_block": {"ignore_public_acls": True}},
-            enforced={}, current={}, older=versioned, amended=versioned, revoked=versioned)
+            enforced=acls, current=acls, older=versioned, amended=versioned, revoked=versioned)
     put(c, "/closed/a")
     ids = {name: put(c, f"/{name}/a", PUBLIC) for name in ("ignored", "enforced", "current", "older", "revoked")}
     ids["amended"] = put(c, "/amended/a")
@@ -71,7 +72,7 @@ def test_what_opens_a_bucket(c):
 def test_a_bounded_scan_never_says_private(work):
     """With 500 buckets, each has a budget of 100 versions."""
     with Cluster(work, hosts=1, drives_per_host=3) as c:
-        declare(c.start(), deep={"versioning": "enabled"})
+        declare(c.start(), deep={"versioning": "enabled", "ownership": "none"})
         for i in range(499):
             c.make_bucket(f"empty{i}")
         for i in range(101):
@@ -84,7 +85,8 @@ def test_a_bounded_scan_never_says_private(work):
 
 
 def test_set_dialect(c):
-    declare(c, turned={"policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::turned/*"))})
+    declare(c, turned={"ownership": "none",
+                       "policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::turned/*"))})
     put(c, "/turned/a", PUBLIC)
     said = kofn(c, "bucket", "set", "turned", "--dialect", "minio")
     assert "Deny no longer affects" in said and "anonymous:   private" in said and "warning:" in said
@@ -115,7 +117,7 @@ def test_restore_obeys_a_deny(c):
         admin(c, "POST", "users", {"name": name, "policies": [name]})
         return Visitor(c, *new_key(c, name))
 
-    declare(c, box={"versioning": "enabled",
+    declare(c, box={"versioning": "enabled", "ownership": "none",
                     "policy": policy(deny("s3:DeleteObject", Principal="*", Resource="arn:aws:s3:::box/kept"))})
     expect(c.put("box", "changed", b"before"), 200)
     route = f"buckets/restore?bucket=box&at={int(time.time() * 1000) + 100}"
@@ -179,7 +181,7 @@ def test_new_owner(c):
 
 def test_automatic_encryption(work):
     with Cluster(work / "c", hosts=1, drives_per_host=3, console=True, cipher_keys=["first"]) as c:
-        c.wait_ready([c.hosts[0].start({"KOFN_ENCRYPTION_AUTOMATIC": "true"})])
+        c.start()
         c.make_bucket("box")
-        assert "encryption:  aws:kms for new objects" in kofn(c, "bucket", "info", "box")
+        assert "encryption:  all new objects" in kofn(c, "bucket", "info", "box")
         assert json.loads(Visitor(c, c.access_key, c.secret_key).send("GET", "buckets").body)["box"]["encrypted"]

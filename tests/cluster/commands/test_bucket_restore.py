@@ -71,7 +71,7 @@ def put_parts(c, bucket, key, headers, algorithm=None):
 def test_there_and_back(c):
     """Every kind of object comes back whole. A repetition adds nothing, and the printed command undoes it."""
     b = "all"
-    c.make_bucket(b)
+    c.make_bucket(b, acls=True)
     expect(c.put(b, "null", b"from before versioning"), 200)
     expect(c.request("PUT", f"/{b}?versioning",
                      "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)

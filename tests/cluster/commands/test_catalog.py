@@ -161,7 +161,7 @@ def test_rescue_writes_it(c):
     assert body_of(Rescue(drives[1:], "--secrets", "--catalog-only", "--config", c.hosts[0].config).catalog) == \
         EVERYTHING
     assert "secret_key" not in Rescue(drives, "--secrets", "--catalog-only", status=1).catalog
-    assert "secret_key" not in Rescue(drives, "--bucket", "logs").catalog
+    assert "secret_key" not in Rescue(drives, "--bucket", "logs", "--config", c.hosts[0].config).catalog
     c.start()
 
 

@@ -43,7 +43,7 @@ def c():
         configure(c, f"{SERVER}audit_log: {c.dir}/audit\naccess_log: {c.dir}/access")
         with c.hosts[0].config.open("a") as config:  # No bucket uses this webhook.
             config.write(f'webhooks: [{{name: hook, url: "{c.hosts[0].admin}/{c.secret_key}"}}]\n')
-        c.start().make_bucket(B)
+        c.start().make_bucket(B, acls=True)
         yield c
 
 

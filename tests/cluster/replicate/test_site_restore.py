@@ -371,7 +371,8 @@ def test_acls_and_owners(work):
           policies: {all: {Statement: [{Effect: Allow, Action: ["s3:*", "kofn:ImportObject"], Resource: "*"}]}}
           users: {alice: {policies: [all]}}
           keys: {ALICE: {user: alice, secret_key: the secret of alice}}
-          buckets: {media: {}, shared: {versioning: enabled, ownership: ObjectWriter}, tail: {dialect: minio}}""")
+          buckets: {media: {ownership: none}, shared: {versioning: enabled, ownership: ObjectWriter},
+                    tail: {dialect: minio}}""")
         for bucket in buckets:
             for key, headers in ("public", public), ("revoked", public), ("granted", {}), ("hers", alice):
                 expect(c.put(bucket, key, "x", headers=headers), 200)

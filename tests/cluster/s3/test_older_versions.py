@@ -41,7 +41,7 @@ def tags(c, path):
 
 
 def made(c, name, **kw):
-    ask(c, "PUT", f"/{name}", **kw)
+    c.make_bucket(name, acls=True, **kw)
     ask(c, "PUT", f"/{name}?versioning", ENABLED)
     return f"/{name}"
 
@@ -226,6 +226,7 @@ def test_suspended(c):
 @pytest.mark.after("test_locked")
 def test_raced(c):
     """Many who change tags, ACL and lock of one version at once: the last of each stays"""
+    ask(c, "DELETE", "/locked?ownershipControls", status=204)
     old, _ = put(c, "/locked/race"), put(c, "/locked/race")
     path = f"/locked/race?versionId={old}"
 

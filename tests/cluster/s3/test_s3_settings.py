@@ -33,8 +33,8 @@ def texts(answer, path):
     return [e.text for e in tree(answer).findall(path)]
 
 
-def bucket(c, name, user=None):
-    sub(c, "PUT", f"/{name}", user=user)
+def bucket(c, name, user=None, acls=False):
+    c.make_bucket(name, acls, user=user)
     return f"/{name}"
 
 
@@ -61,7 +61,7 @@ def c():
 
 def test_round_trips(c):
     """Each section: S3's error while it is not set, PUT, GET from another host, DELETE"""
-    b = bucket(c, "trips")
+    b = bucket(c, "trips", acls=True)
     for name, body, absent, put in (
             ("tagging", TAGGING, "NoSuchTagSet", 200), ("cors", CORS, "NoSuchCORSConfiguration", 200),
             ("policy", policy("trips", "*"), "NoSuchBucketPolicy", 204),
@@ -124,7 +124,7 @@ def test_empty_answers(c):
 
 def test_bad_bodies(c):
     """Bad XML, a DTD, over-long bodies, wrong MD5: S3's error, and nothing is set"""
-    b = bucket(c, "bad")
+    b = bucket(c, "bad", acls=True)
     dtd = '<!DOCTYPE t [<!ENTITY e "x">]>'
     for name, good, absent in (("tagging", TAGGING, "NoSuchTagSet"), ("cors", CORS, "NoSuchCORSConfiguration"),
                                ("publicAccessBlock", BLOCK.format(""), "NoSuchPublicAccessBlockConfiguration"),
@@ -200,7 +200,7 @@ def test_minimum_of_transitions(c):
 
 def test_cors(c):
     """Preflights and the headers of actual answers"""
-    b = bucket(c, "cors")
+    b = bucket(c, "cors", acls=True)
     sub(c, "PUT", f"{b}/key", b"x")
     sub(c, "PUT", f"{b}?acl", headers={"x-amz-acl": "public-read"})
     asked = {"Origin": "http://a.example.com", "Access-Control-Request-Method": "GET"}
@@ -334,7 +334,7 @@ def test_variables(c):
 
 def test_acls(c):
     """The two canned ACLs, what they allow, and what blocks them"""
-    b = bucket(c, "acls")
+    b = bucket(c, "acls", acls=True)
     private = sub(c, "GET", f"{b}?acl")
     assert texts(private, "AccessControlList/Grant/Permission") == ["FULL_CONTROL"]
     sub(c, "PUT", f"{b}?acl", private.body)
@@ -373,7 +373,7 @@ def test_acls(c):
 
 def test_object_acls(c):
     """An object with a canned ACL of its own"""
-    sub(c, "PUT", "/born-open", headers={"x-amz-acl": "public-read"})
+    sub(c, "PUT", "/born-open", headers={"x-amz-acl": "public-read", "x-amz-object-ownership": "ObjectWriter"})
     sub(c, "GET", "/born-open", auth=False)
     sub(c, "PUT", "/born-shut", headers={"x-amz-object-ownership": "BucketOwnerEnforced"})
     sub(c, "PUT", "/born-shut?acl", status=400, code="AccessControlListNotSupported",
@@ -383,7 +383,7 @@ def test_object_acls(c):
     sub(c, "PUT", "/unborn", status=400, code="InvalidBucketAclWithObjectOwnership",
         headers={"x-amz-acl": "public-read", "x-amz-object-ownership": "BucketOwnerEnforced"})
     sub(c, "HEAD", "/unborn", status=404)
-    b = bucket(c, "oacl")
+    b = bucket(c, "oacl", acls=True)
     sub(c, "PUT", f"{b}/open", b"x", headers={"x-amz-acl": "public-read", "x-amz-meta-a": "1", "x-amz-tagging": "a=b"})
     sub(c, "PUT", f"{b}/shut", b"x")
     assert sub(c, "GET", f"{b}/open", auth=False).body == b"x"

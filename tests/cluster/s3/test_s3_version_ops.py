@@ -23,7 +23,7 @@ def other(version):
 @pytest.fixture(scope="module")
 def c(shape):
     with running(shape) as c:
-        c.make_bucket(BUCKET)
+        c.make_bucket(BUCKET, acls=True)
         body = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         expect(c.request("PUT", f"/{BUCKET}?versioning", body), 200)
         yield c
@@ -91,7 +91,7 @@ def test_tags(c):
 
 def test_amended(c):
     """An object of a bucket without versions is listed as one while its tags change"""
-    c.make_bucket("plain")
+    c.make_bucket("plain", acls=True)
     for i in range(8):
         expect(c.put("plain", f"k{i}", b"x"), 200)
         expect(c.request("PUT", f"/plain/k{i}?tagging",
