@@ -208,7 +208,7 @@ def test_missing_configuration(work):
         sse = "x-amz-server-side-encryption"
         named = {sse: "aws:kms", f"{sse}-aws-kms-key-id": "arn:aws:kms:disk-key"}
         assert request(c.hosts[0].s3_port, ROOT, "PUT", "/box/named", b"", named)[0] == 200
-        assert expect(c.put("box", "plain", b""), 200).headers[sse] == "aws:kms"
+        assert expect(c.put("box", "plain", b""), 200).headers[sse] == "AES256"
         assert ["access-control-allow-origin" in c.get("box", "a", headers={"origin": origin}).headers
                 for origin in ("https://www.b.test", "https://c.test")] == [True, False]
 

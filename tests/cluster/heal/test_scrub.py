@@ -137,8 +137,15 @@ def test_in_parts(c, store):
     flip(last_part[0])
 
 
-def test_in_index(c, store):
+@pytest.fixture
+def keyless():
+    with stored(drives_per_host=2, pools=[("default", "4+2", f", stripe_unit: {UNIT}")], settings=FILES_ONLY) as both:
+        yield both
+
+
+def test_in_index(keyless):
     """A scrub mends a row and a small chunk that are damaged inside an index"""
+    c, store = keyless
     store.put("row", FILE, headers={"x-amz-meta-note": "a-mark-in-the-row"})
     store.bodies[f"/{B}/inline"] = b"a-mark-in-a-chunk" * 900
     expect(c.put(B, "inline", store.bodies[f"/{B}/inline"]), 200)

@@ -135,9 +135,11 @@ def test_digests(algorithm):
         c.write_config(c.hosts[0])
         c.start()
 
-    with running("1 host", drives_per_host=1, pool="1+0", cipher_keys=("k1", "k2")) as c:
+    with running("1 host", drives_per_host=1, pool="1+0") as c:
         c.make_bucket(B)
         clear = expect(c.put(B, "clear", b"other"), 200).headers["ETag"].strip('"')
+        c.stop()
+        start("k1", "k2")
         uploads = {}
         for name, how, read in KINDS:
             etag = expect(c.put(B, name, b"4711", headers=how | {header: checksum}), 200).headers["ETag"]

@@ -456,7 +456,7 @@ def test_from_a_cloud(work):
             "data": 2, "secrets": 0}
         d.restore(new)
         assert {key: encryption(new, "secrets", key) for key in lost} == lost
-        assert encryption(new, "data", "k") == (None, None)
+        assert new.head("data", "k").headers["x-kofn-encrypted-by-default"]
 
 
 @real_minio.needed

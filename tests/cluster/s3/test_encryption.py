@@ -68,7 +68,7 @@ def test_nothing_in_clear(c):
     assert open_upload.complete().status == 200
     assert expect(c.get(B, "open", host=1), 200).body == of(6 * MIB) + of(2000)
     expect(c.request("DELETE", f"/{B}?encryption"), 204)
-    assert "x-amz-server-side-encryption" not in expect(c.put(B, "clear/again", b"x"), 200).headers
+    assert "x-kofn-encrypted-by-default" in expect(c.put(B, "again", b"x"), 200).headers
 
 
 @pytest.mark.after("test_nothing_in_clear")

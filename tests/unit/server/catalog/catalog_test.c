@@ -240,7 +240,11 @@ Test(catalog, a_plan_changes_only_what_differs) {
           "change a policies=;change root quota={bytes: 1GiB};");
   plan_is("users: {a: {policies: p, create_buckets: true}}", false,
           "change a create_buckets=true;");
-  plan_is("buckets: {new: {versioning: off}}", false, "create new owner=root;");
+  plan_is("buckets: {new: {versioning: off}}", false,
+          "create new owner=root ownership=BucketOwnerEnforced;");
+  plan_is("buckets: {new: {ownership: none}, void: {ownership: none}}", false,
+          "create new owner=root;");
+  plan_is("buckets: {new: {acl: public-read}}", false, "create new owner=root acl=public-read;");
 }
 
 static const char busy_cluster[] =

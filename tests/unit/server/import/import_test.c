@@ -92,7 +92,7 @@ Test(import, settings_that_kofn_lacks_are_named) {
       {"acl",
        "<A><Owner><ID>o</ID></Owner><AccessControlList><Grant><Grantee><URI>s3/LogDelivery</URI>"
        "</Grantee><Permission>WRITE</Permission></Grant></AccessControlList></A>",
-       "{}", "grants: `LogDelivery`"},
+       "{'ownership': 'none'}", "grants: `LogDelivery`"},
       {"website", "<ListBucketResult><Name>b</Name></ListBucketResult>", "{}", ""},
       {"replication", "<R><Rule/></R>", "{}", "replication rules"}};
   JSON *names = json_of("['hook']");
