@@ -6,8 +6,8 @@
  * A page of another origin cannot send PUT or DELETE, because the console allows no preflight. */
 #include "config/base/invariant.h"
 #include "config/config.h"
+#include "server/access/exposure.h"
 #include "server/console/op.h"
-#include "server/identity/exposure.h"
 #include "server/identity/sts/tokens.h"
 
 #define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */

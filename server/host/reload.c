@@ -5,12 +5,12 @@
 
 #include "config/config.h"
 #include "config/words.h"
+#include "server/access/exposure.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
 #include "server/host/restart.h"
 #include "server/host/root_file.h"
 #include "server/host/services.h"
-#include "server/identity/exposure.h"
 #include "server/identity/users.h"
 #include "server/keys/retire.h"
 #include "server/replicate/rules.h"

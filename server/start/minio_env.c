@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "server/identity/exposure.h"
+#include "server/access/exposure.h"
 #include "server/s3/request/params.h"
 #include "server/start/minio_value.h"
 #include "server/start/minio_variables.h"

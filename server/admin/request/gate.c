@@ -6,11 +6,11 @@
 #include "config/base/hex.h"
 #include "config/base/invariant.h"
 #include "config/config.h"
+#include "server/access/exposure.h"
 #include "server/access/sigv4.h"
 #include "server/admin/request/local_token.h"
 #include "server/host/services.h"
 #include "server/http/token.h"
-#include "server/identity/exposure.h"
 #include "server/identity/users.h"
 #include "server/throttle/throttle.h"
 

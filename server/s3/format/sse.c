@@ -200,7 +200,7 @@ enum s3_error s3_sse_read(const struct config *s, const struct http_header *head
   return refused;
 }
 
-/* ---- as it is stored: "AES256 HASH NAME[ default]", "aws:kms HASH NAME", "client SALT HASH" ---- */
+/* ---- as stored: "AES256 HASH NAME[ default]", "aws:kms HASH NAME", "client SALT HASH" ---- */
 
 static void client_hash(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                         uint8_t out[SHA256_LEN]) {

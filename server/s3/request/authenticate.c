@@ -10,9 +10,9 @@
 
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "server/access/exposure.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
-#include "server/identity/exposure.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users_refusal.h"
 #include "server/s3/request/answer.h"

@@ -1,4 +1,4 @@
-"""test_exposure.py: passwords that everybody knows, or that travel in the clear, work only in private networks."""
+"""test_exposure.py: passwords that are publicly known, or that travel in the clear, work only in private networks."""
 import pytest
 
 from forms import multipart, policy_of, post, sign_v2

@@ -1,4 +1,4 @@
-"""test_defaults.py: what new objects and buckets get if nobody chooses: encryption, no ACLs and no sniffing."""
+"""test_defaults.py: what new objects and buckets get by default: encryption, no ACLs and no sniffing."""
 import datetime
 import hashlib
 import json
@@ -141,9 +141,9 @@ def test_new_bucket_has_no_acls(c):
         expect(c.request("PUT", "/by-s3/k?acl", headers={"x-amz-acl": acl}), 200)
     own = c.request("GET", "/by-s3/k?acl").body
     expect(c.request("PUT", "/by-s3/k?acl", own), 200)
-    everybody = (b"<Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee>"
+    all_users = (b"<Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee>"
                  b"<Permission>READ</Permission></Grant></AccessControlList>")
-    expect(c.request("PUT", "/by-s3/k?acl", own.replace(b"</AccessControlList>", everybody)), 400)
+    expect(c.request("PUT", "/by-s3/k?acl", own.replace(b"</AccessControlList>", all_users)), 400)
     expect(c.get("by-s3", "k", auth=False), 403)
 
 

@@ -2,8 +2,8 @@
  *
  * A network is private if the Internet does not route its addresses. The address is the client's,
  * also behind a trusted proxy (server/http/origin.h). The refusals are static messages, or NULL. */
-#ifndef KOFN_SERVER_IDENTITY_EXPOSURE_H
-#define KOFN_SERVER_IDENTITY_EXPOSURE_H
+#ifndef KOFN_SERVER_ACCESS_EXPOSURE_H
+#define KOFN_SERVER_ACCESS_EXPOSURE_H
 
 #include "server/http/origin.h"
 

@@ -1,5 +1,5 @@
 /* exposure.c: see exposure.h. */
-#include "server/identity/exposure.h"
+#include "server/access/exposure.h"
 
 #include "config/config.h"
 
@@ -20,7 +20,7 @@ bool exposure_secret_is_public(const char *secret) {
 
 const char *exposure_refuse_key(const struct http_origin *origin, const char *secret) {
   if (!exposure_secret_is_public(secret) || is_private(origin)) return nullptr;
-  return "This access key has a default password that everybody knows, so it is accepted only from "
+  return "This access key has a publicly known default password, so it is accepted only from "
          "loopback and private addresses. Give it another secret.";
 }
 
