@@ -164,6 +164,8 @@ def walk(s3, bucket, exact=True):
             facts = {name: got.get(name) for name in (
                 "ContentType", "CacheControl", "ServerSideEncryption", "ObjectLockMode", "ObjectLockRetainUntilDate",
                 "ObjectLockLegalHoldStatus", *["ETag"] * exact)}
+            if "x-kofn-encrypted-by-default" in got["ResponseMetadata"]["HTTPHeaders"]:
+                facts["ServerSideEncryption"] = None  # Each side has its own default.
             facts["metadata"] = {k.lower(): v for k, v in got["Metadata"].items() if exact or "kofn" not in k.lower()}
             facts["bytes"] = hashlib.sha256(got["Body"].read()).hexdigest()
             tags = s3.get_object_tagging(**place)["TagSet"] if got.get("TagCount") else []
