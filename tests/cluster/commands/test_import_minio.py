@@ -164,6 +164,8 @@ def version_of(s3, bucket, entry):
     at = {"Bucket": bucket, "Key": entry["Key"], "VersionId": entry["VersionId"]}
     got = s3.get_object(**at, ChecksumMode="ENABLED")
     seen = {name: got.get(name) for name in HEADERS}
+    if "x-kofn-encrypted-by-default" in got["ResponseMetadata"]["HTTPHeaders"]:
+        seen["ServerSideEncryption"] = None  # The source had none.
     seen["bytes"] = hashlib.sha256(got["Body"]._raw_stream.read()).hexdigest()
     seen["tags"] = sorted(map(str, s3.get_object_tagging(**at)["TagSet"]))
     count = int(entry["ETag"].strip('"').partition("-")[2] or 0)
