@@ -432,6 +432,7 @@ def test_heal_move_rescue(c):
     eventually("the heal", lambda: all([r.get("version_id") for r in s.get("rows", ())] == [IDS[0]] for s in json.loads(
         c.hosts[0].request_admin("GET", "/admin/v1/where?bucket=moved&key=late")[1])["slots"]))
     assert not any(c.stop()), said
-    rescued = Rescue([d for h in c.hosts for d in h.drives], "--bucket", "moved", "--versions")
+    rescued = Rescue([d for h in c.hosts for d in h.drives], "--config", c.hosts[0].config, "--bucket", "moved",
+                     "--versions")
     assert [line["version"] for line in rescued.lines] == [*IDS[::-1], IDS[0]]
     assert [line["data"].decode() for line in rescued.lines] == [*IDS[::-1], "late"]

@@ -200,7 +200,7 @@ REFUSED = [
     "PUT s x-amz-meta-snowball-auto-extract:true x-amz-write-offset-bytes:4 x-minio-source-etag:abc x-minio-meta-a:1",
     "PUT s x-minio-source-mtime:2020-01-01T00:00:00Z x-minio-source-replication-request:true annotation=",
     f"PUT s x-minio-source-replication-check:true x-minio-fanout-list:x {SSE}-context:eyJhIjoiYiJ9",
-    "GET s x-minio-extract:true x-minio-source-deletemarker:true lambdaArn=x annotation=",
+    "GET s x-minio-extract:true x-minio-source-deletemarker:true lambdaArn=x annotation=&annotationName=a",
     "POST s lambdaArn=x select= restore=",
     "DELETE s x-minio-force-delete:true x-minio-source-deletemarker:true x-minio-source-mtime:x annotation=",
     "GET / events=s3:ObjectCreated:* ping=10&prefix= minio-inventory=&continuation-token= qos= qos-metrics= session=",
