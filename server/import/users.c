@@ -199,7 +199,9 @@ static void export_read(struct export *e, const char *secret_key) {
   json_object_foreach(e->files[GROUPS], name, value) group_add(e, name, value);
   json_object_foreach(e->files[USERS], name, value) user_add(e, name, value);
   json_object_foreach(e->files[ACCOUNTS], name, value) account_add(e, name, value);
-  if (e->root)
+  if (e->root && !secret_key)
+    import_put(e->f, catalog_entries(e->f->named, CATALOG_KEYS), e->root, json_true());
+  else if (e->root)
     entry_add(e, CATALOG_KEYS, e->root,
               json_pack("{s:s, s:s, s:s}", "user", S3_ROOT_NAME, "name", "MinIO's root",
                         "secret_key", secret_key));

@@ -12,7 +12,8 @@
  * ERR_CORRUPT and -ENOMEM. */
 _must_check_ int import_users_read(struct import_found *f, struct slice archive,
                                    const char *access_key, const char *secret_key);
-/* Does the same with an object of the parsed files, by their names without folder and ".json". */
+/* Does the same with an object of the parsed files, by their names without folder and ".json".
+ * If `secret_key` is NULL, root's pair becomes no key, and only identifies its service accounts. */
 _must_check_ int import_users_take(struct import_found *f, const json_t *files,
                                    const char *access_key, const char *secret_key);
 

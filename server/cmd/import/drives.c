@@ -106,7 +106,8 @@ static bool root_is_disabled(const struct import_run *r) {
   return access[0] && strcmp(access, "on") != 0;
 }
 
-void import_drives_users_read(struct import_run *r) {
+/* The drives cannot confirm the variables that name root's key pair, so no key is made of them. */
+_waits_ void import_drives_users_read(struct import_run *r) {
   json_auto_t *files = json_object();
   const char *root = text_or_null(r->profile, "access_key");
   struct config_error e;
@@ -126,12 +127,13 @@ void import_drives_users_read(struct import_run *r) {
        p++)
     if (!json_object_get(policies, p->name))
       json_object_set_new(policies, p->name, json_loads(p->document, 0, nullptr));
-  r->knows_users =
-      import_users_take(&r->found, files, root, text_of(r->profile, "secret_key")) == 0;
-  if (!root && !root_is_disabled(r))
+  r->knows_users = import_users_take(&r->found, files, root, nullptr) == 0;
+  if (root && import_target_knows_pair(r))
+    r->needs.has_root_pair = !catalog_entry(r->cluster, CATALOG_KEYS, root);
+  else if (!r->watch && !root_is_disabled(r))
     import_note(&r->found, CATALOG_USERS, "root",
-                "its key pair is not on the drives; run the command with MINIO_ROOT_USER, "
-                "MINIO_ROOT_PASSWORD and MinIO's other variables");
+                "its key pair is not on the drives. If clients use it, add it with `kofn key "
+                "create root --dialect minio --access-key NAME --secret-file FILE`");
 }
 
 /* A forgotten key must stop the run, because the versions that it skips could not be put beneath

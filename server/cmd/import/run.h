@@ -94,7 +94,7 @@ _must_check_ int import_drives_buckets_list(struct import_run *r, json_t *names)
 _must_check_ int import_drives_setting_read(struct import_run *r, const char *bucket,
                                             const char *file, struct byte_writer *text,
                                             bool *ret_known);
-void import_drives_users_read(struct import_run *r);
+_waits_ void import_drives_users_read(struct import_run *r);
 /* Fills r->needs.variables. */
 _must_check_ int import_drives_config_read(struct import_run *r);
 /* These do nothing for another source. The first fails if MinIO has written meanwhile, and the

@@ -289,13 +289,14 @@ static _waits_ int export_ask(struct import_run *r, const char *key, struct remo
   return CMD_OK;
 }
 
-/* Only root's own key pair shows that MinIO still has it. */
+/* A run that does not know MinIO's root cannot tell which of root's keys MinIO still has. */
 static void root_keys_spare(struct import_run *r) {
-  const json_t *own =
-      catalog_entry(r->found.catalog, CATALOG_KEYS, text_of(r->profile, "access_key"));
+  const char *access_key = text_of(r->profile, "access_key");
+  const json_t *own = catalog_entry(r->found.catalog, CATALOG_KEYS, access_key);
   const char *name;
   json_t *key;
   if (strcmp(text_of(own, "user"), S3_ROOT_NAME) == 0) return;
+  if (r->volume && !own && catalog_entry(r->found.named, CATALOG_KEYS, access_key)) return;
   json_object_foreach(catalog_entries(r->cluster, CATALOG_KEYS), name, key) {
     if (strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0)
       import_put(&r->found, catalog_entries(r->found.named, CATALOG_KEYS), name, json_true());

@@ -168,6 +168,12 @@ def file_hashes(*folders):
             for folder in folders for path in (folder, *folder.rglob("*"))}
 
 
+def add_root_pair(c, work):
+    """An import of drives leaves this to the operator."""
+    (work / "root.secret").write_text(ROOT[1])
+    kofn(c, "key", "create", "root", "--dialect", "minio", "--access-key", ROOT[0], "--secret-file", work / "root.secret")
+
+
 def import_drives(c, work, *words, ends=0, **variables):
     """Runs the command with MinIO's variables."""
     env = {"HOME": work, "MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1], **KMS, **variables}

@@ -1,8 +1,10 @@
 """test_import_drive_formats.py: `kofn import --from-drives` on made-up drives, with old formats and bad files."""
+import base64
 import concurrent.futures
 import hashlib
 import json
 import os
+import shutil
 import uuid
 
 import pytest
@@ -10,10 +12,10 @@ import pytest
 import madmin
 import minio_files as files
 from minio_files import ABC_SHARD, DATA_DIR, INTERNAL, fs_json, marker, record, xl_meta
-from minio_volume import import_drives, noise
+from minio_volume import add_root_pair, import_drives, noise
 from program import kofn
 from real_minio import ROOT, SECRET, request
-from wire import expect, running, xml_of
+from wire import eventually, expect, running, xml_of
 
 pytestmark = pytest.mark.slow
 
@@ -151,6 +153,25 @@ def test_grants_no_rights_in_silence(c, work):
     report = import_drives(c, work, drive, ends=1, MINIO_ROOT_USER="disabled")
     assert "root's keys are not imported" in report and "guarded/policy.json" in report
     assert request(c.hosts[0].s3_port, ("disabled", ROOT[1]), "GET", "/guarded/key")[0] == 403
+
+
+def test_variables_become_no_key_of_root(c, work):
+    """They only tell whose service accounts are root's. A key that an operator adds stays."""
+    claims = base64.urlsafe_b64encode(b'{"sa-policy": "inherited-policy"}').decode().rstrip("=")
+    account = ".minio.sys/config/iam/service-accounts/of-root/identity.json"
+    drive = files.write(work / "data", FS | {".minio.sys/format.json": {"format": "fs", "id": "other"}, account: {
+        "credentials": {"secretKey": SECRET, "parentUser": ROOT[0], "sessionToken": f"a.{claims}.b"}}})
+
+    def works():
+        return [request(c.hosts[0].s3_port, (key, SECRET), "GET", "/")[0] == 200 for key in (ROOT[0], "of-root")]
+
+    assert "kofn key create root" in import_drives(c, work, drive)
+    assert works() == [False, True] and ROOT[0] not in kofn(c, "key", "list")
+    add_root_pair(c, work)
+    shutil.rmtree((drive / account).parent)
+    assert "kofn key create root" not in import_drives(c, work, drive, "--delete")
+    eventually("the account is gone", lambda: works() == [True, False])
+    kofn(c, "key", "rm", ROOT[0])
 
 
 def test_refuses_wrong_directories(c, work):

@@ -42,6 +42,7 @@ def read_only(folder):
 def check_import(c, work, drives, expected):
     """Returns the report of the import."""
     before = file_hashes(work / "drives")
+    volume.add_root_pair(c, work)
     assert "It fits" in import_drives(c, work, *drives, "--plan")
     report = import_drives(c, work, *drives)
     found = volume.walk(c.hosts[0].s3_port)
