@@ -6,6 +6,7 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/alloc.h"
@@ -21,8 +22,7 @@
 #define PARITY "MINIO_STORAGE_CLASS_STANDARD"
 #define CORS "MINIO_API_CORS_ALLOW_ORIGIN"
 #define WEBHOOK "MINIO_NOTIFY_WEBHOOK_"
-#define SET_DRIVES_MAX 16    /* in one erasure set of MinIO */
-#define DEFAULT_PARITY_MAX 2 /* of config_for_dirs */
+#define SET_DRIVES_MAX 16 /* in one erasure set of MinIO */
 
 static const struct setting {
   const char *name;  /* A * at its end stands for the name of a target. */
@@ -102,20 +102,27 @@ static void differences_note(json_t *old, json_t *now, const char *words,
 
 /* ---- the pool ---- */
 
-/* Returns 0 if there is none, if MinIO could not have it, or if the variable overrides it. */
-static unsigned parity_of(const struct minio_stored *stored, unsigned drives) {
-  const char *text = text_in(stored->variables, PARITY);
-  if (!text || is_given(PARITY) || fnmatch("EC:[0-9]*", text, 0) != 0) return 0;
+/* Returns -1 if there is no text, or if MinIO would refuse it. */
+static int parity_parse(const char *text, unsigned drives) {
+  if (!text || fnmatch("EC:[0-9]*", text, 0) != 0) return -1;
   const unsigned long parity = strtoul(text + strlen("EC:"), nullptr, 10);
-  return parity <= MIN(drives, SET_DRIVES_MAX) / 2 ? (unsigned)parity : 0;
+  return parity <= MIN(drives, SET_DRIVES_MAX) / 2 ? (int)parity : -1;
 }
 
+static int parity_stored(const struct minio_stored *stored, unsigned drives) {
+  return is_given(PARITY) ? -1 : parity_parse(text_in(stored->variables, PARITY), drives);
+}
+
+/* Up to five drives, MinIO's default is also kofn's. */
 static void pool_choose(struct minio_stored *stored, unsigned drives) {
-  const unsigned parity = parity_of(stored, drives);
-  const bool chooses =
-      parity > DEFAULT_PARITY_MAX && !getenv("KOFN_POOLS_0_K") && !getenv("KOFN_POOLS_0_M");
-  stored->k = chooses ? (int)(MIN(drives, SET_DRIVES_MAX) - parity) : 0;
-  stored->m = chooses ? (int)parity : 0;
+  _cleanup_(minio_value_free) struct minio_value given = {""};
+  int parity = minio_value_read(PARITY, &given, &(struct config_error){""}) == 0 && given.text
+                   ? parity_parse(given.text, drives)
+                   : parity_stored(stored, drives);
+  if (parity < 0 && drives >= 6) parity = drives >= 8 ? 4 : 3;
+  const bool chooses = parity >= 0 && !getenv("KOFN_POOLS_0_K") && !getenv("KOFN_POOLS_0_M");
+  stored->k = chooses ? (int)MIN(drives, SET_DRIVES_MAX) - parity : 0;
+  stored->m = chooses ? parity : 0;
 }
 
 /* ---- kofn's copy ---- */
@@ -180,10 +187,7 @@ static void copy_take_if_newer(const char *volume, struct minio_stored *newest) 
 }
 
 static bool any_is_formatted(const struct dirs *volumes) {
-  static const char mark[] = VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK;
-  for (unsigned i = 0; i < volumes->count; i++)
-    if (access(path_in(volumes->paths[i], mark).text, F_OK) == 0) return true;
-  return false;
+  return dirs_first_holding(volumes, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK);
 }
 
 /* Formatted drives without a record may have clients' writes. */
@@ -220,6 +224,19 @@ void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start
                      "effect only if you set them as variables",
                      notes);
   s.has_served = served;
+  s.is_beside_minio = true;
+  *ret = s;
+}
+
+void minio_stored_settle_pool(const struct dirs *volumes, bool as_minio, struct minio_stored *ret) {
+  struct minio_stored s = {.is_first = !dirs_first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK)};
+  struct minio_stored copy = {0};
+  for (unsigned i = 0; i < volumes->count; i++) copy_take_if_newer(volumes->paths[i], &copy);
+  if (s.is_first && as_minio) pool_choose(&s, volumes->count);
+  if (!s.is_first) s = (struct minio_stored){.k = copy.k, .m = copy.m};
+  s.serial = copy.serial + s.is_first;
+  if (s.k || copy.variables) s.variables = json_object();
+  minio_stored_free(&copy);
   *ret = s;
 }
 
@@ -234,6 +251,8 @@ int minio_stored_save(const struct minio_stored *stored, const struct config *s)
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct path drive = path_in(self->drives[i].path, "");
     const char *dir = dirname(drive.text);
+    const struct path hidden = path_in(dir, VOLUME_BESIDE_MINIO);
+    if (!stored->is_beside_minio) mkdir(dir = hidden.text, 0755);
     json_auto_t *there = json_load_file(path_in(dir, COPY_FILE).text, 0, nullptr);
     const int err = json_equal(there, doc) ? 0 : json_file_replace_as(dir, COPY_FILE, doc, 0600);
     if (result < 0) result = err;
@@ -282,7 +301,7 @@ int minio_stored_finish(const struct minio_stored *stored, struct config *s,
   const json_t *variables = minio_stored_variables(stored);
   const char *user = text_in(variables, MINIO_STORED_ROOT_USER);
   const char *password = text_in(variables, MINIO_STORED_ROOT_PASSWORD);
-  const unsigned parity = parity_of(stored, config_self(s)->drive_count);
+  const unsigned parity = (unsigned)MAX(parity_stored(stored, config_self(s)->drive_count), 0);
   if (parity > s->pools[0].m && !stored->has_served)
     return start_refuse(ret_error,
                         "MinIO's stored parity is EC:%u, but %s the pool %u+%u. %s, or accept less "

@@ -19,17 +19,19 @@ struct minio_stored {
   json_t *variables; /* NULL: nothing is known */
   bool applies;
   json_int_t serial;
-  /* The pool that the stored parity has chosen, which is fixed once the drives are formatted. With
-   * k = 0, the number of drives chooses. */
+  /* The pool with MinIO's parity, which is fixed once the drives are formatted. With k = 0, it is
+   * kofn's default for the number of drives. */
   int k, m;
   bool is_first; /* The drives are not formatted yet. */
-  bool has_served;
+  bool has_served, is_beside_minio;
 };
 
 /* Combines kofn's copy with `found`, which has all of config.json, or is NULL if that cannot be
  * read. It only reads the volumes. */
 void minio_stored_settle(const struct dirs *volumes, json_t *found, struct start_notes *notes,
                          struct minio_stored *ret);
+/* Does the same for volumes that MinIO has not used, whose copy has only the pool. */
+void minio_stored_settle_pool(const struct dirs *volumes, bool as_minio, struct minio_stored *ret);
 /* Writes the copy beside each drive of `s` that lacks it. Succeeds if one has it durably. */
 _must_check_ int minio_stored_save(const struct minio_stored *stored, const struct config *s);
 void minio_stored_free(struct minio_stored *stored);

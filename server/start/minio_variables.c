@@ -26,8 +26,8 @@ static const char no_audit[] =
     "kofn does not send logs to an external service; set KOFN_SERVER_ACCESS_LOG and "
     "KOFN_SERVER_AUDIT_LOG instead, and collect those files";
 static const char less_parity[] =
-    "must be EC:N with no more parity than the pool has; choose the pool with KOFN_POOLS_0_K and "
-    "KOFN_POOLS_0_M before the first start, or remove the variable";
+    "must be EC:N with no more parity than the pool has. The first start fixes the pool, with up "
+    "to half of the drives as parity unless KOFN_POOLS_0_K and KOFN_POOLS_0_M choose it";
 
 /* clang-format off */
 const struct minio_variable minio_variables[] = {

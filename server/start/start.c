@@ -58,10 +58,9 @@ static void trial_dirs_list(const char *trial_dir, unsigned count, struct dirs *
 static int words_check(const struct start *st, enum dirs_use use) {
   const struct start_options *o = st->options;
   if (!o->trial_dir && use != DIRS_BESIDE_MINIO) return 0;
-  for (unsigned i = 0; !o->trial_dir && i < st->dirs.count; i++)
-    if (access(path_in(st->dirs.paths[i], VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK).text,
-               F_OK) == 0)
-      return 0;
+  if (!o->trial_dir &&
+      dirs_first_holding(&st->dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK))
+    return 0;
   for (unsigned i = 0; i < o->dir_count; i++)
     if (o->dirs[i][0] && !strchr(o->dirs[i], '{') && access(o->dirs[i], F_OK) < 0 &&
         errno == ENOENT)
@@ -236,6 +235,8 @@ int start_config(const struct start_options *options, struct start_notes *notes,
   struct start st = {options, notes, ret_error, .container = container && container[0]};
   int err = start_dirs(&st);
   if (err == 0 && st.minio_volumes) start_stored(&st);
+  if (err == 0 && !st.minio_volumes && st.drives.count > 0)
+    minio_stored_settle_pool(&st.dirs, st.minio, &st.stored);
   const struct dirs *drives = st.drives.count > 0 ? &st.drives : &st.dirs;
   if (err == 0)
     err = config_for_dirs_adjusted(drives->paths, drives->count, start_adjust, &st, ret_config,

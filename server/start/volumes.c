@@ -102,7 +102,7 @@ static bool holds(const char *dir, const char *name, struct stat *ret_stat) {
   return stat(path_in(dir, name).text, ret_stat) == 0;
 }
 
-static const char *first_holding(const struct dirs *dirs, const char *name) {
+const char *dirs_first_holding(const struct dirs *dirs, const char *name) {
   struct stat st;
   for (unsigned i = 0; i < dirs->count; i++)
     if (holds(dirs->paths[i], name, &st)) return dirs->paths[i];
@@ -141,20 +141,20 @@ static bool minio_find_below(const char *dir, char ret_dir[PATH_MAX]) {
 }
 
 static enum dirs_use dirs_use_of(const struct dirs *dirs) {
-  if (first_holding(dirs, DRIVE_MARK)) return DIRS_DRIVES;
-  if (first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK))
+  if (dirs_first_holding(dirs, DRIVE_MARK)) return DIRS_DRIVES;
+  if (dirs_first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE "/" DRIVE_MARK))
     return DIRS_BESIDE_MINIO;
-  if (first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK)) return DIRS_VOLUMES;
-  if (first_holding(dirs, MINIO_SYSTEM) ||
-      first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE))
+  if (dirs_first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK)) return DIRS_VOLUMES;
+  if (dirs_first_holding(dirs, MINIO_SYSTEM) ||
+      dirs_first_holding(dirs, VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE))
     return DIRS_BESIDE_MINIO;
-  return first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES : DIRS_NEW;
+  return dirs_first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES : DIRS_NEW;
 }
 
 int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_error *ret_error) {
   const enum dirs_use use = dirs_use_of(dirs);
   const bool is_first_start =
-      use != DIRS_BESIDE_MINIO && !first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK);
+      use != DIRS_BESIDE_MINIO && !dirs_first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK);
   struct stat st;
   for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
@@ -210,7 +210,7 @@ static int refuse_volume(struct config_error *e, const char *dir, int err) {
 int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,
                  struct config_error *ret_error) {
   /* A host that has data starts without a disk that has failed. */
-  const bool in_use = first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
+  const bool in_use = dirs_first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
   for (unsigned i = 0; i < volumes->count; i++) {
     char *path;
     if (!volumes->paths[i][0]) return start_refuse(ret_error, "a directory's name is empty");
@@ -225,7 +225,7 @@ int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,
 /* If the volume with the state is away, the host begins another beside a drive that has data.
  * Should the first come back, the one that was written last is right. */
 char *volumes_state_dir(const struct dirs *volumes) {
-  const char *chosen = first_holding(volumes, VOLUME_STATE);
+  const char *chosen = dirs_first_holding(volumes, VOLUME_STATE);
   time_t newest = 0;
   struct stat st;
   for (unsigned i = 0; i < volumes->count; i++) {
@@ -233,7 +233,7 @@ char *volumes_state_dir(const struct dirs *volumes) {
     newest = st.st_mtime;
     chosen = volumes->paths[i];
   }
-  if (!chosen) chosen = first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
+  if (!chosen) chosen = dirs_first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
   char *dir = realpath(chosen ? chosen : volumes->paths[0], nullptr), *path = nullptr;
   if (dir && asprintf(&path, "%s/" VOLUME_STATE, dir) < 0) path = nullptr;
   free(dir);

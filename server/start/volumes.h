@@ -37,6 +37,8 @@ struct dirs {
 /* Appends what `word` stands for: /data{1...4} is four directories. */
 _must_check_ int dirs_add(struct dirs *dirs, const char *word, struct config_error *ret_error);
 void dirs_free(struct dirs *dirs);
+/* Returns the first directory in which the path `name` exists, or NULL. */
+const char *dirs_first_holding(const struct dirs *dirs, const char *name);
 
 enum dirs_use { DIRS_NEW, DIRS_DRIVES, DIRS_VOLUMES, DIRS_BESIDE_MINIO };
 /* Finds out how kofn has used the directories, without changing them. Refuses a directory inside

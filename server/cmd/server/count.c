@@ -20,8 +20,6 @@ struct count {
   struct minio_volume *volume;
   struct ledger ledger;
   struct copy_progress all, to_copy;
-  uint64_t better_protected; /* versions with more parity than the pool has */
-  unsigned parity_max;
   bool only_counts;
   unsigned settle_waits;
 };
@@ -49,10 +47,6 @@ int volumes_open_reader(const struct dirs *volumes, unsigned flags,
 }
 
 /* ---- one key ---- */
-
-static const struct profile *pool_of(const struct attempt *a) {
-  return &a->move->map->pools[a->move->map->pool_default].profile;
-}
 
 static void version_name(const struct count *c, const struct minio_key *key,
                          const struct minio_version *v, const char *finding, const char *why) {
@@ -87,10 +81,6 @@ static void key_count(struct count *c, const struct minio_key *key) {
   for (const struct minio_version *v = key->versions; v && v < key->versions + key->count; v++) {
     const struct copy_candidate version = move_candidate(key, v);
     const bool is_new = !ledger_has(&c->ledger, &version);
-    const unsigned parity =
-        v->size && !v->problem && v->k ? c->volume->sets[v->set].width - v->k : 0;
-    c->better_protected += parity > pool_of(c->attempt)->m;
-    c->parity_max = MAX(c->parity_max, parity);
     c->all.versions++;
     c->all.bytes += v->size;
     c->to_copy.versions += is_new;
@@ -159,16 +149,6 @@ static int directories_check(const struct count *c, struct config_error *e) {
                     had, given);
 }
 
-/* MinIO's default grows with the number of drives, and kofn's does not. */
-static void parity_warn(const struct count *c) {
-  const struct attempt *a = c->attempt;
-  if (a->record.served || 2 * c->better_protected <= c->all.versions) return;
-  move_say(a, LOG_WARN,
-           "note: MinIO's objects survive the loss of up to %u drives, and kofn's pool of %u+%u "
-           "that of %u. KOFN_POOLS_0_K and KOFN_POOLS_0_M choose another pool at the first start",
-           c->parity_max, pool_of(a)->k, pool_of(a)->m, pool_of(a)->m);
-}
-
 static void on_notice(struct import_watch *watch, const char *finding, const json_t *item) {
   findings_add(container_of(watch, struct count, watch)->attempt, finding, item);
 }
@@ -186,7 +166,6 @@ int count_run(struct attempt *a) {
   if (err == 0) err = minio_buckets_list(c.volume, buckets, &e);
   json_object_foreach(buckets, bucket, unused) if (err == 0) err = bucket_count(&c, bucket, &e);
   if (err == 0) import_notices_watch(c.volume, &c.watch);
-  if (err == 0) parity_warn(&c);
   if (err != 0) move_say(a, LOG_ERROR, "%s", e.text);
   minio_volume_close(c.volume);
   a->shared->counted = c.all;

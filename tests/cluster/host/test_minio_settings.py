@@ -106,8 +106,9 @@ def test_stored_settings_outlive_minios_files_and_two_drives(work):
 @real_minio.needed
 def test_pool_stays_when_minio_changes_its_parity(work):
     host = Swapped(work, "data{1...6}")
-    with host.minio():
+    with host.minio() as minio:
         objects = fill_box({"a": b"text"})
+        minio.mc("admin", "config", "set", "m", "storage_class", "standard=EC:2")
     with host.serving():
         assert "pool default: 4+2" in host.log_text() and "parity is EC" not in host.log_text()
     with host.minio() as minio:

@@ -440,13 +440,19 @@ def test_volume_restored_from_tar(work):
     assert "bucket gone: it was deleted in kofn, and MinIO has new objects" in host.refusal()
 
 
-def test_less_parity_than_minios_default_is_named(work):
-    host = Swapped(work, "data{1...6}", TMPDIR=str(work))
+def test_eight_drives_survive_the_loss_of_four(work):
+    host = Swapped(work, "data{1...8}", TMPDIR=str(work))
     with host.minio():
-        fill_box({"key": b"1"})
-    assert "up to 3 drives, and kofn's pool of 4+2" in host.run("minio", "check", work / host.volumes)
-    host.env |= {"KOFN_POOLS_0_K": "3", "KOFN_POOLS_0_M": "3"}
-    assert "note" not in host.run("minio", "check", work / host.volumes)
+        objects = fill_box({f"key{n}": bytes([n]) * 300_000 for n in range(8)})
+    assert "a pool of 4+4" in host.run("minio", "check", work / host.volumes)
+    with host.serving():
+        host.run("minio", "remove")
+    for number in range(1, 5):
+        shutil.rmtree(work / f"data{number}")
+        (work / f"data{number}").mkdir()
+    with host.started():
+        eventually("the host serves", lambda: host.ready("read"))
+        assert contents() == objects
 
 
 def test_a_rejected_conflict_does_not_return(work):

@@ -48,8 +48,23 @@ static int start(const char *path, const char *address) {
   static struct start_notes notes;
   config_free(TAKE(config));
   dirs_free(&dirs);
-  return start_config(&(struct start_options){&dir, 1, address, .ret_minio_volumes = &dirs}, &notes,
-                      &config, &error);
+  struct minio_stored stored;
+  int err = start_config(
+      &(struct start_options){&dir, 1, address, .ret_stored = &stored, .ret_minio_volumes = &dirs},
+      &notes, &config, &error);
+  if (err == 0) err = minio_stored_save(&stored, config);
+  minio_stored_free(&stored);
+  return err;
+}
+
+static void check_pool(const char *path, unsigned k, unsigned m) {
+  cr_assert_eq(start(path, nullptr), 0, "%s", error.text);
+  cr_assert(config->pools->k == k && config->pools->m == m, "%s is %u+%u", path, config->pools->k,
+            config->pools->m);
+}
+
+static void drive_pretend_formatted(unsigned i) {
+  file_write(path_in(config_self(config)->drives[i].path, DRIVE_MARK).text, "");
 }
 
 Test(start, ranges_expand_in_order) {
@@ -79,6 +94,40 @@ Test(start, a_volume_holds_drive_and_state) {
   cr_assert_eq(start("data", nullptr), 0, "%s", error.text);
   cr_assert(strstr(config_self(config)->drives[0].path, "data/" VOLUME_DRIVE));
   cr_assert(strstr(config->server.state_dir, "data/" VOLUME_STATE));
+}
+
+Test(start, a_new_volume_gets_minios_parity) {
+  static const unsigned parity[] = {0, 1, 1, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4};
+  check_pool("d{1...8}", 4, 2);
+  setenv("MINIO_REGION", "here", 1);
+  for (unsigned n = ARRAY_LEN(parity); n > 0; n--) {
+    char path[16];
+    snprintf(path, sizeof path, "d{1...%u}", n);
+    check_pool(path, MIN(n, 16) - parity[n - 1], parity[n - 1]);
+  }
+  drive_pretend_formatted(0);
+  check_pool("d1", 1, 0);
+  setenv("MINIO_STORAGE_CLASS_STANDARD", "EC:6", 1);
+  check_pool("e{1...12}", 6, 6);
+  cr_assert_eq(start("e{1...11}", nullptr), ERR_CONFIG);
+  setenv("MINIO_STORAGE_CLASS_STANDARD", "EC:1", 1);
+  check_pool("e{1...4}", 3, 1);
+  setenv("KOFN_POOLS_0_K", "2", 1);
+  check_pool("e{1...8}", 2, 2);
+}
+
+Test(start, formatted_drives_keep_their_pool) {
+  check_pool("older{1...8}", 4, 2);
+  drive_pretend_formatted(7);
+  setenv("MINIO_REGION", "here", 1);
+  check_pool("older{1...8}", 4, 2);
+  check_pool("d{1...8}", 4, 4);
+  drive_pretend_formatted(7);
+  cr_assert_eq(unlink("d1/.kofn/settings.json"), 0);
+  setenv("MINIO_STORAGE_CLASS_STANDARD", "EC:2", 1);
+  check_pool("d{1...8}", 4, 4);
+  unsetenv("MINIO_REGION");
+  check_pool("d{1...8}", 4, 4);
 }
 
 Test(start, minios_data_stays_untouched) {
