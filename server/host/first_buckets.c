@@ -139,6 +139,7 @@ _waits_ void first_buckets_make(void *worker) {
                   "the buckets of the configuration wait for the user root: %s",
                   err == ERR_NO_SUCH_KEY ? "there is none" : err_words(err));
   }
+  if (w->host->fronts.buckets_made) w->host->fronts.buckets_made(config);
   __atomic_store_n(&w->host->buckets_made, true, __ATOMIC_RELEASE);
   if (config->server.dialect == DIALECT_MINIO && fiber_sleep(0) == 0)
     warn_of_aws_rules(&w->objects);

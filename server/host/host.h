@@ -32,6 +32,8 @@ struct host_fronts {
   /* If it is set, worker 0 runs this in a fiber once it serves. A stop cancels the fiber. */
   void (*serving)(void *arg, struct http_server *s3);
   void *serving_arg;
+  /* If it is set, worker 0 calls it as soon as the buckets of the configuration exist. */
+  void (*buckets_made)(const struct config *config);
   void (*space_watch)(void *worker); /* a fiber of the first worker, or NULL */
 };
 

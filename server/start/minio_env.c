@@ -4,13 +4,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "server/access/exposure.h"
 #include "server/s3/request/params.h"
 #include "server/start/minio_value.h"
@@ -216,6 +219,20 @@ static bool has_files(const char *dir) {
   return found;
 }
 
+/* This stands for a directory that has got its bucket, and could not be removed. */
+static struct path mark_of(const char *volume, const char *bucket) {
+  char name[2 * S3_BUCKET_NAME_MAX];
+  snprintf(name, sizeof name, VOLUME_BESIDE_MINIO "/bucket_%.*s", S3_BUCKET_NAME_MAX, bucket);
+  return path_in(volume, name);
+}
+
+/* A marked directory that is empty again asks for its bucket again. */
+static bool is_spent(const char *volume, const char *name) {
+  return access(mark_of(volume, name).text, F_OK) == 0 &&
+         access(path_in(volume, VOLUME_DRIVE "/" DRIVE_MARK).text, F_OK) == 0 &&
+         rmdir(path_in(volume, name).text) < 0;
+}
+
 static int volume_add_buckets(struct translation *t, const char *volume) {
   struct dirent **entries = nullptr;
   char path[PATH_MAX];
@@ -226,7 +243,7 @@ static int volume_add_buckets(struct translation *t, const char *volume) {
     const int len = snprintf(path, sizeof path, "%s/%s/.", volume, name);
     if (err == 0 && len < (int)sizeof path && s3_bucket_name_valid(slice_str(name)) &&
         access(path, F_OK) == 0) {
-      err = bucket_add(t, name, "none", nullptr);
+      if (!is_spent(volume, name)) err = bucket_add(t, name, "none", nullptr);
       /* The notes on root's key come later, and need room. */
       if (t->notes->count < START_NOTES_MAX / 2 && has_files(path))
         start_note(t->notes,
@@ -245,6 +262,22 @@ int minio_env_add_buckets(struct raw *raw, const struct dirs *volumes, struct st
   for (unsigned i = 0; err == 0 && i < volumes->count; i++)
     err = volume_add_buckets(&t, volumes->paths[i]);
   return err;
+}
+
+void minio_env_spend_directories(const struct config *s) {
+  const struct config_host *self = config_self(s);
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++) {
+    struct path drive = path_in(d->path, "");
+    const char *volume = dirname(drive.text);
+    for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++) {
+      if (rmdir(path_in(volume, b->name).text) == 0 || errno == ENOENT) {
+        rmdir(mark_of(volume, b->name).text);
+      } else {
+        mkdir(path_in(volume, VOLUME_BESIDE_MINIO).text, 0755);
+        mkdir(mark_of(volume, b->name).text, 0755);
+      }
+    }
+  }
 }
 
 /* ---- all of it ---- */

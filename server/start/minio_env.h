@@ -18,6 +18,9 @@ _must_check_ int minio_env_fit_reserve(struct raw *raw, const struct dirs *volum
 /* Makes a bucket of each directory in the volumes. */
 _must_check_ int minio_env_add_buckets(struct raw *raw, const struct dirs *volumes,
                                        struct start_notes *notes);
+/* Once those buckets exist, this removes their directories, so that a deleted bucket does not
+ * return at the next start. A directory with files or a mount stays, and gets a mark instead. */
+void minio_env_spend_directories(const struct config *s);
 /* Adds root's key pair and the encryption key, which a file could not give in these forms. */
 _must_check_ int minio_env_add_keys(struct config *s, struct start_notes *notes,
                                     struct config_error *ret_error);

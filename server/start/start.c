@@ -168,6 +168,7 @@ static int start_adjust(struct raw *raw, void *arg) {
     err = minio_env_add_webhooks(raw, minio_stored_variables(&st->stored), st->notes);
   if (err < 0 || !st->minio || st->drives.count == 0) return err;
   if (st->minio_volumes) return minio_env_fit_reserve(raw, st->minio_volumes);
+  if (o->ret_bucket_dirs) *o->ret_bucket_dirs = true;
   err = minio_env_fit_reserve(raw, &st->dirs);
   return err < 0 ? err : minio_env_add_buckets(raw, &st->dirs, st->notes);
 }

@@ -26,6 +26,7 @@ struct start_options {
   /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
   struct dirs *ret_minio_volumes;
   bool *ret_minio_variables; /* Gets whether MinIO's variables count. It may be NULL. */
+  bool *ret_bucket_dirs;     /* Gets whether directories stand for buckets. It may be NULL. */
 };
 
 /* May create directories. The caller frees *ret_config, which can be set after a failure too. */

@@ -32,6 +32,7 @@
 #include "server/identity/users.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/minio.h"
+#include "server/start/minio_env.h"
 #include "server/start/minio_variables.h"
 #include "server/start/minio_watch.h"
 #include "server/start/start.h"
@@ -208,6 +209,7 @@ struct server {
   struct minio_watch watch;
   const struct minio_stored *stored;
   struct host_console *console;
+  bool bucket_dirs;
 };
 
 /* The settings may have chosen the pool, so they are written before the drives are formatted. */
@@ -256,6 +258,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
     fronts.minio_files = server->move.status;
     fronts.space_watch = space_watch;
     fronts.reload = server->reload;
+    fronts.buckets_made = server->bucket_dirs ? minio_env_spend_directories : nullptr;
     fronts.serving = placeholder_relieve;
     fronts.serving_arg = &server->move;
     minio_watch_start(&server->watch, server->move.volumes, server->move.placeholder != 0);
@@ -347,7 +350,7 @@ static void server_note_options(const struct cmd_args *a, struct start_notes *no
 struct source {
   const struct cmd_args *args;
   const struct config *running;
-  bool minio_variables;
+  bool minio_variables, bucket_dirs;
   const char *trial_dir; /* for `kofn minio check`, or NULL */
   struct minio_stored stored;
 };
@@ -372,6 +375,7 @@ static int server_config(struct source *source, struct start_notes *notes,
                                         .read_stored = minio_settings_read,
                                         .ret_stored = &source->stored,
                                         .ret_minio_variables = &source->minio_variables,
+                                        .ret_bucket_dirs = &source->bucket_dirs,
                                         .ret_minio_volumes = ret_minio_volumes};
   return start_config(&options, notes, ret_config, ret_error);
 }
@@ -451,6 +455,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   struct server server = {
       {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload};
   server.stored = &source.stored;
+  server.bucket_dirs = source.bucket_dirs;
   result = trial_dir ? move_check(&server.move) : server_start(&server);
   console_free(server.console);
   listen_release_all();

@@ -366,6 +366,24 @@ def test_certs_dir_may_be_absent_but_not_a_broken_link(work):
     assert "--certs-dir certs: No such" in kofn("server", "data", "--certs-dir", "certs", env=ROOT, cwd=work, ends=2)
 
 
+def test_a_deleted_bucket_stays_deleted_until_the_next_mkdir(work):
+    host = Container(work, "minio", "server", work / "d{1...2}", **ROOT)
+    for path in ("d1/empty", "d2/empty", "d1/kept", "d2/filled"):
+        (work / path).mkdir(parents=True)
+    (work / "d2/filled/.gitkeep").touch()
+    with host.running():
+        assert host.buckets() == ["empty", "filled", "kept"]
+        expect(host.signed("DELETE", "/empty"), 204)
+        kofn("bucket", "rm", "filled", f"127.0.0.1:{host.admin_port}", env=host.env)
+        host.kill()
+    with host.running():
+        assert host.buckets() == ["kept"]
+    (work / "d2/filled/.gitkeep").unlink()
+    (work / "d1/empty").mkdir()
+    with host.running():
+        assert host.buckets() == ["empty", "filled", "kept"]
+
+
 def test_many_directories_do_not_hide_the_default_password(work):
     for i in range(20):
         (work / f"d/bucket{i}/file").mkdir(parents=True)
