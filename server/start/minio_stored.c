@@ -291,9 +291,11 @@ int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
   int err = region ? raw_put(server, SECTION_SERVER, "region", region, nullptr) : 0;
   if (err == 0 && origins && !is_given(CORS))
     err = raw_put(server, SECTION_SERVER, "cors_origins", origins, nullptr);
-  if (err == 0 && stored->k) err = pool_put(raw, "k", stored->k);
-  if (err == 0 && stored->k) err = pool_put(raw, "m", stored->m);
-  return err;
+  /* With fewer directories, the store has moved to another pool, or will name the missing one. */
+  const unsigned drives = raw->lists[SECTION_HOSTS].items->sub.count;
+  if (!stored->k || stored->k + stored->m > (int)drives) return err;
+  if (err == 0) err = pool_put(raw, "k", stored->k);
+  return err < 0 ? err : pool_put(raw, "m", stored->m);
 }
 
 int minio_stored_finish(const struct minio_stored *stored, struct config *s,

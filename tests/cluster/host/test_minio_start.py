@@ -375,13 +375,28 @@ def test_a_deleted_bucket_stays_deleted_until_the_next_mkdir(work):
         assert host.buckets() == ["empty", "filled", "kept"]
         expect(host.signed("DELETE", "/empty"), 204)
         kofn("bucket", "rm", "filled", f"127.0.0.1:{host.admin_port}", env=host.env)
-        host.kill()
     with host.running():
         assert host.buckets() == ["kept"]
     (work / "d2/filled/.gitkeep").unlink()
     (work / "d1/empty").mkdir()
     with host.running():
         assert host.buckets() == ["empty", "filled", "kept"]
+
+
+def test_a_new_volume_has_minios_parity_and_keeps_it(work):
+    host = Container(work, "minio", "server", work / "d{1...6}", **ROOT)
+    with host.running():
+        expect(host.signed("PUT", "/box"), 200)
+        expect(host.signed("PUT", "/box/key", b"x" * 300_000), 200)
+    assert "is missing" in kofn("server", work / "d{1...5}", *host.command[3:], env=host.env, ends=2)
+    for number in range(1, 4):
+        shutil.rmtree(work / f"d{number}")
+    host.start(host.env)
+    try:
+        eventually("the host serves", lambda: host.ready("read"))
+        assert host.signed("GET", "/box/key").body == b"x" * 300_000
+    finally:
+        assert host.kill(signal.SIGTERM) == 0
 
 
 def test_many_directories_do_not_hide_the_default_password(work):
