@@ -201,6 +201,8 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes, json_
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because the unreadable data may be encrypted");
   if (status == CMD_OK) status = import_target_open(r);
+  if (status == CMD_OK && r->a->deletes && !r->a->yes && !r->watch)
+    status = import_deletions_confirm(r);
   if (status == CMD_OK) status = import_base_check(r, changes);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
   if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : nullptr, &sum);
@@ -244,6 +246,16 @@ void import_signals_catch(void) {
   const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
   sigaction(SIGINT, &stop, nullptr);
   sigaction(SIGTERM, &stop, nullptr);
+}
+
+_waits_ int import_confirm(struct import_run *r) {
+  signal(SIGINT, SIG_DFL);
+  signal(SIGTERM, SIG_DFL);
+  import_target_close(r); /* No key of root stays behind if the answer is Ctrl-C. */
+  if (!r->a->yes && !cmd_confirmed(r->command)) return CMD_REFUSED;
+  import_signals_catch();
+  fiber_sleep(0); /* The loop's clock has stood still. */
+  return import_target_open(r);
 }
 
 static _waits_ void run_steps(void *arg) {

@@ -380,11 +380,15 @@ static _waits_ int walk_watch(struct walk *w) {
   return w->err;
 }
 
+struct copy_source import_copy_source(const struct import_run *r) {
+  return r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source);
+}
+
 static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
   const uint64_t findings = r->report.findings;
   w->copy =
-      (struct copy){.source = r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source),
+      (struct copy){.source = import_copy_source(r),
                     .target = r->target,
                     .source_bucket = slice_str(w->bucket),
                     .target_bucket = slice_str(w->bucket),

@@ -63,6 +63,8 @@ struct import_run {
 extern volatile sig_atomic_t import_stopped;
 /* import.c: has the first of these signals set import_stopped. The second ends the process. */
 void import_signals_catch(void);
+/* Asks the operator unless --yes is given. r->target is closed meanwhile. */
+_must_check_ _waits_ int import_confirm(struct import_run *r);
 /* Reads the source's options, runs steps(r) in a fiber, frees what `r` holds, and returns
  * r->exit_status. The caller sets the first three members, and zeroes the rest. */
 _must_check_ int import_run_steps(struct import_run *r, void (*steps)(void *r));
@@ -187,11 +189,15 @@ bool import_ledger_has_stamp(struct ledger *l, const char *stamp);
 /* repair.c: the steps of --repair, for import_run_steps. */
 _waits_ void import_repair_steps(void *r);
 
+/* emptied.c: asks if --delete would remove most of a bucket or folder. r->target must be open. */
+_must_check_ _waits_ int import_deletions_confirm(struct import_run *r);
+
 /* objects.c: walks every bucket, and adds up what it has done. `whole` is the result of a count,
  * for the bar, or NULL. A quiet walk reports only failures. */
 _must_check_ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                                      const struct copy_progress *whole,
                                      struct copy_progress *ret_sum);
+struct copy_source import_copy_source(const struct import_run *r);
 /* Walks a copy that the caller has set up, with the bar and the findings. It sets the copy's
  * progress and adds it to `sum`, and sets *failed after a failure that is worth another run. */
 _must_check_ _waits_ int import_walk_one(struct import_run *r, const char *bucket,

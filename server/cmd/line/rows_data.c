@@ -140,10 +140,10 @@ const struct cmd cmd_rows_data[] = {
 
   {"import", "migrate from MinIO or another S3 store",
    FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
-          AT(verify_bytes), AT(deletes), AT(force), AT(objects_only), AT(bandwidth),
+          AT(verify_bytes), AT(deletes), AT(yes), AT(force), AT(objects_only), AT(bandwidth),
           AT(listed_only), AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
          {"", cmd_import, {{"DIR", WORD_MANY | WORD_NO_COLON}},
-          {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(force),
+          {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(yes), AT(force),
            AT(repair), AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)},
           NEEDS(AT(from_drives))}),
    OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
@@ -161,7 +161,8 @@ const struct cmd cmd_rows_data[] = {
            {AT(verify_bytes), "--verify=bytes", nullptr, "also reads every version on both sides."},
            {AT(deletes), "--delete", nullptr,
             "also deletes the imported versions, users, keys, groups and policies that the source "
-            "no longer has."},
+            "no longer has. It asks before it erases most of a bucket or top-level folder."},
+           {AT(yes), "--yes", nullptr, "skips that question."},
            {AT(force), "--force", nullptr,
             "gives users and settings the source's values, even if they were changed in kofn."},
            {AT(repair), "--repair", nullptr,

@@ -137,7 +137,7 @@ static _waits_ int take_over_confirm(struct restore *r) {
   puts(
       "The original cluster may still be running. Go on only if this one replaces it, because\n"
       "this takes its backup over. To test the restore, give --trial instead.");
-  return restore_confirm(r);
+  return import_confirm(&r->run);
 }
 
 static void take_over_print(const struct restore *r, const char *previous) {

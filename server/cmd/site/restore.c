@@ -309,16 +309,6 @@ static void unreadable_report(struct restore *r) {
                                "only after `kofn lost forget`"));
 }
 
-_waits_ int restore_confirm(struct restore *r) {
-  signal(SIGINT, SIG_DFL);
-  signal(SIGTERM, SIG_DFL);
-  import_target_close(&r->run); /* No key of root stays behind if the answer is Ctrl-C. */
-  if (!r->run.a->yes && !cmd_confirmed("site")) return CMD_REFUSED;
-  import_signals_catch();
-  fiber_sleep(0); /* The loop's clock has stood still. */
-  return import_target_open(&r->run);
-}
-
 static _waits_ void repair_begin(struct restore *r) {
   const struct clock_spread spread = {(uint64_t)number_of(r->run.status, "clocks_apart_ms"),
                                       (uint64_t)number_of(r->run.status, "clocks_behind_ms")};
@@ -348,7 +338,7 @@ static _waits_ int buckets_repair(struct restore *r) {
         "The backup receives every change, including mistakes. --at chooses a time before the "
         "damage.");
   if (!changes || a->plan) return CMD_OK;
-  status = restore_confirm(r);
+  status = import_confirm(&r->run);
   if (status == CMD_OK) status = restore_repair(r, COPY_WRITE, &repair);
   if (status == CMD_OK) repair_print(&repair, "Done: ");
   return status;

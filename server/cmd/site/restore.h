@@ -48,7 +48,6 @@ struct restore {
 };
 
 /* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
-_must_check_ _waits_ int restore_confirm(struct restore *r);
 
 /* filled.c: follows restore_owner_settle. Sets `was_filled` in sources that need no second fill. */
 void restore_filled_resume(struct restore *r);

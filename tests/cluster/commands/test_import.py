@@ -157,6 +157,47 @@ def test_objects_only(c, source, run):
     assert modes == [None, None, "COMPLIANCE"]
 
 
+@pytest.mark.parametrize("versioned", [False, True])
+def test_delete_asks_before_it_erases_most_of_a_bucket_or_folder(c, source, env, versioned):
+    bucket = f"moved-{int(versioned)}"
+
+    def run(*words, **options):
+        return kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", bucket, *words, env=env, **options)
+
+    def erase(prefix):
+        page = source.request("GET", f"/{bucket}?versions&prefix={prefix}").body.decode()
+        for key, version in re.findall("<Key>(.*?)</Key>.*?<VersionId>(.*?)<", page):
+            expect(source.request("DELETE", f"/{bucket}/{key}?versionId={version}"), 204)
+
+    kofn(source, "bucket", "create", bucket, *["--versioning"] * versioned)
+    for key in [*(f"{folder}/{n}" for folder in "abc" for n in range(10)), "small/1", "top"]:
+        source.put_whole(bucket, key, b"1")
+    run("--delete")
+    erase("small/")
+    erase("a/1")
+    assert "deleted 2" in run("--delete")
+
+    erase("b/")
+    source.put_whole(bucket, "new", b"1")
+    before = versions(c, bucket)
+    assert f"10 of the 10 imported keys in {bucket}/b/." in run("--delete", "--force", ends=2)
+    assert "--yes" in json.loads(run("--delete", "--json", ends=2).stdout)["error"]
+    run("--delete", text="no\n", ends=2)
+    assert versions(c, bucket) == before and "kofn import" not in kofn(c, "key", "list")
+    assert "deleted 10" in run("--delete", text="yes\n")
+
+    erase("")  # Neither new objects nor delete markers hide that.
+    source.put_whole(bucket, "later", b"1")
+    expect(source.delete(bucket, "top"), 204)
+    assert f"21 of the 21 imported keys in {bucket}/." in run("--delete", ends=2)
+    run("--delete", "--yes")
+    assert c.list_keys(bucket) == ["later"]
+    erase("")
+    assert "1 of the 1" in run("--delete", "--objects-only", ends=2)
+    kofn(source, "bucket", "rm", bucket)
+    assert "no bucket" in run("--delete", "--yes", ends=2) and c.list_keys(bucket) == ["later"]
+
+
 def test_refusals(c, source, env, run):
     url = source.hosts[0].s3
     for words, said in ((["--bandwidth", "fast"], "100MiB"), (["--verify", "--delete"], "only compares"),
