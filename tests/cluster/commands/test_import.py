@@ -208,6 +208,8 @@ def test_refusals(c, source, env, run):
         output = kofn(c, "import", "--from", source_words, env=env, ends=2)
         assert said in output and "hunter2" not in output
     assert "KOFN_IMPORT_ACCESS_KEY" in kofn(c, "import", "--from", url, ends=2)
+    root = {"KOFN_ROOT_ACCESS_KEY": source.access_key, "KOFN_ROOT_SECRET_KEY": source.secret_key}
+    assert "another cluster" in kofn(c, "import", "--from", url, "--verify", "--endpoint", url, env=env | root, ends=2)
     mistyped = env | {"KOFN_IMPORT_SECRET_KEY": "x"}
     assert "SignatureDoesNotMatch" in kofn(c, "import", "--from", url, env=mistyped, ends=1)
 

@@ -209,6 +209,10 @@ def test_refusals(d):
                           (["--new-secrets", d.work / "no/file"], "cannot write")):
         assert reason in d.restore(new, *words, ends=2)
     assert "would replace nothing" in d.restore(c, "--bucket", "one", "--new-secrets", d.work / "file", ends=2)
+    root = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
+    elsewhere = (*d.command, "--trial", "--endpoint", c.hosts[0].s3)
+    assert "belongs to another cluster" in kofn(new, *elsewhere, env=d.env | root, ends=2)
+    assert "InvalidAccessKeyId" in kofn(new, *elsewhere, env=d.env, ends=1)
     assert "--key-file" in kofn(new, *d.command[:4], env=d.env, ends=2)
     assert "not the catalog_key" in kofn(new, *d.command[:5], c.dir / "secret", env=d.env, ends=2)
     assert catalog(new) == before
