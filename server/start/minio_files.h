@@ -5,9 +5,9 @@
 
 #include <jansson.h>
 
+#include "config/util/minio_drive.h"
 #include "server/start/volumes.h"
 
-#define MINIO_SYSTEM ".minio.sys"
 /* The "format" in format.json once kofn has begun to remove MinIO's files. */
 #define MINIO_FORMAT_REMOVED "removed-by-kofn"
 #define MINIO_FORMAT_ORIGINAL "original" /* the member that then has MinIO's own format.json */

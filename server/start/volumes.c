@@ -3,7 +3,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,23 +108,6 @@ const char *dirs_first_holding(const struct dirs *dirs, const char *name) {
   return nullptr;
 }
 
-/* Finds MinIO's data in `dir`, which may be still to make, or in a directory above it. */
-static bool minio_find(const char *dir, char ret_dir[PATH_MAX]) {
-  char copy[PATH_MAX], *there = copy;
-  struct stat st;
-  snprintf(copy, sizeof copy, "%s", dir);
-  while (!realpath(there, ret_dir)) {
-    if (!there[strspn(there, "./")]) return false;
-    there = dirname(there);
-  }
-  while (!holds(ret_dir, MINIO_SYSTEM, &st)) {
-    char *slash = strrchr(ret_dir, '/');
-    if (!slash) return false;
-    *slash = 0;
-  }
-  return true;
-}
-
 /* Finds MinIO's data in a directory directly below `dir`. */
 static bool minio_find_below(const char *dir, char ret_dir[PATH_MAX]) {
   DIR *list = opendir(dir);
@@ -156,18 +138,20 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
   const bool is_first_start =
       use != DIRS_BESIDE_MINIO && !dirs_first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK);
   struct stat st;
-  for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
+  for (unsigned i = 0; i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
-    char minio[PATH_MAX];
-    if (use == DIRS_BESIDE_MINIO && holds(dir, MINIO_SYSTEM, &st)) continue;
-    if (holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st)) continue;
-    if (minio_find(dir, minio) || (is_first_start && minio_find_below(dir, minio)))
+    const bool is_minios = holds(dir, MINIO_SYSTEM, &st);
+    char below[PATH_MAX];
+    if (use == DIRS_BESIDE_MINIO && is_minios) continue;
+    if (minio_drive_endangers(dir, ret_error->text, sizeof ret_error->text)) return ERR_CONFIG;
+    if (use == DIRS_DRIVES || holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st)) continue;
+    if (is_minios || (is_first_start && minio_find_below(dir, below)))
       return start_refuse(ret_error,
                           "%s holds MinIO's data (" MINIO_SYSTEM
                           "), which kofn has not touched. To migrate it, give `kofn server` "
                           "exactly the directories that MinIO had. Or give it an empty directory "
                           "outside them, and run `kofn import`",
-                          minio[0] ? minio : "/");
+                          is_minios ? dir : below);
   }
   *ret_use = use;
   return 0;

@@ -41,8 +41,8 @@ void dirs_free(struct dirs *dirs);
 const char *dirs_first_holding(const struct dirs *dirs, const char *name);
 
 enum dirs_use { DIRS_NEW, DIRS_DRIVES, DIRS_VOLUMES, DIRS_BESIDE_MINIO };
-/* Finds out how kofn has used the directories, without changing them. Refuses a directory inside
- * MinIO's data, and a new one directly above it. */
+/* Finds out how kofn has used the directories, without changing them. Refuses a directory that
+ * MinIO would take for a bucket, and a new one directly above it. */
 _must_check_ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use,
                             struct config_error *ret_error);
 
