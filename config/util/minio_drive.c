@@ -26,7 +26,8 @@ bool minio_drive_endangers(const char *dir, char *words, size_t cap) {
   for (const char *slash = path; slash && slash[1]; slash = strchr(slash + 1, '/')) {
     const int len = (int)(slash - path), end = (int)(strchrnul(slash + 1, '/') - path);
     snprintf(system, sizeof system, "%.*s/" MINIO_SYSTEM, len, path);
-    if (slash[1] == '.' || access(system, F_OK) < 0) continue;
+    const bool is_hidden = slash[1] == '.' && strncmp(path, system, strlen(system)) != 0;
+    if (is_hidden || access(system, F_OK) < 0) continue;
     snprintf(words, cap,
              "%.*s holds MinIO's data (" MINIO_SYSTEM
              "), so MinIO takes %.*s for a bucket, and `mc rb` would erase it. Use a hidden folder "

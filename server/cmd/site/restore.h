@@ -47,8 +47,6 @@ struct restore {
   long long doubts;          /* how many copies are not known to be complete */
 };
 
-/* restore.c: has the operator confirm what has just been printed, unless --yes is given. */
-
 /* filled.c: follows restore_owner_settle. Sets `was_filled` in sources that need no second fill. */
 void restore_filled_resume(struct restore *r);
 /* Notes the wanted buckets in r->record, if this run has found them all complete. */

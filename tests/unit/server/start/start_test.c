@@ -136,6 +136,7 @@ Test(start, minios_data_stays_untouched) {
   cr_assert(dirs.count == 1 && strstr(config->server.state_dir, "old/.kofn/" VOLUME_STATE));
   cr_assert_eq(start("old/inside", nullptr), ERR_CONFIG);
   cr_assert(access("old/" VOLUME_DRIVE, F_OK) < 0 && access("old/inside", F_OK) < 0);
+  cr_assert_eq(start("old/.minio.sys/inside", nullptr), ERR_CONFIG);
   cr_assert_eq(start("old/inside/.hidden", nullptr), ERR_CONFIG);
   cr_assert_eq(start("old/.hidden/inside", nullptr), 0, "%s", error.text);
 }
