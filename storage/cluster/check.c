@@ -13,6 +13,7 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/partitions.h"
+#include "config/util/minio_drive.h"
 #include "storage/cluster/impl.h"
 
 #define DIFFERENCE_BYTES_MAX 640
@@ -296,12 +297,25 @@ static int check_named_directories(const struct cluster *c, const struct tally *
   return 0;
 }
 
+/* A start without a file has checked its directories, which may be MinIO's own volumes. */
+static int check_outside_minio(const struct cluster *c, struct drive_error *e) {
+  const struct config_host *self = config_self(c->config);
+  if (!c->config->file) return 0;
+  bool inside = minio_drive_endangers(c->config->server.state_dir, e->text, sizeof e->text);
+  for (unsigned i = 0; !inside && i < self->drive_count; i++)
+    inside = !c->silent[i] &&
+             (minio_drive_endangers(self->drives[i].path, e->text, sizeof e->text) ||
+              minio_drive_endangers(self->drives[i].index_path, e->text, sizeof e->text));
+  return inside ? ERR_CONFIG : 0;
+}
+
 int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e) {
   struct tally t = {0};
   struct config_error why;
   if (partitions_check(c->map, c->config, &why) < 0)
     return error_words(e, ERR_CONFIG, "%s", why.text);
-  int err = check_state(c, e);
+  int err = check_outside_minio(c, e);
+  if (err == 0) err = check_state(c, e);
   if (err == 0) err = probe_drives(c, &t, e);
   if (err == 0) err = check_named_directories(c, &t, e);
   if (err < 0) return err;

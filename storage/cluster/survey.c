@@ -12,6 +12,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "config/util/minio_drive.h"
 #include "storage/cluster/impl.h"
 
 #define SURVEY_POLL_MS 20
@@ -45,6 +46,8 @@ static int measure_directory(struct cluster *c, const char *name, const char *pa
   if (state == DRIVE_FORMATTED && strcmp(id.drive_name, name) != 0)
     return error_words(e, ERR_CONFIG, "drive directory %s holds drive %s", path, id.drive_name);
   if (state == DRIVE_EMPTY && cluster_check_file_system(c, path, e) < 0) return ERR_CONFIG;
+  if (state == DRIVE_EMPTY && minio_drive_endangers(path, e->text, sizeof e->text))
+    return ERR_CONFIG;
   if (statvfs(path, &fs) < 0) return -errno;
   stats->total_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
   stats->free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;

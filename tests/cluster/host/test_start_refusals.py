@@ -412,3 +412,26 @@ def test_renamed_mount_point_of_another_host(work):
 
 def test_device_as_drive(work):
     assert "is a device" in kofn("init", "n1", "/dev/sdb", "--dir", work, "--dry-run", ends=2)
+
+
+def test_a_visible_folder_in_a_drive_of_minio():
+    """MinIO would erase it as an empty bucket. The way out that the refusal names keeps the data."""
+    with running("1 host") as c:
+        (host,) = c.hosts
+        fill(c)
+        minio = c.dir / "minio"
+        for name in (".minio.sys", "new", ".new"):
+            (minio / name).mkdir(parents=True)
+        grown = c.dir / "grown.yaml"
+        for name, ends in (("new", 2), (".new", 0)):
+            grown.write_text(host.config.read_text().replace("drives: [", f"drives: [{{path: {minio / name}}}, "))
+            assert ("mc rb" in kofn(c, "cluster", "plan", grown, ends=ends)) == bool(ends)
+        c.stop()
+        drive = host.drives[0].rename(minio / "kofn")
+        host.drives[0].symlink_to(drive)
+        refused(c, "a link into MinIO's drive", [f"{drive} for a bucket", "rename it"])
+        assert "mc rb" in kofn("config", "check", host.config, ends=2)
+        edit(host, (f"path: {host.drives[0]}}}", f"path: {drive.rename(minio / '.kofn-data')}}}"))
+        refused(c, "the state there", [f"{minio}/new for a bucket"], env={"KOFN_SERVER_STATE_DIR": str(minio / "new")})
+        c.start().wait_ready()
+        reads(c)
