@@ -25,7 +25,8 @@ static _waits_ void import_play(void *arg) {
   const struct text base =
       text("import --from http://%s.invalid:%d --bucket %s%s", site_names[m->source.site], S3_PORT,
            m->source.name, chance(0.5) ? " --objects-only" : "");
-  const struct text import = text("%s --delete --yes", base.s), verify = text("%s --verify", base.s);
+  const struct text import = text("%s --delete --yes", base.s),
+                    verify = text("%s --verify", base.s);
   struct fiber_group writers = {0};
   mirror_writers_start(m, &writers);
   while (world.faulty) {

@@ -27,8 +27,8 @@ struct search {
   enum outcome failure;
   char why[WHY_BYTES];
   struct tally whole, folder;
-  char *key;       /* the last one that was counted */
-  bool is_asking;  /* Some bucket or folder has been named. */
+  char *key;      /* the last one that was counted */
+  bool is_asking; /* Some bucket or folder has been named. */
 };
 
 /* Returns the first object at or after the key `from`, or NULL. */

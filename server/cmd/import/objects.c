@@ -387,16 +387,15 @@ struct copy_source import_copy_source(const struct import_run *r) {
 static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
   const uint64_t findings = r->report.findings;
-  w->copy =
-      (struct copy){.source = import_copy_source(r),
-                    .target = r->target,
-                    .source_bucket = slice_str(w->bucket),
-                    .target_bucket = slice_str(w->bucket),
-                    .mode = mode,
-                    .deletes = r->a->deletes,
-                    .fits_target = r->a->objects_only,
-                    .found = walk_found,
-                    .key_used = walk_key_used};
+  w->copy = (struct copy){.source = import_copy_source(r),
+                          .target = r->target,
+                          .source_bucket = slice_str(w->bucket),
+                          .target_bucket = slice_str(w->bucket),
+                          .mode = mode,
+                          .deletes = r->a->deletes,
+                          .fits_target = r->a->objects_only,
+                          .found = walk_found,
+                          .key_used = walk_key_used};
   if (r->watch) walk_watch_attach(w, r->watch);
   /* MinIO is stopped during a migration in place, so no version is newer than this moment. */
   if (r->watch && r->watch->scope == IMPORT_ALL && mode == COPY_WRITE &&
