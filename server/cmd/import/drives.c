@@ -128,9 +128,9 @@ _waits_ void import_drives_users_read(struct import_run *r) {
     if (!json_object_get(policies, p->name))
       json_object_set_new(policies, p->name, json_loads(p->document, 0, nullptr));
   r->knows_users = import_users_take(&r->found, files, root, nullptr) == 0;
-  if (root && import_target_knows_pair(r))
-    r->needs.has_root_pair = !catalog_entry(r->cluster, CATALOG_KEYS, root);
-  else if (!r->watch && !root_is_disabled(r))
+  if (root && catalog_entry(r->cluster, CATALOG_KEYS, root)) return;
+  r->needs.has_root_pair = root && import_target_knows_pair(r);
+  if (!r->needs.has_root_pair && !r->watch && !root_is_disabled(r))
     import_note(&r->found, CATALOG_USERS, "root",
                 "its key pair is not on the drives. If clients use it, add it with `kofn key "
                 "create root --dialect minio --access-key NAME --secret-file FILE`");

@@ -13,7 +13,8 @@ const struct cmd cmd_rows_cluster[] = {
    FORMS({"", cmd_server, NEEDS(AT(config))},
          {"", cmd_server, {{"DIR", WORD_MANY,
           "runs one host on these local drives, without a configuration file: 1 directory has no "
-          "redundancy, 2 are 1+1, 3 are 2+1, 4 are 2+2, 5 are 3+2, 6 and more are 4+2. An access "
+          "redundancy, 2 are 1+1, 3 are 2+1, 4 are 2+2, 5 are 3+2, 6 and more are 4+2. With "
+          "MinIO's variables or volumes, the pool gets MinIO's parity instead. An access "
           "key pair is generated at the first start and printed once. S3 listens on "
           "127.0.0.1:9000, admin on 127.0.0.1:9002, the console on 127.0.0.1:9003; "
           "KOFN_SERVER_S3_LISTEN and other KOFN_SECTION_FIELD variables change that. /data{1...4} "
