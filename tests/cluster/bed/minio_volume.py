@@ -170,8 +170,8 @@ def file_hashes(*folders):
 
 def add_root_pair(c, work):
     """An import of drives leaves this to the operator."""
-    (work / "root.secret").write_text(ROOT[1])
-    kofn(c, "key", "create", "root", "--dialect", "minio", "--access-key", ROOT[0], "--secret-file", work / "root.secret")
+    (secret := work / "root.secret").write_text(ROOT[1])
+    kofn(c, "key", "create", "root", "--dialect", "minio", "--access-key", ROOT[0], "--secret-file", secret)
 
 
 def import_drives(c, work, *words, ends=0, **variables):
