@@ -10,6 +10,7 @@
 
 #include "config/config.h"
 #include "server/admin/admin.h"
+#include "server/cmd/import/run.h"
 #include "server/cmd/line/table.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
@@ -413,6 +414,11 @@ REPLACE(_waits_ int, cmd_ask, const char *address, const char *method, const cha
 REPLACE(_waits_ json_t *, cmd_ask_ok, const char *address, const char *method, const char *path) {
   json_auto_t *doc = nullptr;
   return admin_ask(address, method, path, nullptr, &doc) == 200 ? TAKE(doc) : nullptr;
+}
+
+/* MinIO's `info` needs membership too. */
+REPLACE(_waits_ int, import_minio_cluster_check, struct import_run *r, const char *url) {
+  return CMD_OK;
 }
 
 struct command {

@@ -44,6 +44,21 @@ static _waits_ json_t *json_read(struct import_run *r, const char *path) {
   return json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
 }
 
+/* Two sites may share root's key pair. Every release names its cluster in MinIO's admin API. */
+_waits_ int import_minio_cluster_check(struct import_run *r, const char *url) {
+  CALL call = {.bucket = SLICE_LIT("minio"), .key = SLICE_LIT("admin/v3/info")};
+  if (!await_remote_read(remote_of(r->target), &call) &&
+      (call.err < 0 || remote_call_may_pass(&call)))
+    return import_report_error(r, CMD_FAILED, "cannot ask %s for its cluster: %s", url, call.words);
+  json_auto_t *info = json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
+  const char *id = text_or_null(info, "deploymentID");
+  if (!id || strcmp(id, text_of(r->status, "cluster_id")) == 0) return CMD_OK;
+  return import_report_error(r, CMD_REFUSED,
+                             "%s belongs to another cluster than the host at %s; give --endpoint "
+                             "an S3 address of that host",
+                             url, r->a->address);
+}
+
 /* ---- the configuration ---- */
 
 #define NO_PLUGIN \

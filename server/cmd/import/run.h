@@ -112,6 +112,8 @@ _waits_ bool import_minio_lacks_kms(struct import_run *r);
 _waits_ void import_minio_config_read(struct import_run *r);
 /* Names in r->found what those variables set up, and kofn does not take over. */
 void import_minio_settings_name(struct import_run *r);
+/* Refuses r->target, which is at `url`, if it names another cluster than the admin port. */
+_must_check_ _waits_ int import_minio_cluster_check(struct import_run *r, const char *url);
 /* Sets r->usage. */
 _waits_ void import_minio_usage_read(struct import_run *r);
 /* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */

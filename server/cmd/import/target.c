@@ -111,22 +111,6 @@ static json_t *string_of(struct slice text) {
   return json_stringn((const char *)text.data, text.len);
 }
 
-/* Two sites may share root's key pair. Every release names its cluster in MinIO's admin API. */
-static _waits_ int cluster_compare(struct import_run *r) {
-  CALL call = {.bucket = SLICE_LIT("minio"), .key = SLICE_LIT("admin/v3/info")};
-  if (!await_remote_read(remote_of(r->target), &call) &&
-      (call.err < 0 || remote_call_may_pass(&call)))
-    return import_report_error(r, CMD_FAILED, "cannot ask %s for its cluster: %s", endpoint_of(r),
-                               call.words);
-  json_auto_t *info = json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
-  const char *id = text_or_null(info, "deploymentID");
-  if (!id || strcmp(id, text_of(r->status, "cluster_id")) == 0) return CMD_OK;
-  return import_report_error(r, CMD_REFUSED,
-                             "%s belongs to another cluster than the host at %s; give --endpoint "
-                             "an S3 address of that host",
-                             endpoint_of(r), r->a->address);
-}
-
 _waits_ int import_target_open(struct import_run *r) {
   const char *access_key = import_env("KOFN_ROOT_ACCESS_KEY");
   const char *secret_key = import_env("KOFN_ROOT_SECRET_KEY");
@@ -136,8 +120,9 @@ _waits_ int import_target_open(struct import_run *r) {
       r->own_key ? json_incref(r->own_key)
                  : json_pack("{s:o, s:o}", "access_key", string_of(trim(slice_str(access_key))),
                              "secret_key", string_of(trim_line_end(slice_str(secret_key))));
+  /* No other cluster accepts the run's own key. */
   if (s3_accepts(r, pair, words) && s3_open(r, pair, 0, words, &r->target) == 0)
-    return r->own_key ? CMD_OK : cluster_compare(r); /* No other cluster has the run's own key. */
+    return r->own_key ? CMD_OK : import_minio_cluster_check(r, endpoint_of(r));
   return import_report_error(r, CMD_FAILED,
                              "cannot use kofn's S3 service at %s: %s (--endpoint names another "
                              "address, and AWS_CA_BUNDLE its certificates)",
