@@ -171,7 +171,8 @@ def file_hashes(*folders):
 def add_root_pair(c, work):
     """An import of drives leaves this to the operator."""
     (secret := work / "root.secret").write_text(ROOT[1])
-    kofn(c, "key", "create", "root", "--dialect", "minio", "--access-key", ROOT[0], "--secret-file", secret)
+    kofn(c, "key", "create", "root", "--dialect", "minio", "--access-key", ROOT[0], "--secret-file", secret,
+         "--name", "MinIO's root")
 
 
 def import_drives(c, work, *words, ends=0, **variables):
