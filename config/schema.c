@@ -152,7 +152,7 @@ const struct field schema_fields[] = {
     {SECTION_USERS, "secret_key_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, nullptr, 0,
      "file that holds the secret key"},
     {SECTION_USERS, "policy", FIELD_KEY_POLICY, IN_USER(policy), false, 1, KEY_POLICY_BYTES_MAX,
-     "readwrite", 0, "permissions of the key pair"},
+     "readwrite", 0, "its inline policy; readwrite passes on the user's permissions"},
     {SECTION_USERS, "keys", FIELD_LIST, 0, false, 1, CONFIG_USER_KEYS_MAX, nullptr,
      SECTION_USER_KEYS, "additional key pairs of the user"},
 
@@ -163,7 +163,7 @@ const struct field schema_fields[] = {
     {SECTION_USER_KEYS, "secret_key_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, nullptr, 0,
      "file that holds the secret key"},
     {SECTION_USER_KEYS, "policy", FIELD_KEY_POLICY, IN_KEY(policy), false, 1, KEY_POLICY_BYTES_MAX,
-     "readwrite", 0, "permissions of the key pair"},
+     "readwrite", 0, "its inline policy; readwrite passes on the user's permissions"},
 
     {SECTION_SERVER, "host", FIELD_NAME, IN_CONFIG(server.host), false, 1, NAME_MAX_, nullptr, 0,
      "id of this host; default: the host with this machine's address or hostname"},
@@ -450,7 +450,8 @@ int schema_field_find(enum section section, const char *name, size_t len) {
 bool schema_field_is_removed(enum section section, const char *name) {
   if (section == SECTION_ENCRYPTION && strcmp(name, "automatic") == 0)
     log_warn("config",
-             "remove encryption.automatic, which has no effect: a key encrypts every new object");
+             "remove encryption.automatic: a key in encryption.keys encrypts every new object, and "
+             "so does MINIO_KMS_AUTO_ENCRYPTION=on with MinIO's key");
   else if (section == SECTION_SERVER &&
            !(strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
     log_warn("config",

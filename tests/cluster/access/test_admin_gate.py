@@ -155,7 +155,12 @@ def test_settings_of_earlier_releases_open_nothing():
     with running("1 host", server=PROXIES + "admin_auth: off", env={"KOFN_SERVER_METRICS_AUTH": "false"}) as c:
         assert admitted(c, tls=False) == admitted(c, **NEAR) == HEALTH
         assert all(f"remove server.{name}_auth" in c.hosts[0].log_text() for name in ("admin", "metrics"))
-        assert "server.public_metrics" in kofn("config", "check", c.hosts[0].config)
+        config = c.hosts[0].config
+        assert "server.public_metrics" in kofn("config", "check", config)
+        said = kofn("config", "check", config, env={"KOFN_ENCRYPTION_AUTOMATIC": "true"}, ends=2)
+        assert "MINIO_KMS_AUTO_ENCRYPTION" in said, "with MinIO's key, its loss would end the encryption"
+        config.write_text(config.read_text() + "encryption: {automatic: false}\n")
+        assert "remove encryption.automatic" in kofn("config", "check", config)
 
 
 def heard_by_stranger(c, token_file, env):

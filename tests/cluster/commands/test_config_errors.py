@@ -334,7 +334,6 @@ def test_every_field(cfg, text, table):
                          ("[{name: k1}]", "keys[0].file: is missing")]:
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
-    cfg.write("\n".join([*lines, "encryption:", "  automatic: true"])).refused(at, "automatic", "remove this setting")
     seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
