@@ -317,13 +317,23 @@ int pages_load(const struct pages_options *o, struct pages **ret_pages) {
   return 0;
 }
 
-/* A commit overwrites the older meta page. If both have other numbers, a release without sums has
- * run, or the file is another one. */
+static bool meta_has_flipped_bit(struct page_meta meta, uint32_t crc) {
+  bool found = false;
+  for (size_t bit = 0; !found && bit < 8 * sizeof meta; bit++) {
+    ((uint8_t *)&meta)[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    found = meta_crc(&meta) == crc;
+    ((uint8_t *)&meta)[bit / 8] ^= (uint8_t)(1u << bit % 8);
+  }
+  return found;
+}
+
+/* A commit overwrites the older meta page. If both have changed by more than a bit, a release
+ * without sums has run, or the file is another one. */
 static int metas_check(struct pages *p, const char *tree_file) {
   const struct sums_head *head = &p->sums.file->head;
   const unsigned last = head->txn % 2;
   struct page_meta metas[2] = {};
-  bool same[2];
+  bool same[2], ours = false;
   if (!head->page_bytes) return 0;
   const int fd = open(tree_file, O_RDONLY | O_CLOEXEC);
   if (fd < 0) return errno == ENOENT ? 0 : -errno;
@@ -331,11 +341,10 @@ static int metas_check(struct pages *p, const char *tree_file) {
   for (unsigned i = 0; i < 2; i++) {
     if (pread(fd, &metas[i], sizeof metas[i], (off_t)i * head->page_bytes) < 0) err = -errno;
     same[i] = meta_crc(&metas[i]) == head->meta_crcs[i];
+    ours = ours || same[i] || meta_has_flipped_bit(metas[i], head->meta_crcs[i]);
   }
   close(fd);
   p->sums_fit = same[last] && (same[!last] || metas[!last].txn == head->txn + 1);
-  const bool numbered = metas[last].txn == head->txn || metas[!last].txn == head->txn - 1;
-  const bool ours = same[0] || same[1] || (numbered && head->txn > 1);
   return err < 0 || p->sums_fit || !ours ? err : ERR_CORRUPT;
 }
 

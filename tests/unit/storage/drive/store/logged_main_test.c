@@ -126,8 +126,8 @@ static unsigned check_store(struct store *store) {
 
 /* ---- the disk ---- */
 
-enum { TREE, LOG, FILES };
-static const char *const file_names[FILES] = {"data.mdb", WAL_NAME};
+enum { TREE, LOG, SUMS, FILES };
+static const char *const file_names[FILES] = {"data.mdb", WAL_NAME, "sums"};
 
 struct file {
   ino_t inode;
