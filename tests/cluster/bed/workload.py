@@ -16,6 +16,7 @@ import hashlib
 import http.client
 import multiprocessing
 import os
+import pathlib
 import pickle
 import random
 import re
@@ -450,6 +451,9 @@ def nothing_left(c, without=(), timeout=90):
         for drive, (files, tables) in remains.of_drives(drives).items():
             left += [f"{drive}: {len(files)} chunk files: {words_for(c, drive, files)}"] if files else []
             rows = b"".join(tables["row"].values())
+            context = remains.index_of(pathlib.Path(drive))["ctx"].get(b"kofn bucket conf")  # Settings stay.
+            settings = b"".join(row for key, row in tables["row"].items() if key[:8] == context)
+            tables["inline"] = [k for k in tables["inline"] if k[:16] not in settings]
             for t in ("und", "drop", "trash", "blob", "inline"):
                 unnamed = [k[:16].hex() for k in tables[t] if t in ("blob", "inline") and k[:16] not in rows]
                 left += ([f"{drive}: {len(tables[t])} in {t}, {len(unnamed)} that no row names: {unnamed[:3]}"]

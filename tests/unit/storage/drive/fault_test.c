@@ -169,7 +169,7 @@ Test(fault, a_failed_commit_at_the_start_is_the_end) {
   cr_assert_eq(store_lmdb_open(bed.path, bed.opt.index_map_bytes, false, &store), 0);
   faulty_in_front(store);
   fail_with = -EIO;
-  unsigned puts = 5; /* the counter, its copy for aliases, the mark, the boots, the serial */
+  unsigned puts = 6; /* the counter, its copy for aliases, two marks, the boots, the serial */
   fail_at = puts + 1;
   cr_assert_eq(drive_attach(&bed.opt, store, &bed.drive, &error), ERR_DRIVE_FAILED);
   cr_assert_eq(trace[puts], 'c', "%s", trace);
