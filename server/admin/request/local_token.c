@@ -67,7 +67,7 @@ void local_token_describe(const struct config *s, json_t *refusal) {
                       json_sprintf("/proc/%d/fd/%d", getpid(), s->server.admin_token_fd));
 }
 
-/* The file needs no sync, because the next start replaces an incomplete one. */
+/* The file needs no sync, because the next start replaces it. */
 static int token_replace(const char *path, char ret_token[LOCAL_TOKEN_LEN + 1]) {
   uint8_t bytes[LOCAL_TOKEN_LEN / 2];
   random_fill(bytes, sizeof bytes);
@@ -84,10 +84,7 @@ int local_token_load(struct config *s) {
   static_assert(sizeof s->server.admin_token == LOCAL_TOKEN_LEN + 1, "the token and a NUL");
   const struct local_token_path path = local_token_path(s);
   char *token = s->server.admin_token;
-  struct stat st;
-  const bool kept = lstat(path.text, &st) == 0 && !(st.st_mode & (S_IRWXG | S_IRWXO)) &&
-                    token_read(path.text, O_NOFOLLOW, token) == 0;
-  const int err = kept ? 0 : token_replace(path.text, token);
+  const int err = token_replace(path.text, token);
   /* If the copy fails, commands read the file. */
   s->server.admin_token_fd = memfd_create(path_of("", s->server.admin_listen).text, MFD_CLOEXEC);
   dprintf(s->server.admin_token_fd, "%s\n", token);

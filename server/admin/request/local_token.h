@@ -20,8 +20,8 @@ struct local_token_path {
 };
 struct local_token_path local_token_path(const struct config *s);
 
-/* Sets server.admin_token from the file. It first replaces a file that is missing, damaged or open
- * to other users. Returns -errno if that fails; the token and its copy are valid even then. */
+/* Makes a new token, because a stranger may have listened on the port and kept a command's proof of
+ * the last one. Returns -errno if the file cannot be written; the token and its copy are valid. */
 _must_check_ int local_token_load(struct config *s);
 /* Returns whether the request comes from this machine, at loopback or at an address of its own. */
 bool local_token_applies(const struct http_request *req);

@@ -207,7 +207,8 @@ def test_token(work):
         assert heard_by_stranger(c, work / "secret", keys) == []
         [heard] = heard_by_stranger(c, file, keys)
         c.wait_ready([host.start()])
-        assert [send(c, users(f"Authorization: {v}"), **NEAR) for v in (heard, "Bearer " + "0" * 64)] == [401, 200]
+        # The stranger could send its proof from the command's port, so the token behind it must be void.
+        assert [send(c, users(f"Authorization: {v}"), **NEAR) for v in (heard, "Bearer " + "0" * 64)] == [401, 401]
         assert not any(c.stop())
         file.write_text("damaged")
         c.wait_ready([host.start()])
