@@ -198,7 +198,7 @@ _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o
   if (o == &t->source) copy->progress.bytes_moved += o->bytes.len;
   if (o == &t->source) original_retain(t);
   if (o->unread) quirks_report_unread(t);
-  if (o == &t->source && copy->key_used && original_sse_asked(o).data)
+  if (o == &t->source && copy->key_used && fact(o, FACT_SSE).data)
     copy->key_used(copy, original_encryption(t).key);
   return o->facts.failed ? explain(OUTCOME_FAILED, t->why, "its metadata is too long") : OUTCOME_OK;
 }

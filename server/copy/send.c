@@ -291,7 +291,7 @@ static _waits_ enum outcome encryption_try(struct transfer *t) {
   if (s->target_lacks_encryption) return OUTCOME_OK;
   const enum outcome outcome = multipart_try_encryption(t);
   s->target_lacks_encryption |= outcome == OUTCOME_DENIED;
-  return outcome == OUTCOME_UNREACHABLE ? outcome : OUTCOME_OK;
+  return outcome == OUTCOME_DENIED ? OUTCOME_OK : outcome;
 }
 
 static _waits_ enum outcome send_once(struct transfer *t) {
