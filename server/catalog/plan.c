@@ -132,10 +132,13 @@ static void keep(struct planner *p, json_t *to, const char *field) {
 }
 
 /* Returns whether a stored field cannot stay beside what the file says, which is in `to`. */
-static bool is_displaced(const char *field, const json_t *named, const json_t *to) {
+static bool is_displaced(const char *field, const json_t *is, const json_t *named,
+                         const json_t *to) {
   if (strcmp(field, "acl") == 0 || strcmp(field, "grants") == 0)
     return json_object_get(named, "acl") || json_object_get(named, "grants") ||
            strcmp(catalog_text(to, "ownership"), S3_OWNER_ENFORCED) == 0;
+  if (strcmp(field, "ownership") == 0 && strcmp(json_string_value(is), S3_OWNER_ENFORCED) == 0)
+    return json_object_get(to, "acl") || json_object_get(to, "grants");
   if (strcmp(field, "days") == 0 || strcmp(field, "years") == 0)
     return json_object_get(named, "mode");
   if (strcmp(field, "transition_minimum") == 0) return !json_object_get(to, "lifecycle");
@@ -150,7 +153,7 @@ static void unnamed_keep(struct planner *p, const struct catalog_shape *record, 
   for (const struct catalog_shape *f = record->of; f->name; f++) {
     json_t *is = json_object_get(from, f->name), *given = json_object_get(to, f->name);
     const json_t *inner = json_object_get(named, f->name);
-    if (!is || is_displaced(f->name, named, to)) continue;
+    if (!is || is_displaced(f->name, is, named, to)) continue;
     if (!inner && !given) put(p, to, f->name, json_incref(is));
     if (!inner || f->kind != CATALOG_RECORD || f->list) continue;
     json_auto_t *merged = given ? json_copy(given) : json_object();

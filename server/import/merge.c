@@ -178,11 +178,11 @@ static json_t *source_value(const struct sides *s, const char *field) {
   return json_incref(value_of(s->source, field));
 }
 
-/* kofn disables the ACLs of a new bucket, which is no conflict with a source without controls. */
+/* kofn disables the ACLs of a new bucket, which is no conflict with a source that has no ACLs. */
 static bool keeps_default(const struct sides *s, const char *field) {
   return strcmp(field, "ownership") == 0 && has_ownership(s->cluster, "BucketOwnerEnforced") &&
          !value_of(s->source, field) && !json_object_get(s->base, field) &&
-         !(s->m->force && has_ownership(s->source, "none"));
+         !has_ownership(s->source, "none");
 }
 
 static void entry_merge(const struct sides *s) {

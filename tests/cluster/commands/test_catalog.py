@@ -130,6 +130,12 @@ def test_a_start_resets_nothing(work):
         c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(file)})
         c.wait_ready()
         assert "0 created, 0 changed" in c.hosts[0].log_text() and export(c, "--secrets") == EVERYTHING
+        c.make_bucket("site")
+        c.stop()
+        file.write_text("buckets: {site: {acl: public-read}}")  # This lifts the default, as in a new bucket.
+        c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(file)})
+        c.wait_ready()
+        assert "0 created, 1 changed" in c.hosts[0].log_text()
 
 
 def test_a_file_with_an_error_is_never_skipped_silently(work):

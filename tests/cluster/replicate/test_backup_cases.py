@@ -148,7 +148,7 @@ def test_offline_refusing_and_killed():
         for host in c.hosts:
             host.kill()
         # This is what a CreateBucket leaves if the second site dies during it.
-        kofn(far, "catalog", "apply", "-", text="buckets: {new: {owner: backup-main}}")
+        kofn(far, "catalog", "apply", "-", text="buckets: {new: {owner: backup-main, ownership: none}}")
         link.denied = None
         c.start()
         wait(c, host=2)

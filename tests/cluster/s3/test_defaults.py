@@ -10,13 +10,13 @@ import sites
 from cluster import Cluster
 from forms import multipart, post
 from odd_pair import Pair
-from odd_store import SSE, Version, odd_store
+from odd_store import SSE, Version, error, odd_store
 from program import kofn
 from reloading import keys, reload
 from scratch import scratch
 from sse import MARK, S3, of
 from uploads import Upload
-from wire import expect, running, xml_of
+from wire import eventually, expect, running, xml_of
 
 DEFAULT = "x-kofn-encrypted-by-default"
 PUBLIC = {"x-amz-acl": "public-read"}
@@ -101,6 +101,21 @@ def test_backup_needs_no_encryption(c, odd, encrypts):
     kofn(c, "replicate", "rm", p.name, "odd")
 
 
+def test_busy_store_is_not_one_without_encryption(c, odd):
+    p, refused = Pair(c, odd), []
+
+    def habit(r):
+        if r.method == "POST" and "uploads" in r.query and len(refused) < 10:
+            refused.append(r)
+            return error(503, "SlowDown")
+    p.habit = habit
+    p.put("default", BODY)
+    p.run("add")
+    eventually("the object is copied", lambda: p.far.versions, 180)
+    assert len(refused) == 10 and SSE in p.far.versions[0].headers
+    kofn(c, "replicate", "rm", p.name, "odd")
+
+
 def test_import_gets_the_defaults(c, odd):
     p = Pair(c, odd)
     kofn(c, "bucket", "rm", p.name)
@@ -120,6 +135,13 @@ def test_import_keeps_acls(c, work):
             kofn(c, "import", "--from", old.hosts[0].s3, env=env)
             assert (ownership(c, "legacy"), ownership(c, "modern")) == (None, "BucketOwnerEnforced")
             expect(c.get("legacy", "k", auth=False), 200)
+        old.make_bucket("chosen", acls=True)
+        expect(old.put("chosen", "k", BODY, headers=PUBLIC), 200)
+        c.make_bucket("chosen")
+        said = kofn(c, "import", "--from", old.hosts[0].s3, env=env, ends=1)
+        assert "ownership" in said and "--force" in said, said
+        kofn(c, "import", "--from", old.hosts[0].s3, "--force", env=env)
+        expect(c.get("chosen", "k", auth=False), 200)
 
 
 def test_new_bucket_has_no_acls(c):
