@@ -42,12 +42,14 @@ struct attempt {
   struct config config;
   struct catalog_ground ground;
   struct catalog_plan plan;
+  struct catalog_plan disabling; /* what a file with problems still does */
   json_t *export;
   char failure[CATALOG_WORDS_BYTES]; /* explains an error; may be empty */
 };
 
 static void attempt_free(struct attempt *a) {
   catalog_plan_free(&a->plan);
+  catalog_plan_free(&a->disabling);
   catalog_stored_close(&a->stored);
   json_decref(a->export);
 }
@@ -82,11 +84,32 @@ static int export_write(void *arg) {
   return err;
 }
 
+/* A mistake elsewhere in the file must not keep a leaked key working. */
+static int disabling_make(struct attempt *a) {
+  static const enum catalog_section sections[] = {CATALOG_GROUPS, CATALOG_USERS, CATALOG_KEYS};
+  _cleanup_(catalog_unrefp) json_t *wanted = alloc_checked(catalog_new());
+  const char *name;
+  json_t *entry;
+  for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
+    json_object_foreach(catalog_entries(a->job->parsed.catalog, sections[i]), name, entry) {
+      json_t *stored = catalog_entry(a->stored.catalog, sections[i], name);
+      if (!stored || !json_is_false(json_object_get(entry, "enabled"))) continue;
+      json_t *disabled = alloc_checked(json_copy(stored));
+      json_object_set_new(disabled, "enabled", json_false());
+      json_object_set_new(catalog_entries(wanted, sections[i]), name, disabled);
+    }
+  }
+  a->ground.named = nullptr;
+  return catalog_plan_make(wanted, &a->ground, false, &a->disabling);
+}
+
 static int plan_make(void *arg) {
   struct attempt *a = arg;
-  const int err = catalog_stored_finish(&a->stored);
-  if (err < 0) return err;
-  return catalog_plan_make(a->job->parsed.catalog, &a->ground, a->job->request.prune, &a->plan);
+  int err = catalog_stored_finish(&a->stored);
+  if (err == 0)
+    err = catalog_plan_make(a->job->parsed.catalog, &a->ground, a->job->request.prune, &a->plan);
+  const bool refused = err == 0 && a->job->request.file && json_array_size(a->plan.problems);
+  return refused ? disabling_make(a) : err;
 }
 
 /* ---- reports and logs ---- */
@@ -228,16 +251,17 @@ static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   const json_t *problem = json_array_get(a->plan.problems, 0), *change;
   if (problem && a->plan.only_early && request->file)
     return attempt_fail(a, ERR_UNAVAILABLE, catalog_text(problem, "cause"));
-  if (problem || request->verb == CATALOG_PLAN) return 0;
+  struct catalog_plan *plan = problem && request->file ? &a->disabling : &a->plan;
+  if (json_array_size(plan->problems) || request->verb == CATALOG_PLAN) return 0;
   size_t i;
-  json_array_foreach(a->plan.changes, i, change) {
+  json_array_foreach(plan->changes, i, change) {
     INVARIANT(request->prune || !catalog_change_is(change, "delete"));
   }
-  if (request->file) err = catalog_plan_keep_revoked(job->s3->users, &a->stored, &a->plan);
+  if (request->file) err = catalog_plan_keep_revoked(job->s3->users, &a->stored, plan);
   if (err < 0) return err;
   json_auto_t *declared = buckets_declared(a);
   const json_t *retired = json_object_get(job->parsed.catalog, CATALOG_RETIRED);
-  return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, &a->plan, change_audit, job,
+  return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, plan, change_audit, job,
                                                a->failure, request->file != nullptr, declared,
                                                warnings, retired});
 }

@@ -158,6 +158,11 @@ def test_a_file_with_an_error_is_never_skipped_silently(work):
         kofn(c, "reload")
         eventually("the warning ends", lambda: not warned())
         kofn(c, "user", "info", "ben")
+        run(c, "apply", "keys: {ben-key: {user: ben, secret_key: ben-secret-1}}")
+        file.write_text("{users: {ben: {policies: readwrit}}, keys: {ben-key: {user: ben, enabled: false}}}")
+        c.stop()
+        c.start()
+        assert warned() and "DISABLED" in kofn(c, "key", "list", "--user", "ben")
 
 
 @pytest.mark.after("test_apply_makes_it_so")
