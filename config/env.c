@@ -73,8 +73,10 @@ static int env_section(const char *name, const char **ret_rest) {
 static int env_set(struct raw *raw, enum section section, struct raw_item *item,
                    const struct place *p, const char *field, const char *text) {
   int at = schema_field_find(section, field, strlen(field));
-  /* Beside MinIO's key, only KOFN_ENCRYPTION_AUTOMATIC may have asked for encryption. */
-  if (at < 0 && schema_field_is_removed(section, field) && section != SECTION_ENCRYPTION) return 0;
+  /* To ignore this one could end the encryption with MinIO's key. */
+  if (section == SECTION_ENCRYPTION && strcmp(field, "automatic") == 0)
+    return schema_refuse(raw, p, "remove it; with MinIO's key, set MINIO_KMS_AUTO_ENCRYPTION=on");
+  if (at < 0 && schema_field_is_removed(section, field)) return 0;
   if (at < 0) return schema_refuse(raw, p, "there is no such field");
   const struct field *f = schema_field_at(section, (unsigned)at);
   if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list can be set only in the file");

@@ -449,9 +449,7 @@ int schema_field_find(enum section section, const char *name, size_t len) {
 
 bool schema_field_is_removed(enum section section, const char *name) {
   if (section == SECTION_ENCRYPTION && strcmp(name, "automatic") == 0)
-    log_warn("config",
-             "remove encryption.automatic: a key in encryption.keys encrypts every new object, and "
-             "so does MINIO_KMS_AUTO_ENCRYPTION=on with MinIO's key");
+    log_warn("config", "remove encryption.automatic: a key encrypts every new object");
   else if (section == SECTION_SERVER &&
            !(strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
     log_warn("config",

@@ -95,8 +95,12 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
   struct cluster_map *wanted = nullptr;
   struct config_error why;
   struct drive_facts drives[MAP_DRIVES_MAX] = {};
-  for (unsigned d = 0; d < map->drive_count; d++)
-    if (map->drives[d].host == map->self) drives[d].disks = file_system_disks(map->drives[d].path);
+  const struct config_host *self = config_self(s);
+  const int host = cluster_map_match_host(map, self);
+  for (unsigned i = 0; host >= 0 && i < self->drive_count; i++) {
+    const int d = cluster_map_match_drive(map, (unsigned)host, self->drives[i].name);
+    if (d >= 0) drives[d].disks = file_system_disks(self->drives[i].path);
+  }
   for (unsigned i = 0; i < map->pool_count; i++) {
     char words[SURVIVAL_WORDS_BYTES_MAX];
     if (pool_is_removed(map, i)) continue;

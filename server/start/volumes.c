@@ -116,7 +116,7 @@ static bool minio_find_below(const char *dir, char ret_dir[PATH_MAX]) {
   if (!list) return false;
   for (const struct dirent *entry; !found && (entry = readdir(list));) {
     snprintf(ret_dir, PATH_MAX, "%s", path_in(dir, entry->d_name).text);
-    found = holds(ret_dir, MINIO_SYSTEM, &st);
+    found = strcmp(entry->d_name, "..") != 0 && holds(ret_dir, MINIO_SYSTEM, &st);
   }
   closedir(list);
   return found;

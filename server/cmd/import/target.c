@@ -123,6 +123,10 @@ _waits_ int import_target_open(struct import_run *r) {
   /* No other cluster accepts the run's own key. */
   if (s3_accepts(r, pair, words) && s3_open(r, pair, 0, words, &r->target) == 0)
     return r->own_key ? CMD_OK : import_minio_cluster_check(r, endpoint_of(r));
+  if (r->own_key && strstr(words, "InvalidAccessKeyId"))
+    return import_report_error(
+        r, CMD_REFUSED, "%s belongs to another cluster; --endpoint must name this one's S3 service",
+        endpoint_of(r));
   return import_report_error(r, CMD_FAILED,
                              "cannot use kofn's S3 service at %s: %s (--endpoint names another "
                              "address, and AWS_CA_BUNDLE its certificates)",

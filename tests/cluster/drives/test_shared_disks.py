@@ -104,3 +104,4 @@ def test_subvolumes():
         said = status(host)
         assert said["drives_share_disk"] and said["summary"]["drives_may_fail"] == 0
         assert said["summary"]["free_bytes"] < 2048 * MIB
+        assert "reads survive the loss of no drive" in kofn("config", "check", host.config)

@@ -211,8 +211,8 @@ def test_refusals(d):
     assert "would replace nothing" in d.restore(c, "--bucket", "one", "--new-secrets", d.work / "file", ends=2)
     root = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
     elsewhere = (*d.command, "--trial", "--endpoint", c.hosts[0].s3)
-    assert "belongs to another cluster" in kofn(new, *elsewhere, env=d.env | root, ends=2)
-    assert "InvalidAccessKeyId" in kofn(new, *elsewhere, env=d.env, ends=1)
+    for env in (d.env | root, d.env):
+        assert "belongs to another cluster" in kofn(new, *elsewhere, env=env, ends=2)
     assert "--key-file" in kofn(new, *d.command[:4], env=d.env, ends=2)
     assert "not the catalog_key" in kofn(new, *d.command[:5], c.dir / "secret", env=d.env, ends=2)
     assert catalog(new) == before

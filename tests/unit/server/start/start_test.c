@@ -139,6 +139,8 @@ Test(start, minios_data_stays_untouched) {
   cr_assert_eq(start("old/.minio.sys/inside", nullptr), ERR_CONFIG);
   cr_assert_eq(start("old/inside/.hidden", nullptr), ERR_CONFIG);
   cr_assert_eq(start("old/.hidden/inside", nullptr), 0, "%s", error.text);
+  cr_assert_eq(mkdir("old/.kofn-data", 0700), 0);
+  cr_assert_eq(start("old/.kofn-data", nullptr), 0, "%s", error.text);
 }
 
 static bool always_goes(struct minio_removal *r, const char *volume, const char *path,
