@@ -451,7 +451,7 @@ bool schema_field_is_removed(enum section section, const char *name) {
   if (section == SECTION_ENCRYPTION && strcmp(name, "automatic") == 0)
     log_warn("config", "remove encryption.automatic: a key encrypts every new object");
   else if (section == SECTION_SERVER &&
-           !(strcmp(name, "admin_auth") && strcmp(name, "metrics_auth")))
+           (strcmp(name, "admin_auth") == 0 || strcmp(name, "metrics_auth") == 0))
     log_warn("config",
              "remove server.%s, which has no effect: the admin port always needs credentials, and "
              "server.public_metrics opens /metrics",
