@@ -14,6 +14,11 @@
 const struct id128 bucket_settings_set = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'c', 'o', 'n', 'f'}};
 
+/* Most buckets keep the document with which they were created. Its ids begin alike, so it is never
+ * read, and its loss stops no request. It is stored for `kofn rescue` and the previous release. */
+#define USUAL_DOCUMENT SLICE_LIT("{\"ownershipControls\":\"BucketOwnerEnforced\"}")
+static const uint8_t usual_prefix[] = {0x9d, 0x1c, 0x5e, 0xa7, 0x30, 0xf2, 0x6b};
+
 static struct bucket_info settings_bucket(void) {
   struct bucket_info info = bucket_system();
   info.uuid = bucket_settings_set;
@@ -63,6 +68,11 @@ static void settings_read_begin(struct env_timer *timer) {
   struct settings_read *r = container_of(timer, struct settings_read, soon);
   struct bucket_info bucket = settings_bucket();
   char key[ID128_HEX_LEN + 1];
+  if (memcmp(r->settings.bytes, usual_prefix, sizeof usual_prefix) == 0) {
+    put_bytes(&r->sink.bytes, USUAL_DOCUMENT);
+    settings_read_report(r, r->sink.bytes.failed ? -ENOMEM : 0);
+    return;
+  }
   id128_hex(&r->settings, key);
   int err = object_get_start(r->o, &bucket, slice_str(key), true, &settings_get_ops, r, &r->get);
   if (err < 0) settings_read_report(r, ERR_SLOW_DOWN);
@@ -129,6 +139,7 @@ _waits_ int bucket_settings_store(struct object_layer *o, struct slice document,
   struct fiber_wait wait = FIBER_WAIT(&(struct object_put_result){0});
   char key[ID128_HEX_LEN + 1];
   env_random(o->env, id->bytes, sizeof id->bytes);
+  if (slice_eq(document, USUAL_DOCUMENT)) memcpy(id->bytes, usual_prefix, sizeof usual_prefix);
   id128_hex(id, key);
   memory_body_init(&body, o->env, document);
   struct object_put_args args = {
