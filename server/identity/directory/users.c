@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/identity/builtin.h"
 #include "server/identity/directory/folders.h"
+#include "server/identity/users_root.h"
 
 #define NAME_RULE "name: 1 to 63 of A-Z a-z 0-9 . _ - @ +"
 #define ID_RULE "canonical_id: 64 lower-case hex digits"
@@ -240,9 +241,12 @@ _waits_ bool users_create(struct txn *t) {
                                   "dialect", dialect_name(u.dialect));
   if (!tombstone_check_user(t, &u, answer)) return false;
   folders_check_user(t, &u, answer);
-  /* A key that has outlasted the user's removal must not work again with the old canonical id. */
+  /* A key that has outlasted the user's removal must not work again with the old canonical id. A
+   * user that was lost with its drives has no tombstone, and gets its keys back. */
   const bool restores = txn_has(t, "canonical_id") && !is_root(u.name) && !t->result->error;
-  if (restores && !keys_remove_orphans(t, u.name)) return false;
+  const bool removed = !tombstones_are_kept(t) || txn_doc(t, REMOVED_PREFIX, u.name).data ||
+                       txn_doc(t, RETIRED_PREFIX, u.name).data;
+  if (restores && removed && !keys_remove_orphans(t, u.name)) return false;
   user_record_write(&u, &t->text);
   txn_audit_fields(t, "CreateUser", u.name);
   return txn_write(t, USER_KEY_PREFIX, u.name, "created", warn_of_overrides(t, &u, TAKE(answer)));
