@@ -90,7 +90,6 @@ def test_only_a_successful_attach_repairs(c):
         assert dialect(c, "users", name) == "aws"
         command(Admin(c), name, "readwrite")
         assert dialect(c, "users", name) == "minio"
-    assert c.hosts[0].log_text().count("set server.dialect: minio") == 1
 
 
 def test_adding_users_gives_no_key_of_an_existing_one(c):

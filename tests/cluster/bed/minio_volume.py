@@ -137,7 +137,9 @@ def fill_settings(minio):
 def version(port, path, query):
     headers, body = s3(port, "GET", path, query, headers={"x-amz-checksum-mode": "ENABLED"})
     tags = ElementTree.fromstring(s3(port, "GET", path, query | {"tagging": ""})[1])
-    return {name: value.replace(".000Z", "Z") for name, value in headers.items() if COMPARED.fullmatch(name)} | {
+    ours = SSE if "x-kofn-encrypted-by-default" in map(str.lower, headers) else None  # The source had none.
+    return {name: value.replace(".000Z", "Z") for name, value in headers.items()
+            if COMPARED.fullmatch(name) and name != ours} | {
         "bytes": hashlib.sha256(body).hexdigest(),
         "tags": {tag.findtext("{*}Key"): tag.findtext("{*}Value") for tag in tags.iterfind(".//{*}Tag")}}
 

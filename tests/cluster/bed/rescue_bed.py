@@ -16,7 +16,7 @@ from wire import expect
 
 POOLS = [("default", "4+2", ""), ("cauchy", "4+2:cauchy", ", stripe_unit: 4KiB"), ("xor", "5+1:xor", ""),
          ("xor3p", "3+3:xor3p", ""), ("none", "6+0:none", ""), ("copies", "1+5", "")]
-SHAPE = {"hosts": 1, "drives_per_host": 6, "pools": POOLS, "cipher_keys": ("k1", "k2")}
+SHAPE = {"hosts": 1, "drives_per_host": 6, "pools": POOLS}
 SPARE = {"default": 2, "cauchy": 2, "xor": 1, "xor3p": 2, "none": 0, "copies": 5}
 SIZES = (0, 1, 4000, 40_000, 262_144, 262_145, 800_003)
 SAFE = ("a", "dir/file", "ü/日本 %2F\"\\", "-rf", "_report.jsonl", "x" * 255, "deep/" * 204 + "file", "p/" * 239 + "pp")
@@ -77,6 +77,12 @@ class Stored:
         self.objects()
         settle()
         c.stop()
+        c.cipher_keys = ("k1", "k2")  # The objects so far are to be plain.
+        c.write_config(c.hosts[0])
+        c.start()
+        self.encrypted_objects()
+        settle()
+        c.stop()
         self.client_key = c.dir / "client_key"
         self.client_key.touch(mode=0o600)
         self.client_key.write_text(client_key("a")["x-amz-server-side-encryption-customer-key"])
@@ -132,12 +138,14 @@ class Stored:
         self.put("names", "folder/", b"")
         for i in range(200):
             self.put("many", f"{i:03}" + "-" * 200, data_of(i, 1000))
+        self.upload("parts", "whole")
+        Upload(self.c, "parts", "open").put(1, data_of("open", 100_000))
+
+    def encrypted_objects(self):
         for (name, headers), size in itertools.product((("s3", S3), ("kms", KMS), ("c", client_key("a"))),
                                                        (0, 100, 600_001)):
             self.put("vault", f"{name}-{size}", data_of(name, size), headers)
         self.upload("vault", "s3-parts", S3)
-        self.upload("parts", "whole")
-        Upload(self.c, "parts", "open").put(1, data_of("open", 100_000))
 
     def everything(self):
         return {key: data for bucket in self.want.values() for key, data in bucket.items()}

@@ -42,8 +42,8 @@ def only_living(c, store):
 
 @pytest.fixture(scope="module")
 def store():
-    with stored(settings="trash_delay: 0s\nreader_threads: 4\nrotational: off", repair="check_after: 200ms",
-                cipher_keys=("k1",)) as (_, store):
+    with stored(settings="trash_delay: 0s\nreader_threads: 4\nrotational: off",
+                repair="check_after: 200ms") as (_, store):
         yield store
 
 
@@ -51,11 +51,17 @@ def test_sizes(c, store):
     """Chunks above 16 KiB and up to 1 MiB share two segments, by their size, which go with the last of them"""
     for size in (32 << 10, (32 << 10) + 1, 1 << 20, 2 << 20, (2 << 20) + 1):
         store.put(f"size{size}", size)
-    store.put("sealed" + "k" * 1000, 1 << 20, headers=S3)
     store.check_without(c.hosts[0])
-    assert all((len(segment_file.of_drive(h.drives[0])), len(files(h))) == (4, 3) for h in c.hosts)
+    assert all((len(segment_file.of_drive(h.drives[0])), len(files(h))) == (3, 3) for h in c.hosts)
     each(store.delete, list(store.bodies))
     eventually("no file", lambda: not any(map(files, c.hosts)))
+
+
+def test_encrypted():
+    with stored(settings="rotational: off", cipher_keys=("k1",)) as (c, store):
+        store.put("sealed" + "k" * 1000, 1 << 20, headers=S3)
+        store.check_without(c.hosts[0])
+        assert all(len(segment_file.of_drive(h.drives[0])) == 1 for h in c.hosts)
 
 
 def test_space(c, store):
