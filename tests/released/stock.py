@@ -36,7 +36,8 @@ SETTINGS = {
         "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::BUCKET/*",
         "Condition": {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}}]}), "aws:SourceIp"),
 }
-PASSING_HEADERS = {"date", "content-length", "x-amz-request-id", "x-amz-id-2", "server"}
+PASSING_HEADERS = {"x-content-type-options",  # Earlier releases do not send it.
+                   "date", "content-length", "x-amz-request-id", "x-amz-id-2", "server"}
 
 
 def leaves(element, path=""):

@@ -225,7 +225,8 @@ def has_counted(host):
 
 
 def offered_by(binary, root, table):
-    with running(hosts=1, drives_per_host=3, binary=binary) as c:
+    # Today's build warns of this variable, and the release of the shared disk. So both have a warning to list.
+    with running(hosts=1, drives_per_host=3, binary=binary, env={"KOFN_SERVER_METRICS_AUTH": "false"}) as c:
         expect(c.request("PUT", "/bucket"), 200)
         c.put_whole("bucket", "key", b"x")
         c.wait_whole()

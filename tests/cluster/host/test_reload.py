@@ -327,7 +327,7 @@ def test_key_changes_at_start():
         expect(c.put("box", "k", b"x", headers=S3), 200)
         restart_with(c, {"keys": [{"name": "k", "file": c.cipher_key("other")}]})
         assert b"differs" in expect(c.put("box", "new", b"x", headers=S3), 503).body
-        expect(c.put("box", "plain", b"x"), 200)
+        expect(c.put("box", "by-default", b"x"), 503)
         kofn(c, "key", "create", "root", ends=1)
         expect(c.request("POST", "/box/own?uploads", headers=client_key("a")), 503)
         assert "changed encryption key k" in kofn(c, "status", "--check", ends=1)
