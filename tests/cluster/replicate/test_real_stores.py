@@ -215,7 +215,7 @@ def test_object_and_folder_of_one_name(work):
 @each_store
 @pytest.mark.unshare("--net")
 def test_store(work, kind):
-    with real_stores.started(kind, work / "store") as store, cluster(work / "kofn", store, kind is MinioKms) as c:
+    with real_stores.started(kind, work / "store") as store, cluster(work / "kofn", store) as c:
         for versioned in False, True:
             if store.versioning or not versioned:
                 check_as_source(store, c, versioned)
