@@ -83,11 +83,11 @@ export async function bucketList(person, page) {
   await make('list-kept', () => person.field('Enable object lock').check());
   await person.sees('The bucket list-kept already exists.');
   await person.confirm('Cancel');
-  await person.role('row', /^list-kept Versioned root default 0 B/).waitFor();
+  await person.role('row', /^list-kept Versioned Encrypted root default 0 B/).waitFor();
   await person.audit('bucket-list');
   await page.getByRole('searchbox').fill(' COLD list');
   await person.role('link', 'list-kept').waitFor({ state: 'detached' });
-  await person.role('row', /^list-safe Object lock root cold /).waitFor();
+  await person.role('row', /^list-safe Object lock Encrypted root cold /).waitFor();
 }
 
 export async function minioBucket(person) {
