@@ -65,9 +65,9 @@ export async function rights(person, page) {
   await olga.audit('own-keys');
   await becomes(own, 200);
   await olga.press(`Edit ${own[0]}`);
-  await olga.field('Expiry date (optional)').clear();
+  await olga.field('Expiry date (optional)').fill('2098-03-04'); // Only an operator can extend it.
   await olga.confirm('Save');
-  await olga.role('row', /^<b>backup .* Never/).waitFor();
+  await olga.role('row', /^<b>backup .* 4 Mar 2098/).waitFor();
   await olga.press(`Delete ${own[0]}`);
   await olga.confirm('Delete');
   await becomes(own, 403);
