@@ -169,11 +169,11 @@ def run(arguments, directory):
         bed.settle()
         c.make_bucket(B)
         whole(c)
-        rows = counts(c)["row"]
+        before = {table: counts(c)[table] for table in ("row", "inline")}  # the bucket and its settings
         for number in range(rounds):
             bed.round(number)
         each(bed.store.delete, bed.living())
-        wait_counts(c, {"row": rows})
+        wait_counts(c, before)
         eventually("no chunk file is left", lambda: not any(chunk_files(h.drives[0]) for h in c.hosts))
     return (f"{rounds} rounds: " + ", ".join(f"{n} {what}" for what, n in sorted(bed.done.items())),
             f"{bed.reads:,} keys read without another host; nothing is left of them in the end")

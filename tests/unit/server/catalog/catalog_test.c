@@ -303,7 +303,7 @@ Test(catalog, a_start_changes_only_what_the_file_names) {
        "change full ownership=BucketOwnerEnforced acl=;"},
       {"buckets: {full: {encryption: AES256}}",
        "change full encryption={algorithm: AES256, blocked_types: SSE-C};", "has no key"},
-      {"buckets: {closed: {acl: public-read}}", "change closed acl=public-read;", "switched off"},
+      {"buckets: {closed: {acl: public-read}}", "change closed ownership= acl=public-read;"},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     _cleanup_(catalog_parsed_free) struct catalog_parsed file = {0};
