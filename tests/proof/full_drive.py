@@ -295,8 +295,8 @@ class Full:
                 raise Violation(f"{drive}: records without a file {sorted(named - there)[:5]}, files without a record "
                                 f"{sorted(there - named)[:5]}")
             everywhere |= {k[:16] for t in ("blob", "inline") for k in tables[t]}
-        if len(everywhere) != len(living):
-            raise Violation(f"chunks of {len(everywhere)} objects, where {len(living)} live")
+        if len(everywhere) != len(living) + 1:
+            raise Violation(f"chunks of {len(everywhere)} objects, where {len(living)} and the bucket's settings live")
         return len(living)
 
 
