@@ -178,11 +178,11 @@ static json_t *source_value(const struct sides *s, const char *field) {
   return json_incref(value_of(s->source, field));
 }
 
-/* kofn disables the ACLs of a new bucket, which is no conflict with a source that has no ACLs. */
+/* kofn disables the ACLs of a new bucket, which is no conflict with a source without controls. */
 static bool keeps_default(const struct sides *s, const char *field) {
   return strcmp(field, "ownership") == 0 && has_ownership(s->cluster, "BucketOwnerEnforced") &&
          !value_of(s->source, field) && !json_object_get(s->base, field) &&
-         !has_ownership(s->source, "none");
+         !(s->m->force && has_ownership(s->source, "none"));
 }
 
 static void entry_merge(const struct sides *s) {
@@ -194,7 +194,14 @@ static void entry_merge(const struct sides *s) {
   for (size_t i = 0; fields[s->section][i]; i++) {
     const char *field = fields[s->section][i], *by = held_by(s, field);
     const bool published = strcmp(field, "policy") == 0 && value_of(s->cluster, field);
-    if ((early && i >= EARLY_FIELDS && !published) || keeps_default(s, field)) continue;
+    if (early && i >= EARLY_FIELDS && !published) continue;
+    if (keeps_default(s, field)) {
+      if (early && has_ownership(s->source, "none") && !is_minio(s->cluster))
+        import_note(s->f, s->section, s->name,
+                    "its ACLs stay disabled in kofn, so objects with an ACL are refused; --force "
+                    "enables them");
+      continue;
+    }
     if (by) {
       if (!is_old_news(s, field)) held_name(s, field, by);
       continue;

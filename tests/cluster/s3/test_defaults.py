@@ -124,6 +124,15 @@ def test_import_gets_the_defaults(c, odd):
     assert encryption(c, p.name, "k") == ("AES256", "true") and ownership(c, p.name) == "BucketOwnerEnforced"
 
 
+def test_no_import_drops_the_encryption(c, work):
+    c.make_bucket("secret")
+    expect(c.put("secret", "k", BODY), 200)
+    env = {"KOFN_IMPORT_ACCESS_KEY": c.access_key, "KOFN_IMPORT_SECRET_KEY": c.secret_key, "HOME": work}
+    with running("1 host") as keyless:
+        said = kofn(keyless, "import", "--from", c.hosts[0].s3, "--bucket", "secret", env=env, ends=2)
+        assert "1 encrypted version" in said
+
+
 def test_import_keeps_acls(c, work):
     with running("1 host") as old:
         for name in ("legacy", "modern"):
@@ -136,10 +145,12 @@ def test_import_keeps_acls(c, work):
             assert (ownership(c, "legacy"), ownership(c, "modern")) == (None, "BucketOwnerEnforced")
             expect(c.get("legacy", "k", auth=False), 200)
         old.make_bucket("chosen", acls=True)
-        expect(old.put("chosen", "k", BODY, headers=PUBLIC), 200)
+        expect(old.put("chosen", "private", BODY), 200)
         c.make_bucket("chosen")
-        said = kofn(c, "import", "--from", old.hosts[0].s3, env=env, ends=1)
-        assert "ownership" in said and "--force" in said, said
+        kofn(c, "import", "--from", old.hosts[0].s3, env=env)
+        expect(old.put("chosen", "k", BODY, headers=PUBLIC), 200)
+        assert "--force enables them" in kofn(c, "import", "--from", old.hosts[0].s3, env=env, ends=1)
+        assert ownership(c, "chosen") == "BucketOwnerEnforced"
         kofn(c, "import", "--from", old.hosts[0].s3, "--force", env=env)
         expect(c.get("chosen", "k", auth=False), 200)
 
