@@ -412,7 +412,9 @@ static void index_check(void *arg) {
   struct store_txn *txn = nullptr;
   (void)drive_store_err(d, "beginning a transaction", store_begin(d->store, true, &txn));
   store_abort(txn);
-  if (txn && d->store->ops->trim) d->store->ops->trim(d->store, d->stats.reserve_bytes);
+  const int err =
+      txn && d->store->ops->trim ? d->store->ops->trim(d->store, d->stats.reserve_bytes) : 0;
+  if (err < 0) (void)drive_fail(d, "committing to the index", err);
 }
 
 int drive_check_all(struct drive *d) {

@@ -153,7 +153,7 @@ struct store_ops {
   int (*space)(struct store *s, struct store_space *ret_space); /* at most a second old */
   /* Gives the index's free pages to a file system that is close to this reserve, now and after
    * later commits. The writer calls it, guarded and between transactions. It may be NULL. */
-  void (*trim)(struct store *s, uint64_t reserve_bytes);
+  int (*trim)(struct store *s, uint64_t reserve_bytes);
   /* Checks a piece of the index on the disk, and advances *position, which begins at 0. Returns 1
    * at the end. The caller guards it. It may be NULL. */
   int (*scrub)(struct store *s, uint64_t *position);

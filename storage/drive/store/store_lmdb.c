@@ -64,10 +64,28 @@ void lmdb_trim(struct store_lmdb *s) {
   store_files_space_expire(&s->files);
 }
 
-static void front_trim(struct store *store, uint64_t reserve_bytes) {
+/* No trim can take the pages that the last commit has freed, and an idle drive makes no other. So
+ * this commits once more, with an entry that stays the same. */
+static int trim_last_commit(struct store_lmdb *s) {
+  struct pages_snapshot snapshot;
+  struct store_txn *txn = nullptr;
+  struct slice v;
+  pages_snapshot(s->pages, &snapshot);
+  if (snapshot.txn == s->idle_txn) return 0;
+  int err = store_begin(&s->tree, true, &txn);
+  if (err == 0) err = store_get(txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), &v);
+  if (err == 0) err = store_put(txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), v);
+  if (err == 0 && (err = store_commit(TAKE(txn))) == 0) s->idle_txn = snapshot.txn + 1;
+  store_abort(txn);
+  return err == ERR_NO_SPACE || err == ERR_NOT_FOUND || err == -ENOMEM ? 0 : err;
+}
+
+static int front_trim(struct store *store, uint64_t reserve_bytes) {
   struct store_lmdb *s = front_of(store);
   s->space.reserve_bytes = reserve_bytes;
-  if (logged_pending_bytes(s->logged) == 0) lmdb_trim(s); /* Otherwise the checkpoint will. */
+  if (logged_pending_bytes(s->logged) > 0) return 0; /* The checkpoint will trim. */
+  lmdb_trim(s);
+  return index_space_wants_trim(&s->space) ? trim_last_commit(s) : 0;
 }
 
 /* ---- opening and closing ---- */

@@ -37,6 +37,7 @@ struct store_lmdb {
   unsigned kept_count;
   _Atomic uint64_t era; /* rises before and after each commit, so it is odd during one */
   struct index_space space;
+  uint64_t idle_txn; /* the last commit that has served only a trim */
   struct store_lmdb *next_buried;
 };
 

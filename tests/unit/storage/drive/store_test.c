@@ -196,6 +196,36 @@ Test(store, an_unknown_lmdb_is_not_trimmed) {
   cr_assert(!trims(0, "(no reader locks)\n"));
 }
 
+Test(store, an_idle_index_gives_back_what_its_last_commit_has_freed) {
+  static const uint8_t value[60000];
+  struct bed b;
+  struct store *store = nullptr;
+  struct stat before, after;
+  char path[sizeof b.path + 16];
+  bed_format(&b);
+  snprintf(path, sizeof path, "%s/index/data.mdb", b.path);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  for (unsigned deletes = 0; deletes < 2; deletes++) {
+    struct store_txn *txn = nullptr;
+    CHECK(store_begin(store, true, &txn) == 0);
+    for (uint8_t i = 0; i < 150; i++) {
+      const struct slice key = slice_of(&i, 1), bytes = slice_of(value, sizeof value);
+      CHECK((deletes ? store_del(txn, STORE_INLINE, key)
+                     : store_put(txn, STORE_INLINE, key, bytes)) == 0);
+    }
+    CHECK(store_commit(txn) == 0);
+  }
+  store->ops->close(store);
+  cr_assert_eq(store_lmdb_open(b.path, 16u << 20, false, &store), 0);
+  cr_assert_eq(stat(path, &before), 0);
+  cr_assert_eq(store->ops->trim(store, 1ull << 62), 0);
+  cr_assert_eq(stat(path, &after), 0);
+  store->ops->close(store);
+  bed_end(&b);
+  if (!trims(0, nullptr)) cr_skip_test("this file system gives no pages back");
+  cr_assert_gt((before.st_blocks - after.st_blocks) * 512, 8 << 20);
+}
+
 static bool fake_full;
 
 int fstatvfs(int fd, struct statvfs *buf) {
