@@ -86,9 +86,14 @@ static memtable_link *bucket_of(const struct memtable *m, enum store_table table
   return (memtable_link *)(uintptr_t)&m->buckets[hash % MEMTABLE_BUCKETS];
 }
 
-static struct memtable_node *bucket_find(memtable_link *link, enum store_table table,
-                                         struct slice key, uint16_t hash) {
+static uint64_t hashes_near(const struct memtable *m, uint16_t hash) {
+  return atomic_load_explicit(&m->hashes[hash / 64], memory_order_relaxed);
+}
+
+static struct memtable_node *bucket_find(const struct memtable *m, memtable_link *link,
+                                         enum store_table table, struct slice key, uint16_t hash) {
   struct memtable_node *node;
+  if (!(hashes_near(m, hash) >> hash % 64 & 1)) return nullptr;
   while ((node = atomic_load_explicit(link, memory_order_acquire)) &&
          (node->hash != hash || node->table != table || !slice_eq(memtable_key(node), key)))
     link = &node->chained;
@@ -141,7 +146,7 @@ int memtable_add(struct memtable *m, const struct memtable_record *record,
   memtable_link *links[MEMTABLE_HEIGHT_MAX];
   uint16_t hash;
   memtable_link *bucket = bucket_of(m, entry->table, entry->key, &hash);
-  struct memtable_node *node = bucket_find(bucket, entry->table, entry->key, hash);
+  struct memtable_node *node = bucket_find(m, bucket, entry->table, entry->key, hash);
   struct memtable_version *version = memtable_alloc(m, sizeof *version);
   if (!version) return -ENOMEM;
   *version = (struct memtable_version){.record = record, .len = DELETED};
@@ -163,6 +168,8 @@ int memtable_add(struct memtable *m, const struct memtable_record *record,
   (void)node_find(m, entry->table, entry->key, links);
   for (unsigned level = 0; level < height; level++)
     link_insert(links[level], node, &node->next[level]);
+  atomic_store_explicit(&m->hashes[hash / 64], hashes_near(m, hash) | 1ull << hash % 64,
+                        memory_order_relaxed);
   link_insert(bucket, node, &node->chained);
   m->node_count++;
   return 0;
@@ -220,7 +227,7 @@ const struct memtable_node *memtable_find(const struct memtable *m, enum store_t
   uint16_t hash;
   if (!atomic_load_explicit(&m->heads[table][0], memory_order_relaxed)) return nullptr;
   memtable_link *bucket = bucket_of(m, table, key, &hash);
-  const struct memtable_node *node = bucket_find(bucket, table, key, hash);
+  const struct memtable_node *node = bucket_find(m, bucket, table, key, hash);
   return node && version_at(node, number) ? node : nullptr;
 }
 

@@ -33,6 +33,9 @@ struct memtable_gone;
 struct memtable {
   _Atomic(struct memtable_node *) heads[STORE_TABLE_COUNT][MEMTABLE_HEIGHT_MAX];
   _Atomic(struct memtable_node *) buckets[MEMTABLE_BUCKETS];
+  /* A bit for each 16-bit hash that was ever added. Most searches are for a missing key, and would
+   * miss the processor's cache at each node of a bucket. */
+  _Atomic uint64_t hashes[(UINT16_MAX + 1) / 64];
   struct memtable_gone *gone_first, *gone_last; /* deletions that wait for memtable_prune */
   uint8_t *chunk; /* the newest piece of memory, which begins with a pointer to the one before */
   size_t chunk_used;

@@ -392,8 +392,12 @@ static int lmdb_cursor_open(struct store_txn *txn, enum store_table table,
   if (err < 0) return err;
   struct lmdb_cursor *c = malloc(sizeof *c);
   if (!c) return -ENOMEM;
-  *c = (struct lmdb_cursor){{txn->store},   t->places[table],     TAKE(t->fingers[table]), t,
-                            .table = table, .changes = t->changes};
+  c->cursor.store = txn->store; /* An initializer would first clear the whole path. */
+  c->place = t->places[table];
+  c->mdb = TAKE(t->fingers[table]);
+  c->txn = t;
+  c->table = table;
+  c->changes = t->changes;
   list_push_back(&t->cursors, &c->link);
   *ret_cursor = &c->cursor;
   return 0;
