@@ -474,12 +474,13 @@ static _waits_ void candidate_run(struct reload *r, struct worker *w, struct can
     log_error("reload", "refused, so the old configuration stays: %s", c->error.text);
   else
     log_info("reload", "the configuration is reloaded");
-  if (!r->refused) catalog_jobs_retry_file(&w->catalog_jobs);
+  const bool whole = !r->refused && catalog_jobs_reload_file(&w->catalog_jobs);
+  if (!r->refused) json_object_set_new(answer, "catalog_unapplied", json_boolean(!whole));
   if (requested) r->answer = TAKE(answer);
   fiber_cond_broadcast(&r->progress);
   if (c->asker > 0)
     sigqueue(c->asker, RELOAD_SIGNAL,
-             (union sigval){.sival_int = r->refused ? RELOAD_REFUSED : RELOAD_DONE});
+             (union sigval){.sival_int = whole ? RELOAD_DONE : RELOAD_REFUSED});
 }
 
 /* Finishes what a reload had to leave open, because it depends on other hosts. */

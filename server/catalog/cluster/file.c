@@ -78,12 +78,14 @@ int catalog_file_read(const char *path, struct catalog_parsed *ret) {
   return catalog_file_read_sealed(path, nullptr, ret);
 }
 
+bool catalog_file_is_pipe(const char *path) {
+  struct stat st;
+  return stat(path, &st) == 0 && S_ISFIFO(st.st_mode);
+}
+
 int catalog_file_check(const char *path, struct config_error *ret_error) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
-  struct stat st;
-  /* A pipe can be read only once, and that is left to the job which applies it. */
-  if (!path || (stat(path, &st) == 0 && S_ISFIFO(st.st_mode))) return 0;
-  if (catalog_file_read(path, &parsed) == 0) return 0;
+  if (!path || catalog_file_is_pipe(path) || catalog_file_read(path, &parsed) == 0) return 0;
   json_auto_t *words = catalog_problem_words(json_array_get(parsed.problems, 0), path);
   snprintf(ret_error->text, sizeof ret_error->text,
            "server.catalog_file: %.900s; see `kofn help catalog`",

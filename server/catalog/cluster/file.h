@@ -10,6 +10,8 @@ _must_check_ int catalog_file_read(const char *path, struct catalog_parsed *ret)
 /* Also takes an encrypted catalog (sealed.h), whose secret is in `key_file`. That may be NULL. */
 _must_check_ int catalog_file_read_sealed(const char *path, const char *key_file,
                                           struct catalog_parsed *ret);
+/* A pipe can be read only once, and that is left to the job of the start. */
+bool catalog_file_is_pipe(const char *path);
 /* Checks server.catalog_file, which may be NULL. ERR_CONFIG comes with its first problem. */
 _must_check_ int catalog_file_check(const char *path, struct config_error *ret_error);
 

@@ -20,6 +20,7 @@
 #define REPORT_KEPT_MS 60000
 /* Readiness waits no longer for a file. That may need the next host's upgrade, or a lost quorum. */
 #define FILE_AWAITED_MS 30000
+#define RELOAD_AWAITED_MS 8000 /* The command waits for 30 s in all. */
 #define EXPORT_BYTES_MAX (48u << 20)
 
 struct job {
@@ -377,8 +378,7 @@ _waits_ json_t *catalog_job_wait(struct catalog_jobs *jobs, const char *id, uint
                                  (json_int_t)json_array_size(job->made)));
 }
 
-static _waits_ void file_await(void *arg) {
-  struct catalog_jobs *jobs = arg;
+static _waits_ void file_apply(struct catalog_jobs *jobs, uint64_t wait_ms) {
   const char *file = jobs->s3->config->server.catalog_file;
   const struct catalog_request request = {CATALOG_APPLY, .file = file, .caller = "catalog_file"};
   char id[ID128_HEX_LEN + 1];
@@ -387,8 +387,13 @@ static _waits_ void file_await(void *arg) {
   if (err < 0)
     log_error("catalog", "%s is not applied: %s", file, err_words(err));
   else
-    json_decref(catalog_job_wait(jobs, id, FILE_AWAITED_MS));
+    json_decref(catalog_job_wait(jobs, id, wait_ms));
   if (jobs->file_runs) file_mark(jobs, err == 0, true);
+}
+
+static _waits_ void file_await(void *arg) {
+  struct catalog_jobs *jobs = arg;
+  file_apply(jobs, FILE_AWAITED_MS);
   __atomic_store_n(&jobs->file_awaited, true, __ATOMIC_SEQ_CST);
 }
 
@@ -400,9 +405,11 @@ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *
   return fiber_start(s3->objects->env, nullptr, "catalog_file", file_await, jobs);
 }
 
-void catalog_jobs_retry_file(struct catalog_jobs *jobs) {
-  if (jobs->file_unapplied && !jobs->file_runs)
-    (void)!fiber_start(jobs->s3->objects->env, nullptr, "catalog_file", file_await, jobs);
+_waits_ bool catalog_jobs_reload_file(struct catalog_jobs *jobs) {
+  const char *file = jobs->s3 ? jobs->s3->config->server.catalog_file : nullptr;
+  if (jobs->file_runs) return false;
+  if (file && !catalog_file_is_pipe(file)) file_apply(jobs, RELOAD_AWAITED_MS);
+  return !jobs->file_unapplied;
 }
 
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config) {

@@ -45,8 +45,8 @@ struct catalog_request {
 
 /* Opens `jobs`, and applies server.catalog_file if the configuration has one. */
 _must_check_ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs);
-/* Reads and applies that file again if it has failed. */
-void catalog_jobs_retry_file(struct catalog_jobs *jobs);
+/* Reads and applies that file again. Returns false if it has failed, or has not ended yet. */
+_waits_ bool catalog_jobs_reload_file(struct catalog_jobs *jobs);
 /* Returns whether readiness still waits for that file. Any thread may ask, also before the open. */
 bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config);
 

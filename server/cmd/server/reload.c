@@ -30,7 +30,7 @@ static int reload_by_signal(const char *typed) {
     if (sigtimedwait(&set, &answer, &(struct timespec){ATTEMPT_S}) < 0) continue;
     if (answer.si_code != SI_QUEUE) continue;
     if (answer.si_value.sival_int == RELOAD_DONE) return CMD_OK;
-    fputs("kofn reload: the old configuration stays; the log says why, and so does `kofn reload`\n",
+    fputs("kofn reload: the old configuration stays, or its catalog has failed; the log says why\n",
           stderr);
     return CMD_FAILED;
   }
@@ -59,9 +59,10 @@ int cmd_reload(const struct cmd_args *a) {
   if (a->drop_key && !a->force) cmd_set_timeout(COUNT_MS);
   json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
   if (!doc) return CMD_FAILED;
+  const int result = flag_of(doc, "catalog_unapplied") ? CMD_FAILED : CMD_OK;
   if (a->json) {
     print_json(doc);
-    return CMD_OK;
+    return result;
   }
   printf("Host %s has reloaded its configuration.\n", text_of(doc, "host"));
   bool any = print_labels(doc, "added", "added");
@@ -80,5 +81,6 @@ int cmd_reload(const struct cmd_args *a) {
     printf("warning: this host %s; see `kofn status`\n", text_of(doc, "key_problem"));
   if (text_of(doc, "waiting_key")[0])
     printf("New objects get the key %s once all hosts have it.\n", text_of(doc, "waiting_key"));
-  return CMD_OK;
+  if (result != CMD_OK) puts("server.catalog_file is not applied; the host's log says why.");
+  return result;
 }

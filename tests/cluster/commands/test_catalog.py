@@ -160,9 +160,12 @@ def test_a_file_with_an_error_is_never_skipped_silently(work):
         kofn(c, "user", "info", "ben")
         run(c, "apply", "keys: {ben-key: {user: ben, secret_key: ben-secret-1}}")
         file.write_text("{users: {ben: {policies: readwrit}}, keys: {ben-key: {user: ben, enabled: false}}}")
-        c.stop()
-        c.start()
+        assert "is not applied" in kofn(c, "reload", ends=1)
         assert warned() and "DISABLED" in kofn(c, "key", "list", "--user", "ben")
+        for name in ("first", "second"):
+            file.write_text(f"buckets: {{{name}: }}")
+            kofn(c, "reload")
+            assert not warned() and c.request("HEAD", f"/{name}").status == 200
 
 
 @pytest.mark.after("test_apply_makes_it_so")
