@@ -15,7 +15,8 @@ _waits_ enum outcome check_count(struct transfer *t) {
   if (t->source.listed->marker) return OUTCOME_OK;
   const enum outcome outcome = transfer_describe(t, &t->source, 0);
   if (outcome) return outcome;
-  t->copy->progress.encrypted += original_encryption(t).kind != ENCRYPTION_NONE;
+  t->copy->progress.encrypted += t->copy->restore ? original_encryption(t).kind != ENCRYPTION_NONE
+                                                  : fact(&t->source, FACT_SSE).len > 0;
   if ((slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE"))) &&
       !fact(&t->source, "x-amz-restore").data) {
     transfer_report(t, OUTCOME_UNSUPPORTED, WHY_ARCHIVED);

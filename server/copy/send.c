@@ -282,6 +282,17 @@ static bool deletes_key(const struct transfer *t) {
   return false;
 }
 
+/* Returns whether an import's delete marker would replace an object, and not just hide it. */
+static bool erases_unasked(const struct transfer *t) {
+  const struct copy *copy = t->copy;
+  if (copy->replica || copy->restore || copy->deletes || !deletes_key(t)) return false;
+  if (t->rules->target.versioned && !version_is_null(t->source.listed)) return false;
+  const struct copy_version *theirs = t->rules->target.versioned
+                                          ? versions_find(t->plan->target, SLICE_LIT("null"))
+                                          : versions_newest(t->plan->target);
+  return theirs && !theirs->marker;
+}
+
 /* What is encrypted only by default also goes to a target that cannot encrypt. */
 static _waits_ enum outcome encryption_try(struct transfer *t) {
   struct copy_state *s = t->copy->state;
@@ -301,6 +312,8 @@ static _waits_ enum outcome send_once(struct transfer *t) {
   if (!outcome && t->kept.len) kept_apply(t);
   if (!outcome) outcome = quirks_check_key(t);
   if (!outcome) outcome = encryption_try(t);
+  if (!outcome && erases_unasked(t))
+    outcome = explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
   if (!outcome && t->source.listed->marker) outcome = transfer_authorize_deletion(t);
   if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
   if (!outcome) outcome = overwrite_admit(t);

@@ -14,6 +14,7 @@ struct side {
   struct copy_store store;
   struct lister lister;
   struct list page;
+  bool has_markers;
 };
 
 struct tally {
@@ -40,6 +41,7 @@ static _waits_ const struct copy_version *side_seek(struct search *s, struct sid
       const bool counts = !v->marker && (v->imported || !side->store.is_target);
       const int order = slice_cmp(v->key, from);
       if (counts && (order > 0 || (order == 0 && !skips_equal))) return v;
+      side->has_markers |= v->marker;
       struct list passed;
       list_init(&passed);
       list_push_back(&passed, list_pop_front(&side->page));
@@ -73,11 +75,12 @@ static void folder_end(struct search *s) {
   s->folder = (struct tally){0};
 }
 
-/* A list may hide keys or be incomplete, so the source must confirm the first deletion. */
+/* A list may hide keys or be incomplete, so the source must confirm the first deletion. It cannot
+ * if a marker has taken the object's id. */
 static _waits_ bool key_is_gone(struct search *s, const struct copy_version *ours) {
   const struct copy_version *theirs = side_seek(s, &s->source, ours->key, false);
   if (s->failure || (theirs && slice_eq(theirs->key, ours->key))) return false;
-  if (s->whole.gone) return true;
+  if (s->whole.gone || s->source.has_markers) return true;
   const struct copy_object o = {&s->source.store, ours->key, ours->id};
   const enum outcome outcome = o.store->ops->exists(&o, s->why);
   if (outcome >= OUTCOME_FAILED) s->failure = outcome;
@@ -133,7 +136,7 @@ _waits_ int import_deletions_confirm(struct import_run *r) {
         bucket_check(r, bucket, &asks) != CMD_OK)
       return CMD_FAILED;
   }
-  if (!asks) return CMD_OK;
+  if (!asks || r->a->plan) return CMD_OK;
   if (r->a->json)
     return import_report_error(r, CMD_REFUSED,
                                "nothing is changed, because --delete would erase most of a bucket "

@@ -100,6 +100,8 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes, json_t 
   struct sentence s = {""};
   size_t i;
   json_array_foreach(changes, i, change) import_report_change(r, change, false);
+  if (r->a->deletes && (import_target_open(r) != CMD_OK || import_deletions_confirm(r) != CMD_OK))
+    return CMD_FAILED;
   if (import_walk(r, COPY_COUNT, false, nullptr, &whole) != CMD_OK) return CMD_FAILED;
   const long long held = bytes_held(r), room = number_of(summary, "free_bytes");
   const long long needed = MAX((long long)whole.bytes - held, 0);

@@ -181,6 +181,7 @@ def test_delete_asks_before_it_erases_most_of_a_bucket_or_folder(c, source, env,
     source.put_whole(bucket, "new", b"1")
     before = versions(c, bucket)
     assert f"10 of the 10 imported keys in {bucket}/b/." in run("--delete", "--force", ends=2)
+    assert "would erase 10 of the 10" in run("--delete", "--plan")
     assert "--yes" in json.loads(run("--delete", "--json", ends=2).stdout)["error"]
     run("--delete", text="no\n", ends=2)
     assert versions(c, bucket) == before and "kofn import" not in kofn(c, "key", "list")
@@ -196,6 +197,30 @@ def test_delete_asks_before_it_erases_most_of_a_bucket_or_folder(c, source, env,
     assert "1 of the 1" in run("--delete", "--objects-only", ends=2)
     kofn(source, "bucket", "rm", bucket)
     assert "no bucket" in run("--delete", "--yes", ends=2) and c.list_keys(bucket) == ["later"]
+
+
+@pytest.mark.parametrize("state", ["Suspended", "Enabled"])
+def test_no_delete_marker_erases_an_object_unasked(c, source, env, state):
+    """A marker replaces the version `null`, and any object of a bucket without versions"""
+    bucket = f"marked-{state.lower()}"
+
+    def run(*words, **options):
+        more = ["--objects-only"] * (state == "Enabled")
+        return kofn(c, "import", "--from", source.hosts[0].s3, "--bucket", bucket, *more, *words, env=env, **options)
+
+    source.make_bucket(bucket)
+    if state == "Enabled":
+        c.make_bucket(bucket)
+    body = f"<VersioningConfiguration><Status>{state}</Status></VersioningConfiguration>"
+    expect(source.request("PUT", f"/{bucket}?versioning", body), 200)
+    source.put_whole(bucket, "k", b"only copy")
+    run()
+    expect(source.delete(bucket, "k"), 204)
+    assert "gone from the source" in run(ends=1) and c.get(bucket, "k").body == b"only copy"
+    if state == "Suspended":  # Otherwise the source still has the object.
+        run("--delete", ends=2)
+    run("--delete", "--yes")
+    expect(c.get(bucket, "k"), 404)
 
 
 def test_refusals(c, source, env, run):
@@ -412,8 +437,8 @@ def test_a_first_import_after_a_site_restore(source, env, work):
 
 
 def test_a_bucket_without_the_versions_revives_nothing(c, source, run):
-    def keys_after_run(ends=0):
-        run("--bucket", "newest", "--objects-only", ends=ends)
+    def keys_after_run(*words, ends=0):
+        run("--bucket", "newest", "--objects-only", *words, ends=ends)
         return c.list_keys("newest")
 
     kofn(source, "bucket", "create", "newest", "--versioning")
@@ -423,7 +448,7 @@ def test_a_bucket_without_the_versions_revives_nothing(c, source, run):
         source.put_whole("newest", key, b"1")
     assert keys_after_run() == keys
     changes = source.put("newest", "rolled", b"2"), source.delete("newest", "undeleted")
-    assert keys_after_run() == ["rolled"]
+    assert keys_after_run(ends=1) == keys and keys_after_run("--delete") == ["rolled"]
     for key, change in zip(keys, changes, strict=True):
         expect(source.request("DELETE", f"/newest/{key}?versionId={change.headers['x-amz-version-id']}"), 204)
     assert keys_after_run() == keys and c.get("newest", "rolled").body == b"1"
