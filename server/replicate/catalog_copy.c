@@ -13,6 +13,7 @@
 #include "server/replicate/state/restore_record.h"
 #include "server/replicate/successor.h"
 #include "server/replicate/watch.h"
+#include "server/s3/format/sse.h"
 #include "storage/await/iter.h"
 
 #define RETRY_MS 10000
@@ -139,12 +140,14 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
     return;
   }
   if (has_imports) remote_call_header(&metadata, CATALOG_COPY_IMPORTS, SLICE_LIT("true"));
+  const bool encrypts = s3_sse_default_kind(c->site->s3->config) == S3_SSE_SERVER;
+  if (encrypts) remote_call_header(&metadata, CATALOG_COPY_ENCRYPTS, SLICE_LIT("true"));
   metadata_add(c->site, record->copied_ms, catalog_text(restore, "copy"), &metadata);
   struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
                             &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
   /* A copy after a hand-back shows that this cluster has run since, even if .points/ is lost. */
-  content.hash += has_imports + last.time_ms;
+  content.hash += has_imports + 2u * encrypts + last.time_ms;
   if (content.hash == record->content_hash && !c->must_upload &&
       (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms))) {
     successor_check(c, record);

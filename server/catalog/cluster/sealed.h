@@ -18,6 +18,8 @@
 #define CATALOG_COPY_RESTORED "x-amz-meta-kofn-restored"
 /* Present if a backup of the cluster must have recovery points. */
 #define CATALOG_COPY_POINTS "x-amz-meta-kofn-points"
+/* Present if the cluster encrypts by default. Its replicas need not show that. */
+#define CATALOG_COPY_ENCRYPTS "x-amz-meta-kofn-encrypts"
 /* Present if `import_docs` has a record of `kofn import`. The records themselves are not copied. */
 #define CATALOG_COPY_IMPORTS "x-amz-meta-kofn-imports"
 static const struct id128 import_docs = {

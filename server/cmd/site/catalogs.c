@@ -21,7 +21,7 @@
 #define FAMILY_MAX 32
 
 /* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
- * "restored", "points", "imports"}. */
+ * "restored", "points", "imports", "encrypts"}. */
 struct search {
   struct restore *r;
   struct slice secret;
@@ -125,7 +125,8 @@ static _waits_ void copy_describe(void *arg) {
   static const char *const members[][2] = {
       {"cluster", CATALOG_COPY_CLUSTER},   {"remote", CATALOG_COPY_REMOTE},
       {"previous", CATALOG_COPY_PREVIOUS}, {"restored", CATALOG_COPY_RESTORED},
-      {"points", CATALOG_COPY_POINTS},     {"imports", CATALOG_COPY_IMPORTS}};
+      {"points", CATALOG_COPY_POINTS},     {"imports", CATALOG_COPY_IMPORTS},
+      {"encrypts", CATALOG_COPY_ENCRYPTS}};
   struct search *s = arg;
   json_t *copy = s->next;
   CALL call = {.head_only = true};

@@ -356,13 +356,17 @@ static void sum_print(const struct restore *r, enum copy_mode mode) {
   sentence_print("", &s);
 }
 
+static bool has_keys(const struct restore *r) {
+  return json_array_size(json_object_get(r->run.s3, "encryption_keys"));
+}
+
 static _waits_ int fill_plan(struct restore *r) {
   const json_t *summary = json_object_get(r->run.status, "summary");
   const json_t *room = json_object_get(summary, "free_bytes");
   const int status = restore_fill(r, COPY_COUNT);
   if (status != CMD_OK) return status;
   sum_print(r, COPY_COUNT);
-  if (r->sum.encrypted && !json_array_size(json_object_get(r->run.s3, "encryption_keys")))
+  if (r->sum.encrypted && !has_keys(r))
     return REFUSE(r, "some objects are encrypted, and this cluster has no encryption.keys");
   if (!json_is_integer(room)) return CMD_OK;
   printf("There is room for %s%s.\n",
@@ -474,6 +478,8 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
+  if (status == CMD_OK && fills && text_of(r->copy, "encrypts")[0] && !has_keys(r))
+    status = REFUSE(r, "the saved cluster encrypted its objects, and this has no encryption.keys");
   r->has_ownerless_backup = status == CMD_OK && fills && !r->has_claim && !restore_only_reads(r) &&
                             restore_backup_find(r) && !(r->rebuilds && a->take_over);
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");

@@ -200,6 +200,17 @@ def test_a_catalog_file_revives_nothing(d):
     assert working(new) == []
 
 
+def test_default_encryption_needs_a_key(work):
+    """The second site stores the objects plain, so only the catalog's copy tells that they were encrypted"""
+    with Drill(work) as d:
+        d.far = d.cluster(keys=())
+        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
+        site_with(d, "one")
+        keyless = d.cluster(keys=())
+        assert "no encryption.keys" in d.restore(keyless, "--trial", ends=2)
+        expect(keyless.request("HEAD", "/one"), 404)
+
+
 def test_refusals(d):
     c, new = site_with(d, "one"), d.cluster()
     before = catalog(new)
@@ -454,10 +465,8 @@ def test_from_a_cloud(work):
         c.stop()
 
         keyless, new = d.cluster(connected=False, keys=[]), d.cluster(connected=False, keys=["one", "tenant"])
-        d.restore(keyless, "--bucket", "data", "--plan")
-        d.restore(keyless, ends=1)
-        assert {bucket: len(keys.get("k", keys)) for bucket, keys in contents(keyless).items()} == {
-            "data": 2, "secrets": 0}
+        for words in (["--bucket", "data", "--plan"], []):
+            assert "no encryption.keys" in d.restore(keyless, *words, ends=2)
         d.restore(new)
         assert {key: encryption(new, "secrets", key) for key in lost} == lost
         assert new.head("data", "k").headers["x-kofn-encrypted-by-default"]
