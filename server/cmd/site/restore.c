@@ -478,8 +478,10 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
   const bool fills = r->rebuilds || json_object_size(buckets_of(r->wanted));
-  if (status == CMD_OK && fills && text_of(r->copy, "encrypts")[0] && !has_keys(r))
-    status = REFUSE(r, "the saved cluster encrypted its objects, and this has no encryption.keys");
+  if (status == CMD_OK && fills && text_of(r->copy, "encrypts")[0] && !has_keys(r) && !a->force)
+    status = REFUSE(r,
+                    "the saved cluster encrypted its objects, and this has no encryption.keys; "
+                    "add a key, or give --force to store them unencrypted");
   r->has_ownerless_backup = status == CMD_OK && fills && !r->has_claim && !restore_only_reads(r) &&
                             restore_backup_find(r) && !(r->rebuilds && a->take_over);
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");

@@ -467,6 +467,9 @@ def test_from_a_cloud(work):
         keyless, new = d.cluster(connected=False, keys=[]), d.cluster(connected=False, keys=["one", "tenant"])
         for words in (["--bucket", "data", "--plan"], []):
             assert "no encryption.keys" in d.restore(keyless, *words, ends=2)
+        d.restore(keyless, "--force", ends=1)
+        assert {bucket: len(keys.get("k", keys)) for bucket, keys in contents(keyless).items()} == {
+            "data": 2, "secrets": 0}
         d.restore(new)
         assert {key: encryption(new, "secrets", key) for key in lost} == lost
         assert new.head("data", "k").headers["x-kofn-encrypted-by-default"]
