@@ -13,7 +13,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/request/broadcast.h"
 #include "storage/await/layout.h"
-#include "storage/cluster/moved/moved.h"
+#include "storage/cluster/moved.h"
 #include "storage/cluster/survey.h"
 #include "storage/maintain/rebalance/removal.h"
 #include "storage/maintain/task/guard.h"

@@ -7,8 +7,8 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 
 #define STATUS_BUCKETS_MAX 10
 

@@ -1,7 +1,7 @@
 /* bench.c: `kofn bench codec` and `kofn bench system`, whose parsers skip the verb. */
 #include "server/bench/codec.h"
 #include "server/bench/system.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/cmd.h"
 
 static_assert(BENCH_OK == CMD_OK && BENCH_FAILED == CMD_FAILED && BENCH_REFUSED == CMD_REFUSED,

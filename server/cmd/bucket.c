@@ -3,8 +3,8 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 
 #define WAIT_LINE_POLLS 10       /* between two lines of progress */
 #define WAIT_TRIES 50            /* while the cluster cannot read the bucket's register */

@@ -7,7 +7,7 @@
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/config.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/tls/self_signed.h"
 

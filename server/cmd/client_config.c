@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "config/url.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define USUAL_ENDPOINT "http://127.0.0.1:9000"
 #define USUAL_REGION "us-east-1"

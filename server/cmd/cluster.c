@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "config/topology.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 #include "server/cmd/grow.h"
 
 #define WAIT_LINE_POLLS 10 /* between two lines of progress */

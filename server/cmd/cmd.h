@@ -6,10 +6,7 @@
 #include <jansson.h>
 
 #include "config/cluster_map.h"
-
-#define CMD_OK 0
-#define CMD_FAILED 1
-#define CMD_REFUSED 2
+#include "server/client/admin_client.h"
 
 struct cmd_args {
   const char *command, *verb;
@@ -63,32 +60,9 @@ cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_check, cmd_minio_remove
 cmd_fn cmd_trace, cmd_drive_list, cmd_heal_status;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 
-#define CMD_CONFIG_PATH "/etc/kofn/kofn.yaml"
-#define CMD_ADMIN_PORT "9002"
-#define CMD_ADMIN_LOCAL "127.0.0.1:" CMD_ADMIN_PORT
-
 /* Sets a->address to `typed`, to --host or to this machine's, and keeps --host and --cacert for
  * cmd_ask. `typed` may be NULL. Returns CMD_OK, or CMD_REFUSED after a printed usage error. */
 _must_check_ int cmd_address_choose(struct cmd_args *a, const char *typed);
-/* Returns the address that a command asks if it is given none. */
-const char *cmd_address_default(void);
-/* Sets how long cmd_ask waits for each later answer. */
-void cmd_set_timeout(uint64_t timeout_ms);
-/* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
- * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
-int cmd_ask(const char *address, const char *method, const char *path, const char *body,
-            json_t **ret_doc);
-/* Like cmd_ask, but gives the answer as it is. The caller zeroes it first, and always frees it. */
-struct fetch_answer;
-int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
-              struct fetch_answer *ret_answer);
-/* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
-json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
-/* Appends `text` percent-encoded; false where it does not fit. */
-bool cmd_path_append(char *path, size_t cap, const char *text);
-
-/* Prints "kofn NAME: what is wrong" and where to look, returns CMD_REFUSED. */
-int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);
 
 /* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
  * this CPU has the XOR kernel. It fills `err` as config_load does. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 #include "storage/drive/salvage/salvage.h"
 
 #define RETURN_US 10000000

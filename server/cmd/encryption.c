@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define COUNT_PATH "/admin/v1/encryption/count"
 #define POLLS_PER_LINE 50

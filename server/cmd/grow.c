@@ -17,15 +17,15 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/topology.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
-#include "server/start/minio_files.h"
-#include "server/start/move_record.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
+#include "server/minio/files/minio_files.h"
+#include "server/minio/files/move_record.h"
 #include "server/start/volumes.h"
 #include "storage/cluster/file_system.h"
 
 #define NEW_POOL "redundant"
-#define MINIO_SETTINGS "settings.json" /* server/start/minio_stored.h */
+#define MINIO_SETTINGS "settings.json" /* server/minio/settings/minio_stored.h */
 #define BESIDE_MINIO "/" VOLUME_BESIDE_MINIO "/" VOLUME_DRIVE
 
 struct growth {

@@ -4,7 +4,7 @@
 #include <uv.h>
 
 #include "config/config.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define BAR_WIDTH 20
 #define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */

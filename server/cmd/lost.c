@@ -1,7 +1,7 @@
 /* lost.c: `kofn lost list`, `forget`, `accept` and `mend`. */
 #include <stdio.h>
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define UNDECIDED_WORDS \
   "a key with an undecided write answers 503 until enough drives can decide it"

@@ -1,7 +1,7 @@
 /* quota.c: `kofn quota set`, `clear` and `list`. */
 #include <stdio.h>
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 static void print_figure(const json_t *entry, const char *name, bool is_size, const char *absent) {
   if (!json_is_integer(json_object_get(entry, name)))

@@ -9,7 +9,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/schema.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/cmd.h"
 
 static int key_add(struct rescue_options *opt, const uint8_t key[CONFIG_CIPHER_KEY_LEN]) {

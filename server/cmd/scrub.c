@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "config/util/format.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 /* Returns each drive's name with its scrub, which is null if the drive does not answer. */
 static json_t *scrubs_get(const char *address) {

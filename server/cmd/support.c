@@ -8,7 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/util/format.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define TAR_BLOCK_BYTES 512
 #define FOLDER_BYTES 80

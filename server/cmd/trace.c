@@ -10,8 +10,8 @@
 #include "config/base/random.h"
 #include "config/config.h"
 #include "config/util/clock.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 
 #define BUSY_RECORDS 100 /* After an answer with this many, the next poll follows at once. */
 

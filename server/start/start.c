@@ -11,9 +11,9 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
-#include "server/start/minio_env.h"
-#include "server/start/minio_files.h"
-#include "server/start/minio_variables.h"
+#include "server/minio/files/minio_files.h"
+#include "server/minio/settings/minio_env.h"
+#include "server/minio/settings/minio_variables.h"
 #include "server/start/state_place.h"
 
 #define CONTAINER_S3 ":9000"

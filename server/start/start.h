@@ -8,7 +8,7 @@
 #ifndef KOFN_SERVER_START_START_H
 #define KOFN_SERVER_START_START_H
 
-#include "server/start/minio_stored.h"
+#include "server/minio/settings/minio_stored.h"
 #include "server/start/volumes.h"
 
 struct start_options {

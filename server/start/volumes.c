@@ -12,7 +12,7 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
-#include "server/start/minio_files.h"
+#include "server/minio/files/minio_files.h"
 
 #define DIGITS "0123456789"
 #define RANGE_DIGITS_MAX 6

@@ -74,7 +74,7 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 /* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
-/* Returns true if two machines run as that host (storage/net/runs/runs.h). */
+/* Returns true if two machines run as that host (storage/net/runs.h). */
 bool cluster_find_clone(struct cluster *c, unsigned host, struct clone_sighting *ret_clone);
 /* What an operator asks of a drive. DRIVE_ASK only asks how the last job has gone. */
 enum drive_action {

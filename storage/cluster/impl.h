@@ -17,7 +17,7 @@
 #include "storage/cluster/report.h"
 #include "storage/cluster/serials.h"
 #include "storage/cluster/state_dir.h"
-#include "storage/net/runs/runs.h"
+#include "storage/net/runs.h"
 #include "storage/protocol/level.h"
 #include "storage/protocol/wire/work_report.h"
 

@@ -18,7 +18,7 @@
 #include "config/util/backoff.h"
 #include "config/util/clock.h"
 #include "storage/cluster/impl.h"
-#include "storage/cluster/trust/mark.h"
+#include "storage/cluster/trust_mark.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
 

@@ -38,7 +38,7 @@ struct state {
   /* This host's drives are formatted, but other hosts' may still be empty. */
   bool initialising;
   bool unsaved;         /* The last write of this state has failed. */
-  bool compare_pending; /* as in storage/net/runs/runs.h */
+  bool compare_pending; /* as in storage/net/runs.h */
   bool upgrade_pending; /* see cluster_upgrade_is_pending */
   unsigned level;       /* enum cluster_level, or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];

@@ -14,7 +14,7 @@
 #define KOFN_STORAGE_NET_HANDSHAKE_H
 
 #include "storage/net/hello.h"
-#include "storage/net/runs/runs.h"
+#include "storage/net/runs.h"
 
 #define HANDSHAKE_AGAIN 1
 /* A connection outlives its secret by this long, which is the time for a renewal. */

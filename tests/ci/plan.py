@@ -62,14 +62,14 @@ def proofs(name: str, tests: str, subject: str) -> Suite:
 # It does not have those that the tests only pass through, because the cluster tests of tier 1 do that too.
 TIER_2 = (
     slow("minio", "host/test_minio_",
-         "server/minio/drives/ codec/minio/ server/start/ server/cmd/server/ server/cmd/mc/ server/cmd/import/ "
-         "server/import/ docker/minio/"),
+         "server/minio/drives/ codec/minio/ server/start/ server/cmd/server/ server/cmd/import/ server/import/ "
+         "server/minio/mc/ server/minio/move/ server/minio/files/ server/minio/settings/ docker/minio/"),
     slow("import", "commands/test_import commands/test_odd_store commands/test_catalog s3/test_foreign",
          "server/cmd/import/ server/import/ server/copy/ server/catalog/ server/admin/catalog/ server/cmd/catalog/ "
          "server/minio/drives/ codec/minio/ codec/zip/ server/s3/meta/import storage/object/put/foreign "
          "docs/deploy/import.md"),
     slow("site", "replicate/test_site_ replicate/test_backup replicate/test_history replicate/test_real_stores",
-         f"{REPLICATION} server/cmd/site/ server/cmd/import/ server/catalog/"),
+         f"{REPLICATION} server/cmd/site/ server/import/ server/catalog/"),
     slow("replicate", "replicate/", f"{REPLICATION} {FEED} server/fetch/"),
     slow("access", "access/",
          "server/access/ server/identity/ server/s3/authorize/ server/s3/sts/ server/s3/dialect/ server/s3/meta/acl "
@@ -79,9 +79,9 @@ TIER_2 = (
     slow("commands", "commands/",
          "config/* config/yaml/ config/util/ server/cmd/* server/cmd/line/ server/cmd/setup/ server/cmd/bucket/ "
          "server/admin/* server/admin/bucket/ server/admin/health/ server/bench/ tests/bench/ docs/run/status.md "
-         "docs/reference/performance.md"),
+         "server/client/ docs/reference/performance.md"),
     slow("drives", "drives/",
-         f"{DISKS} storage/drive/salvage/ storage/cluster/trust/ storage/cluster/moved/ storage/cluster/file_system "
+         f"{DISKS} storage/drive/salvage/ storage/cluster/trust storage/cluster/moved storage/cluster/file_system "
          "storage/cluster/index_limit server/admin/drives server/cmd/drive"),
     slow("faults", "faults/",
          f"{QUORUMS} {FIBERS} storage/object/get/ storage/object/list/ storage/net/ storage/loop/ codec/* codec/xor/ "
@@ -96,7 +96,7 @@ TIER_2 = (
          "storage/maintain/lost/ storage/rescue/ storage/drive/salvage/ server/rescue/ server/admin/lost/ "
          "server/admin/health/stranded server/cmd/lost server/cmd/rescue"),
     slow("members", "members/",
-         "storage/cluster/ storage/net/runs/ storage/maintain/rebalance/ storage/protocol/assign "
+         "storage/cluster/ storage/net/runs storage/maintain/rebalance/ storage/protocol/assign "
          "storage/protocol/layout storage/protocol/placement config/cluster_ config/partitions config/topology "
          "server/host/adopt server/admin/cluster server/admin/plan server/admin/replace server/cmd/cluster "
          "server/cmd/grow"),

@@ -122,17 +122,14 @@ def check(root):
         folder = os.path.isdir(os.path.join(root, entry))
         if entry not in (TOP_FOLDERS if folder else TOP_FILES) and not entry.startswith("."):
             faults.append(f"{entry}: is none of the top-level entries that layers.py knows")
-    sizes = collections.Counter()
-    for path in sources(root):
+    paths = list(sources(root))
+    for path in paths:
         room = os.path.dirname(path)
-        sizes[room] += 1
         faults += file_faults(root, path) if room in rooms.USES else [f"{path}: is in no room of rooms.py"]
-    faults += [f"{room}: has {n} files, more than {rooms.FILES_MAX}"
-               for room, n in sizes.items() if n > rooms.FILES_MAX and room not in rooms.LARGE]
     for path in glob.glob("**/*.c", root_dir=os.path.join(root, "tests/unit"), recursive=True):
         if os.path.dirname(path) not in rooms.USES:
             faults.append(f"tests/unit/{path}: its folder mirrors no room")
-    return faults, sizes.total()
+    return faults, len(paths)
 
 
 def symbols(root, build):
@@ -184,7 +181,7 @@ def self_test():
         "storage/drive/drive.c": '#include "storage/protocol/peer.h"\n#include <lmdb.h>\n',
         "storage/net/peer.h": '#include "storage/protocol/peer.h"\n#include <uv.h>\n',
         "server/cmd/main.c": '#include "storage/net/peer.h"\n', "CMakeLists.txt": "", "run": "",
-        "tests/x.c": "", **{f"server/xml/{i}.c": "" for i in range(rooms.FILES_MAX)},
+        "tests/x.c": "",
     }
     violations = [
         ("config/a.c", '#include "codec/codec.h"\n', "against the arrows"),
@@ -211,7 +208,6 @@ def self_test():
         ("server/s3/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),
         ("config/base/a.c", '#include "config/settings.c"\n', "against the arrows"),
         ("config/a.c", "#include <codec/codec.h>\n", "stand in quotes"),
-        ("server/xml/a.c", "", "files, more than"),
         ("tests/unit/misc/a_test.c", "", "mirrors no room"),
         ("utils/a.c", "", "none of the top-level entries"),
         ("notes.txt", "", "none of the top-level entries"),

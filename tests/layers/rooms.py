@@ -4,10 +4,6 @@ A room is a folder, without its subfolders. It may include and call the rooms th
 those may use in turn. A new folder needs a row here and a line in docs/internals/architecture.md.
 """
 
-FILES_MAX = 32  # in one room
-# These have one job each, and may have more files.
-LARGE = ["server/host", "server/replicate", "storage/cluster", "storage/drive/store"]
-
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6
 SMALL_CIRCLES = [
@@ -62,11 +58,8 @@ USES = {
     "storage/maintain/lost": ["storage/maintain/state", "storage/object/upload"],
     "storage/maintain/operator": ["storage/await"],
     "storage/loop": ["storage/fiber"],
-    "storage/net/runs": ["config"],
-    "storage/net": ["storage/net/runs", "storage/loop", "storage/drive"],
-    "storage/cluster/trust": ["storage/drive"],
-    "storage/cluster": ["storage/cluster/trust", "storage/net", "storage/drive/salvage"],
-    "storage/cluster/moved": ["storage/cluster"],
+    "storage/net": ["storage/loop", "storage/drive"],
+    "storage/cluster": ["storage/net", "storage/drive/salvage"],
     "server/xml": ["config/util"],
     "server/throttle": ["config"],
     "server/http": ["server/throttle", "storage/loop"],
@@ -101,11 +94,10 @@ USES = {
     "server/keys": ["server/s3/meta"],
     "server/catalog": ["server/s3/meta", "storage/object/quota"],
     "server/catalog/cluster": ["server/catalog", "server/identity/directory", "server/s3/report"],
-    "server/import": ["server/catalog", "codec/zip"],
-    "server/replicate/state": ["server/catalog/cluster", "server/copy", "server/s3", "storage/cluster/trust"],
+    "server/replicate/state": ["server/catalog/cluster", "server/copy", "server/s3", "storage/cluster"],
     "server/replicate": ["server/replicate/state"],
     "server/host": ["storage/maintain", "server/replicate", "server/keys",
-                    "server/tls", "server/s3", "server/lifecycle", "storage/cluster/moved"],
+                    "server/tls", "server/s3", "server/lifecycle"],
     "server/admin/lost": ["server/admin/request", "storage/maintain/lost"],
     "server/admin/request": ["server/host"],
     "server/admin/access": ["server/admin/request", "server/identity/directory"],
@@ -117,25 +109,30 @@ USES = {
     "server/admin": ["storage/maintain/operator", "server/admin/catalog", "server/admin/replicate",
                      "server/admin/access", "server/admin/bucket", "server/admin/metrics", "server/admin/lost"],
     "server/console": ["server/minio"],
-    "server/start": ["server/s3/request", "storage/cluster"],
+    "server/minio/files": ["server/s3/request", "storage/cluster"],
+    "server/minio/settings": ["server/minio/files"],
+    "server/start": ["server/minio/settings"],
     "server/minio/admin": ["server/admin"],
     "server/minio/drives/format": ["codec/minio", "server/copy/format", "server/minio/admin"],
     "server/minio/drives": ["server/minio/drives/format", "server/copy", "server/start"],
     "server/minio": ["server/minio/admin"],
+    "server/client": ["server/start", "server/admin"],
+    "server/import": ["server/client", "server/minio/drives", "codec/zip"],
+    "server/minio/move": ["server/import", "server/minio"],
+    "server/minio/mc": ["server/client", "server/minio/admin"],
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/catalog", "server/keys"],
-    "server/cmd": ["server/start", "server/rescue", "server/console", "server/minio", "server/bench"],
+    "server/cmd": ["server/client", "server/rescue", "server/console", "server/minio", "server/bench"],
     "server/cmd/access": ["server/cmd/bucket"],
     "server/cmd/bucket": ["server/cmd"],
     "server/cmd/setup": ["server/cmd"],
     "server/cmd/catalog": ["server/cmd"],
     "server/cmd/replicate": ["server/cmd"],
-    "server/cmd/import": ["server/cmd/catalog", "server/import", "server/minio/drives"],
-    "server/cmd/mc": ["server/cmd"],
-    "server/cmd/server": ["server/cmd/import"],
+    "server/cmd/import": ["server/cmd", "server/import"],
+    "server/cmd/server": ["server/cmd", "server/minio/move"],
     "server/cmd/site": ["server/cmd/bucket", "server/cmd/import"],
     "server/cmd/line": ["server/cmd/replicate", "server/cmd/site",
-                        "server/cmd/server", "server/cmd/mc",
+                        "server/cmd/server", "server/minio/mc",
                         "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
 }
 

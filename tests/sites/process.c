@@ -10,12 +10,12 @@
 
 #include "config/config.h"
 #include "server/admin/admin.h"
-#include "server/cmd/import/run.h"
 #include "server/cmd/line/table.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
 #include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
+#include "server/import/run.h"
 #include "server/minio/minio.h"
 #include "storage/cluster/report.h"
 #include "storage/loop/env_uv_fiber.h"

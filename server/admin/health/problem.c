@@ -5,7 +5,7 @@
 #include "server/admin/health/advice.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/work.h"
-#include "storage/net/runs/runs.h"
+#include "storage/net/runs.h"
 #include "storage/protocol/slots.h"
 
 #define NAMED_MAX 2 /* hosts and drives in one sentence */

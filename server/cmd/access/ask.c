@@ -6,7 +6,7 @@
 
 #include "config/key_policy.h"
 #include "config/trim.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 
 #define BUCKET_ARN "arn:aws:s3:::"
 

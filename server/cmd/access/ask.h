@@ -3,7 +3,7 @@
 #define KOFN_SERVER_CMD_ACCESS_ASK_H
 
 #include "config/dialect.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 /* Sends a request to /admin/v1/ROUTE, with `name` encoded behind it unless that is NULL, and frees
  * `body`. Returns the answer's document, which the caller frees, or prints the error and returns

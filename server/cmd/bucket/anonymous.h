@@ -4,7 +4,7 @@
 #ifndef KOFN_SERVER_CMD_BUCKET_ANONYMOUS_H
 #define KOFN_SERVER_CMD_BUCKET_ANONYMOUS_H
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 /* Adds "anonymous" and "warnings" (docs/use/buckets.md) to each entry of a list of buckets. The
  * scan is bounded without --scan. With it, the result is CMD_FAILED if a check is incomplete. */

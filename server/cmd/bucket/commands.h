@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_CMD_BUCKET_COMMANDS_H
 #define KOFN_SERVER_CMD_BUCKET_COMMANDS_H
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 cmd_fn cmd_bucket_list, cmd_bucket_info, cmd_bucket_create, cmd_bucket_remove; /* manage.c */
 cmd_fn cmd_bucket_set;                                                         /* manage.c */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "config/dialect.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/bucket/moment.h"

@@ -3,7 +3,7 @@
 #ifndef KOFN_SERVER_CMD_BUCKET_MOMENT_H
 #define KOFN_SERVER_CMD_BUCKET_MOMENT_H
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 /* Takes RFC 3339, a local date or time or both, "yesterday 18:00", "2h ago", "now", "@SECONDS", and
  * what HTTP and date(1) print. Returns NULL, or the static rest of a sentence about the text. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "config/util/clock.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/bucket/moment.h"
 #include "storage/protocol/row.h"

@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_CMD_BUCKET_SPACE_H
 #define KOFN_SERVER_CMD_BUCKET_SPACE_H
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 /* Adds `space` to the bucket's entry. Returns false if a request has failed. */
 bool bucket_space_add(const struct cmd_args *a, json_t *bucket);

@@ -14,8 +14,8 @@
 #include "server/catalog/cluster/file.h"
 #include "server/catalog/plan.h"
 #include "server/catalog/write.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 #include "server/cmd/catalog/job.h"
 
 #define ADVICE_CATALOG "`kofn help catalog` shows the form of the file"

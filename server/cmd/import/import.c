@@ -15,7 +15,7 @@
 #include "config/base/random.h"
 #include "config/config.h"
 #include "server/catalog/plan.h"
-#include "server/cmd/import/run.h"
+#include "server/import/run.h"
 #include "storage/loop/env_uv_fiber.h"
 
 #define BUFFER_BYTES (64u << 20)

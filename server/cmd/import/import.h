@@ -3,7 +3,7 @@
 #define KOFN_SERVER_CMD_IMPORT_IMPORT_H
 
 #include "server/cmd/cmd.h"
-#include "server/cmd/import/ledger.h"
+#include "server/import/ledger.h"
 
 cmd_fn cmd_import;
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "config/base/alloc.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 #include "server/cmd/line/table.h"
 
 #define HELP_COLUMNS 100

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "server/cmd/line/table.h"
-#include "server/cmd/mc/mc.h"
+#include "server/minio/mc/mc.h"
 
 /* libuv aborts if it gets the number of a closed standard stream. I/O on a stand-in fails too. */
 static void reserve_standard_streams(void) {

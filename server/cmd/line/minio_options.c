@@ -3,7 +3,7 @@
  * MinIO accepts one dash or two before any name, and =true or =false after a flag. Each option is
  * obeyed, has no effect, or stops the start. */
 #include "server/cmd/line/table.h"
-#include "server/start/minio_value.h"
+#include "server/minio/settings/minio_value.h"
 
 #define NO_FTP "kofn has no FTP or SFTP server; remove the option once its clients use S3"
 

@@ -3,7 +3,7 @@
  *   take the options out -> choose the form -> --help? -> its options -> its words, ADMIN -> run */
 #include <stdlib.h>
 
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/line/table.h"
 
 const struct cmd *cmd_find(const char *name) {

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "config/config.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 #include "server/cmd/replicate/shared.h"
 #include "server/replicate/owner.h"
 

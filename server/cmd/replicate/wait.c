@@ -6,7 +6,7 @@
 #include <uv.h>
 
 #include "config/config.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 #include "server/cmd/replicate/shared.h"
 #include "server/replicate/owner.h"
 

@@ -5,9 +5,9 @@
 #include <uv.h>
 
 #include "config/config.h"
-#include "server/cmd/answer.h"
-#include "server/cmd/server/state.h"
-#include "server/cmd/server/steps.h"
+#include "server/client/answer.h"
+#include "server/minio/move/state.h"
+#include "server/minio/move/steps.h"
 #include "storage/drive/store/rotation.h"
 
 #define LONG_DOWNTIME_S 3600

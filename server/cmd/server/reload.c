@@ -2,7 +2,7 @@
 #include "server/host/reload.h"
 
 #include "config/schema.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 #include "server/host/fingerprint.h"
 

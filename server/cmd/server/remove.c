@@ -7,9 +7,9 @@
  * finds a retired volume compares again all that is still readable, because kofn may have lost data
  * since the interrupted run. */
 #include "config/util/format.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
-#include "server/cmd/server/removal.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
+#include "server/minio/move/removal.h"
 
 #define HELP "run `kofn help minio` for usage"
 #define refuse(...) \

@@ -6,8 +6,8 @@
 
 #include "config/machine.h"
 #include "config/schema.h"
-#include "server/cmd/advice.h"
-#include "server/cmd/answer.h"
+#include "server/client/advice.h"
+#include "server/client/answer.h"
 #include "server/cmd/preflight.h"
 #include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/files.h"

@@ -8,7 +8,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/machine.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/index/reserve.h"
 #include "storage/protocol/assign.h"

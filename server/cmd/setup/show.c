@@ -1,7 +1,7 @@
 /* show.c: `kofn cluster show` prints the running hosts and pools as a file for plan and apply. */
 #include <stdio.h>
 
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 #include "server/cmd/setup/commands.h"
 
 int cmd_cluster_show(const struct cmd_args *a) {

@@ -9,7 +9,7 @@
 #include "config/cluster_spread.h"
 #include "config/schema.h"
 #include "config/topology.h"
-#include "server/cmd/answer.h"
+#include "server/client/answer.h"
 
 #define PEER_PORT 9001
 #define ITEM_BYTES (CONFIG_PATH_BYTES_MAX + 1)

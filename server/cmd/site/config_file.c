@@ -12,7 +12,7 @@
 #include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/schema.h"
-#include "server/cmd/advice.h"
+#include "server/client/advice.h"
 
 /* A file that stayed with the caller could be unreadable for the server at its next start. */
 static bool owner_set(int fd, struct stat like) {

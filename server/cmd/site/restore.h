@@ -7,7 +7,7 @@
 #include "config/base/alloc.h"
 #include "config/base/config_types.h"
 #include "server/cmd/bucket/moment.h"
-#include "server/cmd/import/run.h"
+#include "server/import/run.h"
 
 #define FAIL(r, ...) import_report_error(&(r)->run, CMD_FAILED, __VA_ARGS__)
 #define REFUSE(r, ...) import_report_error(&(r)->run, CMD_REFUSED, __VA_ARGS__)

@@ -7,7 +7,7 @@
 #include "server/minio/drives/format/msgpack.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/drives/walk.h"
-#include "server/start/minio_value.h"
+#include "server/minio/settings/minio_value.h"
 #include "server/start/volumes.h"
 
 #define FORMAT_FILE MINIO_SYSTEM "/format.json"

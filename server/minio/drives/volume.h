@@ -10,7 +10,7 @@
 
 #include "config/base/config_types.h"
 #include "server/minio/drives/format/decrypt.h"
-#include "server/start/minio_files.h"
+#include "server/minio/files/minio_files.h"
 
 enum minio_notice_kind {
   MINIO_NOTICE_DAMAGE,   /* A version that is lost because of it is reported by itself. */

@@ -3,7 +3,7 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
-#include "storage/cluster/trust/mark.h"
+#include "storage/cluster/trust_mark.h"
 
 #define KEY SLICE_LIT("damage")
 #define RETRY_MS 250

@@ -10,9 +10,9 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
-#include "server/start/minio_files.h"
-#include "server/start/minio_value.h"
-#include "server/start/move_record.h"
+#include "server/minio/files/minio_files.h"
+#include "server/minio/files/move_record.h"
+#include "server/minio/settings/minio_value.h"
 #include "server/start/volumes.h"
 
 static char work[] = "/tmp/kofn-start-XXXXXX";

@@ -1,0 +1,38 @@
+/* admin_client.h: asks an admin port on behalf of a person at a terminal, and prints its errors. */
+#ifndef KOFN_SERVER_CLIENT_ADMIN_CLIENT_H
+#define KOFN_SERVER_CLIENT_ADMIN_CLIENT_H
+
+#include <jansson.h>
+
+#include "config/base/base.h"
+
+/* Exit statuses: done, failed, and refused or misused. */
+#define CMD_OK 0
+#define CMD_FAILED 1
+#define CMD_REFUSED 2
+
+#define CMD_CONFIG_PATH "/etc/kofn/kofn.yaml"
+#define CMD_ADMIN_PORT "9002"
+#define CMD_ADMIN_LOCAL "127.0.0.1:" CMD_ADMIN_PORT
+
+/* Returns the address that a command asks if it is given none. */
+const char *cmd_address_default(void);
+/* Sets how long cmd_ask waits for each later answer. */
+void cmd_set_timeout(uint64_t timeout_ms);
+/* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
+ * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
+int cmd_ask(const char *address, const char *method, const char *path, const char *body,
+            json_t **ret_doc);
+/* Like cmd_ask, but gives the answer as it is. The caller zeroes it first, and always frees it. */
+struct fetch_answer;
+int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
+              struct fetch_answer *ret_answer);
+/* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
+json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
+/* Appends `text` percent-encoded; false where it does not fit. */
+bool cmd_path_append(char *path, size_t cap, const char *text);
+
+/* Prints "kofn NAME: what is wrong" and where to look, returns CMD_REFUSED. */
+int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);
+
+#endif

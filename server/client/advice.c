@@ -1,0 +1,50 @@
+/* advice.c: see advice.h. */
+#include "server/client/advice.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "config/base/log.h"
+#include "config/base/next_step.h"
+#include "server/cmd/cmd.h"
+
+static bool has_next_step(const char *text) {
+  return strstr(text, NEXT_STEP_MARK) || strstr(text, "`kofn ");
+}
+
+void advice_print(const char *otherwise, const char *fmt, ...) {
+  char text[LOG_LINE_BYTES_MAX];
+  va_list ap;
+  va_start(ap, fmt);
+  vsnprintf(text, sizeof text, fmt, ap);
+  va_end(ap);
+  if (has_next_step(text))
+    fprintf(stderr, "%s\n", text);
+  else
+    fprintf(stderr, "%s; %s\n", text, otherwise);
+}
+
+int advice_help(const char *command) {
+  fprintf(stderr, "Run `kofn help %s` for usage.\n", command);
+  return CMD_REFUSED;
+}
+
+int cmd_misused(const char *name, const char *fmt, ...) {
+  va_list ap;
+  va_start(ap, fmt);
+  fprintf(stderr, "kofn %s: ", name);
+  vfprintf(stderr, fmt, ap);
+  fputc('\n', stderr);
+  va_end(ap);
+  return advice_help(name);
+}
+
+void advice_log(const char *fmt, ...) {
+  char text[LOG_LINE_BYTES_MAX];
+  va_list ap;
+  va_start(ap, fmt);
+  vsnprintf(text, sizeof text, fmt, ap);
+  va_end(ap);
+  log_error("server", "%s%s", text,
+            has_next_step(text) ? "" : "; `kofn help server` explains how to start a host");
+}

@@ -1,0 +1,21 @@
+/* advice.h: ends a refusal with what to type next.
+ *
+ * The refusing code names the step for its cause (config/base/next_step.h). The command line
+ * gives every other refusal a pointer to its help. */
+#ifndef KOFN_SERVER_CLIENT_ADVICE_H
+#define KOFN_SERVER_CLIENT_ADVICE_H
+
+#include "config/base/base.h"
+
+#define ADVICE_FIELDS "`kofn config fields` lists the fields and their values"
+#define ADVICE_ADMIN "`kofn help status` explains how to connect to a host"
+#define ADVICE_STATUS "`kofn status` shows the cluster's health"
+
+/* Prints a line on standard error. Unless it names a step already, it ends with `otherwise`. */
+void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
+/* Does the same for a refused start, as an error in the log. */
+void advice_log(const char *fmt, ...) _printf_(1, 2);
+/* Points to a command's help after a refusal that is already printed. Returns CMD_REFUSED. */
+int advice_help(const char *command);
+
+#endif

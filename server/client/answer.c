@@ -1,0 +1,52 @@
+/* answer.c: see answer.h. */
+#include "server/client/answer.h"
+
+#include <ctype.h>
+#include <jansson.h>
+#include <stdio.h>
+
+#include "config/base/hex.h"
+#include "server/client/advice.h"
+
+bool route_is_unknown(const json_t *answer) {
+  const char *code = text_of(answer, "code"); /* Hosts up to 0.3.0 send only the words. */
+  return code[0] ? strcmp(code, "NoSuchRoute") == 0
+                 : strcmp(text_of(answer, "error"), "no such page") == 0;
+}
+
+void print_json(json_t *doc) {
+  json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
+  putchar('\n');
+}
+
+bool cmd_confirmed(const char *command) {
+  char line[16] = "";
+  printf("Type yes to go on: ");
+  fflush(stdout);
+  if (!fgets(line, sizeof line, stdin)) line[0] = 0;
+  const char *word = line + strspn(line, " ");
+  if (strncasecmp(word, "yes", 3) == 0 && !word[3 + strspn(word + 3, " \r\n")]) return true;
+  fprintf(stderr, "\nkofn %s: nothing was changed; --yes skips the confirmation\n", command);
+  return false;
+}
+
+void print_text(const char *text) {
+  for (size_t i = 0; text[i]; i++)
+    printf(is_control_byte(text, i) ? "\\x%02x" : "%c", (uint8_t)text[i]);
+}
+
+void print_shell_word(FILE *out, const char *text) {
+  bool plain = text[0];
+  for (const char *c = text; *c; c++)
+    plain = plain && (isalnum((unsigned char)*c) || strchr("/._-+:,@", *c));
+  if (!plain) fputc('\'', out);
+  for (; *text; text++) fprintf(out, *text == '\'' ? "'\\'%c" : "%c", *text);
+  if (!plain) fputc('\'', out);
+}
+
+void add_time_left(struct sentence *s, long long seconds) {
+  if (seconds <= 0) return;
+  sentence_add(s, ", ");
+  sentence_add_estimate(s, seconds);
+  sentence_add(s, " left");
+}

@@ -1,0 +1,146 @@
+/* target.c: the way into kofn's S3 service.
+ *
+ * Only root may write ids and times. Unless the environment has a key of root, the run makes one
+ * through the admin port, and removes it at its end. The key's name has the machine and process, so
+ * that the next run can remove the key of one that was killed. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "config/trim.h"
+#include "server/copy/store/store.h"
+#include "server/identity/principal.h"
+#include "server/identity/users_root.h"
+#include "server/import/run.h"
+
+#define KEYS "/admin/v1/keys"
+#define KEY_NAME IMPORT_KEY_NAME "%.64s, process "
+#define PATIENCE_PROBE_MS 3000
+
+int import_target_ask(struct import_run *r) {
+  _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->a->address, "GET", "/admin/v1/cluster");
+  r->status = cluster ? cmd_ask_ok(r->a->address, "GET", "/admin/v1/status") : nullptr;
+  r->s3 = json_incref(json_object_get(cluster, "s3"));
+  if (!r->status) return CMD_FAILED;
+  if (text_of(r->s3, "own_url")[0]) return CMD_OK;
+  return import_report_error(r, CMD_REFUSED, "%s runs a release without imports", r->a->address);
+}
+
+static const char *endpoint_of(const struct import_run *r) {
+  return r->a->endpoint ? r->a->endpoint : text_of(r->s3, "own_url");
+}
+
+static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_ms,
+                   char words[REMOTE_WORDS_BYTES], struct remote_writable **ret_remote) {
+  const struct remote_config config = {
+      .url = endpoint_of(r),
+      .region = text_or_null(r->s3, "region"),
+      .access_key = text_of(pair, "access_key"),
+      .secret_key = text_of(pair, "secret_key"),
+      .ca_file = r->a->cacert ? r->a->cacert : import_env("AWS_CA_BUNDLE"),
+      .patience_ms = patience_ms};
+  return remote_open_writable(fiber_env(), &config, words, ret_remote);
+}
+
+static _waits_ bool s3_accepts(struct import_run *r, const json_t *pair,
+                               char words[REMOTE_WORDS_BYTES]) {
+  CALL call = {0};
+  struct remote_writable *s3;
+  if (s3_open(r, pair, PATIENCE_PROBE_MS, words, &s3) < 0) return false;
+  remote_call_param(&call, "max-buckets", SLICE_LIT("1"));
+  const bool accepts = await_remote_read(remote_of(s3), &call);
+  memcpy(words, call.words, REMOTE_WORDS_BYTES);
+  remote_close(remote_of(s3));
+  return accepts;
+}
+
+_waits_ bool import_target_knows_pair(struct import_run *r) {
+  char words[REMOTE_WORDS_BYTES];
+  return s3_accepts(r, r->profile, words);
+}
+
+/* ---- the run's own key ---- */
+
+bool import_key_is_temporary(const json_t *key) {
+  return key_is_of_import(text_of(key, "user"), text_of(key, "name"));
+}
+
+static void key_remove(const struct import_run *r, const char *access_key) {
+  char path[ADMIN_PATH_BYTES_MAX] = KEYS "?access_key=";
+  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
+  if (cmd_path_append(path, sizeof path, access_key) &&
+      cmd_ask(r->a->address, "DELETE", path, nullptr, &answer) < 0)
+    fprintf(stderr, "kofn: the key %s of root stays until the next import from this machine\n",
+            access_key);
+}
+
+static void stale_keys_remove(const struct import_run *r, const char *prefix) {
+  const char *access_key;
+  json_t *key;
+  json_object_foreach(catalog_entries(r->cluster, CATALOG_KEYS), access_key, key) {
+    const char *name = text_of(key, "name");
+    if (strncmp(name, prefix, strlen(prefix)) != 0) continue;
+    const pid_t pid = (pid_t)strtol(name + strlen(prefix), nullptr, 10);
+    if (pid > 0 && (pid == getpid() || (kill(pid, 0) < 0 && errno == ESRCH)))
+      key_remove(r, access_key);
+  }
+}
+
+static int key_make(struct import_run *r) {
+  char machine[256] = "", prefix[128];
+  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
+  gethostname(machine, sizeof machine - 1);
+  snprintf(prefix, sizeof prefix, KEY_NAME, machine);
+  stale_keys_remove(r, prefix);
+  _cleanup_(catalog_unrefp) json_t *order = json_pack("{s:s, s:o}", "user", S3_ROOT_NAME, "name",
+                                                      catalog_words("%s%d", prefix, (int)getpid()));
+  char *body = json_dumps(order, JSON_COMPACT);
+  const int status = body ? cmd_ask(r->a->address, "POST", KEYS, body, &answer) : -ENOMEM;
+  free(body);
+  if (status / 100 != 2)
+    return import_report_error(r, CMD_FAILED,
+                               "cannot create an access key for root: %s; set KOFN_ROOT_ACCESS_KEY "
+                               "and KOFN_ROOT_SECRET_KEY to one",
+                               status < 0 ? err_words(status) : text_of(answer, "error"));
+  r->own_key = TAKE(answer);
+  return CMD_OK;
+}
+
+static json_t *string_of(struct slice text) {
+  return json_stringn((const char *)text.data, text.len);
+}
+
+_waits_ int import_target_open(struct import_run *r) {
+  const char *access_key = import_env("KOFN_ROOT_ACCESS_KEY");
+  const char *secret_key = import_env("KOFN_ROOT_SECRET_KEY");
+  char words[REMOTE_WORDS_BYTES];
+  if (!(access_key && secret_key) && key_make(r) != CMD_OK) return CMD_FAILED;
+  _cleanup_(catalog_unrefp) json_t *pair =
+      r->own_key ? json_incref(r->own_key)
+                 : json_pack("{s:o, s:o}", "access_key", string_of(trim(slice_str(access_key))),
+                             "secret_key", string_of(trim_line_end(slice_str(secret_key))));
+  /* No other cluster accepts the run's own key. */
+  if (s3_accepts(r, pair, words) && s3_open(r, pair, 0, words, &r->target) == 0)
+    return r->own_key ? CMD_OK : import_minio_cluster_check(r, endpoint_of(r));
+  if (r->own_key && strstr(words, "InvalidAccessKeyId"))
+    return import_report_error(
+        r, CMD_REFUSED, "%s belongs to another cluster; --endpoint must name this one's S3 service",
+        endpoint_of(r));
+  return import_report_error(r, CMD_FAILED,
+                             "cannot use kofn's S3 service at %s: %s (--endpoint names another "
+                             "address, and AWS_CA_BUNDLE its certificates)",
+                             endpoint_of(r), words);
+}
+
+struct copy_store import_target_store(const struct import_run *r, const char *bucket) {
+  return (struct copy_store){
+      &copy_store_s3,    remote_of(r->target),  .bucket = slice_str(bucket),
+      .is_target = true, .marks_imports = true, .traits = {LIST_VERSIONS, .kofn = true}};
+}
+
+void import_target_close(struct import_run *r) {
+  remote_close(remote_of(TAKE(r->target)));
+  if (r->own_key) key_remove(r, text_of(r->own_key, "access_key"));
+  json_decref(TAKE(r->own_key));
+}

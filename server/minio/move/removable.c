@@ -1,0 +1,240 @@
+/* removable.c: decides which of MinIO's keys `kofn minio remove` may remove; see removal.h.
+ *
+ * A key goes only if each of its versions has been verified: kofn has the same bytes now, or had
+ * them according to the ledger, and something other than the reader vouches for those bytes. */
+#include <signal.h>
+
+#include "server/client/answer.h"
+#include "server/minio/drives/content.h"
+#include "server/minio/drives/system.h"
+#include "server/minio/drives/walk.h"
+#include "server/minio/move/removal.h"
+
+/* ---- the comparison ---- */
+
+struct comparison {
+  struct import_watch watch;
+  struct removal *removal;
+  const char *bucket;
+  bool has_failed; /* A bucket has not been compared to its end. */
+};
+
+static struct comparison *comparison_of(struct import_watch *watch) {
+  return container_of(watch, struct comparison, watch);
+}
+
+static struct slice key_path(const char *bucket, struct slice key, char room[PATH_MAX]) {
+  return slice_str(minio_path(room, "%s/%.*s", bucket, (int)key.len, (const char *)key.data));
+}
+
+static void on_bucket_began(struct import_watch *watch, const char *name) {
+  comparison_of(watch)->bucket = name;
+}
+
+static void on_equal(struct import_watch *watch, const struct copy_candidate *version) {
+  const struct comparison *c = comparison_of(watch);
+  struct copy_candidate entry = *version;
+  char path[PATH_MAX];
+  entry.key = key_path(c->bucket, version->key, path);
+  ledger_add(&c->removal->this_run, &entry);
+}
+
+/* The ledger decides about a version that kofn lacks, or whose tags differ. */
+static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
+  struct comparison *c = comparison_of(watch);
+  char path[PATH_MAX];
+  if (f->kind != COPY_FAILED && f->kind != COPY_UNSUPPORTED && !f->bytes_differ) return false;
+  const struct copy_candidate entry = removal_entry(key_path(c->bucket, f->key, path));
+  ledger_mark(&c->removal->this_run, LEDGER_DOUBTED, &entry);
+  c->has_failed |= f->key.len == 0;
+  return true;
+}
+
+static void on_object_finding(struct import_watch *watch, const char *finding, const json_t *item) {
+  if (strcmp(finding, "note") != 0 && strcmp(finding, "left") != 0)
+    import_finding_print(finding, item);
+}
+
+static void on_setting_finding(struct import_watch *watch, const char *finding,
+                               const json_t *item) {
+  if (strcmp(finding, "note") == 0) return;
+  comparison_of(watch)->removal->has_unmigrated_settings = true;
+  import_finding_print(finding, item);
+}
+
+static int comparison_run(struct comparison *c, struct cmd_args args) {
+  const struct removal *r = c->removal;
+  args.address = r->args->address;
+  args.endpoint = r->args->endpoint;
+  args.cacert = r->args->cacert;
+  const int status = volumes_import(&r->volumes, args, &c->watch);
+  signal(SIGINT, SIG_DFL);
+  signal(SIGTERM, SIG_DFL);
+  return c->has_failed ? CMD_FAILED : status;
+}
+
+static int objects_compare(struct removal *r) {
+  const struct copy_progress whole = {.versions = (uint64_t)r->record.versions,
+                                      .bytes = (uint64_t)r->record.bytes};
+  struct comparison c = {
+      {on_object_finding, .whole = &whole, .volume_flags = r->resumes ? MINIO_PARTLY_REMOVED : 0,
+       .bucket_began = on_bucket_began, .arrived = on_equal, .screen = on_screen},
+      r};
+  return comparison_run(
+      &c, (struct cmd_args){.verify_bytes = "--verify=bytes", .objects_only = "--objects-only"});
+}
+
+/* The base tells what was never migrated from what an operator has changed in kofn since. */
+static void settings_compare(struct removal *r) {
+  const struct copy_candidate entry = removal_entry(SLICE_LIT(MINIO_SYSTEM));
+  struct comparison c = {
+      {on_setting_finding, .volume_flags = MINIO_RETIRED, .scope = IMPORT_PLAN_SETTINGS}, r};
+  if (ledger_is_marked(&r->removable, LEDGER_REMOVABLE, &entry)) return;
+  r->has_unmigrated_settings |=
+      comparison_run(&c, (struct cmd_args){.verify = "--verify"}) != CMD_OK;
+  if (!r->has_unmigrated_settings) ledger_mark(&r->removable, LEDGER_REMOVABLE, &entry);
+}
+
+/* ---- the keys ---- */
+
+static bool parity_agrees(struct minio_volume *volume, const struct minio_key *key,
+                          const struct minio_version *v) {
+  struct config_error e;
+  _cleanup_(minio_content_close) struct minio_content content = {volume, key, v, &e};
+  struct slice bytes = {0};
+  for (uint64_t at = 0; at < v->size && !content.unproven; at += bytes.len)
+    if (minio_content_at(&content, at, &bytes) < 0) return false;
+  return !content.unproven;
+}
+
+/* Returns why a version must stay, or NULL. */
+static const char *version_objection(struct removal *r, struct ledger *migrated,
+                                     const struct minio_key *key, const struct minio_version *v) {
+  const struct copy_candidate version = move_candidate(key, v);
+  struct copy_candidate compared = version;
+  compared.key = slice_str(key->path);
+  if (v->problem) return v->problem;
+  if (v->marker) return nullptr;
+  const bool needs_parity = !minio_version_proves_itself(v);
+  if (!ledger_has(&r->this_run, &compared)) {
+    if (!ledger_has(migrated, &version))
+      return migrated->err == -ENOENT ? "kofn lacks it, and the record of the migration is lost"
+                                      : "it was never migrated";
+    if (ledger_is_marked(migrated, LEDGER_DOUBTED, &version) ||
+        (r->record.needs_recheck && v->misnumbered && needs_parity))
+      return "release 0.4.0 may have migrated wrong bytes, and kofn no longer has them to compare";
+  }
+  if (needs_parity && !parity_agrees(r->reader, key, v))
+    return "neither an ETag, a checksum nor MinIO's parity confirms its bytes";
+  return nullptr;
+}
+
+static void path_mark(struct ledger *set, enum ledger_mark mark, const char *path) {
+  const struct copy_candidate entry = removal_entry(slice_str(path));
+  ledger_mark(set, mark, &entry);
+}
+
+static bool path_is_marked(struct ledger *set, enum ledger_mark mark, const char *path) {
+  const struct copy_candidate entry = removal_entry(slice_str(path));
+  return ledger_is_marked(set, mark, &entry);
+}
+
+static void key_print(const char *verdict, const struct minio_key *key, const char *id,
+                      const char *why) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s: object %s%s%s: %s", verdict, key->path, id ? ", version " : "",
+               id ? id : "", why);
+  puts(s.text);
+}
+
+/* Names the versions with a lock that was left out. Returns true if the key stays for them. */
+static bool locks_pin(struct removal *r, const struct minio_key *key) {
+  bool found = false;
+  for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++) {
+    if (!v->missed_locks) continue;
+    key_print(r->args->force ? "forced" : "kept", key, v->id,
+              "some drives have a stricter lock, which kofn may lack");
+    found = true;
+  }
+  if (!found || r->args->force) return false;
+  path_mark(&r->this_run, LEDGER_KEPT, key->dir);
+  r->has_unmigrated_settings = true;
+  return true;
+}
+
+static void key_keep(struct removal *r, const struct minio_key *key, const char *id,
+                     const char *why) {
+  key_print("kept", key, id, why);
+  path_mark(&r->this_run, LEDGER_KEPT, key->dir);
+  r->kept_keys++;
+  for (size_t i = 0; i < key->count; i++)
+    r->keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
+}
+
+static void key_release(struct removal *r, const struct minio_key *key) {
+  char path[PATH_MAX], id[MINIO_ID_BYTES];
+  for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++)
+    for (unsigned i = 0; i < v->shard_count; i++) {
+      if (i && id128_eq(&v->shards[i].data_dir, &v->shards[0].data_dir)) continue;
+      minio_id_format(&v->shards[i].data_dir, id);
+      path_mark(&r->removable, LEDGER_REMOVABLE, minio_path(path, "%s/%s/", key->dir, id));
+    }
+  path_mark(&r->removable, LEDGER_REMOVABLE, key->dir);
+}
+
+/* A directory that the removal or the operator empties must not pass for a new object later. */
+static void parents_release(struct removal *r, const struct minio_key *key) {
+  char path[PATH_MAX];
+  for (const char *slash = strchr(key->dir, '/'); slash && slash[1]; slash = strchr(slash + 1, '/'))
+    path_mark(&r->removable, LEDGER_REMOVABLE,
+              minio_path(path, "%.*s/", (int)(slash - key->dir), key->dir));
+}
+
+/* In FS mode no file is ever half removed, and any program may put a new file under an old name. */
+static void key_judge(struct removal *r, struct ledger *migrated, const struct minio_key *key) {
+  const bool is_file = r->reader->fs_mode && key->dir[strlen(key->dir) - 1] != '/';
+  const bool was_released = !is_file && path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
+  if (r->reader->fs_mode) parents_release(r, key);
+  for (size_t i = 0; !was_released && i < key->count; i++) {
+    const char *objection = version_objection(r, migrated, key, &key->versions[i]);
+    if (!objection) continue;
+    key_keep(r, key, key->versions[i].id, objection);
+    return;
+  }
+  if (path_is_marked(&r->this_run, LEDGER_DOUBTED, key->path)) {
+    key_keep(r, key, nullptr, "kofn's copy cannot be read or differs; see above");
+    return;
+  }
+  r->removable_keys++;
+  if (!was_released && locks_pin(r, key)) return;
+  if (!key->in_doubt) key_release(r, key); /* Otherwise it counts as a leftover. */
+}
+
+static int bucket_judge(struct removal *r, const char *bucket, struct config_error *e) {
+  _cleanup_(minio_walk_freep) struct minio_walk *walk =
+      minio_walk_new(r->reader, slice_str(bucket), "");
+  _cleanup_(ledger_close) struct ledger migrated;
+  int err;
+  move_ledger_open(r->dir.text, bucket, &migrated);
+  for (struct minio_key *key; (err = minio_walk_next(walk, &key, e)) > 0; minio_key_unref(key))
+    key_judge(r, &migrated, key);
+  if (err == 0 && minio_walk_is_complete(walk)) json_object_set_new(r->judged, bucket, json_true());
+  if (err == 0 && migrated.err != -ENOENT && migrated.err < 0)
+    err = minio_fail(e, migrated.err, "the record of %s: %s", bucket, err_words(migrated.err));
+  return err;
+}
+
+int removal_judge(struct removal *r) {
+  json_auto_t *buckets = json_object();
+  struct config_error e;
+  const char *bucket;
+  json_t *unused;
+  setenv("XDG_STATE_HOME", r->dir.text, 1);
+  if (objects_compare(r) != CMD_OK) return CMD_FAILED;
+  settings_compare(r);
+  int err = minio_buckets_list(r->reader, buckets, &e);
+  json_object_foreach(buckets, bucket, unused) if (err == 0) err = bucket_judge(r, bucket, &e);
+  fflush(stdout);
+  if (err < 0) fprintf(stderr, "%s\n", e.text);
+  return err < 0 ? CMD_FAILED : CMD_OK;
+}
