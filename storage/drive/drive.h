@@ -48,6 +48,10 @@ struct drive_error {
 _must_check_ int drive_probe(const char *path, enum drive_state *ret_state,
                              struct drive_identity *ret_identity, struct drive_error *ret_error);
 
+/* Reads the stored format of a FORMATTED drive, which may exceed DRIVE_FORMAT. It takes no lock and
+ * writes nothing. Returns ERR_CORRUPT if the index is too damaged, or -errno. */
+_must_check_ int drive_format_read(const char *path, unsigned *ret_format);
+
 /* Formats an EMPTY directory. Creates and syncs the chunk directories, the index with its sys
  * records, and last drive.id. Stores `canonical`, `table` and all of `identity` but
  * boot_counter. */

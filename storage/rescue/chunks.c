@@ -111,7 +111,7 @@ static bool unit_load(const struct rescue_chunk *c, uint64_t unit, uint8_t *out,
   uint32_t len = chunk_unit_len(&c->info, unit), unit_bytes = c->info.profile.unit_bytes;
   if (c->bytes)
     memcpy(out, c->bytes + unit * unit_bytes, len);
-  else if (!rescue_read_at(c->fd, out, len, chunk_unit_at(&c->info, unit)))
+  else if (!file_read_exact(c->fd, out, len, chunk_unit_at(&c->info, unit)))
     return false;
   *ret_crc = unit_crc(&c->info.data_id, c->info.index, unit, out, len);
   return true;
@@ -179,11 +179,11 @@ void rescue_chunks_blame(struct rescue_chunks *chunks, uint32_t slots) {
 static bool trailer_names(const struct rescue_chunk *c, struct rescue_leftover *ret) {
   uint64_t at = c->trailer_at + TRAILER_HEAD_BYTES + 4 * c->info.unit_count;
   uint8_t head[sizeof ret->bucket + 2];
-  if (!c->info.crcs || !rescue_read_at(c->fd, head, sizeof head, at)) return false;
+  if (!c->info.crcs || !file_read_exact(c->fd, head, sizeof head, at)) return false;
   memcpy(ret->bucket.bytes, head, sizeof ret->bucket);
   ret->key_len = load_be16(head + sizeof ret->bucket);
   return ret->key_len <= sizeof ret->key &&
-         rescue_read_at(c->fd, ret->key, ret->key_len, at + sizeof head);
+         file_read_exact(c->fd, ret->key, ret->key_len, at + sizeof head);
 }
 
 static bool tail_fits(const struct rescue_chunks *chunks, const struct profile *p, uint64_t size) {

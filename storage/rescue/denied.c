@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "config/base/bytes.h"
+#include "storage/drive/store/index_file.h"
 #include "storage/drive/store/store_files.h"
-#include "storage/rescue/index_file.h"
 
 #define INDEX_NAME "index/data.mdb"
 

@@ -121,15 +121,10 @@ int rescue_drives_open(struct rescue_drives *drives, const char *const *paths, u
 }
 
 unsigned rescue_drives_format(const struct rescue_drives *drives) {
-  uint8_t identity[ID_FILE_BYTES_MAX];
   unsigned format = 0;
-  for (struct rescue_drive *d = drives->all; d < drives->all + drives->count; d++) {
-    _cleanup_(index_cursor_close) struct index_cursor c = {0};
-    struct index_entry e;
-    index_seek(&c, &d->index, INDEX_SYS, SLICE_LIT(SYS_IDENTITY));
-    if (index_next(&c, &e) && slice_eq(e.key, SLICE_LIT(SYS_IDENTITY)) && e.value_len &&
-        index_value(&d->index, &e, identity, sizeof identity))
-      format = MAX(format, identity[0]);
+  for (unsigned i = 0; i < drives->count; i++) {
+    const unsigned own = index_file_format(&drives->all[i].index);
+    format = MAX(format, own);
   }
   return format;
 }

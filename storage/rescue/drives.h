@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "storage/drive/drive.h"
-#include "storage/rescue/index_file.h"
+#include "storage/drive/store/index_file.h"
 
 struct rescue_drive {
   const char *path; /* borrowed */

@@ -27,7 +27,7 @@ static int lone_open(struct store *s, const struct chunk_name *name, struct stor
 static int lone_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
   assert(count == 1);
   int fd = container_of(f, struct lone_file, file)->fd;
-  return rescue_read_at(fd, iov->iov_base, iov->iov_len, offset) ? 0 : ERR_CORRUPT;
+  return file_read_exact(fd, iov->iov_base, iov->iov_len, offset) ? 0 : ERR_CORRUPT;
 }
 
 static void lone_close(struct store_file *f) {}
@@ -59,7 +59,7 @@ static uint64_t place_first(const struct inventory *c, const struct id128 *data_
 }
 
 static int place_read(const struct inventory *c, uint64_t at, struct inventory_file *f) {
-  return rescue_read_at(c->fd, f, sizeof *f, at % c->place_count * sizeof *f) ? 0 : -EIO;
+  return file_read_exact(c->fd, f, sizeof *f, at % c->place_count * sizeof *f) ? 0 : -EIO;
 }
 
 static int place_write(const struct inventory *c, uint64_t at, const struct inventory_file *f) {

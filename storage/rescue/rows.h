@@ -5,7 +5,7 @@
 #define KOFN_STORAGE_RESCUE_ROWS_H
 
 #include "storage/drive/index/keys.h"
-#include "storage/rescue/index_file.h"
+#include "storage/drive/store/index_file.h"
 
 struct rescue_context {
   struct index_cursor cursor;

@@ -113,7 +113,7 @@ TARGETS = {
     "wal": (2073, {"storage/drive/store/memtable.c": None,
                    "storage/drive/store/wal.c": ["wal_mark_decode", "wal_entry_next", "head_number", "wal_read_at",
                                                  "wal_read", "wal_skip"]}),
-    "rescue_index": (12000, {"storage/rescue/index_file.c": None, "storage/rescue/rows.c": None}),
+    "rescue_index": (12000, {"storage/drive/store/index_file.c": None, "storage/rescue/rows.c": None}),
     "state_json": (8192, {"storage/cluster/state_dir.c": STATE}),
     "config": (8192, {"config/yaml.c": None, "config/env.c": None, "config/fill.c": None,
                       "config/check.c": None, "config/schema.c": None, "config/print.c": None,

@@ -7,8 +7,8 @@
  * What the log has and the tree lacks lies on top of it, as in a running drive (logged.h).
  *
  * Pages have no checksum, so the caller must verify the values that it gets. */
-#ifndef KOFN_STORAGE_RESCUE_INDEX_FILE_H
-#define KOFN_STORAGE_RESCUE_INDEX_FILE_H
+#ifndef KOFN_STORAGE_DRIVE_STORE_INDEX_FILE_H
+#define KOFN_STORAGE_DRIVE_STORE_INDEX_FILE_H
 
 #include "storage/drive/store/memtable.h"
 
@@ -76,8 +76,10 @@ bool index_next(struct index_cursor *c, struct index_entry *ret_entry);
 /* Copies an entry's value. Returns false if it is unreadable or longer than `cap`. */
 bool index_value(struct index_file *f, const struct index_entry *e, void *out, size_t cap);
 void index_cursor_close(struct index_cursor *c);
+/* Returns the number of the drive's format, or 0 if that cannot be read. */
+unsigned index_file_format(struct index_file *f);
 
 /* Reads exactly `len` bytes of a file, or returns false. */
-bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset);
+bool file_read_exact(int fd, void *out, size_t len, uint64_t offset);
 
 #endif

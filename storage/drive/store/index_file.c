@@ -1,5 +1,5 @@
 /* index_file.c: walks the B+trees of an LMDB file (see index_file.h and page.h). */
-#include "storage/rescue/index_file.h"
+#include "storage/drive/store/index_file.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -10,6 +10,7 @@
 #include "storage/drive/pages/page.h"
 
 #define ALL_RECORDS MEMTABLE_OPEN
+constexpr size_t IDENTITY_BYTES_MAX = 8192;
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
     [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
@@ -32,7 +33,7 @@ struct meta {
   uint64_t root, txn;
 };
 
-bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset) {
+bool file_read_exact(int fd, void *out, size_t len, uint64_t offset) {
   for (size_t done = 0; done < len;) {
     ssize_t n = pread(fd, (uint8_t *)out + done, len - done, (off_t)(offset + done));
     if (n <= 0) return false;
@@ -60,7 +61,7 @@ static bool level_load(struct index_file *f, struct index_level *l, uint64_t num
   if (l->number == number) return true;
   l->number = 0;
   if (!l->page) l->page = calloc(1, f->page_bytes);
-  if (!l->page || !rescue_read_at(f->fd, l->page, f->page_bytes, number * f->page_bytes))
+  if (!l->page || !file_read_exact(f->fd, l->page, f->page_bytes, number * f->page_bytes))
     return false;
   const struct page *page = (const void *)l->page;
   const unsigned kind = page->kind & (PAGE_BRANCH | PAGE_LEAF);
@@ -159,7 +160,7 @@ bool index_value(struct index_file *f, const struct index_entry *e, void *out, s
   if (ok && e->overflows) {
     uint64_t page = page_load_u64(e->rest.data);
     ok = page < f->page_count &&
-         rescue_read_at(f->fd, out, e->value_len, page * f->page_bytes + sizeof(struct page));
+         file_read_exact(f->fd, out, e->value_len, page * f->page_bytes + sizeof(struct page));
   } else if (ok) {
     memcpy(out, e->rest.data, e->value_len);
   }
@@ -176,7 +177,7 @@ void index_cursor_close(struct index_cursor *c) {
 static struct meta meta_read(int fd, uint64_t number) {
   struct page_meta m;
   for (uint32_t size = PAGE_BYTES_MIN; size <= PAGE_BYTES_MAX; size *= 2)
-    if (rescue_read_at(fd, &m, sizeof m, number * size) && m.signature == META_SIGNATURE &&
+    if (file_read_exact(fd, &m, sizeof m, number * size) && m.signature == META_SIGNATURE &&
         m.free.page_bytes == size)
       return (struct meta){size, m.main.root, m.txn};
   return (struct meta){0};
@@ -213,6 +214,15 @@ int index_file_open(struct index_file *f, int fd) {
   return ERR_CORRUPT;
 }
 
+unsigned index_file_format(struct index_file *f) {
+  _cleanup_(index_cursor_close) struct index_cursor c = {};
+  uint8_t identity[IDENTITY_BYTES_MAX];
+  struct index_entry e;
+  index_seek(&c, f, INDEX_SYS, SLICE_LIT(SYS_IDENTITY));
+  if (!index_next(&c, &e) || !slice_eq(e.key, SLICE_LIT(SYS_IDENTITY))) return 0;
+  return e.value_len && index_value(f, &e, identity, sizeof identity) ? identity[0] : 0;
+}
+
 /* ---- the log ---- */
 
 static bool mark_find(struct index_file *f, struct wal_mark *ret_mark) {
@@ -236,7 +246,7 @@ static int log_load(struct index_file *f, int fd, struct slice *ret_log) {
   f->logged = calloc(1, sizeof *f->logged);
   if (!f->log || !f->logged) return -ENOMEM;
   for (size_t at = 0; at + WAL_BLOCK_BYTES <= len; at += WAL_BLOCK_BYTES)
-    if (!rescue_read_at(fd, f->log + at, WAL_BLOCK_BYTES, at)) f->damaged = true;
+    if (!file_read_exact(fd, f->log + at, WAL_BLOCK_BYTES, at)) f->damaged = true;
   *ret_log = slice_of(f->log, len);
   return 0;
 }
