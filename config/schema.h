@@ -218,6 +218,8 @@ _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPH
 /* Reads a file of at most `max` bytes and appends a NUL. The caller frees the text. Fails with
  * -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len);
+/* Does the same for a user's text file, and skips its UTF-8 byte order mark. */
+_must_check_ int value_read_text(const char *path, size_t max, char **ret_text, size_t *ret_len);
 /* From now on, this thread's reads fail with -ESPIPE on a pipe or a terminal. The start has used up
  * what came from there, and a reload must not wait for more. */
 void value_refuse_pipes(void);

@@ -16,6 +16,7 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/base/text.h"
 #include "config/schema.h"
 #include "config/trim.h"
 #include "config/util/base64.h"
@@ -211,6 +212,16 @@ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_l
   text[len] = 0;
   *ret_text = text;
   *ret_len = len;
+  return 0;
+}
+
+int value_read_text(const char *path, size_t max, char **ret_text, size_t *ret_len) {
+  const int err = value_read_file(path, max, ret_text, ret_len);
+  if (err < 0) return err;
+  const struct slice text = text_skip_bom(slice_of(*ret_text, *ret_len));
+  memmove(*ret_text, text.data, text.len);
+  memset(*ret_text + text.len, 0, *ret_len - text.len);
+  *ret_len = text.len;
   return 0;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/text.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,=@%"
 #define QUOTE "'\"'\"'" /* The log would double the backslash of the shorter form. */
@@ -120,11 +121,6 @@ struct next_text next_file_error(int err, const char *path) {
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     if (rows[i].err == err) return with_words(err_words(err), rows[i].step, path);
   return with_words(err_words(err), NEXT_NONE, nullptr);
-}
-
-static bool ends_with(const char *text, const char *end) {
-  const size_t len = strlen(text), end_len = strlen(end);
-  return len >= end_len && strcmp(text + len - end_len, end) == 0;
 }
 
 struct next_text next_make_directory(const char *dir) {

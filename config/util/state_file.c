@@ -14,6 +14,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/fd_limit.h"
+#include "config/util/file.h"
 
 #define BLOCK_BYTES 4096u /* A shorter file may be stored in its inode, and own no block. */
 
@@ -34,35 +35,26 @@ static size_t file_size(int dir_fd, const char *name) {
   return fstatat(dir_fd, name, &st, 0) == 0 ? (size_t)st.st_size : 0;
 }
 
-/* Writes `content`, padded with spaces to at least `size` bytes, and syncs it. */
-static int file_write(int dir_fd, const char *name, int open_flags, struct slice content,
-                      size_t size) {
-  const int fd =
-      FD_OPEN(openat(dir_fd, name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | open_flags, 0600));
+static int file_open(int dir_fd, const char *name, int flags) {
+  const int fd = FD_OPEN(openat(dir_fd, name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600));
   if (fd < 0) return fd_limit_note(-errno, "save the state file");
   if (copies_on_write(fd)) (void)ioctl(fd, FS_IOC_SETFLAGS, &(int){FS_NOCOW_FL});
-  size = MAX(size, content.len);
-  _cleanup_free_ char *bytes = xcalloc(size + 1, 1);
-  memset(bytes, ' ', size);
-  memcpy(bytes, content.data, content.len);
-  int err = 0;
-  for (size_t done = 0; err == 0 && done < size;) {
-    const ssize_t n = write(fd, bytes + done, size - done);
-    if (n < 0 && errno != EINTR) err = -errno;
-    done += (size_t)MAX(n, 0);
-  }
-  if (err == 0 && fsync(fd) < 0) err = -errno;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  return err;
+  return fd;
+}
+
+/* Returns a copy of `content` that is padded with spaces to at least *size bytes. */
+static char *padded(struct slice content, size_t *size) {
+  *size = MAX(*size, content.len);
+  return memcpy(memset(xcalloc(*size, 1), ' ', *size), content.data, content.len);
 }
 
 static int replace_with_new(int dir_fd, const char *name, struct slice content, size_t size) {
   char fresh[NAME_MAX + sizeof ".new"];
   snprintf(fresh, sizeof fresh, "%s.new", name);
-  int err = file_write(dir_fd, fresh, O_CREAT | O_TRUNC, content, size);
-  if (err == 0 && (renameat(dir_fd, fresh, dir_fd, name) < 0 || fsync(dir_fd) < 0)) err = -errno;
-  if (err < 0) (void)unlinkat(dir_fd, fresh, 0);
-  return err;
+  _cleanup_free_ char *bytes = padded(content, &size);
+  const int fd = file_open(dir_fd, fresh, O_CREAT | O_TRUNC);
+  if (fd < 0) (void)unlinkat(dir_fd, fresh, 0);
+  return fd < 0 ? fd : file_commit(dir_fd, fresh, fd, slice_of(bytes, size), name);
 }
 
 struct spare {
@@ -102,9 +94,11 @@ size_t state_file_spare_bytes(int dir_fd, const char *name) {
 /* The first sync is for a process that was killed right after an exchange. On the disk, the spare
  * may then still be the current file. */
 bool state_file_exchange(int dir_fd, const char *name, struct slice content) {
-  const struct spare s = spare_largest(dir_fd, name);
+  struct spare s = spare_largest(dir_fd, name);
   const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
-  return fsync(dir_fd) == 0 && file_write(dir_fd, s.name, 0, content, s.bytes) == 0 &&
+  _cleanup_free_ char *bytes = padded(content, &s.bytes);
+  const int fd = fsync(dir_fd) == 0 ? file_open(dir_fd, s.name, 0) : -1;
+  return fd >= 0 && file_finish(fd, slice_of(bytes, s.bytes)) == 0 &&
          renameat2(dir_fd, s.name, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
 }
 

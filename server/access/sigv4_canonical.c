@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/hex.h"
+#include "config/util/percent.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 
@@ -18,26 +19,13 @@ struct pair {
   struct slice name, value; /* encoded */
 };
 
-static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slash) {
-  for (size_t i = 0; i < text.len; i++) {
-    uint8_t c = text.data[i];
-    bool letter = (http_lower(c) >= 'a' && http_lower(c) <= 'z') || http_is_digit(c);
-    if (letter || c == '-' || c == '.' || c == '_' || c == '~' || (keep_slash && c == '/')) {
-      put_u8(w, c);
-    } else {
-      put_u8(w, '%');
-      put_hex_byte(w, c, HEX_UPPER);
-    }
-  }
-}
-
 /* Decodes and encodes again; false for a bad escape. In a query a plus is a blank. */
 static bool put_recoded(struct byte_writer *w, struct slice raw, bool is_path) {
   uint8_t decoded[DECODED_BYTES_MAX];
   int len = is_path ? http_percent_decode(raw, decoded, sizeof decoded)
                     : http_query_decode(raw, decoded, sizeof decoded);
   if (len < 0) return false;
-  put_encoded(w, slice_of(decoded, (size_t)len), is_path);
+  put_url(w, slice_of(decoded, (size_t)len), is_path);
   return true;
 }
 

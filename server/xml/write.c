@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "config/base/hex.h"
 
 static void xml_raw(struct byte_writer *w, const char *s) {
   put_bytes(w, slice_str(s));
@@ -131,20 +130,6 @@ void xml_text(struct byte_writer *w, const char *name, struct slice text) {
   xml_open(w, name, nullptr);
   xml_escaped(w, text);
   xml_close(w, name);
-}
-
-void put_url(struct byte_writer *w, struct slice text, bool bare_slash) {
-  for (size_t i = 0; i < text.len; i++) {
-    uint8_t c = text.data[i];
-    bool bare = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-                c == '-' || c == '_' || c == '.' || c == '~' || (bare_slash && c == '/');
-    if (bare) {
-      put_u8(w, c);
-    } else {
-      put_u8(w, '%');
-      put_hex_byte(w, c, HEX_UPPER);
-    }
-  }
 }
 
 void xml_text_url(struct byte_writer *w, const char *name, struct slice text) {

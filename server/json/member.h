@@ -1,0 +1,31 @@
+/* member.h: the members of a JSON object as C values.
+ *
+ * A member that is missing or has another type reads as empty, zero or false, and so do all members
+ * of NULL. Texts belong to the object. */
+#ifndef KOFN_SERVER_JSON_MEMBER_H
+#define KOFN_SERVER_JSON_MEMBER_H
+
+#include <jansson.h>
+
+static inline const char *text_or_null(const json_t *object, const char *name) {
+  return json_string_value(json_object_get(object, name));
+}
+
+static inline const char *text_of(const json_t *object, const char *name) {
+  return text_or_null(object, name) ?: "";
+}
+
+static inline long long number_of(const json_t *object, const char *name) {
+  return json_integer_value(json_object_get(object, name));
+}
+
+/* Takes integers too. */
+static inline double real_of(const json_t *object, const char *name) {
+  return json_number_value(json_object_get(object, name));
+}
+
+static inline bool flag_of(const json_t *object, const char *name) {
+  return json_is_true(json_object_get(object, name));
+}
+
+#endif
