@@ -3,6 +3,8 @@
  * A request over TLS is signed if the environment has a key. The secret itself is never sent, so a
  * mistyped hostname cannot give it away. A host on this machine gets a proof of its token.
  * Without TLS, a signature is sent only with --host, because a false listener could replay it. */
+#include "server/client/admin_client.h"
+
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -11,9 +13,9 @@
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/trim.h"
+#include "config/url.h"
 #include "server/admin/request/local_token.h"
 #include "server/client/advice.h"
-#include "server/cmd/cmd.h"
 #include "server/copy/remote/sign.h"
 #include "server/copy/remote/transport.h"
 #include "server/fetch/connect.h"
@@ -29,12 +31,6 @@ static struct {
   uint64_t timeout_ms;        /* 0: the default */
 } options;
 
-struct target {
-  bool tls;
-  char hostname[256];
-  char address[HTTP_ADDRESS_TEXT_BYTES]; /* hostname:port */
-};
-
 struct bearer {
   char token[LOCAL_TOKEN_LEN + 1];
   char header[sizeof BEARER + LOCAL_TOKEN_LEN];
@@ -48,26 +44,14 @@ static const char *env_text(const char *name) {
 /* ---- the address ---- */
 
 /* A URL says whether it wants TLS. Without a scheme, --host does and ADMIN does not. */
-static bool target_parse(const char *text, struct target *t) {
-  const bool https = strncmp(text, "https://", 8) == 0, http = strncmp(text, "http://", 7) == 0;
-  const bool port_optional = https || http || options.host;
-  uint16_t port;
-  t->tls = https || (options.host && !http);
-  if (https || http) text = strchr(text, '/') + 2;
-  int len = (int)strnlen(text, sizeof t->address);
-  if (len > 0 && text[len - 1] == '/') len--;
-  const char *colon = strrchr(text, ':');
-  const bool bare_v6 = text[0] != '[' && colon != strchr(text, ':');
-  const bool has_port = colon && !bare_v6 && !strchr(colon, ']');
-  if (len == 0 || (!has_port && !port_optional)) return false;
-  len = snprintf(t->address, sizeof t->address, bare_v6 ? "[%.*s]%s" : "%.*s%s", len, text,
-                 has_port ? "" : ":" CMD_ADMIN_PORT);
-  return len < (int)sizeof t->address &&
-         config_parse_address(t->address, t->hostname, &port) == 0 && port != 0 &&
-         (t->hostname[0] || !t->tls);
+static bool target_parse(const char *text, struct url *t) {
+  const bool needs_port = !options.host && !strstr(text, "://");
+  if (!url_parse_address(text, needs_port ? nullptr : CMD_ADMIN_PORT, t)) return false;
+  t->https |= options.host && !t->has_scheme;
+  return t->hostname[0] || !t->https;
 }
 
-static bool target_is_local(const struct target *t) {
+static bool target_is_local(const struct url *t) {
   return !t->hostname[0] || strcmp(t->hostname, "0.0.0.0") == 0 ||
          config_address_is_loopback(t->address);
 }
@@ -85,19 +69,20 @@ const char *cmd_address_default(void) {
   return CMD_ADMIN_LOCAL;
 }
 
-int cmd_address_choose(struct cmd_args *a, const char *typed) {
-  struct target t;
-  if (!a->host && !typed) a->host = env_text("KOFN_ADMIN_HOST");
-  options.host = a->host;
-  options.ca_file = a->cacert;
-  a->address = a->host ? a->host : typed ? typed : cmd_address_default();
-  if (a->host && typed)
-    return cmd_misused(a->command, "takes --host or the address `%s`, but not both", typed);
-  if (!target_parse(a->address, &t))
-    return cmd_misused(a->command, "`%s` is not an admin address such as " CMD_ADMIN_LOCAL,
-                       a->address);
-  if (a->cacert && !t.tls)
-    return cmd_misused(a->command, "--cacert needs --host, or an address with https://");
+int cmd_address_choose(const char *command, const char *typed, const char *ca_file,
+                       const char **host, const char **ret_address) {
+  struct url t;
+  if (!*host && !typed) *host = env_text("KOFN_ADMIN_HOST");
+  options.host = *host;
+  options.ca_file = ca_file;
+  const char *address = *host ? *host : typed ? typed : cmd_address_default();
+  if (*host && typed)
+    return cmd_misused(command, "takes --host or the address `%s`, but not both", typed);
+  if (!target_parse(address, &t))
+    return cmd_misused(command, "`%s` is not an admin address such as " CMD_ADMIN_LOCAL, address);
+  if (ca_file && !t.https)
+    return cmd_misused(command, "--cacert needs --host, or an address with https://");
+  *ret_address = address;
   return CMD_OK;
 }
 
@@ -142,7 +127,7 @@ static int sign(const struct fetch_request *request, struct byte_writer *headers
 
 /* ---- the request ---- */
 
-static void failure_print(const struct target *t, const char *ca_file, int err,
+static void failure_print(const struct url *t, const char *ca_file, int err,
                           const struct fetch_answer *answer) {
   const bool numeric =
       t->address[0] == '[' || inet_pton(AF_INET, t->hostname, &(struct in_addr){0}) > 0;
@@ -177,7 +162,7 @@ static void failure_print(const struct target *t, const char *ca_file, int err,
 }
 
 /* Returns the HTTP status, or an error that it has printed. */
-static int request_send(const struct target *t, struct fetch_request request, bool signs,
+static int request_send(const struct url *t, struct fetch_request request, bool signs,
                         struct fetch_answer *ret_answer) {
   _cleanup_(byte_writer_free) struct byte_writer headers = {nullptr};
   remote_headers_add(&headers, SLICE_LIT("host"), slice_str(t->address));
@@ -197,11 +182,11 @@ static void bearer_complete(void *arg, int fd) {
 }
 
 /* Repeats a request with the credentials for which the 401 in `answer` asks. */
-static int request_repeat(const struct target *t, struct fetch_request request,
+static int request_repeat(const struct url *t, struct fetch_request request,
                           struct fetch_answer *answer) {
   json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, nullptr);
   const char *file = json_string_value(json_object_get(doc, "token_file"));
-  const bool may_sign = !t->tls && target_is_local(t);
+  const bool may_sign = !t->https && target_is_local(t);
   struct bearer bearer = {.header = BEARER};
   const int err = local_token_find(doc, t->address, bearer.token);
   int status = 401;
@@ -234,14 +219,14 @@ void cmd_set_timeout(uint64_t timeout_ms) {
 
 int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
               struct fetch_answer *ret_answer) {
-  struct target t;
+  struct url t;
   if (!target_parse(address, &t)) {
     advice_print(ADVICE_ADMIN, "kofn: `%s` is not an admin address", address);
     return ERR_INVALID;
   }
   char url[sizeof "https://127.0.0.1" + sizeof t.address];
-  snprintf(url, sizeof url, "%s://%s%s", t.tls ? "https" : "http", t.hostname[0] ? "" : "127.0.0.1",
-           t.address);
+  snprintf(url, sizeof url, "%s://%s%s", t.https ? "https" : "http",
+           t.hostname[0] ? "" : "127.0.0.1", t.address);
   struct fetch_request request = {
       .url = url,
       .target = path,
@@ -251,7 +236,7 @@ int cmd_fetch(const char *address, const char *method, const char *path, const c
       .body = slice_str(body),
       .timeout_ms = options.timeout_ms,
       .answer_bytes_max = ADMIN_REPLY_BYTES_MAX};
-  const int status = request_send(&t, request, t.tls, ret_answer);
+  const int status = request_send(&t, request, t.https, ret_answer);
   return status == 401 ? request_repeat(&t, request, ret_answer) : status;
 }
 

@@ -17,6 +17,11 @@
 
 /* Returns the address that a command asks if it is given none. */
 const char *cmd_address_default(void);
+/* Chooses `typed`, *host or this machine's address, and keeps --host and --cacert for cmd_ask. If
+ * both are NULL, *host may come from the environment. Returns CMD_OK, or CMD_REFUSED after a
+ * printed usage error. */
+_must_check_ int cmd_address_choose(const char *command, const char *typed, const char *ca_file,
+                                    const char **host, const char **ret_address);
 /* Sets how long cmd_ask waits for each later answer. */
 void cmd_set_timeout(uint64_t timeout_ms);
 /* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
@@ -29,6 +34,10 @@ int cmd_fetch(const char *address, const char *method, const char *path, const c
               struct fetch_answer *ret_answer);
 /* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
+/* catalog_job.c: has a host export, plan or apply a catalog, and waits for the job's end. Returns
+ * its report, or NULL after a printed error. */
+json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
+                        const char *body);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
 

@@ -6,7 +6,7 @@
 
 #include "config/base/log.h"
 #include "config/base/next_step.h"
-#include "server/cmd/cmd.h"
+#include "server/client/admin_client.h"
 
 static bool has_next_step(const char *text) {
   return strstr(text, NEXT_STEP_MARK) || strstr(text, "`kofn ");

@@ -2,16 +2,28 @@
 #include "server/client/answer.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <unistd.h>
 
-#include "config/base/hex.h"
+#include "config/util/file.h"
 #include "server/client/advice.h"
 
 bool route_is_unknown(const json_t *answer) {
   const char *code = text_of(answer, "code"); /* Hosts up to 0.3.0 send only the words. */
   return code[0] ? strcmp(code, "NoSuchRoute") == 0
                  : strcmp(text_of(answer, "error"), "no such page") == 0;
+}
+
+int cmd_file_write(const char *path, const char *text) {
+  struct stat is;
+  if (lstat(path, &is) < 0 || S_ISREG(is.st_mode)) return file_replace(path, slice_str(text), 0600);
+  const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  if (fd < 0) return -errno;
+  const int err = dprintf(fd, "%s", text) < 0 ? -errno : 0;
+  return close(fd) < 0 && err == 0 ? -errno : err;
 }
 
 void print_json(json_t *doc) {

@@ -3,8 +3,9 @@
 #define KOFN_SERVER_CLIENT_ANSWER_H
 
 #include "config/util/format.h"
+#include "server/client/admin_client.h"
 #include "server/client/sentence.h"
-#include "server/cmd/cmd.h"
+#include "server/json/member.h"
 
 #define ADMIN_PATH_BYTES_MAX 8192
 #define ANSWER_POLL_US 200000
@@ -14,6 +15,10 @@ bool cmd_confirmed(const char *command);
 
 /* Returns true if the answer says that the host lacks the route, as an older release may. */
 bool route_is_unknown(const json_t *answer);
+
+/* Replaces a file in one step, with one that only its owner can read. What is no regular file, such
+ * as /dev/stdout, is written to instead. Returns 0 or -errno. */
+_must_check_ int cmd_file_write(const char *path, const char *text);
 
 void print_json(json_t *doc);
 /* Prints a text so that a shell reads it as one word. */
@@ -49,16 +54,5 @@ void print_moves(const json_t *moves);
 void print_undecided(const json_t *undecided);
 /* Shows the progress until the cluster is whole, and returns the exit status. */
 int heal_watch(const char *address, uint64_t timeout_ms);
-
-static inline const char *text_of(const json_t *o, const char *name) {
-  const char *s = json_string_value(json_object_get(o, name));
-  return s ? s : "";
-}
-static inline long long number_of(const json_t *o, const char *name) {
-  return (long long)json_integer_value(json_object_get(o, name));
-}
-static inline bool flag_of(const json_t *o, const char *name) {
-  return json_is_true(json_object_get(o, name));
-}
 
 #endif

@@ -9,6 +9,7 @@
 #include "config/base/hex.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define STATUS_BUCKETS_MAX 10
 

@@ -5,6 +5,7 @@
 
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define WAIT_LINE_POLLS 10       /* between two lines of progress */
 #define WAIT_TRIES 50            /* while the cluster cannot read the bucket's register */

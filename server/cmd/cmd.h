@@ -60,10 +60,6 @@ cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_check, cmd_minio_remove
 cmd_fn cmd_trace, cmd_drive_list, cmd_heal_status;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 
-/* Sets a->address to `typed`, to --host or to this machine's, and keeps --host and --cacert for
- * cmd_ask. `typed` may be NULL. Returns CMD_OK, or CMD_REFUSED after a printed usage error. */
-_must_check_ int cmd_address_choose(struct cmd_args *a, const char *typed);
-
 /* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
  * this CPU has the XOR kernel. It fills `err` as config_load does. */
 _must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);

@@ -19,6 +19,7 @@
 #include "server/catalog/cluster/file.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
 #include "server/host/capacity.h"
 #include "server/identity/users.h"

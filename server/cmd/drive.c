@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "storage/drive/salvage/salvage.h"
 
 #define RETURN_US 10000000

@@ -5,6 +5,7 @@
 
 #include "config/config.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define BAR_WIDTH 20
 #define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */

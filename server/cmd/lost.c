@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define UNDECIDED_WORDS \
   "a key with an undecided write answers 503 until enough drives can decide it"

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 static void print_figure(const json_t *entry, const char *name, bool is_size, const char *absent) {
   if (!json_is_integer(json_object_get(entry, name)))

@@ -4,6 +4,7 @@
 
 #include "config/util/format.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 /* Returns each drive's name with its scrub, which is null if the drive does not answer. */
 static json_t *scrubs_get(const char *address) {

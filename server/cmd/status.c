@@ -10,6 +10,7 @@
 #include "config/base/next_step.h"
 #include "server/admin/health/headline.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "server/host/fingerprint.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */

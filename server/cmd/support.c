@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "config/util/format.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define TAR_BLOCK_BYTES 512
 #define FOLDER_BYTES 80

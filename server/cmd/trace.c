@@ -12,6 +12,7 @@
 #include "config/util/clock.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define BUSY_RECORDS 100 /* After an answer with this many, the next poll follows at once. */
 

@@ -5,14 +5,11 @@
  *                                 its list, a missing key, a real object and its version
  *
  * The real objects come from kofn's lists, which the walk has compared with the source's. */
-#include <unistd.h>
-
 #include "server/copy/format/page.h"
 #include "server/import/paths.h"
 #include "server/import/probe.h"
 
 #define PATHS_MAX 200 /* for one caller in one bucket */
-#define LINE_EVERY_MS 60000
 #define LIST "list-type=2&max-keys=1"
 #define LIST_VERSIONS "versions=&max-keys=1"
 
@@ -33,7 +30,6 @@ struct comparison {
   struct probes probes;
   json_t *secrets; /* of the callers, by access key */
   json_t *samples; /* of the bucket at hand, by prefix; see sample_of */
-  uint64_t line_ms;
 };
 
 /* ---- real objects ---- */
@@ -168,24 +164,10 @@ static _waits_ void callers_choose(struct comparison *c) {
   }
 }
 
-static void progress_show(struct comparison *c, size_t done, size_t all) {
-  const uint64_t now_ms = env_now_ms(fiber_env());
-  const bool has_bar = isatty(STDERR_FILENO);
-  if (!has_bar && now_ms - c->line_ms < LINE_EVERY_MS) return;
-  fflush(stdout);
-  import_bar_clear(c->r);
-  fprintf(stderr, "comparing access: %zu of %zu buckets%s", done, all, has_bar ? "" : "\n");
-  c->r->report.bar_is_shown = has_bar;
-  c->line_ms = now_ms;
-}
-
-static void sum_report(const struct comparison *c, size_t buckets, json_t *totals) {
+static void sum_report(const struct comparison *c, size_t buckets) {
   struct sentence s = {""};
-  json_object_set_new(
-      totals, "access",
-      json_pack("{s:I, s:I, s:I, s:I}", "access_keys", (json_int_t)json_object_size(c->secrets),
-                "buckets", (json_int_t)buckets, "requests", (json_int_t)c->probes.compared,
-                "different", (json_int_t)c->probes.different));
+  c->r->result.access = (typeof(c->r->result.access)){true, json_object_size(c->secrets), buckets,
+                                                      c->probes.compared, c->probes.different};
   sentence_add(&s, "compared ");
   sentence_add_count(&s, (long long)c->probes.compared, "read");
   sentence_add(&s, " in ");
@@ -196,18 +178,18 @@ static void sum_report(const struct comparison *c, size_t buckets, json_t *total
                c->probes.different == 1 ? "s" : "");
   sentence_add(&s, ". Not compared: writes%s.",
                c->r->knows_users ? "" : ", and users, because the source does not show them");
-  if (!c->r->a->json) sentence_print("access: ", &s);
+  import_report_summary(c->r, "access: ", "%s", s.text);
 }
 
-_waits_ int import_access_compare(struct import_run *r, json_t *totals) {
+_waits_ int import_access_compare(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *secrets = json_object(), *samples = json_object();
-  struct comparison c = {r, {r}, secrets, samples, env_now_ms(fiber_env())};
+  struct comparison c = {r, {r}, secrets, samples};
   json_t *buckets = catalog_entries(r->found.catalog, CATALOG_BUCKETS), *unused;
   const char *name;
   size_t done = 0;
   callers_choose(&c);
   if (json_object_size(secrets)) probes_await_caches(&c.probes);
-  if (!r->a->bucket) bucket_compare(&c, "");
+  if (!r->o->buckets) bucket_compare(&c, "");
   json_object_foreach(buckets, name, unused) {
     if (c.probes.given_up || import_stopped) break;
     if (!catalog_entry(r->cluster, CATALOG_BUCKETS, name)) {
@@ -215,12 +197,13 @@ _waits_ int import_access_compare(struct import_run *r, json_t *totals) {
                   "its access is not compared, because kofn lacks it");
       continue;
     }
-    progress_show(&c, done++, json_object_size(buckets));
+    import_report_progress(
+        r, &(struct import_progress){IMPORT_PROBING, name, done++, json_object_size(buckets)});
     bucket_compare(&c, name);
   }
   fiber_join(&c.probes.lanes);
   import_bar_clear(r);
   if (import_stopped) return import_report_error(r, CMD_FAILED, "interrupted");
-  sum_report(&c, done, totals);
+  sum_report(&c, done);
   return CMD_OK;
 }

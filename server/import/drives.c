@@ -16,20 +16,20 @@ static int volume_open(struct import_run *r, struct minio_secrets *secrets,
                        struct config_error *e) {
   _cleanup_(dirs_free) struct dirs dirs = {0};
   int err = minio_secrets_from_env(secrets, e);
-  for (unsigned i = 0; err == 0 && i < r->a->word_count; i++) {
+  for (unsigned i = 0; err == 0 && i < r->o->drive_count; i++) {
     const unsigned before = dirs.count;
-    err = dirs_add(&dirs, r->a->words[i], e);
+    err = dirs_add(&dirs, r->o->drives[i], e);
     /* A stray word must not pass for a missing drive. A pattern may well include one. */
-    if (err < 0 || r->watch || dirs.count != before + 1) continue;
+    if (err < 0 || r->o->in_place || dirs.count != before + 1) continue;
     if (access(dirs.paths[before], F_OK) == 0 || errno != ENOENT) continue;
     snprintf(e->text, sizeof e->text,
-             "there is no directory `%s`; if that drive is lost, leave it out", r->a->words[i]);
+             "there is no directory `%s`; if that drive is lost, leave it out", r->o->drives[i]);
     return ERR_NOT_FOUND;
   }
   unsigned flags = MINIO_HASH_ALL_SHARDS | MINIO_ONLY_DRIVES | MINIO_TORN_IS_DAMAGE;
   /* What `kofn minio remove` has kept may be fetched, but its removals are no deletions. */
-  if (r->a->objects_only && !r->a->deletes) flags |= MINIO_RETIRED;
-  if (r->watch) flags = r->watch->volume_flags;
+  if (r->o->objects_only && !r->o->deletes) flags |= MINIO_RETIRED;
+  if (r->o->in_place) flags = r->o->volume_flags;
   return err < 0 ? err : minio_volume_open(dirs.paths, dirs.count, flags, secrets, &r->volume, e);
 }
 
@@ -51,7 +51,7 @@ int import_drives_open(struct import_run *r) {
   if (err == 0) {
     r->of_minio = true;
     r->has_master_key = secrets.has_master_key;
-    r->drives = minio_source_new(r->volume, r->bytes_per_second);
+    r->drives = minio_source_new(r->volume, r->o->bytes_per_second);
     /* The state files follow the deployment, wherever its drives are mounted. */
     r->profile =
         json_pack("{s:s+, s:o*, s:o*}", "url", "drives:", minio_volume_id(r->volume), "access_key",
@@ -74,8 +74,8 @@ int import_drives_buckets_list(struct import_run *r, json_t *names) {
   void *next;
   if (minio_buckets_list(r->volume, names, &e) < 0)
     return import_report_error(r, CMD_FAILED, "%s", e.text);
-  if (!r->watch || !r->a->objects_only) return CMD_OK;
-  /* The watcher decides about a bucket that kofn lacks. The command would be refused. */
+  if (!r->o->in_place || !r->o->objects_only) return CMD_OK;
+  /* The caller decides about a bucket that kofn lacks. The command would be refused. */
   json_object_foreach_safe(names, next, name, unused) {
     if (catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
     import_leave(&r->found, CATALOG_BUCKETS, name, "the host no longer has it");
@@ -97,7 +97,7 @@ int import_drives_setting_read(struct import_run *r, const char *bucket, const c
   if (err == 0 || err == -ENOENT) return CMD_OK;
   return import_report_error(
       r, CMD_FAILED, "cannot read the settings of the bucket %s%s: %s", bucket,
-      r->watch ? "" : " (--bucket chooses others, and --objects-only needs none)", e.text);
+      r->o->in_place ? "" : " (--bucket chooses others, and --objects-only needs none)", e.text);
 }
 
 /* A pair that MinIO refuses may be a well-known one. Any value but "on" disables it there. */
@@ -109,7 +109,7 @@ static bool root_is_disabled(const struct import_run *r) {
 /* The drives cannot confirm the variables that name root's key pair, so no key is made of them. */
 _waits_ void import_drives_users_read(struct import_run *r) {
   json_auto_t *files = json_object();
-  const char *root = text_or_null(r->profile, "access_key");
+  const char *root = text_if_set(r->profile, "access_key");
   struct config_error e;
   if (root && root_is_disabled(r)) {
     import_leave(&r->found, CATALOG_KEYS, root,
@@ -130,7 +130,7 @@ _waits_ void import_drives_users_read(struct import_run *r) {
   r->knows_users = import_users_take(&r->found, files, root, nullptr) == 0;
   if (root && catalog_entry(r->cluster, CATALOG_KEYS, root)) return;
   r->needs.has_root_pair = root && import_target_knows_pair(r);
-  if (!r->needs.has_root_pair && !r->watch && !root_is_disabled(r))
+  if (!r->needs.has_root_pair && !r->o->in_place && !root_is_disabled(r))
     import_note(&r->found, CATALOG_USERS, "root",
                 "its key pair is not on the drives. If clients use it, add it with `kofn key "
                 "create root --dialect minio --access-key NAME --secret-file FILE`");
@@ -143,12 +143,12 @@ int import_drives_config_read(struct import_run *r) {
   char name[MINIO_NAME_BYTES];
   struct config_error e;
   const int err = minio_system_read_json(r->volume, "config/config.json", &config, &e);
-  if (err == -ENOKEY && !r->a->force && !r->a->verify && !r->a->verify_bytes)
+  if (err == -ENOKEY && !r->o->force && !r->o->verify && !r->o->verify_bytes)
     return import_report_error(r, CMD_REFUSED,
                                "%s. With an external KMS, import from a running MinIO. --force "
                                "imports what is not encrypted",
                                e.text);
-  if (r->a->objects_only) return CMD_OK;
+  if (r->o->objects_only) return CMD_OK;
   if (err < 0 && err != -ENOENT) import_leave(&r->found, CATALOG_BUCKETS, "*", "%s", e.text);
   r->needs.variables = json_object();
   minio_config_variables(config, r->needs.variables);
@@ -167,22 +167,23 @@ int import_drives_check(struct import_run *r) {
 /* A migration in place leaves remnants where they are, until the operator removes them. */
 static void notice_report(void *arg, enum minio_notice_kind kind, const char *text) {
   struct import_run *r = arg;
-  static const char *const findings[] = {
-      [MINIO_NOTICE_DAMAGE] = "note",   [MINIO_NOTICE_ORPHAN] = "note",
-      [MINIO_NOTICE_REMNANT] = "left",  [MINIO_NOTICE_SKIPPED] = "failed",
-      [MINIO_NOTICE_UNPROVEN] = "note", [MINIO_NOTICE_LOCK] = "left",
-      [MINIO_NOTICE_OUTVOTED] = "note"};
-  json_t *item = json_pack("{s:s, s:s, s:o}", "kind", "source", "name", "drives", "why",
-                           catalog_words("%s", text));
-  if (kind == MINIO_NOTICE_UNPROVEN) json_object_set_new(item, "unverified", json_true());
-  import_report_finding(r, r->watch && kind == MINIO_NOTICE_REMNANT ? "note" : findings[kind],
-                        item);
+  const enum import_finding_kind kinds[] = {
+      [MINIO_NOTICE_DAMAGE] = IMPORT_NOTE,
+      [MINIO_NOTICE_ORPHAN] = IMPORT_NOTE,
+      [MINIO_NOTICE_REMNANT] = r->o->in_place ? IMPORT_NOTE : IMPORT_LEFT,
+      [MINIO_NOTICE_SKIPPED] = IMPORT_FAILED,
+      [MINIO_NOTICE_UNPROVEN] = IMPORT_NOTE,
+      [MINIO_NOTICE_LOCK] = IMPORT_LEFT,
+      [MINIO_NOTICE_OUTVOTED] = IMPORT_NOTE};
+  import_report_finding(r, (struct import_finding){kinds[kind], "source", "drives", text,
+                                                   .is_unverified = kind == MINIO_NOTICE_UNPROVEN});
 }
 
 void import_drives_report(struct import_run *r) {
   if (r->volume) minio_volume_notices(r->volume, notice_report, r);
 }
 
-void import_notices_watch(struct minio_volume *volume, struct import_watch *watch) {
-  import_drives_report(&(struct import_run){.watch = watch, .volume = volume});
+void import_notices_report(struct minio_volume *volume, struct import_hooks *hooks) {
+  const struct import_options options = {.in_place = true};
+  import_drives_report(&(struct import_run){&options, hooks, .volume = volume});
 }

@@ -8,7 +8,6 @@
 #include "server/import/run.h"
 
 constexpr unsigned PAGE_VERSIONS = 1000;
-constexpr uint64_t KEYS_FEW = 10; /* Fewer deletions are ordinary, unless they empty a bucket. */
 
 struct side {
   struct copy_store store;
@@ -60,12 +59,12 @@ static struct slice folder_of(struct slice key) {
 }
 
 static void tally_judge(struct search *s, struct tally t, struct slice folder) {
-  if (2 * t.gone <= t.keys || (t.gone < KEYS_FEW && (folder.len || t.gone < t.keys))) return;
+  if (!import_deletion_is_drastic(t.keys, t.gone, folder.len)) return;
   struct sentence words = {""};
   sentence_add(&words, "--delete would erase %llu of the %llu imported keys in %s/%.*s.",
                (unsigned long long)t.gone, (unsigned long long)t.keys, s->bucket, (int)folder.len,
                (const char *)folder.data);
-  fprintf(s->r->a->json ? stderr : stdout, "%s\n", words.text);
+  fprintf(s->r->o->unattended ? stderr : stdout, "%s\n", words.text);
   s->is_asking = true;
 }
 
@@ -136,8 +135,8 @@ _waits_ int import_deletions_confirm(struct import_run *r) {
         bucket_check(r, bucket, &asks) != CMD_OK)
       return CMD_FAILED;
   }
-  if (!asks || r->a->plan) return CMD_OK;
-  if (r->a->json)
+  if (!asks || r->o->plan) return CMD_OK;
+  if (r->o->unattended)
     return import_report_error(r, CMD_REFUSED,
                                "nothing is changed, because --delete would erase most of a bucket "
                                "or folder; --yes allows that");

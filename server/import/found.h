@@ -5,7 +5,7 @@
  *   MinIO's export ── users.h ───┘
  *
  * What kofn cannot take is left out and named. That never gives a user more rights than it had, so
- * an entry takes along all that depend on it. Nothing in this room does I/O. */
+ * an entry takes along all that depend on it. None of these files does I/O. */
 #ifndef KOFN_SERVER_IMPORT_FOUND_H
 #define KOFN_SERVER_IMPORT_FOUND_H
 

@@ -11,6 +11,7 @@
  * MinIO cannot list a hidden key's versions either, so such a key is reported but not copied. */
 #include "codec/zip/zip.h"
 #include "config/base/err.h"
+#include "config/base/text.h"
 #include "server/copy/history.h"
 #include "server/import/run.h"
 #include "server/minio/admin/envelope.h"
@@ -24,7 +25,6 @@
 #define PATTERN_BYTES_MAX 8192
 #define PAGE_VERSIONS 1000
 #define SEARCH_WIDTH 8
-#define LINE_EVERY_MS 60000
 #define ZIP_ENTRY_BYTES 46
 #define META_FILE "/xl.meta"
 #define FOLDER_META_FILE "__XLDIR__" META_FILE
@@ -73,9 +73,8 @@ static size_t common_len(struct slice a, struct slice b) {
 }
 
 static bool suffix_cut(struct slice *text, const char *suffix) {
-  const size_t len = strlen(suffix);
-  if (text->len < len || memcmp(text->data + text->len - len, suffix, len) != 0) return false;
-  text->len -= len;
+  if (!slice_ends_with(*text, slice_str(suffix))) return false;
+  text->len -= strlen(suffix);
   return true;
 }
 
@@ -312,13 +311,9 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
   char why[WHY_BYTES];
   enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &traits, why);
   store.traits = traits;
-  uint64_t versions = 0, line_ms = env_now_ms(fiber_env());
+  uint64_t versions = 0;
   while (!outcome && !l.ended && !import_stopped && !(pass == PASS_SEARCH && s->why[0])) {
-    if (env_now_ms(fiber_env()) - line_ms >= LINE_EVERY_MS) {
-      fprintf(stderr, "searching %s for hidden keys: %llu versions; --listed-only skips this\n",
-              s->bucket, (unsigned long long)versions);
-      line_ms = env_now_ms(fiber_env());
-    }
+    import_report_progress(s->r, &(struct import_progress){IMPORT_SEARCHING, s->bucket, versions});
     _cleanup_(versions_free) struct list page;
     list_init(&page);
     outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
@@ -353,29 +348,28 @@ static _waits_ void search_report(struct search *s) {
     const char *why = is_there ? "MinIO does not list it, so only its current ETag was compared"
                                : "MinIO does not list a key below another object; copy it with `mc "
                                  "cp`, or import all its versions with --from-drives";
-    import_report_finding(s->r, is_there ? "note" : "left",
-                          json_pack("{s:s, s:s, s:o, s:s}", "kind", "object", "name", s->bucket,
-                                    "key", catalog_words("%s", key), "why", why));
+    import_report_finding(s->r, (struct import_finding){is_there ? IMPORT_NOTE : IMPORT_LEFT,
+                                                        "object", s->bucket, why, key});
   }
-  if (s->why[0])
-    import_report_finding(
-        s->r, "failed",
-        json_pack("{s:s, s:s, s:o}", "kind", "bucket", "name", s->bucket, "why",
-                  catalog_words("the search for keys that MinIO does not list is incomplete: %s; "
-                                "--from-drives finds them, and --listed-only ignores them",
-                                s->why)));
+  if (!s->why[0]) return;
+  char why[2 * CATALOG_WORDS_BYTES];
+  snprintf(why, sizeof why,
+           "the search for keys that MinIO does not list is incomplete: %s; --from-drives finds "
+           "them, and --listed-only ignores them",
+           s->why);
+  import_report_finding(s->r, (struct import_finding){IMPORT_FAILED, "bucket", s->bucket, why});
 }
 
 _waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint64_t keys) {
   if (!r->of_minio || r->volume) return;
   json_auto_t *widths = json_object(), *found = json_object();
   struct search s = {r, bucket, .widths = widths, .found = found};
-  const bool skips = r->a->listed_only || !import_only_reads(r);
+  const bool skips = r->o->listed_only || !import_only_reads(r);
   /* Every MinIO has this directory, so it shows whether patterns work. */
   const int works = skips ? 0 : inspect(&s, ".minio.sys", SLICE_LIT("confi?"));
-  if (works <= 0) r->skips_hidden = true;
+  if (works <= 0) r->result.skips_hidden = true;
   if (works == ERR_PEER_DOWN) search_fail(&s, err_words(works));
-  if (works <= 0 && !skips && !r->a->plan)
+  if (works <= 0 && !skips && !r->o->plan)
     search_fail(&s, "it needs admin:InspectData, and a MinIO that supports `mc support inspect`");
   if (works > 0) {
     if (keys > ENTRIES_PER_CALL) bucket_list(&s, PASS_MEASURE);
@@ -383,5 +377,6 @@ _waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint
     fiber_join(&s.fibers);
   }
   if (json_object_size(found)) bucket_list(&s, PASS_DROP_LISTED);
+  import_bar_clear(r);
   if (!import_stopped) search_report(&s);
 }

@@ -265,28 +265,6 @@ static void entry_disable(const struct sides *s) {
   field_remember(s, catalog_entry(s->m->next, s->section, s->name), "enabled", json_false());
 }
 
-static bool policy_stays_attached(const struct sides *s, enum catalog_section holders) {
-  const char *name;
-  json_t *is;
-  json_object_foreach(catalog_entries(s->m->cluster, holders), name, is) {
-    const json_t *to = catalog_entry(s->m->wanted, holders, name);
-    if (import_list_has(json_object_get(to ? to : is, "policies"), slice_str(s->name))) return true;
-  }
-  return false;
-}
-
-/* Release 0.3.0 imported built-in policies as NAME-minio. The source never had such a policy, so
- * its removal needs no --delete. */
-static bool is_unused_stand_in(const struct sides *s) {
-  char name[64];
-  for (unsigned i = 0; s->section == CATALOG_POLICIES && i < BUILTIN_POLICIES; i++) {
-    snprintf(name, sizeof name, "%s-minio", builtin_policies[i].name);
-    if (strcmp(name, s->name) == 0)
-      return !policy_stays_attached(s, CATALOG_GROUPS) && !policy_stays_attached(s, CATALOG_USERS);
-  }
-  return false;
-}
-
 static void entry_delete(const struct sides *s) {
   if (s->cluster)
     import_put(s->f, catalog_entries(s->m->gone, s->section), s->name, json_incref(s->cluster));
@@ -295,7 +273,7 @@ static void entry_delete(const struct sides *s) {
 }
 
 static void entry_gone(const struct sides *s) {
-  const bool deletes = s->m->deletes || is_unused_stand_in(s);
+  const bool deletes = s->m->deletes;
   bool unchanged = true;
   for (const char *const *field = fields[s->section]; *field; field++)
     unchanged = unchanged && has_base(s, *field);

@@ -51,12 +51,12 @@ _waits_ int import_minio_cluster_check(struct import_run *r, const char *url) {
       (call.err < 0 || remote_call_may_pass(&call)))
     return import_report_error(r, CMD_FAILED, "cannot ask %s for its cluster: %s", url, call.words);
   json_auto_t *info = json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
-  const char *id = text_or_null(info, "deploymentID");
+  const char *id = text_if_set(info, "deploymentID");
   if (!id || strcmp(id, text_of(r->status, "cluster_id")) == 0) return CMD_OK;
   return import_report_error(r, CMD_REFUSED,
                              "%s belongs to another cluster than the host at %s; give --endpoint "
                              "an S3 address of that host",
-                             url, r->a->address);
+                             url, r->o->address);
 }
 
 /* ---- the configuration ---- */
@@ -133,22 +133,22 @@ void import_minio_settings_name(struct import_run *r) {
   const char *expiry = text_of(r->needs.variables, "MINIO_API_STALE_UPLOADS_EXPIRY");
   if (expiry[0] && !minio_duration_fits_a_day(expiry))
     NAME_SETTING(
-        r, r->watch,
+        r, r->o->in_place,
         "MinIO has stale_uploads_expiry=%s, and kofn aborts an idle multipart upload after "
         "24h, unless a lifecycle rule with AbortIncompleteMultipartUpload covers it",
         expiry);
   if (console_has_hsts(r->needs.variables))
     NAME_SETTING(
-        r, r->watch,
+        r, r->o->in_place,
         "MinIO's console sends Strict-Transport-Security, and kofn's does not; let a proxy add it");
   if (root_gets_public_password(r))
-    NAME_SETTING(r, r->watch,
+    NAME_SETTING(r, r->o->in_place,
                  "MinIO's config.json has a password for root, but kofn would take the public "
                  "default; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
   for (const struct service *s = services; s < services + ARRAY_LEN(services); s++)
     if (service_is_used(s, r->needs.variables, !r->volume))
-      NAME_SETTING(r, s->decides_access || r->watch, "MinIO has %s, which is not imported: %s",
-                   s->what, s->advice);
+      NAME_SETTING(r, s->decides_access || r->o->in_place,
+                   "MinIO has %s, which is not imported: %s", s->what, s->advice);
 }
 
 /* Only the servers' information has the variables that belong to no subsystem. */

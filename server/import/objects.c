@@ -1,7 +1,5 @@
 /* objects.c: has server/copy walk one bucket after the other, and shows how far that is. */
 #include <stdlib.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
 #include "server/copy/history.h"
@@ -9,9 +7,7 @@
 #include "server/minio/drives/source.h"
 
 #define TICK_MS 250
-#define RATE_SPAN_MS 10000  /* The rates forget what is older. */
-#define LINE_EVERY_MS 60000 /* without a terminal */
-#define BAR_COLUMNS 20
+#define RATE_SPAN_MS 10000 /* The rates forget what is older. */
 #define PAGE_VERSIONS 1000
 
 static const struct copy_candidate whole_bucket; /* for the ledger */
@@ -28,10 +24,9 @@ struct walk {
     uint64_t fresh, earlier; /* versions with a false ETag, by the run that has copied them */
   } etags;
   struct late {
-    bool is_late, has_caught_up; /* see LEDGER_LATE */
-    bool just_withheld;  /* The next finding is about a version that may have been deleted. */
-    uint64_t created_ms; /* of kofn's bucket */
-    uint64_t new_after_ms;
+    bool is_late;       /* see LEDGER_LATE */
+    bool just_withheld; /* The next finding is about a version that may have been deleted. */
+    struct import_gap gap;
     bool has_guessed;
   } late;
   bool quiet;
@@ -41,7 +36,7 @@ struct walk {
 
   /* at the last tick */
   struct copy_progress seen;
-  uint64_t began_ms, seen_ms, line_ms;
+  uint64_t began_ms, seen_ms;
   double moved_rate, bytes_rate, versions_rate;
 };
 
@@ -84,57 +79,27 @@ static double work_of(double bytes, double versions) {
   return bytes + versions * (64 << 10);
 }
 
-static void progress_words(const struct walk *w, struct sentence *s) {
+static void progress_report(const struct walk *w) {
   const struct copy_progress *p = &w->seen;
-  if (w->copy.mode == COPY_COUNT) {
-    sentence_add(s, "counting: ");
-    sentence_add_count(s, (long long)p->versions, "version");
-    sentence_add(s, ", %s, in %s", bytes_words((long long)p->bytes).text, w->bucket);
-    return;
-  }
   const double done = work_of((double)p->bytes_done, (double)p->versions_done);
   const double all = w->whole ? work_of((double)w->whole->bytes, (double)w->whole->versions) : 0;
   const double rate = work_of(w->bytes_rate, w->versions_rate);
-  if (all > 0) {
-    const double share = MIN(done / all, 1);
-    const int filled = (int)(share * BAR_COLUMNS);
-    sentence_add(s, "[%.*s%*s] %d %%, ", filled, "####################", BAR_COLUMNS - filled, "",
-                 (int)(share * 100));
-  }
-  sentence_add(s, "%s/s", bytes_words((long long)w->moved_rate).text);
-  if (all > done && rate >= 1) add_time_left(s, (long long)((all - done) / rate) + 1);
-  sentence_add(s, ", ");
-  sentence_add_count(s, (long long)p->versions_done, "version");
-  sentence_add(s, ", in %s", w->bucket);
-}
-
-static void progress_show(struct walk *w, uint64_t now_ms) {
-  struct sentence s = {""};
-  struct winsize size = {0};
-  progress_words(w, &s);
-  if (w->r->watch && w->r->watch->progress) {
-    w->r->watch->progress(w->r->watch, s.text);
-  } else if (isatty(STDERR_FILENO)) {
-    ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
-    sentence_cut(&s, size.ws_col > BAR_COLUMNS ? size.ws_col - 1u : 79);
-    fflush(stdout);
-    fprintf(stderr, "\r\033[K%s", s.text);
-    w->r->report.bar_is_shown = true;
-  } else if (now_ms - w->line_ms >= LINE_EVERY_MS) {
-    fprintf(stderr, "%s\n", s.text);
-    w->line_ms = now_ms;
-  }
+  const struct import_progress count = {IMPORT_COUNTING, w->bucket, p->versions, .bytes = p->bytes};
+  const struct import_progress walk = {
+      IMPORT_WALKING,
+      w->bucket,
+      p->versions_done,
+      .bytes = (uint64_t)MAX(w->moved_rate, 0),
+      .share = all > 0 ? MIN(done / all, 1) : -1,
+      .seconds_left = all > done && rate >= 1 ? (long long)((all - done) / rate) + 1 : 0};
+  import_report_progress(w->r, w->copy.mode == COPY_COUNT ? &count : &walk);
 }
 
 /* ---- one bucket ---- */
 
-static json_t *words_of(struct slice text) {
-  return text.len ? catalog_words("%.*s", (int)text.len, (const char *)text.data) : nullptr;
-}
-
 static void walk_found(struct copy *copy, const struct copy_finding *found) {
   struct walk *w = container_of(copy, struct walk, copy);
-  struct import_watch *watch = w->r->watch;
+  struct import_hooks *hooks = w->r->hooks;
   struct copy_finding screened = *found, *f = &screened;
   if (w->quiet && f->kind != COPY_FAILED) return;
   if (f->kind == COPY_CONFLICT && f->had_arrived && w->late.just_withheld)
@@ -142,12 +107,9 @@ static void walk_found(struct copy *copy, const struct copy_finding *found) {
         "a client may have deleted or replaced it in kofn, and the state of the earlier import "
         "is missing or outdated; --objects-only --force copies all that kofn lacks, which is safe "
         "if this source's bucket was never imported";
-  if (watch && watch->screen && !watch->screen(watch, f)) return;
-  import_report_finding(
-      w->r, copy_finding_name(f->kind),
-      json_pack("{s:s, s:s, s:o*, s:o*, s:o}", "kind", f->key.len ? "object" : "bucket", "name",
-                w->bucket, "key", words_of(f->key), "version_id", words_of(f->version_id), "why",
-                catalog_words("%s", f->words)));
+  if (hooks->screen && !hooks->screen(hooks, f)) return;
+  import_report_object(w->r, (enum import_finding_kind)f->kind, w->bucket, f->key, f->version_id,
+                       f->words);
 }
 
 static void walk_key_used(struct copy *copy, struct slice name) {
@@ -168,7 +130,7 @@ static void walk_etag_checked(struct copy *copy, const struct copy_candidate *ve
 /* Both sides now have the same bytes, so only the ledger knows that these may be damaged. */
 static void false_etag_recall(struct walk *w, const struct copy_candidate *version) {
   if (!ledger_is_marked(&w->ledger, LEDGER_FALSE_ETAG, version)) return;
-  if (w->r->a->force && w->r->a->objects_only) ledger_mark(&w->ledger, LEDGER_ACCEPTED, version);
+  if (w->r->o->force && w->r->o->objects_only) ledger_mark(&w->ledger, LEDGER_ACCEPTED, version);
   if (ledger_is_marked(&w->ledger, LEDGER_ACCEPTED, version)) return;
   if (++w->etags.earlier <= FALSE_ETAGS_FEW || w->etags.any_true)
     walk_found(&w->copy, &(struct copy_finding){COPY_NOTE, version->key, version->version_id,
@@ -193,21 +155,15 @@ static void walk_arrived(struct copy *copy, const struct copy_candidate *version
   w->etags.just_checked = false;
 }
 
-/* kofn itself refuses what was deleted within purge_after. Half of that allows for wrong clocks. */
 static bool may_have_been_deleted(struct walk *w, const struct copy_candidate *version) {
-  if (!w->late.is_late || (w->r->a->force && w->r->a->objects_only)) return false;
-  const uint64_t remembered_ms = (uint64_t)number_of(w->r->s3, "purge_after_ms") / 2;
-  const bool is_old =
-      version->time_ms < w->runs.restored_ms ||
-      MAX(version->time_ms, w->late.created_ms) + remembered_ms <= env_wall_ms(fiber_env());
-  if (ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version)) return is_old;
-  if (w->late.has_caught_up) return false;
-  if (is_old && version->time_ms > w->late.new_after_ms) {
-    w->late.has_guessed = !w->runs.is_recorded;
-    return false;
-  }
-  ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
-  return is_old;
+  if (!w->late.is_late || (w->r->o->force && w->r->o->objects_only)) return false;
+  const bool is_marked = ledger_is_marked(&w->ledger, LEDGER_UNKNOWN, version);
+  w->late.gap.now_ms = env_wall_ms(fiber_env());
+  const enum import_absence absence =
+      import_absence_judge(&w->late.gap, version->time_ms, is_marked);
+  if (absence == IMPORT_COUNTS_AS_NEW) w->late.has_guessed = !w->runs.is_recorded;
+  if (absence >= IMPORT_IS_GUARDED && !is_marked) ledger_mark(&w->ledger, LEDGER_UNKNOWN, version);
+  return absence == IMPORT_IS_HELD_BACK;
 }
 
 static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *version) {
@@ -232,7 +188,7 @@ static void walk_current_arrived(struct copy *copy, struct slice key, bool remov
 /* A run that the ledger has missed may have put the key back. */
 static bool walk_had_removed(struct copy *copy, struct slice key) {
   struct walk *w = container_of(copy, struct walk, copy);
-  return (!w->late.is_late || w->r->a->force) && turn_next(w, key).time_ms % 2 == 1;
+  return (!w->late.is_late || w->r->o->force) && turn_next(w, key).time_ms % 2 == 1;
 }
 
 static bool walk_was_skipped(struct copy *copy, const struct copy_candidate *version) {
@@ -257,7 +213,7 @@ static _waits_ bool bucket_is_empty(const struct walk *w) {
 static _waits_ uint64_t new_after_find(const struct walk *w) {
   struct copy_store store = import_target_store(w->r, w->bucket);
   _cleanup_(lister_free) struct lister l = {&store};
-  uint64_t newest_ms = w->late.created_ms;
+  uint64_t newest_ms = w->late.gap.created_ms;
   char why[WHY_BYTES];
   if (!newest_ms) return UINT64_MAX;
   while (!l.ended) {
@@ -278,21 +234,23 @@ static _waits_ int late_find(struct walk *w) {
   struct import_run *r = w->r;
   struct ledger *l = &w->ledger;
   const uint64_t created_ms = import_bucket_created_ms(r, w->bucket);
-  w->late = (struct late){.created_ms = created_ms};
+  w->late = (struct late){.gap = {.purge_after_ms = (uint64_t)number_of(r->s3, "purge_after_ms"),
+                                  .created_ms = created_ms}};
   if (!created_ms || l->err == ERR_UNAVAILABLE) {
     if (!catalog_entry(r->cluster, CATALOG_BUCKETS, w->bucket)) return CMD_OK;
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket,
                                err_words(ERR_UNAVAILABLE));
   }
   if (import_runs_begin(r, w->bucket, created_ms, l, &w->runs) != CMD_OK) return CMD_FAILED;
+  w->late.gap.restored_ms = w->runs.restored_ms;
   const bool is_behind =
       json_object_size(w->runs.missed) && !import_is_of_other_sources(r, w->bucket, w->runs.missed);
   if (is_behind) ledger_mark(l, LEDGER_LATE, &whole_bucket);
   w->late.is_late = is_behind || json_object_get(r->late, w->bucket) ||
                     ledger_is_marked(l, LEDGER_LATE, &whole_bucket);
-  w->late.has_caught_up = !is_behind && ledger_is_marked(l, LEDGER_CAUGHT_UP, &whole_bucket);
-  if (w->late.is_late && !w->late.has_caught_up)
-    w->late.new_after_ms = w->runs.is_recorded ? w->runs.newest_ms : new_after_find(w);
+  w->late.gap.has_caught_up = !is_behind && ledger_is_marked(l, LEDGER_CAUGHT_UP, &whole_bucket);
+  if (w->late.is_late && !w->late.gap.has_caught_up)
+    w->late.gap.new_after_ms = w->runs.is_recorded ? w->runs.newest_ms : new_after_find(w);
   return CMD_OK;
 }
 
@@ -314,14 +272,14 @@ static _waits_ int walk_ledger_open(struct walk *w) {
   return CMD_OK;
 }
 
-static void watch_arrived(struct copy *copy, const struct copy_candidate *version) {
-  struct import_watch *watch = container_of(copy, struct walk, copy)->r->watch;
-  watch->arrived(watch, version);
+static void hook_arrived(struct copy *copy, const struct copy_candidate *version) {
+  struct import_hooks *hooks = container_of(copy, struct walk, copy)->r->hooks;
+  hooks->arrived(hooks, version);
 }
 
-static bool watch_had_arrived(struct copy *copy, const struct copy_candidate *version) {
-  struct import_watch *watch = container_of(copy, struct walk, copy)->r->watch;
-  return watch->had_arrived(watch, version);
+static bool hook_had_arrived(struct copy *copy, const struct copy_candidate *version) {
+  struct import_hooks *hooks = container_of(copy, struct walk, copy)->r->hooks;
+  return hooks->had_arrived(hooks, version);
 }
 
 static bool wants_nothing(struct copy *copy, const struct copy_candidate *version) {
@@ -329,12 +287,13 @@ static bool wants_nothing(struct copy *copy, const struct copy_candidate *versio
 }
 
 /* In a plan, the bucket's settings have not been applied yet. */
-static void walk_watch_attach(struct walk *w, struct import_watch *watch) {
-  if (watch->bucket_began) watch->bucket_began(watch, w->bucket);
-  if (watch->arrived) w->copy.arrived = watch_arrived;
-  if (watch->had_arrived) w->copy.had_arrived = watch_had_arrived;
-  w->copy.spares_other_imports = watch->had_arrived && watch->has_served;
-  if (watch->scope == IMPORT_ALL) return;
+static void walk_hooks_attach(struct walk *w) {
+  struct import_hooks *hooks = w->r->hooks;
+  if (hooks->bucket_began) hooks->bucket_began(hooks, w->bucket);
+  if (hooks->arrived) w->copy.arrived = hook_arrived;
+  if (hooks->had_arrived) w->copy.had_arrived = hook_had_arrived;
+  w->copy.spares_other_imports = hooks->had_arrived && w->r->o->has_served;
+  if (w->r->o->scope == IMPORT_ALL) return;
   w->copy.wanted = wants_nothing;
   w->copy.fits_target = true;
 }
@@ -372,7 +331,7 @@ static _waits_ int walk_watch(struct walk *w) {
     const uint64_t now_ms = env_now_ms(fiber_env());
     if (import_stopped) fiber_group_cancel(&copier);
     rates_update(w, now_ms);
-    progress_show(w, now_ms);
+    progress_report(w);
     import_runs_renew(w->r, &w->runs, &w->ledger);
     if (fiber_cond_wait(&copier.member_ended, TICK_MS - now_ms % TICK_MS) != ERR_TIMEOUT) break;
   }
@@ -386,22 +345,22 @@ struct copy_source import_copy_source(const struct import_run *r) {
 
 static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
-  const uint64_t findings = r->report.findings;
+  const uint64_t findings = r->result.findings;
   w->copy = (struct copy){.source = import_copy_source(r),
                           .target = r->target,
                           .source_bucket = slice_str(w->bucket),
                           .target_bucket = slice_str(w->bucket),
                           .mode = mode,
-                          .deletes = r->a->deletes,
-                          .fits_target = r->a->objects_only,
+                          .deletes = r->o->deletes,
+                          .fits_target = r->o->objects_only,
                           .found = walk_found,
                           .key_used = walk_key_used};
-  if (r->watch) walk_watch_attach(w, r->watch);
+  walk_hooks_attach(w);
   /* MinIO is stopped during a migration in place, so no version is newer than this moment. */
-  if (r->watch && r->watch->scope == IMPORT_ALL && mode == COPY_WRITE &&
+  if (r->o->in_place && r->o->scope == IMPORT_ALL && mode == COPY_WRITE &&
       import_runs_add(r, w->bucket, env_wall_ms(fiber_env()), false) != CMD_OK)
     return CMD_FAILED;
-  const bool has_ledger = mode != COPY_COUNT && !r->watch;
+  const bool has_ledger = mode != COPY_COUNT && !r->o->in_place;
   if (has_ledger && walk_ledger_open(w) != CMD_OK) return CMD_FAILED;
   const int err = walk_watch(w);
   if (has_ledger && walk_ledger_close(w) != CMD_OK) return CMD_FAILED;
@@ -411,17 +370,17 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
     import_hidden_search(r, w->bucket, w->copy.progress.keys);
   if (import_stopped)
     return import_report_error(r, CMD_FAILED, "interrupted%s",
-                               r->watch ? "" : "; the same `kofn import` resumes from here");
+                               r->o->in_place ? "" : "; the same `kofn import` resumes from here");
   if (import_drives_check(r) != CMD_OK) return CMD_FAILED;
-  if (err < 0 && r->report.findings == findings)
+  if (err < 0 && r->result.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
-  if (r->watch && r->watch->scope) return CMD_OK;
-  if (mode == COPY_WRITE && (err == 0 || r->a->force))
+  if (r->o->scope) return CMD_OK;
+  if (mode == COPY_WRITE && (err == 0 || r->o->force))
     json_object_set_new(r->ended, w->bucket, json_true());
-  else if (mode == COPY_WRITE && !r->a->objects_only)
+  else if (mode == COPY_WRITE && !r->o->objects_only)
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,
                 "its policy, lifecycle and other settings wait for a run without failures%s",
-                r->watch ? "" : ", or for --force");
+                r->o->in_place ? "" : ", or for --force");
   if (err == 0 && !w->quiet) import_minio_count_check(r, w->bucket, w->copy.progress.keys);
   if (!w->quiet) import_report_bucket(r, w->bucket, mode, &w->copy.progress);
   return CMD_OK;
@@ -429,15 +388,15 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
 
 _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                         const struct copy_progress *whole, struct copy_progress *ret_sum) {
-  struct walk w = {.r = r, .quiet = quiet, .whole = r->watch ? r->watch->whole : whole};
+  struct walk w = {.r = r, .quiet = quiet, .whole = r->o->in_place ? r->o->whole : whole};
   const char **names = catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
   int status = names ? CMD_OK : import_report_error(r, CMD_FAILED, "out of memory");
   fiber_sleep(0); /* The loop's clock has stood still during the calls to the admin port. */
-  w.began_ms = w.seen_ms = w.line_ms = env_now_ms(fiber_env());
+  w.began_ms = w.seen_ms = env_now_ms(fiber_env());
   for (const char **name = names; name && *name && status == CMD_OK; name++) {
     w.bucket = *name;
     /* A bucket that kofn lacks is named among the settings. */
-    const bool needs_bucket = mode >= COPY_COMPARE || (r->watch && r->watch->scope);
+    const bool needs_bucket = mode >= COPY_COMPARE || r->o->scope;
     if (needs_bucket && !catalog_entry(r->cluster, CATALOG_BUCKETS, *name)) continue;
     status = bucket_walk(&w, mode);
   }
@@ -450,7 +409,7 @@ _waits_ int import_walk_one(struct import_run *r, const char *bucket, struct cop
                             struct copy_progress *sum, bool *failed) {
   struct walk w = {r, *copy, bucket, .sum = *sum, .seen = *sum};
   fiber_sleep(0); /* as above */
-  w.began_ms = w.seen_ms = w.line_ms = env_now_ms(fiber_env());
+  w.began_ms = w.seen_ms = env_now_ms(fiber_env());
   w.copy.found = walk_found;
   *failed |= walk_watch(&w) < 0;
   import_bar_clear(r);

@@ -35,17 +35,19 @@ static json_t *request_words(const struct probe_lane *lane) {
                        (const char *)target.data);
 }
 
-static void lane_report(const struct probe_lane *lane, const char *finding, const char *words) {
+static void lane_report(const struct probe_lane *lane, enum import_finding_kind kind,
+                        const char *words) {
   const char *key = lane->caller.access_key;
-  _cleanup_(catalog_unrefp) json_t *request = request_words(lane);
+  json_auto_t *request = alloc_checked(request_words(lane));
+  json_auto_t *why = alloc_checked(catalog_words("%s %s%s: %s", json_string_value(request),
+                                                 key ? "with the access key " : "without a key",
+                                                 key ? key : "", words));
   import_report_finding(
-      lane->probes->r, finding,
-      json_pack(
-          "{s:s, s:s, s:s?, s:O, s:i, s:i, s:o}", "kind", "access", "name",
-          lane->bucket[0] ? lane->bucket : "*", "access_key", key, "request", request,
-          "source_status", lane->calls[0].status, "status", lane->calls[1].status, "why",
-          catalog_words("%s %s%s: %s", request ? json_string_value(request) : "",
-                        key ? "with the access key " : "without a key", key ? key : "", words)));
+      lane->probes->r,
+      (struct import_finding){kind, "access", lane->bucket[0] ? lane->bucket : "*",
+                              json_string_value(why),
+                              .access = {json_string_value(request), key, lane->calls[0].status,
+                                         lane->calls[1].status}});
 }
 
 /* Such an answer is usually the same for all callers, so it is named once. */
@@ -78,7 +80,7 @@ static void names_judge(const struct probe_lane *lane) {
     const bool in_theirs = json_object_get(theirs, name), in_ours = json_object_get(ours, name);
     if (in_theirs == in_ours || !catalog_entry(p->r->cluster, CATALOG_BUCKETS, name)) continue;
     snprintf(words, sizeof words, "only %s lists the bucket %s", side_names[in_ours], name);
-    lane_report(lane, "differs", words);
+    lane_report(lane, IMPORT_DIFFERS, words);
     differs = true;
   }
   p->compared++;
@@ -94,7 +96,7 @@ static void lane_judge(const struct probe_lane *lane) {
   if (MAX(theirs, ours) == FAILED) {
     snprintf(words, sizeof words, "the comparison of access ends here; %s: %s", side_names[worse],
              lane->calls[worse].words);
-    if (!p->given_up) lane_report(lane, "failed", words);
+    if (!p->given_up) lane_report(lane, IMPORT_FAILED, words);
     p->given_up = true;
     return;
   }
@@ -112,7 +114,7 @@ static void lane_judge(const struct probe_lane *lane) {
   snprintf(words, sizeof words, "the source %s it (%d), and kofn %s it (%d)",
            theirs == ALLOWED ? "allows" : "denies", source->status,
            ours == ALLOWED ? "allows" : "denies", kofn->status);
-  lane_report(lane, "differs", words);
+  lane_report(lane, IMPORT_DIFFERS, words);
 }
 
 /* A 500 of MinIO lasts, so only other failures are worth the remote's patience. */

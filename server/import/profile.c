@@ -101,24 +101,24 @@ static void configured_read(const struct config_remote *remote, json_t *profile)
 }
 
 int import_profile_read(struct import_run *r) {
-  const struct cmd_args *a = r->a;
-  const bool is_url = strstr(a->from, "://");
+  const struct import_options *o = r->o;
+  const bool is_url = strstr(o->from, "://");
   json_t *p = r->profile = json_object();
-  if (strchr(a->from, '@'))
+  if (strchr(o->from, '@'))
     return cmd_misused(
         r->command, "--from takes no key; set KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY");
-  const char *slash = strchr(is_url ? strstr(a->from, "://") + 3 : a->from, '/');
+  const char *slash = strchr(is_url ? strstr(o->from, "://") + 3 : o->from, '/');
   if (slash && slash[1])
     return cmd_misused(r->command,
                        "--from takes the store's URL without a path; --bucket chooses a bucket");
-  if (is_url) profile_set(p, "url", slice_str(a->from));
-  profile_set(p, "ca_file", slice_str(a->from_cacert));
-  if (a->profile && !aws_read(a->profile, p) && !(is_url && mc_read(a->profile, p)))
+  if (is_url) profile_set(p, "url", slice_str(o->from));
+  profile_set(p, "ca_file", slice_str(o->from_ca_file));
+  if (o->profile && !aws_read(o->profile, p) && !(is_url && mc_read(o->profile, p)))
     return cmd_misused(r->command, "neither ~/.aws nor ~/.mc has a key pair under the name `%s`",
-                       a->profile);
-  if (!is_url && !mc_read(a->from, p))
+                       o->profile);
+  if (!is_url && !mc_read(o->from, p))
     return cmd_misused(
-        r->command, "`%s` is neither a URL such as http://minio:9000 nor an alias of mc", a->from);
+        r->command, "`%s` is neither a URL such as http://minio:9000 nor an alias of mc", o->from);
   if (!json_object_get(p, "access_key")) variables_read(p);
   profile_set(p, "ca_file", slice_str(getenv("AWS_CA_BUNDLE")));
   if (r->configured) configured_read(r->configured, p);

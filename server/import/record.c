@@ -26,13 +26,12 @@
 #define NO_LEDGER "none" /* in place of the source */
 #define NAME_BYTES 512
 
-/* A host of an earlier release keeps no records. */
 static int batch_send(struct import_run *r, const char *method, const json_t *batch, json_t *into) {
   _cleanup_free_ char *body = json_dumps(batch, JSON_COMPACT);
   json_auto_t *answer = nullptr;
-  int status = body ? cmd_ask(r->a->address, method, ROUTE, body, &answer) : -ENOMEM;
+  int status = body ? cmd_ask(r->o->address, method, ROUTE, body, &answer) : -ENOMEM;
   if (status == 200 && into && json_object_update(into, answer) < 0) status = -ENOMEM;
-  if (status == 200 || route_is_unknown(answer)) return CMD_OK;
+  if (status == 200) return CMD_OK;
   return import_report_error(r, CMD_FAILED, "cannot %s kofn's record of imports: %s",
                              into ? "read" : "write",
                              status < 0 ? err_words(status) : text_of(answer, "error"));
@@ -211,7 +210,7 @@ void import_runs_renew(struct import_run *r, struct import_runs *runs, struct le
   json_auto_t *records = json_pack("{s:o}", runs->name, stamps_renew(r, runs, l, nullptr, true));
   json_auto_t *answer = nullptr;
   _cleanup_free_ char *body = json_dumps(records, JSON_COMPACT);
-  if (body) (void)!cmd_ask(r->a->address, "PUT", ROUTE, body, &answer);
+  if (body) (void)!cmd_ask(r->o->address, "PUT", ROUTE, body, &answer);
 }
 
 int import_runs_end(struct import_run *r, struct import_runs *runs, struct ledger *l,

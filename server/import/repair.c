@@ -78,34 +78,32 @@ static struct copy_candidate candidate_of(const struct minio_key *key,
                                  .etag = remote_headers_find(written(&v->facts), "etag")};
 }
 
-static void version_report(const struct repair *p, const struct copy_redo *job, const char *finding,
-                           const char *words, const char *reason) {
-  import_report_finding(
-      p->r, finding,
-      json_pack("{s:s, s:s, s:o, s:o, s:o}", "kind", "object", "name", p->bucket, "key",
-                catalog_words("%.*s", (int)job->key.len, job->key.data), "version_id",
-                catalog_words("%.*s", (int)job->id.len, job->id.data), "why",
-                catalog_words("%s%s", words, reason)));
+static void version_report(const struct repair *p, const struct copy_redo *job,
+                           enum import_finding_kind kind, const char *words, const char *reason) {
+  char why[2 * CATALOG_WORDS_BYTES];
+  snprintf(why, sizeof why, "%s%s", words, reason);
+  import_report_object(p->r, kind, p->bucket, job->key, job->id, why);
 }
 
 static void result_report(const struct repair *p, const struct copy_redo *job,
                           enum copy_redo_result result) {
   static const struct {
-    const char *finding, *words;
+    enum import_finding_kind kind;
+    const char *words;
   } lines[REDO_RESULTS] = {
-      [REDO_REPLACED] = {"note", "it had wrong bytes, and is repaired"},
-      [REDO_ADDED] = {"note", "it was left out as damaged, and is copied now"},
+      [REDO_REPLACED] = {IMPORT_NOTE, "it had wrong bytes, and is repaired"},
+      [REDO_ADDED] = {IMPORT_NOTE, "it was left out as damaged, and is copied now"},
       [REDO_SUPERSEDED] =
-          {"note",
+          {IMPORT_NOTE,
            "it is not repaired, because it was replaced or deleted in kofn. Clients "
            "may have missed it, or may have read or copied wrong bytes"},
-      [REDO_ABSENT] = {"note",
+      [REDO_ABSENT] = {IMPORT_NOTE,
                        "kofn does not have it, and it is not copied, because a client may have "
                        "deleted it. Clients may have missed it, or may have read wrong bytes"},
-      [REDO_WRONG] = {"differs", "kofn serves wrong bytes, and they are not replaced: "},
-      [REDO_FAILED] = {"failed", "it may be wrong or missing in kofn, and is not repaired: "}};
-  if (lines[result].finding)
-    version_report(p, job, lines[result].finding, lines[result].words,
+      [REDO_WRONG] = {IMPORT_DIFFERS, "kofn serves wrong bytes, and they are not replaced: "},
+      [REDO_FAILED] = {IMPORT_FAILED, "it may be wrong or missing in kofn, and is not repaired: "}};
+  if (lines[result].words)
+    version_report(p, job, lines[result].kind, lines[result].words,
                    result >= REDO_WRONG ? job->why : "");
 }
 
@@ -116,7 +114,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   const bool was_rejected =
       ledger_is_marked(&p->ledger, LEDGER_REJECTED, &(struct copy_candidate){key->name});
   const bool was_left_out = !had_arrived && !was_rejected && p->knows_history && p->ledger.err == 0;
-  const bool needs_consent = v->missed_locks && p->r->watch && !p->r->watch->repairs_disputed;
+  const bool needs_consent = v->missed_locks && p->r->o->in_place && !p->r->o->repairs_disputed;
   struct version_repair one = {p,
                                {key->name, candidate.version_id, minio_version_proves_itself(v),
                                 was_left_out && !needs_consent, kept_store}};
@@ -139,7 +137,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
   p->counts[result]++;
   if (result == REDO_ABSENT && was_left_out) {
     version_report(
-        p, job, "left",
+        p, job, IMPORT_LEFT,
         "it was left out as damaged, and a copy would lack a lock that some drives have. ",
         "A start with KOFN_MOVE_AGAIN=on asks whether to copy it");
     return;
@@ -158,7 +156,7 @@ static _waits_ void version_repair(struct repair *p, const struct minio_key *key
 
 static bool is_affected(const struct repair *p, const struct minio_version *v) {
   if (v->missed_locks && !v->problem) return true; /* That release left out a version with a tie. */
-  if (p->r->watch && p->r->watch->repairs_disputed) return false;
+  if (p->r->o->repairs_disputed) return false;
   return v->misnumbered && v->state != MINIO_UNSUPPORTED && v->k > 1 && v->size > 0;
 }
 
@@ -194,14 +192,6 @@ static bool repair_had_arrived(struct copy *copy, const struct copy_candidate *v
   return ledger_has(&container_of(copy, struct repair, copy)->ledger, version);
 }
 
-static void progress_show(const struct repair *p) {
-  struct sentence s = {""};
-  if (!p->r->watch || !p->r->watch->progress) return;
-  sentence_add_count(&s, (long long)p->keys, "key");
-  sentence_add(&s, " so far, in %s", p->bucket);
-  p->r->watch->progress(p->r->watch, s.text);
-}
-
 /* An empty ledger would say that nothing was ever copied, so none is made. A bucket that clients
  * have deleted and made anew has none. */
 static int ledger_find(struct repair *p) {
@@ -211,8 +201,8 @@ static int ledger_find(struct repair *p) {
   p->ledger_path[0] = 0;
   const int err = has_bucket ? import_ledger_path(r, p->bucket, p->ledger_path) : 0;
   p->knows_history = has_bucket && err == 0 && access(p->ledger_path, F_OK) == 0;
-  if (r->watch)
-    r->watch->repair_ledger_open(r->watch, p->bucket, &p->ledger);
+  if (r->o->in_place)
+    r->hooks->repair_ledger_open(r->hooks, p->bucket, &p->ledger);
   else if (p->knows_history)
     ledger_open(&p->ledger, p->ledger_path);
   if (ledger_is_marked(&p->ledger, LEDGER_LATE, &(struct copy_candidate){0}))
@@ -223,7 +213,7 @@ static int ledger_find(struct repair *p) {
 /* A repair that may add versions counts as a run in the cluster's record. */
 static _waits_ int record_begin(struct repair *p) {
   struct import_run *r = p->r;
-  if (r->watch || !p->knows_history) return CMD_OK;
+  if (r->o->in_place || !p->knows_history) return CMD_OK;
   const uint64_t created_ms = import_bucket_created_ms(r, p->bucket);
   if (import_runs_begin(r, p->bucket, created_ms, &p->ledger, &p->runs) != CMD_OK)
     return CMD_FAILED;
@@ -252,7 +242,8 @@ static _waits_ int bucket_repair(struct repair *p) {
   while (err == 0 && more > 0 && !import_stopped) {
     import_runs_renew(r, &p->runs, &p->ledger);
     more = await_work(walk_step, p, ON_A_THREAD);
-    progress_show(p);
+    if (r->hooks->progress)
+      import_report_progress(r, &(struct import_progress){IMPORT_REPAIRING, p->bucket, p->keys});
     if (p->key) fiber_spawn(&keys, KEYS_AT_ONCE, key_repair, p);
   }
   fiber_join(&keys);
@@ -277,43 +268,39 @@ static _waits_ int buckets_repair(struct repair *p) {
   json_auto_t *names = json_object();
   json_t *unused;
   int status = import_drives_buckets_list(p->r, names);
-  if (status == CMD_OK && p->r->a->bucket) status = import_buckets_choose(p->r, names);
+  if (status == CMD_OK && p->r->o->buckets) status = import_buckets_choose(p->r, names);
   json_object_foreach(names, p->bucket, unused) {
     if (status == CMD_OK) status = bucket_repair(p);
   }
   return status;
 }
 
-static int verdict(const struct repair *p, json_t *totals) {
+static int verdict(const struct repair *p) {
   struct import_run *r = p->r;
   const unsigned long long replaced = p->counts[REDO_REPLACED], added = p->counts[REDO_ADDED];
   const unsigned long long left = p->counts[REDO_SUPERSEDED] + p->counts[REDO_ABSENT] +
                                   p->counts[REDO_WRONG] + p->counts[REDO_FAILED];
   import_drives_report(r);
-  if (r->watch) r->watch->is_complete = p->confirmed == p->unconfirmed;
-  json_object_set_new(totals, "repair",
-                      json_pack("{s:I, s:I, s:I}", "replaced", (json_int_t)replaced, "added",
-                                (json_int_t)added, "not_repaired", (json_int_t)left));
-  if (!r->a->json)
-    printf(
-        "Of the versions that 0.4.0 may have misread: replaced %llu, added %llu, not repaired "
-        "%llu.\n",
-        replaced, added, left);
+  r->result.repair =
+      (typeof(r->result.repair)){true, p->confirmed == p->unconfirmed, replaced, added, left};
+  import_report_summary(
+      r, nullptr,
+      "Of the versions that 0.4.0 may have misread: replaced %llu, added %llu, not repaired %llu.",
+      replaced, added, left);
   if (p->is_unfinished)
     return import_report_error(r, CMD_FAILED, "some versions have to be tried again; see above");
-  return r->report.findings && !r->watch ? CMD_FAILED : CMD_OK;
+  return import_exit_status(r->o, &r->result);
 }
 
 _waits_ void import_repair_steps(void *arg) {
   struct import_run *r = arg;
   struct repair p = {r};
-  json_t *totals = json_object();
   int status = import_target_ask(r);
   if (status == CMD_OK) status = import_cluster_read(r);
   import_signals_catch();
   if (status == CMD_OK) status = import_target_open(r);
   if (status == CMD_OK) status = buckets_repair(&p);
-  if (status == CMD_OK) status = verdict(&p, totals);
+  if (status == CMD_OK) status = verdict(&p);
   import_target_close(r);
-  r->exit_status = import_report_end(r, status, totals);
+  r->exit_status = status;
 }

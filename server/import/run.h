@@ -1,4 +1,4 @@
-/* run.h: the state of one `kofn import`, and the steps that import.c puts in order.
+/* run.h: the state of one import, and the steps that import.c puts in order.
  *
  * A step that returns an exit status has printed the reason unless that is CMD_OK. */
 #ifndef KOFN_SERVER_IMPORT_RUN_H
@@ -8,23 +8,23 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "server/client/answer.h"
-#include "server/cmd/import/import.h"
 #include "server/copy/copy.h"
-#include "server/import/ledger.h"
 #include "server/import/merge.h"
 #include "server/import/needs.h"
+#include "server/import/rules.h"
 
 #define CALL _cleanup_(remote_call_reset) struct remote_call
 #define IMPORT_SOURCE_ID_BYTES 17
 #define IMPORT_STAMP_BYTES 40
 
 struct import_run {
-  const struct cmd_args *a;
-  struct import_watch *watch; /* may be NULL */
-  const char *command;        /* for messages; `kofn site restore` shares these steps */
+  const struct import_options *o;
+  struct import_hooks *hooks;
+  const char *command; /* for messages; `kofn site restore` shares these steps */
   int exit_status;
-  uint64_t bytes_per_second;
+  struct import_result result;
   uint64_t began_ms;                      /* by the loop's clock */
   json_t *profile;                        /* of the source; see import_profile_read */
   const struct config_remote *configured; /* the source as a remote of this host, or NULL */
@@ -45,18 +45,12 @@ struct import_run {
   struct import_needs needs;
   char refusal[2 * CATALOG_WORDS_BYTES]; /* why kofn cannot take the source's settings, or "" */
   bool of_minio, knows_users;
-  json_t *usage;     /* what MinIO's scanner has counted, or NULL */
-  bool skips_hidden; /* Some bucket has not been searched for the keys that MinIO hides. */
-  json_t *late;      /* the set of the buckets whose ledger this run has found missing */
-  json_t *ended;     /* the set of the buckets whose walk has reached its end */
+  json_t *usage; /* what MinIO's scanner has counted, or NULL */
+  json_t *late;  /* the set of the buckets whose ledger this run has found missing */
+  json_t *ended; /* the set of the buckets whose walk has reached its end */
 
-  struct {
-    json_t *buckets, *changes; /* for JSON, which has them behind the findings */
-    uint64_t findings, notes;  /* The warnings of policies count as neither. */
-    bool begun;
-    bool bar_is_shown;
-    char error[2 * CATALOG_WORDS_BYTES];
-  } report;
+  bool bar_is_shown;
+  uint64_t line_ms; /* when the progress was last printed without a terminal */
 };
 
 /* Set by SIGINT and SIGTERM. */
@@ -65,8 +59,8 @@ extern volatile sig_atomic_t import_stopped;
 void import_signals_catch(void);
 /* Asks the operator unless --yes is given. r->target is closed meanwhile. */
 _must_check_ _waits_ int import_confirm(struct import_run *r);
-/* Reads the source's options, runs steps(r) in a fiber, frees what `r` holds, and returns
- * r->exit_status. The caller sets the first three members, and zeroes the rest. */
+/* Finds the source's key pair or drives, runs steps(r) in a fiber, frees what `r` holds, and
+ * returns r->exit_status. The caller sets the first three members, and zeroes the rest. */
 _must_check_ int import_run_steps(struct import_run *r, void (*steps)(void *r));
 
 /* profile.c: sets r->profile to {"url", "access_key", "secret_key", "token", "region", "ca_file"},
@@ -121,7 +115,7 @@ void import_minio_count_check(struct import_run *r, const char *bucket, uint64_t
 /* Names in r->found the policies that keep MinIO from exporting its users. */
 _waits_ void import_minio_policies_name(struct import_run *r);
 
-/* hidden.c: reports the keys that a running MinIO does not list, or sets r->skips_hidden. A copy
+/* hidden.c: reports the keys that a running MinIO does not list, or sets `skips_hidden`. A copy
  * does not search, because it could not copy them. `keys` is the number of listed keys. */
 _waits_ void import_hidden_search(struct import_run *r, const char *bucket, uint64_t keys);
 
@@ -206,26 +200,28 @@ _must_check_ _waits_ int import_walk_one(struct import_run *r, const char *bucke
                                          struct copy *copy, struct copy_progress *sum,
                                          bool *failed);
 
-/* access.c: compares who may read what, and adds "access" to `totals`. r->target must be open. */
-_must_check_ _waits_ int import_access_compare(struct import_run *r, json_t *totals);
+/* access.c: compares who may read what. r->target must be open. */
+_must_check_ _waits_ int import_access_compare(struct import_run *r);
 
-/* report.c: each of these prints at once, as text or as a piece of one JSON document. A finding
- * makes the exit status 1. `item` has "kind", "name" and "why", and for an object "key" and perhaps
- * "version_id". */
-void import_report_finding(struct import_run *r, const char *finding, json_t *item);
+/* report.c: each of these goes to its hook, or is printed. */
+void import_report_progress(struct import_run *r, const struct import_progress *p);
+void import_report_finding(struct import_run *r, struct import_finding f);
+/* Without a key, the finding is about the bucket. */
+void import_report_object(struct import_run *r, enum import_finding_kind kind, const char *bucket,
+                          struct slice key, struct slice version_id, const char *why);
 /* `change` is one of a catalog's plan. */
 void import_report_change(struct import_run *r, const json_t *change, bool made);
 void import_report_bucket(struct import_run *r, const char *name, enum copy_mode mode,
                           const struct copy_progress *p);
-/* These give what a walk has counted and done, for JSON and for the text. */
-json_t *import_report_counts(const struct copy_progress *p);
+/* The text is wrapped behind `lead`, or is one line if that is NULL. */
+void import_report_summary(struct import_run *r, const char *lead, const char *fmt, ...)
+    _printf_(3, 4);
+/* Appends what a walk has counted and done. */
 void import_report_words(struct sentence *s, enum copy_mode mode, const struct copy_progress *p);
 /* Prints why the run ends, and returns `status`. */
 int import_report_error(struct import_run *r, int status, const char *fmt, ...) _printf_(3, 4);
-/* Names what r->found has left out and noted, and prints the configuration that kofn lacks. */
-void import_report_found(struct import_run *r, json_t *totals);
-/* Ends the report, and returns `status`. `totals`, which it takes, has further members for JSON. */
-int import_report_end(struct import_run *r, int status, json_t *totals);
+/* Reports what r->found has left out and noted, and the configuration that kofn lacks. */
+void import_report_found(struct import_run *r);
 /* Takes the bar off the terminal, so that a line can be printed. */
 void import_bar_clear(struct import_run *r);
 
@@ -235,14 +231,14 @@ static inline const char *import_env(const char *name) {
 }
 
 static inline bool import_only_reads(const struct import_run *r) {
-  return r->a->plan || r->a->verify || r->a->verify_bytes;
+  return r->o->plan || r->o->verify || r->o->verify_bytes;
 }
 
 static inline struct slice answer_of(const struct remote_call *call) {
   return slice_of(call->answer.data, call->answer.len);
 }
 
-static inline const char *text_or_null(const json_t *o, const char *name) {
+static inline const char *text_if_set(const json_t *o, const char *name) {
   return text_of(o, name)[0] ? text_of(o, name) : nullptr;
 }
 

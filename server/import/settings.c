@@ -16,16 +16,15 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/util/file.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/plan.h"
 #include "server/catalog/write.h"
-#include "server/cmd/catalog/job.h"
 #include "server/copy/history.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "server/import/run.h"
 #include "server/minio/drives/source.h"
-#include "storage/protocol/level.h"
 
 #define PAGE_VERSIONS 1000
 #define OTHER_SOURCES_MAX 64
@@ -66,16 +65,9 @@ static void folders_make(char *path) {
 }
 
 static int base_write(const json_t *base, char *path) {
-  char scratch[PATH_MAX + 8];
+  _cleanup_free_ char *text = json_dumps(base, JSON_COMPACT);
   folders_make(path);
-  snprintf(scratch, sizeof scratch, "%s.XXXXXX", path);
-  const int fd = mkstemp(scratch);
-  if (fd < 0) return -errno;
-  int err = json_dumpfd(base, fd, JSON_COMPACT) < 0 || fsync(fd) < 0 ? -errno : 0;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  if (err == 0 && rename(scratch, path) < 0) err = -errno;
-  if (err < 0) unlink(scratch);
-  return err;
+  return text ? file_replace(path, slice_str(text), 0600) : -ENOMEM;
 }
 
 /* A migration in place cannot do without the base. */
@@ -87,7 +79,7 @@ static int base_keep(struct import_run *r, json_t *next) {
   if (r->discards_base) return CMD_OK;
   const bool has_path = state_path(r, ".json", path);
   const int err = has_path ? base_write(next, path) : -ENOENT;
-  if (err < 0 && r->watch)
+  if (err < 0 && r->o->in_place)
     return import_report_error(r, CMD_FAILED, "cannot write %s: %s", path, err_words(err));
   if (err < 0)
     import_note(&r->found, CATALOG_USERS, "*",
@@ -103,7 +95,7 @@ static json_t *bucket_ask(const struct import_run *r, const char *bucket) {
   char path[PATH_MAX] = "/admin/v1/buckets?bucket=";
   _cleanup_(catalog_unrefp) json_t *report = nullptr;
   if (!cmd_path_append(path, sizeof path, bucket) ||
-      cmd_ask(r->a->address, "GET", path, nullptr, &report) != 200)
+      cmd_ask(r->o->address, "GET", path, nullptr, &report) != 200)
     return nullptr;
   return json_incref(json_array_get(json_object_get(report, "buckets"), 0));
 }
@@ -128,7 +120,7 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
   char path[PATH_MAX];
   *l = (struct ledger){.fd = -1, .err = import_ledger_path(r, bucket, path)};
   /* --repair would take an empty ledger for proof that nothing was copied. */
-  if (l->err == 0 && (r->a->verify || r->a->verify_bytes) && access(path, F_OK) < 0)
+  if (l->err == 0 && (r->o->verify || r->o->verify_bytes) && access(path, F_OK) < 0)
     l->err = -errno;
   if (l->err == 0) ledger_open(l, path);
 }
@@ -138,7 +130,7 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
 int import_cluster_read(struct import_run *r) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(catalog_unrefp) json_t *report =
-      cmd_catalog_job(r->a->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
+      cmd_catalog_job(r->o->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
   if (!report) return CMD_FAILED;
   if (strcmp(text_of(report, "state"), "done") != 0)
     return import_report_error(r, CMD_FAILED, "cannot read kofn's users and buckets: %s",
@@ -178,25 +170,25 @@ static json_t *merge_send(struct import_run *r, struct import_merge *m, const ch
                         err_words(err < 0 ? err : ERR_TOO_LARGE));
     return nullptr;
   }
-  json_t *report = cmd_catalog_job(r->a->address, "POST", path, (const char *)text.data);
+  json_t *report = cmd_catalog_job(r->o->address, "POST", path, (const char *)text.data);
   explicit_bzero(text.data, text.len);
   return report;
 }
 
 static struct import_merge merge_of(const struct import_run *r, enum import_stage stage) {
   /* `kofn minio remove` asks only what the source has in addition. */
-  const bool minds_deletions = !(r->watch && r->a->verify);
+  const bool minds_deletions = !(r->o->in_place && r->o->verify);
   return (struct import_merge){.cluster = r->cluster,
                                .base = r->base,
                                .recorded = r->recorded,
                                .stage = stage,
                                .ended = r->ended,
                                .knows_users = r->knows_users && minds_deletions,
-                               .knows_buckets = !r->a->bucket && minds_deletions,
-                               .force = r->a->force,
-                               .deletes = r->a->deletes,
-                               .in_place = r->watch,
-                               .base_key = text_or_null(r->profile, "base_key")};
+                               .knows_buckets = !r->o->buckets && minds_deletions,
+                               .force = r->o->force,
+                               .deletes = r->o->deletes,
+                               .in_place = r->o->in_place,
+                               .base_key = text_if_set(r->profile, "base_key")};
 }
 
 static int report_failed(struct import_run *r, const json_t *report) {
@@ -243,11 +235,6 @@ static _waits_ bool problems_drop(struct import_run *r, const json_t *problems) 
   _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
   const json_t *one;
   size_t i;
-  if (r->of_minio && number_of(r->status, "level") < LEVEL_DIALECTS) {
-    snprintf(r->refusal, sizeof r->refusal,
-             "kofn cannot follow MinIO's access rules until every host runs this release");
-    return false;
-  }
   json_array_foreach(problems, i, one) {
     if (pair_is_there(r, text_of(one, "where")) || import_drop_problem(&r->found, one, false))
       continue;
@@ -273,8 +260,8 @@ static void lost_base_note(struct import_run *r) {
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
 _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
-  if (r->a->objects_only) return CMD_OK;
-  if (!r->watch && import_recorded_read(r) != CMD_OK) return CMD_FAILED;
+  if (r->o->objects_only) return CMD_OK;
+  if (!r->o->in_place && import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {
     _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
@@ -283,8 +270,8 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
       *ret_changes = json_incref(json_object_get(report, "changes"));
       _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
       json_array_extend(*ret_changes, deletions);
-      if (m.lacks_base && !r->watch) lost_base_note(r);
-      if (r->watch) r->watch->has_undeleted = m.has_undeleted;
+      if (m.lacks_base && !r->o->in_place) lost_base_note(r);
+      r->result.has_undeleted = m.has_undeleted;
       return CMD_OK;
     }
     if (!problems) return report_failed(r, report);
@@ -410,7 +397,7 @@ static int restored_users_find(struct import_run *r, bool *found) {
       any |= json_object_get(removed, name) || catalog_entry(r->cluster, CATALOG_USERS, name);
   }
   if (!any) return CMD_OK;
-  json_auto_t *restore = cmd_ask_ok(r->a->address, "GET", "/admin/v1/site/restore");
+  json_auto_t *restore = cmd_ask_ok(r->o->address, "GET", "/admin/v1/site/restore");
   *found |= flag_of(restore, "imports");
   return restore ? CMD_OK : CMD_FAILED;
 }
@@ -424,7 +411,7 @@ static _waits_ int traces_find(struct import_run *r, bool everywhere, bool *foun
   json_t *unused;
   int status = restored_users_find(r, found);
   json_object_update(names, catalog_entries(r->found.catalog, CATALOG_BUCKETS));
-  if (status == CMD_OK && r->a->bucket && everywhere)
+  if (status == CMD_OK && r->o->buckets && everywhere)
     status = r->volume ? import_drives_buckets_list(r, names) : import_buckets_list(r, names);
   json_object_foreach(names, name, unused) {
     if (status != CMD_OK || !catalog_entry(r->cluster, CATALOG_BUCKETS, name)) continue;
@@ -463,17 +450,6 @@ static _waits_ int ledgers_check(struct import_run *r, bool lacks_base) {
   return CMD_OK;
 }
 
-static bool may_grant_or_expire(const json_t *change) {
-  static const char *const risky[] = {"policy", "acl", "grants", "cors", "lifecycle"};
-  const json_t *field;
-  size_t i;
-  json_array_foreach(json_object_get(change, "fields"), i, field) {
-    for (size_t j = 0; j < ARRAY_LEN(risky); j++)
-      if (strcmp(text_of(field, "field"), risky[j]) == 0) return true;
-  }
-  return catalog_change_section(change) != CATALOG_BUCKETS;
-}
-
 /* A base says nothing about a bucket that was restored after it was written. */
 static int restored_buckets_check(struct import_run *r, const json_t *changes) {
   const json_t *change;
@@ -481,8 +457,9 @@ static int restored_buckets_check(struct import_run *r, const json_t *changes) {
   json_array_foreach(changes, i, change) {
     const char *name = text_of(change, "name");
     bool restored = false;
-    if (catalog_change_section(change) != CATALOG_BUCKETS || !may_grant_or_expire(change) ||
-        catalog_change_is(change, "create") || catalog_entry(r->base, CATALOG_BUCKETS, name))
+    if (catalog_change_section(change) != CATALOG_BUCKETS ||
+        !import_change_may_grant_or_expire(change) || catalog_change_is(change, "create") ||
+        catalog_entry(r->base, CATALOG_BUCKETS, name))
       continue;
     if (import_bucket_was_restored(r, name, &restored) != CMD_OK) return CMD_FAILED;
     if (restored)
@@ -496,41 +473,40 @@ static int restored_buckets_check(struct import_run *r, const json_t *changes) {
 }
 
 _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
-  const uint64_t findings = r->report.findings;
+  const uint64_t findings = r->result.findings;
   const json_t *change;
   char path[PATH_MAX];
   bool has_traces = false;
   size_t i;
-  if (r->watch) return CMD_OK;
+  if (r->o->in_place) return CMD_OK;
   if (!r->has_base_file && traces_find(r, true, &has_traces) != CMD_OK) return CMD_FAILED;
   if (ledgers_check(r, has_traces) != CMD_OK) return CMD_FAILED;
-  if (r->has_base_file) return r->a->force ? CMD_OK : restored_buckets_check(r, changes);
-  if (r->a->force && !r->a->bucket) return CMD_OK;
+  if (r->has_base_file) return r->o->force ? CMD_OK : restored_buckets_check(r, changes);
+  if (r->o->force && !r->o->buckets) return CMD_OK;
   const bool has_path = state_path(r, ".json", path);
   if (!has_traces) {
     /* The file lets a killed first run resume. base_keep reports if it cannot be written. */
     if (has_path) (void)base_write(r->base, path);
     return CMD_OK;
   }
-  r->discards_base = r->a->bucket != nullptr; /* The other buckets have not been checked. */
-  if (r->a->force) return CMD_OK;
-  if (r->a->bucket && !r->knows_users) { /* Only this bucket's settings can come back. */
+  r->discards_base = r->o->buckets != nullptr; /* The other buckets have not been checked. */
+  if (r->o->force) return CMD_OK;
+  if (r->o->buckets && !r->knows_users) { /* Only this bucket's settings can come back. */
     has_traces = false;
     if (traces_find(r, false, &has_traces) != CMD_OK) return CMD_FAILED;
     if (!has_traces) return CMD_OK;
   }
   json_array_foreach(changes, i, change) {
     /* A deleted bucket would return with all its objects. */
-    if (may_grant_or_expire(change) || (!r->a->bucket && catalog_change_is(change, "create")))
-      import_report_finding(r, "left",
-                            json_pack("{s:s, s:s, s:s}", "kind", text_of(change, "kind"), "name",
-                                      text_of(change, "name"), "why",
-                                      "it may have been removed or restricted in kofn on purpose"));
+    if (import_change_may_grant_or_expire(change) ||
+        (!r->o->buckets && catalog_change_is(change, "create")))
+      import_report_finding(
+          r, (struct import_finding){IMPORT_LEFT, text_of(change, "kind"), text_of(change, "name"),
+                                     "it may have been removed or restricted in kofn on purpose"});
   }
-  if (r->report.findings == findings) return CMD_OK;
-  json_auto_t *totals = json_object();
+  if (r->result.findings == findings) return CMD_OK;
   lost_base_note(r);
-  import_report_found(r, totals);
+  import_report_found(r);
   return import_report_error(r, CMD_FAILED,
                              "nothing is changed, because the state file of an earlier import is "
                              "missing; --objects-only works without it. Import a new bucket with "
@@ -549,7 +525,7 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
   snprintf(path, sizeof path, "/admin/v1/%s?%s%s=", catalog_section_names[section],
            is_override ? "force=true&" : "", section == CATALOG_KEYS ? "access_key" : "name");
   const int status = cmd_path_append(path, sizeof path, name)
-                         ? cmd_ask(r->a->address, "DELETE", path, nullptr, &answer)
+                         ? cmd_ask(r->o->address, "DELETE", path, nullptr, &answer)
                          : ERR_TOO_LARGE;
   if (status < 0) return CMD_FAILED;
   if (status / 100 == 2 || status == 404) {
@@ -564,7 +540,7 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
 }
 
 int import_settings_apply(struct import_run *r, enum import_stage stage) {
-  if (r->a->objects_only) return CMD_OK;
+  if (r->o->objects_only) return CMD_OK;
   if (import_cluster_read(r) != CMD_OK || import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
   _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");

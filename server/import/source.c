@@ -24,12 +24,12 @@
 
 struct remote_config import_source_config(const struct import_run *r) {
   return (struct remote_config){.url = text_of(r->profile, "url"),
-                                .region = text_or_null(r->profile, "region"),
+                                .region = text_if_set(r->profile, "region"),
                                 .access_key = text_of(r->profile, "access_key"),
                                 .secret_key = text_of(r->profile, "secret_key"),
-                                .session_token = text_or_null(r->profile, "token"),
-                                .ca_file = text_or_null(r->profile, "ca_file"),
-                                .bytes_per_second = r->bytes_per_second};
+                                .session_token = text_if_set(r->profile, "token"),
+                                .ca_file = text_if_set(r->profile, "ca_file"),
+                                .bytes_per_second = r->o->bytes_per_second};
 }
 
 static int source_open(struct import_run *r, uint64_t patience_ms) {
@@ -76,7 +76,7 @@ _waits_ int import_buckets_list(struct import_run *r, json_t *names) {
     const bool ok = await_remote_read(r->source, &call);
     if (slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("MinIO")))
       r->of_minio = true;
-    if (!ok && r->a->bucket && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
+    if (!ok && r->o->buckets && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
     if (!ok) return source_failed(r, "the list of buckets", &call);
     if (!import_bucket_page_parse(answer_of(&call), names, &token, &r->of_minio)) break;
     if (token.len == 0) return CMD_OK;
@@ -95,9 +95,8 @@ struct slice import_bucket_name(const char *typed) {
 _waits_ int import_buckets_choose(struct import_run *r, json_t *names) {
   json_auto_t *listed = json_copy(names);
   json_object_clear(names);
-  for (unsigned i = 0; i < r->a->given_count; i++) {
-    if (r->a->given[i].option != CMD_AT(bucket)) continue;
-    CALL call = {.bucket = import_bucket_name(r->a->given[i].value), .head_only = true};
+  for (const char **typed = r->o->buckets; *typed; typed++) {
+    CALL call = {.bucket = import_bucket_name(*typed), .head_only = true};
     const char *name = (const char *)call.bucket.data;
     const size_t len = call.bucket.len;
     if (!s3_bucket_name_valid(call.bucket))
@@ -254,7 +253,7 @@ static _waits_ int bucket_read(struct import_run *r, const char *name, const str
   struct import_bucket b = {&r->found,
                             name,
                             r->of_minio,
-                            text_or_null(there, "owner") ? text_of(there, "owner") : S3_ROOT_NAME,
+                            text_if_set(there, "owner") ? text_of(there, "owner") : S3_ROOT_NAME,
                             json_object_get(r->s3, "encryption_keys"),
                             json_object_get(r->s3, "webhooks"),
                             entry,
@@ -370,9 +369,9 @@ static int buckets_name(struct import_run *r, json_t *names) {
 /* These two read all but the buckets' settings. */
 static _waits_ int drives_read(struct import_run *r, json_t *names) {
   int status = import_drives_buckets_list(r, names);
-  if (status == CMD_OK && r->a->bucket) status = import_buckets_choose(r, names);
+  if (status == CMD_OK && r->o->buckets) status = import_buckets_choose(r, names);
   if (status == CMD_OK) status = import_drives_config_read(r);
-  if (status != CMD_OK || r->a->objects_only) return status;
+  if (status != CMD_OK || r->o->objects_only) return status;
   import_drives_users_read(r);
   root_keys_spare(r);
   return CMD_OK;
@@ -391,10 +390,10 @@ _waits_ int import_source_connect(struct import_run *r) {
 static _waits_ int server_read(struct import_run *r, json_t *names) {
   int status = import_source_connect(r);
   if (status == CMD_OK) status = import_buckets_list(r, names);
-  if (status == CMD_OK && r->a->bucket) status = import_buckets_choose(r, names);
+  if (status == CMD_OK && r->o->buckets) status = import_buckets_choose(r, names);
   if (status == CMD_OK && !r->of_minio) buckets_elsewhere_leave(r, names);
-  if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
-  if (status == CMD_OK && r->of_minio && !r->a->objects_only) import_minio_config_read(r);
+  if (status == CMD_OK && r->of_minio && !r->o->objects_only) status = users_read(r);
+  if (status == CMD_OK && r->of_minio && !r->o->objects_only) import_minio_config_read(r);
   if (status == CMD_OK && r->of_minio) import_minio_usage_read(r);
   return status;
 }
@@ -403,7 +402,7 @@ _waits_ int import_source_read(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *names = json_object();
   int status = r->volume ? drives_read(r, names) : server_read(r, names);
   if (status == CMD_OK)
-    status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
+    status = r->o->objects_only ? buckets_name(r, names) : buckets_read(r, names);
   if (status == CMD_OK) status = import_drives_check(r);
   import_policies_warn(&r->found);
   r->offered = json_deep_copy(r->found.catalog);

@@ -19,26 +19,24 @@
 #define PATIENCE_PROBE_MS 3000
 
 int import_target_ask(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->a->address, "GET", "/admin/v1/cluster");
-  r->status = cluster ? cmd_ask_ok(r->a->address, "GET", "/admin/v1/status") : nullptr;
+  _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->o->address, "GET", "/admin/v1/cluster");
+  r->status = cluster ? cmd_ask_ok(r->o->address, "GET", "/admin/v1/status") : nullptr;
   r->s3 = json_incref(json_object_get(cluster, "s3"));
-  if (!r->status) return CMD_FAILED;
-  if (text_of(r->s3, "own_url")[0]) return CMD_OK;
-  return import_report_error(r, CMD_REFUSED, "%s runs a release without imports", r->a->address);
+  return r->status ? CMD_OK : CMD_FAILED;
 }
 
 static const char *endpoint_of(const struct import_run *r) {
-  return r->a->endpoint ? r->a->endpoint : text_of(r->s3, "own_url");
+  return r->o->endpoint ? r->o->endpoint : text_of(r->s3, "own_url");
 }
 
 static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_ms,
                    char words[REMOTE_WORDS_BYTES], struct remote_writable **ret_remote) {
   const struct remote_config config = {
       .url = endpoint_of(r),
-      .region = text_or_null(r->s3, "region"),
+      .region = text_if_set(r->s3, "region"),
       .access_key = text_of(pair, "access_key"),
       .secret_key = text_of(pair, "secret_key"),
-      .ca_file = r->a->cacert ? r->a->cacert : import_env("AWS_CA_BUNDLE"),
+      .ca_file = r->o->ca_file ? r->o->ca_file : import_env("AWS_CA_BUNDLE"),
       .patience_ms = patience_ms};
   return remote_open_writable(fiber_env(), &config, words, ret_remote);
 }
@@ -70,7 +68,7 @@ static void key_remove(const struct import_run *r, const char *access_key) {
   char path[ADMIN_PATH_BYTES_MAX] = KEYS "?access_key=";
   _cleanup_(catalog_unrefp) json_t *answer = nullptr;
   if (cmd_path_append(path, sizeof path, access_key) &&
-      cmd_ask(r->a->address, "DELETE", path, nullptr, &answer) < 0)
+      cmd_ask(r->o->address, "DELETE", path, nullptr, &answer) < 0)
     fprintf(stderr, "kofn: the key %s of root stays until the next import from this machine\n",
             access_key);
 }
@@ -96,7 +94,7 @@ static int key_make(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *order = json_pack("{s:s, s:o}", "user", S3_ROOT_NAME, "name",
                                                       catalog_words("%s%d", prefix, (int)getpid()));
   char *body = json_dumps(order, JSON_COMPACT);
-  const int status = body ? cmd_ask(r->a->address, "POST", KEYS, body, &answer) : -ENOMEM;
+  const int status = body ? cmd_ask(r->o->address, "POST", KEYS, body, &answer) : -ENOMEM;
   free(body);
   if (status / 100 != 2)
     return import_report_error(r, CMD_FAILED,

@@ -4,6 +4,7 @@
 
 #include "config/dialect.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 /* Sends a request to /admin/v1/ROUTE, with `name` encoded behind it unless that is NULL, and frees
  * `body`. Returns the answer's document, which the caller frees, or prints the error and returns

@@ -5,6 +5,7 @@
 #define KOFN_SERVER_CMD_BUCKET_ANONYMOUS_H
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 /* Adds "anonymous" and "warnings" (docs/use/buckets.md) to each entry of a list of buckets. The
  * scan is bounded without --scan. With it, the result is CMD_FAILED if a check is incomplete. */

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_CMD_BUCKET_COMMANDS_H
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 cmd_fn cmd_bucket_list, cmd_bucket_info, cmd_bucket_create, cmd_bucket_remove; /* manage.c */
 cmd_fn cmd_bucket_set;                                                         /* manage.c */

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_CMD_BUCKET_SPACE_H
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 /* Adds `space` to the bucket's entry. Returns false if a request has failed. */
 bool bucket_space_add(const struct cmd_args *a, json_t *bucket);

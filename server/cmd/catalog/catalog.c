@@ -3,12 +3,8 @@
  * The command parses the file, because only it can read the files of the secrets, and sends the
  * catalog anew. The host names a problem by its path, and the command finds the line. */
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
 #include "server/catalog/cluster/file.h"
@@ -16,54 +12,15 @@
 #include "server/catalog/write.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
-#include "server/cmd/catalog/job.h"
+#include "server/cmd/cmd.h"
 
 #define ADVICE_CATALOG "`kofn help catalog` shows the form of the file"
-
-json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
-                        const char *body) {
-  json_auto_t *report = nullptr;
-  int status = cmd_ask(address, method, path, body, &report);
-  while (status == 202) {
-    char again[128];
-    snprintf(again, sizeof again, "/admin/v1/catalog/job?id=%.32s", text_of(report, "job"));
-    if (number_of(report, "made") && isatty(STDERR_FILENO))
-      fprintf(stderr, "%lld changes so far\n", number_of(report, "made"));
-    json_decref(TAKE(report));
-    status = cmd_ask(address, "GET", again, nullptr, &report);
-  }
-  if (status < 0 || text_of(report, "state")[0]) return TAKE(report);
-  const bool old = route_is_unknown(report);
-  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
-               "kofn: %s answers %d: %s", address, status,
-               old                           ? "that host runs a release without catalogs"
-               : text_of(report, "error")[0] ? text_of(report, "error")
-                                             : "not understood");
-  return nullptr;
-}
 
 static bool report_is(const json_t *report, const char *state) {
   return strcmp(text_of(report, "state"), state) == 0;
 }
 
 /* ---- export ---- */
-
-/* A backup that fails leaves the one before it. mkstemp lets only the owner read the file. */
-int cmd_catalog_file_replace(const char *path, const char *text) {
-  char scratch[PATH_MAX];
-  struct stat is;
-  const bool direct = lstat(path, &is) == 0 && !S_ISREG(is.st_mode); /* such as /dev/stdout */
-  if (snprintf(scratch, sizeof scratch, "%s.XXXXXX", path) >= (int)sizeof scratch)
-    return -ENAMETOOLONG;
-  const int fd =
-      direct ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : mkstemp(scratch);
-  if (fd < 0) return -errno;
-  int err = dprintf(fd, "%s", text) < 0 || (!direct && fsync(fd) < 0) ? -errno : 0;
-  if (close(fd) < 0 && err == 0) err = -errno;
-  if (!direct && err == 0 && rename(scratch, path) < 0) err = -errno;
-  if (!direct && err < 0) unlink(scratch);
-  return err;
-}
 
 int cmd_catalog_export(const struct cmd_args *a) {
   _cleanup_(catalog_unrefp) json_t *report =
@@ -76,7 +33,7 @@ int cmd_catalog_export(const struct cmd_args *a) {
     return CMD_FAILED;
   }
   const char *text = text_of(report, "catalog");
-  const int err = to_file ? cmd_catalog_file_replace(a->output, text)
+  const int err = to_file                                         ? cmd_file_write(a->output, text)
                   : fputs(text, stdout) < 0 || fflush(stdout) < 0 ? -errno
                                                                   : 0;
   if (err < 0)

@@ -212,7 +212,7 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
   }
   const char *address = TAKE(a->words[taken]);
   a->word_count = taken;
-  return c->admin ? cmd_address_choose(a, address) : CMD_OK;
+  return c->admin ? cmd_address_choose(c->name, address, a->cacert, &a->host, &a->address) : CMD_OK;
 }
 
 static int check_and_run(const struct cmd *c, struct cmd_args *a) {

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_CMD_REPLICATE_SHARED_H
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "server/cmd/replicate/commands.h"
 
 #define CHECK_MS 600000 /* The check of a backup makes up to 30 requests to the remote. */

@@ -10,6 +10,7 @@
 #include "config/schema.h"
 #include "config/topology.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define PEER_PORT 9001
 #define ITEM_BYTES (CONFIG_PATH_BYTES_MAX + 1)

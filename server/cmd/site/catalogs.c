@@ -372,7 +372,7 @@ static _waits_ void candidates_find(struct search *s, json_t *candidates) {
   json_object_foreach(s->clusters, name, copies) {
     if (!restore_is_own(s->r, last_of(copies))) continue;
     s->own++;
-    if (s->r->run.a->bucket) candidates_add(s, copies, candidates);
+    if (s->r->a->bucket) candidates_add(s, copies, candidates);
   }
   if (json_array_size(candidates) || s->locked) return;
   json_object_foreach(s->clusters, name, copies) {
@@ -475,12 +475,12 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
     return REFUSE(s->r, "more than one copy of the catalog could be meant; choose one as above");
   if (s->locked)
     return REFUSE(s->r, "%s is not the catalog_key of the newest copy of the catalog",
-                  s->r->run.a->key_file ? s->r->run.a->key_file : "the key in the configuration");
+                  s->r->a->key_file ? s->r->a->key_file : "the key in the configuration");
   if (s->later)
     return REFUSE(s->r, "no catalog with a bucket had been copied by %s; give a later --at",
                   moment_utc((int64_t)s->r->at_ms).text);
   return REFUSE(s->r, "%s has no copy of a catalog with a bucket%s; --catalog says where to look",
-                s->r->run.a->from, s->own ? " from another cluster than this one" : "");
+                s->r->a->from, s->own ? " from another cluster than this one" : "");
 }
 
 static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret_copy) {
@@ -550,7 +550,7 @@ _waits_ bool restore_backup_find(struct restore *r) {
     found |= !catalog || restore_has_backup_rule(catalog);
   }
   if (s.failure[0])
-    restore_report(r, "note", "*",
+    restore_report(r, IMPORT_NOTE, "*",
                    catalog_words("the site may have begun a backup since: %s", s.failure));
   json_decref(s.copies);
   json_decref(s.clusters);
@@ -591,7 +591,7 @@ static void unchecked_report(struct restore *r, bool fails, const char *why) {
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, key) {
     if (import_key_is_temporary(key)) continue;
     restore_report(
-        r, fails ? "missing" : "note", "*",
+        r, fails ? IMPORT_MISSING : IMPORT_NOTE, "*",
         catalog_words("cannot check for access keys that an earlier cluster has revoked: %s", why));
     return;
   }
@@ -609,7 +609,7 @@ static _waits_ void predecessor_add(struct search *s, const json_t *copies, json
     struct sentence remedy = {"give its catalog_key as --key-file"};
     if (s->secret.len) sentence_add(&remedy, ", with --catalog %s", text_of(copy, "name"));
     sentence_add(&remedy, ", or --force if that cluster is unrelated");
-    unchecked_report(s->r, !s->r->run.a->force, s->failure[0] ? s->failure : remedy.text);
+    unchecked_report(s->r, !s->r->a->force, s->failure[0] ? s->failure : remedy.text);
   }
   json_array_foreach(s->r->sources, i, source) {
     is_read |= replicates_to(catalog, text_of(source, "target"));
@@ -630,7 +630,7 @@ _waits_ json_t *restore_predecessors_find(struct restore *r) {
   /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
   const bool is_final = strstr(s.failure, "it answers 403") || strstr(s.failure, "NoSuchBucket");
   if (s.failure[0])
-    unchecked_report(r, !is_final && !r->run.a->force, s.failure);
+    unchecked_report(r, !is_final && !r->a->force, s.failure);
   else
     json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
   json_decref(s.copies);

@@ -32,9 +32,9 @@ bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
 
 /* A repair must not delete what only the backup lacks. */
 static void deletions_block(struct restore *r, const json_t *source) {
-  if (!r->run.a->deletes || restore_fills(r, source)) return;
+  if (!r->a->deletes || restore_fills(r, source)) return;
   r->has_failures = true;
-  restore_report(r, "note", text_of(source, "bucket"),
+  restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
                  json_string("--delete would also delete the objects that its backup lacks"));
 }
 
@@ -42,25 +42,25 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
   const char *bucket = text_of(entry, "name");
   const long long time_ms = number_of(entry, "time_ms");
   if (!point_can_cut(&t->traits))
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    json_string("its copy keeps no history, so it may also have later changes"));
   if (time_ms != number_of(r->point, "time_ms"))
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("it was behind, and has the earlier recovery point %s (@%lld.%03lld)",
                       moment_utc(time_ms).text, time_ms / 1000, time_ms % 1000));
   if (number_of(entry, "ahead"))
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("keys that kept changing may have a later state: at most %lld, "
                                  "such as %s",
                                  number_of(entry, "ahead"), text_of(entry, "ahead_key")));
   if (number_of(entry, "stripped"))
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("versions whose tags or metadata the store has not kept: at most %lld",
                       number_of(entry, "stripped")));
   if (number_of(entry, "refused"))
-    restore_report(r, "missing", bucket,
+    restore_report(r, IMPORT_MISSING, bucket,
                    catalog_words("keys that could not be replicated: %lld (data, tags or ACL)",
                                  number_of(entry, "refused")));
 }
@@ -76,14 +76,14 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   if (!count) return;
   sentence_add(&s, "writes and deletions after the recovery point that are left out: %llu", count);
   if (r->has_successor) sentence_add(&s, ", including those of a later owner of the backup");
-  if (r->run.a->plan || !restore_fills(r, source))
+  if (r->a->plan || !restore_fills(r, source))
     sentence_add(&s, "; --latest takes %s", which);
   else if (r->is_trial)
     sentence_add(&s, "; --latest takes %s, on empty drives", which);
   else if (point_can_cut(&t->traits))
     sentence_add(&s, "; `--bucket %s --latest --at @%lld.%03lld --delete` takes %s", bucket,
                  ms / 1000, ms % 1000, which);
-  restore_report(r, "note", bucket, json_string(s.text));
+  restore_report(r, IMPORT_NOTE, bucket, json_string(s.text));
 }
 
 /* Reports a loss and returns false, or else notes how the copy differs. */
@@ -95,18 +95,18 @@ static bool summary_report(struct restore *r, const json_t *source, const json_t
   if (!missing && t->traits.versioned) missing = tally_versions_missing(t, summary);
   if (missing && !SITE_MUTANT(summary_unchecked)) {
     restore_report(
-        r, "missing", bucket,
+        r, IMPORT_MISSING, bucket,
         catalog_words("%s lacks at least %llu of the versions that the bucket had at %s", target,
                       (unsigned long long)missing, moment_utc(number_of(summary, "time_ms")).text));
     deletions_block(r, source);
     return false;
   }
   if (json_object_get(summary, "sizes") && !tally_matches(t, summary))
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("%s has versions that the bucket did not have then", target));
   if (!t->traits.versioned && versions > point_get(summary, "objects"))
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("%s has no versioning, so no noncurrent version comes back", target));
   return !missing;
 }
@@ -120,7 +120,7 @@ static _waits_ bool receipts_report(struct restore *r, const json_t *source,
       sent, point_expiry_horizon(r->run.source, slice_str(strchr(target, '/') + 1), &now->traits));
   if (!missing) return true;
   restore_report(
-      r, "missing", bucket,
+      r, IMPORT_MISSING, bucket,
       catalog_words("%s lacks at least %llu of the versions that were sent since %s", target,
                     missing, moment_utc((int64_t)receipts_total(sent).date_ms).text));
   deletions_block(r, source);
@@ -222,7 +222,7 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
       (is_older &&
        !tally_copy(&place, target, point_get(summary, "cut_ms"), nullptr, &then, why)) ||
       !snapshot_check(&place, target, summary, is_older ? &then : &now, why)) {
-    restore_report(r, "failed", bucket,
+    restore_report(r, IMPORT_FAILED, bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));
     return false;
   }
@@ -242,7 +242,7 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
   if (tally_folders_take(is_older ? &then : &now, summary)) {
     json_object_set(source, "takes_folders", json_true());
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         json_string(
             "its copy keeps one version of each folder, so later empty folders come back too"));
   }
@@ -266,7 +266,8 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
     fflush(stdout);
   }
   if (!tally_restored(remote_of(r->run.target), bucket, &t, why)) {
-    restore_report(r, "failed", bucket, catalog_words("cannot list the restored bucket: %s", why));
+    restore_report(r, IMPORT_FAILED, bucket,
+                   catalog_words("cannot list the restored bucket: %s", why));
     r->has_failures = true;
     return;
   }
@@ -274,7 +275,7 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
   if (!missing && with_noncurrent) missing = tally_versions_missing(&t, summary);
   if (missing)
     restore_report(
-        r, "missing", bucket,
+        r, IMPORT_MISSING, bucket,
         catalog_words("versions of the recovery point that have not come back: at least %llu",
                       (unsigned long long)missing));
 }
@@ -284,7 +285,7 @@ void restore_doubt_report(struct restore *r, json_t *source, bool has_findings) 
   json_object_set(source, "is_complete", json_boolean(!doubt && !has_findings));
   if (!doubt || has_findings || SITE_MUTANT(doubt_unreported)) return;
   r->doubts++;
-  restore_report(r, "note", text_of(source, "bucket"),
+  restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
                  catalog_words("it is not known to be complete: %s", json_string_value(doubt)));
   deletions_block(r, source);
 }

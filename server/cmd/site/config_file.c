@@ -2,8 +2,6 @@
 #include "server/cmd/site/config_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,37 +10,22 @@
 #include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/schema.h"
+#include "config/util/file.h"
 #include "server/client/advice.h"
 
-/* A file that stayed with the caller could be unreadable for the server at its next start. */
-static bool owner_set(int fd, struct stat like) {
-  return fchown(fd, like.st_uid, like.st_gid) == 0 ||
-         (like.st_uid == geteuid() && (like.st_mode >> 3 & 7) == (like.st_mode & 7));
-}
-
-/* The new file gets the owner and mode of `like`. */
-static bool file_replace(const char *path, const char *text, struct stat like) {
-  char fresh[PATH_MAX + 8];
-  snprintf(fresh, sizeof fresh, "%.*s.XXXXXX", PATH_MAX - 1, path);
-  const int fd = mkstemp(fresh);
-  bool ok = fd >= 0 && owner_set(fd, like) && fchmod(fd, like.st_mode & 0777) == 0 &&
-            dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0 && rename(fresh, path) == 0;
-  int err = -errno;
-  if (fd >= 0) close(fd);
-  if (fd >= 0 && !ok) unlink(fresh);
-  if (ok) {
-    const int dir = open(dirname(fresh), O_RDONLY | O_CLOEXEC);
-    ok = dir >= 0 && fsync(dir) == 0;
-    err = -errno;
-    if (dir >= 0) close(dir);
-  }
-  if (ok) printf("Wrote %s.\n", path);
-  if (!ok) advice_print("see `kofn help site`", "kofn: cannot write %s: %s", path, err_words(err));
-  return ok;
+/* The file gets the owner and mode of `like`. One that stayed with the caller could be unreadable
+ * for the server at its next start. */
+static bool file_write(const char *path, const char *text, struct stat like) {
+  const int err = file_replace_like(path, slice_str(text), &like);
+  if (err < 0)
+    advice_print("see `kofn help site`", "kofn: cannot write %s: %s", path, err_words(err));
+  else
+    printf("Wrote %s.\n", path);
+  return err == 0;
 }
 
 bool private_file_write(const char *path, const char *text) {
-  return file_replace(path, text, (struct stat){.st_uid = geteuid(), .st_mode = 0600});
+  return file_write(path, text, (struct stat){.st_uid = geteuid(), .st_mode = 0600});
 }
 
 void secret_draw(char out[SECRET_HEX_BYTES]) {
@@ -114,7 +97,7 @@ json_t *config_file_secret(const struct config_file *f, const char *name, const 
   if (stat(f->config->server.state_dir, &owner) < 0 && config_self(f->config)->drive_count)
     (void)stat(config_self(f->config)->drives[0].path, &owner);
   owner.st_mode = 0600;
-  return file_replace(path, secret ? secret : drawn, owner) ? TAKE(made) : nullptr;
+  return file_write(path, secret ? secret : drawn, owner) ? TAKE(made) : nullptr;
 }
 
 static const char *line_after(const char *line) {
@@ -163,5 +146,5 @@ bool config_file_add(const struct config_file *f, const char *section, const cha
     return false;
   }
   config_free(checked);
-  return file_replace(f->path, text, was);
+  return file_write(f->path, text, was);
 }

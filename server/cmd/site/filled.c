@@ -54,11 +54,11 @@ void restore_filled_note(struct restore *r) {
   if (!filled_of(r))
     json_object_set_new(r->record, "filled",
                         alloc_checked(json_pack("{s:{}, s:b}", "buckets", "trial", r->is_trial)));
-  if (!r->run.a->bucket) json_object_set(filled_of(r), "except", except);
-  json_t *times = r->run.a->bucket ? json_object_get(filled_of(r), "buckets") : filled_of(r);
+  if (!r->a->bucket) json_object_set(filled_of(r), "except", except);
+  json_t *times = r->a->bucket ? json_object_get(filled_of(r), "buckets") : filled_of(r);
   json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), name, unused) {
     if (json_object_get(except, name)) continue;
-    const char *member = r->run.a->bucket ? name : "all";
+    const char *member = r->a->bucket ? name : "all";
     const long long created_ms = (long long)import_bucket_created_ms(&r->run, name);
     json_object_set_new(times, member, json_integer(MAX(created_ms, number_of(times, member))));
   }

@@ -98,11 +98,11 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   char why[WHY_BYTES];
   copy->prefix = slice_str(text_of(source, "prefix"));
   if (store.ops->survey(&store, copy->prefix, &store.traits, why)) {
-    restore_report(r, "failed", bucket, catalog_words("cannot read %s: %s", target, why));
+    restore_report(r, IMPORT_FAILED, bucket, catalog_words("cannot read %s: %s", target, why));
     return false;
   }
   if (r->at_ms && !store.traits.versioned) {
-    restore_report(r, "failed", bucket,
+    restore_report(r, IMPORT_FAILED, bucket,
                    catalog_words("%s has no versioning, so it has no state for --at", target));
     return false;
   }
@@ -123,7 +123,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
               : text_of(json_object_get(restore_remote_find(r, target), "catalog"), "bucket");
   if (!store.traits.kofn) v->stamped.tombstones.bucket = slice_of(catalog, strcspn(catalog, "/"));
   if (tombstones_load(&v->stamped.tombstones, &store, why)) {
-    restore_report(r, "failed", bucket, catalog_words("cannot list its deletions: %s", why));
+    restore_report(r, IMPORT_FAILED, bucket, catalog_words("cannot list its deletions: %s", why));
     return false;
   }
   r->has_history |= store.traits.history;
@@ -151,11 +151,11 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
   const json_t *entry = entry_of(r, source);
   const bool has_tombstones = v->stamped.tombstones.filter != nullptr;
   if (has_tombstones && !v->versioned)
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("deleted objects are left out; `kofn import` can get them from %s",
                                  text_of(source, "target")));
   if (!v->history.recorded && !has_tombstones && json_object_get(entry, "versioning"))
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("%s has not recorded permanent deletions, so these are undone%s",
                                  text_of(source, "target"),
                                  flag_of(entry, "object_lock")
@@ -164,17 +164,17 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
   const char *ownership = text_of(entry, "ownership");
   if (ownership[0] ? strcmp(ownership, "BucketOwnerEnforced") != 0 : flag_of(r->run.s3, "acls"))
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("replicas have no object ACLs or owners%s objects are "
                       "private and belong to the bucket's owner",
                       v->defaults.rights ? " if they date from 0.4.0; such" : ", so restored"));
   if (!v->versioned && !has_tombstones && !json_object_get(entry, "versioning"))
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("%s has no versioning and no record of a deletion, so any deleted "
                                  "objects come back",
                                  text_of(source, "target")));
   if (v->history.late_ms && !v->history.clients_ms)
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("versions with a date before --at are left out, because they "
                                  "arrived after it, the last one at %s",
                                  moment_utc((int64_t)v->history.late_ms).text));
@@ -189,7 +189,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   const char *bucket = text_of(source, "bucket");
   _cleanup_(view_close) struct view v = {0};
   const bool reports = !copy.repair || copy.mode != COPY_WRITE;
-  const uint64_t earlier_findings = r->run.report.findings;
+  const uint64_t earlier_findings = r->run.result.findings;
   if (!view_open(r, source, &v, &copy) ||
       (reports && uses_point(r, source) && !restore_point_check(r, source))) {
     r->has_failures = true;
@@ -198,7 +198,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   v.takes_folders = flag_of(source, "takes_folders");
   struct copy back = copy;
   const uint64_t deletions = copy.repair ? copy.repair->counts[COPY_DELETE] : 0;
-  const uint64_t at_ms = v.history.at_ms, findings = r->run.report.findings;
+  const uint64_t at_ms = v.history.at_ms, findings = r->run.result.findings;
   const bool has_later = r->at_ms || flag_of(source, "has_later");
   const bool goes_back = has_later && !v.history.recorded && !copy.repair;
   if (goes_back) v.history.at_ms = 0;
@@ -212,11 +212,11 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   r->has_failures |= failed;
   if (status != CMD_OK) return status;
   /* What clients have deleted during a failover is rightly absent. */
-  if (!copy.repair && copy.mode == COPY_WRITE && r->run.report.findings == findings &&
+  if (!copy.repair && copy.mode == COPY_WRITE && r->run.result.findings == findings &&
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
-  json_object_set(source, "rewinds", json_boolean(has_later && r->run.report.findings == findings));
-  const bool whole = !failed && r->run.report.findings == earlier_findings;
+  json_object_set(source, "rewinds", json_boolean(has_later && r->run.result.findings == findings));
+  const bool whole = !failed && r->run.result.findings == earlier_findings;
   point_set(source, "whole_ms", whole ? v.opened_ms : 0);
   point_set(source, "whole_cut_ms", whole ? v.cut_ms : 0);
   if (reports) view_report(r, source, &v);
@@ -225,7 +225,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */
     r->has_failures |= copy.repair->counts[COPY_DELETE] > deletions;
-    restore_report(r, "missing", bucket,
+    restore_report(r, IMPORT_MISSING, bucket,
                    catalog_words("%s has no key%s %s", text_of(source, "target"),
                                  copy.prefix.len ? " with that prefix" : "",
                                  r->at_ms ? "at that time" : "now; --at chooses an earlier time"));
@@ -243,7 +243,7 @@ _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint
   if (!rules) {
     if (code_is(&call, "NoSuchLifecycleConfiguration")) return days;
     restore_report(
-        r, "note", text_of(source, "bucket"),
+        r, IMPORT_NOTE, text_of(source, "bucket"),
         catalog_words("cannot tell whether old versions expire in %s: %s",
                       text_of(source, "target"), found ? "its rules are not XML" : call.words));
     return call.status == 501 ? days : if_unknown;
@@ -267,11 +267,11 @@ _waits_ int restore_expiry_check(struct restore *r) {
     const uint32_t days = restore_kept_days(r, source, UINT32_MAX);
     if (age_days < days) continue;
     expired = true;
-    restore_report(r, "missing", text_of(source, "bucket"),
+    restore_report(r, IMPORT_MISSING, text_of(source, "bucket"),
                    catalog_words("%s keeps deleted and overwritten versions only for %u day%s",
                                  text_of(source, "target"), days, days == 1 ? "" : "s"));
   }
-  if (!expired || r->run.a->force) return CMD_OK;
+  if (!expired || r->a->force) return CMD_OK;
   return REFUSE(
       r, "versions of that time may have expired; give a later --at, or --force for what is left");
 }
@@ -319,12 +319,12 @@ static _waits_ int strays_report(struct restore *r) {
   }
   json_object_foreach(strays, name, entry) {
     if (json_object_get(catalog_entry(r->catalog, CATALOG_BUCKETS, name), "replication")) {
-      restore_report(r, "note", name,
+      restore_report(r, IMPORT_NOTE, name,
                      json_string("its copy has another name; the second site's bucket of this name "
                                  "is not used"));
       continue;
     }
-    restore_report(r, "note", name,
+    restore_report(r, IMPORT_NOTE, name,
                    json_string("it is at the second site but not in the catalog, so it is not "
                                "restored. If it was deleted or lost, use --bucket with an earlier "
                                "--at; if it is newer than the catalog, use `kofn import`"));
@@ -345,7 +345,7 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
           (struct copy){.mode = mode,
                         .deletes = flag_of(source, "complete") || is_only_source(r, i)});
   }
-  return status == CMD_OK && r->has_history && !r->run.a->bucket ? strays_report(r) : status;
+  return status == CMD_OK && r->has_history && !r->a->bucket ? strays_report(r) : status;
 }
 
 /* The rewind has revived versions, so only the history after it shows what a bucket has got. */
@@ -384,7 +384,7 @@ _waits_ int restore_backup_rewind(struct restore *r) {
         !flag_of(source, "rewinds") || !remote)
       continue;
     if (!restore_is_source(r, remote)) {
-      restore_report(r, "note", text_of(source, "bucket"),
+      restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
                      catalog_words("its replica keeps the later changes, because the remote "
                                    "%s has another url than --from",
                                    text_of(remote, "name")));
@@ -433,10 +433,9 @@ int restore_copies_record(struct restore *r) {
         "/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket, target,
         until_ms, has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
     json_auto_t *answer = nullptr;
-    const int status =
-        cmd_ask(r->run.a->address, "POST", json_string_value(path), nullptr, &answer);
+    const int status = cmd_ask(r->a->address, "POST", json_string_value(path), nullptr, &answer);
     may_show_claim &= status != 409;
-    if (status != 200 && status != 409 && !route_is_unknown(answer))
+    if (status != 200 && status != 409)
       return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
   }
   return CMD_OK;
@@ -499,14 +498,14 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   *repair =
       (struct copy_repair){r->repair_ms, mode == COPY_WRITE ? nullptr : change_print, &r->run};
   /* A --force that gets past a failure is no consent to discard objects. */
-  if (!r->at_ms && (!r->run.a->force || r->has_failures)) repair->protects = unreplicated_protect;
+  if (!r->at_ms && (!r->a->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {
     if (status != CMD_OK || restore_fills(r, source)) continue;
-    if (r->run.a->deletes && !flag_of(source, "complete"))
+    if (r->a->deletes && !flag_of(source, "complete"))
       return REFUSE(r, "--delete needs a complete replica, and the rule for %s leaves changes out",
                     text_of(source, "target"));
-    status = source_walk(
-        r, source, (struct copy){.mode = mode, .deletes = r->run.a->deletes, .repair = repair});
+    status = source_walk(r, source,
+                         (struct copy){.mode = mode, .deletes = r->a->deletes, .repair = repair});
   }
   return status;
 }

@@ -23,11 +23,11 @@ static bool was_trial(const struct restore *r) {
 }
 
 bool restore_only_reads(const struct restore *r) {
-  return r->run.a->trial || (flag_of(r->record, "trial") && was_trial(r));
+  return r->a->trial || (flag_of(r->record, "trial") && was_trial(r));
 }
 
 int restore_owner_check(struct restore *r) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   const bool connected = json_array_size(r->remotes);
   if (a->take_over && (restore_only_reads(r) || (was_trial(r) && connected && !r->rebuilds)))
     return REFUSE(r, "this cluster is a trial; --take-over needs empty drives");
@@ -36,8 +36,6 @@ int restore_owner_check(struct restore *r) {
   if (!a->trial || !connected || was_trial(r)) return CMD_OK;
   if (!r->rebuilds || flag_of(r->record, "unfinished"))
     return REFUSE(r, "this cluster may already write to the backup; --trial needs empty drives");
-  if (number_of(r->run.status, "level") < LEVEL_POINTS)
-    return REFUSE(r, "below level %d, --trial needs a cluster without `remotes`", LEVEL_POINTS);
   return CMD_OK;
 }
 
@@ -71,12 +69,12 @@ static bool has_rules(const struct restore *r) {
 
 /* Rules for single buckets are no backup. They resume unless the cluster that has them answers. */
 static bool asks_about_rules(const struct restore *r) {
-  return r->rebuilds && !r->has_claim && !r->has_ownerless_backup && !r->run.a->take_over &&
+  return r->rebuilds && !r->has_claim && !r->has_ownerless_backup && !r->a->take_over &&
          !flag_of(r->record, "unfinished") && json_object_size(r->relatives) && has_rules(r);
 }
 
 static bool is_ownerless_trial(const struct restore *r) {
-  if (r->has_claim || !r->rebuilds || r->run.a->take_over) return false;
+  if (r->has_claim || !r->rebuilds || r->a->take_over) return false;
   if (flag_of(r->record, "unfinished")) return was_trial(r);
   return r->has_ownerless_backup && (restore_is_unconfirmed(r) || !has_remotes(r));
 }
@@ -89,8 +87,7 @@ void restore_owner_print(const struct restore *r) {
     puts("The backup names no owner that could be asked, so only --take-over takes it over.");
   else if (asks_about_rules(r))
     puts("This cluster will replicate if the original is silent. --trial only tests the restore.");
-  else if (r->rebuilds && !r->has_claim && r->run.a->take_over &&
-           !restore_has_backup_rule(r->catalog))
+  else if (r->rebuilds && !r->has_claim && r->a->take_over && !restore_has_backup_rule(r->catalog))
     puts(has_remotes(r)
              ? "This cluster will replicate in place of the original."
              : "This cluster has no `remotes`, so it does not stop the original's replication.");
@@ -98,10 +95,10 @@ void restore_owner_print(const struct restore *r) {
     puts(
         "The backup names no owner, so this cluster will write to it. If the original cluster is\n"
         "still in use, stop the restore, and test with --trial on empty drives.");
-  else if (connected && r->rebuilds && r->run.a->plan)
+  else if (connected && r->rebuilds && r->a->plan)
     printf("This cluster %s. --trial only tests the restore.\n",
-           r->run.a->take_over ? "will take the backup over"
-                               : "may take the backup over if its owner is silent");
+           r->a->take_over ? "will take the backup over"
+                           : "may take the backup over if its owner is silent");
 }
 
 /* A cluster that has ended its backup, or has replaced the owner without one, reads no claim. */
@@ -128,12 +125,12 @@ static bool is_unattended(void) {
 }
 
 bool restore_is_unconfirmed(const struct restore *r) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   return !a->take_over && !a->trial && (is_unattended() || a->yes);
 }
 
 static _waits_ int take_over_confirm(struct restore *r) {
-  if (r->run.a->take_over || is_unattended()) return CMD_OK;
+  if (r->a->take_over || is_unattended()) return CMD_OK;
   puts(
       "The original cluster may still be running. Go on only if this one replaces it, because\n"
       "this takes its backup over. To test the restore, give --trial instead.");
@@ -147,8 +144,7 @@ static void take_over_print(const struct restore *r, const char *previous) {
       "To undo that, stop this cluster. On the other one, run\n"
       "`kofn replicate add --all %s --take-over`.\n"
       "That copies none of this cluster's writes there, but a later restore may bring them back.\n",
-      r->run.a->take_over ? "This cluster" : "There was no answer.\nThis cluster", previous,
-      remote);
+      r->a->take_over ? "This cluster" : "There was no answer.\nThis cluster", previous, remote);
   if (restore_is_unconfirmed(r))
     printf(
         "A drill should give --trial. If this cluster does replace the other, confirm that:\n"
@@ -162,7 +158,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
   const char *own = text_of(r->run.status, "cluster_id"), *known = text_of(r->record, "owner");
   struct point_place place = restore_point_place(r, known[0] ? known : text_of(r->copy, "cluster"));
   const struct point_place own_place = restore_point_place(r, own);
-  bool alive = known[0] && !r->run.a->take_over;
+  bool alive = known[0] && !r->a->take_over;
   if (!owner_find(&place, call)) return false;
   r->has_successor =
       strcmp(place.cluster, text_of(r->copy, "cluster")) != 0 && strcmp(place.cluster, own) != 0;
@@ -174,7 +170,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     bool is_safe = true;
     if (!alive && restore_is_unconfirmed(r)) *ret_status = restore_keeping_check(r, &is_safe);
     if (*ret_status != CMD_OK || !is_safe) return true;
-    if (!alive && !r->run.a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
+    if (!alive && !r->a->take_over && !owner_ask(&place, backup, call, &alive)) return false;
     if (alive || import_stopped) return true;
     *ret_status = take_over_confirm(r);
     if (*ret_status != CMD_OK) return true;
@@ -182,7 +178,7 @@ static _waits_ bool owner_settle(struct restore *r, struct remote_writable *back
     if (!claim_write(&place, backup, call, own)) return false;
     take_over_print(r, place.cluster);
     json_object_set(r->record, "confirmed", json_boolean(!restore_is_unconfirmed(r)));
-  } else if (r->run.a->take_over && r->rebuilds) {
+  } else if (r->a->take_over && r->rebuilds) {
     json_object_set(r->record, "confirmed", json_true());
   }
   r->is_trial = false;
@@ -215,13 +211,9 @@ static _waits_ int own_claim_check(struct restore *r) {
                  : CMD_OK;
 }
 
-/* Hosts below LEVEL_POINTS would follow the restored rules all the same. */
 static _waits_ int trial_begin(struct restore *r, const char *cause, const char *effect) {
   const char *remote = text_of(r->copy, "remote");
   if (!has_remotes(r)) return CMD_OK;
-  if (number_of(r->run.status, "level") < LEVEL_POINTS)
-    return REFUSE(r, "below level %d, this needs --take-over, or a cluster without `remotes`",
-                  LEVEL_POINTS);
   const int status = own_claim_check(r);
   if (status != CMD_OK) return status;
   restore_unclaimed_rules_drop(r);
@@ -237,7 +229,7 @@ static _waits_ int trial_begin(struct restore *r, const char *cause, const char 
 static int foreign_bucket_settle(struct restore *r) {
   r->is_trial = true;
   restore_rules_drop(r);
-  if (r->run.a->take_over)
+  if (r->a->take_over)
     puts("This cluster is in use, so it takes nothing over. `kofn replicate add` gives it copies.");
   return CMD_OK;
 }
@@ -307,7 +299,7 @@ static _waits_ int ownerless_settle(struct restore *r) {
     trial_record(r, "ownerless");
     return trial_begin(r, cause, "starts this one's backup. Stop the other first");
   }
-  if (r->run.a->take_over) json_object_del(r->record, "owner");
+  if (r->a->take_over) json_object_del(r->record, "owner");
   if (flag_of(r->record, "unfinished")) return CMD_OK;
   return asks || r->has_ownerless_backup || is_connected(r) ? take_over_confirm(r) : CMD_OK;
 }
@@ -329,11 +321,11 @@ static _waits_ int role_settle(struct restore *r) {
   remote_close(remote_of(backup));
   if (status != CMD_OK) return status;
   if (import_stopped) return FAIL(r, "interrupted");
-  if (!ok && (!r->is_trial || call.status != 403 || r->run.a->take_over))
+  if (!ok && (!r->is_trial || call.status != 403 || r->a->take_over))
     return FAIL(r, "cannot claim the backup: %s; --trial only reads it", call.words);
   if (!r->is_trial) return CMD_OK;
   if (!r->rebuilds) return restore_is_own(r, r->copy) ? CMD_OK : foreign_bucket_settle(r);
-  if (r->run.a->take_over && !restore_remote_find(r, remote)) return CMD_OK;
+  if (r->a->take_over && !restore_remote_find(r, remote)) return CMD_OK;
   return trial_begin(
       r, ok ? "Another cluster owns the backup" : "The access key cannot claim the backup",
       "stops the owner's backup, and starts this one's");
@@ -361,7 +353,7 @@ _waits_ int restore_owner_settle(struct restore *r) {
   CALL call = {0};
   const int status = role_settle(r);
   if (status != CMD_OK || r->is_trial || !r->rebuilds || !has_remotes(r)) return status;
-  if (!r->run.a->take_over && (flag_of(r->record, "unfinished") || !(r->has_claim || has_rules(r))))
+  if (!r->a->take_over && (flag_of(r->record, "unfinished") || !(r->has_claim || has_rules(r))))
     return CMD_OK;
   if (remote_open_writable(fiber_env(), &config, call.words, &remote) < 0)
     return FAIL(r, "%s", call.words);

@@ -40,7 +40,7 @@ int restore_catalog_order(const struct restore *r) {
 }
 
 static bool catalog_is_named(const struct restore *r) {
-  return r->run.a->catalog && strcmp(r->run.a->catalog, text_of(r->copy, "name")) == 0;
+  return r->a->catalog && strcmp(r->a->catalog, text_of(r->copy, "name")) == 0;
 }
 
 /* The catalog is not copied at the moment of the cut, so the two may have different buckets. */
@@ -53,9 +53,10 @@ static void buckets_match(struct restore *r) {
       if (point_get(entry, "created_ms") > point_get(r->point, "time_ms") &&
           (!catalog_is_named(r) || restore_catalog_order(r) <= 0) &&
           json_object_del(buckets, name) == 0)
-        restore_report(r, "note", name, json_string("it was created after the recovery point"));
-    } else if (!r->run.a->bucket && !json_object_get(buckets, name)) {
-      restore_report(r, catalog_is_named(r) ? "note" : "missing", name,
+        restore_report(r, IMPORT_NOTE, name,
+                       json_string("it was created after the recovery point"));
+    } else if (!r->a->bucket && !json_object_get(buckets, name)) {
+      restore_report(r, catalog_is_named(r) ? IMPORT_NOTE : IMPORT_MISSING, name,
                      json_string("the recovery point has it, but this catalog does not; restore it "
                                  "with --bucket and another --at"));
     }
@@ -66,11 +67,11 @@ static void buckets_match(struct restore *r) {
 static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct slice secret) {
   const int order = restore_catalog_order(r);
   if (!r->copy || !order || catalog_is_named(r) || restore_is_own(r, r->copy)) return CMD_OK;
-  if (r->at_ms && (order < 0 || r->run.a->new_secrets)) return CMD_OK;
+  if (r->at_ms && (order < 0 || r->a->new_secrets)) return CMD_OK;
   json_auto_t *name =
       catalog_words("%.*s/%s", (int)bucket.len, bucket.data, text_of(r->point, "catalog"));
   if (order > 0)
-    restore_report(r, "note", "*",
+    restore_report(r, IMPORT_NOTE, "*",
                    catalog_words("later changes of users, access keys and buckets are left out, "
                                  "including revocations; --catalog %s takes them",
                                  text_of(r->copy, "name")));
@@ -103,7 +104,7 @@ static _waits_ bool absence_judge(struct restore *r, const struct point_place *p
 }
 
 _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct slice secret) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   struct point_place place = restore_point_place(
       r, r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id"));
   /* A thief who has the catalog's key can backdate a point, but not its arrival. */
@@ -138,10 +139,10 @@ _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct s
 /* A cluster that is lost soon after its own restore still has the points of its predecessor. */
 void restore_unfinished_report(struct restore *r, const char *bucket, const char *cause) {
   const char *earlier = text_of(r->copy, "restored");
-  restore_report(r, "missing", bucket,
+  restore_report(r, IMPORT_MISSING, bucket,
                  catalog_words("%s, so only what had arrived comes back", cause));
   if (earlier[0])
-    restore_report(r, "note", bucket,
+    restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("the lost cluster was itself restored; to repeat that restore, "
                                  "give --catalog %s and the same --at, if it had one",
                                  earlier));
@@ -158,7 +159,7 @@ void restore_point_print(struct restore *r) {
              r->rebuilds ? "--new-secrets" : "--latest");
     if (number_of(r->point, "unreadable"))
       restore_report(
-          r, "note", "*",
+          r, IMPORT_NOTE, "*",
           catalog_words("later recovery points that are damaged or have another key: %lld",
                         number_of(r->point, "unreadable")));
   } else if (r->lacks_point) {
@@ -167,8 +168,8 @@ void restore_point_print(struct restore *r) {
                                        : "the backup has not reached its first recovery point");
   } else {
     printf("%s, so this restores whatever had arrived, unchecked.\n",
-           r->run.a->latest ? "--latest uses no recovery point"
-           : r->lacks_key   ? "Recovery points need --key-file"
-                            : "There is no recovery point");
+           r->a->latest   ? "--latest uses no recovery point"
+           : r->lacks_key ? "Recovery points need --key-file"
+                          : "There is no recovery point");
   }
 }

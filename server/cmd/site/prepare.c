@@ -14,7 +14,6 @@
 #include "server/catalog/write.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
-#include "server/cmd/catalog/job.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
 #include "server/replicate/backup.h"
@@ -221,11 +220,8 @@ static bool encryption_prepare(const struct config_file *f, const struct cmd_arg
 
 static void listener_check(const struct cmd_args *a) {
   json_auto_t *cluster = nullptr;
-  char hostname[256];
-  uint16_t port;
   struct url url;
-  if (url_parse(a->url, &url) || config_parse_address(url.address, hostname, &port) < 0 ||
-      value_is_loopback(hostname) ||
+  if (url_parse(a->url, &url) || value_is_loopback(url.hostname) ||
       cmd_ask(a->address, "GET", "/admin/v1/cluster", nullptr, &cluster) != 200 ||
       !flag_of(json_object_get(cluster, "s3"), "loopback_only"))
     return;
@@ -239,10 +235,6 @@ int cmd_site_prepare(const struct cmd_args *a) {
   struct prepare p = {a};
   if (options_read(&p) != CMD_OK || (a->encryption && !config_file_open(&f, a->config)))
     return CMD_REFUSED;
-  json_auto_t *status = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
-  if (!status) return CMD_FAILED;
-  if (number_of(status, "level") < LEVEL_BACKUPS)
-    return cmd_misused("site", "every host of this cluster must run kofn 0.4.0 or later first");
   const int result = access_prepare(&p);
   if (result != CMD_OK) return result;
   printf(

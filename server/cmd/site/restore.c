@@ -38,14 +38,12 @@ static json_t *buckets_of(const json_t *catalog) {
 /* ---- the record ---- */
 
 static int cluster_ask(struct restore *r) {
-  const char *address = r->run.a->address;
+  const char *address = r->a->address;
   int status = import_target_ask(&r->run);
   if (status == CMD_OK) status = import_cluster_read(&r->run);
   if (status != CMD_OK) return status;
   if (cmd_ask(address, "GET", RECORD, nullptr, &r->record) != 200)
-    return route_is_unknown(r->record)
-               ? REFUSE(r, "%s runs a release without this command", address)
-               : FAIL(r, "cannot read the record of restores: %s", text_of(r->record, "error"));
+    return FAIL(r, "cannot read the record of restores: %s", text_of(r->record, "error"));
   json_auto_t *replication = cmd_ask_ok(address, "GET", "/admin/v1/replication");
   r->remotes = json_incref(json_object_get(replication, "remotes"));
   r->began_ms = (uint64_t)number_of(replication, "asked_ms");
@@ -57,7 +55,7 @@ static int cluster_ask(struct restore *r) {
 static int record_write(struct restore *r) {
   _cleanup_free_ char *body = alloc_checked(json_dumps(r->record, JSON_COMPACT));
   json_auto_t *answer = nullptr;
-  if (cmd_ask(r->run.a->address, "POST", RECORD, body, &answer) == 200) return CMD_OK;
+  if (cmd_ask(r->a->address, "POST", RECORD, body, &answer) == 200) return CMD_OK;
   return FAIL(r, "cannot record the restore in the cluster: %s", text_of(answer, "error"));
 }
 
@@ -71,7 +69,7 @@ static void names_add(json_t *object, const char *member, json_t *entries) {
 }
 
 static int record_begin(struct restore *r) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   json_auto_t *choice =
       json_pack("{s:s, s:s, s:I, s:I, s:b}", "copy", text_of(r->copy, "name"), "at",
                 a->at ? a->at : "", "at_ms", (json_int_t)r->at_ms, "point",
@@ -103,9 +101,9 @@ static _waits_ int record_end(struct restore *r) {
   if (r->rebuilds) json_object_set_new(r->record, "doubts", json_integer(doubts));
   if (!r->rebuilds) {
     json_object_del(r->record, "deleted");
-  } else if (left && !(r->run.a->force && r->run.a->yes)) {
+  } else if (left && !(r->a->force && r->a->yes)) {
     json_object_set_new(r->record, "done_findings",
-                        json_integer(earlier + (json_int_t)r->run.report.findings));
+                        json_integer(earlier + (json_int_t)r->run.result.findings));
     names_add(r->record, "done", buckets_of(r->wanted));
     printf(
         "Buckets still to restore: %zu. Until a run without --bucket has done that, the catalog\n"
@@ -115,15 +113,15 @@ static _waits_ int record_end(struct restore *r) {
     if (!r->is_trial && (restore_owner_confirm(r) != CMD_OK || restore_backup_resume(r) != CMD_OK))
       return CMD_FAILED;
     if (left)
-      restore_report(r, "missing", "*", catalog_words("buckets that are given up: %zu", left));
+      restore_report(r, IMPORT_MISSING, "*", catalog_words("buckets that are given up: %zu", left));
     if (earlier)
-      restore_report(r, "missing", "*",
+      restore_report(r, IMPORT_MISSING, "*",
                      catalog_words("things that earlier runs could not restore: %lld", earlier));
     r->doubts = doubts;
     json_object_del(r->record, "done_findings");
     json_object_del(r->record, "unfinished");
     json_object_del(r->record, "done");
-    json_object_set_new(r->record, "findings", json_integer((json_int_t)r->run.report.findings));
+    json_object_set_new(r->record, "findings", json_integer((json_int_t)r->run.result.findings));
   }
   if (!flag_of(r->record, "unfinished")) json_object_del(r->record, "filled");
   return record_write(r);
@@ -131,7 +129,7 @@ static _waits_ int record_end(struct restore *r) {
 
 /* The same words count as the same time, because "2h ago" moves on. */
 static bool choice_is_repeated(const struct restore *r, const json_t *choice) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   return slice_starts_with(slice_str(text_of(choice, "copy")), slice_str(a->catalog)) &&
          flag_of(choice, "latest") == (a->latest != nullptr) &&
          (r->at_ms == (uint64_t)number_of(choice, "at_ms") ||
@@ -141,20 +139,17 @@ static bool choice_is_repeated(const struct restore *r, const json_t *choice) {
 /* ---- what to restore ---- */
 
 static int names_read(struct restore *r, json_t *names) {
-  const struct cmd_args *a = r->run.a;
-  for (unsigned i = 0; i < a->given_count; i++) {
-    if (a->given[i].option != CMD_AT(bucket)) continue;
-    const struct slice name = import_bucket_name(a->given[i].value);
+  for (const char **typed = r->run.o->buckets; typed && *typed; typed++) {
+    const struct slice name = import_bucket_name(*typed);
     if (!s3_bucket_name_valid(name))
-      return REFUSE(r, "`%s` is not a valid bucket name; a folder goes after --prefix",
-                    a->given[i].value);
+      return REFUSE(r, "`%s` is not a valid bucket name; a folder goes after --prefix", *typed);
     json_object_setn(names, (const char *)name.data, name.len, json_true());
   }
   return CMD_OK;
 }
 
 static _waits_ int catalog_find(struct restore *r, const json_t *choice) {
-  const char *key_file = r->run.a->key_file;
+  const char *key_file = r->a->key_file;
   if (key_file) {
     const int len = value_read_secret(key_file, r->key_bytes);
     if (len < 0) return REFUSE(r, "cannot read the key in %s: %s", key_file, err_words(len));
@@ -163,7 +158,7 @@ static _waits_ int catalog_find(struct restore *r, const json_t *choice) {
     return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
   }
   const int status =
-      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->run.a->catalog, r->key);
+      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->a->catalog, r->key);
   return status == CMD_OK ? restore_point_find(r, choice, r->key) : status;
 }
 
@@ -182,7 +177,7 @@ static json_t *choice_find(struct restore *r, json_t *names) {
   const bool creates = !set_has_all(buckets_of(r->run.cluster), names);
   const char *name;
   r->rebuilds = flag_of(r->record, "unfinished") &&
-                !(r->run.a->bucket && set_has_all(json_object_get(r->record, "done"), names));
+                !(r->a->bucket && set_has_all(json_object_get(r->record, "done"), names));
   if (r->rebuilds) return r->record;
   json_object_foreach(pending, name, unused) {
     if (json_object_get(buckets_of(r->run.cluster), name) &&
@@ -199,12 +194,12 @@ static _waits_ int choice_continue(struct restore *r, const json_t *choice, json
   struct sentence s = {""};
   const char *name;
   if (choice_is_repeated(r, choice) && set_has_all(names, pending) &&
-      (r->run.a->new_secrets || !needs_secrets)) {
+      (r->a->new_secrets || !needs_secrets)) {
     r->at_ms = (uint64_t)at_ms;
     return catalog_find(r, choice);
   }
   sentence_add(&s, at_ms ? "--at %s" : "no --at", moment_utc(at_ms).text);
-  if (flag_of(choice, "latest") || r->run.a->latest)
+  if (flag_of(choice, "latest") || r->a->latest)
     sentence_add(&s, flag_of(choice, "latest") ? " --latest" : ", no --latest");
   json_object_foreach(pending, name, unused) sentence_add(&s, " --bucket %s", name);
   return REFUSE(r, "a restore from %s is unfinished; continue it with %s%s, or begin again %s",
@@ -220,7 +215,7 @@ static bool cluster_is_new(const struct restore *r) {
 }
 
 static _waits_ int catalog_choose(struct restore *r, json_t *names) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   const json_t *choice = choice_find(r, names);
   if (choice) return choice_continue(r, choice, names);
   if (a->bucket && !a->key_file && !a->catalog && set_has_all(buckets_of(r->run.cluster), names)) {
@@ -240,7 +235,7 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
 }
 
 static int bucket_choose(struct restore *r, const char *name) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   const json_t *was = catalog_entry(r->catalog, CATALOG_BUCKETS, name);
   const json_t *is = catalog_entry(r->run.cluster, CATALOG_BUCKETS, name);
   const json_t *pending = json_object_get(json_object_get(r->record, "deleted"), "buckets");
@@ -260,7 +255,7 @@ static int bucket_choose(struct restore *r, const char *name) {
 }
 
 static int work_choose(struct restore *r, const json_t *names) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   _cleanup_free_ const char **sorted =
       alloc_checked(catalog_sorted_keys(a->bucket ? names : buckets_of(r->catalog)));
   int status = CMD_OK;
@@ -277,7 +272,7 @@ static int work_choose(struct restore *r, const json_t *names) {
   else if (a->new_secrets && !(r->rebuilds && flag_of(r->record, "new_secrets")))
     return REFUSE(r, "this run restores no access keys, so --new-secrets would replace nothing");
   if (r->rebuilds && flag_of(r->copy, "incomplete"))
-    restore_report(r, "missing", "*",
+    restore_report(r, IMPORT_MISSING, "*",
                    json_string("the catalog lacks records that the lost cluster could not read"));
   for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
   if (!r->rebuilds) restore_names_want(r);
@@ -304,7 +299,7 @@ static void unreadable_report(struct restore *r) {
     count += number_of(pool, "unreadable");
   }
   if (count)
-    restore_report(r, "missing", "*",
+    restore_report(r, IMPORT_MISSING, "*",
                    json_string("this cluster has unreadable objects, which a repair brings back "
                                "only after `kofn lost forget`"));
 }
@@ -320,7 +315,7 @@ static _waits_ void repair_begin(struct restore *r) {
 }
 
 static _waits_ int buckets_repair(struct restore *r) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   struct copy_repair repair;
   repair_begin(r);
   int status = restore_repair(r, COPY_COMPARE, &repair);
@@ -393,12 +388,12 @@ static _waits_ int fill_steps(struct restore *r) {
   int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
   if (status == CMD_OK) status = imports_record(r);
   /* The forced repair of another bucket must not prevent the rewind. */
-  if (r->run.a->force) r->has_failures = false;
+  if (r->a->force) r->has_failures = false;
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
   if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_backup_rewind(r);
-  if (status == CMD_OK && (!r->has_failures || r->run.a->force)) status = restore_copies_record(r);
+  if (status == CMD_OK && (!r->has_failures || r->a->force)) status = restore_copies_record(r);
   if (status != CMD_OK) return status;
-  if (r->has_failures && !r->run.a->force)
+  if (r->has_failures && !r->a->force)
     return FAIL(r, "the settings wait for a run without failures, or for --force");
   import_target_close(&r->run); /* The next copy of the catalog must not have its access key. */
   restore_predecessors_wait(r);
@@ -409,7 +404,7 @@ static _waits_ int fill_steps(struct restore *r) {
 }
 
 static _waits_ int fill_run(struct restore *r) {
-  const bool replaces = r->run.a->new_secrets && !json_object_get(r->record, "done");
+  const bool replaces = r->a->new_secrets && !json_object_get(r->record, "done");
   const bool had_owner = json_object_get(r->record, "owner");
   int status = replaces ? restore_secrets_replace(r) : CMD_OK;
   if (status == CMD_OK) status = restore_owner_settle(r);
@@ -427,7 +422,7 @@ static _waits_ int fill_run(struct restore *r) {
     printf(
         "Every restored access key and password has a new secret, which is in %s.\n"
         "You must replace the secrets in the configuration, such as root.key, yourself.\n",
-        r->run.a->new_secrets);
+        r->a->new_secrets);
   restore_result_print(r);
   return CMD_OK;
 }
@@ -443,12 +438,12 @@ static int doubts_print(long long count) {
 static int finished_report(struct restore *r) {
   const long long findings = number_of(r->record, "findings");
   if (restore_owner_check(r) != CMD_OK) return CMD_REFUSED;
-  if (r->run.a->trial)
+  if (r->a->trial)
     return REFUSE(r,
                   "this cluster has already been restored, so nothing was tested; "
                   "use a spare cluster with empty drives");
   if (!choice_is_repeated(r, r->record) ||
-      (r->run.a->new_secrets && !flag_of(r->record, "new_secrets")))
+      (r->a->new_secrets && !flag_of(r->record, "new_secrets")))
     return REFUSE(r,
                   "this cluster has been restored with other options; --bucket repairs a bucket, "
                   "and a whole restore needs empty drives");
@@ -463,7 +458,7 @@ static int finished_report(struct restore *r) {
 }
 
 static _waits_ int restore_run(struct restore *r) {
-  const struct cmd_args *a = r->run.a;
+  const struct cmd_args *a = r->a;
   json_auto_t *names = json_object();
   int status = names_read(r, names);
   if (status == CMD_OK) status = cluster_ask(r);
@@ -494,9 +489,9 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK && fills) status = a->plan ? fill_plan(r) : fill_run(r);
   if (status != CMD_OK) return status;
   status = doubts_print(r->doubts);
-  if (!r->run.report.findings) return status;
+  if (!r->run.result.findings) return status;
   printf("Things that %s restored: %llu; see above.\n", a->plan ? "cannot be" : "are not",
-         (unsigned long long)r->run.report.findings);
+         (unsigned long long)r->run.result.findings);
   return CMD_FAILED;
 }
 
@@ -524,11 +519,17 @@ int cmd_site_restore(const struct cmd_args *a) {
   _cleanup_(config_file_free) struct config_file f = {.any_host = true};
   if (a->config && !config_file_open(&f, a->config)) return CMD_REFUSED;
   if (!a->config) config_file_try(&f);
-  struct restore r = {
-      {a, .command = "site"}, (uint64_t)at_ms, .wanted = catalog_new(), .sources = json_array()};
+  struct import_options options;
+  if (cmd_import_options_read(a, &options) != CMD_OK) return CMD_REFUSED;
+  struct restore r = {{&options, &(struct import_hooks){0}, "site"},
+                      a,
+                      (uint64_t)at_ms,
+                      .wanted = catalog_new(),
+                      .sources = json_array()};
   if (f.config) r.run.configured = restore_remote_configured(f.config, a->from);
   if (r.run.configured) r.key = slice_str(r.run.configured->catalog_key);
   const int status = import_run_steps(&r.run, restore_main);
+  free(options.buckets);
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
   json_t *all[] = {r.remotes, r.record, r.copy,   r.relatives,
                    r.family,  r.point,  r.wanted, r.sources};

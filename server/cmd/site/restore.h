@@ -7,6 +7,7 @@
 #include "config/base/alloc.h"
 #include "config/base/config_types.h"
 #include "server/cmd/bucket/moment.h"
+#include "server/cmd/import/import.h"
 #include "server/import/run.h"
 
 #define FAIL(r, ...) import_report_error(&(r)->run, CMD_FAILED, __VA_ARGS__)
@@ -16,12 +17,13 @@ struct point_place;
 
 struct restore {
   struct import_run run; /* the two stores, the cluster's catalog and the report */
-  uint64_t at_ms;        /* 0: the latest state */
-  uint64_t began_ms;     /* by the host's clock */
-  uint64_t repair_ms;    /* A repair keeps the keys that have a later date. */
-  json_t *remotes;       /* of the cluster's configuration, as the admin port lists them */
-  json_t *record;        /* see restore.c */
-  struct slice key;      /* the catalog_key, or empty */
+  const struct cmd_args *a;
+  uint64_t at_ms;     /* 0: the latest state */
+  uint64_t began_ms;  /* by the host's clock */
+  uint64_t repair_ms; /* A repair keeps the keys that have a later date. */
+  json_t *remotes;    /* of the cluster's configuration, as the admin port lists them */
+  json_t *record;     /* see restore.c */
+  struct slice key;   /* the catalog_key, or empty */
   uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
 
   json_t *copy;       /* the chosen copy of the catalog, or NULL; see catalogs.c */
@@ -153,10 +155,11 @@ _must_check_ _waits_ int restore_backup_rewind(struct restore *r);
 _must_check_ int restore_copies_record(struct restore *r);
 
 /* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */
-static inline void restore_report(struct restore *r, const char *finding, const char *bucket,
-                                  json_t *why) {
-  import_report_finding(&r->run, finding,
-                        json_pack("{s:s, s:s, s:o}", "kind", "bucket", "name", bucket, "why", why));
+static inline void restore_report(struct restore *r, enum import_finding_kind kind,
+                                  const char *bucket, json_t *why) {
+  import_report_finding(&r->run, (struct import_finding){kind, "bucket", bucket,
+                                                         json_string_value(alloc_checked(why))});
+  json_decref(why);
 }
 
 static inline bool restore_fills(const struct restore *r, const json_t *source) {

@@ -9,14 +9,13 @@
 #include "server/catalog/document.h"
 #include "server/catalog/retired.h"
 #include "server/catalog/write.h"
-#include "server/cmd/catalog/job.h"
 #include "server/cmd/site/restore.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_root.h"
 #include "server/s3/format/sse.h"
 #include "server/s3/replication/rules.h"
 
-/* Recovery points and tombstones begin at the same level. */
+/* A cluster that has written recovery points has also kept tombstones. */
 static bool has_tombstones(const struct restore *r) {
   return text_of(r->copy, "points")[0];
 }
@@ -76,7 +75,7 @@ static bool revoked_key_print(const struct restore *r, const json_t *lost, const
   if (key_is_disabled(lost, was))
     printf("access key %s: it or its user was disabled; run `kofn key disable %s`\n", name, name);
   else if (policy && !json_equal(policy, json_object_get(is, "policy")) &&
-           !(r->run.a->force && json_object_get(is, "policy")))
+           !(r->a->force && json_object_get(is, "policy")))
     printf("access key %s: it had another inline policy; run `kofn key set %s` with --policy%s\n",
            name, name, json_object_get(is, "policy") ? ", or keep this one with --force" : "");
   else if (expired[0] && (!expires[0] || has_old_date))
@@ -136,7 +135,7 @@ _waits_ int restore_revived_check(struct restore *r) {
     return REFUSE(r,
                   "this cluster has accounts that were revoked before the backup; revoke them as "
                   "shown above, or restore to empty drives before you set server.catalog_file");
-  restore_report(r, keys ? "differs" : "note", "*",
+  restore_report(r, keys ? IMPORT_DIFFERS : IMPORT_NOTE, "*",
                  json_string("the accounts above were revoked before the backup, but exist here"));
   return CMD_OK;
 }
@@ -147,7 +146,7 @@ static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *e
     const struct slice name = catalog_rule_webhook(json_array_get(rules, i));
     if (import_list_has(json_object_get(r->run.s3, "webhooks"), name)) continue;
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("a notification rule is left out, because the webhook %.*s is not configured",
                       (int)name.len, (const char *)name.data));
     json_array_remove(rules, i);
@@ -167,7 +166,7 @@ static void stale_logging_drop(struct restore *r, const char *bucket, json_t *en
   else if (json_object_get(logs, "retention"))
     why = "has a default retention";
   if (!name[0] || !why) return;
-  restore_report(r, "note", bucket,
+  restore_report(r, IMPORT_NOTE, bucket,
                  catalog_words("its logging is left out, because the bucket %s %s", name, why));
   json_object_del(entry, "logging");
 }
@@ -178,7 +177,7 @@ static bool user_is_gone(const struct restore *r, const char *name) {
   return user_name_valid(name) && !canonical_id_valid(name) &&
          !catalog_entry(r->wanted, CATALOG_USERS, name) &&
          cmd_path_append(path, sizeof path, name) &&
-         cmd_ask(r->run.a->address, "GET", path, nullptr, &answer) == 404;
+         cmd_ask(r->a->address, "GET", path, nullptr, &answer) == 404;
 }
 
 /* A new Deny cannot have the ARN of a user that does not exist. The bare name is accepted, and also
@@ -194,7 +193,7 @@ static void stale_denials_rename(struct restore *r, const char *bucket, const js
       _cleanup_free_ char *name = user.len ? xmemdup(user.data, user.len) : nullptr;
       if (!name || !user_is_gone(r, name)) continue;
       restore_report(
-          r, "note", bucket,
+          r, IMPORT_NOTE, bucket,
           catalog_words("its policy denies the deleted user %s, now by name instead of by ARN",
                         name));
       json_string_set((json_t *)arn, name);
@@ -207,9 +206,9 @@ static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry)
   json_t *rule = json_object_get(entry, "encryption");
   const json_t *keys = json_object_get(r->run.s3, "encryption_keys");
   const char *id = text_of(rule, "key");
-  if (rule && !json_array_size(keys) && r->run.a->force) {
+  if (rule && !json_array_size(keys) && r->a->force) {
     restore_report(
-        r, "missing", bucket,
+        r, IMPORT_MISSING, bucket,
         json_string("its default encryption is left out, because encryption.keys is empty"));
     json_object_del(entry, "encryption");
     return;
@@ -217,7 +216,7 @@ static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry)
   if (!id[0] || !json_array_size(keys) || import_list_has(keys, s3_sse_key_name(slice_str(id))))
     return;
   restore_report(
-      r, "note", bucket,
+      r, IMPORT_NOTE, bucket,
       catalog_words("it encrypts with the current key, because the key %s is not configured", id));
   json_object_del(rule, "key");
 }
@@ -230,7 +229,7 @@ static void stale_pool_drop(struct restore *r, const char *bucket, json_t *entry
     if (strcmp(text_of(pool, "name"), name) == 0) return;
   }
   if (!name[0] || i == 0) return;
-  restore_report(r, "note", bucket,
+  restore_report(r, IMPORT_NOTE, bucket,
                  catalog_words("it goes to the default pool, because there is no pool %s", name));
   json_object_del(entry, "pool");
 }
@@ -244,7 +243,7 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
     const char *to = text_of(json_array_get(rules, i), "to");
     if (restore_remote_find(r, to)) continue;
     restore_report(
-        r, "note", bucket,
+        r, IMPORT_NOTE, bucket,
         catalog_words("it will not be replicated to %s, because that remote is not configured",
                       to));
     json_array_remove(rules, i);
@@ -272,7 +271,7 @@ void restore_unclaimed_rules_drop(struct restore *r) {
            slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE))))
         continue;
       restore_report(
-          r, "note", bucket,
+          r, IMPORT_NOTE, bucket,
           catalog_words("its rule for %s is left out of the trial", text_of(rule, "to")));
       json_array_remove(rules, i);
     }
@@ -287,7 +286,7 @@ void restore_rules_drop(struct restore *r) {
   json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry) {
     json_array_foreach(json_object_get(entry, "replication"), i, rule) {
       restore_report(
-          r, "note", bucket,
+          r, IMPORT_NOTE, bucket,
           catalog_words("its rule for %s is left out, because another cluster made that copy",
                         text_of(rule, "to")));
     }
@@ -312,7 +311,7 @@ int restore_secrets_replace(struct restore *r) {
   _cleanup_(text_wipe) struct byte_writer text = {0};
   json_auto_t *file = catalog_new();
   json_t *keys = catalog_entries(r->wanted, CATALOG_KEYS), *key;
-  const char *name, *path = r->run.a->new_secrets;
+  const char *name, *path = r->a->new_secrets;
   json_object_foreach(keys, name, key) {
     const char *secret = text_of(catalog_entry(r->run.cluster, CATALOG_KEYS, name), "secret_key");
     struct key_record generated;
@@ -325,7 +324,7 @@ int restore_secrets_replace(struct restore *r) {
   }
   json_object_set(file, catalog_section_names[CATALOG_KEYS], keys);
   int err = text_write(file, &text);
-  if (err == 0) err = cmd_catalog_file_replace(path, (const char *)text.data);
+  if (err == 0) err = cmd_file_write(path, (const char *)text.data);
   return err < 0 ? REFUSE(r, "cannot write %s: %s", path, err_words(err)) : CMD_OK;
 }
 
@@ -377,9 +376,9 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
   if (stage == RESTORE_BEFORE_OBJECTS) catalog_reduce(r, catalog);
   const int err = text_write(catalog, &text);
   if (err < 0) return FAIL(r, "cannot write the catalog: %s", err_words(err));
-  json_auto_t *report = cmd_catalog_job(r->run.a->address, "POST", path, (const char *)text.data);
+  json_auto_t *report = cmd_catalog_job(r->a->address, "POST", path, (const char *)text.data);
   if (!report) return CMD_FAILED;
-  json_array_foreach(r->run.a->plan ? json_object_get(report, "changes") : nullptr, i, item) {
+  json_array_foreach(r->a->plan ? json_object_get(report, "changes") : nullptr, i, item) {
     import_report_change(&r->run, item, false);
   }
   json_array_foreach(json_object_get(report, "problems"), i, item) {
@@ -399,13 +398,13 @@ static int remote_resume_all(struct restore *r, const char *remote, const char *
   snprintf(path, sizeof path,
            "/admin/v1/replication/all?remote=%s&force=true&bucket_prefix=", remote);
   if (cmd_path_append(path, sizeof path, prefix) &&
-      cmd_ask(r->run.a->address, "POST", path, nullptr, &answer) == 200)
+      cmd_ask(r->a->address, "POST", path, nullptr, &answer) == 200)
     return CMD_OK;
   restore_report(
-      r, "failed", "*",
+      r, IMPORT_FAILED, "*",
       catalog_words("new buckets are not replicated; see `kofn replicate add --all %s`: %s", remote,
                     text_of(answer, "error")));
-  return r->run.a->force ? CMD_OK : CMD_FAILED;
+  return r->a->force ? CMD_OK : CMD_FAILED;
 }
 
 int restore_backup_resume(struct restore *r) {

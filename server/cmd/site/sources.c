@@ -129,11 +129,11 @@ static void source_add(struct restore *r, const char *bucket, json_t *rule, bool
       [FLAW_NEW_ONLY] = "did not replicate objects that were older than the rule",
       [FLAW_NO_DELETES] = "replicated no deletions, so deleted objects come back"};
   const char *to = text_of(rule, "to"), *prefix = text_of(rule, "prefix");
-  const char *chosen = r->run.a->prefix ? r->run.a->prefix : "";
+  const char *chosen = r->a->prefix ? r->a->prefix : "";
   const enum flaw flaw = flaw_of(rule);
   if (strncmp(prefix, chosen, MIN(strlen(prefix), strlen(chosen))) != 0) return;
   if (flaw != FLAW_NONE)
-    restore_report(r, flaw <= FLAW_TAGS ? "missing" : "note", bucket,
+    restore_report(r, flaw <= FLAW_TAGS ? IMPORT_MISSING : IMPORT_NOTE, bucket,
                    catalog_words("its rule for %s %s", to, words[flaw]));
   json_array_append_new(
       r->sources, json_pack("{s:s, s:s, s:s, s:b, s:b}", "bucket", bucket, "target", to, "prefix",
@@ -153,26 +153,25 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
       return REFUSE(r,
                     "cannot tell whether %s is stored at %s; give --from the url that this remote "
                     "has in the configuration",
-                    text_of(rule, "to"), r->run.a->from);
+                    text_of(rule, "to"), r->a->from);
     if (there) json_array_append(rules, rule);
   }
   json_array_foreach(rules, i, rule) {
     if (is_covered(rules, i)) continue;
-    whole |= slice_starts_with(slice_str(r->run.a->prefix), slice_str(text_of(rule, "prefix")));
+    whole |= slice_starts_with(slice_str(r->a->prefix), slice_str(text_of(rule, "prefix")));
     sentence_add(&prefixes, "%s\"%s\"", prefixes.text[0] ? " or " : "", text_of(rule, "prefix"));
     source_add(r, bucket, rule, !has_plain_rule(rules, text_of(rule, "to")));
     if (is_backup(rule) && has_plain_rule(rules, text_of(rule, "to")))
-      restore_report(r, "note", bucket,
+      restore_report(r, IMPORT_NOTE, bucket,
                      catalog_words("another rule also names %s, so replicas that the bucket had "
                                    "received from elsewhere are not there",
                                    text_of(rule, "to")));
   }
   if (!json_array_size(rules))
-    restore_report(
-        r, "missing", bucket,
-        catalog_words("it has no replica at %s, so no object comes back", r->run.a->from));
+    restore_report(r, IMPORT_MISSING, bucket,
+                   catalog_words("it has no replica at %s, so no object comes back", r->a->from));
   else if (!whole)
-    restore_report(r, "missing", bucket,
+    restore_report(r, IMPORT_MISSING, bucket,
                    catalog_words("only the keys that begin with %s have a replica", prefixes.text));
   return CMD_OK;
 }

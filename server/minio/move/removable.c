@@ -52,14 +52,14 @@ static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
 
 static void on_object_finding(struct import_watch *watch, const char *finding, const json_t *item) {
   if (strcmp(finding, "note") != 0 && strcmp(finding, "left") != 0)
-    import_finding_print(finding, item);
+    import_item_print(finding, item);
 }
 
 static void on_setting_finding(struct import_watch *watch, const char *finding,
                                const json_t *item) {
   if (strcmp(finding, "note") == 0) return;
   comparison_of(watch)->removal->has_unmigrated_settings = true;
-  import_finding_print(finding, item);
+  import_item_print(finding, item);
 }
 
 static int comparison_run(struct comparison *c, struct cmd_args args) {

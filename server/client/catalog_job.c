@@ -1,0 +1,24 @@
+/* catalog_job.c: asks a host for a job on its catalog, and polls until that has ended. */
+#include <unistd.h>
+
+#include "server/client/advice.h"
+#include "server/client/answer.h"
+
+json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
+                        const char *body) {
+  json_auto_t *report = nullptr;
+  int status = cmd_ask(address, method, path, body, &report);
+  while (status == 202) {
+    char again[128];
+    snprintf(again, sizeof again, "/admin/v1/catalog/job?id=%.32s", text_of(report, "job"));
+    if (number_of(report, "made") && isatty(STDERR_FILENO))
+      fprintf(stderr, "%lld changes so far\n", number_of(report, "made"));
+    json_decref(TAKE(report));
+    status = cmd_ask(address, "GET", again, nullptr, &report);
+  }
+  if (status < 0 || text_of(report, "state")[0]) return TAKE(report);
+  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+               "kofn: %s answers %d: %s", address, status,
+               text_of(report, "error")[0] ? text_of(report, "error") : "not understood");
+  return nullptr;
+}
