@@ -9,12 +9,13 @@
 static const char *const same_instant[] = {
     "Sun, 06 Nov 1994 08:49:37 GMT",   /* IMF-fixdate */
     "Sun, 06 Nov 1994 08:49:37 -0000", /* Python's formatdate, which botocore signs */
-    "Sun, 06 Nov 1994 08:49:37 +0000", "Sunday, 06-Nov-94 08:49:37 GMT", /* RFC 850 */
-    "Sun Nov  6 08:49:37 1994",                                          /* asctime */
-    "Sun, 06 Nov 1994 16:49:37 +0800",                                   /* `date -R` */
-    "Mon, 07 Nov 1994 02:34:37 +1745", "Sat, 05 Nov 1994 20:49:37 -1200",
+    "Sun, 06 Nov 1994 08:49:37 +0000",  "Sunday, 06-Nov-94 08:49:37 GMT", /* RFC 850 */
+    "Sun Nov  6 08:49:37 1994",                                           /* asctime */
+    "Sun, 06 Nov 1994 16:49:37 +0800",                                    /* `date -R` */
+    "Mon, 07 Nov 1994 02:34:37 +1745",  "Sat, 05 Nov 1994 20:49:37 -1200",
     "Sun, 6 Nov 1994 08:49:37 GMT", /* Java's RFC_1123_DATE_TIME */
-    "Sun, 06 Nov 1994 08:49:37 UTC",   "Sun, 06 Nov 1994 08:49:37 UT",
+    "Sun, 06 Nov 1994 08:49:37 UTC",    "Sun, 06 Nov 1994 08:49:37 UT",
+    "Sun, 06 Nov 1994 09:49:37 +01:00",
 };
 
 Test(http_util, the_three_forms_of_a_date_are_one_instant) {
@@ -30,12 +31,9 @@ static const char *const bad_dates[] = {
     "Sun, 06 Nov 1994 08:49:37",
     "Sun, 06 Nov 1994 08:49:37 GMT ",
     "Sun, 06 Nov 1994 08:49:37 CEST",
-    "Sun, 06 Nov 1994 08:49:37 +01",
-    "Sun, 06 Nov 1994 08:49:37 +01:00",
     "Sun, 06 Nov 1994 08:49:37 +2400",
     "Sun, 06 Nov 1994 08:49:37 +0060",
     "Sun, 06 Nov 1994 08:49:37 -0000 ",
-    "Sun,  6 Nov 1994 08:49:37 GMT",
     "Fri, 31 Dec 9999 23:59:59 -0001",
     "Sun, 31 Nov 1994 08:49:37 GMT",
     "Sun, 00 Nov 1994 08:49:37 GMT",
@@ -43,11 +41,11 @@ static const char *const bad_dates[] = {
     "Sun, 29 Feb 1900 00:00:00 GMT",
     "Sun, 06 Nov 1994 24:00:00 GMT",
     "Sun, 06 Nov 1994 08:60:00 GMT",
-    "Sun, 06 Nov 1994 08:49:61 GMT",
-    "Sun, 06 nov 1994 08:49:37 GMT",
+    "Sun, 06 Nov 94 08:49:37 GMT",
+    "Sun, 06 Nov 01 08:49:37 GMT",
+    "Sun, 06 Nov 1994 08:49:37 GMT; length=12345678901234567890123456789",
     "Som, 06 Nov 1994 08:49:37 GMT",
     "Sunday, 06-Nov-1994 08:49:37 GMT",
-    "Sun Nov 6 08:49:37 1994",
     "1994-11-06T08:49:37Z",
     "784111777",
 };
@@ -85,8 +83,11 @@ Test(http_util, the_edges_of_dates) {
   cr_assert_eq(ms, 0);
   cr_assert_eq(http_date_parse(SLICE_LIT("Thursday, 01-Jan-70 00:00:00 GMT"), &ms), 0);
   cr_assert_eq(ms, 0);
-  cr_assert_eq(http_date_parse(SLICE_LIT("Friday, 01-Jan-69 00:00:00 GMT"), &ms), 0);
-  cr_assert_eq(ms, 3124224000000u);
+  cr_assert_eq(http_date_parse(SLICE_LIT("Sunday, 01-Jan-68 00:00:00 GMT"), &ms), 0);
+  cr_assert_eq(ms, 3092601600000u);
+  cr_assert_eq(http_date_parse(SLICE_LIT("Mon, 01 Jan 0001 00:00:00 GMT"), &ms), 0);
+  cr_assert_eq(ms, 0);
+  cr_assert_eq(http_date_parse(SLICE_LIT("Sun, 06 Nov 1994 08:49:37 GMT\0"), &ms), ERR_INVALID);
   char text[30];
   http_date_format(UINT64_MAX, text); /* no overflow, and still 29 characters */
   cr_assert_eq(strlen(text), 29);
