@@ -43,13 +43,10 @@ static bool is_access_key(const struct field *f, const char *text) {
 
 /* Says what keeps a secret or a free text from being taken, without showing any of it. */
 static const char *bytes_fault(const struct field *f, struct slice text) {
-  if (slice_starts_with(text, SLICE_LIT("\xff\xfe")) ||
-      slice_starts_with(text, SLICE_LIT("\xfe\xff"))) {
-    if (memchr(text.data, 0, text.len)) return "is in UTF-16; save it as UTF-8";
-  }
   for (const uint8_t *c = text.data; c < text.data + text.len; c++) {
     if (*c == '\n' || *c == '\r') return "has a line break before its end";
     if (*c == '\t') return "holds a tab";
+    if (*c == 0) return "holds a NUL byte; save it as UTF-8";
     if (*c < 0x20 || *c == 0x7f) return "holds a control character";
   }
   if (text.len == 0) return "is empty";
@@ -110,15 +107,7 @@ static bool is_domains(const struct field *f, const char *text) {
   return len >= f->min && len <= f->max && strspn(text, allowed) == len;
 }
 
-/* Word processors and web pages put U+2018 to U+201F in the place of quotes. */
-static bool has_curly_quote(const char *text) {
-  for (; (text = strstr(text, "\xe2\x80")); text += 2)
-    if ((uint8_t)text[2] >= 0x98 && (uint8_t)text[2] <= 0x9f) return true;
-  return false;
-}
-
 static const char *address_fault(const char *text) {
-  if (has_curly_quote(text)) return "has curly quotes; type straight ones";
   return text[0] != '[' && strstr(text, "::") ? "needs brackets, as in \"[fd00::1]:9001\""
                                               : "is not an address";
 }

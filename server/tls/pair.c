@@ -10,13 +10,6 @@
 #include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/config.h"
-#include "server/http/pem.h"
-
-const char *tls_error_take(void) {
-  const char *reason = ERR_reason_error_string(ERR_peek_error());
-  ERR_clear_error();
-  return reason ? reason : "no reason is known";
-}
 
 /* Without this callback OpenSSL would ask at the terminal. */
 static int no_passphrase(char *buf, int size, int writing, void *asked) {
@@ -32,12 +25,16 @@ static bool seconds_of(const ASN1_TIME *time, int64_t *ret_s) {
   return true;
 }
 
+static bool is_at_end(void) {
+  return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+}
+
 /* The three readers return NULL, or what is wrong with the file. */
 
 static const char *read_certs(BIO *in, struct tls_pair *pair) {
   bool asked = false;
   pair->cert = PEM_read_bio_X509_AUX(in, nullptr, no_passphrase, &asked);
-  if (!pair->cert) return "holds no certificate in PEM form";
+  if (!pair->cert) return is_at_end() ? "holds no certificate in PEM form" : tls_error_take();
   if (!seconds_of(X509_get0_notBefore(pair->cert), &pair->not_before_s) ||
       !seconds_of(X509_get0_notAfter(pair->cert), &pair->not_after_s))
     return "the certificate's dates are malformed";
@@ -48,8 +45,7 @@ static const char *read_certs(BIO *in, struct tls_pair *pair) {
     X509_free(next);
     return err_words(-ENOMEM);
   }
-  bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  return at_end ? nullptr : "a certificate of the chain is damaged or cut short";
+  return is_at_end() ? nullptr : tls_error_take();
 }
 
 static const char *read_key(BIO *in, struct tls_pair *pair) {

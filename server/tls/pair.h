@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 
 #include "config/base/config_types.h"
+#include "server/http/pem.h"
 
 #define TLS_FILE_BYTES_MAX (1 << 20)
 #define TLS_WORDS_BYTES 768
@@ -26,8 +27,5 @@ void tls_pair_free(struct tls_pair *pair);
 
 enum tls_match { TLS_MATCH_NONE, TLS_MATCH_WILDCARD, TLS_MATCH_EXACT };
 enum tls_match tls_pair_match(const struct tls_pair *pair, const char *hostname);
-
-/* Returns the reason of this thread's first OpenSSL error, and forgets all its errors. */
-const char *tls_error_take(void);
 
 #endif

@@ -52,7 +52,7 @@ def test_secrets(work):
     file, key = c.dir / "secret_key", c.cipher_key("k")
     for content, words in ((b"open-sesame \r\n", "ends with a blank"), (b"open-sesame\t", "holds a tab"),
                            (f"{BOM}open-sesame".encode(), "begins with a byte order mark"), (b"\n", "is empty"),
-                           ("open-sesame".encode("utf-16"), "UTF-16"), (b"open-sesame\nsecond", "line break")):
+                           ("open-sesame".encode("utf-16"), "NUL byte"), (b"open-sesame\nsecond", "line break")):
         file.write_bytes(content)
         assert "sesame" not in repr(done := kofn("config", "check", host.config, ends=None))
         says(done, 2, "secret_key", words)
@@ -102,22 +102,29 @@ def test_certificates(work):
     """Every certificate of a pasted file is served or trusted, or the file is refused"""
     own, *others = (Pair(work / f"pair{i}") for i in range(5))
     a, b, d, e = (pair.cert.read_text() for pair in others)
-    chain = ("".join(f"    {line}\r\n\r\n" for line in own.cert.read_text().splitlines())
-             + " " + a + BOM + b.rstrip() + d + "subject=some words\n" + e.replace("\n", "\r"))
     c, host = single(work, "tls", tls=True)
-    c.key_file.write_text("  " + own.key.read_text().replace("\n", "\n  "))
-    for slip in ("----BEGIN CERTIFICATE-----", "-----BEGIN CERTIFICATE----", "\u2014BEGIN CERTIFICATE\u2014", ""):
-        c.cert_file.write_text(own.cert.read_text() + a.replace("-----BEGIN CERTIFICATE-----", slip))
-        says(kofn("config", "check", host.config, ends=None), 2, "cert.pem", "lacks its line")
-    c.cert_file.write_text(chain, newline="")
-    (work / "trusted").write_text(a + " " + own.cert.read_text())
+    first, begin = own.cert.read_text(), "-----BEGIN CERTIFICATE-----"
+    c.key_file.write_text(BOM + own.key.read_text(), newline="\r\n")
+    slips = ("----BEGIN CERTIFICATE-----", "-----BEGIN CERTIFICATE----", "\u2014BEGIN CERTIFICATE\u2014", "", " " + begin)
+    for content, words in (*(((first + a.replace(begin, slip) + b).encode(), "skips a PEM block") for slip in slips),
+                           ((first + a.replace("\n", "\r")).encode(), "skips a PEM block"),
+                           ((first.rstrip() + a).encode(), "bad end line"),
+                           (first.encode() + a.encode("utf-16"), "NUL byte")):
+        c.cert_file.write_bytes(content)
+        says(kofn("config", "check", host.config, ends=None), 2, "cert.pem: ", words)
+    commented = "".join(f"# {line}\n" for line in a.splitlines())
+    c.cert_file.write_text(BOM + first + a + BOM + b + commented + d + "subject=some words\n" + e, newline="\r\n")
+    (work / "trusted").write_text(BOM + a + first, newline="\r\n")
+    (work / "indented").write_text(first + " " + a)
     with c:
         c.ca_file = own.cert
         c.start()
         with TlsWire(host.s3_port, client(own.cert)) as wire:
             assert len(wire.sock._sslobj.get_unverified_chain()) == 5
-        says(kofn("status", "--host", f"127.0.0.1:{host.admin_port}", "--cacert", work / "trusted",
-                  env={"KOFN_ROOT_ACCESS_KEY": c.access_key + "\n", "KOFN_ROOT_SECRET_KEY": c.secret_key + "\n"}), 0)
+        env = {"KOFN_ROOT_ACCESS_KEY": c.access_key + "\n", "KOFN_ROOT_SECRET_KEY": c.secret_key + "\n"}
+        status = "status", "--host", f"127.0.0.1:{host.admin_port}", "--cacert"
+        says(kofn(*status, work / "trusted", env=env), 0)
+        says(kofn(*status, work / "indented", env=env, ends=None), 1, "indented: OpenSSL skips a PEM block")
 
 
 def test_and_start(work):

@@ -40,7 +40,7 @@ def test_refused_files(work):
     os.mkfifo(work / "pipe")
     for cert, key, words in ((a.key, a.cert, "holds no certificate"), (a.cert, a.cert, "holds no private key"),
                              (a.cert, b.key, "is not the key"), (work / "none", a.key, "No such file"),
-                             (work / "cut", a.key, "cut short"), (a.cert, work / "pipe", "not a regular file")):
+                             (work / "cut", a.key, "cut: bad end line"), (a.cert, work / "pipe", "not a regular file")):
         says(check(f"tls: [{b.yaml}, {{cert_file: {cert}, key_file: {key}}}]"), 2, "kofn.yaml:", "tls[1]", words)
         says(kofn("server", "--config", host.config, ends=None), 2, words)
     says(check(f"tls: [{{cert_file: {work}/both, key_file: {work}/both}}]"), 0, "valid until")
