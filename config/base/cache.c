@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#define XXH_INLINE_ALL /* This library is not linked with libxxhash. */
+#include <xxhash.h>
 
 #include "config/base/alloc.h"
 
@@ -23,12 +25,10 @@ static struct cache_entry *entry_at(const struct cache *cache, size_t index) {
   return (void *)(cache->entries + index * cache->entry_bytes);
 }
 
-/* Returns the index of the first entry in the name's set. FNV-1a is enough, because a client that
- * finds collisions causes only misses. */
+/* Returns the index of the first entry in the name's set. The hash needs no secret seed, because a
+ * client that finds collisions causes only misses. */
 static size_t set_of(const struct cache *cache, struct slice name) {
-  uint32_t hash = 2166136261u;
-  for (size_t i = 0; i < name.len; i++) hash = (hash ^ name.data[i]) * 16777619u;
-  return (size_t)((hash ^ hash >> 16) % cache->args.sets) * CACHE_WAYS;
+  return (size_t)(XXH3_64bits(name.data, name.len) % cache->args.sets) * CACHE_WAYS;
 }
 
 static struct cache_entry *entry_find(const struct cache *cache, struct slice name) {

@@ -6,6 +6,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
+#define XXH_INLINE_ALL /* This library is not linked with libxxhash. */
+#include <xxhash.h>
 
 #define LOG_LIMIT_LINES 64
 #define LOG_LIMIT_TEXT_BYTES 1536
@@ -15,17 +17,12 @@ static struct said {
 } lines[LOG_LIMIT_LINES];
 static pthread_mutex_t lines_lock = PTHREAD_MUTEX_INITIALIZER;
 
-static uint64_t text_hash(const char *text) {
-  uint64_t h = 0xcbf29ce484222325ull; /* FNV-1a */
-  for (; *text; text++) h = (h ^ (uint8_t)*text) * 0x100000001b3ull;
-  return h ? h : 1;
-}
-
 /* Returns true, and records the time, if the line with this key may be logged now. */
 static bool may_say(const char *key, uint64_t window_ms) {
   struct timespec t;
   clock_gettime(CLOCK_MONOTONIC, &t);
-  uint64_t hash = text_hash(key), now = (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+  uint64_t hash = XXH3_64bits(key, strlen(key)),
+           now = (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
   bool say = true;
   pthread_mutex_lock(&lines_lock);
   struct said *place = &lines[0];

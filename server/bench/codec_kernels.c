@@ -9,7 +9,6 @@
 #include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/util/clock.h"
 #include "server/bench/codec.h"
 
 #define VARIANTS_MAX 24
@@ -230,10 +229,6 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
 
 #define MD5_STREAM_BYTES ((size_t)16384)
 
-static uint64_t monotonic_ns(void) {
-  return clock_ns(CLOCK_MONOTONIC);
-}
-
 /* Variant v hashes 2^v streams. */
 static void md5_once(void *arg, unsigned v, uint64_t i) {
   struct lane_hash sums[LANE_WIDTH_MAX];
@@ -248,7 +243,7 @@ static void md5_once(void *arg, unsigned v, uint64_t i) {
 
 int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
   _cleanup_free_ uint8_t *bytes = xcalloc(LANE_WIDTH_MAX, MD5_STREAM_BYTES);
-  lane_calibrate(monotonic_ns);
+  lane_calibrate(bench_now_ns);
   unsigned variants = 1 + (unsigned)__builtin_ctz(LANE_WIDTH_MAX);
   _cleanup_free_ struct race *r = race_new(o, md5_once, bytes, variants);
   memset(bytes, 1, LANE_WIDTH_MAX * MD5_STREAM_BYTES);

@@ -3,16 +3,18 @@
  * The page has no script and names nothing outside itself: it can be mailed and opened anywhere. */
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/util/file.h"
 #include "server/bench/bench.h"
+#include "server/json/member.h"
 
 int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
                     char why[BENCH_WHY_BYTES]) {
   json_error_t error;
   json_t *doc = json_load_file(path, 0, &error);
-  const char *found = json_string_value(json_object_get(doc, "kofn_bench"));
+  const char *found = text_or_null(doc, "kofn_bench");
   if (doc && found && strcmp(found, kind) == 0) {
     *ret_doc = doc;
     return 0;
@@ -25,54 +27,39 @@ int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
   return ERR_INVALID;
 }
 
-/* The file is written under another name and renamed, so that a reader never sees half of it. */
-static FILE *save_begin(const char *path, char *tmp, size_t cap) {
-  int len = snprintf(tmp, cap, "%s.%ld.tmp", path, (long)getpid());
-  FILE *out = len > 0 && (size_t)len < cap ? fopen(tmp, "we") : nullptr;
-  if (!out) fprintf(stderr, "kofn bench: cannot write %s: %s\n", path, err_words(-errno));
-  return out;
-}
-
-static int save_end(FILE *out, const char *path, const char *tmp, bool ok) {
-  ok = !ferror(out) && ok;
-  ok = fclose(out) == 0 && ok;
-  if (ok && rename(tmp, path) == 0) return 0;
-  fprintf(stderr, "kofn bench: cannot write %s: %s\n", path, err_words(-errno));
-  unlink(tmp);
-  return ERR_INVALID;
+static int save(const char *path, const char *text) {
+  const int err = file_replace(path, slice_str(text), 0666);
+  if (err < 0) fprintf(stderr, "kofn bench: cannot write %s: %s\n", path, err_words(err));
+  return err;
 }
 
 int bench_save_json(const char *path, const json_t *doc) {
-  char tmp[4096];
-  FILE *out = save_begin(path, tmp, sizeof tmp);
-  if (!out) return ERR_INVALID;
-  bool ok = json_dumpf(doc, out, JSON_INDENT(1) | JSON_REAL_PRECISION(6)) == 0;
-  fputc('\n', out);
-  return save_end(out, path, tmp, ok);
+  _cleanup_free_ char *json =
+      alloc_checked(json_dumps(doc, JSON_INDENT(1) | JSON_REAL_PRECISION(6)));
+  _cleanup_free_ char *text = nullptr;
+  return asprintf(&text, "%s\n", json) < 0 ? -ENOMEM : save(path, text);
 }
 
 static void page_machine(FILE *out, const json_t *doc, const char *what) {
   const json_t *m = json_object_get(doc, "machine");
-  const char *cpu = json_string_value(json_object_get(m, "cpu"));
-  const char *kernel = json_string_value(json_object_get(m, "kernel"));
-  const char *version = json_string_value(json_object_get(doc, "version"));
+  const char *cpu = text_or_null(m, "cpu");
+  const char *kernel = text_or_null(m, "kernel");
+  const char *version = text_or_null(doc, "version");
   fprintf(out, "<p><b>%s</b>: kofn ", what);
   bench_html_text(out, version ? version : "?");
-  fprintf(out, " on %lld cores of ", (long long)json_integer_value(json_object_get(m, "cores")));
+  fprintf(out, " on %lld cores of ", number_of(m, "cores"));
   bench_html_text(out, cpu ? cpu : "?");
-  fprintf(out, ", last-level cache %lld MiB, Linux ",
-          (long long)json_integer_value(json_object_get(m, "cache_l3")) >> 20);
+  fprintf(out, ", last-level cache %lld MiB, Linux ", number_of(m, "cache_l3") >> 20);
   bench_html_text(out, kernel ? kernel : "?");
-  fprintf(out, ", load %.1f at the start, %lld rounds.</p>\n",
-          json_number_value(json_object_get(m, "load")),
-          (long long)json_integer_value(json_object_get(doc, "rounds")));
+  fprintf(out, ", load %.1f at the start, %lld rounds.</p>\n", real_of(m, "load"),
+          number_of(doc, "rounds"));
 }
 
 int bench_save_page(const char *path, const json_t *doc, const json_t *against) {
-  char tmp[4096];
-  const char *kind = json_string_value(json_object_get(doc, "kofn_bench"));
-  FILE *out = save_begin(path, tmp, sizeof tmp);
-  if (!out) return ERR_INVALID;
+  _cleanup_free_ char *text = nullptr;
+  size_t len;
+  const char *kind = text_or_null(doc, "kofn_bench");
+  FILE *out = alloc_checked(open_memstream(&text, &len));
   fprintf(out,
           "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">"
           "<title>kofn bench %s</title>\n<style>\n"
@@ -92,5 +79,5 @@ int bench_save_page(const char *path, const json_t *doc, const json_t *against) 
   else
     bench_page_system(out, doc, against);
   fputs("</body></html>\n", out);
-  return save_end(out, path, tmp, true);
+  return fclose(out) != 0 ? -ENOMEM : save(path, text);
 }

@@ -2,6 +2,7 @@
  * the object's size, and the tables of the kernels. */
 #include "config/base/alloc.h"
 #include "server/bench/bench.h"
+#include "server/json/member.h"
 
 #define LABEL_BYTES 64
 #define NAMES_MAX 512
@@ -20,30 +21,22 @@ static const char *names_add(struct names *n, const char *text) {
   return n->text[n->count++];
 }
 
-static long long number(const json_t *o, const char *name) {
-  return (long long)json_integer_value(json_object_get(o, name));
-}
-
-static const char *text(const json_t *o, const char *name) {
-  const char *s = json_string_value(json_object_get(o, name));
-  return s ? s : "";
-}
-
 static double part(const json_t *o, const char *spread, const char *name) {
-  return json_number_value(json_object_get(json_object_get(o, spread), name));
+  return real_of(json_object_get(o, spread), name);
 }
 
 /* Which group of charts a cell belongs to, and which chart. */
 static void group_title(const json_t *cell, char out[LABEL_BYTES]) {
-  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld", text(cell, "technique"), number(cell, "k"),
-           number(cell, "m"));
+  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld", text_of(cell, "technique"), number_of(cell, "k"),
+           number_of(cell, "m"));
 }
 static void chart_title(const json_t *cell, char out[LABEL_BYTES]) {
   char lost[24] = "";
-  if (strcmp(text(cell, "workload"), "decode") == 0)
-    snprintf(lost, sizeof lost, ", %lld lost", number(cell, "erasures"));
-  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld %.8s%s, %.8s", text(cell, "technique"),
-           number(cell, "k"), number(cell, "m"), text(cell, "workload"), lost, text(cell, "cache"));
+  if (strcmp(text_of(cell, "workload"), "decode") == 0)
+    snprintf(lost, sizeof lost, ", %lld lost", number_of(cell, "erasures"));
+  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld %.8s%s, %.8s", text_of(cell, "technique"),
+           number_of(cell, "k"), number_of(cell, "m"), text_of(cell, "workload"), lost,
+           text_of(cell, "cache"));
 }
 
 /* Sizes along the axis in rising order, whatever the order of the cells. */
@@ -55,7 +48,7 @@ static void chart_points(struct bench_chart *c, const json_t *cells, const char 
     json_t *cell;
     json_array_foreach(cells, i, cell) {
       char words[32], found[LABEL_BYTES];
-      uint64_t bytes = (uint64_t)number(cell, "size");
+      uint64_t bytes = (uint64_t)number_of(cell, "size");
       chart_title(cell, found);
       if (strcmp(found, title) != 0) continue;
       if (bytes == size) bench_chart_point(c, names_add(names, bench_size_words(bytes, words)));
@@ -75,10 +68,10 @@ static void chart_fill(struct bench_chart *c, const json_t *cells, const char *t
     chart_title(cell, found);
     if (strcmp(found, title) != 0) continue;
     /* The other run: kofn's own lines are what is compared. */
-    if (other && strcmp(text(cell, "plugin"), "isa") != 0) continue;
-    snprintf(series, sizeof series, "%.24s, %lld thr.", text(cell, "plugin"),
-             number(cell, "threads"));
-    bench_size_words((uint64_t)number(cell, "size"), words);
+    if (other && strcmp(text_of(cell, "plugin"), "isa") != 0) continue;
+    snprintf(series, sizeof series, "%.24s, %lld thr.", text_of(cell, "plugin"),
+             number_of(cell, "threads"));
+    bench_size_words((uint64_t)number_of(cell, "size"), words);
     bench_chart_set(c, bench_chart_series(c, names_add(names, series), other),
                     bench_chart_point(c, names_add(names, words)), part(cell, "gb_s", "median"),
                     part(cell, "gb_s", "min"), part(cell, "gb_s", "max"));
@@ -193,7 +186,7 @@ static void page_table(FILE *out, const json_t *rows, const char *const *columns
       fputs("</td>", out);
     }
     json_object_foreach(json_object_get(row, figures), name, figure)
-        table_number(out, json_number_value(json_object_get(figure, "median")));
+        table_number(out, real_of(figure, "median"));
     table_ratio(out, row, ratio);
     table_ratio(out, row, other_ratio);
     fputs("</tr>\n", out);
@@ -213,11 +206,11 @@ static void page_crc_chart(FILE *out, const json_t *rows) {
   json_array_foreach(rows, i, row) {
     char words[32];
     int point = bench_chart_point(
-        c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
+        c, names_add(names, bench_size_words((uint64_t)number_of(row, "bytes"), words)));
     json_object_foreach(json_object_get(row, "ns"), name, figure) {
       if (strcmp(name, "table") == 0) continue; /* ten times slower: it would hide the others */
       bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                      json_number_value(json_object_get(figure, "median")), 0, 0);
+                      real_of(figure, "median"), 0, 0);
     }
   }
   fputs("<section>", out);
@@ -226,7 +219,7 @@ static void page_crc_chart(FILE *out, const json_t *rows) {
 }
 
 static double median_of(const json_t *spread) {
-  return json_number_value(json_object_get(spread, "median"));
+  return real_of(spread, "median");
 }
 
 /* Kernels over the block's length, for one count of sources and one state of the caches. */
@@ -242,9 +235,9 @@ static void page_xor_chart(FILE *out, const json_t *rows, long long sources, con
   c->unit = "GB/s";
   json_array_foreach(rows, i, row) {
     char words[32];
-    if (number(row, "sources") != sources || strcmp(text(row, "cache"), cache) != 0) continue;
+    if (number_of(row, "sources") != sources || strcmp(text_of(row, "cache"), cache) != 0) continue;
     int point = bench_chart_point(
-        c, names_add(names, bench_size_words((uint64_t)number(row, "bytes"), words)));
+        c, names_add(names, bench_size_words((uint64_t)number_of(row, "bytes"), words)));
     json_object_foreach(json_object_get(row, "gb_s"), name, figure)
         bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
                         median_of(figure), part(json_object_get(row, "gb_s"), name, "min"),
@@ -274,10 +267,10 @@ static void page_passes_chart(FILE *out, const json_t *rows, const char *cache) 
   c->unit = "GB/s";
   json_array_foreach(rows, i, row) {
     char label[LABEL_BYTES], words[32];
-    if (strcmp(text(row, "cache"), cache) != 0) continue;
-    double bytes = (double)number(row, "k") * (double)number(row, "unit");
-    snprintf(label, sizeof label, "%lld+%lld %s", number(row, "k"), number(row, "m"),
-             bench_size_words((uint64_t)number(row, "unit"), words));
+    if (strcmp(text_of(row, "cache"), cache) != 0) continue;
+    double bytes = (double)number_of(row, "k") * (double)number_of(row, "unit");
+    snprintf(label, sizeof label, "%lld+%lld %s", number_of(row, "k"), number_of(row, "m"),
+             bench_size_words((uint64_t)number_of(row, "unit"), words));
     int point = bench_chart_point(c, names_add(names, label));
     json_object_foreach(json_object_get(row, "ns"), name, figure) if (median_of(figure) > 0)
         bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,

@@ -2,17 +2,13 @@
  * kernel and pool with the range of the rounds, and the verdicts in words. */
 #include "config/base/alloc.h"
 #include "server/bench/bench.h"
+#include "server/json/member.h"
 
 static const char *const workloads[] = {"put", "get", "degraded"};
 static const char *const kinds[] = {"kernel", "pool"};
 
-static const char *text(const json_t *o, const char *name) {
-  const char *s = json_string_value(json_object_get(o, name));
-  return s ? s : "";
-}
-
 static double part(const json_t *o, const char *spread, const char *name) {
-  return json_number_value(json_object_get(json_object_get(o, spread), name));
+  return real_of(json_object_get(o, spread), name);
 }
 
 static void chart_add(struct bench_chart *c, const json_t *rows, const char *workload,
@@ -20,11 +16,11 @@ static void chart_add(struct bench_chart *c, const json_t *rows, const char *wor
   size_t i;
   json_t *row;
   json_array_foreach(rows, i, row) {
-    if (strcmp(text(row, "workload"), workload) != 0 || strcmp(text(row, "kind"), kind) != 0 ||
-        !json_object_get(row, figure))
+    if (strcmp(text_of(row, "workload"), workload) != 0 ||
+        strcmp(text_of(row, "kind"), kind) != 0 || !json_object_get(row, figure))
       continue;
     bench_chart_set(c, bench_chart_series(c, series, other),
-                    bench_chart_point(c, text(row, "name")), part(row, figure, "median"),
+                    bench_chart_point(c, text_of(row, "name")), part(row, figure, "median"),
                     part(row, figure, "min"), part(row, figure, "max"));
   }
 }
@@ -58,23 +54,21 @@ void bench_page_system(FILE *out, const json_t *doc, const json_t *against) {
   fprintf(out,
           "<p>%lld objects of %lld bytes over %lld connections in each step; bars are medians, "
           "lines the range of the rounds.</p>\n",
-          (long long)json_integer_value(json_object_get(doc, "objects")),
-          (long long)json_integer_value(json_object_get(doc, "size")),
-          (long long)json_integer_value(json_object_get(doc, "connections")));
+          number_of(doc, "objects"), number_of(doc, "size"), number_of(doc, "connections"));
   for (size_t w = 0; w < ARRAY_LEN(workloads); w++) {
     fprintf(out, "<h2>%s</h2><section>\n", workloads[w]);
     for (size_t k = 0; k < ARRAY_LEN(kinds); k++)
       page_charts(out, rows, others, workloads[w], kinds[k]);
     fputs("</section>\n<ul>\n", out);
     json_array_foreach(rows, i, row) {
-      if (strcmp(text(row, "workload"), workloads[w]) != 0) continue;
+      if (strcmp(text_of(row, "workload"), workloads[w]) != 0) continue;
       json_array_foreach(json_object_get(row, "verdicts"), j, verdict) {
         fputs("<li>", out);
-        bench_html_text(out, text(row, "kind"));
+        bench_html_text(out, text_of(row, "kind"));
         fputc(' ', out);
-        bench_html_text(out, text(row, "name"));
+        bench_html_text(out, text_of(row, "name"));
         fputs(": ", out);
-        bench_html_text(out, text(verdict, "words"));
+        bench_html_text(out, text_of(verdict, "words"));
         fputs("</li>\n", out);
       }
     }

@@ -15,6 +15,7 @@
 #include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "server/json/member.h"
 
 #define KERNELS_MAX 16
 #define VARIANTS_MAX (KERNELS_MAX + BENCH_POOLS_MAX)
@@ -110,8 +111,8 @@ static int remember_kernels(struct bench *b) {
   for (unsigned i = 0; i < b->admin_count; i++) {
     int status = admin_ask(b, i, "GET", "/admin/v1/status", nullptr);
     json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr;
-    const char *small = json_string_value(json_object_get(doc, "xor_kernel"));
-    const char *large = json_string_value(json_object_get(doc, "xor_kernel_large"));
+    const char *small = text_or_null(doc, "xor_kernel");
+    const char *large = text_or_null(doc, "xor_kernel_large");
     bool one = small && large && strcmp(small, large) == 0;
     snprintf(b->kernel_restore[i], sizeof b->kernel_restore[i], "%s", one ? small : "auto");
     if (!small) return fail(b->admin[i], status < 0 ? err_words(status) : "gives no status");
@@ -125,12 +126,11 @@ static int read_pools(struct bench *b) {
   size_t i;
   if (!doc) return fail(b->admin[0], status < 0 ? err_words(status) : "gives no status");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) {
-    struct bench_pool p = {.k = (unsigned)json_integer_value(json_object_get(pool, "k")),
-                           .m = (unsigned)json_integer_value(json_object_get(pool, "m"))};
-    const char *name = json_string_value(json_object_get(pool, "name"));
-    const char *technique = json_string_value(json_object_get(pool, "technique"));
-    bool skip = !name || !technique || json_is_true(json_object_get(pool, "system")) ||
-                b->pool_count == BENCH_POOLS_MAX;
+    struct bench_pool p = {.k = (unsigned)number_of(pool, "k"),
+                           .m = (unsigned)number_of(pool, "m")};
+    const char *name = text_or_null(pool, "name");
+    const char *technique = text_or_null(pool, "technique");
+    bool skip = !name || !technique || flag_of(pool, "system") || b->pool_count == BENCH_POOLS_MAX;
     if (skip || (b->o->pools.count && !bench_texts_has(&b->o->pools, name))) continue;
     snprintf(p.name, sizeof p.name, "%s", name);
     snprintf(p.technique, sizeof p.technique, "%s", technique);

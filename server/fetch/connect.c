@@ -9,23 +9,20 @@
 #include <uv.h>
 
 #include "config/base/err.h"
-#include "config/config.h"
+#include "config/url.h"
 #include "config/util/clock.h"
 
 #define HEAD_START_MS 250
 #define STOP_POLL_MS 25
 
 int http_address_parse(const char *text, struct http_address *ret_address) {
-  char hostname[256], service[8];
-  uint16_t port;
-  if (strncmp(text, "http://", 7) == 0) text += 7;
-  size_t len = strlen(text);
-  if (len > 0 && text[len - 1] == '/') len--;
+  struct url url;
+  char service[8];
+  if (!url_parse_address(text, nullptr, &url) || url.https) return ERR_INVALID;
+  const char *hostname = url.hostname;
   struct http_address a = {.choice_count = 0};
-  if (len >= sizeof a.text) return ERR_INVALID;
-  memcpy(a.text, text, len);
-  if (config_parse_address(a.text, hostname, &port) < 0 || port == 0) return ERR_INVALID;
-  snprintf(service, sizeof service, "%u", port);
+  snprintf(a.text, sizeof a.text, "%s", url.address);
+  snprintf(service, sizeof service, "%u", url.port);
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = nullptr;
   int failure = getaddrinfo(hostname[0] ? hostname : "127.0.0.1", service, &hints, &list);
   if (failure && strcasecmp(hostname, "localhost") == 0) /* /etc/hosts may be missing. */

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_XML_WRITE_H
 
 #include "config/base/bytes.h"
+#include "config/util/percent.h"
 
 #define XML_S3_NAMESPACE "http://s3.amazonaws.com/doc/2006-03-01/"
 
@@ -18,8 +19,6 @@ void xml_text(struct byte_writer *w, const char *name, struct slice text);
 void xml_escaped(struct byte_writer *w, struct slice text);
 /* The same with S3's encoding-type=url: percent-encoded, '/' left bare, space as %20. */
 void xml_text_url(struct byte_writer *w, const char *name, struct slice text);
-/* Percent-encodes text without an element, for URLs too. */
-void put_url(struct byte_writer *w, struct slice text, bool bare_slash);
 /* Like xml_text, but writes the characters that XML 1.0 forbids as references ("&#x1;"), as S3 does
  * in lists. Strict parsers refuse those. NUL and bytes that are not UTF-8 still become U+FFFD. */
 void xml_text_exact(struct byte_writer *w, const char *name, struct slice text);
