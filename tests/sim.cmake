@@ -2,7 +2,7 @@
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/object/*.c
   ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c ${CMAKE_SOURCE_DIR}/storage/maintain/*.c
   ${CMAKE_SOURCE_DIR}/storage/fiber/*.c ${CMAKE_SOURCE_DIR}/storage/await/*.c)
-list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|index_location|lanes.*|presence|salvage/.*|store/.*)\\.c$")
+list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format.*|index_location|lanes.*|presence|salvage/.*|store/.*)\\.c$")
 list(FILTER sim_sources EXCLUDE REGEX "/storage/maintain/(operator/.*|lost/(scan|label))\\.c$")
 file(GLOB sim_parts CONFIGURE_DEPENDS sim/*.c)
 list(FILTER sim_parts EXCLUDE REGEX "/sim_main\\.c$")

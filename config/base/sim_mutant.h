@@ -79,7 +79,6 @@ enum sim_mutant {
   MUTANT_KILLED_COMES_BACK,      /* a drive accepts rows of a version that was killed there */
   MUTANT_KILL_LEAVES_ROWS,       /* a drive keeps the rows of a killed version */
   MUTANT_KILL_UNTOLD,            /* a reader believes a mark that W drives may not have */
-  MUTANT_RECOVER_BELOW,          /* a PUT asks what became of it under a promise below its row */
   MUTANT_KILL_ENDS_REPLY,        /* a reply that ended with a killed version counts below it */
   MUTANT_DEAD_UNPROMISED,        /* a row counts as dead while a drive can still accept it */
   MUTANT_STORED_IS_ACKED,        /* a drive acks a row that it has, below its promise */
@@ -108,7 +107,6 @@ enum sim_mutant {
   MUTANT_CLIENT_ID_ADOPTED,      /* a drive adopts a client's version id */
   MUTANT_UPLOAD_ID_BY_DATE,      /* an upload's id begins with the date */
   MUTANT_PONG_WITHOUT_VERSION,   /* a PONG lacks the version clock */
-  MUTANT_VERSION_CLOCK_EARLY,    /* the version clock counts below its level */
   MUTANT_WALL_UNBOUNDED,         /* versions follow any wall clock */
   MUTANT_SWEEP_BY_DATE,          /* the sweep reads a row's age from its version */
   MUTANT_FORGET_ABOVE_FLOOR,     /* the heal drops a young unreadable row */
@@ -183,7 +181,6 @@ enum sim_mutant {
   MUTANT_PEERS_WORD,              /* a peer's word is enough to call a chunk damaged */
   MUTANT_PURGE_ON_ONE_WORD,       /* one quiet drive speaks for all */
   MUTANT_REGISTER_FIRST,          /* a version's register goes before its mark is stored */
-  MUTANT_PURGE_BELOW_LEVEL,       /* drives purge while a gateway of the first level runs */
   MUTANT_NO_JOURNAL,              /* a mirror misses what is written behind its scan */
   MUTANT_JOURNAL_GAP,             /* a mirror goes on after a drive has lost its journal */
   MUTANT_ONE_READER,              /* a mirror reads one drive of each partition */

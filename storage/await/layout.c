@@ -20,9 +20,7 @@ static _waits_ int layout_read(struct object_layer *o, uint32_t base, struct doc
 }
 
 /* A layout that no host could decode would stop all further changes. */
-static int layout_prepare(struct object_layer *o, const struct placement *next,
-                          struct byte_writer *w) {
-  if (object_layer_level(o) < LEVEL_REPAIR) return ERR_REFUSED;
+static int layout_prepare(const struct placement *next, struct byte_writer *w) {
   struct placement *again = nullptr;
   layout_put(w, next);
   const int err = w->failed ? ERR_TOO_LARGE : layout_get(slice_of(w->data, w->len), &again);
@@ -32,14 +30,14 @@ static int layout_prepare(struct object_layer *o, const struct placement *next,
 
 int layout_change_check(struct object_layer *o, const struct placement *next) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
-  return layout_prepare(o, next, &w);
+  return layout_prepare(next, &w);
 }
 
 _waits_ int await_layout_change(struct object_layer *o, const struct placement *next) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy old = {0};
   const uint32_t number = next->number;
-  int err = layout_prepare(o, next, &w);
+  int err = layout_prepare(next, &w);
   if (err == 0) err = layout_read(o, number - 1, &old);
   if (err < 0) return err;
   err = await_doc_write(o, &doc_layout_set, LAYOUT_KEY, slice_of(w.data, w.len), old.etag);
@@ -58,7 +56,6 @@ _waits_ int await_layout_confirm(struct object_layer *o) {
   unsigned up = 0;
   for (unsigned i = 0; i < place.n; i++) up += place.peers[i]->up;
   if (up < place.r) return ERR_UNAVAILABLE;
-  if (object_layer_level(o) < LEVEL_REPAIR) return ERR_REFUSED;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   return layout_read(o, o->placement->number, &doc);
 }

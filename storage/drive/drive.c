@@ -157,7 +157,7 @@ static bool is_below_new_floor(const struct peer_request *req, int err) {
 static bool is_outbid(struct drive *d, const struct peer_request *req, int err) {
   if (req->verb != PEER_ACCEPT || (err != ERR_PROMISED && err != ERR_CONFLICT)) return false;
   if (req->pool == MAP_POOL_SYSTEM || MUTANT(OUTBID_CHUNK_DROPPED)) return false;
-  if (MUTANT(RECOVER_THIN)) return false; /* That rule matters only for older drives. */
+  if (MUTANT(RECOVER_THIN)) return false; /* That rule matters only without the chunk. */
   return req->unit_count || (d->trash_delay_ms >= OUTBID_STAGE_MS_MIN && !drive_below_reserve(d));
 }
 
@@ -218,31 +218,12 @@ static void batch_drop_early(struct drive *d) {
   if (done < 0) batch_break(d, done);
 }
 
-static unsigned format_wanted(const struct drive *d) {
-  unsigned level = d->cluster_level ? __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) : 0;
-  return level >= LEVEL_DIALECTS ? level : 0;
-}
-
-static bool format_is_due(const struct drive *d) {
-  return d->format_committed < format_wanted(d);
-}
-
-/* Older releases would ignore dialects and misread encrypted records. A single host has no peer to
- * refuse them, so its drives must. */
-static void batch_raise_format(struct drive *d) {
-  if (!format_is_due(d)) return;
-  const unsigned format = format_wanted(d);
-  if (format_is_at_least(d->batch.txn, format)) d->format_committed = format;
-  (void)batch_break(d, drive_format_raise(d, format));
-}
-
 /* Syncs the segment and the directories first, then commits the transaction that relies on them. */
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
   if (b->err == 0) batch_drop_early(d);
   if (b->err == 0) usage_walk(d);
-  if (b->err == 0) batch_raise_format(d);
   if (b->err == 0) (void)batch_put_counters(d);
   if (b->err == 0 && b->dirty) (void)batch_break(d, incarnation_store(d));
   if (b->err == 0) segment_sync(d);
@@ -323,20 +304,13 @@ int drive_batch_commit(struct drive *d) {
 
 /* ---- garbage collection between batches ---- */
 
-/* Recording a loss raises the serial above that of every other copy. At level 1 no drive can
- * rejoin, so the right disk could then never be put back. */
-static bool loss_is_due(struct drive *d) {
-  return atomic_load(&d->lost_serial) &&
-         (!d->cluster_level || __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_REPAIR);
-}
-
 bool drive_gc_is_wanted(struct drive *d) {
-  return atomic_load(&d->alias_wish) || loss_is_due(d) || format_is_due(d);
+  return atomic_load(&d->alias_wish) || atomic_load(&d->lost_serial);
 }
 
 static uint64_t gc_delay(struct drive *d) {
   if (drive_gc_is_wanted(d) || d->heal.sizing) return 0;
-  if (d->drops_waiting || (!d->usage_rests && d->incarnation.level >= LEVEL_REPAIR)) return 0;
+  if (d->drops_waiting || !d->usage_rests) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
   uint64_t now = drive_steady_ms(d) + (drive_below_reserve(d) ? trash_early_ms(d) : 0);
   return d->trash_due_ms > now ? d->trash_due_ms - now : 0;

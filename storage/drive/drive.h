@@ -102,10 +102,10 @@ struct drive_options {
   void *check_arg;
 };
 
-/* Locks the directory, opens the store, calls opt->check and increments the
- * boot counter durably. Returns ERR_BUSY if another process holds the lock; the message names it if
- * known. ERR_DRIVE_FAILED means that a sync or the index map failed and that the drive must not be
- * trusted again. */
+/* Locks the directory, opens the store, calls opt->check and increments the boot counter durably.
+ * An earlier format becomes DRIVE_FORMAT, which older releases refuse. Returns ERR_BUSY if another
+ * process holds the lock; the message names it if known. ERR_DRIVE_FAILED means that a sync or the
+ * index map failed and that the drive must not be trusted again. */
 _must_check_ int drive_open(const struct drive_options *opt, struct drive **ret_drive,
                             struct drive_error *ret_error);
 /* Frees the chunks that a crash has left without a record. It looks at every file, on any one

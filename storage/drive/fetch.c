@@ -165,7 +165,7 @@ static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_n
   return err;
 }
 
-/* A hint has no room for bytes. Release 0.3.0 reads ahead for it too, and then calls it invalid. */
+/* A hint has no room for bytes. */
 bool drive_is_hint(const struct peer_request *req) {
   return req->unit_count == 1 && req->units[0].len == 0 && req->chunk.units_after > 0;
 }

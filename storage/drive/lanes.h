@@ -50,8 +50,7 @@ void lanes_submit_all(struct drive_lanes *lanes, struct list *jobs);
 /* Takes back a job that no lane has begun, so that its `done` never runs. Returns false if it is
  * too late, and for a COMMIT, DROP or REPAIR, which must run. */
 _must_check_ bool lanes_withdraw(struct drive_lanes *lanes, struct drive_job *job);
-/* Calls drive_doubt, and has the writer record a loss at once: a host of 0.4.0 or earlier now
- * remembers this copy instead of the other, and would not report the loss after a restart. */
+/* Calls drive_doubt, and has the writer record a loss at once. */
 bool lanes_doubt(struct drive_lanes *lanes, struct drive_serial heard);
 /* Applies req->latch at once, on any thread (latches.h). */
 struct latch_reply lanes_latch(struct drive_lanes *lanes, const struct peer_request *req);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "codec/sum/key_hash.h"
 #include "config/base/sim_mutant.h"
 
 struct latch_entry {
@@ -13,15 +14,9 @@ struct latch_entry {
   bool exclusive, granted;
 };
 
-/* FNV-1a. Two keys with one hash only share a queue. */
-static uint64_t hash_more(uint64_t hash, struct slice bytes) {
-  for (size_t i = 0; i < bytes.len; i++) hash = (hash ^ bytes.data[i]) * 0x100000001b3ull;
-  return hash;
-}
-
-static uint64_t key_hash(const struct peer_request *req) {
-  const struct slice bucket = slice_of(req->bucket.bytes, sizeof req->bucket.bytes);
-  return hash_more(hash_more(0xcbf29ce484222325ull, bucket), req->key);
+/* Two keys with one hash only share a queue. */
+static uint64_t request_hash(const struct peer_request *req) {
+  return key_hash(req->key, key_hash(slice_of(req->bucket.bytes, sizeof req->bucket.bytes), 0));
 }
 
 static bool entry_blocks(const struct latch_entry *e, const struct latch_entry *asker) {
@@ -57,7 +52,7 @@ struct latch_reply latches_serve(struct latches *table, const struct peer_reques
                                  uint64_t now_ms) {
   const enum latch_op op = req->latch.op;
   if (op == LATCH_NONE) return (struct latch_reply){0};
-  struct latch_entry asker = {.key_hash = key_hash(req),
+  struct latch_entry asker = {.key_hash = request_hash(req),
                               .ticket = req->latch.ticket,
                               .since = op == LATCH_WAIT ? req->latch.since : UINT64_MAX,
                               .expires_ms = now_ms + LATCH_LEASE_MS,

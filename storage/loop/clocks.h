@@ -15,7 +15,7 @@
 #include "config/base/config_types.h"
 
 /* A host uses its own clock if that is this close to the median. It is half of
- * VERSION_FUTURE_MS_MAX, so hosts that err in opposite directions accept each other's stamps. */
+ * VERSION_FUTURE_MS_MAX, so hosts that err in opposite directions stay within that. */
 #define CLOCKS_TRUST_MS 30000
 #define CLOCKS_AGREE_MS 60000
 #define CLOCKS_HOUR_MS 3600000ull

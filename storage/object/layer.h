@@ -129,7 +129,7 @@ _must_check_ int object_layer_adopt(struct object_layer *o, const struct cluster
                                     const struct placement *placement);
 
 /* Returns a new version above `seen`, which the caller has read from the key. It is also above what
- * this host has seen of any key, unless drives would refuse that. */
+ * this host has seen of any key. */
 struct version object_layer_mint(struct object_layer *o, const struct version *seen);
 /* `seen` must come from a drive's rows, promises or floor, never from a client's id. */
 void object_layer_saw(struct object_layer *o, const struct version *seen);
@@ -141,7 +141,6 @@ uint64_t object_layer_version_ms(const struct object_layer *o);
 struct key_place {
   unsigned pool, partition;
   unsigned n, d, q, w, r, w_first;
-  bool by_holders; /* The cluster had reached LEVEL_HOLDERS. */
   uint32_t slow;   /* slots that answer reads much later than the others: asked last */
   uint32_t costly; /* slots behind encrypted links, to which a local parity is preferred */
   uint32_t moving; /* the slots whose chunks may still be at their former drives */
@@ -171,15 +170,6 @@ static inline bool key_place_is_witness(const struct key_place *place, unsigned 
   return place->resizing && slot == place->n - 1 && place->n % 2 == 0;
 }
 
-/* Returns object_layer_quorum as it was when the place was made. */
-static inline unsigned key_place_quorum(const struct key_place *place) {
-  return place->by_holders ? place->q : place->w_first;
-}
-/* Returns whether a row that exists already is written confirmed. A gateway that has not heard of
- * the level learns of it from the row. */
-static inline bool key_place_confirms(const struct key_place *place, const struct row *row) {
-  return row->kind != ROW_KILLED && (place->by_holders || row->rule != RULE_FIRST_W);
-}
 /* Returns the slots whose drives are up and not suspect. Only those are worth waiting for. */
 uint32_t key_place_awake(const struct key_place *place);
 /* Returns the drive with the longest round trip, among those that are up if there are any. */
@@ -196,15 +186,12 @@ void object_layer_request(struct object_layer *o, const struct key_place *place,
 
 /* Returns the level that every host of the cluster understands. It only rises. */
 static inline unsigned object_layer_level(const struct object_layer *o) {
-  if (MUTANT(PURGE_BELOW_LEVEL)) return LEVEL_NEWEST;
   return o->level ? __atomic_load_n(o->level, __ATOMIC_RELAXED) : LEVEL_NEWEST;
 }
 
-/* Returns how many drives of a partition decide. That is Q, once no gateway reads from fewer than
- * N - Q + 1 drives. */
+/* Returns how many drives of a partition decide. */
 static inline unsigned object_layer_quorum(const struct object_layer *o, unsigned pool) {
-  const struct map_pool *p = &o->map->pools[pool];
-  return object_layer_level(o) >= LEVEL_HOLDERS ? p->q : p->w_first;
+  return o->map->pools[pool].q;
 }
 
 static inline uint64_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {

@@ -51,7 +51,7 @@ struct bucket_info {
   struct id128 settings;                    /* the id of its settings document, or zero */
   char location[CONFIG_NAME_BYTES_MAX + 1]; /* its LocationConstraint, or empty */
   struct bucket_move move;
-  enum dialect dialect; /* All but DIALECT_UNSET need LEVEL_DIALECTS. */
+  enum dialect dialect;
 };
 
 /* The conditions of a write. The slices are borrowed until the callback. */
@@ -102,9 +102,9 @@ static inline bool write_conditions_need_object(const struct write_conditions *w
 /* The key of an encrypted object and of all its parts. */
 struct object_key {
   uint8_t bytes[CIPHER_KEY_LEN];
-  bool sealed;           /* as in codec/sum/seal.h, which needs LEVEL_REPAIR; else as in cipher.h */
-  struct id128 manifest; /* If not zero, a reader takes only a manifest with this digest. */
-  struct digest_key digests; /* for a writer; it needs LEVEL_SECRETS */
+  bool sealed;               /* as in codec/sum/seal.h; else as in cipher.h */
+  struct id128 manifest;     /* If not zero, a reader takes only a manifest with this digest. */
+  struct digest_key digests; /* for a writer */
 };
 
 /* ---- PUT and DELETE ---- */
@@ -389,7 +389,7 @@ void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bu
 /* Works like bucket_lookup for a read, but asks the drives even if the cache is fresh. */
 void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 /* Creates a bucket. The errors are ERR_BUCKET_EXISTS (`info` names the owner), ERR_UNAVAILABLE,
- * ERR_CONFLICT, ERR_UNKNOWN_OUTCOME, and ERR_REFUSED for a dialect below LEVEL_DIALECTS. */
+ * ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, enum dialect dialect, bucket_cb cb, void *arg);
 /* Deletes a bucket. The errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE and

@@ -5,8 +5,7 @@
  *   each pool: N u8 | table | u8, target | u8, for each partition slot + 1 u8 and former u16
  *   only while the system pool changes its N: copies u8 | resize u8
  *
- * Releases before LEVEL_HOLDERS refuse bytes with that last line. From then on, a removed pool has
- * TARGET_REMOVED in place of its target. */
+ * A removed pool has TARGET_REMOVED in place of its target. */
 #include "storage/protocol/layout.h"
 
 #include <errno.h>

@@ -31,7 +31,7 @@ void peer_look_put(struct byte_writer *w, const struct peer_look *look) {
   put_u8(w, look->chosen);
   put_u8(w, look->has_chunk);
   put_u8(w, look->queued);
-  /* Older releases refuse a longer body, and use this byte only from their own drives. */
+  /* The two share a byte, because 0.5.0 refuses a longer body. */
   put_u8(w, look->unreadable ? look->floored : look->unlisted);
   put_u8(w, look->ended);
   put_u8(w, look->ending);
@@ -160,7 +160,7 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *t) {
 }
 
 void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
-  put_u8(w, s->level);
+  put_u8(w, DRIVE_LEVEL);
   put_u8(w, s->vote_state);
   put_u8(w, s->full);
   put_u8(w, s->index_full);
@@ -184,8 +184,8 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
 int peer_state_get(struct slice body, struct peer_state *ret_state) {
   struct byte_reader r = byte_reader_of(body);
   struct heal_tally tally;
-  struct peer_state s = {.level = get_u8(&r)};
-  s.vote_state = get_u8(&r);
+  (void)get_u8(&r); /* DRIVE_LEVEL */
+  struct peer_state s = {.vote_state = get_u8(&r)};
   s.full = get_bool(&r);
   s.index_full = get_bool(&r);
   s.has_garbage = get_bool(&r);

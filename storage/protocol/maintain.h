@@ -24,8 +24,7 @@ const char *heal_reason_words(unsigned reason);
 
 struct peer_look {
   uint64_t ticket;
-  /* The sum of the times that clients' requests have spent at the drive. Up to 0.4.0 it is their
-   * number, which serves as a millisecond each. */
+  /* The sum of the times that clients' requests have spent at the drive. */
   uint64_t client_ms;
   bool unreadable; /* the row fails its CRC */
   bool floored;    /* it is unreadable, and the drive's floor covers its version */
@@ -123,8 +122,11 @@ struct drive_tranches {
   uint32_t joined;  /* it last came back from a loss in this one */
 };
 
+/* A drive stores this byte and begins its state with it. With less, 0.5.0 does no repair. */
+constexpr uint8_t DRIVE_LEVEL = 2;
+
 struct peer_state {
-  uint8_t level, vote_state;
+  uint8_t vote_state;
   bool full, index_full;
   bool has_garbage; /* MAINTAIN_GC may find work */
   uint64_t wall_ms; /* the present on the clock of undecided_ms, which need not show the date */

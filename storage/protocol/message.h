@@ -29,22 +29,21 @@ enum peer_verb {
   PEER_BUCKET,    /* set_bucket; stores the state and `ver` durably */
   PEER_HEAL_LIST, /* keys; the body has entries of the heal queue */
   PEER_UNDECIDED, /* keys; the body has keys whose rows are unflagged */
-  /* The rest needs LEVEL_REPAIR. */
-  PEER_LOOK,     /* look; the body is a struct peer_look */
-  PEER_VERIFY,   /* verify -> verify; fails with ERR_CORRUPT or ERR_NOT_FOUND */
-  PEER_WORK,     /* work; the body is a page of struct peer_work */
-  PEER_STATE,    /* state; the body is a struct peer_state */
-  PEER_REPAIR,   /* repair -> repair; a drive takes it from its own host alone */
-  PEER_HEALED,   /* healed */
-  PEER_SURVEY,   /* survey -> survey */
-  PEER_PURGE,    /* purge; raises the floor, and drops the record that was surveyed */
-  PEER_INSTALL,  /* -> install; without `epoch` it opens a new one, else it retires all older */
-  PEER_MAINTAIN, /* maintain -> maintain */
-  PEER_WATCH,    /* watch -> watch; the body is as WORK's; ERR_TICKET says that the watch is over */
-  /* The rest needs LEVEL_HOLDERS. `key` is a consumer (feed/entry.h). */
+  PEER_LOOK,      /* look; the body is a struct peer_look */
+  PEER_VERIFY,    /* verify -> verify; fails with ERR_CORRUPT or ERR_NOT_FOUND */
+  PEER_WORK,      /* work; the body is a page of struct peer_work */
+  PEER_STATE,     /* state; the body is a struct peer_state */
+  PEER_REPAIR,    /* repair -> repair; a drive takes it from its own host alone */
+  PEER_HEALED,    /* healed */
+  PEER_SURVEY,    /* survey -> survey */
+  PEER_PURGE,     /* purge; raises the floor, and drops the record that was surveyed */
+  PEER_INSTALL,   /* -> install; without `epoch` it opens a new one, else it retires all older */
+  PEER_MAINTAIN,  /* maintain -> maintain */
+  PEER_WATCH,     /* watch -> watch; the body is as WORK's; ERR_TICKET: the watch is over */
+  /* In the next two, `key` is a consumer (feed/entry.h). */
   PEER_FEED_LIST, /* keys; the body is a struct feed_page */
   PEER_FEED_ACK,  /* feed_ack; drops entries */
-  /* It has only `latch`, and travels as a READ, which hosts up to 0.4.0 answer with a grant. */
+  /* It has only `latch`, and travels as a READ. */
   PEER_LATCH,
   PEER_VERB_END
 };
@@ -72,7 +71,7 @@ enum bucket_state {
   BUCKET_ACTIVE = 1,
   BUCKET_DELETING,
   BUCKET_DELETED,
-  /* The rest belongs to a move to another pool, and needs LEVEL_REPAIR. */
+  /* The rest belongs to a move to another pool. */
   BUCKET_LEAVING, /* It serves as usual, but nothing is purged. */
   BUCKET_FROZEN,  /* It takes no writes either. */
   BUCKET_FILLING, /* It takes imports alone, and nothing is purged. */
@@ -130,8 +129,7 @@ struct read_request {
   /* With by_op: that version is to be written beneath `ver`. The reply has only the highest row or
    * mark that it must stand above (docs/internals/foreign.md). */
   bool beneath;
-  struct id128 op_id; /* zero: the "null" version */
-  /* Hosts up to 0.4.0 ignore the rest. */
+  struct id128 op_id;   /* zero: the "null" version */
   bool takes_long;      /* the reply may have up to PEER_ROWS_LONG_MAX rows */
   struct slice data_id; /* READ: unless it is empty, the reply says whether this chunk is there */
 };
@@ -268,7 +266,7 @@ struct repair_request {
 };
 
 struct state_request {
-  bool wants_sizes; /* in the heal tallies; hosts up to 0.4.0 ignore this, and send none */
+  bool wants_sizes; /* in the heal tallies */
 };
 
 struct healed_request {
@@ -289,7 +287,7 @@ struct purge_request {
 };
 
 enum maintain_op {
-  MAINTAIN_LEVEL,       /* takes the drive to LEVEL_REPAIR */
+  MAINTAIN_LEVEL,       /* does nothing; 0.5.0 has it */
   MAINTAIN_GC,          /* drops some of what the drive may drop alone */
   MAINTAIN_WIPE,        /* makes a drive that lost something forget its rows */
   MAINTAIN_JOIN,        /* makes a drive that has synced vote again */
@@ -325,7 +323,7 @@ struct peer_request {
   uint8_t verb;
   uint8_t pool;
   uint8_t slot;    /* = chunk index */
-  bool to_segment; /* the units go into a segment, not the index; this needs LEVEL_REPAIR */
+  bool to_segment; /* the units go into a segment, not the index */
   enum request_origin origin;
   uint16_t partition;
   uint32_t timeout_ms;

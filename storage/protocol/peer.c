@@ -12,7 +12,7 @@
 
 #define ROWS_MORE 1u
 #define ROWS_INLINE 2u
-#define ROWS_THINNED 4u /* A release that does not know it takes the drive for no replier. */
+#define ROWS_THINNED 4u
 #define ROWS_LONG 0x40u /* The count has 16 bits. This flag and the next come only on request. */
 #define ROWS_HAS_CHUNK 0x80u
 #define ROW_CHOSEN 1u

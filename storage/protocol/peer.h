@@ -213,7 +213,7 @@ struct peer_key_entry {
   };
   union {
     uint32_t missing; /* HEAL_LIST: slots to be healed */
-    uint32_t age_ms;  /* UNDECIDED: since the drive accepted the row; older releases send 0 */
+    uint32_t age_ms;  /* UNDECIDED: since the drive accepted the row */
   };
   uint8_t pool;
   uint16_t partition;

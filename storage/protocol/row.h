@@ -33,7 +33,7 @@
  * stand (docs/internals/versioning.md). It stands at the version that op_id names. */
 enum row_kind : uint8_t { ROW_PUT = 1, ROW_TOMB = 2, ROW_KILLED = 3 };
 
-/* What makes a row chosen (docs/internals/protocol.md 5). All but the first need LEVEL_HOLDERS. */
+/* What makes a row chosen (docs/internals/protocol.md 5). No new row has the first rule. */
 enum row_rule {
   RULE_FIRST_W,   /* as many drives have it as the pool's first W says */
   RULE_CONFIRMED, /* Q drives have it with this rule */
@@ -69,7 +69,7 @@ struct row {
   struct id128 digests[MAP_SLOTS_MAX]; /* digest of each of the N chunks */
   unsigned attr_count;
   struct slice attrs_raw; /* encoded attributes; row_attr walks it */
-  struct slice note;      /* for the feed (feed/note.h), or empty; it needs LEVEL_HOLDERS */
+  struct slice note;      /* for the feed (feed/note.h), or empty */
   uint64_t attrs_ms;      /* never stored: the time that object_get_set_attrs has given, or 0 */
 };
 
@@ -96,7 +96,7 @@ struct slice row_listed_foreign(const struct row *row);
 
 /* A *foreign* version was first written at another store, and has come by an import or by
  * replication (docs/internals/foreign.md). Its row has this as ATTR_FOREIGN, and so has its mark
- * once it is killed. It needs LEVEL_HOLDERS. */
+ * once it is killed. */
 struct foreign {
   bool replica;
   bool repair;    /* Like a replica, it is written in spite of what clients have done. */

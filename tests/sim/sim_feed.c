@@ -40,7 +40,7 @@ static struct {
   uint32_t limit;
   uint64_t compared; /* when the last comparison that was finished had begun */
   struct {
-    bool noted, owed, done[CONSUMERS];
+    bool owed, done[CONSUMERS];
     uint64_t began, acknowledged;
   } ops[SIM_OPS_MAX];
   struct byte_writer note;
@@ -62,13 +62,7 @@ void consumers_plan(struct sim *s) {
 struct slice consumers_note(struct sim_op *op) {
   const struct sim *s = op->sim;
   if (fed.count == 0) return (struct slice){0};
-  if (!fed.ops[op->id].began) {
-    fed.ops[op->id].began = op->in_parts ? op->hist->inv : op->inv;
-    fed.ops[op->id].noted = true;
-    for (unsigned i = 0; i < s->host_count; i++)
-      if (s->hosts[i].level < LEVEL_HOLDERS) fed.ops[op->id].noted = false;
-  }
-  if (!fed.ops[op->id].noted) return (struct slice){0};
+  if (!fed.ops[op->id].began) fed.ops[op->id].began = op->in_parts ? op->hist->inv : op->inv;
   const uint8_t id = (uint8_t)op->id;
   static_assert(SIM_OPS_MAX <= 256, "the detail is one byte");
   fed.note.len = 0;
@@ -85,7 +79,7 @@ struct slice consumers_note(struct sim_op *op) {
 }
 
 void consumers_owe(struct sim_op *op, bool acknowledged) {
-  if (!fed.ops[op->id].noted) return;
+  if (!fed.ops[op->id].began) return;
   fed.ops[op->id].owed = true;
   if (acknowledged && !fed.ops[op->id].acknowledged)
     fed.ops[op->id].acknowledged = ++op->sim->stamp;

@@ -282,10 +282,6 @@ void nemesis_fire(struct sim_event *e) {
     case NEMESIS_MIGRATE:
       migrate_order(h);
       return;
-    case NEMESIS_LEVEL:
-      SIM_TRACE(s, "n%u hears of the newest level", h->index);
-      h->level = LEVEL_NEWEST;
-      return;
     case NEMESIS_PULL:
       pull_host(h);
       return;
@@ -416,16 +412,6 @@ static void plan_leap(struct sim *s, const uint64_t *bursts, unsigned burst_coun
   }
 }
 
-/* The hosts hear of the level one after the other, and rows of the earlier rule are left. */
-static void plan_level(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
-  uint64_t at = bursts[sim_below(s, burst_count)];
-  uint64_t spread = sim_chance(s, 0.5) ? 60 * SIM_MS : 10000 * SIM_MS;
-  for (unsigned i = 0; i < s->host_count; i++) {
-    s->hosts[i].level = LEVEL_REPAIR;
-    plan_nemesis(s, NEMESIS_LEVEL, at + sim_below(s, spread), i, 0);
-  }
-}
-
 /* Hosts go during the last operations, at once or one after the other. */
 static void plan_pulls(struct sim *s, uint64_t burst_us) {
   static const uint64_t gaps_ms[] = {0, 0, 2, 40, 1500};
@@ -502,8 +488,6 @@ void plan_seed(struct sim *s) {
     plan_pulls(s, bursts[burst_count - 1]);
     return;
   }
-  if ((sim_chance(s, 0.15) && !plans_foreign()) || biased("level"))
-    plan_level(s, bursts, burst_count);
   if (sim_chance(s, 0.4) || biased("clock"))
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
   if (biased("clock") && sim_chance(s, 0.5)) plan_leap(s, bursts, burst_count);

@@ -1,6 +1,7 @@
 /* sim_play.c: the gates and steps of which scripts are made. See sim_play.h. */
 #include "tests/sim/sim_play.h"
 
+#include "config/base/alloc.h"
 #include "storage/await/layout.h"
 #include "storage/object/upload/trace.h"
 #include "storage/protocol/slots.h"
@@ -15,6 +16,19 @@ static unsigned name_of(const struct sim_host *h) {
   return 0;
 }
 
+/* The shorter row takes the place of the flight's own copy. */
+static void row_make_old(struct peer_request *req) {
+  _cleanup_free_ uint8_t *bytes = nullptr;
+  struct row row;
+  size_t len;
+  SIM_CHECK(row_decode(req->row, &req->bucket, req->key, &row) == 0);
+  row.rule = RULE_FIRST_W;
+  row.holders = 0;
+  SIM_CHECK(row_encode(&row, nullptr, 0, &req->bucket, req->key, &bytes, &len) == 0);
+  SIM_CHECK(len <= req->row.len);
+  req->row = slice_of(memcpy((void *)req->row.data, bytes, len), len);
+}
+
 enum sim_gate script_gate(struct sim_flight *f) {
   if (!f->gw->sim->script) return GATE_OPEN;
   if (f->gw->sim->resizes && id128_eq(&f->req.bucket, &doc_layout_set)) return GATE_OPEN;
@@ -24,6 +38,7 @@ enum sim_gate script_gate(struct sim_flight *f) {
         !(g->spares_system && f->req.pool == MAP_POOL_SYSTEM) &&
         ++g->seen % (g->lets_pass + 1) == 0)
       f->gate = g->does;
+  if (!f->gated && play.plants_old_rows && f->req.verb == PEER_ACCEPT) row_make_old(&f->req);
   f->gated = true;
   bool released = f->started_us < play.released_us[slots_first(from) % ARRAY_LEN(play.hosts)];
   released |= play.hold_ms && play.s->now_us >= f->started_us + play.hold_ms * SIM_MS;
@@ -189,8 +204,6 @@ bool script_choose(struct sim *s) {
   play = (struct play){.s = s};
   s->moves = s->layout->hosts > s->layout->k + s->layout->m;
   s->purge_after_ms = s->script->purge_after_ms;
-  for (unsigned i = 0; s->script->first_level && i < SIM_HOSTS_MAX; i++)
-    s->hosts[i].level = LEVEL_FIRST;
   s->maintenance.bandwidth = BANDWIDTH_AUTO;
   s->trash_delay_ms = 60000;
   s->delay_us = 200;

@@ -25,7 +25,8 @@ extern struct play {
   } gates[GATES_MAX];
   unsigned gate_count;
   uint64_t released_us[SIM_HOSTS_MAX];
-  uint64_t hold_ms; /* If not 0, a gate holds each request only for this long. */
+  uint64_t hold_ms;     /* If not 0, a gate holds each request only for this long. */
+  bool plants_old_rows; /* Drives get the row of each ACCEPT with RULE_FIRST_W. */
   bool answered, maybe;
   int err;
   struct id128 upload;
@@ -36,7 +37,6 @@ struct sim_script {
   void (*play)(void);
   const char *layout;
   uint64_t purge_after_ms;
-  bool first_level; /* The level rises only after the script. */
 };
 
 #define SCRIPT(name, layout, age_ms) {#name, name, layout, .purge_after_ms = (age_ms)}

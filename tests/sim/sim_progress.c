@@ -6,7 +6,7 @@ bool sim_prefers_races;
 void progress_choose(struct sim *s) {
   const bool usual = !sim_prefers_races && !s->script;
   s->progress = sim_bias[0] ? strstr(sim_bias, "progress") != nullptr : usual && s->seed % 11 == 10;
-  /* Hosts of 0.4.0 neither take latches nor keep them. */
+  /* Consistency must not need latches, so some hosts neither take nor keep them. */
   static const uint32_t upgraded[] = {0, 0x55, 0xff, 0xff};
   s->latching = usual ? upgraded[s->seed / 13 % ARRAY_LEN(upgraded)] : 0;
   if (s->progress || strstr(sim_bias, "latch")) s->latching = 0xff;

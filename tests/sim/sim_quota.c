@@ -46,7 +46,7 @@ static bool recount(struct sim_drive *d, enum key_space space, const uint8_t *pa
 /* It asks for the even partitions, and then for the odd ones. */
 void usage_check(struct sim_drive *d) {
   struct sim *s = d->sim;
-  if (!d->drive || d->out || !drive_votes(d->drive) || drive_level(d->drive) < LEVEL_REPAIR) return;
+  if (!d->drive || d->out || !drive_votes(d->drive)) return;
   if (s->bucket.pool == MAP_POOL_SYSTEM) return;
   if (d->disk->tables[STORE_DROP].count) return; /* The recount would include replaced rows. */
   sim_at = d->host;

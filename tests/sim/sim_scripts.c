@@ -117,7 +117,7 @@ static void repair_after_purge(void) {
   get_without(A);
 }
 
-/* C misses the tombstone, and no queue says so, as after a gateway of the first level. */
+/* C misses the tombstone, and no queue says so, as on the drives of 0.1.0. */
 static void delete_behind_c(void) {
   fail(PEER_SURVEY, ALL);
   fail(PEER_ACCEPT, C);
@@ -292,31 +292,6 @@ static void accept_without_promise(void) {
   ask(OP_LISTV, C);
 }
 
-/* 2+4: a promise at B sends the PUT into recovery, after all clocks have been put back. Without a
- * version clock the gateway then forgets how high its own row is. */
-static void clock_goes_back_in_put(void) {
-  struct sim *s = play.s;
-  s->versioned = true;
-  s->bucket.versioning = VERSIONING_ENABLED;
-  for (unsigned i = 0; i < s->host_count; i++) {
-    s->hosts[i].level = LEVEL_HOLDERS;
-    s->hosts[i].skew_ms = 3600000;
-  }
-  gate(GATE_HOLD, PEER_ACCEPT, ALL, B);
-  fail(PEER_ACCEPT, C | D | E | F);
-  gate(GATE_HOLD, PEER_ACCEPT, ALL, C | D);
-  ask(OP_PUT, A);
-  ungate(3);
-  fail(PEER_PROMISE, ALL & ~B);
-  put_if("!", B);
-  ungate(1);
-  for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = 0;
-  fail(PEER_PROMISE, A | B);
-  release(A);
-  fail(PEER_READ, A | B);
-  ask(OP_PUT, C);
-}
-
 static bool object_is_proposed(void) {
   list_foreach(it, &host(A)->gateway->flights) {
     const struct peer_request *req = &container_of(it, struct sim_flight, link)->req;
@@ -389,12 +364,6 @@ static void round_across_purge(enum peer_verb verb) {
 static void read_across_purge(void) {
   ask(OP_PUT, A);
   round_across_purge(PEER_READ);
-}
-
-/* A gateway of the first level puts no limit on a round. */
-static void old_gateway_reads(void) {
-  layer(C)->purge_after_ms = 0;
-  read_across_purge();
 }
 
 /* The floors must stop a writer by themselves, also one that waits for any time. */
@@ -517,7 +486,6 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(twin_on_a_silent_drive, "1+2", 60000),
     SCRIPT(accept_of_revived_row, "1+2", 60000),
     SCRIPT(accept_without_promise, "1+2", 60000),
-    SCRIPT(clock_goes_back_in_put, "2+4", 60000),
     SCRIPT(complete_after_overwrite, "1+2", 60000),
     SCRIPT(null_killed_behind_a_drive, "1+2", 1000),
     SCRIPT(read_across_purge, "1+2", 1000),
@@ -530,7 +498,6 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(false_report_of_damage, "2+1", 1000),
     SCRIPT(tombstone_is_unqueued, "1+2", 1000),
     SCRIPT(kill_of_locked_version, "1+2", 1000),
-    {"old_gateway_reads", old_gateway_reads, "1+2", 1000, .first_level = true},
     SCRIPT(undecodable_row_waits, "2+1", 60000),
     SCRIPT(dead_object_keeps_parts, "1+2", 60000),
     SCRIPT(dead_row_in_move, "1+2 to 2+2", 1000),

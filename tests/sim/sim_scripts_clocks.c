@@ -50,18 +50,6 @@ static void leap_to_last_version(void) {
   expect(succeeds(ask(OP_PUT, A)), "a wrong clock has used up the versions");
 }
 
-/* The drives B and C still refuse what is far ahead, as those of an older release do. */
-static void leap_before_upgrade(void) {
-  for (unsigned name = A; name <= C; name <<= 1) host(name)->level = LEVEL_HOLDERS;
-  fail(PEER_ACCEPT, B | C);
-  put_in_leap(1, A);
-  ungate(1);
-  pass(PURGE_MS);
-  expect(succeeds(ask(OP_PUT, A)), "drives of the earlier level refuse a key without a past");
-  for (unsigned name = A; name <= C; name <<= 1) host(name)->level = LEVEL_NEWEST;
-  expect(succeeds(run(prepare(OP_PUT, 1, ""), A)), "the new level does not free the blocked key");
-}
-
 /* ---- floors ---- */
 
 static void purge_after_leap(void) {
@@ -162,10 +150,15 @@ static void absent_version_far_ahead(void) {
 }
 
 const struct sim_script scripts_of_clocks[] = {
-    SCRIPT(lone_row_of_leap, "1+2", 60000),        SCRIPT(sweep_after_leap, "1+2", 60000),
-    SCRIPT(leap_to_last_version, "1+2", 1000),     SCRIPT(leap_before_upgrade, "1+2", 1000),
-    SCRIPT(purge_after_leap, "1+2", 1000),         SCRIPT(slow_put_across_leap, "1+2", 60000),
-    SCRIPT(floor_out_of_sight, "1+2", 1000),       SCRIPT(young_row_rots, "1+2", 60000),
-    SCRIPT(upload_after_leap, "1+2", 1000),        SCRIPT(end_of_upload_is_read, "1+2", 60000),
-    SCRIPT(absent_version_far_ahead, "1+2", 1000), {0},
+    SCRIPT(lone_row_of_leap, "1+2", 60000),
+    SCRIPT(sweep_after_leap, "1+2", 60000),
+    SCRIPT(leap_to_last_version, "1+2", 1000),
+    SCRIPT(purge_after_leap, "1+2", 1000),
+    SCRIPT(slow_put_across_leap, "1+2", 60000),
+    SCRIPT(floor_out_of_sight, "1+2", 1000),
+    SCRIPT(young_row_rots, "1+2", 60000),
+    SCRIPT(upload_after_leap, "1+2", 1000),
+    SCRIPT(end_of_upload_is_read, "1+2", 60000),
+    SCRIPT(absent_version_far_ahead, "1+2", 1000),
+    {0},
 };

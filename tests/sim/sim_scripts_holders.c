@@ -204,21 +204,24 @@ static void confirmer_rejoins(void) {
   ask(OP_HEAD, B);
 }
 
-/* 4+2: a gateway of level 2 has left its row on four drives, where it needed five. */
+static struct sim_op *old_put_dies(unsigned lacking) {
+  play.plants_old_rows = true;
+  struct sim_op *op = put_dies(lacking);
+  play.plants_old_rows = false;
+  return op;
+}
+
+/* 4+2: a gateway of 0.2.0 has left its row on four drives, where it needed five. */
 static void old_row_on_q(void) {
   struct sim_op *old = ask(OP_PUT, A);
-  host(A)->level = LEVEL_REPAIR;
-  put_dies(E | F);
-  host(A)->level = LEVEL_NEWEST;
+  old_put_dies(E | F);
   expect_value(ask(OP_GET, B), old);
 }
 
 /* The same row decides nothing while the two others are away, so four survivors settle it. */
 static void old_row_on_survivors(void) {
   ask(OP_PUT, A);
-  host(A)->level = LEVEL_REPAIR;
-  struct sim_op *put = put_dies(E | F);
-  host(A)->level = LEVEL_NEWEST;
+  struct sim_op *put = old_put_dies(E | F);
   fail(ANY_VERB, E | F);
   expect_value(ask(OP_GET, B), put);
 }

@@ -192,8 +192,7 @@ static struct pending_entry *blocks_append(struct drive *d, struct chunk_name na
 }
 
 bool appender_accepts(const struct drive *d, uint64_t len) {
-  return len <= APPENDER_CHUNK_BYTES_MAX && d->published.level >= LEVEL_REPAIR &&
-         !d->appender.lacks_holes;
+  return len <= APPENDER_CHUNK_BYTES_MAX && !d->appender.lacks_holes;
 }
 
 struct pending_entry *appender_write(struct drive *d, const struct chunk_info *info,

@@ -49,7 +49,7 @@ void appender_init(struct appender *a);
 /* Frees the memory and closes the files. The next start sweeps the entries that are pending. */
 void appender_close(struct appender *a);
 
-/* Returns whether the drive's level and file system let it append a chunk of this length. */
+/* Returns whether the drive's file system lets it append a chunk of this length. */
 bool appender_accepts(const struct drive *d, uint64_t len);
 /* Appends the chunk that `info` describes. Its units come from the stage, or else from the
  * request, which the caller has checked. Any thread may call this. It returns NULL on

@@ -150,8 +150,7 @@ static void inline_encode(const struct peer_request *req, uint8_t *at) {
 static bool inline_is_cut(struct drive *d, size_t len) {
   struct store_space space;
   return len > STORE_PAGE_VALUE_BYTES && len <= INLINE_CUT_BYTES_MAX &&
-         d->store->ops->space(d->store, &space) == 0 && space.index_loose &&
-         format_is_at_least(d->batch.txn, LEVEL_HOLDERS);
+         d->store->ops->space(d->store, &space) == 0 && space.index_loose;
 }
 
 static int pieces_put(struct drive *d, struct slice blob_key, const struct peer_request *req,

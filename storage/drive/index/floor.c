@@ -1,19 +1,13 @@
 /* floor.c: keeps the drive's highest version and its floor (docs/internals/repair.md, Floors).
  *
  * The floor follows the highest version at a distance of purge_after, by the monotonic clock. The
- * samples for that are kept in memory, so a start begins the wait again. Below LEVEL_VERSION_CLOCK,
- * gateways make their versions from the wall clock, so the drive goes by the wall clock too. */
+ * samples for that are kept in memory, so a start begins the wait again. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
 
 /* The floor moves in so many steps for each purge_after, so that most surveys write nothing. */
 #define FLOOR_STEPS 8
 static_assert(DRIVE_FLOOR_SAMPLES > FLOOR_STEPS, "a sample must be old before its slot is reused");
-
-static bool uses_version_clock(const struct drive *d) {
-  return !d->cluster_level ||
-         __atomic_load_n(d->cluster_level, __ATOMIC_RELAXED) >= LEVEL_VERSION_CLOCK;
-}
 
 static uint64_t floor_step_ms(const struct drive *d) {
   return d->purge_after_ms / FLOOR_STEPS + 1;
@@ -27,15 +21,8 @@ static void floor_age_samples(struct drive *d, uint64_t now_ms) {
   atomic_store_explicit(&d->floor.due_hlc, d->floor.due.hlc, memory_order_relaxed);
 }
 
-static struct version floor_by_date(const struct drive *d) {
-  const uint64_t now_ms = d->wall_ms(), old_ms = now_ms - MIN(now_ms, d->purge_after_ms);
-  const struct version old = {(old_ms - old_ms % floor_step_ms(d)) << VERSION_HLC_SHIFT, 0};
-  return version_cmp(&d->batch.counters.highest, &old) < 0 ? d->batch.counters.highest : old;
-}
-
 int drive_clock_check(struct drive *d, const struct version *ver) {
-  if (uses_version_clock(d) && !MUTANT(FUTURE_REFUSED))
-    return ver->hlc > VERSION_HLC_MAX ? ERR_CLOCK : 0;
+  if (!MUTANT(FUTURE_REFUSED)) return ver->hlc > VERSION_HLC_MAX ? ERR_CLOCK : 0;
   uint64_t known_ms = MAX(d->wall_ms(), d->batch.counters.highest.hlc >> VERSION_HLC_SHIFT);
   return (ver->hlc >> VERSION_HLC_SHIFT) > known_ms + VERSION_FUTURE_MS_MAX ? ERR_CLOCK : 0;
 }
@@ -85,8 +72,8 @@ bool floor_lags(const struct drive *d, struct store_txn *txn) {
 
 int floor_advance(struct drive *d, struct version *ret_floor) {
   floor_age_samples(d, d->now_ms());
-  const bool by_date = !uses_version_clock(d) || MUTANT(FLOOR_BY_DATE);
-  const struct version to = by_date ? floor_by_date(d) : d->floor.due;
+  struct version to = d->floor.due;
+  if (MUTANT(FLOOR_BY_DATE)) to.hlc = MIN(to.hlc, d->wall_ms() << VERSION_HLC_SHIFT);
   int err = floor_raise(d, &to);
   return err < 0 ? err : floor_get(d->batch.txn, ret_floor);
 }

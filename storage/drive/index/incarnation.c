@@ -23,9 +23,10 @@
 /* No drive gains this much in a crash loop, and the rest of a jump still counts as a jump. */
 #define SERIAL_OUT_OF_REACH (SERIAL_JUMP / 4)
 #define EPOCH_AFTER_LOSS_MIN (1u << 30)
+constexpr uint8_t DRIVE_LEVEL_FIRST = 1;
 
 int incarnation_format_lost(struct store_txn *txn) {
-  const uint8_t value[INCARNATION_BYTES] = {[16] = LEVEL_FIRST, [17] = VOTE_STATE_SYNCING};
+  const uint8_t value[INCARNATION_BYTES] = {[16] = DRIVE_LEVEL_FIRST, [17] = VOTE_STATE_SYNCING};
   return store_put(txn, STORE_SYS, SLICE_LIT(SYS_INCARNATION), slice_of(value, sizeof value));
 }
 
@@ -33,7 +34,7 @@ int incarnation_load(struct drive *d, struct store_txn *txn) {
   struct drive_incarnation *inc = &d->incarnation;
   struct slice v;
   uint32_t first = d->identity.epoch;
-  *inc = (struct drive_incarnation){.level = LEVEL_FIRST, .epoch_low = first, .epoch = first};
+  *inc = (struct drive_incarnation){.level = DRIVE_LEVEL_FIRST, .epoch_low = first, .epoch = first};
   int err = store_get(txn, STORE_SYS, SLICE_LIT(SYS_INCARNATION), &v);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   struct byte_reader r = byte_reader_of(v);
@@ -109,7 +110,6 @@ void incarnation_publish(struct drive *d) {
   atomic_store(&d->published.tranche_low, inc->tranches.low);
   atomic_store(&d->published.arrived, inc->tranches.arrived);
   atomic_store(&d->published.evicted, inc->tranches.evicted);
-  atomic_store(&d->published.level, inc->level);
   atomic_store(&d->published.vote_state, inc->vote_state);
   atomic_store(&d->published.serial, inc->serial);
   if (inc->vote_state == VOTE_STATE_VOTING) atomic_store(&d->written_off, false);
@@ -126,7 +126,6 @@ struct drive_incarnation incarnation_published(struct drive *d) {
                                     .tranches = {.low = atomic_load(&d->published.tranche_low),
                                                  .arrived = atomic_load(&d->published.arrived),
                                                  .evicted = atomic_load(&d->published.evicted)},
-                                    .level = atomic_load(&d->published.level),
                                     .vote_state = atomic_load(&d->published.vote_state)};
 }
 
@@ -140,7 +139,7 @@ uint32_t drive_epoch(const struct drive *d) {
 }
 
 unsigned drive_level(const struct drive *d) {
-  return atomic_load(&d->published.level);
+  return DRIVE_LEVEL;
 }
 
 struct drive_serial drive_serial_of(const struct drive *d) {

@@ -60,7 +60,7 @@ _must_check_ int promised_put(struct drive *d, const struct index_key *prefix,
 void drive_note_version(struct drive *d, const struct version *ver);
 /* Remembers since when the drive has its highest version. Call it after each commit. */
 void floor_sample(struct drive *d);
-/* Returns ERR_CLOCK if `ver` is higher than the cluster's level allows. */
+/* Returns ERR_CLOCK if `ver` is above VERSION_HLC_MAX. */
 _must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
 _must_check_ int floor_raise(struct drive *d, const struct version *to);
 /* Returns whether the floor covers `ver`, and the drive has had such a version for purge_after.
@@ -88,11 +88,9 @@ _must_check_ int sys_read_identity(struct store *store, struct drive_identity *r
 /* Writes the sys records of a new drive. */
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,
                                   const char *canonical, struct slice table);
-/* Marks the index, in the open batch, as one that releases below this level must not open. Each
- * level has one drive format, of the same number. */
-_must_check_ int drive_format_raise(struct drive *d, enum cluster_level format);
-bool format_is_at_least(struct store_txn *txn, enum cluster_level format);
-/* Works like store_commit, but through the log if the drive's format allows that. */
+/* Brings a drive of an earlier release to DRIVE_FORMAT, in the first transaction of its open. */
+_must_check_ int sys_upgrade(struct drive *d);
+/* Works like store_commit, but through the log. */
 _must_check_ int sys_commit(struct store_txn *txn);
 /* Reads identity, incarnation, membership and counters into the drive. */
 _must_check_ int sys_load(struct drive *d, struct store_txn *txn);

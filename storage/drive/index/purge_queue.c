@@ -68,7 +68,6 @@ int purge_note_row(struct drive *d, const struct index_key *prefix, const struct
   struct index_key row_key;
   struct key_row at;
   struct row row;
-  if (d->batch.incarnation.level < LEVEL_REPAIR) return 0;
   keys_row(prefix, ver, &row_key);
   int err = key_row_get(d->batch.txn, &row_key, &at);
   if (err < 0) return batch_break(d, err);
@@ -88,7 +87,7 @@ int purge_note_upload(struct drive *d, const struct key_ref *ref, const struct i
   uint8_t parts_key[PARTS_PREFIX_LEN], register_key[KEY_BYTES_MAX];
   struct key_ref parts = parts_ref(ref, upload, parts_key), reg = *ref;
   struct index_key prefix;
-  if (d->batch.incarnation.level < LEVEL_REPAIR || ref->key.len > OBJECT_KEY_BYTES_MAX) return 0;
+  if (ref->key.len > OBJECT_KEY_BYTES_MAX) return 0;
   reg.bucket = space_uuid(&ref->bucket, SPACE_UPLOADS);
   reg.key = slice_of(register_key, upload_key(ref->key, upload, register_key));
   journal_note(d, &reg, &(struct version){0});

@@ -286,9 +286,7 @@ static int entry_write(struct drive *d, const struct peer_request *req, const st
 int segment_append(struct drive *d, const struct peer_request *req, const struct row *row,
                    struct chunk_name *ret_name) {
   struct segment_writer *s = &d->segment;
-  /* The sender knows that every host has the level. This drive may not have been told yet. */
-  int err = d->batch.incarnation.level < LEVEL_REPAIR ? drive_format_raise(d, LEVEL_REPAIR) : 0;
-  if (err == 0) err = segment_open(d);
+  int err = segment_open(d);
   if (err < 0) return err;
   struct chunk_name name = {.data_id = row->data_id,
                             .index = req->slot,

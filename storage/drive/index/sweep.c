@@ -44,7 +44,6 @@ static int sweep_adopt(struct drive *d, const struct chunk_name *name) {
   }
   if (rivalled && !rival.in_segment) (void)d->store->ops->file_unlink(d->store, &rival);
   int err = rival.in_segment ? extent_forget(d, &rival) : 0;
-  if (err == 0 && name->in_segment) err = drive_format_raise(d, LEVEL_REPAIR);
   if (err == 0 && name->in_segment) err = extent_put(d, name);
   if (err == 0) err = blob_put(d, name, 0);
   return err < 0 ? err : 1;

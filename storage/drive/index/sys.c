@@ -5,11 +5,9 @@
 #include "storage/drive/index/index.h"
 
 #define SYS_SCRUB "scrub"
-/* An index has the second format from the moment at which it may bury tombstones. */
-#define SYS_IDENTITY_FORMAT 1
 
 static struct slice identity_encode(const struct drive_identity *id, struct byte_writer *w) {
-  put_u8(w, SYS_IDENTITY_FORMAT);
+  put_u8(w, DRIVE_FORMAT);
   put_id(w, &id->drive_id);
   put_id(w, &id->cluster_id);
   put_str16(w, slice_str(id->cluster_name));
@@ -32,7 +30,7 @@ static bool identity_text(struct byte_reader *r, char *out, size_t cap) {
 static int identity_decode(struct slice value, struct drive_identity *id) {
   struct byte_reader r = byte_reader_of(value);
   uint8_t format = get_u8(&r);
-  if (format > LEVEL_NEWEST) return ERR_REFUSED;
+  if (format > DRIVE_FORMAT) return ERR_REFUSED;
   if (format == 0) return ERR_CORRUPT;
   id->drive_id = get_id(&r);
   id->cluster_id = get_id(&r);
@@ -48,26 +46,25 @@ static int identity_decode(struct slice value, struct drive_identity *id) {
   return 0;
 }
 
-bool format_is_at_least(struct store_txn *txn, enum cluster_level format) {
-  struct slice stored;
-  return store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &stored) == 0 && stored.len &&
-         stored.data[0] >= format;
-}
-
-/* Older releases refuse this format, so none of them opens a tree that lacks logged writes. */
 int sys_commit(struct store_txn *txn) {
-  txn->may_log = format_is_at_least(txn, LEVEL_HOLDERS);
+  txn->may_log = true;
   return store_commit(txn);
 }
 
-int drive_format_raise(struct drive *d, enum cluster_level format) {
-  if (format_is_at_least(d->batch.txn, format)) return 0;
-  struct byte_writer w = {.max = 8192};
-  struct slice id = identity_encode(&d->identity, &w);
-  if (!w.failed) w.data[0] = (uint8_t)format;
-  int err = w.failed ? -ENOMEM : batch_put(d, STORE_SYS, slice_str(SYS_IDENTITY), id);
-  byte_writer_free(&w);
-  return err;
+/* The new number keeps out the releases that would misread what the drive stores from here on. The
+ * rest needs no step: the store adds missing tables, and usage_walk counts what is uncounted. */
+int sys_upgrade(struct drive *d) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 8192};
+  const struct slice id = identity_encode(&d->identity, &w);
+  struct slice stored;
+  int err =
+      w.failed ? -ENOMEM : store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), &stored);
+  if (err == 0 && !slice_eq(stored, id)) err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_IDENTITY), id);
+  if (err < 0 || d->batch.incarnation.level >= DRIVE_LEVEL) return err;
+  /* Gateways of 0.1.0 left gaps in the heal queues, so a drive with rows compares them with its
+   * peers. A new drive only gets the record of its scrub. */
+  d->batch.incarnation.level = DRIVE_LEVEL;
+  return scrub_start(d, d->batch.counters.rows ? SCRUB_RUNS | SCRUB_HURRIES | SCRUB_OWED : 0);
 }
 
 int sys_put_u64(struct store_txn *txn, const char *name, uint64_t v) {

@@ -8,8 +8,7 @@
  * others. A reader adds up all three places.
  *
  * A drive without counters walks its rows once, some in each transaction. Meanwhile a change counts
- * only if the walk has passed its row. The walk waits for LEVEL_REPAIR, because until then a
- * release that does not count may open the drive. */
+ * only if the walk has passed its row. */
 #include "storage/protocol/usage.h"
 
 #include <errno.h>
@@ -186,7 +185,6 @@ void usage_walk(struct drive *d) {
   struct byte_writer record = {.max = 2 * WORK_CURSOR_BYTES_MAX};
   struct slice v;
   d->usage_rests = true;
-  if (d->batch.incarnation.level < LEVEL_REPAIR) return;
   int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
   if ((err == 0 ? v.len == 0 : err != ERR_NOT_FOUND) || drive_index_full_for_heal(d)) return;
   if (err == 0) put_bytes(&record, v);

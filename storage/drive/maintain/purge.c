@@ -147,7 +147,6 @@ static int survey_migrating(struct drive *d, const struct peer_request *req) {
 
 int drive_survey(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct survey_reply *survey = &reply->survey;
-  if (d->batch.incarnation.level < LEVEL_REPAIR) return 0;
   if (bucket_migrates(d->batch.txn, &req->bucket)) return survey_migrating(d, req);
   int err = floor_advance(d, &survey->floor);
   if (err < 0) return err;
@@ -165,7 +164,6 @@ int drive_purge(struct drive *d, const struct peer_request *req, struct peer_rep
     struct index_key k = purge_reminder_key(&req->bucket);
     return batch_del(d, STORE_PURGE, index_key_slice(&k));
   }
-  if (d->batch.incarnation.level < LEVEL_REPAIR) return ERR_INVALID;
   const struct version floor = req->purge.floor;
   int err = floor_raise(d, MUTANT(PURGE_LOW_FLOOR) ? &req->ver : &floor);
   if (err < 0) return err;

@@ -24,16 +24,6 @@ int drive_install(struct drive *d, const struct peer_request *req, struct peer_r
 
 /* ---- MAINTAIN ---- */
 
-/* Gateways of LEVEL_FIRST left gaps in the heal queues, so a drive with rows starts a scrub that
- * compares them with its peers. */
-static int level_raise(struct drive *d) {
-  if (d->batch.incarnation.level >= LEVEL_REPAIR) return 0;
-  d->batch.incarnation.level = LEVEL_REPAIR;
-  int err = drive_format_raise(d, LEVEL_REPAIR);
-  if (err < 0) return err;
-  return scrub_start(d, d->batch.counters.rows ? SCRUB_RUNS | SCRUB_HURRIES | SCRUB_OWED : 0);
-}
-
 static int chunks_set_aside(struct drive *d, enum store_table table) {
   struct index_key k = {0};
   struct slice v;
@@ -110,9 +100,9 @@ int drive_maintain(struct drive *d, const struct peer_request *req, struct peer_
   struct drive_incarnation *inc = &d->batch.incarnation;
   switch (req->maintain.op) {
     case MAINTAIN_LEVEL:
-      return level_raise(d);
+      return 0;
     case MAINTAIN_GC:
-      if (inc->vote_state != VOTE_STATE_VOTING || inc->level < LEVEL_REPAIR) return ERR_NO_VOTE;
+      if (inc->vote_state != VOTE_STATE_VOTING) return ERR_NO_VOTE;
       return gc_step(d, req->maintain.keeps_chunks, &reply->maintain);
     case MAINTAIN_WIPE:
       return rejoin_wipe(d);

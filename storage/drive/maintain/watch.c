@@ -17,8 +17,7 @@ static int journal_begin(struct drive *d, const struct peer_request *req, struct
   j->first = j->next = j->scan_len = 0;
   j->target = req->watch.filled_instance;
   j->tranche = epoch_tranche(req->epoch);
-  int err = drive_format_raise(d, LEVEL_HOLDERS); /* Older releases keep no journal. */
-  if (err == 0) err = journal_drop(d, &req->bucket);
+  const int err = journal_drop(d, &req->bucket);
   return err < 0 ? err : journal_put(d, j);
 }
 

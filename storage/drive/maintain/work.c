@@ -310,7 +310,6 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct drive_incarnation inc = incarnation_published(d);
   struct peer_state s = {
-      .level = inc.level,
       .vote_state = atomic_load(&d->lost_serial) ? VOTE_STATE_LOST : inc.vote_state,
       .full = drive_below_reserve(d),
       .index_full = drive_index_full(d),

@@ -255,12 +255,6 @@ static int accept_needless(struct drive *d, const struct peer_request *req, cons
   return drive_parts_unnamed(d, &ks->prefix, &ref, row, ks->killed ? PARTS_KILLED : PARTS_UNSURE);
 }
 
-static int accept_put_row(struct drive *d, const struct peer_request *req, const struct row *row,
-                          const struct index_key *row_key) {
-  int err = row->rule == RULE_FIRST_W ? 0 : drive_format_raise(d, LEVEL_HOLDERS);
-  return err < 0 ? err : batch_put(d, STORE_ROWS, index_key_slice(row_key), req->row);
-}
-
 /* Handles a row that the drive has: restores a chunk that has been lost, and takes a confirmation.
  * That is a new vote, which the list of a DELETING bucket has not counted. */
 static int accept_again(struct drive *d, const struct peer_request *req, const struct row *row,
@@ -271,7 +265,7 @@ static int accept_again(struct drive *d, const struct peer_request *req, const s
   int err = accept_chunk(d, req, row);
   if (err < 0 || !confirms || MUTANT(CONFIRM_FORGOTTEN)) return err;
   keys_row(&ks->prefix, &row->ver, &row_key);
-  err = accept_put_row(d, req, row, &row_key);
+  err = batch_put(d, STORE_ROWS, index_key_slice(&row_key), req->row);
   return err < 0 ? err : feed_vote(d, req, row);
 }
 
@@ -286,7 +280,7 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   if (err == 0 && !version_is_zero(&ks->newest)) err = purge_exhume(d, &ks->prefix);
   if (err < 0) return batch_break(d, err);
   keys_row(&ks->prefix, &row->ver, &row_key);
-  err = accept_put_row(d, req, row, &row_key);
+  err = batch_put(d, STORE_ROWS, index_key_slice(&row_key), req->row);
   if (err == 0 && !version_is_zero(&ks->newest)) err = aliases_add(d, &row_key, &ref, row);
   if (err == 0) err = damage_inherit(d, req, &ks->prefix, row);
   if (err < 0) return err;

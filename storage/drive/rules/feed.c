@@ -156,7 +156,7 @@ int feed_vote(struct drive *d, const struct peer_request *req, const struct row 
   struct feed_want want;
   if (row->note.len == 0 || feed_note_get(row->note, &note) < 0) return 0;
   const struct id128 id = feed_note_id(&note, row);
-  int err = drive_format_raise(d, LEVEL_HOLDERS);
+  int err = 0;
   while (err == 0 && feed_note_next(&note.wants, &want))
     err = entry_add(d, &want, &note, &id, entry_of(req, row));
   return err;
@@ -322,13 +322,11 @@ int feed_copy(struct drive *d, const struct peer_request *req) {
   struct feed_note note;
   struct feed_want want;
   struct row row;
-  int err = drive_format_raise(d, LEVEL_HOLDERS);
-  if (err < 0) return err;
   if (req->repair.missing == FEED_COPY_OF_GAP) {
     if (!consumer_is_valid(req->row)) return ERR_INVALID;
     return gap_note(d, req->row, &req->bucket, req->key, req->ver.hlc >> VERSION_HLC_SHIFT);
   }
-  err = row_decode(req->row, &req->bucket, req->key, &row);
+  int err = row_decode(req->row, &req->bucket, req->key, &row);
   if (err == 0) err = feed_note_get(row.note, &note);
   if (err != 0) return err;
   for (uint32_t i = 0; i <= req->repair.missing; i++)

@@ -176,7 +176,7 @@ struct store {
 
 struct store_txn {
   struct store *store;
-  bool may_log; /* The writer sets it if only releases that know the log open this index. */
+  bool may_log; /* Without it, the commit goes to the tree (logged.h). */
 };
 struct store_cursor {
   struct store *store;

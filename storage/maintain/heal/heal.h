@@ -11,7 +11,7 @@
 extern const struct task_type task_sync, task_heal, task_scrub, task_buckets;
 
 /* Starts the fiber that resolves the undecided rows of the local drives. One loop of each host has
- * it. It is not a task, because it must run at every level. `group` may be NULL. */
+ * it. `group` may be NULL. */
 _must_check_ int sweep_start(struct object_layer *o, struct fiber_group *group);
 
 /* The rest is for the files of this folder. */

@@ -149,9 +149,8 @@ static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   unsigned status = p->drives[s->former].status;
   if (s->sources[s->former] || status == PLACED_DESTROYED || MUTANT(FENCE_ON_R)) return true;
   /* Where Q chunks leave no spare, only the former drive can tell whether a write was chosen. */
-  const unsigned quorum = object_layer_quorum(s->o, pool);
-  return count + MUTANT(FENCE_WITH_NEWCOMER) >= quorum &&
-         (quorum > mp->d || status == PLACED_OUT || s->rejoins);
+  return count + MUTANT(FENCE_WITH_NEWCOMER) >= mp->q &&
+         (mp->q > mp->d || status == PLACED_OUT || s->rejoins);
 }
 
 static bool sync_is_covered(const struct sync *s) {
@@ -320,8 +319,7 @@ static _waits_ const char *sync_copy_page(struct sync *s) {
     struct drive_activity *activity = activity_of(w->local);
     s->pages += w->err == 0;
     activity->copied_pages = MAX(activity->copied_pages, s->pages);
-    /* An earlier release has no feed. */
-    if (w->err == 0 || (w->err == ERR_INVALID && w->req.work.list == WORK_FEED)) return nullptr;
+    if (w->err == 0) return nullptr;
     const bool transient = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
     *is_source = false;
     const char *why = sync_check_sources(s);
@@ -435,7 +433,7 @@ static void sync_read_poll(struct sync *s, const struct state_poll *c) {
 }
 
 static bool sync_must_rejoin(const struct peer_state *state) {
-  return state->vote_state != VOTE_STATE_VOTING || state->level < LEVEL_REPAIR;
+  return state->vote_state != VOTE_STATE_VOTING;
 }
 
 static bool sync_is_due(struct task *task, const struct peer_state *state) {
@@ -465,11 +463,7 @@ static _waits_ struct task_result sync_run(struct task *task, const struct peer_
                  env_now_ms(o->env) >= s->kept->scrub_again_ms;
   sync_read_poll(s, task->runner->poll);
 
-  const char *why;
-  if (state->level < LEVEL_REPAIR)
-    why = sync_maintain(s, 0, (struct maintain_request){.op = MAINTAIN_LEVEL});
-  else
-    why = s->rejoins ? sync_rejoin(s) : sync_arrive(s);
+  const char *why = s->rejoins ? sync_rejoin(s) : sync_arrive(s);
   if (why && !fiber_cancelled())
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "heal", "%s cannot copy %s yet: %s",
                 task->local->name,

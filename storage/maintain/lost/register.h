@@ -1,7 +1,7 @@
 /* register.h: finds and repairs what a loss of drives has done to a bucket's register.
  *
  * It may have gone back behind a move (docs/internals/instances.md), or name settings that no drive
- * has any more. What cannot be found out counts as sound. These checks need LEVEL_REPAIR. */
+ * has any more. What cannot be found out counts as sound. */
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_REGISTER_H
 #define KOFN_STORAGE_MAINTAIN_LOST_REGISTER_H
 

@@ -64,8 +64,8 @@ struct lost_scan {
   unsigned partitions_unread; /* none of their drives serves */
 };
 
-/* Scans one piece, and advances s->at. It needs LEVEL_REPAIR. The error is ERR_PEER_DOWN if a drive
- * has stopped answering. */
+/* Scans one piece, and advances s->at. The error is ERR_PEER_DOWN if a drive has stopped
+ * answering. */
 _waits_ int lost_scan_run(struct lost_scan *s);
 
 #endif

@@ -37,7 +37,7 @@ static bool key_is_stuck(struct undecided_key *k, const struct gather *g, unsign
   const uint32_t holders = c.acked | c.doubted;
   if (!holders || g->place.peers[slots_first(holders)]->drive != drive) return false;
   if (k->entry.age_ms >= OVERDUE_MS && version_cmp(&c.row.ver, &k->entry.ver) == 0) return true;
-  if (c.replies < object_layer_quorum(g->o, g->place.pool)) return true;
+  if (c.replies < g->o->map->pools[g->place.pool].q) return true;
   return row_has_data(&c.row) &&
          !codec_decodable(g->o->codecs[g->place.pool], c.healthy | (g->place.moving & holders));
 }

@@ -154,7 +154,7 @@ static _waits_ struct push_result migration_push(struct migration *mig,
     if (rd.calls[d].call.reply.err < 0) result.all = have[d] = false;
     result.outdated |= o->used[d] && rd.calls[d].call.reply.err == ERR_BUCKET_MOVING;
   }
-  result.quorum = placement_covered(placement, req.pool, have, object_layer_quorum(o, req.pool));
+  result.quorum = placement_covered(placement, req.pool, have, o->map->pools[req.pool].q);
   placement_free(placement);
   return result;
 }

@@ -95,7 +95,7 @@ static bool mirror_covers(const struct mirror *m, enum reader_state state) {
 static bool mirror_aim(struct mirror *m, const struct lap *lap) {
   const struct runner *r = m->walk.runner;
   struct mirror_drive *d = &m->drives[lap->drive];
-  bool any = false, keeps = object_layer_level(r->o) >= LEVEL_HOLDERS;
+  bool any = false, keeps = true;
   if (!state_poll_votes(r->poll, lap->drive) || (!lap->scans && d->state < READER_SCANNED))
     return false;
   for (unsigned part = 0; part < partition_count; part++) {

@@ -100,9 +100,7 @@ _waits_ struct key_report *key_inspect(struct object_layer *o, const struct buck
     if (s->err == 0)
       s->err =
           peer_rows_decode(slice_of(reply->body, reply->body_len), &in.place.bucket, key, &s->rows);
-    if (s->err != 0 || s->rows.count == 0 || !row_has_data(&s->rows.rows[0].row) ||
-        object_layer_level(o) < LEVEL_REPAIR)
-      continue;
+    if (s->err != 0 || s->rows.count == 0 || !row_has_data(&s->rows.rows[0].row)) continue;
     s->verify_err = ERR_CANCELLED; /* until slot_verify has run */
     in.newest[i] = &s->rows.rows[0];
     has_parts |= in.newest[i]->chosen && in.newest[i]->row.manifest_len > 0;

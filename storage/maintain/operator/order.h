@@ -1,4 +1,4 @@
-/* order.h: sends an operator's order to one drive, or to all. It needs LEVEL_REPAIR. */
+/* order.h: sends an operator's order to one drive, or to all. */
 #ifndef KOFN_STORAGE_MAINTAIN_OPERATOR_ORDER_H
 #define KOFN_STORAGE_MAINTAIN_OPERATOR_ORDER_H
 

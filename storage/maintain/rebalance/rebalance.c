@@ -173,7 +173,7 @@ static bool tranche_is_safe(const struct tranche *w, unsigned pool, unsigned par
                             unsigned former) {
   const struct state_poll *c = w->b->task.runner->poll;
   const struct map_pool *mp = &c->map->pools[pool];
-  const unsigned quorum = object_layer_quorum(c->o, pool);
+  const unsigned quorum = c->o->map->pools[pool].q;
   unsigned others = 0, written_off = 0;
   bool undecided = false;
   for (unsigned i = 0; i < mp->n; i++) {

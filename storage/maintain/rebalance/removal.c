@@ -65,7 +65,7 @@ static _waits_ int removal_find_in_feed(const struct removal *r, unsigned drive)
 }
 
 static _waits_ enum removal_verdict removal_judge_feed(struct removal *r) {
-  if (r->force || object_layer_level(r->poll->o) < LEVEL_HOLDERS) return REMOVAL_SAFE;
+  if (r->force) return REMOVAL_SAFE;
   for (unsigned d = 0; d < r->poll->map->drive_count; d++) {
     const int pool = state_poll_votes(r->poll, d) ? removal_find_in_feed(r, d) : -1;
     if (pool < 0) continue;

@@ -78,8 +78,7 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     const struct peer *peer = o->peers[d];
     if (peer->suspect && (peer->local || kind != POLL_PROBING)) continue;
-    if (peer->local || ((peer->up || o->used[d]) && object_layer_level(o) >= LEVEL_REPAIR))
-      poll_ask(c, d);
+    if (peer->local || peer->up || o->used[d]) poll_ask(c, d);
   }
   const bool shielded = fiber_shield(true);
   fiber_cond_wait(&c->answered, c->pending ? POLL_MS : 0);
@@ -94,7 +93,6 @@ _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_po
 /* ---- what the answers say ---- */
 
 const char *polled_drive_unknown(const struct polled_drive *d) {
-  if (d->state.level < LEVEL_REPAIR) return "not every host is known to be upgraded";
   if (d->state.scrub.flags & SCRUB_OWED) return "a drive is being compared with its peers";
   return d->undecided ? "a write is undecided" : nullptr;
 }

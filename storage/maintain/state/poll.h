@@ -43,8 +43,7 @@ enum state_poll_kind {
   POLL_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
 };
 
-/* Returns within two seconds, and ignores a cancellation. The caller closes the poll. Below
- * LEVEL_REPAIR it hears only the drives of this host. */
+/* Returns within two seconds, and ignores a cancellation. The caller closes the poll. */
 _waits_ struct state_poll *state_poll_take(struct object_layer *o, enum state_poll_kind kind);
 void state_poll_close(struct state_poll *c);
 static inline void state_poll_closep(struct state_poll **c) {

@@ -55,14 +55,13 @@ struct task *task_of(const struct local_drive *local, const struct task_type *ty
 }
 
 static bool task_may_run(const struct task *t, const struct peer_state *state) {
-  const bool votes = state->vote_state == VOTE_STATE_VOTING && state->level >= LEVEL_REPAIR;
   list_foreach(it, &t->local->tasks) {
     const struct task *other = container_of(it, struct task, link);
     const bool counts = other == t || (other->type->exclusive && t->type->exclusive);
     if (counts && (other->running || env_now_ms(t->runner->o->env) < other->rests_until_ms))
       return false;
   }
-  return votes || t->type->scope == TASK_OF_DRIVE;
+  return state->vote_state == VOTE_STATE_VOTING || t->type->scope == TASK_OF_DRIVE;
 }
 
 static const struct peer_state *task_drive_state(const struct task *t) {
@@ -161,8 +160,7 @@ static _waits_ void runner_main(void *arg) {
     runner_find_drives(r);
     runner_poll(r);
     /* After a wake, this poll may be older than the change that has caused it. */
-    if (!r->woken && !fiber_cancelled() && object_layer_level(r->o) >= LEVEL_REPAIR)
-      runner_start_tasks(r);
+    if (!r->woken && !fiber_cancelled()) runner_start_tasks(r);
   }
   fiber_join(&r->runs);
   env_timer_stop(r->o->env, &r->pace.timer);

@@ -229,7 +229,6 @@ void bucket_create_with(struct object_layer *o, struct slice name, unsigned pool
               location.len < sizeof info->location && pool < o->map->pool_count &&
               pool != MAP_POOL_SYSTEM;
   c->err = !fits ? ERR_INVALID : o->map->pools[pool].state == POOL_IN_USE ? 0 : ERR_UNAVAILABLE;
-  if (dialect != DIALECT_UNSET && object_layer_level(o) < LEVEL_DIALECTS) c->err = ERR_REFUSED;
   if (fits) {
     bucket_name_copy(info->name, name);
     if (owner.len) memcpy(info->owner, owner.data, owner.len);

@@ -21,10 +21,10 @@ _must_check_ int bucket_move_read(struct object_layer *o, struct slice name, buc
 _waits_ int await_bucket_move_read(struct object_layer *o, const char *name,
                                    struct bucket_row *ret_row);
 
-/* Orders the bucket into an open pool, at LEVEL_REPAIR. Its present pool cancels a move that still
- * copies, and an order that holds already succeeds. ERR_BUCKET_MOVING means that another move must
- * end first, and ERR_TOO_LARGE that the bucket has had INSTANCES_MAX of them. Besides those of a
- * read, the other errors are ERR_BUCKET_DELETING, ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
+/* Orders the bucket into an open pool. Its present pool cancels a move that still copies, and an
+ * order that holds already succeeds. ERR_BUCKET_MOVING means that another move must end first, and
+ * ERR_TOO_LARGE that the bucket has had INSTANCES_MAX of them. Besides those of a read, the other
+ * errors are ERR_BUCKET_DELETING, ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 _waits_ int bucket_move_order(struct object_layer *o, const char *name, unsigned pool,
                               struct bucket_row *ret_row);
 

@@ -210,8 +210,6 @@ void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_
                                     enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
                                     void *arg) {
   struct settings_change s = {{o, cb, arg}, edit, *bucket, dialect};
-  if (dialect != bucket->dialect && object_layer_level(o) < LEVEL_DIALECTS)
-    s.change.err = ERR_REFUSED;
   bucket_change_start(&s.change, sizeof s, settings_run);
 }
 

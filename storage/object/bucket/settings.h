@@ -35,8 +35,7 @@ typedef int (*bucket_settings_edit)(void *arg, struct slice document, struct byt
  * of `edit`. */
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
                             bucket_settings_edit edit, bucket_cb cb, void *arg);
-/* Also gives the bucket this dialect, in the same step. Below LEVEL_DIALECTS the error is
- * ERR_REFUSED. */
+/* Also gives the bucket this dialect, in the same step. */
 void bucket_settings_change_dialect(struct object_layer *o, const struct bucket_info *bucket,
                                     enum dialect dialect, bucket_settings_edit edit, bucket_cb cb,
                                     void *arg);

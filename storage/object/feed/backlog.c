@@ -53,10 +53,7 @@ static void count_gap(struct feed_scan *s, unsigned drive, const struct feed_gap
 
 static void count_done(struct feed_scan *s, int err) {
   struct backlog_count *b = container_of(s, struct backlog_count, scan);
-  if (object_layer_level(s->o) < LEVEL_HOLDERS)
-    err = 0;
-  else if (!s->covered)
-    err = ERR_UNAVAILABLE;
+  if (!s->covered) err = ERR_UNAVAILABLE;
   b->backlog.generation = s->generation;
   s->o->running--;
   b->cb(b->arg, err, &b->backlog);

@@ -69,7 +69,7 @@ struct feed_backlog {
   unsigned gaps;      /* buckets that are to be compared */
   uint64_t newest_ms; /* the latest time among those that feed_backlog_start has read */
   /* If two calls of feed_backlog_start give the same value, no drive has stored anything between
-   * them. It is 0, for unknown, while a drive is silent or runs a release up to 0.4.0. */
+   * them. It is 0, for unknown, while a drive is silent. */
   uint64_t generation;
 };
 bool feed_serves(const struct feed *f);

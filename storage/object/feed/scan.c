@@ -234,7 +234,7 @@ static bool scan_is_gentle(const struct feed_scan *s) {
 
 /* A serial only rises during a boot, and each boot has a random nonce, so a sum is enough. */
 static uint64_t scan_generation(const struct feed_scan *s) {
-  uint64_t sum = object_layer_level(s->o);
+  uint64_t sum = 0;
   for (unsigned i = 0; i < s->drive_count; i++) {
     if (!s->o->used[i]) continue;
     if (!s->drives[i].answers) return 0;
@@ -342,7 +342,6 @@ static void scan_ask(struct feed_scan *s) {
 
 int feed_scan_start(struct feed_scan *s) {
   struct object_layer *o = s->o;
-  const bool known = object_layer_level(o) >= LEVEL_HOLDERS; /* An older host would hang up. */
   s->drives = calloc(o->map->drive_count, sizeof *s->drives);
   if (!s->drives) return -ENOMEM;
   s->drive_count = o->map->drive_count;
@@ -358,10 +357,10 @@ int feed_scan_start(struct feed_scan *s) {
   s->gentle_until_ms = s->gentle ? env_now_ms(o->env) + GENTLE_MS_MAX : 0;
   for (unsigned i = 0; i < s->drive_count; i++) {
     s->drives[i].scan = s;
-    s->drives[i].answers = known && o->used[i] && o->peers[i]->up && !o->peers[i]->suspect;
+    s->drives[i].answers = o->used[i] && o->peers[i]->up && !o->peers[i]->suspect;
   }
   /* A drive that is only slow is asked too if the scan would fail without it. */
-  if (known && !scan_covers(s, MAP_POOL_SYSTEM, true))
+  if (!scan_covers(s, MAP_POOL_SYSTEM, true))
     for (unsigned i = 0; i < s->drive_count; i++)
       s->drives[i].answers = o->used[i] && o->peers[i]->up;
   scan_ask(s);

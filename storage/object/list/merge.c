@@ -203,7 +203,7 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
                                  .delimiter = list_copy(m->delimiter, args->delimiter),
                                  .versions = args->versions};
   unsigned share = (args->limit + 1) * pool->n / o->holders[m->pool].count + LIST_PAGE_SLACK;
-  m->query.no_client = origin_is_background() && object_layer_level(m->o) >= LEVEL_REPAIR;
+  m->query.no_client = origin_is_background();
   m->query.page_entries = MIN(share, PEER_LIST_ENTRIES_MAX);
   m->streams = calloc(o->holders[m->pool].count, sizeof *m->streams);
   m->replies = malloc(sizeof *m->replies); /* untouched pages cost nothing */

@@ -20,7 +20,7 @@ static int put_import_encode(struct object_put *put, uint8_t **ret_bytes, size_t
   struct row row = *put->args.import;
   if (row.kind != ROW_KILLED) row.profile = put->profile;
   memcpy(row.digests, put->code.digests, sizeof row.digests);
-  if (key_place_confirms(&put->place, &row)) row_confirm(&row);
+  if (row.kind != ROW_KILLED) row_confirm(&row);
   return row_encode(&row, nullptr, 0, &put->place.bucket, put->args.key, ret_bytes, ret_len);
 }
 
@@ -104,8 +104,8 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
   }
   if (put->args.kind == ROW_TOMB) row.etag = (struct slice){0};
   if (put->code.digested) memcpy(row.digests, put->code.digests, sizeof row.digests);
-  if (put->place.by_holders) put_name_holders(put, &row);
-  if (put->place.by_holders) row.note = slice_of(put->note.bytes, put->note.len);
+  put_name_holders(put, &row);
+  row.note = slice_of(put->note.bytes, put->note.len);
   if (put->code.key.digests.id[0]) {
     if (!put->args.upload.is_part) return put_encrypted_encode(put, row, ret_bytes, ret_len);
     if (put->state != PUT_START) return put_part_encode(put, row, ret_bytes, ret_len);

@@ -137,10 +137,9 @@ void put_promise_begin(struct object_put *put, enum put_state state) {
                                         .done = put_promised,
                                         .admits = true,
                                         .needs_all = put_needs_all(put)};
-  /* If the clock has been put back, the promise could fall below our row and would say nothing of
-   * it. A new proposal must also stand above the place that its op_id names. */
-  if (state == PUT_RECOVER && !MUTANT(RECOVER_BELOW))
-    put->promise.round.seen = put->accept.round.row.ver;
+  /* A promise below our row would say nothing of it. A new proposal must also stand above the place
+   * that its op_id names. */
+  if (state == PUT_RECOVER) put->promise.round.seen = put->accept.round.row.ver;
   if (put->name.given) version_raise(&put->promise.round.seen, &put->name.ver);
   promise_start(&put->promise.round, put->promise.rounds++);
 }
@@ -194,7 +193,7 @@ static bool put_base_is_on_w(const struct object_put *put) {
   const struct classification *base = &put->promise.round.base;
   const struct accept *a = &put->accept.round;
   uint32_t acked = base->acked | (version_cmp(&a->row.ver, &base->row.ver) == 0 ? a->acked : 0);
-  return put->place.w == key_place_quorum(&put->place) || slots_count(acked) >= put->place.w;
+  return put->place.w == put->place.q || slots_count(acked) >= put->place.w;
 }
 
 /* An undetermined base becomes chosen only at the promised version. */

@@ -46,34 +46,6 @@ static void put_count(struct object_put *put, int err) {
   }
 }
 
-static void put_announced(void *arg, int err) {
-  struct object_put *put = arg;
-  if (err < 0) put->result.err = ERR_UNKNOWN_OUTCOME;
-  put->args.cb(put->args.arg, &put->result);
-  put_unref_advance(put);
-}
-
-/* Returns true if the answer has to wait, because no drive has taken the note. */
-static bool put_announce(struct object_put *put) {
-  struct object_put_result *r = &put->result;
-  if (!put->note.len || put->place.by_holders || !put->o->announce) return false;
-  if (r->err != 0 && r->err != ERR_DONE) return false;
-  struct row row = put->accept.round.row; /* A complete that was repeated has none. */
-  row.kind = put->args.kind;
-  row.keep = r->keep;
-  row.op_id = r->op_id;
-  row.size = r->size;
-  row.etag = slice_str(r->etag);
-  feed_note_time(put->note.bytes, env_date_ms(put->env));
-  row.note = slice_of(put->note.bytes, put->note.len);
-  bool waits = put->o->announce(put->o, put->args.key, &row, put_announced, put) == 0;
-  if (waits)
-    put_ref(put);
-  else
-    r->err = ERR_UNKNOWN_OUTCOME;
-  return waits;
-}
-
 void put_answer(struct object_put *put, int err) {
   if (MUTANT(UNKNOWN_IS_NOTHING) && err == ERR_UNKNOWN_OUTCOME) err = ERR_UNAVAILABLE;
   put->state = PUT_DONE;
@@ -97,7 +69,7 @@ void put_report(struct object_put *put, int err) {
   if (!put->args.import) put_count(put, err);
   put->args.body = nullptr; /* the caller's again, like the attributes */
   put->args.attrs = nullptr;
-  if (!put_announce(put)) put->args.cb(put->args.arg, r);
+  put->args.cb(put->args.arg, r);
 }
 
 static void put_timer(struct env_timer *t) {

@@ -145,7 +145,7 @@ void accept_cancel(struct accept *a, uint32_t slots) {
 
 static bool accept_is_enough(const struct accept *a, uint32_t acked, uint32_t confirmed) {
   const struct key_place *place = a->place;
-  if (a->row.kind == ROW_KILLED) return slots_count(acked) >= key_place_quorum(place);
+  if (a->row.kind == ROW_KILLED) return slots_count(acked) >= place->q;
   if (a->row.rule == RULE_FIRST_W) return slots_count(acked) >= place->w_first;
   if (a->row.rule == RULE_CONFIRMED || MUTANT(ACK_AT_W)) return slots_count(acked) >= place->q;
   return !(a->row.holders & ~acked) || slots_count(confirmed) >= place->q;
@@ -181,6 +181,5 @@ void accept_commit(struct accept *a, uint32_t missing) {
   a->committed |= to;
   latch_release_with(TAKE(a->latch), &commit, to);
   (void)oneway_send(a->o, a->place, a->key, &commit, to, nullptr, nullptr);
-  if (object_layer_level(a->o) >= LEVEL_REPAIR)
-    (void)oneway_send(a->o, a->place, a->key, &healed, stale, nullptr, nullptr);
+  (void)oneway_send(a->o, a->place, a->key, &healed, stale, nullptr, nullptr);
 }

@@ -33,8 +33,7 @@ struct object_amend {
   bool maybe; /* a drive may have accepted */
   object_amend_cb cb;
   void *arg;
-  uint8_t *unheard; /* the proposed row, if no drive takes notes yet */
-  size_t unheard_len, note_len;
+  size_t note_len;
   uint8_t note[] _counted_by_(note_len);
 };
 
@@ -50,29 +49,14 @@ static void amend_end(struct object_amend *a, int err) {
   promise_close(&a->promise);
   a->o->running--;
   attr_set_free(&a->attrs);
-  free(a->unheard);
   free(a);
   cb(arg, err);
-}
-
-static void amend_announced(void *arg, int err) {
-  amend_end(arg, err);
-}
-
-static void amend_announce(struct object_amend *a) {
-  struct row row;
-  int err = row_decode(slice_of(a->unheard, a->unheard_len), &a->place.bucket, amend_key(a), &row);
-  row.note = slice_of(a->note, a->note_len);
-  if (err == 0) err = a->o->announce(a->o, amend_key(a), &row, amend_announced, a);
-  if (err < 0) amend_end(a, err);
 }
 
 static void amend_settled(void *arg, int err) {
   struct object_amend *a = arg;
   if (err == ERR_PROMISED && a->rounds < OBJECT_RESOLVE_TRIES)
     promise_start(&a->promise, a->rounds++);
-  else if (err == 0 && a->unheard)
-    amend_announce(a);
   else
     amend_end(a, err == ERR_PROMISED ? ERR_CONFLICT : err);
 }
@@ -113,18 +97,13 @@ static int amend_propose(struct object_amend *a) {
     feed_note_stamp(a->note, &stamp);
     feed_note_time(a->note, env_date_ms(a->o->env));
   }
-  row.note = slice_of(a->note, a->place.by_holders ? a->note_len : 0);
+  row.note = slice_of(a->note, a->note_len);
   int err = amend_encode(a, &row, &bytes, &len);
   if (err < 0) return err;
   err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
   if (err == 0)
     err = settle_start_write(a->o, &a->place, amend_key(a), &row, &a->promise.ver, base->healthy,
                              amend_settled, a);
-  if (a->note_len && !a->place.by_holders && a->o->announce) {
-    free(a->unheard);
-    a->unheard = TAKE(bytes);
-    a->unheard_len = len;
-  }
   free(bytes);
   if (err == 0) a->maybe = true;
   a->proposed = a->promise.ver;

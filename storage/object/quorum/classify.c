@@ -109,7 +109,7 @@ static uint32_t find_marks(const struct walk *w, const struct id128 *op_id, bool
     slots |= 1u << s;
     *ret_sure = *ret_sure || killed.chosen;
   }
-  if (slots_count(slots) >= key_place_quorum(place) || MUTANT(KILL_UNTOLD)) *ret_sure = true;
+  if (slots_count(slots) >= place->q || MUTANT(KILL_UNTOLD)) *ret_sure = true;
   if (id128_eq(op_id, &replies->settled_mark)) *ret_sure = true;
   return slots;
 }

@@ -247,7 +247,7 @@ bool gather_forward_answers(const struct gather *g, const struct classification 
 }
 
 bool gather_awaits_chunks(const struct gather *g, const struct classification *c) {
-  return g->pending && c->replies < key_place_quorum(&g->place) && row_has_data(&c->row) &&
+  return g->pending && c->replies < g->place.q && row_has_data(&c->row) &&
          !object_layer_decodable(g->o, &g->place, c->healthy);
 }
 

@@ -88,8 +88,9 @@ static void kill_look(struct object_kill *k) {
   if (gather_start(k->o, &args, &k->look) < 0) kill_end(k);
 }
 
-static void kill_announced(void *arg, int err) {
+static void kill_marked(void *arg, int err) {
   struct object_kill *k = arg;
+  latch_free(TAKE(k->latch));
   k->result.err = err < 0 ? ERR_UNKNOWN_OUTCOME : k->absent ? ERR_NO_SUCH_VERSION : 0;
   if (k->result.err < 0)
     kill_end(k);
@@ -97,26 +98,11 @@ static void kill_announced(void *arg, int err) {
     kill_look(k);
 }
 
-static void kill_marked(void *arg, int err) {
-  struct object_kill *k = arg;
-  latch_free(TAKE(k->latch));
-  if (err == 0 && k->note_len && !k->place.by_holders && k->o->announce) {
-    k->mark.note = slice_of(k->note, k->note_len);
-    err = k->o->announce(k->o, kill_key(k), &k->mark, kill_announced, k);
-    if (err == 0) return;
-  }
-  kill_announced(k, err);
-}
-
 /* Without the latch, a mark could fail a writer that proposes this version again. */
 static void kill_mark(void *arg) {
   struct object_kill *k = arg;
   if (!latch_take(k->latch, kill_mark, k)) return;
-  if (k->absent && !k->place.by_holders) {
-    kill_marked(k, 0);
-    return;
-  }
-  k->mark.note = slice_of(k->note, k->place.by_holders ? k->note_len : 0);
+  k->mark.note = slice_of(k->note, k->note_len);
   if (settle_start_write(k->o, &k->place, kill_key(k), &k->mark, &k->mark.ver, 0, kill_marked, k) ==
       0)
     return;

@@ -256,8 +256,7 @@ static void latch_timer(struct env_timer *t) {
 
 struct latch *latch_new(struct object_layer *o, const struct key_place *place, struct slice key,
                         enum latch_mode mode) {
-  /* Below this level, a host may run a release that reads the request differently. */
-  if (!o->latches || object_layer_level(o) < LEVEL_VERSION_CLOCK) return nullptr;
+  if (!o->latches) return nullptr;
   if (mode == LATCH_SHARED && MUTANT(LATCH_NOT_SHARED)) return nullptr;
   /* An exclusive latch meets every other one on some drive. */
   INVARIANT(place->q + place->r > place->n);

@@ -94,7 +94,7 @@ static void promise_step(void *arg, struct gather *g) {
 #else
   const struct key_replies *replies = g->replies;
 #endif
-  unsigned need = MAX(key_place_quorum(p->place), p->admits ? p->place->w : 0);
+  unsigned need = MAX(p->place->q, p->admits ? p->place->w : 0);
   if (p->needs_all) need = p->place->n;
   /* After a refusal, a higher promise is a better hope than a drive that has fallen silent. */
   if (granted + slots_count(g->nacked ? gather_expects(g) : g->pending) < need) {

@@ -55,7 +55,7 @@ bool object_is_inline(const struct object_layer *o, const struct stripe_geometry
 
 bool object_is_appended(const struct object_layer *o, const struct stripe_geometry *g) {
   return g->stripe_count <= PEER_UNITS_MAX && stripe_chunk_len_max(g) <= o->append_max_bytes &&
-         !object_is_inline(o, g) && object_layer_level(o) >= LEVEL_REPAIR;
+         !object_is_inline(o, g);
 }
 
 static void rebuild_window_put(struct rebuild *rb) {

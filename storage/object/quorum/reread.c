@@ -19,7 +19,7 @@ void reread_note(struct reread *r, const struct object_layer *o, const struct ke
   if (next || version_is_zero(&r->seen)) r->began_ms = r->changed_ms = now;
   if (version_cmp(&c->seen, &r->seen) > 0) r->changed_ms = now;
   version_raise(&r->seen, &c->seen);
-  r->allowed = c->replies >= key_place_quorum(place) && now < r->changed_ms + REREAD_QUIET_MS &&
+  r->allowed = c->replies >= place->q && now < r->changed_ms + REREAD_QUIET_MS &&
                now < r->began_ms + o->peer_timeout_ms;
 }
 

@@ -193,7 +193,7 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
   struct row at = *args.row;
   if (at.kind != ROW_KILLED) at.ver = *args.ver;
   bool roll_forward = version_cmp(&args.row->ver, &at.ver) == 0;
-  if (key_place_confirms(place, &at)) {
+  if (at.kind != ROW_KILLED) {
     /* No holder could disprove a confirmed row any more, so it must not lack chunks. */
     if (roll_forward && at.rule != RULE_CONFIRMED && row_has_data(&at) &&
         !object_layer_decodable(o, place, args.healthy) && !MUTANT(CONFIRM_BLIND))
@@ -252,7 +252,7 @@ int settle_start_write(struct object_layer *o, const struct key_place *place, st
 
 int settle_start_forward(struct object_layer *o, const struct key_place *place, struct slice key,
                          const struct classification *c, settle_cb cb, void *arg) {
-  bool confirms = key_place_confirms(place, &c->row) && !MUTANT(HELD_IS_CONFIRMED);
+  bool confirms = c->row.kind != ROW_KILLED && !MUTANT(HELD_IS_CONFIRMED);
   uint32_t acked = confirms ? c->confirmed : c->acked;
   /* One of many marks goes to its holders too, because that flushes the previous mark's COMMIT. */
   if (c->row.kind == ROW_KILLED && c->buried >= PEER_KILLED_MAX) acked = 0;
@@ -278,5 +278,5 @@ uint64_t settle_patience_ms(const struct object_layer *o, const struct key_place
                             const struct classification *c) {
   bool bare = c->row.rule == RULE_HOLDERS && !MUTANT(CONFIRM_HASTY) &&
               !object_layer_has_spare(o, place, slots_count(c->healthy));
-  return bare || c->replies < key_place_quorum(place) ? OBJECT_SUSPECT_MS : OBJECT_UNDETERMINED_MS;
+  return bare || c->replies < place->q ? OBJECT_SUSPECT_MS : OBJECT_UNDETERMINED_MS;
 }

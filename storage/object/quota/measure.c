@@ -223,7 +223,7 @@ static void group_begin(struct env_timer *t) {
   m->group.pool = pool;
   m->group.layout = o->placement->number;
   m->group.exact = true;
-  if (object_layer_level(o) >= LEVEL_REPAIR && pool < o->map->pool_count) m->poll = poll_new(m, 0);
+  if (pool < o->map->pool_count) m->poll = poll_new(m, 0);
   for (unsigned i = 0; m->poll && i < o->holders[pool].count; i++) {
     const struct peer *peer = o->peers[o->holders[pool].drives[i]];
     m->poll->drives[peer->drive].asked = (peer->up || peer->local) && !peer->suspect;

@@ -196,7 +196,6 @@ static int allowance_ask(struct allowances *all, const struct bucket_info *bucke
                          struct allowance **allowance) {
   struct quota *q = container_of(all, struct quota, allowances);
   struct allowance *a = *allowance;
-  if (object_layer_level(q->o) < LEVEL_REPAIR) return 1;
   if (a && (a->err < 0 || list_linked(&a->link))) return a->err;
   if (!a || (!a->of_bucket.account && !a->of_owner.account)) {
     int opened = allowance_open(q, bucket, wake, allowance);

@@ -309,7 +309,7 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
   if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
   if (err == 0 && complete_has_conditions(c))
     err = attr_set_add(&c->name.attrs, UPLOAD_IF, SLICE_LIT("1"));
-  if (err == 0 && c->note.len && object_layer_level(c->o) >= LEVEL_HOLDERS)
+  if (err == 0 && c->note.len)
     err = attr_set_add(&c->name.attrs, UPLOAD_NOTE, slice_of(c->note.data, c->note.len));
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,

@@ -5,8 +5,7 @@
 
 #include "config/base/bytes.h"
 
-/* The first cursor is this byte, and all later ones have this bit in their first byte. Releases up
- * to 0.4.0 start their scrub again when they find such a cursor. */
+/* The first cursor is this byte, and all later ones have this bit in their first byte. */
 #define WORK_CURSOR_DISK_ORDER 0x80u
 /* This byte and a position stand for the check of the index. 0.5.0 goes on with the rows. */
 constexpr uint8_t WORK_CURSOR_INDEX = 0xc0;

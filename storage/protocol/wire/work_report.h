@@ -26,7 +26,7 @@ struct scrub_report {
 };
 
 struct work_report {
-  bool heard; /* Hosts up to 0.4.0 send none. */
+  bool heard;
   struct work_stall {
     uint64_t ms; /* since the work was due and last advanced */
     char cause[WORK_WORDS_BYTES_MAX];

@@ -326,6 +326,7 @@ Test(fault, a_burst_leaves_what_deletes_need) {
  * then, and nothing is wrong with the disk. */
 Test(fault, a_map_that_is_full_at_the_commit_fails_the_batch_only) {
   struct bed_object o;
+  bed_gc(&bed); /* ends the walk that counts the usage */
   bed_object(&o, "k", ROW_PUT, 10, 200000, 1, 1);
   cr_assert_eq(bed_stage(&bed, &o), 0);
   struct peer_request req = bed_accept_request(&o);
@@ -370,10 +371,24 @@ Test(fault, a_read_error_under_the_map_fails_the_drive_only) {
   bed_object_free(&o);
 }
 
+/* Leaves a superseded row and its successor in the tree, so that a batch has pages to read. */
+static void fill_tree(void) {
+  struct bed_object o;
+  for (unsigned ver = 1; ver <= 2; ver++) {
+    bed_object(&o, "k", ROW_PUT, ver, 100, 10 + ver, 10 + ver);
+    cr_assert_eq(bed_accept(&bed, &o).err, 0);
+    bed_object_free(&o);
+  }
+  bed_commit(&bed, "k", 2, 0);
+  bed_reopen(&bed);
+}
+
 Test(fault, a_read_error_in_a_batch_fails_the_drive_only) {
   char path[128];
   struct bed_object o;
+  fill_tree();
   bed_object(&o, "k", ROW_PUT, 10, 100, 1, 1);
+  bed.drive->drops_waiting = false;
   cr_assert_eq(drive_batch_begin(bed.drive), 0);
   snprintf(path, sizeof path, "%s/index/data.mdb", bed.path);
   cr_assert_eq(truncate(path, 0), 0);
@@ -389,6 +404,7 @@ Test(fault, a_read_error_in_a_batch_fails_the_drive_only) {
 Test(fault, a_read_error_as_a_batch_begins_fails_the_drive_only) {
   char path[128];
   snprintf(path, sizeof path, "%s/index/data.mdb", bed.path);
+  fill_tree();
   bed.drive->drops_waiting = true;
   cr_assert_eq(truncate(path, 8192), 0); /* the two meta pages are left */
   cr_assert_eq(drive_batch_begin(bed.drive), ERR_DRIVE_FAILED);

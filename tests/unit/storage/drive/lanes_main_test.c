@@ -405,7 +405,6 @@ static void stage_on_hard_disk(struct bed *b, struct bed_object *objects, unsign
   b->opt.rotational = CONFIG_ON;
   b->opt.now_ms = nullptr;
   bed_reopen(b);
-  b->drive->published.level = b->drive->incarnation.level = LEVEL_REPAIR;
   for (unsigned i = 0; i < count; i++) {
     bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, BIG_BYTES, 1 + i, 1 + i);
     BED_CHECK(bed_stage(b, &objects[i]) == 0);

@@ -70,7 +70,6 @@ static void gateway_open(struct fake_cluster *c, struct object_layer *o) {
   memset(o, 0, sizeof *o);
   o->env = &c->bed->env;
   o->map = c->map;
-  o->level = &c->level;
   o->placement = c->placement;
   for (unsigned i = 0; i < c->drive_count; i++) o->peers[i] = &c->drives[i].peer;
   o->inline_max_bytes = 16384;
@@ -87,7 +86,6 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
   FAKE_CHECK(c);
   c->bed = bed;
   c->host_count = hosts;
-  c->level = LEVEL_NEWEST;
   c->trace = calloc(FAKE_TRACE_MAX, sizeof *c->trace);
   FAKE_CHECK(c->trace);
   config_make(&c->config, hosts, drives_per_host, k, m, technique, unit);
@@ -101,7 +99,6 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
   for (unsigned i = 0; i < c->drive_count; i++) {
     struct fake_peer *p = &c->drives[i];
     fake_drive_open(&p->drive, bed, i);
-    p->drive.level = &c->level;
     p->latches = LATCHES_EMPTY;
     p->bed = bed;
     p->cluster = c;

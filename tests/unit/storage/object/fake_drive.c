@@ -7,7 +7,6 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/protocol/feed/entry.h"
-#include "storage/protocol/level.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/fake_drive_pages.h"
 
@@ -180,18 +179,6 @@ static bool bucket_refuses(struct fake_drive *d, const struct id128 *bucket) {
   return false;
 }
 
-static bool too_far_ahead(struct fake_drive *d, const struct version *ver) {
-  if (*d->level >= LEVEL_VERSION_CLOCK) return ver->hlc > VERSION_HLC_MAX;
-  uint64_t wall = env_wall_ms(&d->bed->env);
-  list_foreach(it, &d->keys) {
-    struct fake_key *k = container_of(it, struct fake_key, link);
-    if (list_empty(&k->rows)) continue;
-    struct fake_row *row = container_of(k->rows.next, struct fake_row, link);
-    wall = MAX(wall, row->ver.hlc >> VERSION_HLC_SHIFT);
-  }
-  return (ver->hlc >> VERSION_HLC_SHIFT) > wall + VERSION_FUTURE_MS_MAX;
-}
-
 static void serve_stage(struct fake_drive *d, const struct peer_request *req,
                         struct peer_reply *reply) {
   struct fake_blob *b = blob_find(d, &req->chunk.data_id, false);
@@ -304,7 +291,7 @@ static int accept_check(struct fake_drive *d, const struct peer_request *req, co
     refuse(reply, ERR_PROMISED, &high);
     return ERR_PROMISED;
   }
-  if (too_far_ahead(d, &row->ver)) return ERR_CLOCK;
+  if (row->ver.hlc > VERSION_HLC_MAX) return ERR_CLOCK;
   if (k) {
     list_foreach(it, &k->rows) {
       struct fake_row *r = container_of(it, struct fake_row, link);
@@ -349,7 +336,7 @@ static void serve_promise(struct fake_drive *d, const struct peer_request *req,
     refuse(reply, ERR_FLOOR, &floor);
     return;
   }
-  if (too_far_ahead(d, &req->ver)) {
+  if (req->ver.hlc > VERSION_HLC_MAX) {
     reply->err = ERR_CLOCK;
     return;
   }

@@ -69,7 +69,6 @@ struct fake_heal {
 struct fake_drive {
   struct fake_bed *bed;
   unsigned index;
-  const unsigned *level; /* of its cluster */
   uint32_t epoch;
   uint64_t inline_max_bytes;
   bool full; /* refuses new data: ERR_NO_SPACE */

@@ -21,7 +21,7 @@ static void teardown(void) {
   fake_bed_close(&bed);
 }
 
-static void check_order(void) {
+Test(mint, a_version_is_above_those_of_the_other_loops, .init = setup, .fini = teardown) {
   uint64_t last = 0;
   for (unsigned i = 0; i < 9; i++) {
     const uint64_t hlc = object_layer_mint(loops[i % 3 == 0], nullptr).hlc;
@@ -29,14 +29,4 @@ static void check_order(void) {
     cr_assert_eq(hlc >> VERSION_HLC_SHIFT, env_wall_ms(&bed.env));
     last = hlc;
   }
-}
-
-Test(mint, a_version_is_above_those_of_the_other_loops, .init = setup, .fini = teardown) {
-  check_order();
-}
-
-Test(mint, below_the_version_clock_a_leap_is_forgotten, .init = setup, .fini = teardown) {
-  cluster->level = LEVEL_VERSION_CLOCK - 1;
-  host_hlc = (env_wall_ms(&bed.env) + 3600000) << VERSION_HLC_SHIFT;
-  check_order();
 }

@@ -33,7 +33,6 @@ static void setup(void) {
   for (unsigned i = 0; i < OBJECTS; i++)
     bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, 40000, 1 + i, 1 + i);
   bed_start(&bed);
-  bed.drive->published.level = bed.drive->incarnation.level = LEVEL_REPAIR;
   bed.drive->store->rotates = true;
   real = bed.drive->store->ops;
   ops = *real;

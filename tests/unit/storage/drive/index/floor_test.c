@@ -9,7 +9,6 @@
 #define YEAR_MS (365 * 86400000ull)
 
 static struct bed bed;
-static unsigned level = LEVEL_NEWEST;
 static _Atomic uint64_t monotonic_ms = 1000000;
 
 static uint64_t monotonic(void) {
@@ -21,7 +20,6 @@ static void setup(void) {
   bed_start(&bed);
   bed.opt.now_ms = monotonic;
   bed.opt.purge_after_ms = PURGE_AFTER_MS;
-  bed.opt.level = &level;
   bed_reopen(&bed);
 }
 static void teardown(void) {
@@ -77,15 +75,6 @@ Test(floors, it_keeps_its_distance_under_steady_writes) {
   }
 }
 
-Test(floors, below_its_level_it_stays_behind_the_wall_clock) {
-  cr_assert_eq(promise(YEAR_MS), 0);
-  level = LEVEL_HOLDERS;
-  monotonic_ms += PURGE_AFTER_MS;
-  cr_assert(!floor_covers(0));
-  level = LEVEL_VERSION_CLOCK;
-  cr_assert(floor_covers(YEAR_MS));
-}
-
 Test(floors, only_a_version_above_the_limit_is_refused) {
   const uint64_t last = (VERSION_HLC_MAX >> VERSION_HLC_SHIFT) - BED_NOW_MS;
   cr_assert_eq(promise(last + 1), ERR_CLOCK);
@@ -117,8 +106,6 @@ static bool asks_for_gc(void) {
 /* The drive takes over a slot with an unreadable row, whose write may still be under way. */
 Test(floors, an_early_floor_does_not_make_a_row_old) {
   struct peer_request blank = bed_request(PEER_REPAIR, "k"), steer = {.verb = PEER_MAINTAIN};
-  steer.maintain.op = MAINTAIN_LEVEL;
-  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
   blank.repair.op = REPAIR_BLANK;
   blank.ver = bed_ver(5);
   blank.epoch = steer.epoch = epoch_in_tranche(PLACEMENT_EPOCH_FIRST, 1);
@@ -147,10 +134,8 @@ static int count_cursor(struct store_txn *txn, enum store_table table, struct st
 
 Test(floors, an_idle_drive_reads_its_promises_again_only_when_the_floor_rises) {
   static struct store_ops ops;
-  struct peer_request steer = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
-  cr_assert_eq(bed_apply(&bed, &steer).err, 0);
+  struct peer_request steer = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_GC};
   cr_assert_eq(promise(5), 0);
-  steer.maintain.op = MAINTAIN_GC;
   cr_assert_eq(bed_apply(&bed, &steer).err, 0);
   real_ops = bed.drive->store->ops;
   ops = *real_ops;

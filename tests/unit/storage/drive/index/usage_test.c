@@ -1,4 +1,4 @@
-/* usage_test.c: a drive of the first level counts its rows in steps, while they change. */
+/* usage_test.c: a drive without counters counts its rows in steps, while they change. */
 #include "storage/protocol/usage.h"
 
 #include <criterion/criterion.h>
@@ -57,7 +57,6 @@ static bool counted(struct usage ret[2]) {
 }
 
 static void setup(void) {
-  struct peer_request level = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
   struct usage unused[2];
   atomic_store(&bed_now_ms, BED_NOW_MS);
   bed_start(&bed);
@@ -65,7 +64,10 @@ static void setup(void) {
   for (unsigned i = 0; i < KEYS; i++) key_write(i, 1 + i);
   cr_assert_eq(drive_batch_commit(bed.drive), 0);
   bed_gc(&bed);
-  cr_assert_eq(bed_apply(&bed, &level).err, 0);
+  cr_assert_eq(drive_batch_begin(bed.drive), 0);
+  cr_assert_eq(usage_forget(bed.drive), 0);
+  key_write(0, 1); /* A batch with a request walks only a few rows. */
+  cr_assert_eq(drive_batch_commit(bed.drive), 0);
   cr_assert(!counted(unused));
 }
 

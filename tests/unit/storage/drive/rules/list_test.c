@@ -17,11 +17,17 @@ static void teardown(void) {
 }
 TestSuite(list, .init = setup, .fini = teardown);
 
+/* A tombstone is a delete marker here, because a list does not show a buried one. */
 static void put(const char *key, unsigned kind, uint64_t ver, bool chosen) {
   static unsigned op;
   struct bed_object o;
   op++;
   bed_object(&o, key, kind, ver, 0, op, 0);
+  if (kind == ROW_TOMB) {
+    o.row.keep = o.row.marker = true;
+    free(o.bytes);
+    cr_assert_eq(row_encode(&o.row, nullptr, 0, &o.bucket, slice_str(key), &o.bytes, &o.len), 0);
+  }
   cr_assert_eq(bed_accept(&bed, &o).err, 0);
   if (chosen) bed_commit(&bed, key, ver, 0);
   bed_object_free(&o);

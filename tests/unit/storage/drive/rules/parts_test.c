@@ -204,8 +204,6 @@ static uint64_t bytes_counted(void) {
 
 Test(parts, they_take_no_quota_while_they_wait_to_be_dropped) {
   const uint64_t bytes = UINT64_C(70) * SIZE;
-  struct peer_request level = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
-  cr_assert_eq(bed_apply(&bed, &level).err, 0);
   put_parts(70);
   choose_object(ROW_PUT, 2, 2);
   choose_object(ROW_PUT, 3, 2);

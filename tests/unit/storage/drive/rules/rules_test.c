@@ -179,22 +179,6 @@ Test(rules, another_epoch_is_refused) {
   bed_object_free(&o);
 }
 
-Test(rules, a_clock_far_ahead_is_refused_at_level_3) {
-  static const unsigned level = LEVEL_HOLDERS;
-  bed.opt.level = &level;
-  bed_reopen(&bed);
-  struct peer_reply reply = accept_put("k", VERSION_FUTURE_MS_MAX + 1, 100, 1, 1);
-  cr_assert_eq(reply.err, ERR_CLOCK);
-  cr_assert_eq(bed_promise(&bed, "k", VERSION_FUTURE_MS_MAX + 1).err, ERR_CLOCK);
-  cr_assert_eq(accept_put("k", VERSION_FUTURE_MS_MAX, 100, 1, 1).err, 0);
-  /* Own clock behind: what is stored counts as a clock, also after a restart. */
-  bed_leap_ms = -3600000;
-  cr_assert_eq(accept_put("l", 2 * VERSION_FUTURE_MS_MAX, 100, 2, 2).err, 0);
-  bed_reopen(&bed);
-  cr_assert_eq(accept_put("l", 3 * VERSION_FUTURE_MS_MAX, 100, 3, 3).err, 0);
-  cr_assert_eq(accept_put("l", 4 * VERSION_FUTURE_MS_MAX + 1, 100, 4, 4).err, ERR_CLOCK);
-}
-
 Test(rules, a_chosen_higher_row_supersedes) {
   cr_assert_eq(accept_put("k", 20, 100, 1, 1).err, 0);
   struct peer_reply reply = accept_put("k", 10, 100, 2, 2);

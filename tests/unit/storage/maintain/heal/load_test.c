@@ -131,10 +131,9 @@ static struct row row_of(uint64_t object) {
 }
 
 static void reply_state(const struct model *d, struct byte_writer *w) {
-  peer_state_put(w, &(struct peer_state){.level = LEVEL_NEWEST,
-                                         .undecided_ms = UINT64_MAX,
-                                         .bandwidth = BANDWIDTH_UNSET,
-                                         .client_ms = d->client_ms});
+  peer_state_put(
+      w, &(struct peer_state){
+             .undecided_ms = UINT64_MAX, .bandwidth = BANDWIDTH_UNSET, .client_ms = d->client_ms});
   struct heal_tally t = {(uint16_t)place.partition, (uint8_t)place.pool, true, .missing = 1};
   t.count = d == drives ? counts[LACKS_CHUNK] : objects - counts[HEALED];
   if (t.count) heal_tally_put(w, &t);

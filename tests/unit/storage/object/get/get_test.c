@@ -228,7 +228,7 @@ struct crash {
   int err;
   bool newer; /* what is read, where err is 0 */
   bool settled;
-  uint32_t holders; /* 0: the row is of level 2, and needs five drives */
+  uint32_t holders; /* 0: the row has RULE_FIRST_W, and needs five drives */
 };
 static const struct crash crashes[] = {
     {0x07, 0x00, 0x30, 0, false, false, 0x3f}, /* C1: a survivor lacks it */

@@ -354,31 +354,6 @@ Test(put_fault, refused_in_part_and_undetermined_is_settled) {
   }
 }
 
-static void clock_is_put_right(struct fake_cluster *c, struct fake_peer *p,
-                               const struct peer_request *req) {
-  if (req->verb == PEER_ACCEPT && p == bed_slot(c, KEY, 1)) c->bed->wall_skew_ms = 0;
-}
-
-/* One drive took the row that a clock an hour ahead had stamped; the clock is right by the time the
- * others refuse it. A promise below that row says nothing of it: it may still be chosen, when
- * its time comes, above all that was written until then. So the PUT must not succeed below it. */
-Test(put_fault, a_row_of_a_clock_that_was_ahead_is_not_recovered_below) {
-  struct fake_cluster *c = open_cluster();
-  c->level = LEVEL_HOLDERS;
-  bed.wall_skew_ms = 3600 * 1000;
-  c->on_request = clock_is_put_right;
-  for (unsigned i = 1; i < 6; i++)
-    fake_peer_fail(bed_slot(c, KEY, i), PEER_ACCEPT, 1, ERR_PROMISED);
-  struct put_run r;
-  put_run_open(&r, c, KEY, big, 5000);
-  cr_assert_eq(put_run_all(&r), ERR_UNKNOWN_OUTCOME, "%s", err_name(r.result.err));
-  fake_run(&bed);
-  cr_assert_eq(fake_slots_with_row(c, slice_str(KEY), &r.result.ver), 1);
-  for (unsigned i = 1; i < 6; i++)
-    cr_assert_eq(fake_drive_row_count(&bed_slot(c, KEY, i)->drive), 0);
-  close_cluster(c);
-}
-
 /* ---- bodies ---- */
 
 static void body_fails_at(size_t len, size_t at, int err, bool known) {

@@ -109,17 +109,11 @@ Test(put_holders, a_full_drive_costs_one_confirmation) {
 
 /* A round takes 50 ms, and the slow drive 900. */
 Test(put_holders, with_a_drive_that_is_behind_the_confirmation_runs_beside_the_wait) {
-  uint64_t ms[2];
-  for (unsigned level = LEVEL_REPAIR; level <= LEVEL_HOLDERS; level++) {
-    struct fake_cluster *c = open_pool(6, 1, 4, 2);
-    c->level = level;
-    for (unsigned slot = 0; slot < 6; slot++)
-      bed_slot(c, KEY, slot)->delay_ms = slot < 5 ? 50 : 900;
-    put(c);
-    ms[level - LEVEL_REPAIR] = put(c).ms;
-    close_pool(c);
-  }
-  cr_assert_eq(ms[1], ms[0]);
+  struct fake_cluster *c = open_pool(6, 1, 4, 2);
+  for (unsigned slot = 0; slot < 6; slot++) bed_slot(c, KEY, slot)->delay_ms = slot < 5 ? 50 : 900;
+  put(c);
+  cr_assert_eq(put(c).ms, 150, "one round and the wait, without a further round");
+  close_pool(c);
 }
 
 /* Five chunks of 4+2 do not outlast a host that has two of them. */

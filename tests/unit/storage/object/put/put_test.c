@@ -305,24 +305,6 @@ Test(object_put, refused_before_the_body) {
   close_cluster(c);
 }
 
-/* A gateway whose clock was an hour ahead left a row on its own drive: the others refuse its stamp.
- * Another gateway that has met that row writes other keys as before. */
-Test(object_put, a_row_from_the_far_future_stops_no_other_key_at_level_3) {
-  struct fake_cluster *c = open_cluster(4, 2);
-  c->level = LEVEL_HOLDERS;
-  bed.wall_skew_ms = 3600000;
-  fake_tomb_store(c, slice_str("poisoned"), 0x01, 0);
-  bed.wall_skew_ms = 0;
-  struct put_run poisoned, other;
-  put_run_open(&poisoned, c, "poisoned", "x", 1);
-  cr_assert_lt(put_run_all(&poisoned), 0, "slot 0 is in sight: above it is too far for the others");
-  put_run_open(&other, c, "other", "y", 1);
-  cr_assert_eq(put_run_all(&other), 0);
-  cr_assert(bed_reads_as(c, "other", "y", 1));
-  fake_run(&bed);
-  close_cluster(c);
-}
-
 /* All clocks were an hour ahead when the version was chosen: a PUT goes above it all the same, or
  * its acknowledged bytes would never be seen. */
 Test(object_put, goes_above_what_was_chosen_in_the_far_future) {

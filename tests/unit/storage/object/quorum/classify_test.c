@@ -27,8 +27,7 @@ static const struct {
 
 static struct key_place place_of(unsigned shape) {
   unsigned n = shapes[shape].n, d = shapes[shape].d, w = shapes[shape].w, q = MAX(d, n / 2 + 1);
-  return (struct key_place){
-      .n = n, .d = d, .q = q, .w = w, .r = n - q + 1, .w_first = w, .by_holders = true};
+  return (struct key_place){.n = n, .d = d, .q = q, .w = w, .r = n - q + 1, .w_first = w};
 }
 
 static void add_row(struct peer_rows *rows, unsigned ver, bool chosen, uint8_t chunk) {
@@ -44,7 +43,7 @@ static void add_row(struct peer_rows *rows, unsigned ver, bool chosen, uint8_t c
 struct history {
   struct key_place place;
   uint32_t acked[VERSIONS_MAX + 1];     /* who ever acked version v */
-  uint32_t holders[VERSIONS_MAX + 1];   /* 0: it is a row of level 2 */
+  uint32_t holders[VERSIONS_MAX + 1];   /* 0: it has RULE_FIRST_W */
   uint32_t confirmed[VERSIONS_MAX + 1]; /* some of `acked` */
   bool chosen[VERSIONS_MAX + 1];
   struct peer_rows rows[MAP_SLOTS_MAX]; /* what the drives hold now */

@@ -180,23 +180,3 @@ Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = 
   seen.hlc = UINT64_MAX;
   cr_assert_eq(object_layer_mint(o, &seen).hlc, UINT64_MAX, "does not wrap to the oldest");
 }
-
-/* A host whose clock is an hour ahead left a row: its key's writers go above it, no other key's do.
- */
-Test(gather, a_stamp_from_the_far_future_concerns_its_key_only_at_level_3, .init = setup,
-     .fini = teardown) {
-  cluster->level = LEVEL_HOLDERS;
-  struct object_layer *o = &cluster->objects;
-  struct version far = object_layer_mint(o, nullptr);
-  far.hlc += (uint64_t)3600000 << VERSION_HLC_SHIFT;
-  object_layer_saw(o, &far);
-  cr_assert_lt(object_layer_mint(o, nullptr).hlc, far.hlc);
-  cr_assert_gt(object_layer_mint(o, &far).hlc, far.hlc);
-  cr_assert_lt(object_layer_mint(o, nullptr).hlc, far.hlc,
-               "what was minted for that key is no measure");
-  /* Our own clock was wrong, and is right again. */
-  bed.wall_skew_ms = 3600000;
-  struct version wrong = object_layer_mint(o, nullptr);
-  bed.wall_skew_ms = 0;
-  cr_assert_lt(object_layer_mint(o, nullptr).hlc, wrong.hlc);
-}

@@ -10,16 +10,19 @@
 
 #define UNIT 4096u
 #define KEY "a/key"
+constexpr uint32_t OFFLINE = 0xc0;
 
 static struct fake_bed bed;
 
-/* At level 2 a row of a 4+2 pool needs five drives, so a settle must rebuild a chunk.
- * holders_test.c has the rules of level 3. */
 static struct fake_cluster *open_cluster(unsigned k, unsigned m) {
   fake_bed_open(&bed, 5);
-  struct fake_cluster *c =
-      fake_cluster_open(&bed, k + m, 1, k, m, m == 1 ? "xor" : "reed_sol_van", UNIT);
-  c->level = LEVEL_REPAIR;
+  return fake_cluster_open(&bed, k + m, 1, k, m, m == 1 ? "xor" : "reed_sol_van", UNIT);
+}
+
+/* Four chunks decode, and five drives decide. A settle of a row on four must rebuild a chunk. */
+static struct fake_cluster *open_five_of_six(void) {
+  struct fake_cluster *c = open_cluster(4, 4);
+  slots_foreach(i, OFFLINE) fake_peer_down(bed_slot(c, KEY, i));
   return c;
 }
 
@@ -47,7 +50,7 @@ static int settle(struct fake_cluster *c, uint32_t slots, bool at_own, struct ve
   FAKE_CHECK(l->c.verdict == VERDICT_UNDETERMINED || l->c.verdict == VERDICT_CHOSEN);
   *ret_ver = at_own ? l->c.row.ver : object_layer_mint(&c->objects, &l->c.seen);
   cr_assert_eq(settle_start(&c->objects, &l->place, slice_str(KEY), &l->c.row, ret_ver,
-                            at_own ? l->c.acked : 0, l->c.healthy, settled, &r),
+                            at_own ? l->c.confirmed : 0, l->c.healthy, settled, &r),
                0);
   bed_look_free(l); /* it copied what it needs */
   cr_assert(!r.done);
@@ -62,7 +65,7 @@ Test(settle, every_size_and_drive) {
   for (size_t l = 0; l < ARRAY_LEN(lens); l++) {
     for (unsigned at_own = 0; at_own <= 1; at_own++) {
       for (unsigned down = 0; down < 6; down++) {
-        struct fake_cluster *c = open_cluster(4, 2);
+        struct fake_cluster *c = open_five_of_six();
         uint8_t *data = bed_bytes(lens[l], 3);
         uint32_t holders = slots_all(6) & ~(1u << down) & ~(1u << (down + 1) % 6);
         struct fake_object old = fake_object_store(c, slice_str(KEY), data, lens[l], holders, 0);
@@ -76,7 +79,7 @@ Test(settle, every_size_and_drive) {
         if (lens[l]) cr_assert_eq(fake_slots_with_chunk(c, slice_str(KEY), &old.data_id), five);
         cr_assert_eq(fake_drive_heal(&bed_slot(c, KEY, (down + 2) % 6)->drive, &c->bucket.uuid,
                                      slice_str(KEY), &ver),
-                     1u << down);
+                     OFFLINE | 1u << down);
         cr_assert(bed_reads_as(c, KEY, data, lens[l]));
         cr_assert_eq(fake_stages_open(c), 0);
         cr_assert_eq(c->objects.stats.roll_forwards, at_own);
@@ -117,7 +120,7 @@ Test(settle, a_tombstone_where_a_drive_cannot_read_its_rows) {
 
 /* A higher promise stands in the way. */
 Test(settle, promised) {
-  struct fake_cluster *c = open_cluster(4, 2);
+  struct fake_cluster *c = open_five_of_six();
   fake_object_store(c, slice_str(KEY), (const uint8_t *)"data", 4, 0x0f, 0);
   struct key_place place = fake_place(c, slice_str(KEY));
   for (unsigned i = 3; i < 6; i++) {
@@ -138,7 +141,7 @@ Test(settle, promised) {
 /* Too few chunks to rebuild, too few drives to ask. */
 Test(settle, out_of_reach) {
   for (unsigned how = 0; how < 3; how++) {
-    struct fake_cluster *c = open_cluster(4, 2);
+    struct fake_cluster *c = open_five_of_six();
     uint8_t *data = bed_bytes(200000, 3);
     struct fake_object old = fake_object_store(c, slice_str(KEY), data, 200000, 0x0f, 0);
     if (how == 0) fake_drive_drop_chunk(&bed_slot(c, KEY, 2)->drive, &old.data_id);
@@ -158,7 +161,7 @@ Test(settle, out_of_reach) {
 /* A rotten source is noticed: another chunk is read, and the rebuilt one is the row's. */
 Test(settle, a_rotten_source) {
   for (unsigned rotten = 0; rotten < 3; rotten++) {
-    struct fake_cluster *c = open_cluster(2, 4); /* W = 4: one chunk has to be rebuilt at least */
+    struct fake_cluster *c = open_cluster(2, 4); /* Q = 4: one chunk has to be rebuilt at least */
     uint8_t *data = bed_bytes(300000, 3);
     struct fake_object old = fake_object_store(c, slice_str(KEY), data, 300000, 0x07, 0);
     cr_assert(fake_drive_corrupt_unit(&bed_slot(c, KEY, rotten)->drive, &old.data_id, 2));
@@ -175,9 +178,9 @@ Test(settle, a_rotten_source) {
   }
 }
 
-/* A drive that never answers does not hold the callback back once W have acked. */
+/* A drive that never answers does not hold the callback back once Q have acked. */
 Test(settle, a_silent_drive) {
-  struct fake_cluster *c = open_cluster(4, 2);
+  struct fake_cluster *c = open_five_of_six();
   uint8_t *data = bed_bytes(200000, 3);
   fake_object_store(c, slice_str(KEY), data, 200000, 0x0f, 0);
   bed_slot(c, KEY, 5)->silent = true;
@@ -187,13 +190,13 @@ Test(settle, a_silent_drive) {
   cr_assert_lt(bed.now_ms - since, 500);
   fake_run(&bed);
   cr_assert_eq(fake_drive_heal(&bed_slot(c, KEY, 0)->drive, &c->bucket.uuid, slice_str(KEY), &ver),
-               1u << 5);
+               OFFLINE | 1u << 5);
   free(data);
   close_cluster(c);
 }
 
 Test(settle, a_rebuilt_chunk_goes_where_the_drive_has_the_row_and_a_later_promise) {
-  struct fake_cluster *c = open_cluster(4, 2);
+  struct fake_cluster *c = open_five_of_six();
   uint8_t *data = bed_bytes(500000, 3);
   struct version ver;
   fake_object_store(c, slice_str(KEY), data, 500000, 0x0f, 0);
@@ -212,7 +215,7 @@ Test(settle, every_call_fails_once) {
   for (size_t v = 0; v < ARRAY_LEN(verbs); v++) {
     for (unsigned slot = 0; slot < 5; slot++) {
       for (unsigned nth = 1; nth <= 3; nth++) {
-        struct fake_cluster *c = open_cluster(4, 2);
+        struct fake_cluster *c = open_five_of_six();
         uint8_t *data = bed_bytes(500000, 3);
         fake_object_store(c, slice_str(KEY), data, 500000, 0x0f, 0);
         fake_peer_fail(bed_slot(c, KEY, slot), verbs[v], nth, ERR_TIMEOUT);

@@ -1,4 +1,4 @@
-/* upgrade.c: finds the format of a closed drive. */
+/* format_read.c: finds the format of a closed drive. */
 #include <fcntl.h>
 #include <unistd.h>
 
