@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/base/text.h"
 #include "server/catalog/settings.h"
 #include "server/catalog/shape.h"
 #include "server/identity/builtin.h"
@@ -103,9 +104,9 @@ static int secret_take(json_t *key, const struct catalog_secrets *secrets,
     return refuse(fault, field, "cannot read %.300s: %s", path, err_words(len));
   json_t *value = nullptr;
   if (len >= 0 && strlen((const char *)secret) == (size_t)len) {
-    const size_t mark = slice_starts_with(slice_of(secret, (size_t)len), SLICE_LIT("\xef\xbb\xbf"));
-    value = catalog_value_of(catalog_field(catalog_entry_shape(CATALOG_KEYS), "secret_key"),
-                             (const char *)secret + 3 * mark, wants);
+    value =
+        catalog_value_of(catalog_field(catalog_entry_shape(CATALOG_KEYS), "secret_key"),
+                         (const char *)text_skip_bom(slice_of(secret, (size_t)len)).data, wants);
   }
   explicit_bzero(secret, sizeof secret);
   if (!value)

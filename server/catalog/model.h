@@ -32,7 +32,7 @@ enum catalog_section {
 };
 
 /* An optional member beside the sections, which maps the names of removed users to their canonical
- * ids. Earlier releases skip it because of the "x-". */
+ * ids. */
 #define CATALOG_REMOVED "x-kofn-removed-users"
 /* Another such member (retired.h). An entry has the "id" of the last holder. That of a user who has
  * left the configuration also has an "access_key", and is its whole record. */

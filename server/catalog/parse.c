@@ -14,6 +14,7 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/base/text.h"
 #include "config/key_policy.h"
 #include "config/trim.h"
 #include "config/yaml/text.h"
@@ -465,10 +466,10 @@ static unsigned odd_character(const uint8_t *at, size_t *ret_len) {
 
 /* If the text is JSON, this writes it as libyaml needs it, and with the same lines. */
 static void json_to_yaml(struct slice text, struct byte_writer *w) {
-  const size_t mark = slice_starts_with(text, SLICE_LIT("\xef\xbb\xbf")) ? 3 : 0;
+  text = text_skip_bom(text);
   json_auto_t *valid =
-      json_loadb((const char *)text.data + mark, text.len - mark, JSON_DECODE_INT_AS_REAL, nullptr);
-  for (size_t i = mark, len, token = 0; valid && i < text.len; i += len) {
+      json_loadb((const char *)text.data, text.len, JSON_DECODE_INT_AS_REAL, nullptr);
+  for (size_t i = 0, len, token = 0; valid && i < text.len; i += len) {
     char escape[16];
     const uint8_t c = text.data[i];
     const unsigned code = odd_character(text.data + i, &len);

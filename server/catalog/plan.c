@@ -58,8 +58,7 @@ static void retired_plan(struct planner *p) {
   json_t *entry;
   size_t count = 0;
   json_object_foreach(json_object_get(p->c.wanted, CATALOG_RETIRED), name, entry) {
-    if (json_object_get(p->c.plan->ids, catalog_retired_unadopted(name)))
-      continue; /* The user's record has it. */
+    if (catalog_retired_is_marker(name)) continue;
     if (catalog_name_is_configured(p->c.ground->config, name)) {
       if (catalog_name_is_configured(p->c.ground->config, catalog_text(entry, "access_key")))
         continue; /* It is the same user. */

@@ -17,7 +17,6 @@ struct catalog_ground {
   const struct catalog_stored *stored;
   const struct config *config;
   const json_t *pools; /* the names of those in use, each with whether it takes buckets yet */
-  unsigned level;
   struct id128 seed;   /* random; new users get their canonical ids from it */
   const json_t *named; /* For a start, that of struct catalog_parsed; else NULL. */
 };
@@ -31,7 +30,7 @@ struct catalog_plan {
   json_t *notes;    /* sentences */
   json_t *warnings; /* sentences about the policies of the catalog, changed or not */
   json_t *problems; /* see catalog_problem_add; with any, nothing may be done */
-  bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
+  bool only_early;  /* All problems may pass by themselves, as with a pool that is new. */
   json_t *removed;  /* the {"prefix", "name", "text"} of each tombstone that the cluster lacks */
   size_t removed_early; /* how many of them, at the front, precede the changes */
   size_t removed_late;  /* Those from this index on follow all others. */

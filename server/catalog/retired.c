@@ -124,21 +124,18 @@ bool catalog_name_is_configured(const struct config *config, const char *name) {
   return false;
 }
 
-const char *catalog_retired_unadopted(const char *name) {
-  const size_t len = strlen(UNADOPTED_PREFIX);
-  return strncmp(name, UNADOPTED_PREFIX, len) == 0 ? name + len : "";
+bool catalog_retired_is_marker(const char *name) {
+  return name[0] == '*' && (!name[1] || (name[1] == '/' && user_name_valid(name + 2)));
 }
 
 bool catalog_retired_name_valid(const char *name) {
   return user_name_valid(name) || access_key_valid(slice_str(name)) ||
-         strcmp(name, RETIRED_ANY_NAME) == 0 || user_name_valid(catalog_retired_unadopted(name));
+         catalog_retired_is_marker(name);
 }
 
 int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text) {
   char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
-  if (!catalog_retired_name_valid(name)) return 0;
-  /* The record of an existing user decides, and has been added before. */
-  if (json_object_get(s->ids, catalog_retired_unadopted(name))) return 0;
+  if (!catalog_retired_name_valid(name) || catalog_retired_is_marker(name)) return 0;
   if (!s->for_backup && catalog_name_is_configured(s->config, name)) return 0;
   if (text.len == CONFIG_CANONICAL_ID_LEN) memcpy(id, text.data, text.len);
   json_t *holder = json_string(!text.len || canonical_id_valid(id) ? id : UNKNOWN_ID);
@@ -201,7 +198,6 @@ void catalog_retired_survey(const json_t *catalog, json_t *into) {
   json_auto_t *unknown = alloc_checked(json_pack("{s:s}", "id", UNKNOWN_ID));
   const char *bucket;
   size_t i;
-  if (has_folders(catalog)) json_object_set(table, RETIRED_ANY_NAME, unknown);
   json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), bucket, entry) {
     json_auto_t *names = grantees_of(entry);
     json_array_foreach(names, i, grantee) {
@@ -231,8 +227,10 @@ void catalog_retired_survey_buckets(const json_t *lost, const json_t *cluster, j
   json_object_set(joined, "buckets", catalog_entries(into, CATALOG_BUCKETS));
   json_object_del(joined, CATALOG_RETIRED);
   catalog_retired_survey(joined, into);
+  if (!has_folders(joined)) return;
+  if (!json_object_get(into, CATALOG_RETIRED))
+    json_object_set_new(into, CATALOG_RETIRED, alloc_checked(json_object()));
   json_t *table = json_object_get(into, CATALOG_RETIRED);
-  if (!json_object_get(table, RETIRED_ANY_NAME)) return;
   absent_names_add(table, catalog_entries(lost, CATALOG_USERS), cluster);
   absent_names_add(table, json_object_get(lost, CATALOG_REMOVED), cluster);
   json_object_update(table, json_object_get(lost, CATALOG_RETIRED));

@@ -33,8 +33,9 @@ json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored);
 bool catalog_name_is_configured(const struct config *config, const char *name);
 
 bool catalog_retired_name_valid(const char *name);
-/* Returns the user's name after UNADOPTED_PREFIX, or "" for another retired name. */
-const char *catalog_retired_unadopted(const char *name);
+/* Release 0.5.0 stored markers that begin with "*" among the retired names.
+ * They are valid in a catalog, and are ignored. */
+bool catalog_retired_is_marker(const char *name);
 
 /* These take the text of retired/NAME, which is empty if it is not read, and of configured/NAME. */
 _must_check_ int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice text);

@@ -75,11 +75,6 @@ static bool is_set_anew(const struct catalog_case *c, const char *field) {
   return json_object_get(c->to, field) && catalog_case_changes(c, field);
 }
 
-static void level_check(const struct catalog_case *c, const char *field, unsigned level) {
-  if (c->ground->level < level && (field ? is_set_anew(c, field) : !c->from))
-    problem(c, field, "this is not available until every host is upgraded");
-}
-
 /* ---- references ---- */
 
 /* Returns the entry as it will be, if it exists afterwards. */
@@ -112,7 +107,6 @@ static void links_check(const struct catalog_case *c, enum catalog_section to) {
   json_array_foreach(json_object_get(c->to, field), i, name) {
     reference_check(c, field, to, json_string_value(name));
   }
-  level_check(c, field, LEVEL_HOLDERS);
 }
 
 /* ---- policies ---- */
@@ -160,7 +154,6 @@ static void policy_check(const struct catalog_case *c, const char *field, const 
   }
   if (statements_check(c, field, policy, changes) && changes && c->section == CATALOG_BUCKETS)
     bucket_policy_check(c, policy);
-  if (field && !policy_suits_old_hosts(policy)) level_check(c, field, LEVEL_HOLDERS);
   policy_free(policy);
 }
 
@@ -201,9 +194,6 @@ static void user_check(const struct catalog_case *c) {
            "root has no dialect of its own; set server.dialect, or the dialect of its access key");
   if (catalog_dialect(c->to) == DIALECT_MINIO && catalog_user_creates_buckets(c->to))
     refuse(c, "create_buckets", "a user of the dialect minio needs a policy for that");
-  if (!user_name_suits_old_hosts(c->name)) level_check(c, nullptr, LEVEL_HOLDERS);
-  level_check(c, "create_buckets", LEVEL_HOLDERS);
-  level_check(c, "quota", LEVEL_REPAIR);
   links_check(c, CATALOG_GROUPS);
   links_check(c, CATALOG_POLICIES);
 }
@@ -241,7 +231,6 @@ static void key_check(const struct catalog_case *c) {
   const struct slice secret = slice_str(catalog_text(c->to, "secret_key"));
   if (trim(secret).len != secret.len)
     warning(c, "secret_key", "it begins or ends with white space, which counts as part of it");
-  level_check(c, "expires", LEVEL_HOLDERS);
 }
 
 /* ---- buckets ---- */
@@ -329,7 +318,6 @@ static void authors_check(const struct catalog_case *c) {
   json_array_foreach(json_object_get(c->to, "replication"), i, rule) {
     const char *user = catalog_text(rule, "author"), *key = catalog_text(rule, "author_key");
     if (!user[0] && !key[0]) continue;
-    level_check(c, "replication", LEVEL_SECRETS);
     if (!user_exists(c, user) || (key[0] && !entry_after(c, CATALOG_KEYS, key) &&
                                   !key_is_configured(c->ground->config, key)))
       warning(c, "replication",
@@ -354,10 +342,9 @@ static void logging_check(const struct catalog_case *c) {
 static void encryption_check(const struct catalog_case *c) {
   const json_t *rule = json_object_get(c->to, "encryption");
   const char *key = catalog_text(rule, "key");
-  if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0) {
-    level_check(c, "encryption", LEVEL_DIALECTS);
-    if (!json_object_get(rule, "algorithm")) return;
-  }
+  if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0 &&
+      !json_object_get(rule, "algorithm"))
+    return;
   if (!s3_sse_key_find(c->ground->config, slice_str(key)))
     refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
            key[0] ? " named " : "", key);
@@ -391,10 +378,6 @@ static void bucket_check(const struct catalog_case *c) {
   authors_check(c);
   if (json_object_get(c->to, "logging") && (c->prune || catalog_case_changes(c, "logging")))
     logging_check(c);
-  level_check(c, "quota", LEVEL_REPAIR);
-  level_check(c, "notifications", LEVEL_REPAIR);
-  level_check(c, "logging", LEVEL_REPAIR);
-  level_check(c, "replication", LEVEL_HOLDERS);
 }
 
 void catalog_case_check(const struct catalog_case *c) {
@@ -402,8 +385,6 @@ void catalog_case_check(const struct catalog_case *c) {
   snprintf(path, sizeof path, "%s.%s", catalog_section_names[c->section], c->name);
   if (json_object_get(c->ground->stored->damaged, path))
     refuse(c, nullptr, "the cluster's record of it is damaged; remove that first");
-  if (c->section <= CATALOG_GROUPS) level_check(c, nullptr, LEVEL_HOLDERS);
-  level_check(c, "dialect", LEVEL_DIALECTS);
   if (c->section == CATALOG_POLICIES) named_policy_check(c);
   if (c->section == CATALOG_GROUPS) links_check(c, CATALOG_POLICIES);
   if (c->section == CATALOG_USERS) user_check(c);

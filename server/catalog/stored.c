@@ -120,9 +120,6 @@ static int user_add(struct catalog_stored *s, const char *name, struct slice tex
   links_put(entry, "groups", &r.groups, &err);
   links_put(entry, "policies", &r.policies, &err);
   if (!json_object_get(s->configured, name)) put_text(s->ids, name, r.canonical_id, "", &err);
-  char unadopted[NAME_BYTES];
-  users_key(UNADOPTED_PREFIX, name, unadopted);
-  if (r.old_files_ms) put_text(s->retired, unadopted, UNKNOWN_ID, "", &err);
   return entry_add(s, CATALOG_USERS, name, entry, err);
 }
 

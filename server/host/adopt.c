@@ -9,7 +9,6 @@
 #include "server/s3/object/copy.h"
 #include "storage/cluster/report.h"
 #include "storage/maintain/task/guard.h"
-#include "storage/protocol/level.h"
 
 /* The other hosts store the layout while this one does. */
 static void layout_chosen(struct object_layer *o, struct slice layout) {
@@ -151,7 +150,7 @@ static _waits_ enum overruled overruled(struct erase_guard *g) {
     struct peer_host *peer = w->peer_hosts[h];
     int err = 0;
     if (h != map->self) {
-      if (map->hosts[h].gone || object_layer_level(&w->objects) < LEVEL_SECRETS) continue;
+      if (map->hosts[h].gone) continue;
       if (!peer || !peer_host_connected(peer)) err = ERR_PEER_DOWN;
     }
     if (err == 0)

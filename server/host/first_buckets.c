@@ -75,10 +75,8 @@ static _waits_ int bucket_make(void *arg, size_t i) {
     log_info("server", "made the bucket %s%s%s", b->name, policy[0] ? ", open to anyone: " : "",
              policy[0] ? b->anonymous : "");
   else if (!exists && !fiber_cancelled())
-    log_limited(
-        LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "server", "cannot make the bucket %s yet: %s",
-        b->name,
-        err == ERR_REFUSED ? "the dialect minio needs all hosts to be upgraded" : err_words(err));
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "server",
+                "cannot make the bucket %s yet: %s", b->name, err_words(err));
   else if (exists && t->states[i] == FAILED && (b->versioning || b->lock || policy[0]) &&
            info.created_ms >= t->started_wall_ms)
     log_warn("server",

@@ -16,7 +16,6 @@
 #include "server/replicate/rules.h"
 #include "server/s3/format/sse.h"
 #include "storage/cluster/report.h"
-#include "storage/cluster/rollback.h"
 #include "storage/net/frame.h"
 
 #define RETRY_MS 1000
@@ -107,7 +106,6 @@ static void summary_publish(const struct reload *r) {
                 "waiting_key", waiting_key(r), "unscanned", r->unscanned);
   json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
   json_object_set_new(summary, "default_password", json_boolean(has_default_password(s, w->users)));
-  json_object_set_new(summary, "rollback", json_boolean(rollback_release()));
   json_object_set_new(summary, "catalog_unapplied", json_boolean(w->catalog_jobs.file_unapplied));
   json_object_set_new(summary, "keys",
                       key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
@@ -165,17 +163,13 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, const char *member,
 
 static _waits_ struct key_poll keys_poll(struct worker *w, uint64_t connect_ms, uint64_t ask_ms) {
   json_auto_t *summaries = json_array();
-  unsigned others = 0;
   restart_await_hosts(w, connect_ms);
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    others += h != w->objects.map->self && !w->objects.map->hosts[h].gone;
     const struct peer_host *peer = w->peer_hosts[h];
     if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
       json_array_append_new(summaries, reload_ask_summary(w, h, ask_ms));
   }
-  struct key_poll poll = restart_judge_keys(w->config, summaries);
-  poll.has_silent_host = json_array_size(summaries) < others;
-  return poll;
+  return restart_judge_keys(w->config, summaries);
 }
 
 static _waits_ struct key_poll keeper_poll_hosts(struct key_keeper *k) {

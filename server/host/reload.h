@@ -52,9 +52,7 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   second_secret   fingerprint_secret of the other secret that it accepts
  *   users           fingerprints_users
  *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
- *   keeps_secret    whether its file has the secret in use as the second one
  *   default_password  whether a configured user has the default password of an image
- *   rollback        whether it has KOFN_ROLLBACK_TO
  *   refused         whether its last reload was refused; the reason could quote a secret
  *   catalog_unapplied  whether its server.catalog_file has failed, or still waits
  *   restart         the changed fields that need a restart

@@ -2,7 +2,6 @@
 #include "server/host/restart.h"
 
 #include "config/config.h"
-#include "server/host/fingerprint.h"
 #include "server/host/reload.h"
 #include "server/identity/users_record.h"
 #include "server/keys/retire.h"
@@ -24,22 +23,10 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
   for (size_t h = 0; h < json_array_size(summaries); h++) {
     const json_t *summary = json_array_get(summaries, h);
     const json_t *held = json_object_get(json_object_get(summary, "keys"), "fingerprints");
-    const json_t *items = json_object_get(summary, "items");
-    json_auto_t *expected = reload_expected_items(s, summary);
-    bool has_any = json_object_size(held) > 0;
-    for (unsigned i = 0; i < s->encryption.key_count; i++) {
-      const struct config_cipher_key *key = &s->encryption.keys[i];
-      const bool holds = json_object_get(held, key_fingerprint_of(key->key).hex) != nullptr;
-      /* 0.4.0 tells its keys only as items, and earlier releases not at all. */
-      const bool differs =
-          expected && !fingerprints_same_item(expected, items, LABEL_KEY, key->name);
-      poll.lacked[i] |= held ? !holds : differs;
-      /* Items equal themselves only where they exist. */
-      poll.disputed[i] |=
-          differs && !holds && fingerprints_same_item(items, items, LABEL_KEY, key->name);
-      has_any |= !held && !differs;
-    }
-    poll.has_keyless_host |= !has_any;
+    if (!held) continue;
+    poll.has_keyless_host |= json_object_size(held) == 0;
+    for (unsigned i = 0; i < s->encryption.key_count; i++)
+      poll.lacked[i] |= !json_object_get(held, key_fingerprint_of(s->encryption.keys[i].key).hex);
   }
   return poll;
 }
@@ -76,14 +63,7 @@ _waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k) {
 /* A start takes the secrets of the file at once, which is the step that a rotation waits with. */
 static _waits_ bool secret_would_be_refused(struct worker *w) {
   json_auto_t *own = reload_ask_summary(w, w->objects.map->self, ASK_MS);
-  if (!json_is_true(json_object_get(own, "waiting_secret"))) return false;
-  if (!json_is_true(json_object_get(own, "keeps_secret"))) return true;
-  /* Older releases do not tell their second secret, so beside them only restarts can go on. */
-  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    json_auto_t *summary = is_connected(w, h) ? reload_ask_summary(w, h, ASK_MS) : nullptr;
-    if (summary && !json_object_get(summary, "second_secret")) return false;
-  }
-  return true;
+  return json_is_true(json_object_get(own, "waiting_secret"));
 }
 
 static bool holds_all(const json_t *held, const struct config *s) {
@@ -97,7 +77,6 @@ _waits_ json_t *restart_obstacle(struct worker *w) {
     return alloc_checked(json_string(
         "the other hosts would refuse this one after a restart, because its change of the cluster "
         "secret is unfinished; give all hosts the new secret, and run `kofn reload` on each"));
-  if (object_layer_level(&w->objects) < LEVEL_SECRETS) return nullptr;
   json_auto_t *held = json_object();
   bool alone = true;
   for (unsigned h = 0; h < w->objects.map->host_count && !holds_all(held, w->config); h++) {
@@ -145,7 +124,6 @@ _waits_ int restart_compare_urls(struct worker *w, json_t *names) {
 
 _waits_ int restart_store_urls(struct worker *w) {
   _cleanup_(stored_urls_free) struct stored_urls stored = {""};
-  if (object_layer_level(&w->objects) < LEVEL_SECRETS) return ERR_UNAVAILABLE;
   const int err = stored_urls_read(w, &stored);
   json_auto_t *urls = json_object();
   for (unsigned i = 0; i < w->config->remote_count; i++)

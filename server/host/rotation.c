@@ -179,10 +179,9 @@ void rotation_close(struct rotation *r) {
 json_t *rotation_summary(const struct rotation *r, const struct config *s,
                          const struct users *users) {
   const struct hello_secrets now = secrets_of(s);
-  return json_pack("{s:o, s:o, s:b, s:b}", "second_secret", fingerprint_secret(now.second_secret),
+  return json_pack("{s:o, s:o, s:b}", "second_secret", fingerprint_secret(now.second_secret),
                    "users", fingerprints_users(s, users, now.secret), "waiting_secret",
-                   rotation_is_pending(r, s), "keeps_secret",
-                   slice_eq(now.secret, secrets_wanted(r, s).second_secret));
+                   rotation_is_pending(r, s));
 }
 
 void rotation_differences(const struct worker *w, const json_t *summary, json_t *labels) {
@@ -190,8 +189,7 @@ void rotation_differences(const struct worker *w, const json_t *summary, json_t 
   const bool same = summary_has(summary, "secret", now.secret);
   if (!same)
     json_array_append_new(labels, json_string(LABEL_SECRET));
-  else if (json_object_get(summary, "second_secret") &&
-           !summary_has(summary, "second_secret", now.second_secret))
+  else if (!summary_has(summary, "second_secret", now.second_secret))
     json_array_append_new(labels, json_string("the accepted cluster secrets"));
   if (!same && !summary_has(summary, "secret", now.second_secret)) return;
   json_auto_t *ours =

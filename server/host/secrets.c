@@ -46,6 +46,8 @@ static _waits_ const char *pass_run(struct worker *w, const struct config_cipher
   struct key_keeper *keeper = reload_key_keeper(w->host);
   if (!keeper->record.surveyed)
     return "it has not been checked against all objects; see `kofn encryption list`";
+  if (known_keys_lacks_twin(&keeper->record, w->config, key->name))
+    return "the cluster has another key of that name; see `kofn status`";
   if (keeper->root_file_busy) return "a reload is running";
   keeper->root_file_busy = true;
   const int file_err = await_work(root_file_work, &for_thread, SIZE_MAX);
@@ -65,6 +67,14 @@ static _waits_ const char *pass_run(struct worker *w, const struct config_cipher
     log_info("encryption", "all stored secrets are encrypted with the key %s (%u rewritten)",
              key->name, tally.rewritten);
   return nullptr;
+}
+
+_waits_ const char *secrets_encrypt(struct worker *w) {
+  [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(w->config);
+  const struct config_cipher_key *key = secret_key_current(w->config);
+  if (!reload_key_keeper(w->host) || !key || cipher_key_verdict(key->key) != KEY_ACCEPTED)
+    return nullptr;
+  return pass_run(w, key, true);
 }
 
 static _waits_ void progress_advance(struct rewriting *p, struct worker *w,
@@ -94,7 +104,7 @@ _waits_ void secrets_watch(void *worker) {
     if (seen_keys != w->config->encryption.keys) progress = (struct rewriting){""};
     seen_keys = w->config->encryption.keys;
     if (key && cipher_key_verdict(key->key) == KEY_ACCEPTED &&
-        object_layer_level(&w->objects) >= LEVEL_SECRETS)
+        !cluster_upgrade_is_pending(w->host->cluster))
       progress_advance(&progress, w, key);
   } while (fiber_sleep(LOOK_MS) == 0);
 }

@@ -4,6 +4,7 @@
 #include "server/host/adopt.h"
 #include "server/host/first_buckets.h"
 #include "server/host/handover.h"
+#include "server/host/migrations.h"
 #include "server/host/secrets.h"
 #include "server/host/services.h"
 #include "server/host/worker_run.h"
@@ -63,11 +64,6 @@ static void worker_refresh(struct env_timer *t) {
   env_timer_start(w->objects.env, t, w->refresh_ms);
 }
 
-static bool worker_has_old_host(struct s3 *s3, bool or_unknown) {
-  return cluster_has_old_host(container_of(s3, struct worker, s3)->host->cluster, s3->objects->map,
-                              or_unknown);
-}
-
 static void worker_s3_handle(void *arg, struct http_request *req) {
   struct worker *w = container_of((struct s3 *)arg, struct worker, s3);
   if (!w->host->fronts.before_s3(w, req)) s3_handle(arg, req);
@@ -110,13 +106,6 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
   return err;
 }
 
-static _waits_ void grants_protect(void *worker) {
-  struct worker *w = worker;
-  if (!cluster_upgrade_is_pending(w->host->cluster) || !tombstones_survey(w->users)) return;
-  configured_users_record(w->users); /* The next start would take unrecorded users for new ones. */
-  if (!fiber_cancelled()) cluster_upgrade_done(w->host->cluster);
-}
-
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->config;
   struct http_limits limits = worker_limits(s, w->host);
@@ -129,7 +118,6 @@ static int worker_open_servers(struct worker *w) {
                       .users = w->users,
                       .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .cluster_id = *cluster_id(w->host->cluster),
-                      .has_old_host = worker_has_old_host,
                       .throttle = w->host->throttle,
                       .board = &w->host->board,
                       .buffer_bytes = w->host->loop_buffer_bytes};
@@ -157,7 +145,7 @@ static int worker_open_servers(struct worker *w) {
   }
   err = fiber_start(w->objects.env, nullptr, "first buckets", first_buckets_make, w);
   if (err == 0) err = fiber_start(w->objects.env, nullptr, "secrets", secrets_watch, w);
-  if (err == 0) err = fiber_start(w->objects.env, nullptr, "old grants", grants_protect, w);
+  if (err == 0) err = fiber_start(w->objects.env, nullptr, "migrations", migrations_run, w);
   if (err == 0)
     err = fiber_start(w->objects.env, nullptr, "names", configured_users_record, w->users);
   if (err == 0)

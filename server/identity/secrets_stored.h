@@ -13,7 +13,7 @@ struct secrets_tally {
   unsigned rewritten;
   unsigned unreadable; /* access keys that are damaged, or whose encryption key is missing */
 };
-/* Encrypts every secret that `s` can read with `key`, by compare-and-swap. It needs LEVEL_SECRETS.
+/* Encrypts every secret that `s` can read with `key`, by compare-and-swap.
  * An error means that some may be left. */
 _waits_ int secrets_rewrite(struct object_layer *o, const struct config *s,
                             const struct config_cipher_key *key, struct secrets_tally *tally);

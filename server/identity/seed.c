@@ -26,8 +26,7 @@ int seed_open(const struct config *s, struct slice text, struct seed *seed) {
 
 static _waits_ void seed_create(struct object_layer *o, const struct config *s, struct slice name) {
   if (cipher_keys_await_current(s) < 0) return;
-  const struct config_cipher_key *key =
-      object_layer_level(o) >= LEVEL_SECRETS ? secret_key_in_force(s) : nullptr;
+  const struct config_cipher_key *key = secret_key_in_force(s);
   _cleanup_(seed_wipe) struct seed seed;
   uint8_t bytes[SECRETS_SEED_LEN];
   env_random(o->env, bytes, sizeof bytes);

@@ -228,8 +228,7 @@ struct users_admission *users_admission(struct users *u) {
 }
 
 static bool is_admitted(const struct users *u, unsigned index) {
-  return u->admitted[index] || u->configured[index]->principal->is_root || !u->admission.check ||
-         object_layer_level(u->o) < LEVEL_SECRETS;
+  return u->admitted[index] || u->configured[index]->principal->is_root || !u->admission.check;
 }
 
 /* `p` is a configured user. */

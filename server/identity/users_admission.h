@@ -1,7 +1,7 @@
 /* users_admission.h: the check that a configured user other than root passes before it signs in.
  *
  * Requests wait for the check. A loop remembers an admission until the host stops, and a refusal
- * for a second. Below LEVEL_SECRETS, or without a check, every user is admitted. */
+ * for a second. Without a check, every user is admitted. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_ADMISSION_H
 #define KOFN_SERVER_IDENTITY_USERS_ADMISSION_H
 
@@ -12,7 +12,7 @@ struct config_user;
 struct users_admission {
   /* It waits, and returns 0, ERR_REFUSED, or another error if it cannot decide. */
   int (*check)(struct users *u, const struct config_user *user);
-  bool upgrading; /* The host has started before its upgrade to LEVEL_SECRETS was complete. */
+  bool upgrading; /* The host has started before its migrations had ended. */
 };
 
 /* The owner fills it in before the first request. */

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/level.h"
 
 const struct id128 users_set = {
     {'k', 'o', 'f', 'n', ' ', 'u', 's', 'e', 'r', 's', ',', ' ', 'k', 'e', 'y', 's'}};
@@ -23,10 +22,6 @@ static bool name_valid(const char *name, size_t len_max, const char *signs) {
 
 bool user_name_valid(const char *name) {
   return name_valid(name, CONFIG_NAME_BYTES_MAX, "._-@+");
-}
-
-bool user_name_suits_old_hosts(const char *name) {
-  return name_valid(name, CONFIG_NAME_BYTES_MAX, "._-");
 }
 
 bool link_name_valid(const char *name) {
@@ -118,7 +113,6 @@ int user_record_parse(struct slice text, struct user_record *ret) {
             take_common(doc, &r.enabled, &r.created_ms) && take_dialect(doc, &r.dialect);
   if (ok && json_object_get(doc, "email")) ok = take_text(doc, "email", r.email, sizeof r.email);
   const json_t *creates = json_object_get(doc, "create_buckets");
-  r.old_files_ms = (uint64_t)json_integer_value(json_object_get(doc, "old_files"));
   r.needs_policy = creates && !json_is_true(creates);
   ok = ok && take_links(doc, "policies", &r.policies) && take_links(doc, "groups", &r.groups);
   r.times_disabled = take_times_disabled(doc);
@@ -212,7 +206,6 @@ void user_record_write(const struct user_record *r, struct byte_writer *w) {
                           r->canonical_id, "display_name", r->display_name, "enabled",
                           (int)r->enabled, "created", (json_int_t)r->created_ms);
   if (r->email[0]) add(doc, "email", json_string(r->email), w);
-  if (r->old_files_ms) add(doc, "old_files", json_integer((json_int_t)r->old_files_ms), w);
   if (r->needs_policy) add(doc, "create_buckets", json_false(), w);
   add_links(doc, "policies", &r->policies, w);
   add_links(doc, "groups", &r->groups, w);
@@ -250,8 +243,8 @@ int key_record_open(struct key_record *r, const struct config *s) {
   return secret_open(s, r->access_key, r->sealed_secret, r->secret_key, sizeof r->secret_key);
 }
 
-int key_record_seal(struct key_record *r, const struct config *s, unsigned level) {
-  const struct config_cipher_key *key = level >= LEVEL_SECRETS ? secret_key_in_force(s) : nullptr;
+int key_record_seal(struct key_record *r, const struct config *s) {
+  const struct config_cipher_key *key = secret_key_in_force(s);
   r->sealed_secret[0] = 0;
   return key ? secret_seal(key, r->access_key, r->secret_key, r->sealed_secret) : 0;
 }

@@ -6,11 +6,9 @@
  *   group/NAME       {"id", "enabled", "created", "policies"}
  *   policy/NAME      {"id", "created", "document"}
  *
- * Older hosts ignore a user's and a key's "times_disabled" and a key's "name". They would also
- * ignore a user's "policies", "groups" and "create_buckets" and a key's "expires", so these are
- * written only from LEVEL_HOLDERS on. From LEVEL_DIALECTS on, a user, key or policy may have
- * "dialect": "minio". From LEVEL_SECRETS on, "sealed_secret" (secret.h) may replace "secret_key",
- * and a user may have "old_files".
+ * A user may also have "times_disabled", "policies", "groups" and "create_buckets", and a key
+ * "times_disabled", "name" and "expires". A user, key or policy may have "dialect": "minio".
+ * "sealed_secret" (secret.h) may replace "secret_key". Unknown members are ignored.
  *
  * "policies" and "groups" map names to ids. A group or policy gets a random id when it is made, so
  * one that is made anew does not get the members of a deleted one.
@@ -58,7 +56,6 @@ struct user_record {
   bool enabled;
   uint64_t created_ms;
   uint32_t times_disabled;
-  uint64_t old_files_ms; /* Older files may be a removed user's (directory/old_files.h); or 0. */
   bool needs_policy; /* "create_buckets" is false: it makes buckets only where a policy allows */
   struct users_links policies, groups;
   enum dialect dialect;
@@ -105,14 +102,13 @@ void group_record_write(const struct group_record *r, struct byte_writer *w);
 void policy_record_write(const struct policy_record *r, struct byte_writer *w);
 /* Decrypts the secret of a parsed record, if it is encrypted. The errors are secret_open's. */
 _must_check_ int key_record_open(struct key_record *r, const struct config *s);
-/* Prepares a new secret_key for the write: encrypts it if there is a key and the level allows. */
-_must_check_ int key_record_seal(struct key_record *r, const struct config *s, unsigned level);
+/* Prepares a new secret_key for the write: encrypts it if there is a key. */
+_must_check_ int key_record_seal(struct key_record *r, const struct config *s);
 /* These erase a secret key from memory. */
 void key_record_wipe(struct key_record *r);
 void record_text_free(struct byte_writer *w);
 
 bool user_name_valid(const char *name);
-bool user_name_suits_old_hosts(const char *name);
 bool link_name_valid(const char *name); /* of a group or policy */
 bool access_key_valid(struct slice access_key);
 bool canonical_id_valid(const char *id);

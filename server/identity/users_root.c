@@ -75,7 +75,7 @@ static _waits_ int root_create(struct object_layer *o, const struct config *s) {
   hex_encode(id, sizeof id, key.canonical_id);
   key_record_random(o->env, &key);
   int err = cipher_keys_await_current(s);
-  if (err == 0) err = key_record_seal(&key, s, object_layer_level(o));
+  if (err == 0) err = key_record_seal(&key, s);
   if (err < 0) return err;
   key_record_write(&key, &text);
   users_key(ACCESS_KEY_PREFIX, key.access_key, name);
@@ -159,7 +159,6 @@ bool root_keys_are_granted(const struct users *users, struct slice text) {
 _waits_ int root_keys_reserve(struct users *users) {
   const char *access_key;
   int err = 0;
-  if (object_layer_level(users_layer(users)) < LEVEL_SECRETS) return 0;
   for (unsigned k = 0; err == 0 && (access_key = root_key_at(users, k)); k++)
     if (!users_configured(users, access_key)) /* Otherwise the name is that user's. */
       err = key_reserve(users, access_key);

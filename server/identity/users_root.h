@@ -18,8 +18,6 @@
 #include "storage/object/object.h"
 
 #define RETIRED_PREFIX "retired/"
-#define RETIRED_ANY_NAME "*"            /* see directory/old_files.h */
-#define UNADOPTED_PREFIX "*/"           /* likewise */
 #define CONFIGURED_PREFIX "configured/" /* see directory/configured.c */
 #define REVOKED_PREFIX "revoked/"
 #define TERM_PREFIX "term/"
@@ -45,7 +43,7 @@ void key_record_random(struct env *env, struct key_record *r);
 /* Returns whether a bucket's policy names a configured access key of root. The bucket's dialect
  * does not matter, because it can change. */
 bool root_keys_are_granted(const struct users *users, struct slice text);
-/* Writes their tombstones. It does nothing before LEVEL_SECRETS. */
+/* Writes their tombstones. */
 _waits_ int root_keys_reserve(struct users *users);
 
 #endif

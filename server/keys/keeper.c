@@ -10,9 +10,8 @@
 #define WATCH_MS 2000
 #define FIRST_CHECK_MS 500
 #define RACES_MAX 8
-#define SAMPLE_MS 10000 /* Encrypted writes wait for the sample. */
-#define SAMPLE_TRIES 4
-#define SAMPLE_PAUSE_MS 500
+#define SURVEY_WAIT_MS 10000
+#define SURVEY_PAUSE_MS 500
 #define FAILURES_QUIET 15 /* Checks fail as a matter of course while a cluster starts. */
 
 _waits_ int known_keys_read(struct object_layer *o, struct doc_copy *doc, struct known_keys *r) {
@@ -51,7 +50,6 @@ static _waits_ void counter_main(void *arg) {
     json_auto_t *unheld = json_object();
     for (unsigned i = 0; i < k->record.count; i++)
       json_object_set_new(unheld, k->record.entries[i].fingerprint.hex, json_true());
-    const bool early = object_layer_level(k->s3->objects) < LEVEL_SECRETS;
     bool known = k->ask_hosts(k, "fingerprints", held);
     key_count_run(k->s3, k->counting);
     known = known && k->ask_hosts(k, "fingerprints", held);
@@ -63,7 +61,6 @@ static _waits_ void counter_main(void *arg) {
       json_object_del(unheld, json_object_iter_key(at));
     k->unheld = known ? TAKE(unheld) : nullptr;
     k->count_recorded = false;
-    k->count_early = early;
     k->count_pause_ms = k->count->complete ? 0 : MAX(4 * k->count_pause_ms, (uint64_t)WATCH_MS);
     k->count_due_ms = env_now_ms(fiber_env()) + k->count_pause_ms;
     k->check_due_ms = 0;
@@ -90,15 +87,9 @@ static struct key_use_words missing_key_use(const struct key_keeper *k, const st
 static int record_add_found(struct known_keys *r, const struct key_count *c, bool ended) {
   for (const struct key_use *use = c->uses; use < c->uses + c->use_count; use++)
     if (use->name[0] && !known_keys_find(r, use->fingerprint.hex, nullptr) &&
-        known_keys_add(r, use->name, use->fingerprint, false) < 0)
+        known_keys_add(r, use->name, use->fingerprint) < 0)
       return ERR_TOO_LARGE;
-  if (!ended || !c->complete) return 0;
-  r->surveyed = true;
-  for (struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
-    unsigned with_name = 0;
-    for (unsigned i = 0; i < r->count; i++) with_name += strcmp(r->entries[i].name, e->name) == 0;
-    if (with_name == 1) e->provisional = false;
-  }
+  r->surveyed |= ended && c->complete;
   return 0;
 }
 
@@ -115,17 +106,6 @@ static void record_forget_unused(const struct key_keeper *k, struct known_keys *
   }
   r->count = kept;
   r->in_force &= kept > 0 || k->s3->config->encryption.key_count > 0;
-}
-
-/* A request may meet the original of a changed key long before the survey does. */
-static int record_add_seen(struct known_keys *r, const struct config *s) {
-  for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    const char *name = s->encryption.keys[i].name;
-    const struct key_fingerprint seen = cipher_keys_seen(name);
-    if (seen.hex[0] && !known_keys_find(r, seen.hex, nullptr))
-      return known_keys_add(r, name, seen, false);
-  }
-  return 0;
 }
 
 static _waits_ bool all_hosts_have_keys(struct key_keeper *k) {
@@ -148,52 +128,20 @@ static bool record_adopt(struct key_keeper *k, const struct known_keys *r) {
   return decided;
 }
 
-/* A bucket that stays unreadable is left to the survey, so that it stops no writes to others. */
-static _waits_ int record_add_sample(struct key_keeper *k, struct known_keys *r,
-                                     uint64_t deadline_ms) {
-  for (unsigned i = 0; i < SAMPLE_TRIES && env_now_ms(fiber_env()) < deadline_ms; i++) {
-    if (i > 0 && fiber_sleep(SAMPLE_PAUSE_MS) < 0) return ERR_CANCELLED;
-    _cleanup_(key_count_free) struct key_count *sample = xcalloc(1, sizeof *sample);
-    sample->sample = true;
-    sample->deadline_ms = deadline_ms;
-    key_count_run(k->s3, sample);
-    const int err = record_add_found(r, sample, true);
-    if (record_adopt(k, r) || err < 0) return err;
-    if (!sample->failed_bucket[0]) return sample->err;
-  }
-  return fiber_cancelled() ? ERR_CANCELLED : 0;
-}
-
-/* If the sample decides nothing, a count uses the rest of the time. One that has used it in vain is
- * not repeated when the record cannot be written, because writes do not wait for two. */
-static _waits_ int record_add_evidence(struct key_keeper *k, struct known_keys *r) {
-  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SAMPLE_MS;
-  int err = record_add_sample(k, r, deadline_ms);
-  if (err < 0 || r->surveyed || record_adopt(k, r)) return err;
-  if (k->searched || env_now_ms(fiber_env()) >= deadline_ms) return 0;
-  _cleanup_(key_count_free) struct key_count *count = xcalloc(1, sizeof *count);
-  count->deadline_ms = deadline_ms;
-  key_count_run(k->s3, count);
-  if (fiber_cancelled()) return ERR_CANCELLED;
-  const unsigned known = r->count;
-  err = record_add_found(r, count, true);
-  k->searched = err == 0 && !count->err && !count->complete && r->count == known;
-  return err;
-}
-
-static _waits_ int record_add_configured(struct key_keeper *k, struct known_keys *r) {
-  const bool doubts = !r->surveyed && !record_adopt(k, r);
-  const struct key_poll poll = doubts ? k->poll_hosts(k) : (struct key_poll){0};
-  const struct config *s = k->s3->config;
-  const bool lasts = k->disputed && poll.has_silent_host; /* The other host may just restart. */
-  k->disputed = false;
-  for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    const struct config_cipher_key *key = &s->encryption.keys[i];
-    if (known_keys_judge(r, s, key) != KEY_UNCHECKED) continue;
-    if (lasts || poll.disputed[i])
-      k->disputed = true;
-    else if (known_keys_add(r, key->name, key_fingerprint_of(key->key), !r->surveyed) < 0)
-      return ERR_TOO_LARGE;
+/* Counts until the survey is complete, the data has decided on every configured key, or the time is
+ * up. A sample comes first, because one large bucket may take all the time. */
+static _waits_ int record_survey_briefly(struct key_keeper *k, struct known_keys *r) {
+  const uint64_t deadline_ms = env_now_ms(fiber_env()) + SURVEY_WAIT_MS;
+  for (bool sample = true; env_now_ms(fiber_env()) < deadline_ms; sample = false) {
+    _cleanup_(key_count_free) struct key_count *c = xcalloc(1, sizeof *c);
+    c->sample = sample;
+    c->deadline_ms = deadline_ms;
+    key_count_run(k->s3, c);
+    const int err = record_add_found(r, c, true);
+    if (record_adopt(k, r) || r->surveyed || err < 0) return err;
+    /* A bucket that stays unreadable must not stop the writes to the others. */
+    if (c->err < 0 && !c->failed_bucket[0]) return c->err;
+    if (fiber_sleep(c->err < 0 ? SURVEY_PAUSE_MS : 0) < 0) return ERR_CANCELLED;
   }
   return 0;
 }
@@ -202,27 +150,23 @@ static _waits_ int record_check(struct key_keeper *k) {
   struct object_layer *o = k->s3->objects;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
-  const bool stores = k->level >= LEVEL_SECRETS;
   int err = known_keys_read(o, &doc, r);
   if (err < 0) return err;
-  if (!doc.etag[0]) {
+  if (!doc.etag[0]) { /* Its first write has failed, or it is lost. */
     *r = k->record;
-    r->surveyed = false; /* Other hosts have written since, without a record. */
+    r->surveyed = false;
   }
   if (k->count && !k->count_recorded) {
-    err = record_add_found(r, k->count, !stores || !k->count_early);
+    err = record_add_found(r, k->count, true);
     record_forget_unused(k, r);
   }
   if (err == 0 && k->counting && !r->surveyed) err = record_add_found(r, k->counting, false);
-  if (err == 0 && !r->surveyed) err = record_add_seen(r, k->s3->config);
-  if (!record_adopt(k, r) && !r->surveyed && !k->disputed && err == 0)
-    err = record_add_evidence(k, r);
-  if (err == 0) err = record_add_configured(k, r);
+  if (!record_adopt(k, r) && !r->surveyed && err == 0) err = record_survey_briefly(k, r);
+  if (err == 0) err = known_keys_add_configured(r, k->s3->config);
   if (err == 0 && !r->in_force) r->in_force = all_hosts_have_keys(k);
-  if (err == 0 && stores) err = known_keys_write(o, &doc, r);
+  if (err == 0) err = known_keys_write(o, &doc, r);
   if (err < 0) return err;
   k->count_recorded = true;
-  k->has_survey = r->surveyed && (stores || doc.etag[0]);
   record_adopt(k, r);
   return 0;
 }
@@ -235,7 +179,7 @@ static bool is_counted(const struct key_keeper *k) {
 
 bool key_was_never_used(const struct key_keeper *k, const struct config_cipher_key *key) {
   const enum key_verdict verdict = cipher_key_verdict(key->key);
-  return k->has_survey && (verdict == KEY_CHANGED || verdict == KEY_SURPLUS) &&
+  return k->record.surveyed && (verdict == KEY_CHANGED || verdict == KEY_SURPLUS) &&
          !known_keys_find(&k->record, key_fingerprint_of(key->key).hex, nullptr);
 }
 
@@ -280,18 +224,17 @@ static bool is_first_host(const struct cluster_map *map) {
 /* Starts a count if one is needed, and returns whether the record has to be watched. */
 static bool count_if_needed(struct key_keeper *k) {
   const struct known_keys *r = &k->record;
-  const bool unsurveyed = !r->surveyed && r->count > 0 && k->level >= LEVEL_SECRETS;
+  const bool unsurveyed = !r->surveyed && r->count > 0;
   bool lacks = false;
   for (unsigned i = 0; i < r->count; i++)
     lacks |= !known_keys_opens(r, k->s3->config, r->entries[i].fingerprint.hex);
   const bool surprised = cipher_keys_take_lack() && !k->problem.text[0];
   k->count_stale |= surprised;
-  const bool needed = k->disputed || (surprised && (lacks || !r->surveyed)) ||
-                      (lacks && !is_counted(k)) ||
+  const bool needed = (surprised && (lacks || !r->surveyed)) || (lacks && !is_counted(k)) ||
                       (unsurveyed && is_first_host(k->s3->objects->map));
   if (needed && !k->counting && env_now_ms(fiber_env()) >= k->count_due_ms)
     (void)!key_keeper_count(k); /* The next check tries again. */
-  return unsurveyed || k->disputed || cipher_keys_are_pending();
+  return unsurveyed || cipher_keys_are_pending();
 }
 
 static void check_conclude(struct key_keeper *k, int err) {
@@ -310,10 +253,6 @@ static void check_conclude(struct key_keeper *k, int err) {
                "does not write with the encryption key %s, which exceeds the limit of %d keys",
                key->name, CIPHER_KEYS_KNOWN_MAX);
   }
-  if (k->disputed)
-    snprintf(k->obstacle.text, sizeof k->obstacle.text,
-             "does not write with an encryption key that differs on another host, until a count "
-             "shows which is the original; see `kofn encryption list`");
   if (k->failures > FAILURES_QUIET && !cipher_keys_ready(k->s3->config, true))
     snprintf(k->obstacle.text, sizeof k->obstacle.text,
              "cannot check its encryption keys, so encrypted writes may fail: %s", err_words(err));
@@ -338,7 +277,6 @@ static _waits_ void checker_main(void *arg) {
     int err = ERR_CONFLICT;
     while (k->config_behind && fiber_sleep(1) == 0) continue;
     ticket = cipher_keys_last_ticket();
-    k->level = object_layer_level(k->s3->objects);
     for (unsigned i = 0; i < RACES_MAX && (err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME); i++)
       err = record_check(k);
     cipher_keys_set_plaintext_rule(plaintext_judge(k, err));
@@ -354,8 +292,8 @@ void key_keeper_follow(struct key_keeper *k) {
   json_auto_t *before = k->writing;
   k->writing = cipher_keys_in_writes();
   if (!json_equal(before, k->writing)) k->summary_changed(k);
-  const bool due = env_now_ms(o->env) >= k->check_due_ms || k->level != object_layer_level(o) ||
-                   !cipher_keys_checked(cipher_keys_last_ticket());
+  const bool due =
+      env_now_ms(o->env) >= k->check_due_ms || !cipher_keys_checked(cipher_keys_last_ticket());
   if (due && !k->checker.count && !o->env->fibers.stopping)
     (void)!fiber_start(o->env, &k->checker, "key check", checker_main, k);
 }
@@ -372,13 +310,18 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms) {
 
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms) {
   k->count_stale = true;
-  k->disputed = k->searched = false;
   k->count_due_ms = 0;
   key_keeper_settle(k, timeout_ms);
 }
 
 _waits_ void key_keeper_await_first_check(struct key_keeper *k) {
   if (k && !k->has_checked) key_keeper_settle(k, FIRST_CHECK_MS);
+}
+
+_waits_ bool key_keeper_await_survey(struct key_keeper *k) {
+  do key_keeper_settle(k, RETRY_MS_MAX);
+  while (k->counting && !fiber_cancelled());
+  return k->has_checked && (k->record.surveyed || k->record.count == 0);
 }
 
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s) {

@@ -5,11 +5,11 @@
  * A check runs at the start, after a reload or a count, and on request (cipher_keys.h). It is
  * repeated only while something is wrong or undecided, so a healthy host does nothing.
  *
- * Data may be older than the record, and a complete count, the survey, can take hours. Writes wait
- * for a sample and a count of some seconds, and for the survey only if hosts differ in a key. A key
- * that nothing contradicts is recorded as provisional, and loses its name as soon as the survey or
- * a request finds data with another key of that name. It stays in the record, so what it has
- * encrypted is protected like all data. Below LEVEL_SECRETS no record is written.
+ * Data may be older than the record. The survey is one complete count that adds the keys of such
+ * data, and no configured key is recorded before it has ended or has had SURVEY_WAIT_MS. Encrypted
+ * writes wait for that, but the survey can take hours, so the first host finishes it behind them.
+ * If it then finds another key under a recorded name, both stay in the record. The data of both is
+ * protected, and a host that lacks one of them reports it.
  *
  * A host that lacks a recorded key counts once what needs it. The record forgets a key that nothing
  * needs and no host has, unless it takes part in a move. */
@@ -26,9 +26,8 @@ struct key_message {
 
 /* What the other hosts that answer say about the keys of one configuration. */
 struct key_poll {
-  bool has_keyless_host, has_silent_host;
-  bool lacked[CONFIG_CIPHER_KEYS_MAX];   /* by some host */
-  bool disputed[CONFIG_CIPHER_KEYS_MAX]; /* Some host has another key of that name. */
+  bool has_keyless_host;
+  bool lacked[CONFIG_CIPHER_KEYS_MAX]; /* by some host */
 };
 
 struct key_keeper {
@@ -47,11 +46,8 @@ struct key_keeper {
   struct fiber_group checker, counter;
   struct fiber_cond progress;
   uint64_t check_due_ms;
-  unsigned level, failures;
+  unsigned failures;
   bool has_checked;
-  bool has_survey;     /* The stored record is surveyed. */
-  bool searched;       /* The short count has run out of time, and found no further key. */
-  bool disputed;       /* A key waits for the survey, because hosts differ in it. */
   bool reload_waits;   /* Another reload is due, so the count for the present one gives way. */
   bool config_behind;  /* Other workers may have newer keys, so a check would not answer them. */
   bool root_file_busy; /* A reload and the rewrite of secrets exclude each other with this. */
@@ -62,7 +58,6 @@ struct key_keeper {
   json_t *unheld;      /* the recorded fingerprints that no host had before or after `count` */
   bool count_recorded; /* Its findings are in the stored record. */
   bool count_stale;    /* It may have missed data that needs a missing key. */
-  bool count_early;    /* It began below LEVEL_SECRETS, where hosts write with unrecorded keys. */
   bool count_wanted;   /* Another count follows the one that runs. */
   uint64_t count_due_ms, count_pause_ms; /* for the repetition of an incomplete count */
 };
@@ -76,6 +71,9 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms);
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
 /* Waits briefly if no check has succeeded since the start. `k` may be NULL. */
 _waits_ void key_keeper_await_first_check(struct key_keeper *k);
+/* Waits for a check, and for a survey that this host runs. Returns whether the record is surveyed,
+ * or has no key. */
+_waits_ bool key_keeper_await_survey(struct key_keeper *k);
 /* Starts a count, now or after the one that runs. */
 _must_check_ int key_keeper_count(struct key_keeper *k);
 /* Returns whether the cluster has refused this configured key from the start, and the survey has

@@ -20,11 +20,11 @@ static bool fingerprint_decode(const char *text, struct key_fingerprint *f) {
 
 static bool entry_decode(json_t *item, struct key_entry *e) {
   const char *name, *fingerprint, *wrapper, *wrapped;
-  int provisional;
-  if (json_unpack(item, "[ssbss]", &name, &fingerprint, &provisional, &wrapper, &wrapped) < 0 ||
+  int ignored;
+  if (json_unpack(item, "[ssbss]", &name, &fingerprint, &ignored, &wrapper, &wrapped) < 0 ||
       strlen(name) >= sizeof e->name)
     return false;
-  *e = (struct key_entry){.provisional = provisional};
+  *e = (struct key_entry){0};
   memcpy(e->name, name, strlen(name) + 1);
   if (!fingerprint_decode(fingerprint, &e->fingerprint)) return false;
   return !wrapper[0] ||
@@ -49,7 +49,7 @@ char *known_keys_encode(const struct known_keys *r) {
     char wrapped[2 * sizeof e->wrapped + 1] = "";
     if (e->wrapper.hex[0]) hex_encode((const uint8_t *)&e->wrapped, sizeof e->wrapped, wrapped);
     json_t *item =
-        json_pack("[ssbss]", e->name, e->fingerprint.hex, e->provisional, e->wrapper.hex, wrapped);
+        json_pack("[ssbss]", e->name, e->fingerprint.hex, false, e->wrapper.hex, wrapped);
     if (json_array_append_new(keys, item) < 0) alloc_checked(nullptr);
   }
   json_auto_t *doc =
@@ -65,11 +65,10 @@ const struct key_entry *known_keys_find(const struct known_keys *r, const char *
   return nullptr;
 }
 
-int known_keys_add(struct known_keys *r, const char *name, struct key_fingerprint fingerprint,
-                   bool provisional) {
+int known_keys_add(struct known_keys *r, const char *name, struct key_fingerprint fingerprint) {
   if (r->count == CIPHER_KEYS_KNOWN_MAX) return ERR_TOO_LARGE;
   const struct key_entry *renamed = known_keys_find(r, fingerprint.hex, nullptr);
-  struct key_entry e = {.fingerprint = fingerprint, .provisional = provisional};
+  struct key_entry e = {.fingerprint = fingerprint};
   if (renamed) e = *renamed;
   snprintf(e.name, sizeof e.name, "%s", name);
   r->entries[r->count++] = e;
@@ -91,15 +90,21 @@ const struct config_cipher_key *key_named(const struct config *s, const char *na
 
 enum key_verdict known_keys_judge(const struct known_keys *r, const struct config *s,
                                   const struct config_cipher_key *key) {
-  const struct key_fingerprint fingerprint = key_fingerprint_of(key->key);
-  const struct key_entry *own = known_keys_find(r, fingerprint.hex, key->name);
-  if (own && !own->provisional) return KEY_ACCEPTED;
-  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++) {
-    if (strcmp(e->name, key->name) != 0 || key_configured(s, e->fingerprint.hex)) continue;
-    if (!own || !known_keys_opens(r, s, e->fingerprint.hex)) return KEY_CHANGED;
-  }
-  if (own) return KEY_ACCEPTED;
+  if (known_keys_find(r, key_fingerprint_of(key->key).hex, key->name)) return KEY_ACCEPTED;
+  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
+    if (strcmp(e->name, key->name) == 0 && !key_configured(s, e->fingerprint.hex))
+      return KEY_CHANGED;
   return r->count < CIPHER_KEYS_KNOWN_MAX ? KEY_UNCHECKED : KEY_SURPLUS;
+}
+
+int known_keys_add_configured(struct known_keys *r, const struct config *s) {
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < s->encryption.key_count; i++) {
+    const struct config_cipher_key *key = &s->encryption.keys[i];
+    if (known_keys_judge(r, s, key) == KEY_UNCHECKED)
+      err = known_keys_add(r, key->name, key_fingerprint_of(key->key));
+  }
+  return err;
 }
 
 /* ---- moved keys ---- */
@@ -170,6 +175,12 @@ bool known_keys_opens(const struct known_keys *r, const struct config *s, const 
   const bool opens = key_unwrap(r, s, fingerprint, key);
   explicit_bzero(key, sizeof key);
   return opens;
+}
+
+bool known_keys_lacks_twin(const struct known_keys *r, const struct config *s, const char *name) {
+  for (const struct key_entry *e = r->entries; e < r->entries + r->count; e++)
+    if (strcmp(e->name, name) == 0 && !known_keys_opens(r, s, e->fingerprint.hex)) return true;
+  return false;
 }
 
 void known_keys_load_moved(const struct known_keys *r, const struct config *s) {

@@ -52,8 +52,6 @@ _waits_ int key_move(struct key_keeper *k, const char *name, struct key_message 
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   int err = ERR_CONFLICT;
-  if (object_layer_level(o) < LEVEL_SECRETS)
-    return REFUSE(why, "moving a key needs all hosts to be upgraded; see `kofn status`");
   for (unsigned i = 0; i < RACES_MAX && err == ERR_CONFLICT; i++) {
     err = known_keys_read(o, &doc, r);
     if (err == 0) err = move_apply(r, k->s3->config, name, why);

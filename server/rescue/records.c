@@ -19,6 +19,9 @@
 #include "storage/object/quota/limits.h"
 #include "storage/rescue/object.h"
 
+/* Drives of an earlier format have no record of removed users. */
+static constexpr unsigned FORMAT_WITH_TOMBSTONES = 5;
+
 struct records {
   struct rescue_reader *reader;
   struct catalog_stored stored;
@@ -148,7 +151,7 @@ static int records_read(struct records *r, const struct config *keys) {
   if (err == 0 && !json_object_get(r->stored.ids, S3_ROOT_NAME))
     err = catalog_stored_add_configured(&r->stored, S3_ROOT_NAME, root);
   if (err == 0) err = catalog_stored_finish(&r->stored);
-  if (err == 0 && rescue_drives_format(r->reader->drives) < LEVEL_SECRETS)
+  if (err == 0 && rescue_drives_format(r->reader->drives) < FORMAT_WITH_TOMBSTONES)
     catalog_retired_survey(r->stored.catalog, r->stored.catalog);
   return err;
 }

@@ -45,7 +45,7 @@ static void check_plan(const json_t *catalog) {
   _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
   size_t entries = 0;
   FUZZ_CHECK(catalog_stored_open(&stored) == 0 && catalog_stored_finish(&stored) == 0);
-  const struct catalog_ground ground = {&stored, &config, nullptr, LEVEL_NEWEST};
+  const struct catalog_ground ground = {&stored, &config};
   FUZZ_CHECK(catalog_plan_make(catalog, &ground, true, &plan) == 0);
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
     entries += json_object_size(catalog_entries(catalog, (enum catalog_section)s));

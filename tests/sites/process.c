@@ -13,7 +13,6 @@
 #include "server/cmd/line/table.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
-#include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
 #include "server/import/run.h"
 #include "server/minio/minio.h"
@@ -247,11 +246,6 @@ REPLACE(void, worker_follow, struct worker *w) {}
 
 /* No story has a bucket policy for it to find, and its reads would shift the recorded seeds. */
 REPLACE(void, tombstones_survey_root, void *users) {}
-
-/* Likewise, no story has an upgrade. */
-REPLACE(int, old_files_time_read, struct object_layer *o, uint64_t *ret_ms) {
-  return 0;
-}
 
 static _waits_ void thread_run(void *arg) {
   struct process *p = arg;

@@ -133,8 +133,7 @@ static void warnings_pass_on(const struct catalog_apply *a, const json_t *change
   size_t i;
   json_array_foreach(json_object_get(answer, "warnings"), i, warning) {
     const char *text = json_string_value(warning);
-    if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)) ||
-        slice_starts_with(slice_str(text), SLICE_LIT(OLD_FILES_WARNING)))
+    if (slice_starts_with(slice_str(text), SLICE_LIT(REUSED_NAME_WARNING)))
       json_array_append_new(a->warnings, json_string(text));
     if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)) ||
         slice_starts_with(slice_str(text), SLICE_LIT(NO_OVERRIDE_WARNING)))
@@ -163,8 +162,6 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
   INVARIANT(section < ARRAY_LEN(kinds));
   json_auto_t *in = verb == DIRECTORY_REMOVE ? nullptr : body_of(a, change);
   if (!in && verb != DIRECTORY_REMOVE) return change_report(a, change, -ENOMEM, nullptr);
-  char unadopted[USERS_KEY_BYTES_MAX];
-  users_key(UNADOPTED_PREFIX, catalog_text(change, "name"), unadopted);
   const struct directory_request request = {
       .kind = kinds[section],
       .verb = verb,
@@ -173,7 +170,6 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
       .flaws_checked = true,
       .at_start = a->at_start,
       .declared_buckets = a->declared_buckets,
-      .unadopted = json_object_get(a->retired, unadopted) != nullptr,
       /* A plan deletes the keys before their user. */
       .has_no_keys = section == CATALOG_USERS && !has_orphans(a, catalog_text(change, "name")),
       .in = in};

@@ -22,8 +22,7 @@ struct catalog_apply {
   /* These two are as in struct directory_request. */
   bool at_start;
   const json_t *declared_buckets;
-  json_t *warnings;      /* an array; gets those that the plan could not foresee */
-  const json_t *retired; /* the file's CATALOG_RETIRED; may be NULL */
+  json_t *warnings; /* an array; gets those that the plan could not foresee */
 };
 
 /* ERR_CONFLICT means that the cluster is no longer as the plan saw it, and asks for a new plan. */

@@ -18,7 +18,7 @@
 #define LATE_RETRY_MS_MAX 10000 /* for a file that has failed QUICK_RETRIES times */
 #define QUICK_RETRIES 30
 #define REPORT_KEPT_MS 60000
-/* Readiness waits no longer for a file. That may need the next host's upgrade, or a lost quorum. */
+/* Readiness waits no longer for a file. That may need a new pool's drives, or a lost quorum. */
 #define FILE_AWAITED_MS 30000
 #define RELOAD_AWAITED_MS 8000 /* The command waits for 30 s in all. */
 #define EXPORT_BYTES_MAX (48u << 20)
@@ -222,7 +222,7 @@ static _waits_ int attempt_plan(struct attempt *a) {
     json_t *open = json_boolean(placement_is_open(o->placement, i));
     json_object_set_new(pools, o->map->pools[i].name, open);
   }
-  a->ground = (struct catalog_ground){&a->stored, config, pools, object_layer_level(o)};
+  a->ground = (struct catalog_ground){&a->stored, config, pools};
   if (a->job->request.file) a->ground.named = a->job->parsed.named;
   env_random(o->env, &a->ground.seed, sizeof a->ground.seed);
   return await_work(plan_make, a, CATALOG_BYTES_MAX);
@@ -261,10 +261,9 @@ static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   if (request->file) err = catalog_plan_keep_revoked(job->s3->users, &a->stored, plan);
   if (err < 0) return err;
   json_auto_t *declared = buckets_declared(a);
-  const json_t *retired = json_object_get(job->parsed.catalog, CATALOG_RETIRED);
   return catalog_apply(&(struct catalog_apply){job->s3, &a->stored, plan, change_audit, job,
                                                a->failure, request->file != nullptr, declared,
-                                               warnings, retired});
+                                               warnings});
 }
 
 /* A file is retried after every transient error, but a request only after a lost race. */

@@ -10,21 +10,6 @@
 
 #define BUCKET_ARN "arn:aws:s3:::"
 
-/* Hosts up to 0.3.0 send no "code", so their messages are translated here. */
-static const char *code_of(const json_t *refusal) {
-  static const struct {
-    const char *words, *code;
-  } released[] = {{"every host", "NeedsUpgrade"},    {"is attached to", "PolicyAttached"},
-                  {"no override", "NoOverride"},     {"is built in", "BuiltInPolicy"},
-                  {"no such user", "NoSuchUser"},    {"no such key", "NoSuchAccessKey"},
-                  {"no such group", "NoSuchGroup"},  {"no such policy", "NoSuchPolicy"},
-                  {"no such bucket", "NoSuchBucket"}};
-  const char *code = text_of(refusal, "code");
-  for (size_t i = 0; !code[0] && i < ARRAY_LEN(released); i++)
-    if (strstr(text_of(refusal, "error"), released[i].words)) code = released[i].code;
-  return code;
-}
-
 static const char *next_step(const struct cmd_args *a, int status, const char *code,
                              const char *route) {
   static const struct {
@@ -37,7 +22,7 @@ static const char *next_step(const struct cmd_args *a, int status, const char *c
       {"policy", "policies", "NoSuchPolicy", "`kofn policy list` shows the policies",
        "see `kofn help policy`"},
       {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", nullptr}};
-  if (status >= 500 || strcmp(code, "NeedsUpgrade") == 0) return ADVICE_STATUS;
+  if (status >= 500) return ADVICE_STATUS;
   if (strcmp(code, "NameStillGranted") == 0)
     return strcmp(a->command, "user") == 0 || strcmp(a->command, "key") == 0
                ? "`kofn bucket info` shows the policy"
@@ -78,16 +63,11 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
   if (sent) explicit_bzero(sent, strlen(sent));
   free(sent);
   if (status < 0) return nullptr;
-  const bool done = doc && status == 200;
-  const bool ignored = done && a->dialect && strcasecmp(a->dialect, "minio") == 0 &&
-                       !json_object_get(doc, "dialect");
   access_print_warnings(doc, nullptr);
-  if (done && !ignored) return TAKE(doc);
+  if (doc && status == 200) return TAKE(doc);
   const char *words = json_string_value(json_object_get(doc, "error"));
-  if (ignored) words = "the host has stored it as aws; set the dialect once every host is upgraded";
   if (!words) words = "the answer is not understood";
-  advice_print(ignored ? ADVICE_STATUS : next_step(a, status, code_of(doc), route), "kofn: %s",
-               words);
+  advice_print(next_step(a, status, text_of(doc, "code"), route), "kofn: %s", words);
   return nullptr;
 }
 
@@ -97,7 +77,7 @@ int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const
     print_json(doc);
   else if (a->dialect)
     printf("%s %s: %s; its dialect is %s\n", what, name, text_of(doc, "status"),
-           access_dialect_of(doc));
+           text_of(doc, "dialect"));
   else
     printf("%s %s: %s\n", what, name, text_of(doc, "status"));
   json_decref(doc);
@@ -115,10 +95,6 @@ bool access_dialect(const struct cmd_args *a, enum dialect *ret_dialect) {
   if (!a->dialect || dialect_parse(slice_str(a->dialect), ret_dialect) == 0) return true;
   cmd_misused(a->command, "--dialect is aws or minio");
   return false;
-}
-
-const char *access_dialect_of(const json_t *entry) {
-  return text_of(entry, "dialect")[0] ? text_of(entry, "dialect") : dialect_name(DIALECT_AWS);
 }
 
 int access_change_dialect(const struct cmd_args *a, const char *route) {
@@ -158,7 +134,7 @@ static void warn_if_missing(const char *address, struct slice bucket, json_t *as
   json_object_set_new(asked, name, json_true());
   if (cmd_path_append(path, sizeof path, name) &&
       cmd_ask(address, "GET", path, nullptr, &doc) == 404 &&
-      strcmp(code_of(doc), "NoSuchBucket") == 0)
+      strcmp(text_of(doc, "code"), "NoSuchBucket") == 0)
     fprintf(stderr,
             "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "
             "lists those that do\n",

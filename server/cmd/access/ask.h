@@ -18,8 +18,6 @@ bool access_set_text(const struct cmd_args *a, json_t *body, const char *field, 
 /* Reads --dialect, which is DIALECT_UNSET if absent. Otherwise it prints a usage error, and returns
  * false. */
 bool access_dialect(const struct cmd_args *a, enum dialect *ret_dialect);
-/* Returns the name of an entry's dialect. Older hosts send none, which means aws. */
-const char *access_dialect_of(const json_t *entry);
 /* Runs `set NAME --dialect` for a route, and returns the exit status. */
 int access_change_dialect(const struct cmd_args *a, const char *route);
 /* Prints the warnings of an entry or answer to stderr, behind `name` unless that is NULL. */

@@ -14,19 +14,15 @@ static json_t *document_read(const char *path, enum dialect dialect) {
   char *text = nullptr;
   size_t len = 0;
   json_error_t where;
-  int err = value_read_file(strcmp(path, "-") == 0 ? "/dev/stdin" : path, POLICY_FILE_BYTES_MAX,
+  int err = value_read_text(strcmp(path, "-") == 0 ? "/dev/stdin" : path, POLICY_FILE_BYTES_MAX,
                             &text, &len);
   if (err < 0) {
     cmd_misused("policy", "cannot read %s: %s", path, err_words(err));
     return nullptr;
   }
-  const size_t mark = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-  json_t *doc = dialect == DIALECT_MINIO
-                    ? minio_json_load(slice_of(text + mark, len - mark), &where)
-                    : json_loadb(text + mark, len - mark, JSON_REJECT_DUPLICATES, &where);
-  if (!doc && memchr(text, 0, len))
-    cmd_misused("policy", "%s is not in UTF-8; it looks like UTF-16, so save it as UTF-8", path);
-  else if (!doc)
+  json_t *doc = dialect == DIALECT_MINIO ? minio_json_load(slice_of(text, len), &where)
+                                         : json_loadb(text, len, JSON_REJECT_DUPLICATES, &where);
+  if (!doc)
     cmd_misused("policy", "%s, line %d, column %d: %s", path, where.line, where.column, where.text);
   free(text);
   return doc;
@@ -56,7 +52,7 @@ static const char *label_of(const json_t *policy) {
   if (flag_of(policy, "unreadable")) return " (UNREADABLE: it denies everything)";
   if (flag_of(policy, "overridden")) return " (built in, overridden for the dialect minio)";
   if (flag_of(policy, "builtin")) return " (built in)";
-  return strcmp(access_dialect_of(policy), "minio") == 0 ? " (minio)" : "";
+  return strcmp(text_of(policy, "dialect"), "minio") == 0 ? " (minio)" : "";
 }
 
 int cmd_policy_list(const struct cmd_args *a) {
@@ -84,7 +80,7 @@ int cmd_policy_show(const struct cmd_args *a) {
     fprintf(stderr, "kofn: the policy cannot be read; remove it and create it again\n");
   if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
     const bool is_stored = !flag_of(entry, "builtin") || flag_of(entry, "overridden");
-    if (is_stored && strcmp(access_dialect_of(entry), "minio") == 0)
+    if (is_stored && strcmp(text_of(entry, "dialect"), "minio") == 0)
       fprintf(stderr, "dialect: minio\n");
     access_print_warnings(entry, nullptr);
   }

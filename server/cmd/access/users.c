@@ -99,7 +99,7 @@ int cmd_user_list(const struct cmd_args *a) {
            json_is_true(json_object_get(u, "enabled")) ? "enabled" : "DISABLED",
            text_of(u, "canonical_id"), text_of(u, "display_name"),
            text_of(u, "email")[0] ? " " : "", text_of(u, "email"), text_of(u, "source"));
-    if (strcmp(text_of(u, "name"), "root") != 0) printf("  dialect: %s", access_dialect_of(u));
+    if (strcmp(text_of(u, "name"), "root") != 0) printf("  dialect: %s", text_of(u, "dialect"));
     print_names("  policies: ", json_object_get(u, "policies"));
     print_names("  groups: ", json_object_get(u, "groups"));
     putchar('\n');
@@ -213,8 +213,8 @@ static void key_print(const json_t *k, bool says_inherited) {
   if (number_of(k, "created"))
     printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);
   if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
-  if (text_of(k, "policy")[0] == '{' || strcmp(access_dialect_of(k), "minio") == 0)
-    printf("  dialect: %s", access_dialect_of(k));
+  if (text_of(k, "policy")[0] == '{' || strcmp(text_of(k, "dialect"), "minio") == 0)
+    printf("  dialect: %s", text_of(k, "dialect"));
   putchar('\n');
   access_print_warnings(k, text_of(k, "access_key"));
 }
@@ -261,7 +261,7 @@ static void user_print(const json_t *u) {
   printf("display name: %s\n", text_of(u, "display_name"));
   if (text_of(u, "email")[0]) printf("email:        %s\n", text_of(u, "email"));
   printf("canonical id: %s\n", text_of(u, "canonical_id"));
-  if (strcmp(text_of(u, "name"), "root") != 0) printf("dialect:      %s\n", access_dialect_of(u));
+  if (strcmp(text_of(u, "name"), "root") != 0) printf("dialect:      %s\n", text_of(u, "dialect"));
   for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
     const json_t *names = json_object_get(u, lists[i][1]);
     printf("%-14s", lists[i][0]);

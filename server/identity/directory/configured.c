@@ -17,7 +17,6 @@
 #include "config/cluster_map.h"
 #include "config/config.h"
 #include "config/util/backoff.h"
-#include "server/identity/directory/old_files.h"
 #include "server/identity/directory/tombstones.h"
 #include "storage/await/iter.h"
 
@@ -142,21 +141,6 @@ static _waits_ int grants_check(struct candidate *c, const char *name, bool of_k
   return it.err;
 }
 
-static _waits_ int files_check(struct candidate *c) {
-  unsigned steps = 0;
-  struct old_files s = {c->users, c->user->name, .steps = &steps};
-  if (c->user->canonical_id || users_admission(c->users)->upgrading) return 0;
-  int found = old_files_time_read(users_layer(c->users), &s.before_ms);
-  if (found == 0) found = old_files_search(&s, nullptr);
-  if (found <= 0) return found;
-  snprintf(c->refusal, sizeof c->refusal,
-           "the configured user %s cannot sign in, because %s %s files of a user that was "
-           "removed before the upgrade. Move any away, or to give this user what is there, set "
-           "its canonical_id to %.*s",
-           s.name, s.folder, old_files_words(found), (int)c->id.len, (const char *)c->id.data);
-  return ERR_REFUSED;
-}
-
 static _waits_ int name_check(struct candidate *c) {
   _cleanup_(doc_copy_free) struct doc_copy retired = {0};
   const bool same_id = record_says(&c->record, "id", c->id);
@@ -166,8 +150,7 @@ static _waits_ int name_check(struct candidate *c) {
     return grants_check(c, c->user->name, false, c->removed.text);
   if (same_id) return 0;
   const int err = document_read(c->users, RETIRED_PREFIX, c->user->name, &retired);
-  if (err < 0) return err;
-  return retired.text.len ? grants_check(c, c->user->name, false, retired.text) : files_check(c);
+  return err < 0 ? err : grants_check(c, c->user->name, false, retired.text);
 }
 
 static _waits_ int key_check(struct candidate *c, const char *access_key) {
@@ -261,8 +244,6 @@ static _waits_ int departures_record(struct users *users) {
 
 _waits_ void configured_users_record(void *users) {
   const struct config *config = users_config(users);
-  while (object_layer_level(users_layer(users)) < LEVEL_SECRETS)
-    if (fiber_sleep(RETRY_MS) < 0) return;
   for (unsigned i = 0; i < config->user_count; i++)
     for (unsigned retries = 0; arrival_record(users, &config->users[i]) < 0; retries++)
       if (fiber_sleep(backoff_ms(RETRY_MS, RETRY_MS_MAX, retries)) < 0) return;

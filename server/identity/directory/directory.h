@@ -3,7 +3,7 @@
  * has the same rules.
  *
  * USERS     CREATE takes name and canonical_id. CREATE and CHANGE take display_name, email,
- *           enabled, create_buckets, policies, groups and adopt_files (old_files.h). An entry
+ *           enabled, create_buckets, policies, groups and adopt_files (folders.h). An entry
  *           adds created and source. REMOVE also removes the user's keys.
  * KEYS      CREATE takes user and access_key. CREATE and CHANGE take secret_key, policy, name,
  *           description, expires and enabled. An entry adds created, source and expired.
@@ -54,7 +54,6 @@ struct directory_request {
   bool at_start;      /* server.catalog_file asks, and may return to a secret that it replaces. */
   /* The set of buckets whose policies the caller declares along with a new user; may be NULL. */
   const json_t *declared_buckets;
-  bool unadopted;   /* A catalog restores a user that had not adopted its files (old_files.h). */
   bool has_no_keys; /* The caller knows that of a new or removed user, which spares a scan. */
 };
 
@@ -83,7 +82,6 @@ const char *directory_error_code(enum directory_error error);
 #define PLAINTEXT_WARNING "the secret is stored unencrypted, because no host has an encryption key"
 #define REUSED_NAME_WARNING "an earlier user had the name " /* begins a warning */
 #define NO_OVERRIDE_WARNING "with the dialect aws, "        /* likewise */
-#define OLD_FILES_WARNING "files from before the upgrade: " /* likewise */
 
 struct directory_result {
   enum directory_error error;

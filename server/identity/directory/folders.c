@@ -1,16 +1,16 @@
 /* folders.c: see folders.h. */
 #include "server/identity/directory/folders.h"
 
-#include "server/identity/directory/old_files.h"
-#include "server/identity/directory/tombstones.h"
 #include "server/identity/policy/policy_grantee.h"
+#include "server/identity/users_root.h"
 #include "storage/await/iter.h"
 
 #define FOLDER_ITEMS_MAX 10000 /* A longer search ends, and the folder counts as not empty. */
 
 /* ---- a bucket's policy ---- */
 
-bool folder_has_key(const char *folder, const struct bucket_info *b, struct slice key) {
+/* `folder` is a pattern of policy_folders. */
+static bool folder_has_key(const char *folder, const struct bucket_info *b, struct slice key) {
   const size_t skip = strlen(b->name) + 1;
   _cleanup_free_ char *path = xcalloc(1, skip + key.len + 1);
   snprintf(path, skip + 1, "%s/", b->name);
@@ -18,12 +18,8 @@ bool folder_has_key(const char *folder, const struct bucket_info *b, struct slic
   return policy_like(slice_str(folder), slice_of(path, skip + key.len));
 }
 
-bool folder_has_file(const char *folder, const struct bucket_info *b,
-                     const struct object_version_item *v) {
-  return !v->marker && v->size > 0 && folder_has_key(folder, b, v->key);
-}
-
-struct slice folder_prefix(const char *folder) {
+/* Returns what all keys of the folder begin with. */
+static struct slice folder_prefix(const char *folder) {
   const size_t plain = strcspn(folder, "*?"), skip = MIN(plain, strcspn(folder, "/") + 1);
   return slice_of(folder + skip, plain - skip);
 }
@@ -35,7 +31,9 @@ static _waits_ int folder_has_data(struct object_layer *o, const struct bucket_i
   _cleanup_(iter_free) struct iter uploads = {o, b, .prefix = prefix};
   unsigned seen = 0;
   for (const struct object_version_item *v; (v = iter_next_version(&versions));)
-    if (++seen > FOLDER_ITEMS_MAX || folder_has_file(folder, b, v)) return 1;
+    if (++seen > FOLDER_ITEMS_MAX ||
+        (!v->marker && v->size > 0 && folder_has_key(folder, b, v->key)))
+      return 1;
   if (versions.err < 0) return versions.err;
   for (const struct upload_item *u; (u = iter_next_upload(&uploads));)
     if (++seen > FOLDER_ITEMS_MAX || folder_has_key(folder, b, u->key)) return 1;
@@ -92,41 +90,17 @@ static _waits_ void policies_warn(struct txn *t, const struct users_links *polic
   }
 }
 
-static bool links_have(const struct users_links *links, const struct users_link *link) {
-  for (unsigned i = 0; links && i < links->count; i++)
-    if (links->items[i].id == link->id && strcmp(links->items[i].name, link->name) == 0)
-      return true;
-  return false;
-}
-
-/* `had` is the policies before the request, or NULL. Only an added one can refuse it. */
-static _waits_ void policies_check(struct txn *t, const struct users_links *policies,
-                                   const struct users_links *had, const struct user_record *u,
-                                   json_t *answer) {
-  if (has_predecessor(t, u)) policies_warn(t, policies, u->name, answer);
-  for (unsigned i = 0; u->old_files_ms && i < policies->count; i++) {
-    if (links_have(had, &policies->items[i])) continue;
-    struct policy *policy = link_policy(t, &policies->items[i]);
-    if (policy) old_files_check(t, u, policy, answer);
-    policy_free(policy);
-  }
-}
-
 _waits_ void folders_check_user(struct txn *t, const struct user_record *u, json_t *answer) {
   const bool policies = txn_has(t, "policies") || txn_has(t, "add_policies");
   const bool groups = txn_has(t, "groups") || txn_has(t, "add_groups");
-  if (!(policies || groups) || !(u->old_files_ms || has_predecessor(t, u))) return;
-  _cleanup_free_ struct user_record *old = xcalloc(1, sizeof *old);
-  if (t->r.verb == DIRECTORY_CHANGE)
-    (void)!user_record_parse(txn_doc(t, USER_KEY_PREFIX, t->r.name), old);
-  if (policies) policies_check(t, &u->policies, &old->policies, u, answer);
+  if (!(policies || groups) || !has_predecessor(t, u)) return;
+  if (policies) policies_warn(t, &u->policies, u->name, answer);
   for (unsigned i = 0; groups && i < u->groups.count; i++) {
-    const bool was_member = links_have(&old->groups, &u->groups.items[i]);
     struct group_record g;
     struct slice text = {0};
     if (txn_read(t, GROUP_KEY_PREFIX, u->groups.items[i].name, &text) && text.data &&
         group_record_parse(text, &g) == 0)
-      policies_check(t, &g.policies, was_member ? &g.policies : nullptr, u, answer);
+      policies_warn(t, &g.policies, u->name, answer);
   }
 }
 
@@ -140,13 +114,12 @@ _waits_ void folders_check_group(struct txn *t, const struct group_record *g, js
     txn_want(t, REMOVED_PREFIX, name);
     txn_want(t, RETIRED_PREFIX, name);
   }
-  struct group_record old;
-  if (!txn_fetch(t) || group_record_parse(txn_doc(t, GROUP_KEY_PREFIX, t->r.name), &old) < 0)
-    return;
+  if (!txn_fetch(t)) return;
   NAMES_FOREACH(name, names) {
     struct user_record u;
     if (user_record_parse(txn_doc(t, USER_KEY_PREFIX, name), &u) < 0) continue;
     for (unsigned i = 0; i < u.groups.count; i++)
-      if (u.groups.items[i].id == g->id) policies_check(t, &g->policies, &old.policies, &u, answer);
+      if (u.groups.items[i].id == g->id && has_predecessor(t, &u))
+        policies_warn(t, &g->policies, u.name, answer);
   }
 }

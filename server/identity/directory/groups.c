@@ -62,7 +62,7 @@ _waits_ bool groups_change(struct txn *t) {
   struct group_record g = {txn_new_id(t), env_wall_ms(t->o->env), true};
   struct links_change policies;
   struct slice text;
-  if (!txn_needs_any(t, actions) || !txn_has_link_name(t) || !txn_needs_level(t, "groups") ||
+  if (!txn_needs_any(t, actions) || !txn_has_link_name(t) ||
       !txn_read(t, GROUP_KEY_PREFIX, t->r.name, &text))
     return false;
   if (text.data && t->r.verb == DIRECTORY_CREATE) return txn_refuse_taken(t);

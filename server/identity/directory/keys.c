@@ -224,8 +224,7 @@ static bool take_policy(struct txn *t, struct key_record *k) {
     k->dialect = users_config(t->users)->server.dialect;
   if (!txn_take_dialect(t, &k->dialect)) return false;
   const int err = s3_key_policy_parse(k->policy, k->dialect, &words, &json, &why);
-  const bool good = txn_check_policy(t, err, why, json) &&
-                    (policy_suits_old_hosts(json) || txn_needs_level(t, "this policy"));
+  const bool good = txn_check_policy(t, err, why, json);
   policy_free(json);
   if (!good) return false;
   const bool gives_list = txn_has(t, "policy") && words.kind == KEY_POLICY_BUCKETS;
@@ -240,7 +239,7 @@ static bool take_expiry(struct txn *t, struct key_record *k) {
     return txn_refuse(t, DIRECTORY_INVALID,
                       "expires: a time such as 2030-01-31T12:00:00Z, or null");
   k->expires_ms = MAX(k->expires_ms, UINT64_C(1));
-  return txn_needs_level(t, "an access key with an expiry");
+  return true;
 }
 
 static bool take_fields(struct txn *t, struct key_record *k) {
@@ -258,8 +257,7 @@ static bool take_fields(struct txn *t, struct key_record *k) {
 
 /* A host that lacks the keys must not undo the encryption, unless they are lost on all hosts. */
 static _waits_ void plaintext_check(struct txn *t, const char *access_key, json_t *answer) {
-  if (users_config(t->users)->encryption.key_count || object_layer_level(t->o) < LEVEL_SECRETS)
-    return;
+  if (users_config(t->users)->encryption.key_count) return;
   const struct plaintext_rule rule = cipher_keys_await_plaintext_rule();
   if (rule.finding == PLAINTEXT_UNCHECKED) {
     txn_fail(t, ERR_UNAVAILABLE);
@@ -285,7 +283,7 @@ static _waits_ bool key_write(struct txn *t, const char *access_key, struct key_
     if (err == ERR_REFUSED)
       txn_refuse(t, DIRECTORY_NOT_ALLOWED,
                  "this host has a changed encryption key; see `kofn status`");
-    if (err == 0) err = key_record_seal(k, users_config(t->users), object_layer_level(t->o));
+    if (err == 0) err = key_record_seal(k, users_config(t->users));
     if (err < 0) txn_fail(t, err);
   }
   key_record_write(k, &t->text);
@@ -440,9 +438,6 @@ _waits_ bool keys_change(struct txn *t) {
 static _waits_ bool temporary_revoke(struct txn *t) {
   _cleanup_free_ char *changed = nullptr;
   struct slice text;
-  if (object_layer_level(t->o) < LEVEL_SECRETS)
-    return txn_refuse(t, DIRECTORY_NEEDS_UPGRADE,
-                      "revoking a temporary key must wait until every host runs this release");
   if (!txn_read(t, "", REVOKED_DOCUMENT, &text)) return false;
   const int err = revoked_add(text, t->r.name, env_wall_ms(t->o->env), &changed);
   if (err == ERR_TOO_LARGE)
@@ -475,7 +470,7 @@ _waits_ bool keys_remove(struct txn *t) {
   if (!tombstone_write_key(t, &k)) return false;
   txn_audit(t, "RemoveKey", t->r.name, k.user, k.policy);
   json_t *answer = json_pack("{s:s}", "status", "removed");
-  if (!tombstones_are_kept(t) && users_config(t->users)->server.catalog_file)
+  if (t->too_full && users_config(t->users)->server.catalog_file)
     json_object_set_new(
         answer, "warnings",
         json_pack("[s]", "the next start restores this access key if server.catalog_file has it"));

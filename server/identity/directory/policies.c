@@ -113,7 +113,7 @@ _waits_ bool policies_change(struct txn *t) {
       t->r.dialect == DIALECT_UNSET && txn_has(t, "dialect") && json_object_size(t->r.in) == 1;
   struct slice text;
   if (!txn_needs(t, "admin:CreatePolicy") || !txn_has_link_name(t) ||
-      !txn_needs_level(t, "named policies") || !txn_read(t, POLICY_KEY_PREFIX, t->r.name, &text))
+      !txn_read(t, POLICY_KEY_PREFIX, t->r.name, &text))
     return false;
   if (text.data && t->r.verb == DIRECTORY_CREATE) return txn_refuse_taken(t);
   if (text.data && policy_record_parse(text, &p) < 0)

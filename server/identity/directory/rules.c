@@ -112,12 +112,6 @@ bool txn_needs_attach(struct txn *t) {
   return txn_needs(t, one == POLICY_NOTHING && other != POLICY_NOTHING ? second : first);
 }
 
-bool txn_needs_level(struct txn *t, const char *what) {
-  return object_layer_level(t->o) >= LEVEL_HOLDERS ||
-         txn_refuse(t, DIRECTORY_NEEDS_UPGRADE, "%s must wait until every host runs this release",
-                    what);
-}
-
 /* ---- fields ---- */
 
 bool txn_has(const struct txn *t, const char *field) {
@@ -158,9 +152,7 @@ bool txn_take_dialect(struct txn *t, enum dialect *dialect) {
     *dialect = t->r.dialect;
   else if (name && dialect_parse(slice_str(json_string_value(name)), dialect) < 0)
     return txn_refuse(t, DIRECTORY_INVALID, "dialect: aws or minio");
-  return *dialect != DIALECT_MINIO || object_layer_level(t->o) >= LEVEL_DIALECTS ||
-         txn_refuse(t, DIRECTORY_NEEDS_UPGRADE,
-                    "the dialect minio must wait until every host runs this release");
+  return true;
 }
 
 bool txn_has_link_name(struct txn *t) {

@@ -15,7 +15,6 @@
 #include "config/util/backoff.h"
 #include "config/util/format.h"
 #include "server/identity/directory/folders.h"
-#include "server/identity/directory/old_files.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "server/xml/read.h"
 #include "storage/await/iter.h"
@@ -23,10 +22,6 @@
 #define SURVEY_RETRY_MS 1000
 #define SURVEY_RETRY_MS_MAX 600000
 static_assert(sizeof REVOCATION_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX, "the name fits");
-
-bool tombstones_are_kept(const struct txn *t) {
-  return object_layer_level(t->o) >= LEVEL_SECRETS && !t->too_full;
-}
 
 static _waits_ int tombstone_exists(struct users *users, const char *prefix, const char *name) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
@@ -40,7 +35,7 @@ static _waits_ int tombstone_exists(struct users *users, const char *prefix, con
 
 static _waits_ bool pair_write(struct txn *t, const char *prefix, const char *value) {
   char name[PAIR_NAME_BYTES];
-  if (!tombstones_are_kept(t) || t->r.at_start) return true;
+  if (t->too_full || t->r.at_start) return true;
   tombstone_pair_name(t->r.name, value, name);
   return txn_write_ahead(t, prefix, name, SLICE_LIT("{}"));
 }
@@ -63,7 +58,7 @@ static _waits_ bool secret_revoke(struct txn *t, const char *secret) {
 _waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k) {
   const char *id = k->canonical_id[0] ? k->canonical_id : UNKNOWN_ID;
   return (key_is_of_import(k->user, k->name) || secret_revoke(t, k->secret_key)) &&
-         (!tombstones_are_kept(t) || txn_write_ahead(t, RETIRED_PREFIX, t->r.name, slice_str(id)));
+         (t->too_full || txn_write_ahead(t, RETIRED_PREFIX, t->r.name, slice_str(id)));
 }
 
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
@@ -96,12 +91,7 @@ _waits_ int tombstone_has_user(struct users *users, const char *name) {
 
 _waits_ bool tombstone_write_user(struct txn *t, struct slice record) {
   struct user_record u;
-  if (!tombstones_are_kept(t)) return true;
-  const bool parsed = user_record_parse(record, &u) == 0;
-  const char *id = parsed ? u.canonical_id : UNKNOWN_ID;
-  if (parsed && u.old_files_ms &&
-      !txn_write_ahead(t, RETIRED_PREFIX UNADOPTED_PREFIX, t->r.name, SLICE_LIT(UNKNOWN_ID)))
-    return false;
+  const char *id = user_record_parse(record, &u) == 0 ? u.canonical_id : UNKNOWN_ID;
   return txn_write_ahead(t, REMOVED_PREFIX, t->r.name, slice_str(id));
 }
 
@@ -123,8 +113,9 @@ static _waits_ int section_read(struct object_layer *o, const struct bucket_info
   return settings ? 0 : ERR_CORRUPT;
 }
 
-_waits_ int tombstone_policy_read(struct object_layer *o, const struct bucket_info *b,
-                                  struct policy **ret_policy) {
+/* Gives no policy in the dialect minio, where users get nothing from it. */
+static _waits_ int bucket_policy_read(struct object_layer *o, const struct bucket_info *b,
+                                      struct policy **ret_policy) {
   json_auto_t *text = nullptr;
   const char *why;
   if (b->dialect == DIALECT_MINIO) return 0;
@@ -151,7 +142,7 @@ static _waits_ int rules_grant(struct object_layer *o, const struct bucket_info 
 _waits_ int tombstone_bucket_grants(struct object_layer *o, const struct bucket_info *b,
                                     const char *name, bool of_key) {
   struct policy *policy = nullptr;
-  int grants = tombstone_policy_read(o, b, &policy);
+  int grants = bucket_policy_read(o, b, &policy);
   if (policy_grants_to_name(policy, slice_str(name), of_key)) grants = GRANT_BY_POLICY;
   if (!grants && !of_key) grants = rules_grant(o, b, name);
   if (!grants && !of_key) {
@@ -211,7 +202,7 @@ static _waits_ bool bucket_check(struct txn *t, const struct bucket_info *b, con
 _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id,
                                   json_t *answer) {
   const bool of_key = t->r.kind == DIRECTORY_KEYS;
-  uint64_t before_ms = tombstones_are_kept(t) ? unsurveyed_before_ms : 0;
+  uint64_t before_ms = unsurveyed_before_ms;
   txn_want(t, REMOVED_PREFIX, name);
   txn_want(t, RETIRED_PREFIX, name);
   if (!txn_fetch(t)) return false;
@@ -239,27 +230,6 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
   return it.err == 0 || txn_fail(t, it.err);
 }
 
-_waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer) {
-  const bool is_root = strcmp(u->name, S3_ROOT_NAME) == 0;
-  if (!tombstone_check_name(t, u->name, u->canonical_id, answer)) return false;
-  if (!tombstones_are_kept(t) || adopts_files(t) || is_root) return true;
-  /* A catalog's users may precede their files, which an upload then gives new dates. */
-  u->old_files_ms = t->r.unadopted ? INT64_MAX : unsurveyed_before_ms;
-  const int err = t->r.unadopted ? 0 : old_files_time_read(t->o, &u->old_files_ms);
-  if (err < 0) return txn_fail(t, err);
-  const struct slice id = slice_str(u->canonical_id);
-  const bool returns = states_id(t) || slice_eq(txn_doc(t, REMOVED_PREFIX, u->name), id) ||
-                       slice_eq(txn_doc(t, RETIRED_PREFIX, u->name), id);
-  if (!returns) {
-    old_files_check(t, u, nullptr, answer);
-  } else if (u->old_files_ms && !t->r.unadopted) {
-    struct slice unadopted = {0};
-    if (!txn_read(t, RETIRED_PREFIX UNADOPTED_PREFIX, u->name, &unadopted)) return false;
-    if (!unadopted.data) u->old_files_ms = 0;
-  }
-  return !t->result->error;
-}
-
 /* ---- users that an earlier release has removed ---- */
 
 static _waits_ int survey_name(struct users *users, const char *name) {
@@ -276,38 +246,11 @@ static _waits_ int survey_name(struct users *users, const char *name) {
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
-static _waits_ int survey_folders(struct users *users, const struct policy *policy,
-                                  uint64_t before_ms) {
-  json_auto_t *folders = alloc_checked(policy_folders(policy, "name"));
-  return json_array_size(folders) ? old_files_time_write(users_layer(users), before_ms) : 0;
-}
-
-static _waits_ int survey_policies(struct users *users, uint64_t before_ms) {
-  _cleanup_(iter_free) struct iter it = {users_layer(users), .set = &users_set,
-                                         .prefix = SLICE_LIT(POLICY_KEY_PREFIX)};
-  _cleanup_free_ struct policy_record *p = xcalloc(1, sizeof *p);
-  int failure = 0;
-  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
-    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-    struct policy *policy = nullptr;
-    const char *why;
-    int err = await_doc_read(it.o, &users_set, item->key, &doc);
-    if (err == 0 && policy_record_parse(doc.text, p) == 0 &&
-        policy_parse_identity(slice_str(p->document), p->dialect, &policy, &why) == 0)
-      err = survey_folders(users, policy, before_ms);
-    policy_free(policy);
-    if (err < 0 && err != ERR_NO_SUCH_KEY) failure = err;
-  }
-  return it.err < 0 ? it.err : failure;
-}
-
-static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b,
-                                 uint64_t before_ms) {
+static _waits_ int survey_bucket(struct users *users, const struct bucket_info *b) {
   struct policy *policy = nullptr;
   const char *name;
-  int err = tombstone_policy_read(users_layer(users), b, &policy);
+  int err = bucket_policy_read(users_layer(users), b, &policy);
   json_auto_t *names = policy_grantees(policy);
-  if (err == 0) err = survey_folders(users, policy, before_ms);
   policy_free(policy);
   NAMES_FOREACH(name, names) {
     if (err == 0) err = survey_name(users, name);
@@ -331,39 +274,21 @@ static _waits_ int survey_keys(struct users *users) {
   return it.err < 0 ? it.err : failure;
 }
 
-/* After the first complete pass, only what has failed is visited again. One damaged
- * bucket must not keep all users from being created. */
-_waits_ bool tombstones_survey(struct users *users) {
-  struct object_layer *o = users_layer(users);
-  json_auto_t *due = nullptr;
-  uint64_t before_ms = env_wall_ms(o->env);
-  unsurveyed_before_ms = before_ms;
-  while (object_layer_level(o) < LEVEL_SECRETS) {
-    unsurveyed_before_ms = before_ms = env_wall_ms(o->env);
-    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return false;
+/* One pass over the buckets ends the guard of unsurveyed_before_ms, even if it has to be repeated.
+ * One damaged bucket must not keep all users from being created. */
+_waits_ int tombstones_survey(struct users *users) {
+  static uint64_t before_ms; /* of the first call */
+  _cleanup_(iter_free) struct iter it = {users_layer(users)};
+  int failure = 0;
+  if (!before_ms) unsurveyed_before_ms = before_ms = env_wall_ms(it.o->env);
+  for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
+    const int err = b->created_ms < before_ms ? survey_bucket(users, b) : 0;
+    if (err < 0) failure = err;
   }
-  for (unsigned passes = 0;;) {
-    _cleanup_(iter_free) struct iter it = {o};
-    json_auto_t *failed = alloc_checked(json_object());
-    bool accounts_due = json_object_get(due, ACCESS_KEY_PREFIX);
-    for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
-      if (b->created_ms >= before_ms || (due && !json_object_get(due, b->name))) continue;
-      accounts_due |= !due;
-      if (survey_bucket(users, b, before_ms) < 0) json_object_set(failed, b->name, json_true());
-    }
-    if (accounts_due && survey_keys(users) < 0)
-      json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
-    if (accounts_due && survey_policies(users, before_ms) < 0)
-      json_object_set(failed, ACCESS_KEY_PREFIX, json_true());
-    if (it.err == 0) {
-      unsurveyed_before_ms = 0;
-      if (json_object_size(failed) == 0) return true;
-      json_decref(due);
-      due = TAKE(failed);
-      passes++;
-    }
-    if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, passes)) < 0) return false;
-  }
+  if (it.err < 0) return it.err;
+  const int err = survey_keys(users);
+  unsurveyed_before_ms = 0;
+  return err < 0 ? err : failure;
 }
 
 /* ---- root's configured access keys ---- */
@@ -385,8 +310,6 @@ static _waits_ int survey_root(struct users *users, uint64_t before_ms) {
 
 _waits_ void tombstones_survey_root(void *users) {
   if (!users_configured(users, S3_ROOT_NAME)) return;
-  while (object_layer_level(users_layer(users)) < LEVEL_SECRETS)
-    if (fiber_sleep(SURVEY_RETRY_MS) < 0) return;
   const uint64_t before_ms = env_wall_ms(fiber_env());
   for (unsigned retries = 0; survey_root(users, before_ms) < 0; retries++)
     if (fiber_sleep(backoff_ms(SURVEY_RETRY_MS, SURVEY_RETRY_MS_MAX, retries)) < 0) return;

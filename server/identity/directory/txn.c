@@ -270,7 +270,6 @@ static _waits_ bool txn_attempt(struct txn *t) {
   t->wanted = alloc_checked(json_object());
   t->text = (struct byte_writer){.max = DOC_BYTES_MAX};
   t->authorized = t->too_full = t->retryable = false;
-  t->search_steps = 0;
   t->result->error = DIRECTORY_OK;
   const bool done = handlers[t->r.kind][t->r.verb](t);
   INVARIANT(done ? t->authorized && !t->result->error : t->result->error);

@@ -18,7 +18,6 @@ struct txn {
   struct directory_result *result;
   bool authorized;         /* The caller has passed a check of its rights in this attempt. */
   bool too_full;           /* A removal goes on without the document of txn_write_ahead. */
-  unsigned search_steps;   /* see old_files.h */
   struct byte_writer text; /* the record for txn_write; if it is empty, the document is removed */
 
   /* The rest is private to txn.c. */
@@ -93,7 +92,6 @@ _waits_ bool keys_remove_orphans(struct txn *t, const char *user);
 
 /* ---- tombstones.c ---- */
 
-bool tombstones_are_kept(const struct txn *t);
 _waits_ bool tombstone_write_key(struct txn *t, const struct key_record *k);
 _waits_ bool tombstone_write_change(struct txn *t, const struct key_record *old,
                                     const struct key_record *k);
@@ -102,8 +100,6 @@ _waits_ bool tombstone_write_user(struct txn *t, struct slice record);
  * If the request declares that policy, `answer` gets a warning instead, unless it is NULL. */
 _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *canonical_id,
                                   json_t *answer);
-/* Does that for a new user, sets its old_files_ms, and searches the buckets for such files. */
-_waits_ bool tombstone_check_user(struct txn *t, struct user_record *u, json_t *answer);
 
 /* ---- rules.c ---- */
 
@@ -116,8 +112,6 @@ bool txn_needs_any(struct txn *t, const char *const *actions);
 /* A list needs `all`. For one entry, either will do. */
 bool txn_needs_to_see(struct txn *t, const char *all, const char *one);
 bool txn_needs_attach(struct txn *t);
-/* `what` is something that a host of an older release would ignore or could not read. */
-bool txn_needs_level(struct txn *t, const char *what);
 
 bool txn_has(const struct txn *t, const char *field);
 bool txn_has_link_name(struct txn *t);
@@ -130,7 +124,7 @@ bool txn_check_policy(struct txn *t, int err, const char *why, const struct poli
 /* Adds "dialect" and any "warnings" about a policy's text to `entry`, and returns `entry`. It
  * stands in policies.c. */
 json_t *txn_describe_policy(struct txn *t, json_t *entry, const char *text, enum dialect dialect);
-/* Replaces *dialect if the request names one, and checks that all hosts know the result. */
+/* Replaces *dialect if the request names one. */
 bool txn_take_dialect(struct txn *t, enum dialect *dialect);
 
 struct links_change {

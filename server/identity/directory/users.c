@@ -92,8 +92,6 @@ static _waits_ bool user_new(struct txn *t, struct user_record *u) {
   if (!txn_is_root(t) && (u->canonical_id[0] || is_root(u->name)))
     return txn_refuse(t, DIRECTORY_DENIED,
                       "only root may choose a canonical id, or make the user root");
-  if (!user_name_suits_old_hosts(u->name) && !txn_needs_level(t, "a name with @ or +"))
-    return false;
   if (!u->canonical_id[0]) {
     env_random(t->o->env, id, sizeof id);
     hex_encode(id, sizeof id, u->canonical_id);
@@ -170,8 +168,7 @@ static _waits_ bool take_rights(struct txn *t, struct user_record *u, bool *ret_
       t->r.verb == DIRECTORY_CHANGE && txn_has(t, "create_buckets") && u->needs_policy != needed;
   return (!(policies.adds || policies.removes || sets) || txn_needs_attach(t)) &&
          (!groups.adds || txn_needs(t, "admin:AddUserToGroup")) &&
-         (!groups.removes || txn_needs(t, "admin:RemoveUserFromGroup")) &&
-         (!(gains || u->needs_policy) || txn_needs_level(t, "policies and groups"));
+         (!groups.removes || txn_needs(t, "admin:RemoveUserFromGroup"));
 }
 
 /* The dialect decides what the user's policies mean, so changing it is like attaching one. */
@@ -190,10 +187,9 @@ static bool take_dialect(struct txn *t, struct user_record *u) {
                     "create_buckets: a user of the dialect minio needs a policy for that");
 }
 
-static bool take_adoption(struct txn *t, struct user_record *u) {
+static bool take_adoption(struct txn *t) {
   bool adopts = false;
   if (!txn_take_flag(t, "adopt_files", &adopts)) return false;
-  if (adopts) u->old_files_ms = 0;
   return !adopts || txn_is_root(t) ||
          txn_refuse(t, DIRECTORY_DENIED, "only root may let a user adopt files");
 }
@@ -233,19 +229,19 @@ _waits_ bool users_create(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights, idle;
   if (!user_new(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u) || !take_adoption(t, &u))
+      !take_dialect(t, &u) || !take_adoption(t))
     return false;
   INVARIANT(!is_root(u.name) || txn_is_root(t));
   json_auto_t *answer = json_pack("{s:s, s:s, s:s, s:s, s:s}", "name", u.name, "canonical_id",
                                   u.canonical_id, "display_name", u.display_name, "email", u.email,
                                   "dialect", dialect_name(u.dialect));
-  if (!tombstone_check_user(t, &u, answer)) return false;
+  if (!tombstone_check_name(t, u.name, u.canonical_id, answer)) return false;
   folders_check_user(t, &u, answer);
   /* A key that has outlasted the user's removal must not work again with the old canonical id. A
    * user that was lost with its drives has no tombstone, and gets its keys back. */
   const bool restores = txn_has(t, "canonical_id") && !is_root(u.name) && !t->result->error;
-  const bool removed = !tombstones_are_kept(t) || txn_doc(t, REMOVED_PREFIX, u.name).data ||
-                       txn_doc(t, RETIRED_PREFIX, u.name).data;
+  const bool removed =
+      txn_doc(t, REMOVED_PREFIX, u.name).data || txn_doc(t, RETIRED_PREFIX, u.name).data;
   if (restores && removed && !keys_remove_orphans(t, u.name)) return false;
   user_record_write(&u, &t->text);
   txn_audit_fields(t, "CreateUser", u.name);
@@ -256,7 +252,7 @@ _waits_ bool users_change(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights = false, idle = false;
   if (!user_existing(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u) || !take_adoption(t, &u))
+      !take_dialect(t, &u) || !take_adoption(t))
     return false;
   const bool more = rights || txn_has(t, "adopt_files") || txn_has(t, "dialect") ||
                     txn_has(t, "display_name") || txn_has(t, "email");
@@ -282,7 +278,7 @@ _waits_ bool users_remove(struct txn *t) {
   const char *id = user_record_parse(text, &u) == 0 ? u.canonical_id : nullptr;
   txn_audit(t, "RemoveUser", t->r.name, nullptr, nullptr);
   json_t *answer = json_pack("{s:s, s:s*, s:[s*]}", "status", "removed", "canonical_id", id,
-                             "warnings", tombstones_are_kept(t) ? nullptr : REMOVED_WARNING);
+                             "warnings", t->too_full ? REMOVED_WARNING : nullptr);
   if (!txn_write(t, USER_KEY_PREFIX, t->r.name, "removed", answer)) return false;
   /* The user goes first, because that stops all its keys at once, whatever follows. */
   if (keys_remove_orphans(t, t->r.name)) return true;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/util/base64.h"
+#include "server/json/member.h"
 
 #define JWKS_TRIES_MAX 8 /* keys for one token, which a stranger may send */
 
@@ -34,10 +35,6 @@ struct jwks {
     cjose_jwk_t *jwk;
   } keys[JWKS_KEYS_MAX];
 };
-
-static const char *text_of(const json_t *object, const char *name) {
-  return json_string_value(json_object_get(object, name));
-}
 
 static bool same(const char *a, const char *b) {
   return a && b ? strcmp(a, b) == 0 : a == b;
@@ -70,7 +67,7 @@ const char *jwt_parse(struct slice text, struct jwt *jwt) {
   if (!json_is_object(jwt->header) || !json_is_object(jwt->claims))
     return "The token is not a signed JSON Web Token.";
   for (size_t i = 0; i < ARRAY_LEN(algorithms); i++)
-    if (same(algorithms[i].name, text_of(jwt->header, "alg"))) jwt->algorithm = &algorithms[i];
+    if (same(algorithms[i].name, text_or_null(jwt->header, "alg"))) jwt->algorithm = &algorithms[i];
   if (!jwt->algorithm) return "The token must be signed with RSA or ECDSA (RS, PS or ES).";
   jwt->signature_len = decoded_len(text);
   if (jwt->signature_len == 0) return "The token has no signature.";
@@ -91,7 +88,7 @@ void jwt_free(struct jwt *jwt) {
 }
 
 const char *jwt_text(const struct jwt *jwt, const char *claim) {
-  return text_of(jwt->claims, claim);
+  return text_or_null(jwt->claims, claim);
 }
 
 bool jwt_has_audience(const struct jwt *jwt, struct slice audience) {
@@ -114,7 +111,7 @@ enum jwt_time jwt_time(const struct jwt *jwt, uint64_t now_wall_ms) {
 
 /* Returns the size of a number of a key in bytes, or 0. Some providers pad these with "=". */
 static size_t key_number_len(const json_t *key, const char *name) {
-  const char *text = text_of(key, name);
+  const char *text = text_or_null(key, name);
   struct slice digits = slice_str(text ? text : "");
   while (digits.len > 0 && digits.data[digits.len - 1] == '=') digits.len--;
   return decoded_len(digits);
@@ -122,21 +119,22 @@ static size_t key_number_len(const json_t *key, const char *name) {
 
 /* Returns the public members of a key that kofn can use, or NULL. */
 static json_t *key_public(const json_t *key) {
-  const char *type = text_of(key, "kty"), *curve = text_of(key, "crv"), *use = text_of(key, "use");
+  const char *type = text_or_null(key, "kty"), *curve = text_or_null(key, "crv"),
+             *use = text_or_null(key, "use");
   if (use && !same(use, "sig")) return nullptr;
   if (same(type, "RSA") && !curve) {
     const size_t bits = 8 * key_number_len(key, "n"), e_len = key_number_len(key, "e");
     if (bits < JWKS_RSA_BITS_MIN || bits > JWKS_RSA_BITS_MAX + 8 || e_len == 0 || e_len > 8)
       return nullptr;
-    return json_pack("{s:s, s:s, s:s}", "kty", type, "n", text_of(key, "n"), "e",
-                     text_of(key, "e"));
+    return json_pack("{s:s, s:s, s:s}", "kty", type, "n", text_or_null(key, "n"), "e",
+                     text_or_null(key, "e"));
   }
   for (size_t i = 0; same(type, "EC") && curve && i < ARRAY_LEN(algorithms); i++) {
     const size_t len = algorithms[i].signature_len / 2;
     if (same(curve, algorithms[i].curve) && key_number_len(key, "x") == len &&
         key_number_len(key, "y") == len)
-      return json_pack("{s:s, s:s, s:s, s:s}", "kty", type, "crv", curve, "x", text_of(key, "x"),
-                       "y", text_of(key, "y"));
+      return json_pack("{s:s, s:s, s:s, s:s}", "kty", type, "crv", curve, "x",
+                       text_or_null(key, "x"), "y", text_or_null(key, "y"));
   }
   return nullptr;
 }
@@ -160,8 +158,8 @@ const char *jwks_parse(struct slice text, struct jwks **ret_keys) {
     const json_t *key = json_array_get(list, i);
     cjose_jwk_t *jwk = key_import(key);
     if (jwk)
-      set->keys[set->count++] =
-          (struct jwks_key){text_of(key, "kid"), text_of(key, "alg"), text_of(key, "crv"), jwk};
+      set->keys[set->count++] = (struct jwks_key){
+          text_or_null(key, "kid"), text_or_null(key, "alg"), text_or_null(key, "crv"), jwk};
   }
   if (fault)
     jwks_free(set);
@@ -197,7 +195,7 @@ static bool key_has_signed(const struct jwks_key *key, const struct jwt *jwt) {
 }
 
 enum jwks_verdict jwks_verify(const struct jwks *keys, const struct jwt *jwt) {
-  const char *id = text_of(jwt->header, "kid");
+  const char *id = text_or_null(jwt->header, "kid");
   unsigned tries = 0;
   for (unsigned i = 0; keys && i < keys->count && tries < JWKS_TRIES_MAX; i++) {
     if (id && !same(id, keys->keys[i].id)) continue;

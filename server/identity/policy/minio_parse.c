@@ -214,8 +214,7 @@ int minio_policy_read(struct slice text, bool identity, struct policy **ret_poli
     json_decref(json);
     return -ENOMEM;
   }
-  *p = (struct policy){
-      .refs = 1, .dialect = DIALECT_MINIO, .json = json, .of_bucket = !identity, .is_new = true};
+  *p = (struct policy){.refs = 1, .dialect = DIALECT_MINIO, .json = json, .of_bucket = !identity};
   const char *why = document_read(p, list);
   if (why) {
     policy_free(p);

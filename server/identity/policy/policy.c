@@ -204,7 +204,6 @@ static bool policy_index(struct policy *p) {
     s->resources = next;
     for (; (one = one_or_many(s->resource, s->resource_count)); s->resource_count++)
       *next++ = (struct resource){json_slice(one), strcspn(json_string_value(one), "*?$")};
-    p->is_new |= count_outside_s3(s->action) > 0;
   }
   return next != nullptr;
 }
@@ -243,9 +242,6 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
   p->dialect = dialect;
   p->of_bucket = !identity;
   p->json = json;
-  p->is_new |= json_object_get(json, "ID") || strstr(plain, ARN_KMS) ||
-               strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
-               strcasestr(plain, "\"" POLICY_KEY_GROUPS);
   p->keys = policy_cond_keys_in(plain);
   p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != nullptr;
   free(plain);
@@ -445,10 +441,6 @@ void policy_text_write(const struct policy *p, struct slice text, struct byte_wr
 
 struct slice policy_sid(const struct policy *p, unsigned statement) {
   return json_slice(p->statements[statement].sid);
-}
-
-bool policy_suits_old_hosts(const struct policy *p) {
-  return !p || !p->is_new;
 }
 
 static bool principal_is_all(const json_t *principal) {

@@ -82,8 +82,6 @@ enum dialect policy_dialect(const struct policy *p);
 void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w);
 /* Returns the Sid of a statement, which may be empty. */
 struct slice policy_sid(const struct policy *p, unsigned statement);
-/* Returns whether releases before LEVEL_HOLDERS can parse the policy. `p` may be NULL. */
-bool policy_suits_old_hosts(const struct policy *p);
 /* Returns whether the policy has an Allow for all principals that no condition ties to addresses or
  * users. */
 bool policy_is_public(const struct policy *p);

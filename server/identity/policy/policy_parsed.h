@@ -38,7 +38,6 @@ struct policy {
   enum dialect dialect;
   json_t *json;
   struct resource *resources; /* of all statements */
-  bool is_new;                /* see policy_suits_old_hosts */
   bool variables;             /* ${...} is one; else it is text */
   bool wants_tags, of_bucket;
   uint64_t keys; /* see policy_keys_used */

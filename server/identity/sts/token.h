@@ -38,8 +38,7 @@ enum token_field {
 struct token {
   uint8_t random[TOKEN_RANDOM_BYTES], pledge[TOKEN_PLEDGE_BYTES];
   uint64_t expires_ms;
-  /* Of the session policy. Releases before LEVEL_DIALECTS refuse a token in which it is set. */
-  enum dialect dialect;
+  enum dialect dialect;             /* of the session policy */
   const char *fields[TOKEN_FIELDS]; /* To token_seal, NULL is the same as "". */
 };
 

@@ -418,8 +418,6 @@ static _waits_ int issue_from_provider(struct tokens *t, const struct tokens_gra
   json_auto_t *variables = claims_variables(caller, dialect, groups);
   token.fields[TOKEN_CLAIMS] = claims = json_dumps(variables, JSON_COMPACT);
   if (!claims) return ERR_SLOW_DOWN;
-  /* An older host must refuse the token, because it would miss the groups among the claims. */
-  if (json_object_size(caller->groups) > USERS_LINKS_MAX) token.dialect = DIALECT_AWS;
   uint8_t source[SHA256_LEN];
   source_of_provider(provider, source);
   source_names(provider, &token, issued->name, issued->canonical_id);

@@ -129,7 +129,7 @@ def test_refusals(c, work):
     assert "kofn user set" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=1)
     root, wide = Admin(c), OBJECTS.encode("utf-16")
     (work / "wide").write_bytes(wide)
-    assert "UTF-16" in kofn(c, "policy", "create", "wide", work / "wide", ends=2)
+    assert "wide, line 1, column 0: unable to decode byte 0xff" in kofn(c, "policy", "create", "wide", work / "wide", ends=2)
     assert root.ask("PUT", "add-canned-policy", wide, name="wide") and b"UTF-16" in root.answer.body
     only_minio = policy(allow("s3:GetObject", Principal="*"))
     admin(c, "PUT", "policies?name=odd&dialect=minio", json.loads(only_minio))

@@ -1,4 +1,4 @@
-"""test_catalog_revoked.py: an export takes revocations, and the guard of old files, to another cluster."""
+"""test_catalog_revoked.py: an export takes revocations to another cluster."""
 import hmac
 import json
 import re
@@ -7,12 +7,11 @@ import pytest
 
 from directory import admin
 from drill import Drill
-from policies import allow, policy
 from program import kofn
 from rescue_bed import Rescue
 from scratch import scratch
 from user_keys import basic
-from wire import eventually, expect
+from wire import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -20,8 +19,6 @@ SECRET = "from-the-file"
 KEYS = {name: {"user": "root", "secret_key": SECRET} for name in ("gone", "rotated", "limited", "kept")}
 KEYS["hers"] = {"user": "ida", "secret_key": SECRET}
 OLD = {"users": {"ida": {}}, "keys": KEYS}
-UPGRADE = {"x-kofn-retired-names": {"*": {"id": "unknown"}}}  # tests/released has the upgrade itself.
-HOME = {"policies": {"home": policy(allow(Resource="arn:aws:s3:::home/${aws:username}/*"))}, "buckets": {"home": {}}}
 
 
 def apply(c, catalog, *options, **kw):
@@ -135,20 +132,6 @@ def test_a_rescue_keeps_the_keys_of_a_configured_id(d):
     assert SECRET in rescued and "x-kofn-revoked-keys" not in rescued
 
 
-def test_files_that_arrive_after_the_catalog(d):
-    """That is the order after a rescue, which gives the files new dates. Only Old has lived through the upgrade."""
-    c = d.cluster()
-    retired = UPGRADE["x-kofn-retired-names"] | {"*/ann": {"id": "unknown"}}
-    apply(c, HOME | {"users": {"old": {}, "ann": {}}, "x-kofn-retired-names": retired})
-    kofn(c, "user", "add", "new")
-    statuses = {"old": 0, "ann": 1, "eva": 1, "new": 0}
-    for name in statuses:
-        expect(c.put("home", f"{name}/k", b"x"), 200)
-    kofn(c, "user", "add", "eva")
-    for name, status in statuses.items():
-        assert ("--adopt-files" in kofn(c, "policy", "attach", "home", "--user", name, ends=status)) == status
-
-
 def test_a_key_that_was_set_again_is_named(d):
     c = d.cluster()
     apply(c, OLD)
@@ -166,45 +149,3 @@ def test_the_key_of_an_import_leaves_no_trace(d):
     apply(c, declared)
     kofn(c, "key", "rm", "gone")
     assert export(c) == before
-
-
-def test_a_search_that_gives_up_refuses(d):
-    c = d.cluster()
-    by_tag = allow(Resource="arn:aws:s3:::home/*",
-                   Condition={"StringEquals": {"s3:ExistingObjectTag/owner": "${aws:username}"}})
-    apply(c, HOME)
-    for i in range(1001):
-        expect(c.put("home", f"k{i}", b"x"), 200)
-    apply(c, UPGRADE | {"policies": {"tagged": policy(by_tag)}})
-    kofn(c, "user", "add", "eva")
-    assert "warning" not in kofn(c, "policy", "attach", "home", "--user", "eva")
-    said = kofn(c, "policy", "attach", "tagged", "--user", "eva", ends=1)
-    assert "home/* is too large" in said and "`kofn user set eva --adopt-files`" in said
-    expect(c.request("PUT", "/home?policy", policy(by_tag | {"Principal": "*"}).encode()), 204)
-    assert "`kofn user add tom --adopt-files`" in kofn(c, "user", "add", "tom", ends=1)
-    kofn(c, "user", "add", "tom", "--adopt-files")
-
-
-def test_a_restored_user_adopts_no_files(d):
-    """Only Old has lived through the upgrade, and only Heir has adopted its folder."""
-    c, new = d.cluster(), d.cluster()
-    statuses = {"old": 0, "heir": 0, "eva": 1, "away": 1}
-    for site in c, new:
-        apply(site, HOME)
-        for name in statuses:
-            expect(site.put("home", f"{name}/k", b"x"), 200)
-    ids = {}
-    for name in statuses:
-        ids[name] = admin(c, "POST", "users", {"name": name})["canonical_id"]
-        apply(c, UPGRADE)
-    for name in "old", "heir":
-        kofn(c, "user", "rm", name)
-        kofn(c, "user", "add", name, "--canonical-id", ids[name])
-    kofn(c, "user", "set", "heir", "--adopt-files")
-    kofn(c, "user", "rm", "away")
-    apply(new, export(c))
-    assert export(new) == export(c)
-    for site in c, new:
-        kofn(site, "user", "add", "away", "--canonical-id", ids["away"])
-        for name, status in statuses.items():
-            assert ("--adopt-files" in kofn(site, "policy", "attach", "home", "--user", name, ends=status)) == status

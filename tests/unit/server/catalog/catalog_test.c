@@ -184,23 +184,24 @@ static const char cluster[] =
     "  void: {owner: root, pool: one, versioning: suspended}\n";
 
 static void plan_make(const char *stored, const struct catalog_parsed *file, bool prune,
-                      unsigned level, struct catalog_plan *plan) {
+                      struct catalog_plan *plan) {
   static const struct config config;
   _cleanup_(catalog_stored_close) struct catalog_stored s = {0};
-  _cleanup_(catalog_unrefp) json_t *pools = json_pack("{s:b, s:b}", "one", 1, "two", 1);
+  _cleanup_(catalog_unrefp) json_t *pools =
+      json_pack("{s:b, s:b, s:b}", "one", 1, "two", 1, "joining", 0);
   cr_assert_eq(catalog_stored_open(&s), 0);
   cr_assert_eq(catalog_stored_add_configured(&s, "root", ID("0")), 0);
   json_decref(s.catalog);
   s.catalog = catalog_of(stored);
   json_object_set_new(s.ids, "a", json_string(ID("a")));
   json_object_set_new(s.filled, "full", json_true());
-  const struct catalog_ground ground = {&s, &config, pools, level, .named = file->named};
+  const struct catalog_ground ground = {&s, &config, pools, .named = file->named};
   cr_assert_eq(catalog_plan_make(file->catalog, &ground, prune, plan), 0);
 }
 
-static void plan_of(const char *text, bool prune, unsigned level, struct catalog_plan *plan) {
+static void plan_of(const char *text, bool prune, struct catalog_plan *plan) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed file = {catalog_of(text)};
-  plan_make(cluster, &file, prune, level, plan);
+  plan_make(cluster, &file, prune, plan);
 }
 
 static void changes_are(const struct catalog_plan *plan, const char *text, const char *expected) {
@@ -221,7 +222,7 @@ static void changes_are(const struct catalog_plan *plan, const char *text, const
 
 static void plan_is(const char *text, bool prune, const char *expected) {
   _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
-  plan_of(text, prune, LEVEL_HOLDERS, &plan);
+  plan_of(text, prune, &plan);
   cr_expect_eq(json_array_size(plan.problems), 0, "%s", text);
   changes_are(&plan, text, expected);
 }
@@ -309,7 +310,7 @@ Test(catalog, a_start_changes_only_what_the_file_names) {
     _cleanup_(catalog_parsed_free) struct catalog_parsed file = {0};
     _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
     cr_assert_eq(catalog_parse(slice_str(cases[i][0]), nullptr, &file), 0, "%s", cases[i][0]);
-    plan_make(busy_cluster, &file, false, LEVEL_SECRETS, &plan);
+    plan_make(busy_cluster, &file, false, &plan);
     changes_are(&plan, cases[i][0], cases[i][1]);
     if (cases[i][2])
       problem_is(plan.problems, cases[i][0], cases[i][2]);
@@ -318,18 +319,19 @@ Test(catalog, a_start_changes_only_what_the_file_names) {
   }
 }
 
-Test(catalog, a_dialect_waits_for_the_upgrade) {
-  static const char *const texts[] = {
-      "users: {a: {dialect: minio}}", "keys: {a-key: {user: a, dialect: minio}}",
-      "buckets: {void: {dialect: minio}}", "buckets: {new: {dialect: aws}}",
-      "policies: {p: {dialect: minio, Version: '2012-10-17'}}"};
-  for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-    _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
-    plan_of(texts[i], false, LEVEL_HOLDERS, &plan);
-    problem_is(plan.problems, texts[i], ".dialect: this is not available until every host");
-    cr_expect(plan.only_early);
-  }
-  plan_is("users: {a: {dialect: aws, policies: p}}", false, "");
+Test(catalog, a_new_pool_may_pass_by_itself) {
+  _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+  plan_of("buckets: {new: {pool: joining}}", false, &plan);
+  problem_is(plan.problems, "joining", "the pool is new");
+  cr_expect(plan.only_early);
+}
+
+Test(catalog, the_markers_of_0_5_0_parse_and_are_not_stored) {
+  _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+  plan_of("x-kofn-retired-names: {'*': {id: unknown}, '*/ann': {id: unknown}, eva: {id: unknown}}",
+          false, &plan);
+  cr_assert_eq(json_array_size(plan.removed), 1);
+  cr_expect_str_eq(catalog_text(json_array_get(plan.removed, 0), "name"), "eva");
 }
 
 Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
@@ -341,7 +343,7 @@ Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
       {"keys: {a-key: {user: root}}", "the key belongs to `a`"},
       {"buckets: {new: {owner: b}}", "the user `b` is neither"},
       {"buckets: {new: {grants: {user: b, permission: READ}}}", "the user `b` is neither"},
-      {"buckets: {new: {pool: three}}", "no pool `three` (it has: one, two)"},
+      {"buckets: {new: {pool: three}}", "no pool `three` (it has: one, two, joining)"},
       {"buckets: {void: {pool: two}}", "`kofn bucket move void two`"},
       {"buckets: {void: {owner: a}}", "belongs to `root`"},
       {"buckets: {void: {versioning: off}}", "can only be `suspended`"},
@@ -361,16 +363,12 @@ Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
   };
   struct catalog_plan plan;
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    plan_of(cases[i][0], false, LEVEL_HOLDERS, &plan);
+    plan_of(cases[i][0], false, &plan);
     problem_is(plan.problems, cases[i][0], cases[i][1]);
     cr_expect_not(plan.only_early);
     catalog_plan_free(&plan);
   }
-  plan_of("users: {b: {policies: p}}", true, LEVEL_HOLDERS, &plan);
+  plan_of("users: {b: {policies: p}}", true, &plan);
   problem_is(plan.problems, "prune", "so --prune would delete it");
-  catalog_plan_free(&plan);
-  plan_of("groups: {g: }", false, LEVEL_REPAIR, &plan);
-  problem_is(plan.problems, "upgrade", "until every host is upgraded");
-  cr_expect(plan.only_early);
   catalog_plan_free(&plan);
 }

@@ -107,8 +107,6 @@ Test(directory, each_refusal_has_its_code) {
   EXPECT(BUILT_IN, POLICIES, CHANGE, "readonly", POLICY("'s3:*'"));
   EXPECT(NO_OVERRIDE, POLICIES, REMOVE, "readonly");
   EXPECT(NOT_ALLOWED, USERS, REMOVE, "root");
-  cluster->level = LEVEL_HOLDERS - 1;
-  EXPECT(NEEDS_UPGRADE, GROUPS, CHANGE, "g");
   cr_assert(!last.doc && !last.message);
 }
 

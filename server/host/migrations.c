@@ -1,0 +1,65 @@
+/* migrations.c: see migrations.h. */
+#include "server/host/migrations.h"
+
+#include "config/base/log.h"
+#include "config/util/backoff.h"
+#include "server/host/reload.h"
+#include "server/host/secrets.h"
+#include "server/identity/directory/configured.h"
+#include "server/identity/directory/tombstones.h"
+#include "server/keys/keeper.h"
+
+static constexpr uint64_t RETRY_MS = 500;
+static constexpr uint64_t RETRY_MS_MAX = 60000;
+static constexpr unsigned RETRIES_QUIET = 4; /* Reads fail while the hosts connect. */
+
+static _waits_ const char *removed_users_reserve(struct worker *w) {
+  const int err = tombstones_survey(w->users);
+  return err < 0 ? err_words(err) : nullptr;
+}
+
+/* A start after the migrations would take unrecorded users for new ones. */
+static _waits_ const char *configured_users_admit(struct worker *w) {
+  configured_users_record(w->users);
+  return nullptr;
+}
+
+static _waits_ const char *keys_survey(struct worker *w) {
+  struct key_keeper *keeper = reload_key_keeper(w->host);
+  if (!keeper || key_keeper_await_survey(keeper)) return nullptr;
+  return "not all objects have been read; see `kofn encryption list`";
+}
+
+static const struct migration {
+  const char *name;
+  /* It waits, and returns NULL, or why it has to be repeated. */
+  const char *(*run)(struct worker *w);
+} migrations[] = {
+    {"reserve the names of removed users", removed_users_reserve},
+    {"record the configured users", configured_users_admit},
+    {"find the encryption keys of stored data", keys_survey},
+    {"encrypt the stored secrets", secrets_encrypt},
+};
+
+/* Returns false if the host stops. */
+static _waits_ bool migration_complete(const struct migration *m, struct worker *w) {
+  for (unsigned retries = 0;; retries++) {
+    const char *why = m->run(w);
+    if (fiber_cancelled()) return false;
+    if (!why) return true;
+    if (retries == RETRIES_QUIET) log_warn("upgrade", "cannot yet %s: %s", m->name, why);
+    if (fiber_sleep(backoff_ms(RETRY_MS, RETRY_MS_MAX, retries)) < 0) return false;
+  }
+}
+
+_waits_ void migrations_run(void *worker) {
+  struct worker *w = worker;
+  if (!cluster_upgrade_is_pending(w->host->cluster)) return;
+  for (size_t i = 0; i < ARRAY_LEN(migrations); i++) {
+    log_info("upgrade", "migration %zu of %zu: %s", i + 1, ARRAY_LEN(migrations),
+             migrations[i].name);
+    if (!migration_complete(&migrations[i], w)) return;
+  }
+  cluster_upgrade_done(w->host->cluster);
+  log_info("upgrade", "all migrations are complete");
+}
