@@ -13,12 +13,10 @@
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
-#include "server/notify/message.h"
 #include "server/replicate/replicate.h"
 #include "server/replicate/state/damage.h"
 #include "server/s3/dispatch.h"
 #include "server/s3/format/sse_seal.h"
-#include "storage/cluster/founding.h"
 #include "storage/cluster/report.h"
 #include "storage/fiber/fiber.h"
 #include "storage/maintain/heal/heal.h"
@@ -110,13 +108,10 @@ static int worker_open_servers(struct worker *w) {
   const struct config *s = w->config;
   struct http_limits limits = worker_limits(s, w->host);
   limits.throttle = w->host->throttle;
-  w->objects.announce = notify_announce;
-  w->objects.announce_config = s;
   w->objects.digest_keys = s3_digest_keys(s);
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,
-                      .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .cluster_id = *cluster_id(w->host->cluster),
                       .throttle = w->host->throttle,
                       .board = &w->host->board,
@@ -190,7 +185,6 @@ static int worker_open(struct worker *w) {
   o->append_max_bytes = s->drive.append_max_bytes;
   o->peer_timeout_ms = (uint32_t)s->server.peer_timeout_ms;
   o->buffer_wait_ms = s->server.buffer_wait_ms;
-  o->level = cluster_level(w->host->cluster);
   o->purge_after_ms = s->repair.purge_after_ms;
   w->refresh_ms = WORKER_REFRESH_MS;
   w->refresh.fire = worker_refresh;

@@ -61,7 +61,7 @@ Test(record, verdicts) {
   };
   _cleanup_free_ struct known_keys *r = xcalloc(1, sizeof *r);
   for (size_t n = 0; n < 2 * ARRAY_LEN(cases); n++) {
-    const auto c = &cases[n / 2];
+    auto c = &cases[n / 2];
     struct key_list l;
     key_list_parse(&l, c->configured);
     record_load(r, c->recorded, n % 2);
