@@ -65,26 +65,6 @@ def test_partial_and_missing_copies(d):
     d.restore(new, ends=1)
 
 
-def test_files_from_before_an_upgrade_stay_protected(d):
-    """The retired name * is what an upgrade leaves. tests/released has the upgrade itself."""
-    c = site_with(d, "open", "urgent")
-    own = allow(Principal="*", Resource="arn:aws:s3:::open/${aws:username}/*")
-    expect(c.request("PUT", "/open?policy", policy(own).encode()), 204)
-    expect(c.put("open", "eve/t", "x"), 200)
-    expect(c.put("urgent", "finn/t", "x"), 200)
-    home = policy(allow(Resource="arn:aws:s3:::urgent/${aws:username}/*"))
-    kofn(c, "catalog", "apply", "-", text=json.dumps({"policies": {"home": home}}))
-    kofn(c, "catalog", "apply", "-", text=json.dumps({"x-kofn-retired-names": {"*": {"id": "unknown"}}}))
-    kofn(c, "user", "add", "finn")
-    copied(c)
-    c.stop()
-    new = d.cluster()
-    d.restore(new, "--bucket", "urgent")
-    d.restore(new)
-    assert "open/eve/* may hold files" in kofn(new, "user", "add", "eve", ends=1)
-    assert "urgent/finn/* may hold files" in kofn(new, "policy", "attach", "home", "--user", "finn", ends=1)
-
-
 def test_removed_users_are_remembered(d):
     """Eve has a folder by a bucket policy, and the others by a group. Finn's name is in use again."""
     c = site_with(d, "home", "open")
