@@ -73,7 +73,6 @@ struct fake_cluster {
   struct object_layer objects; /* gateway 0 */
   struct object_layer more[FAKE_GATEWAYS_MAX];
   unsigned more_count;
-  unsigned level;            /* of all gateways; LEVEL_NEWEST */
   uint32_t holders;          /* that fake_object_store names; 0: its row has RULE_FIRST_W */
   struct bucket_info bucket; /* an ACTIVE bucket in `pool`; its register is not stored */
   /* Called when a request reaches its drive, before it is executed. */
