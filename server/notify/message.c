@@ -7,10 +7,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "config/base/log_limit.h"
 #include "config/config.h"
-#include "server/notify/queue.h"
-#include "storage/object/feed/change.h"
 
 #define FIELD_BYTES_MAX 512u
 
@@ -88,56 +85,4 @@ int notify_message(const struct config *config, const struct config_webhook *hoo
   if (!json) return -ENOMEM;
   *ret_json = json;
   return 0;
-}
-
-/* ---- below LEVEL_HOLDERS ---- */
-
-struct announcement {
-  struct object_layer *o;
-  void (*cb)(void *arg, int err);
-  void *arg;
-  int err;
-  /* These borrow from the caller's row, so they are valid only until the first wait. */
-  struct feed_change change;
-  struct slice wants, webhook;
-};
-
-static _waits_ void announce_to_webhook(void *arg) {
-  struct announcement *a = arg;
-  const struct config *config = a->o->announce_config;
-  char name[CONFIG_NAME_BYTES_MAX + 1];
-  _cleanup_free_ char *json = nullptr;
-  struct queue_place place = {.sequencer = a->change.sequencer};
-  queue_place_key(&place, a->change.bucket_name, a->change.key);
-  int err =
-      notify_message(config, notify_webhook(config, TEXT_OF(a->webhook, name)), &a->change, &json);
-  if (err == 0) err = queue_add(&(struct queue){a->o, name}, place, slice_str(json));
-  if (err < 0) a->err = err;
-}
-
-static _waits_ void announce(void *arg) {
-  struct announcement a = *(struct announcement *)arg;
-  const struct slice prefix = SLICE_LIT(NOTIFY_CONSUMER_PREFIX);
-  struct fiber_group webhooks = {0};
-  for (struct feed_want want; a.err == 0 && feed_note_next(&a.wants, &want);) {
-    if (!slice_starts_with(want.consumer, prefix)) continue;
-    a.change.memo = want.memo;
-    a.webhook = slice_of(want.consumer.data + prefix.len, want.consumer.len - prefix.len);
-    if (fiber_start(a.o->env, &webhooks, "event", announce_to_webhook, &a) < 0)
-      a.err = ERR_SLOW_DOWN;
-  }
-  fiber_shield(true);
-  fiber_sleep(0); /* The callback must not run inside notify_announce. */
-  fiber_join(&webhooks);
-  if (a.err < 0)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify", "cannot queue an event: %s",
-                err_words(a.err));
-  a.cb(a.arg, a.err);
-}
-
-int notify_announce(struct object_layer *o, struct slice key, const struct row *row,
-                    void (*cb)(void *arg, int err), void *arg) {
-  struct announcement a = {o, cb, arg};
-  const int err = feed_change_of(key, row, &a.change, &a.wants);
-  return err < 0 ? err : fiber_start(o->env, nullptr, "event", announce, &a);
 }

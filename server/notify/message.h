@@ -30,8 +30,6 @@ void notify_detail_put(struct byte_writer *w, const struct notify_detail *detail
 _must_check_ int notify_message(const struct config *config, const struct config_webhook *hook,
                                 const struct feed_change *change, char **ret_json);
 
-/* Puts the events of a write into their queues. This is the `announce` of layer.h. */
-_must_check_ int notify_announce(struct object_layer *o, struct slice key, const struct row *row,
-                                 void (*cb)(void *arg, int err), void *arg);
+constexpr nullptr_t notify_announce = nullptr; /* for the `announce` of layer.h */
 
 #endif

@@ -1,111 +1,81 @@
 /* queue.c: see queue.h. */
 #include "server/notify/queue.h"
 
-#include "codec/sum/digest.h"
-#include "config/base/err.h"
-#include "config/base/hex.h"
-#include "storage/object/memory_io.h"
+#include <inttypes.h>
+#include <stdio.h>
 
-#define PLACE_HEX_LEN (2 * sizeof(struct queue_place))
-#define ENTRY_NAME_BYTES (CONFIG_NAME_BYTES_MAX + 1 + PLACE_HEX_LEN + 1)
-#define ADD_TRIES 4
+#include "codec/sum/digest.h"
+#include "config/base/hex.h"
+#include "storage/await/iter.h"
+#include "storage/object/feed/lease.h"
+
+constexpr size_t PLACE_LEN = 32; /* time, sequencer and key hash */
+constexpr size_t KEY_HASH_LEN = 8;
 
 static const struct bucket_info entries = {
     .uuid = {{'k', 'o', 'f', 'n', ' ', 'h', 'o', 'o', 'k', ' ', 'e', 'v', 'e', 'n', 't', 's'}},
     .pool = MAP_POOL_SYSTEM,
     .state = BUCKET_ACTIVE};
-const struct id128 queue_cursors = {
+/* A webhook's lease in this set has, as its second mark, the time before which all is delivered. */
+static const struct id128 cursors = {
     {'k', 'o', 'f', 'n', ' ', 'h', 'o', 'o', 'k', ' ', 'c', 'u', 'r', 's', 'o', 'r'}};
 
-/* ---- entries ---- */
-
-static struct slice entry_name(const struct queue *q, const struct queue_place *place,
-                               char out[ENTRY_NAME_BYTES]) {
-  char hex[PLACE_HEX_LEN + 1];
-  hex_encode(place, sizeof *place, hex);
-  snprintf(out, ENTRY_NAME_BYTES, "%s/%s", q->webhook, hex);
-  return slice_str(out);
+static bool has_hash(const struct byte_writer *hashes, const uint8_t *hash) {
+  return hashes->len && memmem(hashes->data, hashes->len, hash, KEY_HASH_LEN);
 }
 
-/* An entry has one writer, so this spares it the promise round of a document. */
-static int entry_write(const struct queue *q, const struct queue_place *place, struct body *body,
-                       object_put_cb cb, void *arg) {
-  char name[ENTRY_NAME_BYTES];
-  struct object_put *put;
-  struct object_put_args args = {.bucket = &entries,
-                                 .key = entry_name(q, place, name),
-                                 .kind = body ? ROW_PUT : ROW_TOMB,
-                                 .body = body};
-  return object_put_start(q->o, &args, cb, arg, &put);
+/* Returns what a queue_send_fn returns. */
+static _waits_ int entry_deliver(struct queue *q, struct slice name, uint64_t time_ms,
+                                 queue_send_fn *send, void *arg) {
+  _cleanup_(doc_copy_free) struct doc_copy body = {0};
+  const int err = await_doc_read(q->o, &entries.uuid, name, &body);
+  if (err == ERR_NO_SUCH_KEY) return true;
+  const int done = send(arg, err, body.text, time_ms);
+  if (done <= 0) return done;
+  const struct object_put_args removal = {.bucket = &entries, .key = name, .kind = ROW_TOMB};
+  const bool shielded = fiber_shield(true); /* A host that stops must not send it again. */
+  const bool removed = await_put(q->o, &removal, nullptr) == 0;
+  fiber_shield(shielded);
+  return removed;
 }
 
-void queue_place_key(struct queue_place *place, struct slice bucket, struct slice key) {
-  uint8_t hash[SHA256_LEN];
-  hmac_sha256(bucket, key, hash);
-  memcpy(place->key_hash, hash, sizeof place->key_hash);
-}
-
-int queue_place_parse(const struct queue *q, struct slice name, struct queue_place *ret_place) {
-  size_t prefix_len = strlen(q->webhook) + 1;
-  if (name.len != prefix_len + PLACE_HEX_LEN) return ERR_INVALID;
-  return hex_decode(slice_of(name.data + prefix_len, PLACE_HEX_LEN), (uint8_t *)ret_place,
-                    sizeof *ret_place);
-}
-
-int queue_list(const struct queue *q, const struct queue_place *from, unsigned limit,
-               object_list_cb cb, void *arg) {
-  char name[ENTRY_NAME_BYTES];
-  struct object_list *list;
-  struct slice after = entry_name(q, from, name);
-  return doc_list_start(q->o, &entries.uuid, slice_of(name, after.len - PLACE_HEX_LEN), after,
-                        limit, cb, arg, &list);
-}
-
-_waits_ int queue_read(const struct queue *q, const struct queue_place *place,
-                       struct doc_copy *ret_event) {
-  char name[ENTRY_NAME_BYTES];
-  return await_doc_read(q->o, &entries.uuid, entry_name(q, place, name), ret_event);
-}
-
-int queue_remove(const struct queue *q, const struct queue_place *place, object_put_cb cb,
-                 void *arg) {
-  return entry_write(q, place, nullptr, cb, arg);
-}
-
-/* ---- adding an entry ---- */
-
-static _waits_ int cursor_read(const struct queue *q, struct lease_text *ret_cursor) {
+_waits_ int queue_drain(struct queue *q, queue_send_fn *send, void *arg) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const int err = await_doc_read(q->o, &queue_cursors, slice_str(q->webhook), &doc);
-  return lease_parse(err, doc.text, ret_cursor);
+  _cleanup_(byte_writer_free) struct byte_writer held = {.max = SIZE_MAX / 2};
+  struct lease_text cursor;
+  int err = await_doc_read(q->o, &cursors, slice_str(q->webhook), &doc);
+  err = lease_parse(err, doc.text, &cursor);
+  if (err < 0) return err;
+  char start[CONFIG_NAME_BYTES_MAX + 2 * PLACE_LEN];
+  snprintf(start, sizeof start, "%s/%016" PRIx64, q->webhook, cursor.marks[1]);
+  const struct slice prefix = slice_of(start, strlen(q->webhook) + 1);
+  _cleanup_(iter_free) struct iter it = {q->o, .set = &entries.uuid, prefix, slice_str(start)};
+  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
+    uint8_t place[PLACE_LEN];
+    const uint8_t *hash = place + PLACE_LEN - KEY_HASH_LEN;
+    const struct slice hex = slice_of(item->key.data + prefix.len, item->key.len - prefix.len);
+    if (hex_decode(hex, place, sizeof place) < 0 || has_hash(&held, hash)) continue;
+    if (!held.len) q->oldest_ms = load_be64(place);
+    const int done = entry_deliver(q, item->key, load_be64(place), send, arg);
+    if (done == 0) put_bytes(&held, slice_of(hash, KEY_HASH_LEN));
+    if (done < 0 || held.failed) return done < 0 ? done : -ENOMEM;
+  }
+  if (it.err < 0) return it.err;
+  if (!held.len) q->oldest_ms = 0;
+  queue_free(q);
+  q->held = held;
+  held = (struct byte_writer){0};
+  q->passes++;
+  return 0;
 }
 
-_waits_ int queue_add(const struct queue *q, struct queue_place place, struct slice event) {
-  const uint64_t version_ms = version_of_id(&place.sequencer).hlc >> VERSION_HLC_SHIFT;
-  bool sent = false;    /* An entry may exist at `place`. */
-  bool written = false; /* It does exist. */
-  int err = 0;
-  for (unsigned failures = 0; failures < ADD_TRIES; failures += err < 0) {
-    struct lease_text cursor;
-    err = cursor_read(q, &cursor);
-    if (err < 0) continue;
-    const uint64_t closed_ms = cursor.marks[QUEUE_CLOSED];
-    struct fiber_wait wait = FIBER_WAIT(nullptr);
-    if (sent && load_be64(place.time_ms) < closed_ms) {
-      /* If the removal fails, the entry is at worst delivered twice. */
-      fiber_await(&wait, queue_remove(q, &place, await_put_done, &wait));
-      sent = written = false;
-      err = ERR_OVERTAKEN;
-      continue;
-    }
-    if (written) return 0;
-    /* Neither time ever falls from one write of a key to the next, so their maximum does not. */
-    if (!sent) store_be64(place.time_ms, MAX(version_ms, closed_ms + QUEUE_MARGIN_MS));
-    struct memory_body body;
-    memory_body_init(&body, q->o->env, event);
-    err = fiber_await(&wait, entry_write(q, &place, &body.body, await_put_done, &wait));
-    sent = true;
-    written = err == 0;
-  }
-  return err;
+bool queue_holds(const struct queue *q, struct slice bucket, struct slice key) {
+  uint8_t hash[SHA256_LEN];
+  if (!q->held.len) return false;
+  hmac_sha256(bucket, key, hash);
+  return has_hash(&q->held, hash);
+}
+
+void queue_free(struct queue *q) {
+  byte_writer_free(&q->held);
 }

@@ -2,7 +2,7 @@
  *
  *   the feed -> the change as JSON -> POST -> done
  *
- * The events of earlier levels come from the webhook's queue instead, and go first.
+ * Events that are left in the webhook's queue (queue.h) go first.
  *
  * A failure pauses the event, and the whole webhook too, which then gets one POST at a time. The
  * event that failed least goes first, so one that the receiver refuses holds up only its key. */
@@ -12,8 +12,8 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "server/fetch/fetch.h"
-#include "server/notify/drain.h"
 #include "server/notify/message.h"
+#include "server/notify/queue.h"
 #include "storage/loop/wall_clock.h"
 #include "storage/object/origin.h"
 
@@ -22,12 +22,12 @@
 #define SENDER_YIELD_FAILURES 8 /* Then another host may try, in case the fault is this one's. */
 #define SENDER_STOP_MS 1000     /* POSTs in progress get this long, to spare duplicates. */
 
-/* One connection. It is free while it has neither a change nor an entry. */
+/* One connection. It sends a change or makes a pass over the queue, or else it is free. */
 struct slot {
   struct sender *sender;
   struct fetch_session *session;
   const struct feed_change *change;
-  struct drain_entry *entry;
+  bool drains;
 };
 
 struct sender {
@@ -37,11 +37,12 @@ struct sender {
   struct config *pin; /* for `hook` */
   char authorization[sizeof "Bearer " + CONFIG_SECRET_BYTES_MAX];
   struct feed *feed;
-  struct drain *drain;
+  struct queue queue;
+  uint64_t queue_due_ms; /* when its next pass may begin; UINT64_MAX during one */
   struct fiber_group deliveries;
   struct fiber_cond wake;
 
-  bool feed_first, paused, closed;
+  bool paused, closed;
   unsigned failures; /* since the last success */
   uint64_t resume_ms;
   struct sender_stats stats;
@@ -56,15 +57,10 @@ static uint64_t sender_pause_ms(const struct sender *s, unsigned failures) {
   return backoff_ms(SENDER_PAUSE_MS_MIN, s->hook->pause_max_ms, failures - 1);
 }
 
-static bool sender_serves(const struct sender *s) {
-  return feed_serves(s->feed) || drain_serves(s->drain);
-}
-
 static void sender_weigh_lease(struct sender *s) {
   const bool yields =
-      sender_serves(s) ? s->failures >= SENDER_YIELD_FAILURES : sender_now(s) < s->resume_ms;
-  feed_yield(s->feed, yields || drain_is_elsewhere(s->drain));
-  drain_yield(s->drain, yields);
+      feed_serves(s->feed) ? s->failures >= SENDER_YIELD_FAILURES : sender_now(s) < s->resume_ms;
+  feed_yield(s->feed, yields);
 }
 
 static void sender_wake(void *arg) {
@@ -103,10 +99,9 @@ static _waits_ bool post(struct slot *slot, struct slice body, bool is_retry) {
   return false;
 }
 
-static bool load_failed(const struct slot *slot, int err) {
+static void load_failed(const struct sender *s, int err) {
   log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "notify",
-              "cannot load an event for webhook %s: %s", slot->sender->hook->name, err_words(err));
-  return slot->change && err == ERR_CORRUPT; /* A retry cannot repair a damaged note. */
+              "cannot load an event for webhook %s: %s", s->hook->name, err_words(err));
 }
 
 static bool drop_if_old(struct sender *s, uint64_t time_ms) {
@@ -122,18 +117,26 @@ static _waits_ bool post_change(struct slot *slot) {
   const struct sender *s = slot->sender;
   const struct feed_change *c = slot->change;
   if (drop_if_old(slot->sender, c->time_ms)) return true;
-  if (drain_holds(s->drain, c->bucket_name, c->key)) return false;
+  if (queue_holds(&s->queue, c->bucket_name, c->key)) return false;
   _cleanup_free_ char *json = nullptr;
   const int err = notify_message(s->config, s->hook, c, &json);
-  return err < 0 ? load_failed(slot, err) : post(slot, slice_str(json), c->failures > 0);
+  if (err == 0) return post(slot, slice_str(json), c->failures > 0);
+  load_failed(s, err);
+  return err == ERR_CORRUPT; /* A retry cannot repair a damaged note. */
 }
 
-static _waits_ bool post_entry(struct slot *slot) {
-  if (drop_if_old(slot->sender, drain_time_ms(slot->entry))) return true;
-  _cleanup_(doc_copy_free) struct doc_copy body = {0};
-  const int err = drain_read(slot->entry, &body);
-  if (err == ERR_NO_SUCH_KEY) return true;
-  return err < 0 ? load_failed(slot, err) : post(slot, body.text, drain_failures(slot->entry) > 0);
+/* A queue_send_fn. */
+static _waits_ int post_queued(void *arg, int err, struct slice body, uint64_t time_ms) {
+  struct slot *slot = arg;
+  struct sender *s = slot->sender;
+  if (drop_if_old(s, time_ms)) return true;
+  if (err < 0) {
+    load_failed(s, err);
+    return false;
+  }
+  if (fiber_sleep(s->resume_ms - MIN(s->resume_ms, sender_now(s))) < 0 || !feed_serves(s->feed))
+    return ERR_CANCELLED;
+  return post(slot, body, s->queue.passes > 0);
 }
 
 /* ---- the task ---- */
@@ -141,14 +144,17 @@ static _waits_ bool post_entry(struct slot *slot) {
 static _waits_ void deliver(void *arg) {
   struct slot *slot = arg;
   struct sender *s = slot->sender;
-  if (slot->change && post_change(slot))
+  if (slot->drains) {
+    const int err = queue_drain(&s->queue, post_queued, slot);
+    if (err < 0 && err != ERR_CANCELLED) load_failed(s, err);
+    /* An event that is refused again and again must leave the feed its turn. */
+    s->queue_due_ms =
+        MAX(sender_now(s), s->resume_ms) + SENDER_TICK_MS + sender_pause_ms(s, s->queue.passes + 1);
+  } else if (post_change(slot)) {
     feed_done(s->feed, slot->change);
-  else if (slot->change)
+  } else {
     feed_retry(s->feed, slot->change, sender_pause_ms(s, slot->change->failures + 1));
-  else if (post_entry(slot))
-    drain_done(slot->entry);
-  else
-    drain_retry(slot->entry, sender_pause_ms(s, drain_failures(slot->entry) + 1));
+  }
   *slot = (struct slot){s, slot->session};
   sender_wake(s);
 }
@@ -158,18 +164,19 @@ static struct slot *sender_take(struct sender *s) {
   const unsigned width = s->failures ? 1 : s->hook->connections;
   if (s->paused || sender_now(s) < s->resume_ms || s->deliveries.count >= width) return nullptr;
   struct slot *slot = s->slots;
-  while (slot->change || slot->entry) slot++;
-  /* An old event that is refused again and again must not take every turn. */
-  s->feed_first = !s->feed_first;
-  if (s->feed_first) slot->change = feed_take(s->feed);
-  if (!slot->change) slot->entry = drain_take(s->drain);
-  if (!slot->change && !slot->entry) slot->change = feed_take(s->feed);
-  return slot->change || slot->entry ? slot : nullptr;
+  while (slot->change || slot->drains) slot++;
+  slot->drains =
+      !queue_is_empty(&s->queue) && feed_serves(s->feed) && sender_now(s) >= s->queue_due_ms;
+  if (slot->drains)
+    s->queue_due_ms = UINT64_MAX;
+  else if (s->queue.passes)
+    slot->change = feed_take(s->feed);
+  return slot->change || slot->drains ? slot : nullptr;
 }
 
 static void sender_free(struct sender *s) {
   feed_close(s->feed);
-  drain_close(s->drain);
+  queue_free(&s->queue);
   for (unsigned i = 0; i < s->hook->connections; i++) fetch_session_free(s->slots[i].session);
   explicit_bzero(s->authorization, sizeof s->authorization);
   config_unpin(&s->pin);
@@ -209,9 +216,10 @@ int sender_start(struct object_layer *o, const struct config *config,
   for (unsigned i = 0; i < hook->connections; i++)
     s->slots[i] = (struct slot){s, fetch_session_new(o->env)};
   const struct notify_consumer consumer = notify_consumer(hook->name);
-  int err =
-      feed_open(o, &(struct feed_args){consumer.text, hook->delay_ms, sender_wake, s}, &s->feed);
-  s->drain = drain_open(o, hook, sender_wake, s);
+  s->queue = (struct queue){o, hook->name};
+  const struct feed_args args = {consumer.text, hook->delay_ms, sender_wake, s,
+                                 .always_served = true};
+  int err = feed_open(o, &args, &s->feed);
   if (err == 0) err = fiber_start(o->env, nullptr, "webhook", sender_main, s);
   if (err < 0)
     sender_free(s);
@@ -223,9 +231,9 @@ int sender_start(struct object_layer *o, const struct config *config,
 struct sender_stats sender_stats(const struct sender *s) {
   struct sender_stats stats = s->stats;
   const uint64_t wall_ms = env_wall_ms(s->o->env), fed_ms = feed_backlog(s->feed).oldest_ms;
-  uint64_t oldest_ms = drain_serves(s->drain) ? drain_oldest_ms(s->drain) : UINT64_MAX;
+  uint64_t oldest_ms = feed_serves(s->feed) && s->queue.oldest_ms ? s->queue.oldest_ms : UINT64_MAX;
   if (fed_ms) oldest_ms = MIN(oldest_ms, fed_ms);
-  stats.sending = sender_serves(s);
+  stats.sending = feed_serves(s->feed);
   stats.oldest_s = (wall_ms - MIN(oldest_ms, wall_ms)) / 1000;
   return stats;
 }
