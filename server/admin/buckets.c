@@ -69,10 +69,6 @@ static _waits_ int page_list(struct object_layer *o, const char *after, struct p
 static struct admin_reply pool_find(const struct object_layer *o, const char *name,
                                     unsigned *ret_pool) {
   const int pool = cluster_map_find_pool(o->map, slice_str(name));
-  if (object_layer_level(o) < LEVEL_REPAIR)
-    return admin_message(
-        409,
-        "buckets cannot be moved until every host is upgraded; `kofn status` shows the versions");
   if (strcmp(name, o->map->pools[MAP_POOL_SYSTEM].name) == 0)
     return admin_message(409,
                          "that pool holds kofn's own records only; `kofn status` names the others");

@@ -13,7 +13,6 @@ struct admin_reply admin_drive_param(struct worker *w, const struct http_request
   const struct cluster_map *map = w->objects.map;
   char name[2 * CONFIG_PATH_BYTES_MAX];
   *ret_drive = ALL_DRIVES;
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR) return admin_message(409, NEEDS_UPGRADE);
   const int err = admin_param_text(req, "drive", name, sizeof name);
   if (err == ERR_NOT_FOUND) return ADMIN_CONTINUE;
   for (size_t len = strlen(name); len > 1 && name[len - 1] == '/';) name[--len] = 0;

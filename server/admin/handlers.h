@@ -6,7 +6,6 @@
 #include "server/admin/request/gate.h"
 
 #define ALL_DRIVES MAP_DRIVES_MAX
-#define NEEDS_UPGRADE "this is not available until every host is upgraded"
 
 admin_handler_fn admin_live, admin_ready, admin_metrics;                           /* monitor.c */
 admin_handler_fn admin_status, admin_minio_removed;                                /* status.c */

@@ -102,19 +102,6 @@ static bool draft_adds_any(const struct draft *d) {
   return false;
 }
 
-/* A gateway of an earlier release could not follow a change of N. */
-static int draft_copies(struct plan *p) {
-  const struct map_pool *system = &p->merged->pools[MAP_POOL_SYSTEM];
-  if (object_layer_level(&p->worker->objects) >= LEVEL_HOLDERS)
-    copies_aim(p->draft.next, cluster_map_copies_due(p->merged));
-  else if (system->drive_count < system->n)
-    return map_refuse(&p->error, p->wanted, 0,
-                      "hosts: %u drives are too few for the %u copies of bucket and user metadata, "
-                      "and that number cannot change until every host is upgraded",
-                      system->drive_count, system->n);
-  return 0;
-}
-
 /* Notes a refusal if a W rises beyond the drives that take writes now. */
 static void draft_quorums(struct plan *p) {
   const struct state_poll *c = p->poll;
@@ -167,16 +154,7 @@ static int draft_members(struct plan *p) {
     if (codec_check(&pool->profile, why, sizeof why) < 0)
       return map_refuse(&p->error, p->wanted, 0, "pools[%s].technique: %s", pool->name, why);
   }
-  for (unsigned i = 0; i < p->merged->pool_count; i++)
-    if (pool_is_changed(&p->merged->pools[i]) &&
-        object_layer_level(&p->worker->objects) < LEVEL_HOLDERS)
-      return map_refuse(
-          &p->error, p->wanted, 0,
-          "pools[%s]: %s once every host is upgraded; `kofn status --verbose` shows the versions",
-          p->merged->pools[i].name,
-          pool_is_removed(p->merged, i) ? "it can be removed" : "its write_quorum can change");
-  err = draft_copies(p);
-  if (err < 0) return err;
+  copies_aim(d->next, cluster_map_copies_due(p->merged));
   draft_quorums(p);
   draft_striping(p);
   d->map = p->merged;
@@ -365,7 +343,6 @@ static _waits_ struct admin_reply topology_read(struct http_request *req,
 
 static _waits_ struct admin_reply plan_topology(struct worker *w, struct http_request *req,
                                                 bool stores) {
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR) return admin_message(409, NEEDS_UPGRADE);
   struct plan plan = {w, stores, admin_param_is_true(req, "force"), w->host->config};
   if (admin_param_is_true(req, "own")) return plan_run(&plan);
   struct config *parsed = nullptr;

@@ -139,19 +139,10 @@ static const char *quota_parse(const struct http_request *req, struct quota_requ
                                                                   : "give bytes, objects or both";
 }
 
-static struct admin_reply quota_check(struct worker *w, const struct http_request *req,
-                                      struct quota_request *q) {
-  const char *wrong = quota_parse(req, q);
-  if (wrong) return admin_message(400, "%s", wrong);
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR)
-    return admin_message(409, "quotas are not available until every host is upgraded");
-  return ADMIN_CONTINUE;
-}
-
 _waits_ struct admin_reply admin_quota(struct worker *w, struct http_request *req) {
   struct quota_request q = {0};
-  const struct admin_reply refusal = quota_check(w, req, &q);
-  if (refusal.status) return refusal;
+  const char *wrong = quota_parse(req, &q);
+  if (wrong) return admin_message(400, "%s", wrong);
   int err = q.bucket[0] ? owner_of_bucket(w, &q) : q.user[0] ? owner_of_user(w, &q) : 0;
   if (err == ERR_NO_SUCH_KEY)
     return admin_message(404, "no such user; `kofn user list` names them");
@@ -168,8 +159,8 @@ _waits_ struct admin_reply admin_quota(struct worker *w, struct http_request *re
 _waits_ struct admin_reply admin_quota_own(struct worker *w, struct http_request *req,
                                            const struct s3_identity *key) {
   struct quota_request q = {0};
-  const struct admin_reply refusal = quota_check(w, req, &q);
-  if (refusal.status) return refusal;
+  const char *wrong = quota_parse(req, &q);
+  if (wrong) return admin_message(400, "%s", wrong);
   bool sees_all = !key->session && (key->policy.kind == KEY_POLICY_READWRITE ||
                                     key->policy.kind == KEY_POLICY_READONLY);
   if (req->method != HTTP_M_GET || q.user[0] || !sees_all)

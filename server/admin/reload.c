@@ -6,7 +6,6 @@
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
 #include "server/identity/cipher_keys.h"
-#include "storage/cluster/rollback.h"
 
 static json_t *keys_by_name(const struct config *s) {
   json_t *keys = json_object();
@@ -113,20 +112,13 @@ static json_t *differences(const struct worker *w, const json_t *summary, json_t
   return all;
 }
 
-static json_t *notes_of(const struct worker *w, const json_t *defaults, const json_t *rollbacks) {
+static json_t *notes_of(const json_t *defaults) {
   json_t *notes = json_array();
   if (json_array_size(defaults))
     json_array_append_new(notes,
                           admin_words("MinIO's default password, which is public, is accepted by "
                                       "%s; set another in MINIO_ROOT_PASSWORD or the configuration",
                                       labels_join(defaults).text));
-  if (json_array_size(rollbacks))
-    json_array_append_new(
-        notes, admin_words(ROLLBACK_VARIABLE " is set on %s, %s", labels_join(rollbacks).text,
-                           object_layer_level(&w->objects) > ROLLBACK_LEVEL
-                               ? "but the upgrade is complete and cannot be rolled back; unset it"
-                               : "so a rollback to " ROLLBACK_RELEASE
-                                 " is possible; restart without it to complete the upgrade"));
   return notes;
 }
 
@@ -147,7 +139,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   json_auto_t *hosts_by_labels = json_object();
   json_auto_t *ours = json_object();
   json_auto_t *defaults = json_array();
-  json_auto_t *rollbacks = json_array();
   const char *text;
   for (unsigned h = 0; h < map->host_count; h++) {
     if (map->hosts[h].gone) continue;
@@ -156,8 +147,6 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     warn_of_state(warnings, map->hosts[h].id, summary);
     if (json_is_true(json_object_get(summary, "default_password")))
       json_array_append_new(defaults, json_string(map->hosts[h].id));
-    if (json_is_true(json_object_get(summary, "rollback")))
-      json_array_append_new(rollbacks, json_string(map->hosts[h].id));
     if (h == map->self) continue;
     json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
@@ -175,5 +164,5 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   }
   if (!w->config->file && health->whole) warn_of_unused_directories(warnings, w);
   return json_pack("{s:o, s:o, s:o}", "differs", differs, "warnings", warnings, "notes",
-                   notes_of(w, defaults, rollbacks));
+                   notes_of(defaults));
 }

@@ -16,11 +16,14 @@
 #include "server/host/clock_watch.h"
 #include "server/host/reload.h"
 #include "server/keys/keeper.h"
-#include "storage/cluster/rollback.h"
 #include "storage/protocol/survival.h"
 
 static json_t *count_json(uint64_t count) {
   return json_integer((json_int_t)count);
+}
+
+static unsigned status_level(const struct worker *w) {
+  return __atomic_load_n(cluster_level(w->host->cluster), __ATOMIC_RELAXED);
 }
 
 static void status_drive_health(const struct health *p, const struct space *space, unsigned drive,
@@ -192,8 +195,7 @@ static json_t *status_host(struct worker *w, const struct health *health, const 
   json_object_set_new(out, "state", json_string(admin_host_is_down(w, health, h) ? "down" : "up"));
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
-  const struct peer_release own = {KOFN_VERSION,
-                                   rollback_level_max(object_layer_level(&w->objects))};
+  const struct peer_release own = {KOFN_VERSION, status_level(w)};
   const struct peer_release *runs = self ? &own : peer_host_release(w->peer_hosts[h]);
   if (runs->level) {
     json_object_set_new(out, "version", admin_text(runs->version));
@@ -221,9 +223,8 @@ static json_t *status_advice(const struct object_layer *o, const struct map_pool
   if (lower == p->w) return json_string("");
   return admin_words(
       "writes would survive the loss of a host with `write_quorum: %u` in place of %u: give pool "
-      "%s that line, and run `kofn cluster apply FILE`%s",
-      lower, p->w, p->name,
-      object_layer_level(o) < LEVEL_HOLDERS ? " once every host runs this release" : "");
+      "%s that line, and run `kofn cluster apply FILE`",
+      lower, p->w, p->name);
 }
 
 static json_t *status_pool(struct worker *w, const struct health *health, unsigned i) {
@@ -343,7 +344,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
   json_object_set_new(doc, "clocks_behind_ms", json_integer((json_int_t)spread.behind_ms));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
-  json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
+  json_object_set_new(doc, "level", json_integer(status_level(w)));
   if (w->host->fronts.minio_files)
     json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
   json_object_set_new(json_object_get(doc, "minio_files"), "changed",

@@ -1,12 +1,11 @@
 /* admin.c: `kofn ready`, `kofn where` and the details of `kofn status`: ask a host's admin port
  * and say the answer in words. */
-#include <ctype.h>
 #include <jansson.h>
 #include <netdb.h>
 #include <stdio.h>
 
 #include "config/base/err.h"
-#include "config/base/hex.h"
+#include "config/util/percent.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
@@ -173,11 +172,9 @@ void print_status_detail(const json_t *doc) {
   if (json_is_true(json_object_get(doc, "removed")))
     printf("this host has been removed and its data has moved: it may be stopped\n");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
-  if (json_object_get(doc, "heal")) {
-    printf("heal: ");
-    print_heal(doc);
-    putchar('\n');
-  }
+  printf("heal: ");
+  print_heal(doc);
+  putchar('\n');
   print_undecided(json_object_get(doc, "undecided"));
   print_moves(json_object_get(doc, "moves"));
   status_bucket_moves(json_object_get(doc, "bucket_moves"));
@@ -226,18 +223,12 @@ int cmd_ready_uninstall(const struct cmd_args *a) {
 }
 
 bool cmd_path_append(char *path, size_t cap, const char *text) {
-  size_t at = strlen(path);
-  for (const uint8_t *c = (const uint8_t *)text; *c; c++) {
-    if (at + 4 > cap) return false;
-    if (isalnum(*c) || strchr("-._/", *c)) { /* People read these paths in the audit. */
-      path[at++] = (char)*c;
-      continue;
-    }
-    path[at++] = '%';
-    hex_byte(*c, HEX_UPPER, path + at);
-    at += 2;
-  }
-  path[at] = 0;
+  const size_t at = strlen(path);
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = cap - at};
+  put_url(&w, slice_str(text), true); /* People read these paths in the audit. */
+  put_u8(&w, 0);
+  if (w.failed) return false;
+  memcpy(path + at, w.data, w.len);
   return true;
 }
 

@@ -15,6 +15,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/next_step.h"
+#include "config/base/text.h"
 #include "config/config.h"
 #include "config/topology.h"
 #include "server/client/advice.h"
@@ -69,10 +70,6 @@ static const char *growth_path(const struct growth *g, size_t i) {
   return text_of(json_array_get(g->drives, i), "path");
 }
 
-static bool has_suffix(const char *text, const char *suffix) {
-  return strlen(text) >= strlen(suffix) && !strcmp(text + strlen(text) - strlen(suffix), suffix);
-}
-
 /* Creates a subdirectory for the owner of `path`, and appends its name. Returns 0 or -errno. */
 static int descend(struct path *path, const char *name) {
   struct stat parent;
@@ -104,7 +101,7 @@ static int descend_beside_minio(const struct growth *g, struct path *path) {
 static int growth_check_minio(struct growth *g) {
   for (size_t i = 0; i < json_array_size(g->drives); i++) {
     const char *drive = growth_path(g, i);
-    if (!has_suffix(drive, BESIDE_MINIO)) continue;
+    if (!ends_with(drive, BESIDE_MINIO)) continue;
     _cleanup_free_ char *volume = xmemdup(drive, strlen(drive) - strlen(BESIDE_MINIO));
     if (minio_files_state(volume) == MINIO_FILES_PRESENT)
       return start_refuse(&g->error,
@@ -119,11 +116,11 @@ static int growth_check_minio(struct growth *g) {
 static int growth_add(struct growth *g, const char *dir) {
   struct path path = {""};
   int err = realpath(dir, path.text) ? 0 : -errno;
-  if (err == 0 && !has_suffix(path.text, "/" VOLUME_DRIVE)) {
+  if (err == 0 && !ends_with(path.text, "/" VOLUME_DRIVE)) {
     if (minio_files_state(path.text) == MINIO_FILES_PRESENT)
       return start_refuse(&g->error, "%s holds MinIO's data; give an empty directory", dir);
-    if (has_suffix(growth_path(g, 0), BESIDE_MINIO)) err = descend_beside_minio(g, &path);
-    if (err == 0 && has_suffix(growth_path(g, 0), "/" VOLUME_DRIVE))
+    if (ends_with(growth_path(g, 0), BESIDE_MINIO)) err = descend_beside_minio(g, &path);
+    if (err == 0 && ends_with(growth_path(g, 0), "/" VOLUME_DRIVE))
       err = descend(&path, VOLUME_DRIVE);
   }
   if (err < 0) return start_refuse(&g->error, "%s: %s", dir, next_directory_error(err, dir).text);

@@ -70,9 +70,9 @@ void add_heal(struct sentence *s, const json_t *status) {
     sentence_add_count(s, parts, "upload part");
   else if (objects)
     sentence_add_count(s, objects, "object");
-  else if (json_object_get(heal, "objects") && !number_of(heal, "set_aside"))
+  else if (!number_of(heal, "set_aside"))
     sentence_add(s, number_of(heal, "queued") ? "some metadata" : "nothing known");
-  else /* Neither unreadable objects nor those of an earlier release are counted. */
+  else /* Unreadable objects are not counted. */
     sentence_add_count(s, number_of(heal, "queued"), "chunk");
   if (bytes) sentence_add(s, " (about %s)", bytes_words(bytes).text);
   sentence_add(s, " to repair");
@@ -105,7 +105,6 @@ void print_heal(const json_t *status) {
 int cmd_heal_status(const struct cmd_args *a) {
   json_auto_t *status = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
   json_t *heal = json_object_get(status, "heal");
-  if (status && !heal) fprintf(stderr, "kofn heal: this host runs a release that does not heal\n");
   if (!heal) return CMD_FAILED;
   if (a->json) {
     print_json(heal);
@@ -203,14 +202,11 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
        usleep(ANSWER_POLL_US)) {
     const json_t *heal = json_object_get(status, "heal");
     uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
-    bool whole = flag_of(heal, "whole"), over = whole || !heal || ms >= timeout_ms;
+    bool whole = flag_of(heal, "whole"), over = whole || ms >= timeout_ms;
     most = MAX(most, number_of(heal, "queued"));
     if (terminal) print_bar(number_of(heal, "queued"), most, whole);
     if (terminal || over || ms >= next_line_ms) {
-      if (heal)
-        print_progress(status, !over);
-      else
-        printf("this host runs a release that does not heal");
+      print_progress(status, !over);
       if (over || !terminal) putchar('\n');
       fflush(stdout);
       next_line_ms = ms + WATCH_LINE_MS;

@@ -10,7 +10,7 @@
 struct tally {
   long long lost, waiting, forgotten, outdated, mended, not_heard;
   long long undecided, no_record_lost; /* These are among the lost and waiting. */
-  long long lost_bytes, reset, closed;
+  long long lost_bytes, closed;
   long long partitions, records_unread;
 };
 
@@ -72,7 +72,6 @@ static void tally_add(struct tally *t, const json_t *e) {
   t->waiting += strcmp(state, "waiting") == 0;
   t->forgotten += strcmp(state, "forgotten") == 0;
   t->closed += flag_of(e, "closed");
-  t->reset += flag_of(e, "settings") && strcmp(state, "forgotten") == 0;
   t->outdated += strcmp(state, "outdated") == 0;
   t->mended += strcmp(state, "mended") == 0;
   t->undecided += flag_of(e, "undecided");
@@ -80,11 +79,7 @@ static void tally_add(struct tally *t, const json_t *e) {
 }
 
 static void tally_print(const struct tally *t, bool json) {
-  if (t->reset > t->closed)
-    printf(
-        "WARNING: a bucket that has lost its settings is now open without them, because a host\n"
-        "has an older release. Set its policy, object lock and encryption again at once.\n");
-  else if (t->closed)
+  if (t->closed)
     printf(
         "Only root can use the objects of a bucket that has lost its settings. Set its object\n"
         "lock, encryption and public access block again, and then set or delete its policy.\n");
@@ -154,10 +149,8 @@ static void accept_print_erasure(const json_t *doc) {
   if (text_of(advice, "risk")[0]) {
     printf("  - They erase data that you can still save:\n");
     print_advice(advice);
-  } else if (advice) {
+  } else {
     printf("They hold no chunks, so this erases none. Keep the old disks for `kofn rescue`.\n");
-  } else { /* A host of release 0.3.0 does not measure it. */
-    printf("  - They erase every chunk that no index refers to. First see `kofn help rescue`.\n");
   }
 }
 

@@ -54,7 +54,7 @@ static void print_step(const char *label, const json_t *step) {
   print_labelled(label, &s);
 }
 
-/* The advice itself repeats its first step, which is all that a host of release 0.3.0 gives. */
+/* The advice itself repeats its first step. */
 void print_advice(const json_t *advice) {
   const json_t *step;
   print_plain("risk", text_of(advice, "risk"));
@@ -70,12 +70,12 @@ static struct words in_capitals(const char *text) {
   return w;
 }
 
-static void print_verdict(const json_t *doc, const json_t *summary) {
+static void print_verdict(const json_t *summary) {
   struct sentence state = {""};
   const char *verdict = text_of(summary, "verdict");
   sentence_add(&state, "%s; ",
                is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
-  sentence_add(&state, "%s", headline_tolerance(doc).text);
+  sentence_add(&state, "%s", text_of(summary, "tolerance"));
   print_labelled("state", &state);
   print_plain("problem", text_of(summary, "problem"));
   print_advice(summary);
@@ -434,7 +434,7 @@ static void print_address(const struct cmd_args *a, const json_t *summary) {
 
 static void print_glance(const struct cmd_args *a, const json_t *doc, const json_t *summary,
                          const json_t *warnings) {
-  print_verdict(doc, summary);
+  print_verdict(summary);
   print_address(a, summary);
   print_holdings(doc, summary);
   print_work(doc, summary);
@@ -446,37 +446,22 @@ static void print_glance(const struct cmd_args *a, const json_t *doc, const json
   print_table(doc);
 }
 
-/* A host of an earlier release gives no verdict, but the figures for one. */
-static const char *verdict_of(const json_t *doc) {
-  const json_t *summary = json_object_get(doc, "summary"), *heal = json_object_get(doc, "heal");
-  const json_t *pool, *host, *drive;
-  long long reads = 0, writes = 0;
-  bool whole = !heal || flag_of(heal, "whole");
-  if (summary) return text_of(summary, "verdict");
-  for (size_t i = 0; (pool = json_array_get(json_object_get(doc, "pools"), i)); i++) {
-    reads = MIN(reads, number_of(pool, "more_losses_reads"));
-    writes = MIN(writes, number_of(pool, "more_losses_writes"));
-  }
-  foreach_drive(doc, host, drive) whole = whole && flag_of(drive, "up");
-  return reads < 0 ? "data unavailable" : writes < 0 ? "read-only" : whole ? "healthy" : "degraded";
-}
-
 static enum check check_of(const char *verdict, const json_t *warnings) {
   if (strcmp(verdict, "healthy") == 0) return json_array_size(warnings) ? CHECK_WARNING : CHECK_OK;
   return strcmp(verdict, "degraded") == 0 ? CHECK_WARNING : CHECK_CRITICAL;
 }
 
 /* A monitor shows the first line alone, so this one is not wrapped. */
-static void print_check(const json_t *doc, const json_t *summary, const json_t *warnings) {
+static void print_check(const json_t *summary, const json_t *warnings) {
   static const char *const names[] = {"OK", "WARNING", "CRITICAL"};
-  const char *verdict = verdict_of(doc), *warning = json_string_value(json_array_get(warnings, 0));
+  const char *verdict = text_of(summary, "verdict"),
+             *warning = json_string_value(json_array_get(warnings, 0));
   struct sentence s = {""};
-  sentence_add(&s, "%s: %s%s", names[check_of(verdict, warnings)], verdict,
-               summary || warning ? "; " : "");
+  sentence_add(&s, "%s: %s; ", names[check_of(verdict, warnings)], verdict);
   if (text_of(summary, "problem")[0] || warning)
     sentence_add(&s, "%s", text_of(summary, "problem")[0] ? text_of(summary, "problem") : warning);
-  else if (summary)
-    sentence_add(&s, "%s", headline_tolerance(doc).text);
+  else
+    sentence_add(&s, "%s", text_of(summary, "tolerance"));
   puts(s.text);
 }
 
@@ -486,10 +471,8 @@ int cmd_drive_list(const struct cmd_args *a) {
   json_auto_t *hosts = json_pack("{s:O?}", "hosts", json_object_get(doc, "hosts"));
   if (a->json)
     print_json(hosts);
-  else if (json_object_get(doc, "summary"))
+  else
     print_table(doc);
-  else /* A host of an earlier release does not name the states. */
-    print_status_detail(doc);
   return CMD_OK;
 }
 
@@ -498,18 +481,18 @@ int cmd_status(const struct cmd_args *a) {
   if (!doc && a->check && !a->json) printf("CRITICAL: no status from %s\n", a->address);
   if (!doc) return a->check ? CHECK_CRITICAL : CMD_FAILED;
   const json_t *summary = json_object_get(doc, "summary");
-  json_auto_t *warnings = headline_warnings(doc);
+  const json_t *warnings = json_object_get(doc, "warnings");
   if (a->json) {
     print_json(doc);
   } else if (a->check && !a->verbose) {
-    print_check(doc, summary, warnings);
-  } else if (summary && !a->verbose) {
+    print_check(summary, warnings);
+  } else if (!a->verbose) {
     print_glance(a, doc, summary, warnings);
   } else {
-    if (summary) print_verdict(doc, summary);
+    print_verdict(summary);
     print_list("warning", json_object_get(json_object_get(doc, "configuration"), "warnings"));
     print_configuration_notes(json_object_get(doc, "configuration"));
     print_status_detail(doc);
   }
-  return a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;
+  return a->check ? (int)check_of(text_of(summary, "verdict"), warnings) : CMD_OK;
 }

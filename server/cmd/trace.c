@@ -86,7 +86,6 @@ static void records_print(struct trace *t, const json_t *all) {
 
 static const char *state_words(const char *state) {
   static const char *const words[][2] = {{"offline", "it is offline"},
-                                         {"unsupported", "it runs a release without `kofn trace`"},
                                          {"busy", "too many other traces are running"}};
   for (size_t i = 0; i < ARRAY_LEN(words); i++)
     if (strcmp(state, words[i][0]) == 0) return words[i][1];
@@ -130,10 +129,7 @@ static bool host_account(struct trace *t, const json_t *now) {
 
 static int refusal_print(const struct trace *t, int status, const json_t *doc) {
   if (status == 400) return cmd_misused("trace", "%s", text_of(doc, "error"));
-  if (route_is_unknown(doc))
-    advice_print("ask a host that has been upgraded", "kofn trace: %s runs a release without it",
-                 t->a->address);
-  else if (status >= 0)
+  if (status >= 0)
     advice_print(status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN, "kofn trace: %s answers %d: %s",
                  t->a->address, status, doc ? text_of(doc, "error") : "not understood");
   return CMD_FAILED;

@@ -228,11 +228,7 @@ struct copy {
   bool (*follows_losses)(struct copy *copy, struct slice key);
   /* Returns whether an undelete or a rollback by id is to reach a target that is no kofn. */
   bool (*follows_current)(struct copy *copy);
-  /* While it returns false, copies at another store get no stamp (format/align.h). */
-  bool (*may_stamp)(const struct copy *copy);
-  /* While it returns true, a stamp also says how the original is encrypted, and deletions get
-   * tombstones. */
-  bool (*stamps_encryption)(const struct copy *copy);
+  bool stamps_encryption; /* A stamp (format/align.h) also says how the original is encrypted. */
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

@@ -12,10 +12,8 @@ static bool has_one_copy(const struct plan_rules *r) {
   return !r->target.versioned || key_is_folder(r);
 }
 
-/* A host of 0.4.0 would not remove the tombstone of a version that comes back. */
 bool deletions_are_recorded(const struct copy *copy) {
-  return copy->backup && copy->catalog_bucket && !copy->state->target.traits.kofn &&
-         copy->stamps_encryption(copy);
+  return copy->backup && copy->catalog_bucket && !copy->state->target.traits.kofn;
 }
 
 /* Elsewhere, delete markers say it all. */

@@ -63,11 +63,10 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
   if (exact &&
       (!copy->backup || !e.key.len || keeps_kms_key || headers_count(headers) > KOFN_HEADERS_MAX))
     return;
-  if (!proof_can_stamp(copy, t->source.listed, headers)) return;
+  if (!proof_can_stamp(t->source.listed, headers)) return;
   snprintf(text, sizeof text, "%s %s%.*s", align_stamp(t->source.listed).text, kinds[e.kind],
            (int)MIN(e.key.len, 256), e.key.len ? (const char *)e.key.data : "");
-  if (copy->stamps_encryption && copy->stamps_encryption(copy) &&
-      proof_stamp_fits(strlen(text), headers))
+  if (copy->stamps_encryption && proof_stamp_fits(strlen(text), headers))
     remote_call_header(call, FACT_STAMP, slice_str(text));
   else if (!exact)
     remote_call_header(call, FACT_STAMP, stamp_bare(slice_str(text)));

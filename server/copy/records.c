@@ -117,7 +117,7 @@ static _waits_ enum outcome record_write(struct transfer *t, struct record r) {
 /* ---- the backup ---- */
 
 static bool can_stamp(const struct transfer *t) {
-  return proof_can_stamp(t->copy, t->source.listed, written(&t->source.facts)) &&
+  return proof_can_stamp(t->source.listed, written(&t->source.facts)) &&
          !key_is_bare_folder(t->rules) && !(t->target.store->lacks & LACKS_METADATA);
 }
 

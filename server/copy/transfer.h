@@ -229,9 +229,8 @@ _waits_ enum outcome gap_check(struct transfer *t, const struct action *a, struc
 
 /* Returns whether the user's metadata in these headers leaves room for a stamp of that length. */
 bool proof_stamp_fits(size_t len, struct slice headers);
-/* Returns whether a copy with these headers may get a stamp, and has room for it. */
-bool proof_can_stamp(const struct copy *copy, const struct copy_version *original,
-                     struct slice headers);
+/* Returns whether a copy with these headers has room for a stamp. */
+bool proof_can_stamp(const struct copy_version *original, struct slice headers);
 /* Adds to the target's list what the plan needs to recognise copies, or `all` stamps. It drops the
  * versions that are too old to matter. The list may then borrow from the source's. */
 _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history *target, bool all,

@@ -5,13 +5,10 @@
 
 #include "config/base/alloc.h"
 #include "config/base/log.h"
+#include "server/json/member.h"
 #include "server/s3/history/points.h"
 #include "storage/await/iter.h"
 #include "storage/loop/wall_clock.h"
-
-static json_int_t member_of(const json_t *entry, const char *name) {
-  return json_integer_value(json_object_get(entry, name));
-}
 
 static _waits_ void bucket_read(struct holds *holds, struct object_layer *o,
                                 const struct bucket_info *bucket) {
@@ -30,7 +27,7 @@ static _waits_ void bucket_read(struct holds *holds, struct object_layer *o,
              "replicate add --all REMOTE --take-over` at the first site confirms its restore",
              bucket->name);
   const char *name = v->size ? "placed_ms" : "released_ms";
-  const json_int_t ms = MAX(member_of(entry, name), (json_int_t)v->mtime_ms);
+  const json_int_t ms = MAX(number_of(entry, name), (json_int_t)v->mtime_ms);
   json_object_set_new(entry, name, alloc_checked(json_integer(ms)));
 }
 
@@ -47,9 +44,9 @@ _waits_ int hold_find(struct holds *holds, struct object_layer *o, const char *o
                       struct hold *ret) {
   if (!holds->by_owner) holds_read(holds, o);
   const json_t *entry = json_object_get(holds->by_owner, owner);
-  *ret = (struct hold){(uint64_t)member_of(entry, "placed_ms"),
-                       (uint64_t)member_of(entry, "released_ms"), holds->read_ms};
-  return holds->err < 0 ? holds->err : (int)member_of(entry, "err");
+  *ret = (struct hold){(uint64_t)number_of(entry, "placed_ms"),
+                       (uint64_t)number_of(entry, "released_ms"), holds->read_ms};
+  return holds->err < 0 ? holds->err : (int)number_of(entry, "err");
 }
 
 void holds_free(struct holds *holds) {

@@ -273,7 +273,7 @@ static _waits_ void bucket_scan(struct s3 *s3, const struct bucket_info *bucket,
   tags->day = today;
   outcome->skips_tags = tags->done.len && memmem(tags->done.data, tags->done.len, ids, sizeof ids);
   outcome->has_rules = s.settings->lifecycle;
-  if (s3_keeps_history(s3->objects, bucket, s.settings)) {
+  if (s3_keeps_history(bucket, s.settings)) {
     if (outcome->has_rules &&
         scan_note_read(&s, hold_find(holds, s3->objects, bucket->owner, &s.hold)) == 0)
       prefixes_visit(&s, S3_LIFECYCLE_VERSIONS, history_expire);

@@ -18,7 +18,8 @@ struct queue {
 };
 void queue_free(struct queue *q);
 
-/* `err` is that of reading the body. Returns 1 if the event is done, 0 if it must be sent again, or an error that ends the pass. */
+/* `err` is that of reading the body. Returns 1 if the event is done, 0 if it must be sent again, or
+ * an error that ends the pass. */
 typedef int queue_send_fn(void *arg, int err, struct slice body, uint64_t time_ms);
 /* Makes one pass: sends the entries in order, and removes each before the next. An entry that stays
  * holds up only its key. `send` may wait. */

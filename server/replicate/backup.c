@@ -26,9 +26,7 @@ static const struct id128 backup_docs = {
 /* ---- plans ---- */
 
 static _waits_ int plans_load(struct object_layer *o, struct doc_copy *doc, json_t **ret_plans) {
-  const int err = object_layer_level(o) < LEVEL_BACKUPS
-                      ? ERR_NO_SUCH_KEY
-                      : await_doc_read(o, &backup_docs, PLANS, doc);
+  const int err = await_doc_read(o, &backup_docs, PLANS, doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   *ret_plans =
       err < 0 ? json_object() : json_loadb((const char *)doc->text.data, doc->text.len, 0, nullptr);

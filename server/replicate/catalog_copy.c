@@ -76,8 +76,7 @@ static void metadata_add(const struct site *site, uint64_t previous_ms, const ch
   remote_call_header(call, CATALOG_COPY_REMOTE, slice_str(site->config->name));
   if (previous_ms) remote_call_header(call, CATALOG_COPY_PREVIOUS, slice_str(previous));
   if (restored[0]) remote_call_header(call, CATALOG_COPY_RESTORED, slice_str(restored));
-  if (object_layer_level(site->o) >= LEVEL_POINTS)
-    remote_call_header(call, CATALOG_COPY_POINTS, SLICE_LIT("true"));
+  remote_call_header(call, CATALOG_COPY_POINTS, SLICE_LIT("true"));
 }
 
 /* Returns the export's report, or NULL with an error in `record`. The record of restores is read

@@ -276,7 +276,7 @@ bool owner_is_stopped(const struct site *site) {
 }
 
 static _waits_ bool claim_confirm(struct site *site, struct remote_call *call) {
-  if (!site->config->catalog_bucket || object_layer_level(site->o) < LEVEL_POINTS) return true;
+  if (!site->config->catalog_bucket) return true;
   while (site->owner.reading && fiber_cond_wait(&site->owner.read, FIBER_FOREVER) == 0) continue;
   if (env_now_ms(site->o->env) >= site->owner.valid_ms) {
     /* Thousands of targets share one request, but do not queue for a remote that fails. */

@@ -59,7 +59,6 @@ static struct id128 doc_id(const struct site *site, const struct id128 *bucket, 
   return id;
 }
 
-/* A host of 0.3.0 takes the change for one of tags, and so copies the key's newest version too. */
 static void note_put(const struct site *site, const struct doubt *d, struct byte_writer *w) {
   const struct s3_remote_consumer consumer = s3_remote_consumer(site->config->name);
   feed_note_put(w, &(struct feed_note){.kind = FEED_TAGS,

@@ -82,8 +82,7 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
 }
 
 static void plan_follow(struct shipper *s, bool has_plan) {
-  s->site.has_points =
-      has_plan && s->site.config->catalog_bucket && object_layer_level(s->site.o) >= LEVEL_POINTS;
+  s->site.has_points = has_plan && s->site.config->catalog_bucket;
   s->site.has_backup |= s->site.has_points;
   s->knows_plan = true;
 }

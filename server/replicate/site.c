@@ -12,7 +12,6 @@
 
 #define ANSWER_ELEMENTS_MAX 256
 #define LOCK_QUERY_MS 20000
-#define LEVEL_STAMPS LEVEL_DIALECTS
 
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version) {
@@ -25,18 +24,6 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   return s3_replication_selects(rules, target, &object);
 }
 
-/* A host of 0.3.0 would take the stamp for metadata in which the copy differs. */
-static bool hosts_know_stamps(const struct copy *copy) {
-  const struct s3 *s3 = copy->source.arg;
-  return object_layer_level(s3->objects) >= LEVEL_STAMPS;
-}
-
-/* A host of 0.4.0 would take the longer stamp for that of another version. */
-static bool hosts_know_long_stamps(const struct copy *copy) {
-  const struct s3 *s3 = copy->source.arg;
-  return object_layer_level(s3->objects) >= LEVEL_SECRETS;
-}
-
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode) {
   return (struct copy){.source = copy_source_local(site->s3),
@@ -47,8 +34,7 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .keys_max = DIV_UP(site->config->connections, 2),
                        .replica = true,
                        .catalog_bucket = site->config->catalog_bucket,
-                       .may_stamp = hosts_know_stamps,
-                       .stamps_encryption = hosts_know_long_stamps};
+                       .stamps_encryption = true};
 }
 
 static void call_reuse(struct remote_call *call) {

@@ -353,7 +353,6 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
   struct s3_board_remote feeds[CONFIG_REMOTES_MAX] = {0};
   uint64_t generation = 0;
   int err = 0;
-  if (object_layer_level(w->s3->objects) < LEVEL_HOLDERS) return 0;
   for (unsigned i = 0; err == 0 && i < config->remote_count; i++)
     err = feed_read(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text, &feeds[i],
                     &generation);

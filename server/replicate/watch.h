@@ -38,7 +38,7 @@ struct watched_buckets {
 /* A target's failed keys at one generation. */
 struct watched_failures {
   unsigned refs;
-  bool legacy; /* There are no rows, because a host of 0.3.0 has written the record. */
+  bool legacy; /* There are no rows, because the record is from 0.3.0. */
   struct failure_page first;
   struct byte_writer hashes; /* for the board, which reads them only once they are complete */
   bool complete;

@@ -17,13 +17,9 @@
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/params.h"
 
-#define DIALECT_LEVEL_WORDS \
-  "a bucket cannot have a dialect until every host is upgraded; `kofn status` shows the versions"
-
 /* A bucket for a user is aws by default, because only that dialect gives an owner access. */
 static enum dialect dialect_default(const struct worker *w, const char *owner) {
-  if (owner[0] && strcmp(owner, S3_ROOT_NAME) != 0)
-    return object_layer_level(&w->objects) >= LEVEL_DIALECTS ? DIALECT_AWS : DIALECT_UNSET;
+  if (owner[0] && strcmp(owner, S3_ROOT_NAME) != 0) return DIALECT_AWS;
   return w->host->config->server.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET;
 }
 
@@ -63,7 +59,6 @@ static _waits_ struct admin_reply make_for(struct worker *w, struct http_request
   err = fiber_await(&wait, s3_new_bucket_start(&w->objects, &wanted, await_bucket_done, &wait));
   if (err == ERR_BUCKET_EXISTS)
     return admin_message(409, "there is a bucket %s already", (const char *)wanted.name.data);
-  if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
   admin_audit(w, req, err ? "perhaps changed" : "changed",
               &(struct admin_change){"CreateBucket", wanted.name, owner});
   if (err < 0) return admin_error(err == ERR_CONFLICT ? 409 : 503, err);
@@ -120,7 +115,6 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
   if (drops && !s3_behaviour(b.dialect)->drops_leading_slashes)
     return admin_message(409, "only a bucket of the dialect minio can drop leading slashes");
   err = s3_slashes_choose(&w->s3, &b, drops);
-  if (err == ERR_REFUSED) return admin_message(409, S3_SLASHES_NEED_HOSTS);
   if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
   const char *warning =
       drops && s3_slashes_are_held(&w->s3, &b) != 0
@@ -179,9 +173,7 @@ _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_reques
   int err = await_bucket_lookup_anew(o, slice_of(name, name_len), &b);
   if (err < 0) return admin_bucket_failure(err);
   struct fiber_wait wait = FIBER_WAIT(nullptr);
-  err =
-      fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, false, await_bucket_done, &wait));
-  if (err == ERR_REFUSED) return admin_message(409, DIALECT_LEVEL_WORDS);
+  err = fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, await_bucket_done, &wait));
   if (err == ERR_INVALID)
     return admin_message(409,
                          "the bucket's policy is not valid in that dialect; replace it first, or "

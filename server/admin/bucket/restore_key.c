@@ -152,9 +152,8 @@ static _waits_ int rewrite_encrypt(struct rewrite *r) {
     memcpy(sse->key, current->key, sizeof sse->key);
   }
   env_random(scope->s3->objects->env, &salt, sizeof salt);
-  struct slice text = s3_sse_encode(sse, salt.bytes, r->sse_text);
-  if (object_layer_level(scope->s3->objects) >= LEVEL_REPAIR)
-    text = s3_seal_begin(sse, &scope->bucket.uuid, r->k->key, &salt, r->sse_text);
+  s3_sse_encode(sse, salt.bytes, r->sse_text);
+  const struct slice text = s3_seal_begin(sse, &scope->bucket.uuid, r->k->key, &salt, r->sse_text);
   s3_seal_key(sse, &scope->bucket.uuid, r->k->key, text, &r->cipher);
   s3_digest_key_choose(scope->s3->objects, sse, &r->cipher.digests);
   explicit_bzero(sse, sizeof *sse);

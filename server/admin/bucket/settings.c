@@ -11,8 +11,7 @@ static _waits_ json_t *slashes_in_effect(struct worker *w, const struct bucket_i
   static const char *const names[] = {[S3_SLASHES_DROPPED] = "dropped",
                                       [S3_SLASHES_KEPT_BY_DIALECT] = "kept_by_dialect",
                                       [S3_SLASHES_KEPT_BY_CHOICE] = "kept_by_choice",
-                                      [S3_SLASHES_KEPT_FOR_KEYS] = "kept_for_keys",
-                                      [S3_SLASHES_KEPT_FOR_HOSTS] = "kept_for_hosts"};
+                                      [S3_SLASHES_KEPT_FOR_KEYS] = "kept_for_keys"};
   const int slashes = s3_slashes_read(&w->s3, bucket);
   return slashes < 0 ? json_null() : json_string(names[slashes]);
 }

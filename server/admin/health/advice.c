@@ -247,7 +247,7 @@ static void set_drive(json_t *variables, const struct health *health, unsigned d
   if (host_is_replaceable(map, map->drives[d].host)) set_text(variables, "replaceable_host", id);
   set_text(variables, "diagnose", platform_command(PLATFORM_DIAGNOSE, host).text);
   set_root_command(variables, "fix", detail->fix, host);
-  /* A host of an earlier release does not say which user it runs as. */
+  /* Only the host itself can say which user it runs as. */
   set_root_command(variables, "make_directory",
                    detail->heard ? detail->make_directory
                                  : slice_str(next_make_directory(map->drives[d].path).text),

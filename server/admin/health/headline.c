@@ -2,14 +2,10 @@
 #include "server/admin/health/headline.h"
 
 #include "server/admin/request/request.h"
-#include "server/catalog/model.h"
+#include "server/json/member.h"
 
 static bool is(const json_t *o, const char *name, const char *value) {
-  return strcmp(catalog_text(o, name), value) == 0;
-}
-
-static long long number_of(const json_t *o, const char *name) {
-  return json_integer_value(json_object_get(o, name));
+  return strcmp(text_of(o, name), value) == 0;
 }
 
 static void add_count(struct next_text *t, long long count, const char *noun) {
@@ -82,26 +78,26 @@ json_t *headline_warnings(const json_t *doc) {
          status_has_drive_down(doc) ? "some keys answer 503 until a drive is back"
                                     : "some keys answer 503",
          "; `kofn lost list` names them");
-  if (json_is_true(json_object_get(json_object_get(doc, "minio_files"), "changed")))
+  if (flag_of(json_object_get(doc, "minio_files"), "changed"))
     warn(list, "", "clients do not see what MinIO has written since the migration");
   json_array_foreach(json_object_get(doc, "certificates"), i, item) {
     struct next_text about = {""};
-    next_text_add(&about, "certificate %s: ", catalog_text(item, "file"));
-    warn(list, about.text, catalog_text(item, "warning"));
+    next_text_add(&about, "certificate %s: ", text_of(item, "file"));
+    warn(list, about.text, text_of(item, "warning"));
     next_text_add(&about, "the new files are refused: ");
-    warn(list, about.text, catalog_text(item, "refusal"));
+    warn(list, about.text, text_of(item, "refusal"));
   }
   json_array_foreach(json_object_get(doc, "hosts"), i, item) {
-    warn(list, "", catalog_text(item, "clock_warning"));
+    warn(list, "", text_of(item, "clock_warning"));
   }
-  warn(list, "", catalog_text(doc, "clock_doubt"));
+  warn(list, "", text_of(doc, "clock_doubt"));
   json_array_extend(list, json_object_get(json_object_get(doc, "configuration"), "warnings"));
   json_array_extend(list, json_object_get(json_object_get(doc, "replication"), "warnings"));
   json_array_foreach(json_object_get(doc, "webhooks"), i, item) {
-    warn(list, "", catalog_text(item, "warning"));
+    warn(list, "", text_of(item, "warning"));
   }
   json_array_foreach(json_object_get(doc, "stalled"), i, item) {
-    warn(list, "", catalog_text(item, "warning"));
+    warn(list, "", text_of(item, "warning"));
   }
   /* While a drive is down, the action says what comes first. */
   if (!status_has_drive_down(doc))

@@ -1,7 +1,6 @@
 /* headline.h: the texts that `kofn status` and the console both show beside the verdict.
  *
- * They follow from the status document alone. The host adds them to its answer, and the command
- * derives them itself, because a host of release 0.3.0 does not send them. */
+ * They follow from the status document alone. The host adds them to its answer. */
 #ifndef KOFN_SERVER_ADMIN_HEALTH_HEADLINE_H
 #define KOFN_SERVER_ADMIN_HEALTH_HEADLINE_H
 

@@ -26,7 +26,7 @@ struct reports {
   struct drive_report drives[MAP_DRIVES_MAX];
   struct drive_facts facts[MAP_DRIVES_MAX]; /* No drive is absent. */
   struct host_report {
-    bool answers;                /* also with a refusal, as an earlier release does */
+    bool answers;                /* also with a refusal */
     bool state_unsaved;          /* It cannot write its state directory. */
     uint64_t exhausted_fd_limit; /* 0 unless the host is short of file descriptors */
     struct slice config_summary; /* server/host/reload.h; empty if it is unknown */

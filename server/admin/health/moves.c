@@ -151,13 +151,12 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   json_t *warnings = json_array();
   unsigned receivers = 0;
   for (unsigned d = 0; d < m->map->drive_count; d++) {
-    /* Below this level a poll does not hear other hosts. */
-    json_t *warning = object_layer_level(&w->objects) < LEVEL_REPAIR ? nullptr : warning_of(m, d);
+    json_t *warning = warning_of(m, d);
     if (warning) json_array_append_new(warnings, warning);
     receivers += m->drives[d].gets || m->drives[d].will_get;
   }
   const unsigned copies = m->p->n[MAP_POOL_SYSTEM], due = cluster_map_copies_due(m->map);
-  if (!m->p->copies && copies < due && object_layer_level(&w->objects) >= LEVEL_HOLDERS)
+  if (!m->p->copies && copies < due)
     json_array_append_new(warnings, admin_words("bucket and user metadata has %u of the %u copies "
                                                 "that the pools require; run " APPLY_AGAIN,
                                                 copies, due));

@@ -66,7 +66,7 @@ json_t *admin_stranded_drives(const struct state_poll *c) {
 json_t *admin_stranded(const struct state_poll *c) {
   bool any = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) any = any || is_in_doubt(c, d);
-  unsigned count = any && object_layer_level(c->o) >= LEVEL_REPAIR ? admin_stranded_count(c) : 0;
+  unsigned count = any ? admin_stranded_count(c) : 0;
   if (!count) return json_string("");
   json_auto_t *obstacle = admin_stranded_obstacle(c);
   return admin_words(

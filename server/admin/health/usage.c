@@ -152,9 +152,7 @@ _waits_ struct use_report *use_report_polled(struct worker *w, bool healing) {
   const struct catalogue *cached = w->catalogue;
   struct object_layer *o = &w->objects;
   struct fiber_group *reader = &w->catalogue_reader;
-  if (object_layer_level(o) < LEVEL_REPAIR ||
-      admin_pool_up(w, MAP_POOL_SYSTEM) < o->map->pools[MAP_POOL_SYSTEM].r)
-    return nullptr;
+  if (admin_pool_up(w, MAP_POOL_SYSTEM) < o->map->pools[MAP_POOL_SYSTEM].r) return nullptr;
   const bool has_buckets = cached && cached->buckets > 0;
   uint64_t lasts_ms = cached ? (uint64_t)cached->buckets * CATALOGUE_MS_PER_BUCKET : 0;
   if (healing && has_buckets && w->catalogue_healing) lasts_ms += CATALOGUE_HEALING_MS;

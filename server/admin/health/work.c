@@ -127,11 +127,6 @@ static bool pool_read(const struct health *health, unsigned pool, struct backlog
   return true;
 }
 
-/* Hosts up to 0.4.0 report only their drives' rates of entries. */
-static uint64_t seconds_by_entries(const struct health *health, uint64_t entries) {
-  return health->healed_per_hour ? DIV_UP(entries * 3600, health->healed_per_hour) : 0;
-}
-
 uint64_t admin_heal_seconds(const struct health *health) {
   const struct state_poll *c = health->poll;
   struct backlog of_host[MAP_HOSTS_MAX] = {0};
@@ -146,7 +141,6 @@ uint64_t admin_heal_seconds(const struct health *health) {
     const struct backlog *b = &of_host[h];
     if (!b->entries) continue;
     if (mostly_aside && (!work->heard || work->aside_reason)) return 0;
-    if (!work->heard) return seconds_by_entries(health, health->queued - health->aside);
     const double bytes = (double)b->sized_bytes * (double)b->with_data / (double)MAX(b->sized, 1u);
     const uint64_t seconds =
         work_report_seconds(work, (struct heal_amount){b->entries, .bytes = (uint64_t)bytes});
@@ -162,7 +156,6 @@ uint64_t admin_rebuild_seconds(const struct health *health, struct heal_amount a
   double per_second = 0;
   for (unsigned h = 0; h < health->poll->map->host_count; h++) {
     const struct host_report *of = &health->reports->hosts[h];
-    if (of->answers && !of->work.heard) return seconds_by_entries(health, amount.entries);
     struct heal_amount later = amount; /* It comes after what the host has begun. */
     later.bytes += of->work.unfinished_bytes;
     const uint64_t seconds = work_report_seconds(&of->work, later);
@@ -193,13 +186,9 @@ uint64_t admin_scrub_seconds(const struct health *health, const struct space *sp
   const struct host_report *host = &health->reports->hosts[c->map->drives[drive].host];
   const struct peer_state *state = &c->drives[drive].state;
   const struct scrub_state *s = &state->scrub;
-  if (!c->drives[drive].heard || !(s->flags & SCRUB_RUNS) || !host->answers) return 0;
+  if (!c->drives[drive].heard || !(s->flags & SCRUB_RUNS) || !host->work.heard) return 0;
   if (host->work.stalls[KIND_SCRUB].ms > ESTIMATE_STALL_MS_MAX) return 0;
   const uint64_t rows_left = state->rows - MIN(state->rows, s->rows);
-  if (host->work.heard)
-    return work_report_scrub_seconds(&host->work, drive, rows_left,
-                                     drive_chunk_bytes(c, space, drive));
-  /* Hosts up to 0.4.0 read each chunk with its row. */
-  const uint64_t now_ms = env_wall_ms(c->o->env);
-  return s->rows ? (now_ms - MIN(now_ms, s->started_ms)) / 1000 * rows_left / s->rows : 0;
+  return work_report_scrub_seconds(&host->work, drive, rows_left,
+                                   drive_chunk_bytes(c, space, drive));
 }

@@ -41,7 +41,7 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
     json_object_set_new(entry, "size", json_integer((json_int_t)loss->size));
   }
   if (loss->kind == LOSS_SETTINGS && loss->state == LOSS_FORGOTTEN)
-    json_object_set_new(entry, "closed", json_boolean(scan->substitute));
+    json_object_set_new(entry, "closed", json_true());
   if (loss->id[0]) json_object_set_new(entry, kinds[loss->kind], json_string(loss->id));
   if (loss->err < 0) json_object_set_new(entry, "error", json_string(err_words(loss->err)));
   json_array_append_new(container_of(scan, struct lost_search, scan)->entries, entry);
@@ -109,7 +109,6 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
   _cleanup_(bucket_names_close) struct bucket_names buckets = {0};
   json_auto_t *entries = alloc_checked(json_array());
   struct lost_search s = {w, entries};
-  const bool closes = object_layer_level(&w->objects) >= LEVEL_SECRETS;
   s.scan = (struct lost_scan){.buckets = &buckets,
                               .action = req->method == HTTP_M_POST     ? SCAN_REPAIR
                                         : req->method == HTTP_M_DELETE ? SCAN_FORGET
@@ -117,12 +116,10 @@ _waits_ struct admin_reply admin_lost(struct worker *w, struct http_request *req
                               .losses_max = LOST_ANSWER_ENTRIES,
                               .found = lost_add,
                               .note = lost_note,
-                              .substitute = closes ? s3_closed_settings : nullptr,
+                              .substitute = s3_closed_settings,
                               .at.pool = MAP_POOL_SYSTEM};
   if (!position_read(req, &s.scan.at))
     return admin_message(400, "`from` must be the `next` value of an earlier response");
-  if (object_layer_level(&w->objects) < LEVEL_REPAIR)
-    return admin_message(409, "this is not available until every host is upgraded");
   if (s.scan.action == SCAN_REPAIR) s.scan.at.drive = SCAN_BUCKETS;
   if (s.scan.action == SCAN_FORGET && damage_record(&w->s3) < 0 && admin_damage_announce(w) < 0)
     return admin_error(503, ERR_SLOW_DOWN);

@@ -72,7 +72,7 @@ _waits_ int lost_search_undecided(struct lost_search *s) {
   struct scan_position *at = &s->scan.at;
   _cleanup_(bucket_names_close) struct bucket_names buckets = {0};
   bool wanted[MAP_DRIVES_MAX] = {0}, has_buckets = false;
-  if (object_layer_level(o) >= LEVEL_REPAIR) undecided_drives(s, wanted);
+  undecided_drives(s, wanted);
   while (drive_find(at, wanted)) {
     if (time_is_up(s)) return SEARCH_MORE;
     _cleanup_(undecided_page_close) struct undecided_page page = {o, s->votes, at->drive};

@@ -311,8 +311,6 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
   struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
   if (!site) return admin_error(503, ERR_SHUTDOWN);
-  if (object_layer_level(&w->objects) < LEVEL_BACKUPS)
-    return admin_message(409, "not every host runs a release that can back up all buckets");
   if (!site->config->catalog_bucket)
     return admin_message(409,
                          "users, keys and settings would not be backed up: give the remote %s a "
@@ -435,7 +433,7 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
   err = w->replicator ? report_find(w->replicator, bucket, to.name, &t) : ERR_NOT_FOUND;
   if (err == 0 && t.failures->legacy && t.failures->first.more)
     return admin_message(409,
-                         "a host of an earlier release replicates this bucket, and records only 20 "
+                         "this target's record is from release 0.3.0, and names only 20 "
                          "failed keys; `kofn replicate verify` finds the others");
   if (err == 0 && t.failures->legacy)
     return admin_json(200, json_pack("{s:o}", "keys", page_json(&t.failures->first)));

@@ -139,7 +139,7 @@ static void successors_judge(const struct replicator *r, json_t *summary, json_t
   }
 }
 
-/* A rule that a user stored below level 5 looks like an administrator's, so this is only a note. */
+/* A rule that a user stored with 0.4.0 looks like an administrator's, so this is only a note. */
 static json_t *authors_note(const struct replicator *r) {
   struct report_cursor at = {0};
   struct target_report first = {0};
@@ -193,7 +193,7 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
   /* With many buckets a round is slow. It may take as long as replication may lag. */
   const bool unknown =
       r->watch.err < 0 || !r->watch.rounds_ended || watch_stale_ms(&r->watch) / 1000 >= COPY_LAG_S;
-  if (unknown && object_layer_level(r->s3->objects) >= LEVEL_HOLDERS)
+  if (unknown)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
   json_t *points = points_json(r, summary, warnings);
   successors_judge(r, summary, warnings);
@@ -247,8 +247,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
   json_t *summary = json_object_get(status, "summary"), *webhook;
   size_t i;
   /* A status about drives in trouble must not wait long for them. */
-  const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0 &&
-                    object_layer_level(&w->objects) >= LEVEL_HOLDERS;
+  const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
   if (json_array_size(json_object_get(json_object_get(status, "undecided"), "keys")))
     json_decref(degrade(summary, &keys_undecided, json_string("some keys cannot be decided")));

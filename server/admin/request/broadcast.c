@@ -55,8 +55,6 @@ const char *broadcast_failure(int err) {
   switch (err) {
     case ERR_PEER_DOWN:
       return "offline";
-    case ERR_PROTOCOL: /* Releases up to 0.3.0 do not know the request. */
-      return "unsupported";
     case ERR_BUSY:
       return "busy";
     default:
@@ -66,7 +64,7 @@ const char *broadcast_failure(int err) {
 
 _waits_ int admin_damage_announce(struct worker *w) {
   const int err = damage_record_soon(&w->s3);
-  if (err < 0 || object_layer_level(&w->objects) < LEVEL_SECRETS) return err;
+  if (err < 0) return err;
   _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_DAMAGE);
   put_u16(&request, (uint16_t)w->objects.map->self);
   struct broadcast *answers = broadcast_send(w, &request);

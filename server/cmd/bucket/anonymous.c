@@ -27,9 +27,7 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
     return nullptr;
   }
   const char *error = text_of(doc, "error");
-  return json_string(route_is_unknown(doc) ? "the host runs an older release"
-                     : error[0]            ? error
-                                           : "the host did not answer");
+  return json_string(error[0] ? error : "the host did not answer");
 }
 
 /* Returns whether the check is complete. The first request scans nothing, so that the result for

@@ -68,11 +68,6 @@ static struct words count_words(const json_t *b, const char *what) {
   return w;
 }
 
-/* A host of an older release reports no dialect. */
-static const char *dialect_of(const json_t *b) {
-  return text_of(b, "dialect")[0] ? text_of(b, "dialect") : dialect_name(DIALECT_UNSET);
-}
-
 /* Without a bucket it makes the heads. */
 static void row_of(const json_t *b, struct words row[COLUMNS]) {
   static const struct words heads[COLUMNS] = {{"BUCKET"},  {"OWNER"},   {"POOL"},
@@ -90,7 +85,7 @@ static void row_of(const json_t *b, struct words row[COLUMNS]) {
   snprintf(row[5].text, sizeof row->text, "%s%s", text_of(b, "versioning"),
            flag_of(b, "lock") ? ", lock" : "");
   snprintf(row[6].text, sizeof row->text, "%.16s", moment_local(number_of(b, "created")).text);
-  snprintf(row[7].text, sizeof row->text, "%s", dialect_of(b));
+  snprintf(row[7].text, sizeof row->text, "%s", text_of(b, "dialect"));
   row[8] = anonymous_words(b);
 }
 
@@ -151,9 +146,7 @@ static void add_settings(const struct cmd_args *a, json_t *b) {
   json_auto_t *doc = nullptr;
   const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
                      cmd_ask(a->address, "GET", path, nullptr, &doc) == 200 && doc;
-  const char *why = route_is_unknown(doc) ? "the host runs an older release"
-                    : doc                 ? text_of(doc, "error")
-                                          : "the host does not answer";
+  const char *why = doc ? text_of(doc, "error") : "the host does not answer";
   json_object_set(b, "slashes", json_object_get(doc, "slashes"));
   json_object_del(doc, "slashes");
   json_object_set(b, "automatic_encryption", json_object_get(doc, "automatic_encryption"));
@@ -225,8 +218,7 @@ static void print_slashes(const json_t *b) {
     bool advises;
   } rows[] = {{"dropped", "dropped, so /x means x"},
               {"kept_by_choice", "kept, so /x and x are two keys", true},
-              {"kept_for_keys", "kept, unlike in MinIO, because such keys were stored here", true},
-              {"kept_for_hosts", "kept until every host is upgraded"}};
+              {"kept_for_keys", "kept, unlike in MinIO, because such keys were stored here", true}};
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     if (strcmp(text_of(b, "slashes"), rows[i].state) != 0) continue;
     printf("keys:        leading slashes are %s\n", rows[i].words);
@@ -262,7 +254,7 @@ static void print_info(const json_t *b) {
     printf("%s%s", bytes_words(json_integer_value(bytes)).text,
            json_is_integer(objects) ? ", " : "");
   if (json_is_integer(objects)) printf("%lld objects", (long long)json_integer_value(objects));
-  printf("\ndialect:     %s\n", dialect_of(b));
+  printf("\ndialect:     %s\n", text_of(b, "dialect"));
   print_slashes(b);
   anonymous_print(b);
 }
@@ -307,13 +299,13 @@ int cmd_bucket_create(const struct cmd_args *a) {
            a->lock         ? ", with versioning and object lock"
            : a->versioning ? ", with versioning"
                            : "",
-           strcmp(dialect_of(doc), "minio") == 0 ? " Its dialect is minio." : "");
+           strcmp(text_of(doc, "dialect"), "minio") == 0 ? " Its dialect is minio." : "");
   return CMD_OK;
 }
 
 static void print_dialect_change(const json_t *b, enum dialect dialect) {
   printf("Bucket %s %s the dialect %s.\n", text_of(b, "name"),
-         flag_of(b, "changed") ? "now has" : "already has", dialect_of(b));
+         flag_of(b, "changed") ? "now has" : "already has", text_of(b, "dialect"));
   if (!flag_of(b, "changed")) return;
   if (dialect == DIALECT_MINIO)
     printf(

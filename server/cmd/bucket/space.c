@@ -27,11 +27,9 @@ static bool list_add(const struct cmd_args *a, const char *query, json_t *space)
     json_decref(TAKE(page));
     if (!cmd_path_append(path, sizeof path, a->words[0]) ||
         cmd_ask(a->address, "GET", path, nullptr, &page) != 200 || !page) {
-      const char *why = route_is_unknown(page) ? "the host runs an older release"
-                        : page                 ? text_of(page, "error")
-                                               : "the host does not answer";
+      const char *why = page ? text_of(page, "error") : "the host does not answer";
       json_object_set_new(space, "uncounted", json_string(why));
-      return route_is_unknown(page);
+      return false;
     }
     page_add(space, page);
     if (!text_of(page, "next")[0]) return true;

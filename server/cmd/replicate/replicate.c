@@ -27,7 +27,6 @@ int replicate_ask(const struct cmd_args *a, const char *method, const struct pat
   const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
   if (json_object_get(*ret_doc, "problems")) return CMD_REFUSED; /* The caller prints them. */
-  if (route_is_unknown(*ret_doc)) error = "that host runs a release without this command";
   fflush(stdout);
   if (status >= 0)
     advice_print(refused || status == 502         ? "see `kofn help replicate`"
@@ -261,7 +260,6 @@ void replicate_target_print(const json_t *t) {
   struct sentence s = {""};
   size_t i;
   const char *state = text_of(t, "state");
-  if (refused && strcmp(state, "current") == 0) state = "incomplete"; /* from a host of 0.4.0 */
   sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), state);
   if (number_of(t, "compared"))
     sentence_add(&s, " (%lld versions so far)", number_of(t, "compared"));

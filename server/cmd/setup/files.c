@@ -13,6 +13,7 @@
 #include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/schema.h"
+#include "config/util/file.h"
 #include "storage/cluster/state_dir.h"
 
 #define SERVICE_USER "kofn"
@@ -93,14 +94,10 @@ static int file_make(const struct files *f, const char *path, const char *text, 
   const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) return -errno;
   int err = (f->for_service && fchown(fd, 0, f->group) < 0) || fchmod(fd, mode) < 0 ? -errno : 0;
-  for (size_t left = strlen(text); err == 0 && left;) {
-    const ssize_t written = write(fd, text, left);
-    if (written < 0) err = -errno;
-    text += MAX(written, 0);
-    left -= (size_t)MAX(written, 0);
-  }
-  if (err == 0 && fsync(fd) < 0) err = -errno;
-  close(fd);
+  if (err < 0)
+    close(fd);
+  else
+    err = file_finish(fd, slice_str(text));
   if (err < 0) unlink(path);
   return err;
 }

@@ -1,6 +1,7 @@
 /* names.c: see names.h. */
 #include "server/copy/format/names.h"
 
+#include "config/base/text.h"
 #include "server/http/token.h"
 
 #define UNFIT "the target cannot hold it; "
@@ -14,11 +15,6 @@ const struct shape_info shape_infos[SHAPES] = {
     {"", PROBE_FOLDER "\\" PROBE_FILE, FOLDS("a backslash")},
     {"", PROBE_KEY "/", FOLDS("a trailing slash")},
 };
-
-static bool ends_with(struct slice key, const char *tail) {
-  const size_t len = strlen(tail);
-  return key.len >= len && memcmp(key.data + key.len - len, tail, len) == 0;
-}
 
 static bool contains(struct slice key, const char *part) {
   return memmem(key.data, key.len, part, strlen(part)) != nullptr;
@@ -37,7 +33,7 @@ static unsigned segment_shape(struct slice key, struct slice segment) {
 }
 
 unsigned name_shapes(struct slice key) {
-  unsigned shapes = ends_with(key, "/") ? SHAPE_TRAILING_SLASH : 0;
+  unsigned shapes = slice_ends_with(key, SLICE_LIT("/")) ? SHAPE_TRAILING_SLASH : 0;
   for (size_t at = 0; at < key.len; at += segment_at(key, at).len + 1)
     shapes |= segment_shape(key, segment_at(key, at));
   return shapes;
@@ -56,7 +52,7 @@ struct slice name_plain_folder(struct slice key) {
 }
 
 bool name_is_probe(struct slice key) {
-  return slice_eq(key, SLICE_LIT(PROBE_KEY)) || ends_with(key, "/" PROBE_KEY);
+  return slice_eq(key, SLICE_LIT(PROBE_KEY)) || slice_ends_with(key, SLICE_LIT("/" PROBE_KEY));
 }
 
 bool name_is_ascii(struct slice key) {
@@ -96,13 +92,14 @@ bool names_may_collide(struct slice a, struct slice b) {
 
 /* MinIO refuses the other shapes itself, or keeps them. */
 const char *name_unfit_for_minio(struct slice key) {
-  if (ends_with(key, "__XLDIR__")) return UNFIT "MinIO takes the ending __XLDIR__ for a slash";
+  if (slice_ends_with(key, SLICE_LIT("__XLDIR__")))
+    return UNFIT "MinIO takes the ending __XLDIR__ for a slash";
   return key.data[0] == '/' ? UNFIT "MinIO drops a key's leading slash" : nullptr;
 }
 
 const char *name_unfit_for_seaweed(struct slice key) {
-  if (ends_with(key, ".versions") || contains(key, ".versions/") || contains(key, "/.uploads/") ||
-      slice_eq(segment_at(key, 0), SLICE_LIT(".uploads")))
+  if (slice_ends_with(key, SLICE_LIT(".versions")) || contains(key, ".versions/") ||
+      contains(key, "/.uploads/") || slice_eq(segment_at(key, 0), SLICE_LIT(".uploads")))
     return UNFIT "SeaweedFS keeps its own data under the names .uploads and *.versions";
   for (size_t i = 0; i < key.len; i++)
     if (key.data[i] < ' ' && !strchr("\t\n\r", key.data[i]))

@@ -64,7 +64,7 @@ static _waits_ enum outcome local_survey(struct copy_store *s, struct slice pref
   int err;
   for (struct retry r = {0}; retries(&r, err = bucket_find(s, &bucket));) continue;
   traits->versioned = err == 0 && bucket.versioning != VERSIONING_OFF;
-  traits->rights = s3_rights_are_open(s->arg);
+  traits->rights = true;
   return outcome_of(err, why);
 }
 

@@ -4,6 +4,7 @@
 #include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "server/identity/operator.h"
+#include "server/json/member.h"
 
 static const char *const lists[] = {[DIRECTORY_USERS] = "users",
                                     [DIRECTORY_KEYS] = "keys",
@@ -22,7 +23,6 @@ static bool refuse(struct madmin_call *call, const struct directory_result *resu
       [DIRECTORY_NAME_TAKEN] = MADMIN_UNAVAILABLE,
       [DIRECTORY_NAME_GRANTED] = MADMIN_ACTION_NOT_ALLOWED,
       [DIRECTORY_CONTENDED] = MADMIN_UNAVAILABLE,
-      [DIRECTORY_NEEDS_UPGRADE] = MADMIN_UNAVAILABLE,
       [DIRECTORY_POLICY_ATTACHED] = MADMIN_ACTION_NOT_ALLOWED,
       [DIRECTORY_BUILT_IN] = MADMIN_ACTION_NOT_ALLOWED,
       [DIRECTORY_NO_OVERRIDE] = MADMIN_ACTION_NOT_ALLOWED,
@@ -104,14 +104,10 @@ _waits_ bool madmin_peek(struct madmin_call *call, enum directory_kind kind, con
   return madmin_ask_as_root(call, (struct directory_request){kind, DIRECTORY_LIST, name}, ret);
 }
 
-enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action) {
+bool madmin_may(const struct madmin_call *call, const char *action) {
   const struct operator_asks asks = {call->op->identity, call->op->req,
                                      env_wall_ms(call->worker->objects.env)};
-  return operator_judge(&asks, action, false, nullptr);
-}
-
-bool madmin_may(const struct madmin_call *call, const char *action) {
-  return madmin_judge(call, action) == POLICY_ALLOW;
+  return operator_judge(&asks, action, false, nullptr) == POLICY_ALLOW;
 }
 
 bool madmin_caller_is_minio(const struct madmin_call *call) {
@@ -119,7 +115,7 @@ bool madmin_caller_is_minio(const struct madmin_call *call) {
 }
 
 bool madmin_entry_is_minio(const json_t *entry) {
-  return strcmp(madmin_text(entry, "dialect"), dialect_name(DIALECT_MINIO)) == 0;
+  return strcmp(text_of(entry, "dialect"), dialect_name(DIALECT_MINIO)) == 0;
 }
 
 /* ---- lists of names ---- */

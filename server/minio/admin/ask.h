@@ -30,7 +30,6 @@ _waits_ _must_check_ bool madmin_ask_as_root(struct madmin_call *call,
 _waits_ _must_check_ bool madmin_peek(struct madmin_call *call, enum directory_kind kind,
                                       const char *name, json_t **ret);
 
-enum policy_verdict madmin_judge(const struct madmin_call *call, const char *action);
 /* Returns whether a policy allows the caller one action. */
 bool madmin_may(const struct madmin_call *call, const char *action);
 /* These return whether the caller's user, or an entry of the directory, has the dialect minio. */

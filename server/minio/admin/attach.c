@@ -1,6 +1,7 @@
 /* attach.c: who has which policy: `mc admin policy attach`, `detach` and `entities`, and the `set`
  * of older clients. */
 #include "config/util/format.h"
+#include "server/json/member.h"
 #include "server/minio/admin/handlers.h"
 
 static json_t *now_json(const struct madmin_call *call) {
@@ -12,7 +13,7 @@ static json_t *now_json(const struct madmin_call *call) {
 static _waits_ bool links_change(struct madmin_call *call, bool attaches) {
   json_auto_t *holder = nullptr, *due = alloc_checked(json_array());
   if (!madmin_read_encrypted(call)) return false;
-  const char *user = madmin_text(call->body, "user"), *group = madmin_text(call->body, "group");
+  const char *user = text_of(call->body, "user"), *group = text_of(call->body, "group");
   const json_t *asked = json_object_get(call->body, "policies");
   if (!user[0] == !group[0] || json_array_size(asked) == 0)
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
@@ -31,7 +32,6 @@ static _waits_ bool links_change(struct madmin_call *call, bool attaches) {
   const bool is_idle = json_array_size(due) == 0;
   const char *field = attaches ? "add_policies" : "remove_policies";
   if (!is_idle && !madmin_change(call, kind, name, json_pack("{s:O}", field, due))) return false;
-  if (user[0] && attaches && !madmin_repair_user(call, holder)) return false;
   if (is_idle)
     return madmin_refuse(call, MADMIN_ALREADY_APPLIED,
                          "The specified policy change is already in effect.");
@@ -52,10 +52,8 @@ _waits_ bool madmin_policy_detach(struct madmin_call *call) {
 _waits_ bool madmin_policy_set(struct madmin_call *call) {
   const char *name = madmin_param(call, "userOrGroup");
   const bool is_group = strcmp(madmin_param(call, "isGroup"), "true") == 0;
-  json_auto_t *user = nullptr;
   if (madmin_caller_is_minio(call) && !madmin_may(call, "admin:AttachUserOrGroupPolicy"))
     return madmin_deny(call, "no policy allows admin:AttachUserOrGroupPolicy");
-  if (!is_group && !madmin_peek(call, DIRECTORY_USERS, name, &user)) return false;
   json_t *names = json_array();
   for (const char *at = madmin_param(call, "policyName"); *(at += strspn(at, ", "));) {
     const size_t len = strcspn(at, ", ");
@@ -64,7 +62,7 @@ _waits_ bool madmin_policy_set(struct madmin_call *call) {
   }
   json_t *in = json_pack("{s:o}", "policies", names);
   return madmin_change(call, is_group ? DIRECTORY_GROUPS : DIRECTORY_USERS, name, in) &&
-         madmin_repair_user(call, user) && madmin_answer_empty(call, 200);
+         madmin_answer_empty(call, 200);
 }
 
 /* ---- entities ---- */
@@ -74,7 +72,7 @@ static json_t *group_mappings(const json_t *groups, const json_t *names) {
   json_t *list = json_array();
   for (size_t i = 0; i < json_array_size(groups); i++) {
     const json_t *group = json_array_get(groups, i), *policies = json_object_get(group, "policies");
-    const char *name = madmin_text(group, "name");
+    const char *name = text_of(group, "name");
     if (names_have(names, name) && json_array_size(policies) > 0)
       json_array_append_new(
           list, json_pack("{s:s, s:o}", "group", name, "policies", names_sorted(policies)));
@@ -86,7 +84,7 @@ static json_t *user_mappings(const json_t *users, const json_t *groups, const js
   json_t *list = json_array();
   for (size_t i = 0; i < json_array_size(users); i++) {
     const json_t *user = json_array_get(users, i), *policies = json_object_get(user, "policies");
-    const char *name = madmin_text(user, "name");
+    const char *name = text_of(user, "name");
     if (!names_have(names, name)) continue;
     json_auto_t *through = group_mappings(groups, json_object_get(user, "groups"));
     if (json_array_size(policies) + json_array_size(through) > 0)

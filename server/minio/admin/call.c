@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "config/base/invariant.h"
+#include "config/base/text.h"
 #include "server/identity/policy/minio_json.h"
 #include "server/s3/request/answer.h"
 
@@ -158,14 +159,10 @@ _waits_ bool madmin_answer_encrypted(struct madmin_call *call, json_t *doc) {
 /* ---- the request ---- */
 
 static bool read_json(struct madmin_call *call, struct slice text) {
-  const struct slice mark = SLICE_LIT("\xEF\xBB\xBF"); /* mc sends a policy's file as it is. */
   json_error_t why = {.line = 1, .text = "an object is expected"};
-  if (slice_starts_with(text, mark)) text = slice_of(text.data + mark.len, text.len - mark.len);
+  text = text_skip_bom(text); /* mc sends a policy's file as it is. */
   if (text.len) call->body = minio_json_load(text, &why);
   if (json_is_object(call->body)) return true;
-  if (text.len && memchr(text.data, 0, text.len))
-    return madmin_refuse(call, MADMIN_BAD_JSON,
-                         "the body looks like UTF-16; save the file as UTF-8");
   return madmin_refuse(call, MADMIN_BAD_JSON, "the body is not a JSON object: line %d: %s",
                        why.line, call->body ? "it is a list" : why.text);
 }
@@ -221,10 +218,5 @@ void madmin_call_end(struct madmin_call *call) {
 
 const char *madmin_param(const struct madmin_call *call, const char *name) {
   const char *value = json_string_value(json_array_get(json_object_get(call->query, name), 0));
-  return value ? value : "";
-}
-
-const char *madmin_text(const json_t *object, const char *name) {
-  const char *value = json_string_value(json_object_get(object, name));
   return value ? value : "";
 }

@@ -59,8 +59,6 @@ void madmin_call_end(struct madmin_call *call);
 
 /* Returns the first value of a query parameter, or "". */
 const char *madmin_param(const struct madmin_call *call, const char *name);
-/* Returns the string that a member of `object` holds, or "". */
-const char *madmin_text(const json_t *object, const char *name);
 
 /* These parse the body into call->body, as plain or encrypted JSON. It is decrypted only once. */
 _must_check_ bool madmin_read(struct madmin_call *call);

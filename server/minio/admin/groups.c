@@ -1,4 +1,5 @@
 /* groups.c: `mc admin group`. */
+#include "server/json/member.h"
 #include "server/minio/admin/handlers.h"
 
 _waits_ bool madmin_group_list(struct madmin_call *call) {
@@ -15,7 +16,7 @@ _waits_ bool madmin_group_info(struct madmin_call *call) {
   json_auto_t *group = nullptr;
   if (!madmin_list(call, DIRECTORY_GROUPS, madmin_param(call, "group"), &group)) return false;
   return madmin_answer(
-      call, json_pack("{s:s, s:s, s:O, s:o}", "name", madmin_text(group, "name"), "status",
+      call, json_pack("{s:s, s:s, s:O, s:o}", "name", text_of(group, "name"), "status",
                       madmin_status_of(group), "members", json_object_get(group, "members"),
                       "policy", names_joined(json_object_get(group, "policies"))));
 }
@@ -28,7 +29,7 @@ _waits_ bool madmin_group_status(struct madmin_call *call) {
 _waits_ bool madmin_group_members(struct madmin_call *call) {
   json_auto_t *group = nullptr;
   if (!madmin_read(call)) return false;
-  const char *name = madmin_text(call->body, "group");
+  const char *name = text_of(call->body, "group");
   const json_t *asked = json_object_get(call->body, "members");
   const bool removes = json_is_true(json_object_get(call->body, "isRemove"));
   if (asked && !json_is_null(asked) && !json_is_array(asked))

@@ -27,13 +27,6 @@ madmin_handler madmin_key_add, madmin_key_update, madmin_key_remove;
 /* keys_list.c */
 madmin_handler madmin_key_list, madmin_key_list_bulk, madmin_key_info;
 
-/* These stand in repair.c. Each sets the dialect minio if that is due. */
-
-/* `user` is the entry from before the command changed it, or NULL. */
-_waits_ bool madmin_repair_user(struct madmin_call *call, const json_t *user);
-/* `key` is the stored entry with its secret, and `asked` what the caller wanted to create. */
-_waits_ bool madmin_repair_key(struct madmin_call *call, const json_t *key, const json_t *asked);
-
 /* These stand in users.c. */
 
 /* Enables or disables a user or group, as the parameter "status" says, and answers. */

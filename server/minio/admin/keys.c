@@ -1,5 +1,6 @@
 /* keys.c: makes, changes and removes what `mc admin user svcacct` and `mc admin accesskey` call
  * service accounts. They are keys, and their session policy is the key's policy in JSON. */
+#include "server/json/member.h"
 #include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
@@ -13,7 +14,7 @@ struct field_names {
 };
 
 static bool take_text(json_t *in, const char *to, const json_t *body, const char *from) {
-  const char *text = madmin_text(body, from);
+  const char *text = text_of(body, from);
   return !text[0] || json_object_set_new(in, to, json_string(text)) == 0;
 }
 
@@ -60,10 +61,10 @@ static json_t *fields_of(const json_t *body, const struct field_names *names) {
 /* Only an operator may choose an access key, but mc makes up a pair if it is given none. It prints
  * the pair of the answer, so one of ours can take its place. */
 static bool add_pair_is_made_up(const struct madmin_call *call) {
-  const char *key = madmin_text(call->body, "accessKey");
+  const char *key = text_of(call->body, "accessKey");
   return call->only_own && strlen(key) == MC_ACCESS_KEY_LEN &&
          strspn(key, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == MC_ACCESS_KEY_LEN &&
-         strlen(madmin_text(call->body, "secretKey")) == MC_SECRET_LEN;
+         strlen(text_of(call->body, "secretKey")) == MC_SECRET_LEN;
 }
 
 _waits_ bool madmin_key_add(struct madmin_call *call) {
@@ -74,10 +75,9 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
   if (caller->needs_policy && !caller->has_live_grant)
     return madmin_deny(call, "a user without a policy may do nothing");
   if (!madmin_read_encrypted(call)) return false;
-  const char *user = madmin_user_named(call, madmin_text(call->body, "targetUser"));
-  const char *access_key = madmin_text(call->body, "accessKey");
-  const struct directory_request find = {DIRECTORY_KEYS, DIRECTORY_LIST, access_key,
-                                         .secrets = true};
+  const char *user = madmin_user_named(call, text_of(call->body, "targetUser"));
+  const char *access_key = text_of(call->body, "accessKey");
+  const struct directory_request find = {DIRECTORY_KEYS, DIRECTORY_LIST, access_key};
   if (access_key[0] && !call->only_own && !madmin_ask_as_root(call, find, &taken)) return false;
   if (strcmp(access_key, user) == 0)
     return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
@@ -88,8 +88,7 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
       !take_text(in, "access_key", call->body, "accessKey"))
     return madmin_fail(call, -ENOMEM);
   if (taken)
-    return madmin_repair_key(call, taken, in) &&
-           madmin_refuse(call, MADMIN_KEY_TAKEN, "the service account access key already taken: %s",
+    return madmin_refuse(call, MADMIN_KEY_TAKEN, "the service account access key already taken: %s",
                          access_key);
   if (add_pair_is_made_up(call)) {
     json_object_del(in, "access_key");
@@ -97,11 +96,11 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
   }
   const struct directory_request create = {DIRECTORY_KEYS, DIRECTORY_CREATE, .in = TAKE(in)};
   if (!madmin_ask(call, create, &key)) return false;
-  const char *expiry = madmin_text(key, "expires");
+  const char *expiry = text_of(key, "expires");
   return madmin_answer_encrypted(
-      call, json_pack("{s:{s:s, s:s, s:s}}", "credentials", "accessKey",
-                      madmin_text(key, "access_key"), "secretKey", madmin_text(key, "secret_key"),
-                      "expiration", expiry[0] ? expiry : MADMIN_NEVER));
+      call, json_pack("{s:{s:s, s:s, s:s}}", "credentials", "accessKey", text_of(key, "access_key"),
+                      "secretKey", text_of(key, "secret_key"), "expiration",
+                      expiry[0] ? expiry : MADMIN_NEVER));
 }
 
 /* ---- changing and removing ---- */
@@ -111,7 +110,7 @@ static _waits_ bool check_account_exists(struct madmin_call *call, const char *a
   const char *caller = call->op->identity->principal->name;
   json_auto_t *key = nullptr;
   if (!madmin_peek(call, DIRECTORY_KEYS, access_key, &key)) return false;
-  const bool visible = !call->only_own || strcmp(madmin_text(key, "user"), caller) == 0;
+  const bool visible = !call->only_own || strcmp(text_of(key, "user"), caller) == 0;
   return (visible && madmin_is_service_account(key)) ||
          madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
 }
@@ -121,7 +120,7 @@ _waits_ bool madmin_key_update(struct madmin_call *call) {
                                            "newExpiration"};
   const char *access_key = madmin_param(call, "accessKey");
   if (!check_account_exists(call, access_key) || !madmin_read_encrypted(call)) return false;
-  const char *status = madmin_text(call->body, "newStatus");
+  const char *status = text_of(call->body, "newStatus");
   const bool on = strcmp(status, "on") == 0 || strcmp(status, "enabled") == 0;
   if (status[0] && !on && strcmp(status, "off") != 0 && strcmp(status, "disabled") != 0)
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT, "the status is on or off");

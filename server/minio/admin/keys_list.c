@@ -1,22 +1,22 @@
 /* keys_list.c: lists and describes service accounts (keys.c). Tokens are stored nowhere, so no list
  * has them. */
 #include "server/identity/builtin.h"
+#include "server/json/member.h"
 #include "server/minio/admin/document.h"
 #include "server/minio/admin/handlers.h"
 
 static bool has_inline_policy(const json_t *key) {
-  return strcmp(madmin_text(key, "policy"), "readwrite") != 0;
+  return strcmp(text_of(key, "policy"), "readwrite") != 0;
 }
 
 /* `never` is the expiration of a key that does not expire, or NULL to leave it out. */
 static json_t *key_json(const struct madmin_call *call, const json_t *key, const char *never) {
-  const char *end = madmin_text(key, "expires");
-  return json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:s*}", "accessKey",
-                   madmin_text(key, "access_key"), "parentUser",
-                   madmin_user_shown(call, madmin_text(key, "user")), "accountStatus",
+  const char *end = text_of(key, "expires");
+  return json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:s*}", "accessKey", text_of(key, "access_key"),
+                   "parentUser", madmin_user_shown(call, text_of(key, "user")), "accountStatus",
                    json_is_true(json_object_get(key, "enabled")) ? "on" : "off", "impliedPolicy",
-                   !has_inline_policy(key), "name", madmin_text(key, "name"), "description",
-                   madmin_text(key, "description"), "expiration", end[0] ? end : never);
+                   !has_inline_policy(key), "name", text_of(key, "name"), "description",
+                   text_of(key, "description"), "expiration", end[0] ? end : never);
 }
 
 /* ---- lists ---- */
@@ -26,7 +26,7 @@ static json_t *accounts_by_user(const struct madmin_call *call, const json_t *ke
   json_t *by_user = json_object();
   for (size_t i = 0; i < json_array_size(keys); i++) {
     const json_t *key = json_array_get(keys, i);
-    const char *user = madmin_text(key, "user");
+    const char *user = text_of(key, "user");
     if (!madmin_is_service_account(key)) continue;
     if (!json_object_get(by_user, user)) json_object_set_new(by_user, user, json_array());
     if (json_array_append_new(json_object_get(by_user, user), key_json(call, key, MADMIN_NEVER)) <
@@ -78,7 +78,7 @@ _waits_ bool madmin_key_list_bulk(struct madmin_call *call) {
   json_auto_t *by_user = accounts_by_user(call, keys);
   json_t *doc = by_user ? json_object() : nullptr;
   for (size_t i = 0; strcmp(type, "sts-only") != 0 && i < json_array_size(users); i++) {
-    const char *user = madmin_text(json_array_get(users, i), "name");
+    const char *user = text_of(json_array_get(users, i), "name");
     json_t *accounts = only_users ? nullptr : json_object_get(by_user, user);
     if (!bulk_asks_for(call, user) || (only_holders && !accounts)) continue;
     if (json_object_set_new(doc, madmin_user_shown(call, user),
@@ -150,8 +150,8 @@ _waits_ bool madmin_key_info(struct madmin_call *call) {
   if (!madmin_is_service_account(key))
     return madmin_refuse(call, MADMIN_NO_SUCH_KEY, MADMIN_NO_SUCH_KEY_WORDS);
   if (has_inline_policy(key))
-    policy = inline_policy_of(madmin_text(key, "policy"));
-  else if (!inherited_policy(call, madmin_text(key, "user"), &policy))
+    policy = inline_policy_of(text_of(key, "policy"));
+  else if (!inherited_policy(call, text_of(key, "user"), &policy))
     return false;
   _cleanup_free_ char *text = json_dumps(policy, JSON_INDENT(1));
   json_t *doc = key_json(call, key, nullptr);

@@ -1,4 +1,5 @@
 /* policies.c: `mc admin policy create`, `ls`, `info` and `rm`. */
+#include "server/json/member.h"
 #include "server/minio/admin/handlers.h"
 
 _waits_ bool madmin_policy_list(struct madmin_call *call) {
@@ -7,7 +8,7 @@ _waits_ bool madmin_policy_list(struct madmin_call *call) {
   json_t *doc = json_object();
   for (size_t i = 0; i < json_array_size(policies); i++) {
     const json_t *policy = json_array_get(policies, i);
-    if (json_object_set(doc, madmin_text(policy, "name"), json_object_get(policy, "document")) < 0)
+    if (json_object_set(doc, text_of(policy, "name"), json_object_get(policy, "document")) < 0)
       json_decref(TAKE(doc));
   }
   return madmin_answer(call, doc);
@@ -42,7 +43,7 @@ static _waits_ bool check_unattached(struct madmin_call *call, enum directory_ki
     const json_t *entry = json_array_get(entries, i);
     if (names_have(json_object_get(entry, "policies"), policy))
       return madmin_refuse(call, MADMIN_POLICY_IN_USE, "the %s %s has this policy; detach it first",
-                           kind == DIRECTORY_USERS ? "user" : "group", madmin_text(entry, "name"));
+                           kind == DIRECTORY_USERS ? "user" : "group", text_of(entry, "name"));
   }
   return true;
 }

@@ -1,4 +1,5 @@
 /* quota.c: `mc quota`, the quota of a bucket's bytes. A quota of objects stays as it is. */
+#include "server/json/member.h"
 #include "server/minio/admin/handlers.h"
 #include "storage/object/quota/limits.h"
 
@@ -19,9 +20,6 @@ static json_int_t bytes_asked(const json_t *body) {
 static _waits_ bool bucket_find(struct madmin_call *call) {
   struct object_layer *o = &call->worker->objects;
   const struct slice name = slice_str(madmin_param(call, "bucket"));
-  if (object_layer_level(o) < LEVEL_REPAIR)
-    return madmin_refuse(call, MADMIN_UNAVAILABLE,
-                         "quotas are not available until every host is upgraded");
   const int err = s3_bucket_name_valid(name) ? await_bucket_lookup_anew(o, name, &call->op->bucket)
                                              : ERR_NO_SUCH_BUCKET;
   if (err == ERR_NO_SUCH_BUCKET || err == ERR_BUCKET_DELETING)
@@ -53,7 +51,7 @@ _waits_ bool madmin_quota_set(struct madmin_call *call) {
   const struct bucket_info *bucket = &call->op->bucket;
   if (!madmin_read(call)) return false;
   const json_int_t bytes = bytes_asked(call->body);
-  const char *type = madmin_text(call->body, "quotatype");
+  const char *type = text_of(call->body, "quotatype");
   if (bytes < 0)
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
                          "a quota is a number of bytes up to 4096 PiB");

@@ -3,6 +3,7 @@
  *
  * Each step can be repeated, so the same command finishes what a failure has left half done. */
 #include "config/config.h"
+#include "server/json/member.h"
 #include "server/minio/admin/handlers.h"
 
 #define SECRET_BYTES_MIN 8
@@ -23,7 +24,7 @@ static bool is_caller(const struct madmin_call *call, const char *name) {
 }
 
 static bool is_stored(const json_t *entry) {
-  return strcmp(madmin_text(entry, "source"), "stored") == 0;
+  return strcmp(text_of(entry, "source"), "stored") == 0;
 }
 
 static bool is_enabled(const json_t *entry) {
@@ -62,7 +63,7 @@ const char *madmin_user_named(const struct madmin_call *call, const char *name) 
 }
 
 bool madmin_is_service_account(const json_t *key) {
-  return is_stored(key) && strcmp(madmin_text(key, "access_key"), madmin_text(key, "user")) != 0;
+  return is_stored(key) && strcmp(text_of(key, "access_key"), text_of(key, "user")) != 0;
 }
 
 /* ---- showing ---- */
@@ -79,7 +80,7 @@ _waits_ bool madmin_user_list(struct madmin_call *call) {
   json_t *doc = json_object();
   for (size_t i = 0; i < json_array_size(users); i++) {
     const json_t *user = json_array_get(users, i);
-    const char *name = madmin_text(user, "name");
+    const char *name = text_of(user, "name");
     if (!is_root(name) && json_object_set_new(doc, name, user_json(user)) < 0)
       json_decref(TAKE(doc));
   }
@@ -117,18 +118,18 @@ static _waits_ bool add_check_request(struct madmin_call *call, const char *name
   if (is_root(name))
     return madmin_refuse(call, MADMIN_KEY_NOT_ELIGIBLE, "the name root is taken; choose another");
   if (!madmin_read_encrypted(call)) return false;
-  const char *secret = madmin_text(call->body, "secretKey");
+  const char *secret = text_of(call->body, "secretKey");
   if (strlen(secret) < SECRET_BYTES_MIN || !display_text_valid(secret, CONFIG_SECRET_BYTES_MAX))
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
                          "a secret key has %d to %d printable characters", SECRET_BYTES_MIN,
                          CONFIG_SECRET_BYTES_MAX);
-  return !madmin_text(call->body, "policy")[0] ||
+  return !text_of(call->body, "policy")[0] ||
          madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
                        "attach the policy after you have added the user");
 }
 
 static _waits_ bool add_set_user(struct madmin_call *call, const char *name, const json_t *user) {
-  const bool enables = strcmp(madmin_text(call->body, "status"), "disabled") != 0;
+  const bool enables = strcmp(text_of(call->body, "status"), "disabled") != 0;
   if (user)
     return is_enabled(user) == enables ||
            madmin_change(call, DIRECTORY_USERS, name, json_pack("{s:b}", "enabled", enables));
@@ -145,8 +146,8 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CREATE,
       .in = json_pack("{s:s, s:s, s:s, s:s, s:s}", "user", name, "access_key", name, "secret_key",
-                      madmin_text(call->body, "secretKey"), "name",
-                      is_native ? NATIVE_KEY_LABEL : "", "dialect", dialect_name(DIALECT_MINIO))};
+                      text_of(call->body, "secretKey"), "name", is_native ? NATIVE_KEY_LABEL : "",
+                      "dialect", dialect_name(DIALECT_MINIO))};
   return call->only_own || user ? madmin_ask(call, r, nullptr)
                                 : madmin_ask_as_root(call, r, nullptr);
 }
@@ -154,14 +155,13 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
 /* admin:CreateUser includes the secret, unless the key is disabled or has an inline policy. A user
  * of the dialect minio may change its own secret, although it may not change its other keys. */
 static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
-  const char *secret = madmin_text(call->body, "secretKey");
-  if (is_enabled(key) && secret[0] && strcmp(madmin_text(key, "secret_key"), secret) == 0)
-    return true;
+  const char *secret = text_of(call->body, "secretKey");
+  if (is_enabled(key) && secret[0] && strcmp(text_of(key, "secret_key"), secret) == 0) return true;
   const struct s3_identity *caller = call->op->identity;
   if (strcmp(name, caller->access_key) == 0 &&
-      strcmp(madmin_text(key, "secret_key"), caller->secret_key) != 0)
+      strcmp(text_of(key, "secret_key"), caller->secret_key) != 0)
     return madmin_deny(call, "your secret key has just been replaced");
-  const bool included = is_enabled(key) && strcmp(madmin_text(key, "policy"), "readwrite") == 0 &&
+  const bool included = is_enabled(key) && strcmp(text_of(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CHANGE, name,
@@ -193,9 +193,7 @@ _waits_ bool madmin_user_add(struct madmin_call *call) {
   if (orphaned && !madmin_ask_as_root(call, remove_key, nullptr)) return false;
   if (!add_set_user(call, name, user)) return false;
   if (!key || orphaned) return add_create_key(call, name, user) && madmin_answer_empty(call, 200);
-  if (!add_change_key(call, name, key)) return false;
-  if (!is_caller(call, name) && !madmin_repair_user(call, user)) return false;
-  return madmin_answer_empty(call, 200);
+  return add_change_key(call, name, key) && madmin_answer_empty(call, 200);
 }
 
 /* ---- disabling and removing ---- */

@@ -13,7 +13,7 @@ static const struct id128 damage_docs = {
 
 struct pending_work {
   const char *state_dir;
-  unsigned level, number;
+  unsigned number;
 };
 
 _waits_ int damage_record(struct s3 *s3) {
@@ -27,7 +27,7 @@ _waits_ int damage_record(struct s3 *s3) {
 static int pending_add(void *arg) {
   const struct pending_work *work = arg;
   struct drive_error e;
-  if (pending_damage_add(work->state_dir, work->level, &e) < 0) log_error("admin", "%s", e.text);
+  if (pending_damage_add(work->state_dir, 5, &e) < 0) log_error("admin", "%s", e.text);
   return 0;
 }
 
@@ -39,7 +39,7 @@ static int pending_clear(void *arg) {
 
 static _waits_ void pending_record(void *arg) {
   struct s3 *s3 = arg;
-  struct pending_work work = {s3->config->server.state_dir, .number = pending_damage()};
+  struct pending_work work = {s3->config->server.state_dir, pending_damage()};
   if (work.number && damage_record(s3) == 0) await_work(pending_clear, &work, SIZE_MAX);
 }
 
@@ -53,14 +53,14 @@ int damage_watch_start(struct s3 *s3) {
 }
 
 _waits_ int damage_record_soon(struct s3 *s3) {
-  struct pending_work work = {s3->config->server.state_dir, object_layer_level(s3->objects)};
+  struct pending_work work = {s3->config->server.state_dir};
   const int err = await_work(pending_add, &work, SIZE_MAX);
   return err < 0 ? err
                  : fiber_start(s3->objects->env, nullptr, "record damage", pending_record, s3);
 }
 
 void damage_hear(const struct config *config) {
-  pending_add(&(struct pending_work){config->server.state_dir, LEVEL_SECRETS});
+  pending_add(&(struct pending_work){config->server.state_dir});
 }
 
 _waits_ int damage_since(struct object_layer *o, uint64_t time_ms) {

@@ -13,7 +13,7 @@
  * remotes needs the record too, for storage/maintain/task/guard.h. */
 _must_check_ _waits_ int damage_record(struct s3 *s3);
 _must_check_ _waits_ int damage_record_soon(struct s3 *s3);
-/* Takes up another host's damage_record_soon, from LEVEL_SECRETS on. It blocks for an fsync. */
+/* Takes up another host's damage_record_soon. It blocks for an fsync. */
 void damage_hear(const struct config *config);
 /* One loop does that background work, also for orders from before the host's start. */
 _must_check_ int damage_watch_start(struct s3 *s3);

@@ -3,7 +3,6 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/base/invariant.h"
 
 #define FORMAT 1
 #define HAS_STRIPPED 0x80u
@@ -172,12 +171,9 @@ static bool legacy_get(struct byte_reader *in, struct record *r, struct legacy_f
   return true;
 }
 
-/* For keys without a name, 0.3.0 gets their number, a scan that is overdue, and the instruction to
- * show no version as COMPLETED. */
-static void legacy_put(struct byte_writer *w, const struct record *r,
-                       const struct failure_page *named) {
-  INVARIANT(named->count <= RECORD_NAMES_MAX);
-  const uint64_t unnamed = named->more ? MAX(r->failed.count, named->count + 1) - named->count : 0;
+/* Writes the first part, which names no failed key. */
+static void legacy_put(struct byte_writer *w, const struct record *r) {
+  const uint64_t unnamed = r->failed.count;
   const uint64_t repeat_ms = unnamed ? 1 : r->repeat_ms;
   const uint64_t numbers[] = {r->rules_ms,     r->since_ms,      r->scan.due_ms,
                               r->scan.from_ms, r->scan.until_ms, r->compared,
@@ -186,17 +182,12 @@ static void legacy_put(struct byte_writer *w, const struct record *r,
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_u8(w, r->scan_deletes || (unnamed && r->failed.has_deletes));
   put_str16(w, slice_str(r->error));
-  put_u8(w, (uint8_t)named->count);
-  for (unsigned i = 0; i < named->count; i++) {
-    put_str16(w, named->items[i].key);
-    cause_put(w, &named->items[i].failure);
-  }
+  put_u8(w, 0);                         /* no names */
   put_u64(w, unnamed ? UINT64_MAX : 0); /* unknown_ms */
   put_u16(w, 0);                        /* no hashes */
   put_u16(w, r->spared.prefix_len);
   put_u32(w, r->spared.prefix_crc);
   put_str16(w, slice_of(&r->spared.filter, r->spared.known ? sizeof r->spared.filter : 0));
-  for (unsigned i = 0; i < named->count; i++) put_u8(w, (uint8_t)named->items[i].failure.hides);
 }
 
 static void fence_get(struct byte_reader *in, struct record *r) {
@@ -254,9 +245,8 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   return 0;
 }
 
-void record_encode(const struct record *r, const struct failure_page *named,
-                   struct byte_writer *w) {
-  legacy_put(w, r, named);
+void record_encode(const struct record *r, struct byte_writer *w) {
+  legacy_put(w, r);
   put_u64(w, r->repeat_ms);
   put_u8(w, r->scan_deletes);
   put_id(w, &r->scan_id);

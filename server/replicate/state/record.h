@@ -1,9 +1,7 @@
 /* record.h: the stored forms of what a target lacks. Pure; all times are those of the wall clock.
  *
  * A target has one record, and one row for each failed key (rows.h). Release 0.3.0 has no rows: its
- * record holds 20 names and 4,096 hashes. Our record begins with one of that form, which tells such
- * a host that keys have failed, and makes it scan for those that are not named. It ignores the
- * rest, and drops it when it writes. */
+ * record holds 20 names and 4,096 hashes. Every record begins with a part of that form. */
 #ifndef KOFN_SERVER_REPLICATE_RECORD_H
 #define KOFN_SERVER_REPLICATE_RECORD_H
 
@@ -162,8 +160,7 @@ void date_set_merge(struct date_set *s, const struct date_set *other);
 
 /* The error is ERR_CORRUPT. The caller frees ret_legacy->named. */
 int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy);
-/* `named` has the failed keys that 0.3.0 is to see. */
-void record_encode(const struct record *r, const struct failure_page *named, struct byte_writer *w);
+void record_encode(const struct record *r, struct byte_writer *w);
 /* Widens the span of the pending scan. Returns whether the record has changed. */
 bool record_add_scan(struct record *r, struct s3_pending_scan span);
 /* Moves the dates that are ahead back to the present. Returns whether the record has changed. */

@@ -6,7 +6,6 @@
 #include "config/base/invariant.h"
 #include "config/base/log.h"
 
-#define LEVEL_UPLOAD_NOTES LEVEL_SECRETS
 #define PAGE_ROWS 1000
 #define WIDTH 16 /* rows that are read or deleted at a time */
 
@@ -148,7 +147,6 @@ struct id128 upload_notes_set(const struct record *record) {
 static _waits_ bool notes_put(struct copy_uploads *hooks, struct slice key, struct slice note) {
   struct upload_notes *n = container_of(hooks, struct upload_notes, hooks);
   const struct id128 set = upload_notes_set(n->record);
-  if (object_layer_level(n->o) < LEVEL_UPLOAD_NOTES) return false;
   key_filter_add(&n->filter, key);
   return rows_write(n->o, &set, key, note, nullptr) == 0;
 }
@@ -169,7 +167,6 @@ static _waits_ void notes_take(struct copy_uploads *hooks, struct slice key, boo
   struct object_layer *o = n->o;
   const struct id128 set = upload_notes_set(n->record);
   _cleanup_(doc_copy_free) struct doc_copy row = {0};
-  if (object_layer_level(o) < LEVEL_UPLOAD_NOTES) return;
   if (cheaply && !n->listed) notes_list(n);
   if (cheaply && !n->listers && !key_filter_may_have(&n->filter, key)) return;
   if (rows_read(o, &set, key, &row) == 0 &&

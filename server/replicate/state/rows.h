@@ -42,8 +42,8 @@ _waits_ int rows_read_page(struct object_layer *o, const struct id128 *set, stru
 _waits_ int rows_collect(struct object_layer *o,
                          bool (*is_garbage)(void *arg, const struct id128 *set), void *arg);
 
-/* Keeps the notes of a target's interrupted uploads as rows, from level 5 on. Another host often
- * takes over during an outage, so memory would not do. A lost note makes its upload start over. */
+/* Keeps the notes of a target's interrupted uploads as rows. Another host often takes over
+ * during an outage, so memory would not do. A lost note makes its upload start over. */
 struct upload_notes {
   struct copy_uploads hooks;
   struct object_layer *o;

@@ -8,7 +8,6 @@
 #define SPAN_AHEAD_MS 60000 /* so that not every change widens the span, and needs a write */
 #define REPEAT_AFTER_MS 3600000
 #define ROW_TRIES 5
-#define LEVEL_FAILED_ROWS LEVEL_DIALECTS /* No host looks for failed keys in the record. */
 
 static void close_on_error(struct tracker *tr, int err) {
   if (err == 0) return;
@@ -25,19 +24,13 @@ static bool lost_race(int err) {
 
 static _waits_ int record_store(struct tracker *tr) {
   const struct s3_target_key key = s3_target_key_of(tr->bucket, tr->target);
-  const struct record record = tr->record;
-  _cleanup_(failure_page_free) struct failure_page named = {.more = record.failed.count > 0};
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  int err = 0;
-  if (named.more && object_layer_level(tr->o) < LEVEL_FAILED_ROWS)
-    err = rows_read_page(tr->o, &record.failed.rows, SLICE_LIT(""), RECORD_NAMES_MAX, &named);
-  if (err < 0) return err;
-  record_encode(&record, &named, &w);
+  record_encode(&tr->record, &w);
   if (w.failed) return -ENOMEM;
   /* A write does not tell its ETag, and one with an unknown outcome may have worked. */
   await_doc_write(tr->o, &record_docs, slice_str(key.text), slice_of(w.data, w.len), tr->etag);
-  err = await_doc_read(tr->o, &record_docs, slice_str(key.text), &doc);
+  const int err = await_doc_read(tr->o, &record_docs, slice_str(key.text), &doc);
   memcpy(tr->etag, doc.etag, sizeof tr->etag);
   return err == 0 && !slice_eq(doc.text, slice_of(w.data, w.len)) ? ERR_CONFLICT : err;
 }

@@ -68,15 +68,10 @@ enum s3_error s3_authorize_replication(struct s3_op *op, struct slice xml) {
                           "Narrow its prefix, or ask an administrator to add it.",
                           n + 1);
   s3_replication_free(r);
-  if (!refused && object_layer_level(op->s3->objects) >= LEVEL_SECRETS)
+  if (!refused)
     log_info("replicate",
              "bucket %s: the replication rules of user %s copy every object that they select and "
              "that this user may read",
-             op->bucket.name, op->identity->principal->name);
-  else if (!refused)
-    log_warn("replicate",
-             "bucket %s: the replication rules of user %s copy every object that they select, even "
-             "if a policy denies that user reading it",
              op->bucket.name, op->identity->principal->name);
   return refused;
 }

@@ -60,35 +60,14 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
          strcmp(info->owner, op->identity->principal->name) == 0;
 }
 
-static void bucket_put_repaired(void *arg, int err, const struct bucket_info *info) {
-  struct s3_op *op = arg;
-  if (err == 0) log_info("s3", "the bucket %s now has the dialect minio", op->bucket_name);
-  if (err == ERR_INVALID)
-    log_warn("s3",
-             "the bucket %s keeps AWS's rules, because MinIO's would ignore a part of its policy; "
-             "choose with `kofn bucket set %s --dialect minio` or `aws`",
-             op->bucket_name, op->bucket_name);
-  if (err == 0 || err == ERR_INVALID)
-    bucket_put_again(op);
-  else
-    s3_answer_error(op, s3_op_error(op, err, true));
-}
-
-/* Applications send CreateBucket at every start too, so it must never lift a Deny. */
-static void bucket_put_repair(struct s3_op *op) {
-  if (s3_bucket_dialect_change(op->s3->objects, &op->bucket, DIALECT_MINIO, true,
-                               bucket_put_repaired, op) < 0)
-    s3_answer_error(op, S3E_SLOW_DOWN);
-}
-
 /* MinIO's buckets have no owner, so it tells every caller that the bucket is its own. */
 static void bucket_put_exists(struct s3_op *op) {
-  const enum dialect dialect = s3_bucket_dialect_repaired(op);
-  const bool minio = s3_behaviour(dialect)->has_no_owner || s3_identity_follows_minio(op->identity);
+  const bool minio =
+      s3_behaviour(op->bucket.dialect)->has_no_owner || s3_identity_follows_minio(op->identity);
   if (!bucket_is_callers(op, &op->bucket))
     s3_answer_error(op, minio ? S3E_BUCKET_OWNED_BY_YOU : S3E_BUCKET_EXISTS);
   else
-    s3_settings_need(op, dialect == op->bucket.dialect ? bucket_put_again : bucket_put_repair);
+    s3_settings_need(op, bucket_put_again);
 }
 
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
@@ -96,10 +75,6 @@ static void bucket_put_done(void *arg, int err, const struct bucket_info *info) 
   if (info) op->bucket = *info;
   if (err == ERR_BUCKET_EXISTS && info)
     bucket_put_exists(op);
-  else if (err == ERR_REFUSED)
-    s3_answer_error_words(
-        op, S3E_INVALID_REQUEST,
-        "A bucket cannot have a dialect until every host runs kofn 0.4.0 or later.");
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else

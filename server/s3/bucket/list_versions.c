@@ -129,11 +129,10 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
 
 static void versions_answer(struct versions_answer *a, const struct object_versions_result *r) {
   struct s3_op *op = a->op;
-  if (a->q.imports && s3_import_is_open(op)) http_header_add(op->req, S3_IMPORT_LIST, "true");
+  if (a->q.imports) http_header_add(op->req, S3_IMPORT_LIST, "true");
   if (a->q.imports && s3_import_keeps_history(op))
     http_header_add(op->req, S3_HISTORY_KEPT, "true");
-  if (a->q.imports && s3_rights_are_open(op->s3))
-    http_header_add(op->req, S3_RIGHTS_HEADER, "true");
+  if (a->q.imports) http_header_add(op->req, S3_RIGHTS_HEADER, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   a->metadata = a->q.imports ? nullptr : s3_list_metadata_new(op, r->count);
   versions_write(&w, a, r);

@@ -68,8 +68,6 @@ static void check_body(struct s3_op *op, struct slice body) {
     s3_answer_refusal(op, refused);
   } else if (!c.logging.target[0]) {
     s3_bucket_setting_put(op);
-  } else if (object_layer_level(op->s3->objects) < LEVEL_REPAIR) {
-    s3_answer_error_words(op, S3E_NOT_IMPLEMENTED, "Logging needs all hosts to be upgraded.");
   } else if (!(op->state = malloc(sizeof c))) {
     s3_answer_error(op, S3E_SLOW_DOWN);
   } else {

@@ -9,7 +9,6 @@
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 #include "server/s3/bucket/handlers.h"
-#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"
 
@@ -53,7 +52,7 @@ static void check_body(struct s3_op *op, struct slice body) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  int err = policy_parse(body, s3_bucket_dialect_with_policy(op, body), &c->policy, &why);
+  int err = policy_parse(body, op->bucket.dialect, &c->policy, &why);
   if (err == -ENOMEM)
     check_end(op, ERR_SLOW_DOWN);
   else if (err < 0 || !op->s3->users || policy_flaw_find(c->policy, c->denied.words))

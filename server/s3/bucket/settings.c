@@ -7,7 +7,6 @@
 #include "config/base/log.h"
 #include "server/s3/authorize/replication.h"
 #include "server/s3/bucket/handlers.h"
-#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/settings_table.h"
@@ -51,8 +50,6 @@ static void setting_stored(void *arg, int err, const struct bucket_info *info) {
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, nullptr,
                           setting_stored, op);
   } else {
-    if (info->dialect != op->bucket.dialect)
-      log_info("s3", "the bucket %s now has the dialect minio", op->bucket_name);
     if (setting->headers && change->text.data) setting->headers(op, change->text);
     s3_answer(op, change->status, none);
   }
@@ -70,11 +67,7 @@ static void setting_store(struct s3_op *op, struct slice text, int status) {
     memcpy(change->bytes, text.data, text.len);
     change->text = slice_of(change->bytes, text.len);
   }
-  const enum dialect dialect = setting_section(op) == S3_SECTION_POLICY
-                                   ? s3_bucket_dialect_with_policy(op, text)
-                                   : op->bucket.dialect;
-  bucket_settings_change_dialect(op->s3->objects, &op->bucket, dialect, setting_edit,
-                                 setting_stored, op);
+  bucket_settings_change(op->s3->objects, &op->bucket, setting_edit, setting_stored, op);
 }
 
 static void setting_put_body(struct s3_op *op, struct slice body) {

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "config/base/err.h"
+#include "config/base/text.h"
 #include "server/xml/write.h"
 
 #define RULE_EVENTS_MAX 32
@@ -35,11 +36,6 @@ static const struct kind *kind_of(const struct xml_node *node) {
   return nullptr;
 }
 
-static bool ends_with(struct slice s, struct slice end) {
-  return end.len == 0 ||
-         (s.len >= end.len && memcmp(s.data + s.len - end.len, end.data, end.len) == 0);
-}
-
 static bool is_word(struct slice s, const char *word) {
   return s.len == strlen(word) && strncasecmp((const char *)s.data, word, s.len) == 0;
 }
@@ -61,7 +57,8 @@ static int refuse_event(struct parse *p, struct slice name) {
 /* The name is the last field of the ARN. MinIO's clients put ":webhook" behind it. */
 static int parse_target(struct parse *p, struct slice arn) {
   struct slice name = arn;
-  if (slice_starts_with(arn, SLICE_LIT("arn:minio:")) && ends_with(arn, SLICE_LIT(":webhook")))
+  if (slice_starts_with(arn, SLICE_LIT("arn:minio:")) &&
+      slice_ends_with(arn, SLICE_LIT(":webhook")))
     name.len -= strlen(":webhook");
   const uint8_t *colon = memrchr(name.data, ':', name.len);
   if (colon) name = slice_of(colon + 1, name.len - (size_t)(colon + 1 - name.data));
@@ -133,7 +130,7 @@ static bool rules_overlap(const struct s3_notification_rule *a,
                           const struct s3_notification_rule *b) {
   return strcmp(a->webhook, b->webhook) == 0 && (a->types & b->types) &&
          (slice_starts_with(a->prefix, b->prefix) || slice_starts_with(b->prefix, a->prefix)) &&
-         (ends_with(a->suffix, b->suffix) || ends_with(b->suffix, a->suffix));
+         (slice_ends_with(a->suffix, b->suffix) || slice_ends_with(b->suffix, a->suffix));
 }
 
 static bool id_is_taken(const struct s3_notification *n, const struct s3_notification_rule *rule) {
@@ -237,5 +234,5 @@ void s3_notification_free(struct s3_notification *n) {
 bool s3_notification_matches(const struct s3_notification_rule *rule, enum s3_event_type type,
                              struct slice key) {
   return (rule->types >> type & 1) && slice_starts_with(key, rule->prefix) &&
-         ends_with(key, rule->suffix);
+         slice_ends_with(key, rule->suffix);
 }

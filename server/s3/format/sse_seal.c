@@ -111,7 +111,7 @@ struct digest_keys s3_digest_keys(const struct config *s) {
 void s3_digest_key_choose(const struct object_layer *o, const struct s3_sse *sse,
                           struct digest_key *ret_key) {
   *ret_key = (struct digest_key){""};
-  if (!o->digest_keys.find || object_layer_level(o) < LEVEL_SECRETS) return;
+  if (!o->digest_keys.find) return;
   const uint8_t *server_key = sse->key;
   if (sse->kind == S3_SSE_CLIENT) {
     const struct config_cipher_key *key = secret_key_in_force(o->digest_keys.config);

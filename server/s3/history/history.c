@@ -3,10 +3,8 @@
 
 #include "storage/protocol/upload_key.h"
 
-bool s3_keeps_history(struct object_layer *o, const struct bucket_info *bucket,
-                      const struct s3_settings *settings) {
-  return settings->lock.on && object_layer_level(o) >= LEVEL_DIALECTS &&
-         s3_is_backup_id(bucket->owner);
+bool s3_keeps_history(const struct bucket_info *bucket, const struct s3_settings *settings) {
+  return settings->lock.on && s3_is_backup_id(bucket->owner);
 }
 
 void s3_history_version_free(struct s3_history_version *v) {

@@ -21,8 +21,7 @@ static inline bool s3_is_backup_id(const char *canonical_id) {
 }
 
 /* A bucket that does has object lock, so every read of a version also reads its register. */
-bool s3_keeps_history(struct object_layer *o, const struct bucket_info *bucket,
-                      const struct s3_settings *settings);
+bool s3_keeps_history(const struct bucket_info *bucket, const struct s3_settings *settings);
 
 /* A version or delete marker as it is stored. The caller zeroes it first. */
 struct s3_history_version {

@@ -37,10 +37,6 @@ _waits_ int s3_slashes_are_held(struct s3 *s3, const struct bucket_info *bucket)
                      object_versions_start(s3->objects, &args, versions_counted, &wait, &list));
 }
 
-bool s3_slashes_hosts_are_new(struct s3 *s3) {
-  return !s3->has_old_host || !s3->has_old_host(s3, true);
-}
-
 /* Returns an enum s3_slashes, or ERR_NOT_FOUND. */
 static int stored_in(const struct s3_settings *settings) {
   const struct slice chosen = settings->text[S3_SECTION_SLASHES];
@@ -59,9 +55,7 @@ static _waits_ int stored_read(struct s3 *s3, const struct bucket_info *bucket) 
 
 static _waits_ int find(struct s3 *s3, const struct bucket_info *bucket) {
   const int holds = s3_slashes_are_held(s3, bucket);
-  if (holds != 0) return holds < 0 ? holds : S3_SLASHES_KEPT_FOR_KEYS;
-  const bool has_old_host = s3->has_old_host && s3->has_old_host(s3, false);
-  return has_old_host ? S3_SLASHES_KEPT_FOR_HOSTS : S3_SLASHES_DROPPED;
+  return holds < 0 ? holds : holds ? S3_SLASHES_KEPT_FOR_KEYS : S3_SLASHES_DROPPED;
 }
 
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket) {
@@ -110,10 +104,8 @@ _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, b
   struct finding f = {*bucket};
   const int stored = stored_read_latest(s3, &f.bucket);
   if (stored != ERR_NOT_FOUND) return stored;
-  const bool settles = writes || s3_slashes_hosts_are_new(s3);
   f.slashes = find(s3, bucket);
-  if (f.slashes != S3_SLASHES_KEPT_FOR_KEYS && (f.slashes != S3_SLASHES_DROPPED || !settles))
-    return f.slashes;
+  if (f.slashes < 0) return f.slashes;
   const int err = finding_store(s3, &f);
   /* A cluster that cannot write must still serve reads. The next request tries again. */
   return err < 0 && writes ? err : f.slashes;
@@ -146,6 +138,5 @@ static int choice_edit(void *drops, struct slice document, struct byte_writer *r
 
 _waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops) {
   struct bucket_info changed = *bucket;
-  if (drops && !s3_slashes_hosts_are_new(s3)) return ERR_REFUSED;
   return await_bucket_settings_change(s3->objects, &changed, choice_edit, &drops);
 }

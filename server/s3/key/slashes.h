@@ -3,7 +3,7 @@
  * Release 0.4.0 kept them in every dialect. Unless the operator has chosen, a bucket of the dialect
  * minio therefore keeps them if it holds such a key when a request first names one. That finding is
  * stored, so that deleting the last such key does not change what the others' names mean. Both are
- * sections of the settings, which 0.4.0 preserves. Only the choice is part of the catalog. */
+ * sections of the settings. Only the choice is part of the catalog. */
 #ifndef KOFN_SERVER_S3_KEY_SLASHES_H
 #define KOFN_SERVER_S3_KEY_SLASHES_H
 
@@ -15,23 +15,22 @@ enum s3_slashes {
   S3_SLASHES_KEPT_BY_DIALECT,
   S3_SLASHES_KEPT_BY_CHOICE,
   S3_SLASHES_KEPT_FOR_KEYS,
-  S3_SLASHES_KEPT_FOR_HOSTS, /* until no host runs 0.4.0 */
 };
 
 /* Returns an enum s3_slashes or an error, and stores nothing. */
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket);
 /* The same for a request that acts on the result. Storing the finding takes a second, once. If that
- * fails, so does a request that `writes`. While a host's release is unknown, a bucket without such
- * keys drops slashes but stays undecided until the first write. */
+ * fails, so does a request that `writes`. */
 _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, bool writes);
 /* Makes an undecided bucket keep slashes, before an import writes such a key. Returns ERR_REFUSED
  * if the bucket drops them without the operator's choice. */
 _waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *bucket);
 
-#define S3_SLASHES_NEED_HOSTS \
-  "a bucket cannot drop leading slashes until every host is upgraded and has connected"
-bool s3_slashes_hosts_are_new(struct s3 *s3);
-/* Stores the operator's choice. To drop is ERR_REFUSED unless all hosts are new. */
+#define S3_SLASHES_NEED_HOSTS ""
+static inline bool s3_slashes_hosts_are_new(struct s3 *s3) {
+  return true;
+}
+/* Stores the operator's choice. */
 _waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops);
 /* Copies a settings document, with the finding that is to apply if this choice is removed. */
 _must_check_ int s3_slashes_follow_choice(struct slice document, bool drops,

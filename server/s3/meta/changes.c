@@ -74,14 +74,13 @@ static void want_events(const struct s3_change *c, enum feed_kind kind, struct b
   if (any) detail_put(c, type, for_minio, detail);
 }
 
-/* Adds each remote that has a target for the change. A host of 0.4.0 would take the change of a
- * replica to every target of the remote. */
+/* Adds each remote that has a target for the change. */
 static void want_copies(const struct s3_change *c, enum feed_kind kind, struct byte_writer *wants) {
   const struct s3_replication *r = c->settings->replication;
   const char *wanted[S3_REPLICATION_TARGETS_MAX];
   unsigned count = 0;
   const bool replica = c->op && c->op->import.version.replica;
-  if (!r || (replica && object_layer_level(c->s3->objects) < LEVEL_SECRETS)) return;
+  if (!r) return;
   for (unsigned i = 0; i < r->target_count; i++) {
     /* A backup that omits replicas must count them. */
     const bool counts = r->targets[i].backup && kind == FEED_CREATED;

@@ -15,7 +15,6 @@
 struct dialect_change {
   struct bucket_info bucket;
   enum dialect dialect;
-  bool automatic;
   bucket_cb cb;
   void *arg;
 };
@@ -26,36 +25,6 @@ enum dialect s3_bucket_dialect_for(const struct s3_op *op) {
   if (own == DIALECT_MINIO || config->server.dialect != DIALECT_MINIO) return own;
   /* A user without policies could not use a bucket of which it is not the owner. */
   return op->identity->principal->needs_policy ? DIALECT_MINIO : DIALECT_AWS;
-}
-
-enum dialect s3_bucket_dialect_repaired(const struct s3_op *op) {
-  const struct s3_identity *i = op->identity;
-  if (!i || op->bucket.dialect != DIALECT_UNSET || op->s3->config->server.dialect != DIALECT_MINIO)
-    return op->bucket.dialect;
-  const bool repairs = strcmp(op->bucket.owner, i->principal->canonical_id) == 0 &&
-                       !s3_identity_is_limited(i) &&
-                       object_layer_level(op->s3->objects) >= LEVEL_DIALECTS;
-  return repairs ? s3_identity_dialect(i, op->s3->config) : DIALECT_UNSET;
-}
-
-/* A text that only MinIO accepts counts too, so it is refused and not stored without effect. */
-static bool text_concerns_users(struct slice text) {
-  struct policy *p = nullptr;
-  const char *why;
-  if (policy_parse(text, DIALECT_AWS, &p, &why) < 0 &&
-      policy_parse(text, DIALECT_MINIO, &p, &why) < 0)
-    return true;
-  const bool concerns = policy_concerns_users(p);
-  policy_free(p);
-  return concerns;
-}
-
-enum dialect s3_bucket_dialect_with_policy(const struct s3_op *op, struct slice text) {
-  const enum dialect repaired = s3_bucket_dialect_repaired(op);
-  if (repaired == op->bucket.dialect) return repaired;
-  const struct policy *old = op->settings->policy;
-  const bool stays = (old && policy_concerns_users(old)) || (text.len && text_concerns_users(text));
-  return stays ? op->bucket.dialect : repaired;
 }
 
 int s3_slashes_carry_over(struct slice document, enum dialect previous, struct byte_writer *ret) {
@@ -76,8 +45,6 @@ static int change_check(void *arg, struct slice document, struct byte_writer *re
   const struct policy *p = err == 0 && differs ? settings->policy : nullptr;
   if (p && (policy_flaw_find(p, flaw) || !policy_within(p, slice_str(c->bucket.name))))
     err = ERR_INVALID;
-  if (p && c->automatic && text_concerns_users(settings->text[S3_SECTION_POLICY]))
-    err = ERR_INVALID;
   s3_settings_unref(settings);
   if (err == 0) err = s3_slashes_carry_over(document, c->bucket.dialect, ret);
   return err == ERR_CORRUPT ? ERR_INVALID : err;
@@ -90,10 +57,10 @@ static void change_done(void *arg, int err, const struct bucket_info *info) {
 }
 
 int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
-                             enum dialect dialect, bool automatic, bucket_cb cb, void *arg) {
+                             enum dialect dialect, bucket_cb cb, void *arg) {
   struct dialect_change *c = malloc(sizeof *c);
   if (!c) return -ENOMEM;
-  *c = (struct dialect_change){*bucket, dialect, automatic, cb, arg};
+  *c = (struct dialect_change){*bucket, dialect, cb, arg};
   bucket_settings_change_dialect(o, bucket, dialect, change_check, change_done, c);
   return 0;
 }

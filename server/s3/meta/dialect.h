@@ -8,13 +8,6 @@ struct s3_op;
 
 /* Returns the dialect of a bucket that the request creates. */
 enum dialect s3_bucket_dialect_for(const struct s3_op *op);
-/* Returns the dialect that op->bucket may get without an operator. A host in MinIO's
- * place may have buckets from before there were dialects. Such a bucket gets the dialect minio when
- * the user who created it repeats its init script. */
-enum dialect s3_bucket_dialect_repaired(const struct s3_op *op);
-/* Returns the dialect of op->bucket once `text`, which may be empty, is its policy. MinIO's rules
- * apply no bucket policy to users, so the dialect stays if the old or the new one concerns them. */
-enum dialect s3_bucket_dialect_with_policy(const struct s3_op *op, struct slice text);
 
 /* Copies a settings document. The finding of key/slashes.h is left out if the bucket's previous
  * dialect has let clients store keys with a leading slash. */
@@ -23,10 +16,8 @@ _must_check_ int s3_slashes_carry_over(struct slice document, enum dialect previ
 
 /* Changes the dialect, and keeps the settings as they were written.
  * If this returns 0, cb runs once, later. Its errors are those of bucket_settings_change_dialect,
- * and ERR_INVALID if the bucket's policy is not valid in the new dialect, or if the change is
- * `automatic` and the policy concerns users. */
+ * and ERR_INVALID if the bucket's policy is not valid in the new dialect. */
 _must_check_ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
-                                          enum dialect dialect, bool automatic, bucket_cb cb,
-                                          void *arg);
+                                          enum dialect dialect, bucket_cb cb, void *arg);
 
 #endif

@@ -40,8 +40,7 @@ static enum s3_error sse_check_origin(const struct s3_op *op, const struct s3_ss
                                       const char **ret_words) {
   enum config_switch plain = op->s3->config->server.allow_plain_sse_c;
   if (sse->kind != S3_SSE_CLIENT || op->req->origin.secure || plain == CONFIG_ON) return S3E_NONE;
-  if (plain == CONFIG_AUTO && (op->req->origin.local || op->s3->founded_before_tls))
-    return S3E_NONE;
+  if (plain == CONFIG_AUTO && op->req->origin.local) return S3E_NONE;
   *ret_words =
       "A customer-provided key needs a secure connection. Use HTTPS, or have "
       "server.allow_plain_sse_c set.";
@@ -79,13 +78,12 @@ static enum s3_error sse_check_accepted(struct s3_op *op) {
   return S3E_UNAVAILABLE;
 }
 
-/* Writes the attribute of a new object or upload. It is sealed once every host can open that. */
+/* Writes the attribute of a new object or upload. */
 static struct slice sse_attr(struct s3_op *op) {
   uint8_t salt[S3_SSE_SALT_LEN];
   struct id128 seal_salt;
   env_random(op->s3->objects->env, salt, sizeof salt);
-  struct slice text = s3_sse_encode(&op->sse, salt, op->sse.text);
-  if (object_layer_level(op->s3->objects) < LEVEL_REPAIR) return text;
+  s3_sse_encode(&op->sse, salt, op->sse.text);
   env_random(op->s3->objects->env, &seal_salt, sizeof seal_salt);
   return s3_seal_begin(&op->sse, &op->bucket.uuid, op->key, &seal_salt, op->sse.text);
 }
@@ -132,8 +130,7 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   args->etag = slice_str(op->write.sse_etag);
   op->sse.object.digests.keeps_etag = !op->import.on; /* An import may replace it. */
   if (etag_is_digest(op) && op->sse.object.digests.id[0]) return;
-  if (op->sse.kind == S3_SSE_CLIENT && object_layer_level(op->s3->objects) >= LEVEL_SECRETS)
-    digest_key_of_client(&op->sse.object, &op->sse.object.digests);
+  if (op->sse.kind == S3_SSE_CLIENT) digest_key_of_client(&op->sse.object, &op->sse.object.digests);
 }
 
 /* Finds the server's key for an attribute, or the client's in the headers with that prefix. */
@@ -232,10 +229,6 @@ enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body, struct byte_
   enum s3_error refused = s3_sse_rule_read(body, &rule, w, &words);
   op->refusal = words;
   if (refused) return refused;
-  if (rule.blocks_client && object_layer_level(op->s3->objects) < LEVEL_DIALECTS) {
-    op->refusal = "Blocking SSE-C needs all hosts to be upgraded.";
-    return S3E_NOT_IMPLEMENTED;
-  }
   if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return S3E_NONE;
   if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND;
   if (rule.implied) { /* The client has asked for no encryption, and there is none. */

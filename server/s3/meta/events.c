@@ -18,10 +18,7 @@ static enum s3_error notification_check(const struct s3 *s3, const struct s3_not
              n->rules[i].webhook);
     return S3E_INVALID_ARGUMENT;
   }
-  if (n->rule_count == 0 || object_layer_level(s3->objects) >= LEVEL_REPAIR) return S3E_NONE;
-  snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
-           "Notifications are not available until every host is upgraded.");
-  return S3E_NOT_IMPLEMENTED;
+  return S3E_NONE;
 }
 
 static void notification_say_unsent(const struct s3_op *op, const struct s3_notification *n) {

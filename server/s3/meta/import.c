@@ -125,10 +125,6 @@ enum s3_error s3_import_read(struct s3_op *op) {
   return S3E_NONE;
 }
 
-bool s3_import_is_open(const struct s3_op *op) {
-  return object_layer_level(op->s3->objects) >= LEVEL_HOLDERS;
-}
-
 bool s3_caller_is_backup(const struct s3_op *op) {
   return op->identity && s3_is_backup_id(op->identity->principal->canonical_id);
 }
@@ -142,7 +138,7 @@ static bool backup_may_import(struct s3_op *op) {
 }
 
 bool s3_import_keeps_history(const struct s3_op *op) {
-  return s3_keeps_history(op->s3->objects, &op->bucket, op->settings);
+  return s3_keeps_history(&op->bucket, op->settings);
 }
 
 enum s3_error s3_import_check(struct s3_op *op) {
@@ -151,9 +147,6 @@ enum s3_error s3_import_check(struct s3_op *op) {
   if (s3_caller_is_backup(op) && !backup_may_import(op))
     return s3_refuse(op, S3E_ACCESS_DENIED,
                      "A backup's access key can only add replicas to its own buckets.");
-  if (!s3_import_is_open(op))
-    return s3_refuse(op, S3E_NOT_IMPLEMENTED,
-                     "Versions cannot be imported until every host is upgraded.");
   if ((v->id.len || op->import.beneath) && op->bucket.versioning == VERSIONING_OFF)
     return s3_refuse(
         op, S3E_INVALID_REQUEST,
@@ -315,10 +308,6 @@ static struct rights rights_split(struct slice text) {
   return (struct rights){slice_of(text.data, len), slice_of(end + 1, text.len - len - 1)};
 }
 
-bool s3_rights_are_open(const struct s3 *s3) {
-  return object_layer_level(s3->objects) >= LEVEL_SECRETS;
-}
-
 void s3_rights_write(const struct row *row, struct byte_writer *w) {
   const struct rights r = {row_attr_find(row, S3_OWNER_ATTR), row_attr_find(row, S3_ACL_ATTR)};
   if (!r.owner.len && !r.acl.len) return;
@@ -348,8 +337,6 @@ enum s3_error s3_rights_check(struct s3_op *op) {
   const struct rights r = rights_split(text);
   uint8_t id[CONFIG_CANONICAL_ID_LEN / 2];
   if (!text.data) return S3E_NONE;
-  if (!s3_rights_are_open(op->s3))
-    return s3_refuse(op, S3E_NOT_IMPLEMENTED, S3_RIGHTS_HEADER " needs every host to be upgraded.");
   if (!r.acl.data || text.len > RIGHTS_BYTES_MAX ||
       (r.owner.len && hex_decode(r.owner, id, sizeof id) < 0))
     return s3_refuse(op, S3E_INVALID_ARGUMENT, S3_RIGHTS_HEADER " must be OWNER;ACL.");

@@ -29,9 +29,7 @@ bool s3_etag_is_foreign(const struct row *row);
 
 /* Fills op->import once the route is known. An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_import_read(struct s3_op *op);
-/* Returns whether the cluster's level allows foreign versions. */
-bool s3_import_is_open(const struct s3_op *op);
-/* Checks an authorized request against the level and the bucket, with errors as above. */
+/* Checks an authorized request against the bucket, with errors as above. */
 _must_check_ enum s3_error s3_import_check(struct s3_op *op);
 
 /* Returns the attribute that makes a version foreign. It lives as long as the op. */
@@ -77,7 +75,6 @@ _must_check_ int s3_import_retain(const struct s3_op *op, struct s3_lock *lock);
 #define S3_RIGHTS_HEADER "x-kofn-import-rights"
 #define S3_RIGHTS_PRIVATE ";"
 
-bool s3_rights_are_open(const struct s3 *s3);
 /* Writes nothing for a private version of the bucket's owner. */
 void s3_rights_write(const struct row *row, struct byte_writer *w);
 /* Adds the header to the answer of a GET or HEAD. */

@@ -156,7 +156,7 @@ int s3_register_change(struct s3_change change, enum feed_kind kind,
                                .arg = arg};
   w->at_len = upload_key(change.key, &version->op_id, w->at);
   memcpy(w->etag, was->etag, sizeof w->etag);
-  if (s3_keeps_history(w->o, change.bucket, change.settings))
+  if (s3_keeps_history(change.bucket, change.settings))
     s3_journal_set(was->attrs, name, value, env_date_ms(w->o->env), &w->text);
   else
     s3_register_set(was->attrs, slice_str(name), value, &w->text);
@@ -247,8 +247,7 @@ void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slic
 
 void s3_version_as_asked(struct s3_op *op, struct object_get *get, int err, const struct row *row,
                          s3_version_known known) {
-  if (err < 0 || !op->import.at_ms ||
-      !s3_keeps_history(op->s3->objects, &op->bucket, op->settings)) {
+  if (err < 0 || !op->import.at_ms || !s3_keeps_history(&op->bucket, op->settings)) {
     s3_version_now(op->s3, &op->bucket, op->key, get, err, row, known, op);
     return;
   }

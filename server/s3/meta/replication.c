@@ -49,8 +49,6 @@ const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replicat
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s is not a valid bucket name", target->bucket);
   else if (remote->catalog_bucket && strcmp(remote->catalog_bucket, target->bucket) == 0)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s holds the copies of the catalog", target->name);
-  else if (object_layer_level(s3->objects) < LEVEL_HOLDERS)
-    snprintf(words, S3_REPLICATION_WORDS_BYTES, "not every host runs a release that replicates");
   else
     return nullptr;
   return words;
@@ -143,8 +141,7 @@ static enum s3_error backups_check(struct s3_op *op, const struct s3_replication
 static enum s3_error author_set(struct s3_op *op, struct s3_replication *rules) {
   const struct s3_identity *i = op->identity;
   struct s3_replication_author author = {0};
-  if (object_layer_level(op->s3->objects) >= LEVEL_SECRETS &&
-      !s3_replication_is_administrator(op)) {
+  if (!s3_replication_is_administrator(op)) {
     if (i->session || i->principal->is_external)
       return s3_refuse(op, S3E_ACCESS_DENIED,
                        "Rules copy only what their author may read, and the rights of this session "

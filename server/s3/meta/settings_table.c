@@ -14,7 +14,6 @@
 #include "server/s3/format/notification.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
-#include "server/s3/meta/dialect.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/events.h"
 #include "server/s3/meta/lifecycle_header.h"
@@ -156,7 +155,7 @@ static void ownership_write(const struct s3_op *op, struct slice text, struct by
 static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct policy *policy;
   const char *why = nullptr;
-  int err = policy_parse(body, s3_bucket_dialect_with_policy(op, body), &policy, &why);
+  int err = policy_parse(body, op->bucket.dialect, &policy, &why);
   op->refusal = why;
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_POLICY);
   bool within = policy_within(policy, slice_str(op->bucket_name));

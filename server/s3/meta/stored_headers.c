@@ -146,12 +146,8 @@ static bool meta_join(struct s3_op *op, struct attr *to, uint8_t between, struct
   return true;
 }
 
-/* Gives an attribute the form of long_name.h. A released host would not show it. */
+/* Gives an attribute the form of long_name.h. */
 static enum s3_error meta_fold(struct s3_op *op, struct attr *attr) {
-  if (object_layer_level(op->s3->objects) < LEVEL_HOLDERS)
-    return s3_refuse(op, S3E_METADATA_TOO_LARGE,
-                     "A header name of more than %d bytes needs all hosts to be upgraded.",
-                     ATTR_NAME_BYTES_MAX);
   struct attr folded = {SLICE_LIT(S3_LONG_NAME_ATTR), attr->name};
   if (!meta_join(op, &folded, ':', attr->value)) return S3E_METADATA_TOO_LARGE;
   *attr = folded;

@@ -21,7 +21,7 @@
 #define S3_REPLICATION_TARGET_BYTES (2 * CONFIG_NAME_BYTES_MAX + 2)
 
 /* The user whose rights limit what a rule copies, and the access key if that has a policy. An
- * administrator's rule has neither. Clients do not see these elements, which need level 5. */
+ * administrator's rule has neither. Clients do not see these elements. */
 struct s3_replication_author {
   struct slice user, access_key;
 };

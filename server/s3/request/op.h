@@ -10,6 +10,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/util/clock.h"
 #include "server/identity/cipher_keys.h"
 #include "server/identity/users.h"
 #include "server/s3/format/error.h"
@@ -148,9 +149,7 @@ struct s3_op {
 };
 
 static inline uint64_t s3_op_clock_ns(void) {
-  struct timespec t;
-  clock_gettime(CLOCK_MONOTONIC, &t);
-  return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+  return clock_ns(CLOCK_MONOTONIC);
 }
 
 /* Works like s3_error_of, and keeps a failure of the server for the log. */

@@ -1,4 +1,4 @@
-"""test_plain_sse_c.py: who may send an SSE-C key without TLS. tests/released/test_sse.py has the older clusters."""
+"""test_plain_sse_c.py: who may send an SSE-C key without TLS."""
 
 from plain_sse import KEY, PROXIED, REMOTE, SECURE, B, every_way, restart
 from wire import expect, running

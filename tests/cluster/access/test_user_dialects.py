@@ -35,39 +35,38 @@ def attach(caller, name, attached="readonly"):
     return caller.ask("POST", "idp/builtin/policy/attach", sealed={"policies": [attached], "user": name})
 
 
-def old_user(c, name, attached="readonly"):
-    """Stores what `mc admin user add` stored before there were dialects."""
+def aws_user(c, name, attached="readonly"):
+    """Stores a user of the dialect aws, with an access key of its own name."""
     admin(c, "POST", "users", {"name": name, "policies": [attached]})
     return new_key(c, name, access_key=name, secret_key=SECRET)
 
 
 def operator(c, name, *actions):
     admin(c, "PUT", f"policies?name={name}", json.loads(policy(allow([f"admin:{action}" for action in actions]))))
-    return old_user(c, name, name)
+    return aws_user(c, name, name)
 
 
-def test_a_repeated_script_repairs(c):
+def test_a_repeated_script_changes_only_the_dialect_of_policies(c):
     root = Admin(c)
     admin(c, "PUT", "policies?name=old", json.loads(OBJECTS))
-    app = Admin(c, *old_user(c, "app", "old"))
+    app = Admin(c, *aws_user(c, "app", "old"))
     assert app.send("GET", "/box").status == 403
     assert root.ask("PUT", "add-canned-policy", OBJECTS.encode(), name="old") is None
     assert app.send("GET", "/box").status == 200
-    old_user(c, "attached")
+    aws_user(c, "attached")
     assert add_user(root, "app") is add_user(root, "fresh") is None
     assert attach(root, "attached") == "XMinioAdminPolicyChangeAlreadyApplied"
-    assert {dialect(c, "users", name) for name in ("app", "attached", "fresh")} == {"minio"}
+    assert [dialect(c, "users", name) for name in ("app", "attached", "fresh")] == ["aws", "aws", "minio"]
 
     new_key(c, "app", access_key="account", secret_key=SECRET, policy=OBJECTS)
     same = {"targetUser": "app", "accessKey": "account", "secretKey": SECRET, "policy": json.loads(OBJECTS)}
-    for other in {"targetUser": "fresh"}, {"secretKey": "another secret"}, {"policy": None}, {}:
-        assert root.ask("PUT", "add-service-account", sealed=same | other) == "XMinioIAMServiceAccountNotAllowed"
-        assert dialect(c, "keys", "account") == ("aws" if other else "minio")
+    assert root.ask("PUT", "add-service-account", sealed=same) == "XMinioIAMServiceAccountNotAllowed"
+    assert dialect(c, "keys", "account") == "aws"
 
 
 def test_what_changes_no_dialect(c):
     root, clerk = Admin(c), operator(c, "clerk", "CreateUser")
-    assert add_user(Admin(c, *old_user(c, "self", "consoleAdmin")), "self", "a new secret") is None
+    assert add_user(Admin(c, *aws_user(c, "self", "consoleAdmin")), "self", "a new secret") is None
     assert add_user(Admin(c, *clerk), "self", "a new secret") is None
     admin(c, "PUT", "users?name=self", {"dialect": "minio"}, 403, key=clerk)
     admin(c, "PUT", "policies?name=clerk", {"dialect": "minio"}, 403, key=clerk)
@@ -78,18 +77,6 @@ def test_what_changes_no_dialect(c):
         assert add_user(root, "native") is None
         attach(root, "native")
     assert dialect(c, "users", "self") == dialect(c, "users", "native") == "aws"
-
-
-def test_only_a_successful_attach_repairs(c):
-    def replace(caller, name, attached):
-        return caller.ask("PUT", "set-user-or-group-policy", policyName=attached, userOrGroup=name, isGroup="false")
-
-    for name, command in ("by-attach", attach), ("by-set", replace):
-        old_user(c, name)
-        assert command(Admin(c), name, "absent") == "XMinioAdminNoSuchPolicy"
-        assert dialect(c, "users", name) == "aws"
-        command(Admin(c), name, "readwrite")
-        assert dialect(c, "users", name) == "minio"
 
 
 def test_adding_users_gives_no_key_of_an_existing_one(c):
@@ -129,8 +116,9 @@ def test_refusals(c, work):
     assert "kofn user set" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=1)
     root, wide = Admin(c), OBJECTS.encode("utf-16")
     (work / "wide").write_bytes(wide)
-    assert "wide, line 1, column 0: unable to decode byte 0xff" in kofn(c, "policy", "create", "wide", work / "wide", ends=2)
-    assert root.ask("PUT", "add-canned-policy", wide, name="wide") and b"UTF-16" in root.answer.body
+    said = kofn(c, "policy", "create", "wide", work / "wide", ends=2)
+    assert "wide, line 1, column 0: unable to decode byte 0xff" in said
+    assert root.ask("PUT", "add-canned-policy", wide, name="wide") and b"not a JSON object" in root.answer.body
     only_minio = policy(allow("s3:GetObject", Principal="*"))
     admin(c, "PUT", "policies?name=odd&dialect=minio", json.loads(only_minio))
     key, _ = new_key(c, "root", policy=only_minio, dialect="minio")

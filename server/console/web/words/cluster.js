@@ -35,7 +35,7 @@ export const clusterWords = {
     sharedFileSystem: 'Some drives share a file system or a disk, and count as one.',
     removed: 'This host has been removed from the cluster and its data has moved. You can stop it.',
     missing: (names, reason) => `No data from ${list(names)} (${reason}).`,
-    missingStates: { offline: 'offline', silent: 'not responding', unsupported: 'older release', busy: 'busy' },
+    missingStates: { offline: 'offline', silent: 'not responding', busy: 'busy' },
     unknown: 'Unknown',
     capacity: 'Usable capacity',
     space: (used, free) => used ? `${used} used, about ${free} free` : `About ${free} free`,

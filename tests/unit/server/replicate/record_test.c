@@ -1,4 +1,4 @@
-/* record_test.c: a target's record in today's form, and as release 0.3.0 reads and writes it. */
+/* record_test.c: a target's record in today's form, and as release 0.3.0 has stored it. */
 #include "server/replicate/state/record.h"
 
 #include <criterion/criterion.h>
@@ -8,17 +8,12 @@
 
 #define NEW_PART_BYTES (8 + 1 + 3 * 16 + 2 * 8 + 1 + 2 * 8 + 2) /* without a denial */
 
-Test(record, the_old_part_vouches_for_no_failed_key) {
+Test(record, the_first_part_counts_the_failed_keys) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  _cleanup_(failure_page_free) struct failure_page named = {.more = true};
   const struct record r = {.repeat_ms = 99, .failed = {{{7}}, 5000, 3, true, {11, 4}}};
-  const uint8_t key[OBJECT_KEY_BYTES_MAX] = {0};
   struct legacy_failures legacy;
   struct record read;
-  while (named.count < RECORD_NAMES_MAX)
-    memset(failure_page_add(&named, slice_of(key, sizeof key))->why, 'w', RECORD_ERROR_BYTES - 1);
-  named.items[1].failure.hides = HIDES_OLD_COPY;
-  record_encode(&r, &named, &w);
+  record_encode(&r, &w);
   cr_assert(!w.failed && record_decode(slice_of(w.data, w.len), &read, &legacy) == 0);
   cr_assert(!legacy.present && read.repeat_ms == 99 && !read.scan_deletes);
   cr_assert(read.failed.count == 5000 && read.failed.rows.bytes[0] == 7 &&
@@ -27,8 +22,27 @@ Test(record, the_old_part_vouches_for_no_failed_key) {
 
   cr_assert_eq(record_decode(slice_of(w.data, w.len - NEW_PART_BYTES), &read, &legacy), 0);
   cr_assert(legacy.present && legacy.unknown_ms == UINT64_MAX && read.failed.count == 5000);
-  cr_assert(read.repeat_ms == 1 && read.scan_deletes, "an old host scans at once, with DELETEs");
-  cr_assert(legacy.named.more && legacy.named.items[1].failure.hides == HIDES_OLD_COPY);
+  cr_assert(read.repeat_ms == 1 && read.scan_deletes);
+}
+
+Test(record, an_old_record_names_failed_keys) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  static const uint8_t head[1 + 9 * 8 + 1 + 2 + 1] = {1, [1 + 9 * 8 + 1 + 2] = 1};
+  static const uint8_t tail[8 + 2 + 2 + 4 + 2 + 1] = {[8 + 2 + 2 + 4 + 2] = HIDES_OLD_COPY};
+  struct legacy_failures legacy;
+  struct record r;
+  put_bytes(&w, slice_of(head, sizeof head));
+  put_str16(&w, SLICE_LIT("key"));
+  put_u64(&w, 7);
+  put_u8(&w, FAILURE_DENIED);
+  put_str16(&w, SLICE_LIT("why"));
+  put_bytes(&w, slice_of(tail, sizeof tail));
+  cr_assert_eq(record_decode(slice_of(w.data, w.len), &r, &legacy), 0);
+  cr_assert(legacy.present && !legacy.named.more && r.failed.count == 1 &&
+            r.failed.totals.denied == 1);
+  const struct failed_key *k = legacy.named.items;
+  cr_assert(slice_eq(k->key, SLICE_LIT("key")) && k->failure.time_ms == 7 &&
+            k->failure.hides == HIDES_OLD_COPY);
   failure_page_free(&legacy.named);
 }
 
@@ -97,7 +111,7 @@ Test(record, the_fence_is_stored_between_the_other_optional_parts) {
     r.fence.stopped_ms = 11;
     r.fence.successor.bytes[15] = 13;
     r.fence.lost_ms = 9;
-    record_encode(&r, &(struct failure_page){0}, &w);
+    record_encode(&r, &w);
     cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
     cr_assert(read.fence.markers == 2 && read.fence.lost_ms == 9);
     cr_assert(read.fence.is_watched == others && read.fence.stopped_ms == 11);
@@ -112,7 +126,7 @@ Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
     _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
     struct record r = {.scan = {1, 1, 1}, .resume.pass = pass}, read;
     struct legacy_failures legacy;
-    record_encode(&r, &(struct failure_page){0}, &w);
+    record_encode(&r, &w);
     cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
     cr_assert(read.resume.pass == pass && !read.resume.deletes && !read.had_other_owner);
     cr_assert(record_add_scan(&read, r.scan) && read.resume.pass == PASS_COPIES);
