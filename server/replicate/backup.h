@@ -16,7 +16,6 @@
 
 #define BACKUP_PREFIX_BYTES_MAX 40
 #define BACKUP_REQUEST_MS 20000
-#define LEVEL_BACKUPS LEVEL_DIALECTS
 
 /* Returns the plans by the names of their remotes. Each has "bucket_prefix" and "since_ms". While
  * some bucket cannot be enrolled it also has "error", and "refused_ms" unless that is transient. */

@@ -9,8 +9,6 @@
 #include "server/s3/request/front.h"
 #include "storage/object/feed/feed.h"
 
-#define LEVEL_POINTS LEVEL_SECRETS
-
 /* It belongs to recheck.c. All zero is valid. */
 struct rechecks {
   struct doubt *unstored; /* a stack */
