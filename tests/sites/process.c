@@ -217,7 +217,8 @@ REPLACE(const struct id128 *, cluster_id, const struct cluster *c) {
 }
 
 REPLACE(const unsigned *, cluster_level, const struct cluster *c) {
-  return &process_of_cluster(c)->gw->host->level;
+  static const unsigned level = 5;
+  return &level;
 }
 
 REPLACE(bool, cluster_upgrade_is_pending, struct cluster *c) {
@@ -353,7 +354,6 @@ void cluster_open_site(enum site site) {
   encryption_key_write(site);
   for (unsigned i = 0; i < s->host_count; i++) {
     configs[site][i] = config_make(site, i, fields);
-    s->hosts[i].level = LEVEL_NEWEST;
     host_start(&s->hosts[i]);
   }
 }
@@ -388,8 +388,8 @@ static _waits_ int admin_ask(const char *address, const char *method, const char
     char id[ID128_HEX_LEN + 1];
     id128_hex(&world.sites[SITE_MAIN].bucket.uuid, id);
     *ret_doc =
-        json_pack("{s:s, s:i, s:{s:s, s:[s]}}", "cluster_id", id, "level", LEVEL_NEWEST, "s3",
-                  "own_url", text("http://main.invalid:%d", S3_PORT).s, "encryption_keys", "k1");
+        json_pack("{s:s, s:i, s:{s:s, s:[s]}}", "cluster_id", id, "level", 5, "s3", "own_url",
+                  text("http://main.invalid:%d", S3_PORT).s, "encryption_keys", "k1");
     return 200;
   }
   ANSWER a = {0};
