@@ -30,6 +30,4 @@ void notify_detail_put(struct byte_writer *w, const struct notify_detail *detail
 _must_check_ int notify_message(const struct config *config, const struct config_webhook *hook,
                                 const struct feed_change *change, char **ret_json);
 
-constexpr nullptr_t notify_announce = nullptr; /* for the `announce` of layer.h */
-
 #endif

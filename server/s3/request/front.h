@@ -23,9 +23,7 @@ struct s3 {
   struct openid *openid;     /* NULL: there are no providers */
   struct throttle *throttle; /* the host's; NULL: no limits */
   struct s3_board *board;    /* the host's; NULL: answers have no replication status */
-  bool founded_before_tls;   /* storage/cluster/founding.h */
   struct id128 cluster_id;
-  bool (*has_old_host)(struct s3 *s3, bool or_unknown); /* cluster_has_old_host; may be NULL */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   uint64_t running;      /* requests being answered */

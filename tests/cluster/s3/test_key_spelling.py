@@ -211,24 +211,6 @@ def test_many_requests_wait_for_their_turn(c):
     assert {link.getresponse().status for link in links} == {403}
 
 
-def test_a_host_that_was_not_seen_may_be_old():
-    with running() as c:
-        n1, _, n3 = c.hosts
-        apply(c, "new", "leading_slashes: drop")
-        apply(c, "box")
-        apply(c, "read")
-        n3.kill()
-        n1.kill()
-        c.wait_ready([n1.start()])
-        assert "every host" in apply(n1, "box", "leading_slashes: drop", ends=1)
-        assert "every host" in kofn(n1, "bucket", "set", "box", "--leading-slashes", "drop", ends=2)
-        expect(c.request("GET", "/read//a", host=n1), 404)
-        expect(c.request("PUT", "/read//a", "exact", IMPORT, host=n1), 200)  # The bucket was still undecided.
-        expect(c.request("PUT", "/box//a", "clean", host=n1), 200)
-        expect(c.request("PUT", "/box//b", "exact", IMPORT, host=n1), 400)
-        assert c.request("GET", "/box//a", host=n1).body == b"clean"
-
-
 def test_only_reads_act_on_a_finding_that_is_not_stored():
     with running(hosts=2, pool="1+1") as c:
         n1, n2 = c.hosts
