@@ -63,12 +63,9 @@ class Probe:
         self.path, self.want, self.status, self.method, self.request = path, want, status, method, request
         self.first = None
 
-    def check(self, c, host, degraded=()):
-        """Every answer must repeat the facts of the first one. It may add others. The buckets `degraded` have lost
-        more chunks than they can spare, so 503 is a right answer for them."""
+    def check(self, c, host):
+        """Every answer must repeat the facts of the first one. It may add others."""
         a = c.request(self.method, self.path, host=host, **self.request)
-        if a.status == 503 and self.path.partition("?")[0].split("/")[1] in degraded:
-            return
         where = f"{self.method} {self.path[:100]} at {host.id}"
         assert a.status == self.status, (where, a)
         if self.want is not None:
@@ -96,9 +93,9 @@ class Stock:
         jobs = [(self.sizes, pool) for pool, _, _ in POOLS] + [(self.setting, s) for s in SETTINGS]
         return jobs + [(f,) for f in (self.attributes, self.versions, self.locks, self.uploads, self.accounts)]
 
-    def check(self, host, degraded=()):
+    def check(self, host):
         for probe in self.probes:
-            probe.check(self.c, host, degraded)
+            probe.check(self.c, host)
 
     def ask(self, method, path, body=b"", headers=None):
         a = self.c.request(method, path, body.encode() if isinstance(body, str) else body, headers, host=self.host)

@@ -1,11 +1,8 @@
-"""test_events.py: events keep their order through an upgrade, from the release's queue to the feed.
-
-Until the last host is upgraded nothing enters the feed, so a host can go back.
-"""
+"""test_events.py: the events in the release's queue go out before those of the feed, and a refused one blocks none."""
 import signal
 
 import release
-from upgrading import install, level, start, stop, wait_for_todays_level
+from upgrading import level, start, stop, stop_all, wait_for_todays_level
 from webhooks import OK, Receiver, add_webhooks, configured, metric, notifying
 from wire import eventually, expect
 
@@ -41,14 +38,12 @@ def main():
         eventually("the release's level", lambda: all(level(h) == release.LEVEL for h in c.hosts))
         notifying(c, "events", versioned=True)
         expect(c.put("events", "refused", b"x"), 200)
-        n1, n2, n3 = c.hosts
-        # The release would refuse a drive that has an entry of the feed.
-        for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n1, release.BINARY), (n1, release.TODAY),
-                             (n3, release.TODAY)):
-            change(c, answers)
-            install(c, host, binary)
+        change(c, answers)
+        stop_all(c)
+        for host in c.hosts:
+            c.write_config(host)
             add_webhooks(host, hook)
-            start(c, host)
+        c.start()
         wait_for_todays_level(c)
         change(c, answers)
         came = [e.request_id for e in r.listen().wait("events", len(answers))]

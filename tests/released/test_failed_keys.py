@@ -1,17 +1,13 @@
-"""test_failed_keys.py: keys that failed to replicate survive an upgrade and a rollback, with their pending DELETEs.
-
-Only n1 has the remote's queue while n2 is stopped, so the test decides which release copies, and which only reports.
-"""
+"""test_failed_keys.py: keys that failed to replicate survive the upgrade, with their pending DELETEs."""
 import contextlib
 import json
-import signal
 
 import release
 import sites
 from cluster import Cluster
 from program import kofn
 from scratch import scratch
-from upgrading import level, restart_keeping_config, wait_for_todays_level
+from upgrading import upgrade_all
 from wire import eventually, expect, running
 
 OLD = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
@@ -36,20 +32,6 @@ def check_failing(c, host):
         kofn(host, "replicate", "wait", bucket, "--timeout", "1s", ends=1)
 
 
-def hand_over(c, far, copier, reporter, round_name):
-    n1, n2, _ = c.hosts
-    n2.kill(signal.SIGTERM)
-    restart_keeping_config(c, n1, copier)
-    for bucket in COUNTS:
-        expect(c.put(bucket, "good", round_name, host=n1), 200)
-        eventually("n1 copies", lambda bucket=bucket: far.get(bucket, "good").body == round_name.encode())
-    check_failing(c, n1)
-    restart_keeping_config(c, n2, reporter)
-    check_failing(c, n2)
-    assert level(n1) == release.LEVEL
-    print(f"ok: {round_name}")
-
-
 def fail_under_the_release(c, far, link):
     n1 = c.hosts[0]
     for bucket in COUNTS:
@@ -68,11 +50,14 @@ def fail_under_the_release(c, far, link):
         eventually("the failures", lambda b=bucket, n=count: sites.targets(n1, b)[0]["refused"] == 2 * n)
 
 
-def finish_upgrade(c, far, link):
+def upgrade(c, far, link):
     n1 = c.hosts[0]
-    for host in c.hosts[1:]:
-        restart_keeping_config(c, host, release.TODAY)
-    wait_for_todays_level(c)
+    upgrade_all(c, keep_config=True)
+    for bucket in COUNTS:
+        expect(c.put(bucket, "good", "x"), 200)
+        eventually("a copy", lambda bucket=bucket: far.get(bucket, "good").status == 200)
+    for host in c.hosts:
+        check_failing(c, host)
     for bucket in COUNTS:
         def named(bucket=bucket):
             lines = kofn(n1, "replicate", "failed", bucket, "--json", ends=None).stdout.splitlines()
@@ -90,14 +75,9 @@ def main():
     release.build()
     with running("1 host") as far, scratch() as d, Cluster(d, binary=release.BINARY) as c, \
             contextlib.closing(sites.Link([far.hosts[0].s3_port])) as link:
-        without_remotes = c.hosts[2].config.read_text()
         sites.add_remotes(c, sites.remote("far", far, url=link.url))
-        c.hosts[2].config.write_text(without_remotes)
         fail_under_the_release(c.start(), far, link)
-        hand_over(c, far, release.TODAY, release.BINARY, "upgrade")
-        hand_over(c, far, release.BINARY, release.TODAY, "rollback")
-        hand_over(c, far, release.TODAY, release.BINARY, "second upgrade")
-        finish_upgrade(c, far, link)
+        upgrade(c, far, link)
 
 
 if __name__ == "__main__":

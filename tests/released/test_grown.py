@@ -1,23 +1,12 @@
 """test_grown.py: a cluster that the release has grown gets its copies of buckets and users from the next apply."""
-import signal
-
 import release
-from growing import all_see, apply
+from growing import apply
 from program import kofn
 from record_copies import copies, has_records, make_records
-from replacing import start
-from upgrading import level
-from wire import eventually, running
+from upgrading import upgrade_all
+from wire import running
 
 FIRST = ("default", "1+1", ", drives: [n1/d1, n2/d1]")
-
-
-def upgrade(c, host):
-    host.kill(signal.SIGTERM)
-    c.binary = release.TODAY
-    c.write_config(host)
-    start(host)
-    all_see(c.hosts)
 
 
 def main():
@@ -29,11 +18,8 @@ def main():
         second.drives[-1].mkdir()
         apply(c, "--wait")
 
-        upgrade(c, first)
-        apply(c, "--wait")
+        upgrade_all(c)
         assert copies(first) == (2, 2)
-        upgrade(c, second)
-        eventually("the level rises", lambda: level(first) == release.TODAY_LEVEL)
         assert "has 2 of the 3 copies" in kofn(first, "status", "--verbose")
         assert "changes from 2 to 3" in apply(c, "--wait")
         assert copies(second) == (3, 3) and "of the 3 copies" not in kofn(first, "status", "--verbose")

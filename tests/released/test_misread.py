@@ -19,6 +19,7 @@ from minio_swap import FOUR, PATIENCE_S, Swapped, accepting, contents, damage
 from minio_volume import VERSIONING, import_drives, noise, put, s3, version
 from real_minio import PORT, ROOT, request
 from scratch import scratch
+from upgrading import upgrade_all
 from wire import eventually, expect, running
 
 BUCKETS = ("box", "history", "later", "locked", "remade")
@@ -345,7 +346,7 @@ def check_command(work):
     with running("1 host", binary=release.BINARY) as c:
         import_drives(c, work, work / FOUR, ends=1)
         s3(c.hosts[0].s3_port, "PUT", tagged, {"tagging": ""}, TAGS)
-        c.binary = release.TODAY  # for the commands
+        upgrade_all(c)
         for verify in ("--verify=bytes", "--verify"):
             said = import_drives(c, work, work / FOUR, verify, ends=1)
             assert said.count("the two differ in their bytes") == 2 and "--repair" in said
@@ -390,8 +391,8 @@ def check_offline_host(work):
         expect(c.request("PUT", target + "&acl", headers={"x-amz-acl": "authenticated-read"}), 200)
         expect(c.put("box", name, b"a client's"), 200)
         wrong, listed = c.request("GET", target).body, c.request("GET", "/box?versions").body
+        upgrade_all(c)
         with away(c, c.hosts[2]):
-            c.binary = release.TODAY
             said = import_drives(c, work, work / FOUR, "--repair", ends=1)
             assert "they are not replaced" in said and "tried again" in said
             assert c.request("GET", target).body == wrong != noise(5000)

@@ -1,6 +1,6 @@
 """test_mixed_contention.py: contended writes stay linearizable while only some hosts are upgraded.
 
-Released hosts do not take turns, so requests may fail. No host may log a warning about another's messages."""
+No host may log a warning about another's messages."""
 import re
 import signal
 

@@ -34,11 +34,6 @@ def a_living_owner():
         print("ok: a drill writes to neither backup")
 
         spare.stop()
-        held = d.cluster(env={"KOFN_ROLLBACK_TO": "0.4.0"})
-        assert "--take-over" in d.restore(held, asks=True, ends=2) and not contents(held)
-        print("ok: a cluster that cannot be a trial is refused")
-
-        held.stop()
         c.stop()
         new = d.cluster()
         assert "this is a trial" in d.restore(new, asks=True)

@@ -4,7 +4,7 @@ import sites
 from drill import Drill, catalog_round, contents, copied, current
 from program import kofn
 from scratch import scratch
-from upgrading import restart_keeping_config
+from upgrading import upgrade_all
 from wire import expect
 
 RECIPE = """
@@ -57,7 +57,7 @@ def main():
         other.stop()
         new = d.cluster()
         assert "more than one copy" in d.restore(new, ends=2)
-        restart_keeping_config(c, c.hosts[0], release.TODAY)
+        upgrade_all(c, keep_config=True)
         kofn(c, "user", "add", "upgraded")
         copied(c)
         assert "create user upgraded" in d.restore(new, "--plan")

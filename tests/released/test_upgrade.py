@@ -1,8 +1,9 @@
-"""test_upgrade.py: what the release stored opens whole in today's build, while the hosts are upgraded one by one.
+"""test_upgrade.py: everything stays readable while the hosts are upgraded one by one, and while they go back.
 
 Three released hosts store everything (stock.py). Each host is then stopped and started with today's build, and every
 running host reads everything back, both while that host is away and after it has returned. The first upgraded host
-stores everything once more, so that the released hosts have to store and serve today's rows as well.
+stores everything once more, so that the released hosts have to store and serve today's rows as well. After the last
+host, all go back to the release in the same way.
 """
 import signal
 
@@ -10,12 +11,12 @@ import release
 from move_bed import move
 from quota_bed import holds, limit
 from stock import POOLS, Probe, Stock
-from upgrading import heal_entries, heal_queue, start, stop, write_degraded
-from wire import eventually, running
+from upgrading import level, start, stop
+from wire import eventually, expect, running
 
 
 def move_and_limit(c):
-    """Level 2 also stores quotas, and buckets that live in their second instance. Returns the probes."""
+    """Stores a quota, and a bucket that lives in its second instance. Returns the probes."""
     c.make_bucket("moved", headers={"x-kofn-pool": "rs"})
     c.put_whole("moved", "key", b"m" * 200_000)
     eventually("the count", lambda: all(b["holds"] for b in c.hosts[0].admin_json("/admin/v1/buckets")["buckets"]))
@@ -24,49 +25,71 @@ def move_and_limit(c):
     return [Probe("/moved/key", b"m" * 200_000), Probe("/moved/more", "QuotaExceeded", 403, "PUT", body=b"x")]
 
 
-def read_back(c, stocks, step, degraded=()):
+def write_degraded(c, bucket):
+    """Writes while the last host is away. Returns the probes."""
+    written = {f"/{bucket}/small": b"s", f"/{bucket}/large": b"l" * 200_000}
+    c.make_bucket(bucket)
+    stop(c, c.hosts[-1], signal.SIGTERM)
+    for path, data in written.items():
+        expect(c.request("PUT", path, data), 200)
+    start(c, c.hosts[-1])
+    return [Probe(path, data) for path, data in written.items()]
+
+
+def read_back(c, stocks, step):
     """The last host is asked first: it is upgraded last, so that each probe learns its facts from the release."""
     hosts = [h for h in reversed(c.hosts) if h.alive()]
     for host in hosts:
         for stock in stocks:
-            stock.check(host, degraded)
+            stock.check(host)
     print(f"{step}: {sum(len(s.probes) for s in stocks)} answers are right at {len(hosts)} hosts", flush=True)
+
+
+def upgrade(c, stocks):
+    n1, n2, n3 = c.hosts
+    c.binary = release.TODAY
+    # For each step: the host, how it ends, and the hosts that take an upload's last part and complete it.
+    for host, sig, finishers in ((n1, signal.SIGTERM, (n1, n3)), (n2, signal.SIGKILL, (n3, n2)),
+                                 (n3, signal.SIGTERM, (n3, n3))):
+        c.wait_whole()
+        stop(c, host, sig)
+        read_back(c, stocks, f"{host.id} is away")
+        start(c, host)
+        if host is n1:
+            stocks.append(Stock(c, n1, "today"))
+        for stock in stocks:
+            stock.finish_upload(*finishers)
+        read_back(c, stocks, f"{host.id} runs today's build")
+
+
+def go_back(c, stocks):
+    c.binary = release.BINARY
+    for probe in (probe for stock in stocks for probe in stock.probes if probe.first):
+        probe.first.pop("x-kofn-encrypted-by-default", None)  # The release does not know this header.
+    for host in c.hosts:
+        c.wait_whole()
+        stop(c, host, signal.SIGTERM)
+        start(c, host)
+        for stock in stocks:
+            stock.check(host)
+    c.wait_whole()
+    assert {level(host) for host in c.hosts} == {release.LEVEL}
 
 
 def main():
     release.build()
     with running(binary=release.BINARY, drives_per_host=2, pools=POOLS, cipher_keys=("k1", "k2"),
                  server="peer_timeout: 30s") as c:
-        n1, n2, n3 = c.hosts
-        heals = release.LEVEL > 1
-        later = move_and_limit(c) if heals else []
-        stocks = [Stock(c, n1, "released")]
-        stocks[0].probes += later
-        degraded = write_degraded(c)
+        moved = move_and_limit(c)
+        stocks = [Stock(c, c.hosts[0], "released")]
+        stocks[0].probes += moved + write_degraded(c, "before")
         read_back(c, stocks, "the release alone")
-        c.binary = release.TODAY
-        # For each step: the host, how it ends, and the hosts that take an upload's last part and complete it.
-        for host, sig, finishers in ((n1, signal.SIGTERM, (n1, n3)), (n2, signal.SIGKILL, (n3, n2)),
-                                     (n3, signal.SIGTERM, (n3, n3))):
-            if heals:
-                c.wait_whole()
-            # At level 1, a chunk that a slow drive has missed stays missing.
-            missed = () if heals else {e.get("bucket") for e in heal_entries(host)} - {""}
-            stop(c, host, sig)
-            read_back(c, stocks, f"{host.id} is away", missed)
-            start(c, host)
-            if host is n1:
-                stocks.append(Stock(c, n1, "today"))
-            for stock in stocks:
-                stock.finish_upload(*finishers)
-            read_back(c, stocks, f"{host.id} runs today's build")
-            if host is n3:  # Drives of level 1 heal once the last host is upgraded.
-                heals = True
-                c.wait_whole()
-            assert heal_queue(host) == (set() if heals else set(degraded)), heal_queue(host)
-            for probe in degraded.values():
-                probe.check(c, host)
-        holds(n1, 200_001, 2, "degraded")  # The drives have counted what the release stored.
+        upgrade(c, stocks)
+        holds(c.hosts[0], 200_001, 2, "before")
+        c.wait_whole()
+        stocks[1].probes += write_degraded(c, "after")
+        go_back(c, stocks)
+        holds(c.hosts[0], 200_001, 2, "after")
 
 
 if __name__ == "__main__":

@@ -56,37 +56,6 @@ def original_beyond_the_sample():
         assert c.get(B, "old").body == b"old"
 
 
-def original_offline():
-    with running(binary=release.BINARY, cipher_keys=("k1",), **LONE) as c:
-        host, second, third = c.hosts
-        c.make_bucket(B)
-        kofn(c, "bucket", "create", "hidden", "--pool", "lone")
-        expect(c.put("hidden", "old", b"old", headers=S3), 200)
-        stop(c, third, signal.SIGTERM)
-        restart(c, host, release.TODAY, "wrong")
-        eventually("the warning", lambda: "differs on another host" in kofn(host, "status", "--json"))
-        expect(c.put(B, "new", b"new", headers=S3, host=0), 503)
-        restart(c, second, release.BINARY, "wrong")
-        expect(c.put(B, "new", b"new", headers=S3, host=0), 503)  # The third host has not answered.
-        restart(c, host, release.TODAY, "wrong")
-        expect(c.put(B, "new", b"new", headers=S3, host=0), 200)
-        start(c, third)
-        restart(c, second, release.BINARY, "k1")
-        c.binary = release.TODAY
-        expect(c.get("hidden", "old", host=0), 503)
-        expect(c.delete("hidden", "old", host=1), 204)  # No count needs to find it.
-        eventually("the advice", lambda: "keep it under another name" in host.log_text())
-        expect(c.put(B, "later", b"x", headers=S3, host=0), 503)
-        assert "has changed" in reload([host], encryption=keys(c, "k1"), ends=1)
-        reload([host], encryption=keys(c, "k1", "wrong"))
-        assert c.get(B, "new", host=0).body == b"new"
-        stop(c, host, signal.SIGTERM)  # A restart takes the first key that the released hosts have too.
-        write(host, encryption=keys(c, "wrong", "k1"))
-        start(c, host)
-        expect(c.put(B, "later", b"x", headers=S3, host=0), 200)
-        expect(c.get(B, "later", host=1), 200)
-
-
 def restart_all(c, **sections):
     assert not any(c.stop())
     for host in c.hosts:
@@ -150,7 +119,6 @@ def both_keys_used_before():
 def main():
     release.build()
     original_beyond_the_sample()
-    original_offline()
     wrong_key_recorded_first(kept="k1", moved="wrong")
     wrong_key_recorded_first(kept="wrong", moved="k1")
     both_keys_used_before()

@@ -1,14 +1,12 @@
-"""test_upgrade_load.py: clients work while the hosts are upgraded, and while one goes back before the last.
-
-At level 1 nothing heals until the end, so the pool has two chunks to spare: one for the host that missed a write, and
-one for the host that is away."""
+"""test_upgrade_load.py: clients work while the hosts are upgraded, and while one goes back before the last."""
 import re
+import signal
 
 import release
 from program import kofn
 from replacing import OBJECTS, reads
 from rolling import Load
-from upgrading import install, start
+from upgrading import start, stop
 from wire import running
 
 
@@ -30,7 +28,8 @@ def main():
         with Load(c, clients=2) as load:
             for host in (*c.hosts[:-1], c.hosts[1], c.hosts[1], c.hosts[-1]):
                 upgraded ^= {host}
-                install(c, host, release.TODAY if host in upgraded else release.BINARY)
+                stop(c, host, signal.SIGTERM)
+                c.binary = release.TODAY if host in upgraded else release.BINARY
                 load.wait(40)
                 start(c, host)
                 says_what_runs(c, upgraded)

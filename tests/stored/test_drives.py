@@ -7,6 +7,7 @@ import archives
 import history
 from cluster import sha256
 from program import kofn
+from quota_bed import holds
 from webhooks import Receiver, add_webhooks
 from wire import expect
 
@@ -54,6 +55,7 @@ def test_drives_open_whole(name):
             expect(c.request("PUT", path, BODY), 200)
         kofn(c, "catalog", "export", "--secrets")  # It parses every stored user, access key, policy and setting.
         c.wait_whole()
+        holds(n1, 200_100 + len(BODY), 3, "last")  # 0.1.0 has counted nothing.
 
         assert not any(c.stop())
         c.start()
