@@ -18,11 +18,8 @@ def contend(c):
     runs = [Run(gateways(c), bucket, load, 6, 60) for bucket in ("plain", "versioned") for load in LOADS]
     for run in runs:
         assert not (violations := run.violations()), violations
-        assert all(status in (409, 503) or code in ("ServiceUnavailable", "NoSuchUpload")
-                   for _, status, code, _ in run.failures), run.failures
-    failed, requests = sum(len(run.failures) for run in runs), sum(len(run.latencies) for run in runs)
-    print(f"{failed} of {requests} requests failed")
-    assert failed < requests / 2 and sum(run.linearized > 0 for run in runs) > len(runs) / 2, "too little was checked"
+        assert not run.failures, run.failures
+    assert sum(run.linearized > 0 for run in runs) > len(runs) / 2, "too little was checked"
     for host, offset in logged.items():
         log = host.log_text()  # A host does not soon repeat a complaint, so one from before the load counts too.
         warnings = re.findall(PEER_WARNING, log[offset:]) + re.findall(rf"{PEER_WARNING}\bsent\b.*", log)

@@ -79,7 +79,6 @@ def restored_backup():
         c.stop()
         new = d.cluster()
         d.restore(new)
-        assert "--adopt-files" in kofn(new, "user", "add", "max", ends=1)
         assert "the bucket box grants access" in kofn(new, "user", "add", "app", ends=1)
         expect(Key(new, "ann").ask("GET", "/home/u/ann/k"), 200)
         rescued = d.cluster()

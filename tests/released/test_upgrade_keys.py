@@ -1,7 +1,7 @@
 """test_upgrade_keys.py: a host is upgraded with a wrong encryption key, and the original's data lies beyond the sample.
 
-A short count or another host's key keeps it from writing. Without either, the key stops at the first evidence, and what
-it has encrypted is kept. No reload drops either key, and a move unites them in either direction.
+The survey keeps it from writing. If the original's drive is offline, both keys are recorded, and the data of both is
+kept. No reload drops either key, and a move unites them in either direction.
 """
 import base64
 import hashlib
@@ -67,7 +67,8 @@ def restart_all(c, **sections):
 def check_all_served(c):
     eventually("the end of the problem", lambda: "key_missing" not in status(c.hosts[0]))
     for i in range(len(c.hosts)):
-        assert (c.get("hidden", "old", host=i).body, c.get(B, "new", host=i).body) == (b"old", b"new")
+        for bucket, key in ("hidden", "old"), (B, "new"), (B, "found"):
+            assert c.get(bucket, key, host=i).body == key.encode()
         expect(c.put(B, "later", b"x", headers=S3, host=i), 200)
 
 
@@ -78,7 +79,7 @@ def wrong_key_recorded_first(kept, moved):
         kofn(c, "bucket", "create", "hidden", "--pool", "lone")
         expect(c.put("hidden", "old", b"old", headers=S3), 200)
         c.binary, c.cipher_keys = release.TODAY, ()
-        restart_all(c)  # Without keys, the level rises before anything is searched.
+        restart_all(c)  # Without keys, nothing is searched.
         stop(c, third, signal.SIGTERM)
         reload([host], encryption=named(c, k1="wrong"))
         expect(c.put(B, "new", b"new", headers=S3, host=0), 200)
@@ -91,9 +92,10 @@ def wrong_key_recorded_first(kept, moved):
 
         start(c, third)
         kofn(host, "encryption", "list", ends=None)
-        eventually("the finding", lambda: "host n1 has a changed encryption key k1" in status(host))
+        eventually("the finding", lambda: "host n1 lacks the encryption key k1" in status(host))
         eventually("the other finding", lambda: "keep both" in second.log_text())
-        expect(c.put(B, "later", b"x", headers=S3, host=0), 503)
+        expect(c.get("hidden", "old", host=0), 503)
+        expect(c.put(B, "found", b"found", headers=S3, host=0), 200)
         reload(c.hosts, encryption=named(c, k1=kept, other=moved))
         check_all_served(c)
         assert "needed by" in reload([host], "--drop-key", "other", encryption=named(c, k1=kept), ends=1)
