@@ -163,7 +163,7 @@ static int refuse_unknown_option(const struct cmd *c, const struct cmd_form *f, 
 }
 
 static int check_options(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
-  for (const struct cmd_option *o = c->options; !c->lenient && o && o->name; o++)
+  for (const struct cmd_option *o = c->options; o && o->name; o++)
     if (*cmd_member_of(a, o->at) && !cmd_form_lists(f, o->at)) return refuse_option(c, f, o);
   for (unsigned i = 0; i < a->word_count; i++)
     if (a->words[i][0] == '-' && a->words[i][1] &&

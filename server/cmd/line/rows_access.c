@@ -1,12 +1,18 @@
 /* rows_access.c: the commands for users, access keys, groups and policies. See table.h. */
 #include "server/cmd/line/rows.h"
 
-static const struct cmd_option account_options[] = {
+static const struct cmd_option user_options[] = {
     {AT(display_name), "--display-name", "TEXT", .repeats = true},
     {AT(email), "--email", "TEXT", .repeats = true},
     {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
     {AT(adopt_files), "--adopt-files", nullptr,
      "gives the user the files that are already in its ${aws:username} folders"},
+    {AT(dialect), "--dialect", "DIALECT", "aws or minio: the access rules for the user"},
+    JSON,
+    {0},
+};
+
+static const struct cmd_option key_options[] = {
     {AT(policy), "--policy", "POLICY",
      "the key's inline policy: readwrite (all of the user's rights; the default), readonly, or a "
      "list of buckets. photos=readwrite,logs=readonly gives access to only these buckets, of any "
@@ -14,7 +20,7 @@ static const struct cmd_option account_options[] = {
      "allows.",
      true},
     {AT(dialect), "--dialect", "DIALECT",
-     "aws or minio: the access rules for the user, or for the key's JSON policy"},
+     "aws or minio: the access rules for the key's JSON policy"},
     {AT(key_name), "--name", "TEXT", "a description of the key"},
     {AT(expires), "--expires", "WHEN",
      "the key's expiry: a duration such as 30d, 2w or 1y, a UTC date or time such as \"2030-01-31 "
@@ -45,8 +51,8 @@ const struct cmd cmd_rows_access[] = {
          {"rm", cmd_user_change, {{"NAME"}}, {AT(json)},
           "also removes the user's access keys. The user's buckets remain, and `kofn bucket set` "
           "can give them a new owner."}),
-   account_options, "Users own buckets; `root` may do everything.",
-   .admin = OWN_HOST, .any_values = true, .lenient = true},
+   user_options, "Users own buckets; `root` may do everything.",
+   .admin = OWN_HOST, .any_values = true},
 
   {"key", "create, list, change and remove access keys",
    FORMS({"create", cmd_key_create, {{"USER"}},
@@ -59,9 +65,9 @@ const struct cmd cmd_rows_access[] = {
          {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}, "also revokes a temporary key."}),
-   account_options,
+   key_options,
    "A disabled or removed access key stops working on every host within about a second.",
-   .admin = OWN_HOST, .any_values = true, .lenient = true},
+   .admin = OWN_HOST, .any_values = true},
 
   {"group", "put users into groups, which share policies",
    FORMS({"add", cmd_group_add, {{"GROUP"}, {"USER", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},

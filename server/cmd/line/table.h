@@ -66,7 +66,6 @@ struct cmd {
   const char *example;                  /* lines after those, printed as they are */
   const char *admin;  /* whose address ADMIN is; NULL if the command asks no admin port */
   bool any_values;    /* The value of an option may be the name of another, as in --prefix --to. */
-  bool lenient;       /* Every form takes all options, and ignores those that it does not list. */
   bool minio_options; /* It also takes the options of `minio server`. */
 };
 

@@ -37,7 +37,6 @@
 #include "server/minio/settings/minio_variables.h"
 #include "server/start/start.h"
 #include "storage/cluster/moved.h"
-#include "storage/cluster/rollback.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
@@ -63,17 +62,6 @@ static void server_hold_hangup(void) {
   sigemptyset(&hangup);
   sigaddset(&hangup, SIGHUP);
   pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
-}
-
-static bool server_knows_rollback(void) {
-  const char *release = rollback_release();
-  if (!release || strcmp(release, ROLLBACK_RELEASE) == 0) return true;
-  fprintf(stderr,
-          "kofn: " ROLLBACK_VARIABLE
-          " is %s, but this release can only be rolled back to " ROLLBACK_RELEASE
-          "; correct or unset the variable\n",
-          release);
-  return false;
 }
 
 /* Blocks the signals until host_run fetches them. Otherwise one that came just after the last look
@@ -411,7 +399,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   struct source source = {a, .trial_dir = trial_dir};
   if (!trial_dir) server_hold_hangup();
   if (!a->config) supervisor_follow_terminal();
-  if (!random_is_available() || !server_knows_rollback()) return CMD_REFUSED;
+  if (!random_is_available()) return CMD_REFUSED;
   if (access("/proc/self/maps", F_OK) < 0) {
     fprintf(stderr,
             "kofn: a host needs /proc to open its drives; run `mount -t proc proc /proc`\n");

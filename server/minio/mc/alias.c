@@ -215,17 +215,11 @@ static bool is_own_alias(const struct mc *m, const char *name) {
 }
 
 /* Scripts repeat `alias set` until the store is up. A valid key may lack every permission. */
-static _waits_ bool alias_probe(struct mc *m, const char *name) {
+static _waits_ bool alias_probe(struct mc *m) {
   REQUEST call = {.bucket = SLICE_LIT("probe-of-mc-alias-set")};
   remote_call_param(&call, "location", SLICE_LIT(""));
-  if (mc_try(m, REMOTE_GET, &call) || code_is(&call, "NoSuchBucket") ||
-      code_is(&call, "AccessDenied"))
-    return true;
-  /* Health checks that were written for 0.4.0 may have any port, scheme or certificate. */
-  if (call.status == 403 || call.status >= 500 || !is_own_alias(m, name) || !own_host_is_ready(m))
-    return mc_fail_call(m, &call);
-  fprintf(stderr, "mc: `local` may work only for `mc ready`: %s\n", call.words);
-  return true;
+  return mc_try(m, REMOTE_GET, &call) || code_is(&call, "NoSuchBucket") ||
+         code_is(&call, "AccessDenied") || mc_fail_call(m, &call);
 }
 
 static bool is_one_of(const char *word, const char *const *list) {
@@ -249,7 +243,7 @@ _waits_ bool mc_alias_set(struct mc *m) {
   m->alias = json_pack("{s:s, s:s, s:s, s:s, s:s}", "url", m->words[1], "accessKey", key,
                        "secretKey", secret, "api", api ? api : "s3v4", "path", path);
   if (!m->alias) return mc_fail("the URL and the key pair must be UTF-8");
-  return store_open(m, PROBE_PATIENCE_MS) && (api || alias_probe(m, name)) && alias_save(m, name) &&
+  return store_open(m, PROBE_PATIENCE_MS) && (api || alias_probe(m)) && alias_save(m, name) &&
          mc_say("Added `%s` successfully.", name);
 }
 

@@ -161,7 +161,7 @@ def test_health_checks_with_mc(host, work):
         (f"mc alias set other http://127.0.0.1:{host.console_port} minio hush", 1, ""),
         ("mc alias set other hush", 1, "URL"), ("mc ready other", 1, "no such alias"),
         (f"mc alias set other {url} minio", 1, "secret"), (f"mc alias set local {url} minio hush", 1, "403"),
-        (f"mc alias set local {url.replace('http', 'https')} minio hush && mc ready local", 0, "only for"),
+        (f"mc alias set local {url.replace('http', 'https')} minio hush", 1, ""),
         (f"KOFN_SERVER_ADMIN_LISTEN=0.0.0.0:{host.admin_port} kofn ready read", 0, ""),
         ("MC_HOST_local=nonsense mc ready local", 0, "is ready"),
         ("echo >.mc/config.json; mc ready local", 0, "is ready")])
@@ -240,7 +240,8 @@ def test_mc_verifies_certificates(work):
     pair.key.rename(work / "certs/private.key")
     with Container(work, "minio", "server", work / "d", "-S", work / "certs", **ROOT).running() as host:
         alias = f"mc alias set s https://127.0.0.1:{host.s3_port} minio minio123"
-        job(host, work, [(alias.replace(" s ", " local ") + " && mc ready local", 0, "is ready"),
+        job(host, work, [(alias.replace(" s ", " local "), 1, "certificate"),
+                         (alias.replace(" s ", " local ") + " --api S3v4 && mc ready local", 0, "is ready"),
                          ("mc mb local/box", 1, "certificate")])
         job(host, work, [(alias, 1, "certificate"), (f"{alias} --insecure && mc --insecure ready s", 0, ""),
                          ("mc mb s/box", 1, "certificate"), ("MC_INSECURE=true mc mb s/box", 0, ""),
@@ -490,16 +491,6 @@ def test_closed_terminal_stops_only_a_foreground_host(work, ignored):
         else:
             eventually("another reload", lambda: host.log_text().count("reloaded") == 2)
             assert host.buckets() == []
-
-
-def test_rollback_variable_keeps_the_level(work):
-    """tests/released/test_level.py goes back to the release itself"""
-    assert "only be rolled back to" in kofn("server", work, env={"KOFN_ROLLBACK_TO": "0.3.0"}, ends=2)
-    for release, level, note in (("0.4.0", 4, "is possible"), ("", 5, ""), ("0.4.0", 5, "cannot be rolled back")):
-        with Container(work, "minio", "server", work / "d", **ROOT, KOFN_ROLLBACK_TO=release).running() as host:
-            status = host.admin_json("/admin/v1/status")
-            notes = "".join(status["configuration"]["notes"])
-            assert status["level"] == level and note in notes and bool(note) == bool(notes), status
 
 
 def test_auto_encryption_covers_every_write(work):

@@ -67,8 +67,11 @@ Test(cmd_table, every_form_has_help_that_names_its_options) {
     }
     snprintf(line, sizeof line, "%s --help", c->name);
     cr_assert_eq(parse(line), CMD_OK);
-    for (const struct cmd_option *o = c->options; o && o->name; o++)
-      cr_assert(c->lenient || strstr(said, o->name), "no form of %s has %s", c->name, o->name);
+    for (const struct cmd_option *o = c->options; o && o->name; o++) {
+      const struct cmd_form *f = c->forms;
+      while (f->verb && !cmd_form_lists(f, o->at)) f++;
+      cr_assert(f->verb && strstr(said, o->name), "no form of %s has %s", c->name, o->name);
+    }
   }
 }
 
@@ -95,7 +98,6 @@ Test(cmd_table, lines_that_are_taken) {
       {"where b --help", "(b --help) @127.0.0.1:9002"},
       {"where b --json=1 a:1", "(b --json=1) @a:1"},
       {"user add u --email a --email -h a:1", "add(u) a -h @a:1"},
-      {"user list --policy ignored a:1", "list() ignored @a:1"},
       {"rescue d1 --key-file=k1 --to t d2 --key-file k2", "(d1 d2) k1 t k2"},
       {"rescue d --to t --prefix --versions", "(d) t --versions"},
       {"scrub start --drive --wait d", "start() --wait d @127.0.0.1:9002"},
@@ -134,6 +136,8 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"rescue d --to a --to b", "--to is given twice"},
       {"scrub start --drive", "--drive needs a value"},
       {"cluster status --own", "`status` does not take --own; only `plan` or `apply` does"},
+      {"user list --policy p", "there is no option `--policy`"},
+      {"key rm k --policy p", "`rm` does not take --policy; only `create` or `set` does"},
       {"host replace h --cancel --wait", "--cancel takes no other option"},
       {"replicate add b r/b --force", "`add` takes --force only with --all"},
       {"drive check d --trust --rebuild", "needs either --rebuild or --trust, not both"},
