@@ -22,7 +22,7 @@
 #include "server/client/answer.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/files/move_record.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 #include "storage/cluster/file_system.h"
 
 #define NEW_POOL "redundant"

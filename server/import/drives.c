@@ -10,7 +10,7 @@
 #include "server/minio/drives/source.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/settings/minio_value.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 static int volume_open(struct import_run *r, struct minio_secrets *secrets,
                        struct config_error *e) {

@@ -1,6 +1,6 @@
 /* start.h: the configuration of `kofn server DIR...`, a host without a file.
  *
- *   volumes.h: DIR... -> directories of drives
+ *   server/volumes: DIR... -> directories of drives
  *   kofn's defaults -> those of a container -> minio_stored.h -> minio_env.h
  *     -> KOFN_* variables -> options
  *
@@ -9,7 +9,7 @@
 #define KOFN_SERVER_START_START_H
 
 #include "server/minio/settings/minio_stored.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 struct start_options {
   char *const *dirs;

@@ -4,7 +4,7 @@
 
 #include "server/minio/drives/format/documents.h"
 #include "server/minio/drives/volume.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 /* Reads an object of .minio.sys into an empty writer. Returns -ENOENT if there is none. */
 _must_check_ int minio_system_read(struct minio_volume *v, const char *key, struct byte_writer *out,

@@ -8,7 +8,7 @@
 #include "server/minio/drives/system.h"
 #include "server/minio/drives/walk.h"
 #include "server/minio/settings/minio_value.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 #define FORMAT_FILE MINIO_SYSTEM "/format.json"
 

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "config/util/minio_drive.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 /* The "format" in format.json once kofn has begun to remove MinIO's files. */
 #define MINIO_FORMAT_REMOVED "removed-by-kofn"

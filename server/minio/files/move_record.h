@@ -8,7 +8,7 @@
 #include <jansson.h>
 #include <time.h>
 
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 #define MOVE_CODE_LEN 14
 #define MOVE_RECORD_FILE "move.json"

@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "config/schema.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 /* Sets the fields, with MinIO's defaults where they differ from kofn's. */
 _must_check_ int minio_env_translate(struct raw *raw, struct start_notes *notes);

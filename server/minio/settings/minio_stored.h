@@ -13,7 +13,7 @@
 #include <jansson.h>
 
 #include "config/schema.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 struct minio_stored {
   json_t *variables; /* NULL: nothing is known */

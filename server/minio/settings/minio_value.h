@@ -5,7 +5,7 @@
 #ifndef KOFN_SERVER_MINIO_SETTINGS_MINIO_VALUE_H
 #define KOFN_SERVER_MINIO_SETTINGS_MINIO_VALUE_H
 
-#include "server/start/notes.h"
+#include "server/volumes/notes.h"
 
 #define MINIO_NAME_BYTES 160
 #define MINIO_FILE_SUFFIX "_FILE"

@@ -8,7 +8,7 @@
 
 #include "config/config.h"
 #include "server/minio/settings/minio_value.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 static const char no_cluster[] = VOLUMES_NO_CLUSTER;
 static const char no_key_service[] =

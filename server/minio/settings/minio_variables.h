@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_MINIO_SETTINGS_MINIO_VARIABLES_H
 #define KOFN_SERVER_MINIO_SETTINGS_MINIO_VARIABLES_H
 
-#include "server/start/notes.h"
+#include "server/volumes/notes.h"
 
 enum minio_effect {
   HARMLESS,

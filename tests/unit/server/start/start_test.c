@@ -13,7 +13,7 @@
 #include "server/minio/files/minio_files.h"
 #include "server/minio/files/move_record.h"
 #include "server/minio/settings/minio_value.h"
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 static char work[] = "/tmp/kofn-start-XXXXXX";
 static struct config_error error;

@@ -1,6 +1,6 @@
 /* notes.h: what a start has to say before the configuration has told how to log. */
-#ifndef KOFN_SERVER_START_NOTES_H
-#define KOFN_SERVER_START_NOTES_H
+#ifndef KOFN_SERVER_VOLUMES_NOTES_H
+#define KOFN_SERVER_VOLUMES_NOTES_H
 
 #include "config/base/config_types.h"
 

@@ -1,5 +1,5 @@
 /* volumes.c: see volumes.h. */
-#include "server/start/volumes.h"
+#include "server/volumes/volumes.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +12,7 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
-#include "server/minio/files/minio_files.h"
+#include "config/util/minio_drive.h"
 
 #define DIGITS "0123456789"
 #define RANGE_DIGITS_MAX 6

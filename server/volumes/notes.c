@@ -1,5 +1,5 @@
 /* notes.c: see notes.h. */
-#include "server/start/notes.h"
+#include "server/volumes/notes.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -7,12 +7,12 @@
  *
  * No bucket can have these names, so other directories beside them may stand for buckets.
  * MinIO would list the two as buckets, so in a volume that it has used they lie in DIR/.kofn. */
-#ifndef KOFN_SERVER_START_VOLUMES_H
-#define KOFN_SERVER_START_VOLUMES_H
+#ifndef KOFN_SERVER_VOLUMES_VOLUMES_H
+#define KOFN_SERVER_VOLUMES_VOLUMES_H
 
 #include <limits.h>
 
-#include "server/start/notes.h"
+#include "server/volumes/notes.h"
 
 #define VOLUME_DRIVE "kofn_drive"
 #define VOLUME_STATE "kofn_state"
