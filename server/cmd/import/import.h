@@ -12,6 +12,4 @@ cmd_fn cmd_import;
 _must_check_ int cmd_import_options_read(const struct cmd_args *a,
                                          struct import_options *ret_options);
 
-#include "server/cmd/import/watch.h"
-
 #endif

@@ -1,5 +1,7 @@
 /* server.c: `kofn server` reads the configuration, builds the map, opens or formats the drives, and
  * runs the host. */
+#include "server/cmd/server/server.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -21,7 +23,6 @@
 #include "server/admin/request/local_token.h"
 #include "server/catalog/cluster/file.h"
 #include "server/client/advice.h"
-#include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
 #include "server/console/console.h"
 #include "server/host/host.h"
@@ -32,7 +33,6 @@
 #include "server/minio/drives/system.h"
 #include "server/minio/files/minio_watch.h"
 #include "server/minio/minio.h"
-#include "server/minio/move/move.h"
 #include "server/minio/settings/minio_env.h"
 #include "server/minio/settings/minio_variables.h"
 #include "server/start/start.h"
@@ -441,10 +441,12 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
   source.running = s;
   struct reload *reload = reload_new(s, server_config_again, &source);
   struct server server = {
-      {&minio_volumes, s, map, tls, &server_stop, server_run_private}, &capacity, reload};
+      {&minio_volumes, s, map, tls, &server_stop, server_run_private, move_options_from_env()},
+      &capacity,
+      reload};
   server.stored = &source.stored;
   server.bucket_dirs = source.bucket_dirs;
-  result = trial_dir ? move_check(&server.move) : server_start(&server);
+  result = trial_dir ? minio_check_print(&server.move) : server_start(&server);
   console_free(server.console);
   listen_release_all();
   reload_free(reload);

@@ -12,13 +12,18 @@
 #include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "config/base/invariant.h"
+#include "config/util/clock.h"
+#include "server/json/member.h"
 #include "server/minio/files/move_record.h"
 
 #define FORMAT_FILE MINIO_SYSTEM "/format.json"
 #define DEPTH_MAX 528 /* A key of 1,024 bytes has up to 512 directories. */
 #define BLOCK_BYTES 512
 
-/* ---- a walk whose memory does not grow with the size of a directory ---- */
+/* ---- a walk whose memory does not grow with the size of a directory ----
+ *
+ * fts_read holds all entries of a directory, at about 300 bytes each, and nftw ends at the first
+ * entry that a failing disk cannot read. */
 
 struct tree {
   /* Chooses among the root's own entries. NULL: all. */
@@ -112,8 +117,7 @@ static json_t *format_load(const char *volume) {
 }
 
 static bool format_is(const json_t *format, const char *value) {
-  const char *text = json_string_value(json_object_get(format, "format"));
-  return text && strcmp(text, value) == 0;
+  return strcmp(text_of(format, "format"), value) == 0;
 }
 
 bool minio_files_are_fs_mode(const char *volume) {
@@ -191,14 +195,8 @@ bool minio_has_run_since(const char *volume, json_int_t time_ns) {
          time_ns_of(st.st_mtim) > time_ns;
 }
 
-static json_int_t monotonic_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return time_ns_of(now) / 1000000;
-}
-
 bool minio_files_touched_since(const char *volume, json_int_t time_ns, uint64_t patience_ms) {
-  const json_int_t until_ms = monotonic_ms() + (json_int_t)patience_ms;
+  const uint64_t until_ms = monotonic_ms() + patience_ms;
   struct tree t = {survey_enters, .follows_top_links = true};
   bool touched = stat(volume, &t.st) < 0 || time_ns_of(t.st.st_ctim) >= time_ns;
   tree_push(&t, AT_FDCWD, volume, 0);

@@ -9,25 +9,19 @@
 #include <unistd.h>
 
 #include "config/base/alloc.h"
+#include "config/util/file.h"
+#include "server/json/member.h"
 
 #define LATER_FORM "{s:b, s:b, s:b, s:I, s:O*, s:O*, s:b}"
 #define RECORD_FORM "{s:I, s:I, s:b, s:b, s:s, s:I, s:I, s:I, s:I, s:o, s:o, s:o}"
-#define SCRATCH_FILE "kofn.new"
 #define LOCK_TRIES 50 /* The children of a killed move take a moment to end. */
 #define LOCK_PAUSE_US 100000
 
 int json_file_replace_as(const char *dir, const char *name, const json_t *doc, unsigned mode) {
-  const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (dir_fd < 0) return -errno;
   _cleanup_free_ char *text = alloc_checked(json_dumps(doc, JSON_COMPACT));
-  unlinkat(dir_fd, SCRATCH_FILE, 0);
-  const int fd = openat(dir_fd, SCRATCH_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  const bool done = fd >= 0 && dprintf(fd, "%s\n", text) > 0 && fsync(fd) == 0 &&
-                    renameat(dir_fd, SCRATCH_FILE, dir_fd, name) == 0 && fsync(dir_fd) == 0;
-  const int err = done ? 0 : -errno;
-  if (fd >= 0) close(fd);
-  close(dir_fd);
-  return err;
+  const size_t len = strlen(text);
+  text[len] = '\n';
+  return file_replace(path_in(dir, name).text, slice_of(text, len + 1), mode);
 }
 
 /* The host must be able to read what a command of root has written. */
@@ -75,12 +69,11 @@ static void record_take_if_newer(const char *volume, struct move_record *newest)
   json_incref(r.fingerprints);
   json_incref(r.buckets);
   r.needs_recheck = !json_is_false(json_object_get(doc, "needs_recheck"));
-  r.inherits_consent = json_object_get(doc, "needs_recheck")
-                           ? json_is_true(json_object_get(doc, "inherits_consent"))
-                           : served && concluded && !code[0];
-  r.state_is_lost = json_is_true(json_object_get(doc, "state_is_lost"));
-  r.is_retired = json_is_true(json_object_get(doc, "is_retired"));
-  r.served_ns = json_integer_value(json_object_get(doc, "served_ns"));
+  r.inherits_consent = json_object_get(doc, "needs_recheck") ? flag_of(doc, "inherits_consent")
+                                                             : served && concluded && !code[0];
+  r.state_is_lost = flag_of(doc, "state_is_lost");
+  r.is_retired = flag_of(doc, "is_retired");
+  r.served_ns = number_of(doc, "served_ns");
   if (r.served_ns == 0 && stat(path.text, &st) == 0) r.served_ns = time_ns_of(st.st_mtim);
   r.state = json_incref(json_object_get(doc, "state"));
   r.refusal = json_incref(json_object_get(doc, "refusal"));

@@ -11,6 +11,7 @@
 #include "server/volumes/volumes.h"
 
 #define MOVE_CODE_LEN 14
+#define MOVE_CODE_EARLY_DIGITS 7
 #define MOVE_RECORD_FILE "move.json"
 
 struct move_record {

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "config/base/text.h"
 #include "config/util/state_file.h"
 #include "server/client/answer.h"
 #include "server/minio/mc/run.h"
@@ -134,7 +135,7 @@ static int authorities_open(const struct mc *m) {
   for (size_t i = 0; fd >= 0 && i < found.gl_pathc; i++) {
     _cleanup_free_ char *pem = nullptr;
     if (!mc_is_folder(found.gl_pathv[i]) && mc_read_document(found.gl_pathv[i], &pem))
-      dprintf(fd, "%s\n", pem);
+      dprintf(fd, "%s\n", (const char *)text_skip_bom(slice_str(pem)).data);
   }
   return fd;
 }

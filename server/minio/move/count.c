@@ -15,7 +15,7 @@
 #define SETTLE_WAITS_MAX 50
 
 struct count {
-  struct import_watch watch;
+  struct import_hooks hooks;
   const struct attempt *attempt;
   struct minio_volume *volume;
   struct ledger ledger;
@@ -49,13 +49,15 @@ int volumes_open_reader(const struct dirs *volumes, unsigned flags,
 /* ---- one key ---- */
 
 static void version_name(const struct count *c, const struct minio_key *key,
-                         const struct minio_version *v, const char *finding, const char *why) {
-  json_auto_t *item = json_pack(
-      "{s:s, s:o, s:o, s:s, s:o, s:b}", "kind", "object", "name",
-      catalog_words("%.*s", (int)strcspn(key->path, "/"), key->path), "key",
-      catalog_words("%.*s", (int)key->name.len, (const char *)key->name.data), "version_id", v->id,
-      "why", catalog_words("%s", why), "unverified", strcmp(finding, "note") == 0);
-  findings_add(c->attempt, finding, item);
+                         const struct minio_version *v, enum import_finding_kind kind,
+                         const char *why) {
+  json_auto_t *bucket = catalog_words("%.*s", (int)strcspn(key->path, "/"), key->path);
+  json_auto_t *name = catalog_words("%.*s", (int)key->name.len, (const char *)key->name.data);
+  json_auto_t *words = catalog_words("%s", why);
+  findings_add(c->attempt,
+               &(struct import_finding){kind, "object", json_string_value(bucket),
+                                        json_string_value(words), json_string_value(name), v->id,
+                                        .is_unverified = kind == IMPORT_NOTE});
 }
 
 /* Returns false if a version cannot be read. */
@@ -68,9 +70,10 @@ static bool key_judge(const struct count *c, const struct minio_key *key, bool n
     const char *problem = v->problem ? v->problem : found < v->k ? e.text : nullptr;
     is_readable &= !problem;
     if (names && problem)
-      version_name(c, key, v, v->state == MINIO_UNSUPPORTED ? "unsupported" : "failed", problem);
+      version_name(c, key, v, v->state == MINIO_UNSUPPORTED ? IMPORT_UNSUPPORTED : IMPORT_FAILED,
+                   problem);
     else if (names && found < wanted)
-      version_name(c, key, v, "note",
+      version_name(c, key, v, IMPORT_NOTE,
                    "its bytes cannot be verified: it has no ETag or checksum that can be checked, "
                    "and no spare shard");
   }
@@ -97,10 +100,7 @@ static void key_count(struct count *c, const struct minio_key *key) {
   } else {
     key_judge(c, key, true);
   }
-  char words[64];
-  snprintf(words, sizeof words, "%llu version%s so far", (unsigned long long)c->all.versions,
-           c->all.versions == 1 ? "" : "s");
-  move_progress_show(c->attempt, "counting: ", words);
+  move_count_show(c->attempt, c->all.versions);
 }
 
 /* ---- buckets ---- */
@@ -149,8 +149,8 @@ static int directories_check(const struct count *c, struct config_error *e) {
                     had, given);
 }
 
-static void on_notice(struct import_watch *watch, const char *finding, const json_t *item) {
-  findings_add(container_of(watch, struct count, watch)->attempt, finding, item);
+static void on_notice(struct import_hooks *hooks, const struct import_finding *f) {
+  findings_add(container_of(hooks, struct count, hooks)->attempt, f);
 }
 
 int count_run(struct attempt *a) {
@@ -165,7 +165,7 @@ int count_run(struct attempt *a) {
   if (err == 0) err = directories_check(&c, &e);
   if (err == 0) err = minio_buckets_list(c.volume, buckets, &e);
   json_object_foreach(buckets, bucket, unused) if (err == 0) err = bucket_count(&c, bucket, &e);
-  if (err == 0) import_notices_watch(c.volume, &c.watch);
+  if (err == 0) import_notices_report(c.volume, &c.hooks);
   if (err != 0) move_say(a, LOG_ERROR, "%s", e.text);
   minio_volume_close(c.volume);
   a->shared->counted = c.all;

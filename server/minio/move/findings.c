@@ -1,19 +1,13 @@
 /* findings.c: the list of what a move cannot take over, and the code with which the operator
- * accepts it.
- *
- * A code is a letter, seven digits for MinIO's files and the findings before the copy, and six more
- * if the copy has added any. So a code that stays in a Compose file accepts nothing else later, and
- * YAML does not take it for a number. The letter is k to keep what MinIO has deleted, or d. */
+ * accepts it (decide.h). */
 #include <stdarg.h>
-#include <uv.h>
 
 #include "codec/sum/digest.h"
+#include "config/util/clock.h"
 #include "server/client/answer.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/move/steps.h"
-#include "server/minio/settings/minio_value.h"
 
-#define EARLY_DIGITS 7
 #define FIRST_LINE_MS 1000
 #define LINE_EVERY_MS 10000
 
@@ -32,29 +26,49 @@ void move_say(const struct attempt *a, enum log_level level, const char *format,
   fflush(stdout);
 }
 
-void move_progress_show(const struct attempt *a, const char *lead, const char *words) {
+/* Callers without credentials get `public_words`, so those name no bucket. */
+static void progress_show(const struct attempt *a, const char *public_words, const char *words) {
   struct move_shared *shared = a->shared;
-  const uint64_t now_ms = uv_hrtime() / 1000000;
+  const uint64_t now_ms = monotonic_ms();
   const unsigned next = !shared->progress_at;
-  /* Callers without credentials get this copy, so it ends before the bucket's name. */
-  const char *bucket = strstr(words, ", in ");
-  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "%s%.*s", lead,
-           bucket ? (int)(bucket - words) : MOVE_PROGRESS_BYTES, words);
+  snprintf(shared->progress[next], MOVE_PROGRESS_BYTES, "%.*s", MOVE_PROGRESS_BYTES - 1,
+           public_words);
   shared->progress_at = next;
   if (shared->next_line_ms == 0) shared->next_line_ms = now_ms + FIRST_LINE_MS;
   if (now_ms < shared->next_line_ms) return;
-  move_say(a, LOG_INFO, "%s%s", lead, words);
+  move_say(a, LOG_INFO, "%s", words);
   shared->next_line_ms = now_ms + LINE_EVERY_MS;
+}
+
+void move_count_show(const struct attempt *a, uint64_t versions) {
+  char words[64];
+  snprintf(words, sizeof words, "counting: %llu version%s so far", (unsigned long long)versions,
+           versions == 1 ? "" : "s");
+  progress_show(a, words, words);
+}
+
+void move_progress_show(const struct attempt *a, const char *lead,
+                        const struct import_progress *progress) {
+  struct import_progress unnamed = *progress;
+  struct sentence s = {""};
+  unnamed.bucket = nullptr;
+  sentence_add(&s, "%s", lead);
+  struct sentence public_words = s;
+  import_progress_words(&s, progress);
+  import_progress_words(&public_words, &unnamed);
+  progress_show(a, public_words.text, s.text);
 }
 
 /* ---- the list ---- */
 
-/* The steps word the fault of a version differently, so only `detail` counts. It may be "". */
-static uint64_t item_hash(const json_t *item, const char *detail) {
+/* The steps word the fault of a version differently, so that text does not count. But a deletion
+ * that was offered and then fails is another item. Operators keep the codes that come of this. */
+static uint64_t item_hash(const struct import_finding *item) {
+  const bool is_fault = item->key && item->kind != IMPORT_NOTE && item->kind != IMPORT_EXTRA;
   struct sentence s = {""};
   uint8_t sum[SHA256_LEN];
-  sentence_add(&s, "%s %s/%s %s %s", text_of(item, "kind"), text_of(item, "name"),
-               text_of(item, "key"), text_of(item, "version_id"), detail);
+  sentence_add(&s, "%s %s/%s %s %s", item->noun, item->name, item->key ?: "",
+               item->version_id ?: "", is_fault ? "" : item->why);
   sha256(s.text, strlen(s.text), sum);
   return MAX(load_be64(sum), 1);
 }
@@ -69,24 +83,21 @@ static bool is_new(struct move_findings *f, uint64_t hash) {
   return true;
 }
 
-void findings_add(const struct attempt *a, const char *finding, const json_t *item) {
+void findings_add(const struct attempt *a, const struct import_finding *item) {
   struct move_findings *f = &a->shared->findings;
-  const bool is_note = strcmp(finding, "note") == 0, of_object = json_object_get(item, "key");
-  const bool is_gone = strcmp(finding, copy_finding_name(COPY_EXTRA)) == 0;
-  /* A deletion that was offered and then fails is another item. */
-  const uint64_t hash =
-      item_hash(item, of_object && !is_note && !is_gone ? "" : text_of(item, "why"));
+  const bool is_note = item->kind == IMPORT_NOTE, is_gone = item->kind == IMPORT_EXTRA;
+  const uint64_t hash = item_hash(item);
   if (!is_new(f, hash)) return;
   struct sentence s = {""};
-  sentence_add(&s, "%s: %s %s%s%s%s%s: %s", finding, text_of(item, "kind"), text_of(item, "name"),
-               of_object ? "/" : "", text_of(item, "key"),
-               json_object_get(item, "version_id") ? ", version " : "", text_of(item, "version_id"),
-               text_of(item, "why"));
+  sentence_add(&s, "%s: %s %s", import_finding_name(item->kind), item->noun, item->name);
+  if (item->key) sentence_add(&s, "/%s", item->key);
+  if (item->version_id) sentence_add(&s, ", version %s", item->version_id);
+  sentence_add(&s, ": %s", item->why);
   move_say(a, is_note ? LOG_WARN : LOG_ERROR, "%s", s.text);
-  f->has_unverified |= flag_of(item, "unverified");
+  f->has_unverified |= item->is_unverified;
   if (is_note) return;
   f->has_deletions |= is_gone;
-  f->uncopied += !is_gone && strcmp(finding, "left") != 0;
+  f->uncopied += !is_gone && item->kind != IMPORT_LEFT;
   f->count++;
   f->hash += hash;
   const size_t size = strlen(s.text) + 1;
@@ -109,27 +120,15 @@ void findings_code(const struct attempt *a, char ret_code[MOVE_CODE_LEN + 1]) {
   snprintf(ret_code, MOVE_CODE_LEN + 1, "k%07x%06x",
            (unsigned)((a->fingerprint + f->early_hash) & 0xfffffff),
            (unsigned)(f->hash & 0xffffff));
-  if (f->count == f->early_count) ret_code[f->count ? 1 + EARLY_DIGITS : 0] = 0;
+  if (f->count == f->early_count) ret_code[f->count ? 1 + MOVE_CODE_EARLY_DIGITS : 0] = 0;
   if (a->record.inherits_consent && !f->drops_lock) ret_code[0] = 0;
-}
-
-static const char *given_digits(void) {
-  const char *given = getenv(MOVE_ACCEPT);
-  return given && (given[0] == 'k' || given[0] == 'd') ? given + 1 : "";
-}
-
-bool code_is_given(const char *code) {
-  return strcmp(given_digits(), code + 1) == 0;
-}
-
-bool code_permits_copy(const char *code) {
-  return strncmp(given_digits(), code + 1, EARLY_DIGITS) == 0;
 }
 
 bool findings_permit_copy(const struct attempt *a) {
   char code[MOVE_CODE_LEN + 1];
   findings_code(a, code);
-  return a->shared->findings.early_count == 0 || !code[0] || code_permits_copy(code);
+  return a->shared->findings.early_count == 0 || !code[0] ||
+         code_permits_copy(code, &a->move->options);
 }
 
 /* Files that are missing although MinIO has not run were lost or removed by hand. */
@@ -144,12 +143,6 @@ bool findings_offer_deletion(const struct attempt *a) {
 }
 
 bool findings_order_deletion(const struct attempt *a) {
-  const char *given = getenv(MOVE_ACCEPT);
-  return given && given[0] == 'd' && a->shared->findings.early_count && findings_permit_copy(a) &&
-         findings_offer_deletion(a);
-}
-
-bool move_variable_is_on(const char *name) {
-  bool on;
-  return getenv(name) && minio_parse_bool(getenv(name), &on) == 0 && on;
+  return a->move->options.accept[0] == 'd' && a->shared->findings.early_count &&
+         findings_permit_copy(a) && findings_offer_deletion(a);
 }

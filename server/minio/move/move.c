@@ -10,8 +10,21 @@
 #include "config/util/format.h"
 #include "server/host/supervisor.h"
 #include "server/minio/files/minio_files.h"
+#include "server/minio/move/space.h"
 #include "server/minio/move/state.h"
 #include "server/minio/move/steps.h"
+#include "server/minio/settings/minio_value.h"
+
+static bool variable_is_on(const char *name) {
+  bool on;
+  return getenv(name) && minio_parse_bool(getenv(name), &on) == 0 && on;
+}
+
+struct move_options move_options_from_env(void) {
+  return (struct move_options){getenv(MOVE_ACCEPT) ? getenv(MOVE_ACCEPT) : "",
+                               variable_is_on(MOVE_AGAIN), variable_is_on(MOVE_LATER),
+                               variable_is_on(MOVE_TRUST)};
+}
 
 /* ---- what the volumes hold ---- */
 
@@ -51,7 +64,8 @@ static bool record_store(struct attempt *a) {
 static enum move_original original_state_find(const struct attempt *a, struct path *ret_dir) {
   const struct move *m = a->move;
   if (!any_volume_is(m->volumes, MINIO_FILES_PRESENT)) return ORIGINAL_NONE;
-  return move_state_find_original(m->volumes, &a->record, m->config->server.state_dir, ret_dir);
+  return move_state_find_original(m->volumes, &a->record, m->config->server.state_dir,
+                                  m->options.trusts_record, ret_dir);
 }
 
 /* Nothing was added while the state was missing, so it is still right. The repair is due again, and
@@ -150,25 +164,13 @@ void volumes_survey(struct attempt *a) {
 
 /* ---- the steps ---- */
 
-static bool is_accepted(const struct move_record *r) {
-  return r->concluded && (!r->code[0] || code_is_given(r->code));
-}
-
-/* Returns true if the last attempt covers MinIO's files, as far as that is cheap to see. */
-static bool is_current(const struct attempt *a) {
-  const struct move_record *r = &a->record;
-  if (!is_accepted(r) || move_variable_is_on(MOVE_AGAIN)) return false;
-  return r->served && !r->code[0] ? volumes_match_stamps(a->move->volumes, r) : a->refusal_stands;
-}
-
 /* Nothing tells what clients have deleted, so nothing is copied again. */
 static int attempt_without_state(struct attempt *a) {
-  json_auto_t *item = json_pack(
-      "{s:s, s:s, s:s}", "kind", "source", "name", "drives", "why",
+  const char *why =
       "the record of what was migrated is lost, and another migration could bring back what was "
       "deleted or revoked in kofn. `kofn import --from-drives --plan` lists what MinIO's files "
-      "add");
-  findings_add(a, "left", item);
+      "add";
+  findings_add(a, &(struct import_finding){IMPORT_LEFT, "source", "drives", why});
   findings_close_early(a);
   findings_code(a, a->record.code);
   a->record.concluded = true;
@@ -198,9 +200,9 @@ static int attempt_copy(struct attempt *a, struct child count) {
 }
 
 /* An upgrade must not keep the host from serving, so a recheck that fails only stays due. */
-static void attempt_recheck(struct attempt *a) {
+static void attempt_recheck(struct attempt *a, enum move_recheck when) {
   struct move_record *r = &a->record;
-  if (!move_variable_is_on(MOVE_LATER) || !r->served)
+  if (when == RECHECK_NOW)
     r->needs_recheck = steps_run_with_host(a, (step_fn *[]){recheck_run, nullptr}) != CMD_OK ||
                        attempt_is_stopping(a);
   if (!r->needs_recheck) r->uncopied = a->shared->uncopied_after_repair;
@@ -225,9 +227,9 @@ static int record_serving(struct attempt *a) {
 /* An attempt that has not ended cannot name what is missing, so there is nothing to accept. But
  * MinIO's files must not lock the operator out of data that only kofn has. The move may then be put
  * off, and stays due. */
-static int attempt_failed(struct attempt *a, int status, bool has_source) {
-  const bool may_wait = (a->record.served || !has_source) && !a->host_refused;
-  if (may_wait && move_variable_is_on(MOVE_LATER)) {
+static int attempt_failed(struct attempt *a, int status) {
+  const bool may_wait = (a->record.served || !a->facts.has_source) && !a->host_refused;
+  if (may_wait && a->move->options.later) {
     log_warn("move", "serving although the migration has failed, as " MOVE_LATER
                      " says. Objects of MinIO "
                      "may be missing, and every start that finds its files tries again");
@@ -242,14 +244,16 @@ static int attempt_failed(struct attempt *a, int status, bool has_source) {
   return status;
 }
 
-static int attempt_migrate(struct attempt *a, bool has_source) {
+static int attempt_migrate(struct attempt *a) {
+  const struct move_options *o = &a->move->options;
+  const bool has_source = a->facts.has_source;
   struct move_record *r = &a->record;
   struct child count = {0};
   /* If the copy is certain, its count need not wait for the survey. */
   if (has_source && !r->concluded && !r->state_is_lost) count = child_start(a, "count", count_run);
   volumes_survey(a);
   if (attempt_is_stopping(a)) return child_stop(&count, SIGTERM);
-  if (is_accepted(r) && !move_variable_is_on(MOVE_AGAIN)) return CMD_OK;
+  if (move_is_accepted(r, o) && !o->again) return CMD_OK;
   json_decref(TAKE(r->refusal));
   if (has_source) return attempt_copy(a, count);
   log_error("move", "MinIO's files are gone, and the migration has not finished");
@@ -258,14 +262,17 @@ static int attempt_migrate(struct attempt *a, bool has_source) {
 
 static int attempt_run(struct attempt *a) {
   struct move_record *r = &a->record;
-  const bool has_source = any_volume_is(a->move->volumes, MINIO_FILES_PRESENT);
+  const struct move_options *o = &a->move->options;
+  a->facts.has_source = any_volume_is(a->move->volumes, MINIO_FILES_PRESENT);
   if (!state_load(a)) return CMD_FAILED;
-  if (has_source && r->needs_recheck) attempt_recheck(a);
+  const enum move_recheck recheck = move_recheck_decide(r, o, a->facts);
+  if (recheck != RECHECK_NONE) attempt_recheck(a, recheck);
+  a->facts.matches_stamps = volumes_match_stamps(a->move->volumes, r);
   const int status =
-      attempt_is_stopping(a) || is_current(a) ? CMD_OK : attempt_migrate(a, has_source);
+      attempt_is_stopping(a) || move_is_current(r, o, a->facts) ? CMD_OK : attempt_migrate(a);
   if (attempt_is_stopping(a)) return CMD_OK;
-  if (status != CMD_OK) return attempt_failed(a, status, has_source);
-  if (!is_accepted(r)) {
+  if (status != CMD_OK) return attempt_failed(a, status);
+  if (!move_is_accepted(r, o)) {
     refusal_announce(a);
     record_store(a);
     return CMD_REFUSED;
@@ -304,12 +311,6 @@ static int attempt_run_locked(struct attempt *a) {
   if (attempt_is_stopping(a)) log_info("move", "stopped; the next start resumes from here");
   munmap(a->shared, sizeof *a->shared);
   return status;
-}
-
-static bool is_settled(const struct attempt *a) {
-  const struct move_record *r = &a->record;
-  if (!any_volume_is(a->move->volumes, MINIO_FILES_PRESENT)) return r->served || r->serial == 0;
-  return r->served && !r->code[0] && !r->needs_recheck && is_current(a);
 }
 
 /* Gives the record to a disk that has been replaced, or to all after release 0.4.0. */
@@ -352,18 +353,25 @@ int move_run(struct move *m) {
         "original drives. If 0.4.0 has migrated only once, " MOVE_TRUST
         "=on uses the record "
         "that is left; otherwise that could bring back what was deleted or revoked");
-  const bool state_is_back = a.record.state_is_lost && original == ORIGINAL_FOUND;
-  const bool settled = !state_is_back && is_settled(&a);
+  a.facts =
+      (struct move_facts){.has_source = any_volume_is(m->volumes, MINIO_FILES_PRESENT),
+                          .matches_stamps = volumes_match_stamps(m->volumes, &a.record),
+                          .state_is_back = a.record.state_is_lost && original == ORIGINAL_FOUND};
+  a.facts.refusal_stands = !a.facts.state_is_back && refusal_stands(&a);
+  const enum move_start start = move_start_decide(&a.record, &m->options, a.facts);
+  const bool settled = start == MOVE_SERVE;
   if (settled) state_spread(&a);
-  if (move_variable_is_on(MOVE_AGAIN) && any_volume_is(m->volumes, MINIO_FILES_RETIRED))
+  if (m->options.again && any_volume_is(m->volumes, MINIO_FILES_RETIRED))
     log_warn("move", MOVE_AGAIN
              " has no effect after `kofn minio remove`; `kofn import "
              "--from-drives DIR... --objects-only` fetches the objects that were kept");
-  const bool is_refused = !settled && !state_is_back && refusal_repeat(&a);
+  const bool is_refused =
+      start == MOVE_REPEAT_QUESTION || (start == MOVE_MEASURE_SPACE && !refusal_space_suffices(&a));
+  if (is_refused) refusal_repeat(&a);
   const int status = settled ? CMD_OK : is_refused ? CMD_REFUSED : attempt_run_locked(&a);
   if (status == CMD_OK && !attempt_is_stopping(&a)) {
     INVARIANT(settled ||
-              (a.record.served && (is_accepted(&a.record) || move_variable_is_on(MOVE_LATER))));
+              (a.record.served && (move_is_accepted(&a.record, &m->options) || m->options.later)));
     m->status = status_of(m->volumes, &a.record);
   }
   move_record_free(&a.record);

@@ -12,10 +12,12 @@
 
 #include <sys/types.h>
 
-#include "server/cmd/cmd.h"
+#include "config/cluster_map.h"
+#include "server/client/admin_client.h"
 #include "server/http/http.h"
-#include "server/minio/files/move_record.h"
+#include "server/minio/move/decide.h"
 #include "server/tls/tls.h"
+#include "storage/fiber/fiber.h"
 
 struct move {
   const struct dirs *volumes;
@@ -25,20 +27,34 @@ struct move {
   const int *stop; /* atomic: a signal has come */
   /* Runs a host with `config` until SIGTERM, and sets *ready when it listens. */
   int (*run_private_host)(struct move *m, _Atomic bool *ready);
+  struct move_options options;
 
   pid_t placeholder;
   int channel[2]; /* between the parent and the placeholder */
   json_t *status; /* "minio_files" of the host's status, or NULL; the caller frees it */
 };
 
+struct move_options move_options_from_env(void);
+
 /* Returns CMD_OK if the host may serve or *stop is set, and otherwise the exit status after a line
  * in the log. The process must not have started workers or opened drives yet. */
 _must_check_ int move_run(struct move *m);
-/* server.c: is `kofn server`, or with a directory for the drives of a trial, `kofn minio check`. */
-_must_check_ int server_main(const struct cmd_args *a, const char *trial_dir);
-/* check.c: says what move_run would do, and returns the exit status. The configuration must have
- * its drives and its state outside the volumes. */
-_must_check_ int move_check(struct move *m);
+
+struct move_forecast {
+  enum {
+    FORECAST_NONE, /* The check was stopped, or could not count or start its host. */
+    FORECAST_MIGRATED,
+    FORECAST_REFUSAL,
+    FORECAST_COPY, /* The members below are set. */
+  } kind;
+  uint64_t versions, bytes;
+  uint64_t findings; /* that need a code */
+  bool fits, has_hard_disks;
+  double ssd_downtime_s, hard_disk_downtime_s;
+};
+/* check.c: finds out what move_run would do, and prints the lines that it would log on the way. The
+ * configuration must have its drives and its state outside the volumes. */
+struct move_forecast move_check(struct move *m);
 
 /* placeholder.c: the parent calls these in this order. Without a placeholder, the last three do
  * nothing. */

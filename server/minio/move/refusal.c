@@ -7,6 +7,7 @@
 #include "server/catalog/model.h"
 #include "server/client/answer.h"
 #include "server/minio/files/minio_files.h"
+#include "server/minio/move/space.h"
 #include "server/minio/move/steps.h"
 
 #define LOOK_MS 2000              /* for files that were changed by hand, on all volumes together */
@@ -46,12 +47,12 @@ static json_t *refusal_begin(struct attempt *a) {
   return a->record.refusal;
 }
 
-static void question_log(const struct move_record *r) {
+static void question_log(const struct attempt *a) {
+  const struct move_record *r = &a->record;
   const bool offers_deletion = flag_of(r->refusal, "offers_deletion");
-  const char *given = getenv(MOVE_ACCEPT);
-  if (given && given[0])
+  if (a->move->options.accept[0])
     log_error("move", "the code in " MOVE_ACCEPT " does not match: %s",
-              r->concluded && code_permits_copy(r->code)
+              r->concluded && code_permits_copy(r->code, &a->move->options)
                   ? "it does not cover what the copy has found"
                   : "it is mistyped, or was for other items or another state of MinIO's files");
   log_error("move",
@@ -81,7 +82,7 @@ void refusal_announce(struct attempt *a) {
       refusal_begin(a),
       json_pack("{s:o, s:b, s:b}", "lines", lines, "drops_lock", f->drops_lock, "offers_deletion",
                 !a->record.concluded && findings_offer_deletion(a)));
-  question_log(&a->record);
+  question_log(a);
 }
 
 void refusal_keep_space(struct attempt *a) {
@@ -94,37 +95,32 @@ void refusal_keep_space(struct attempt *a) {
   [[maybe_unused]] const int err = move_record_store(a->move->volumes, &a->record);
 }
 
-static bool refusal_stands(const struct attempt *a) {
+bool refusal_stands(const struct attempt *a) {
   const struct move_record *r = &a->record;
   const struct dirs *volumes = a->move->volumes;
-  size_t present = 0;
-  if (!r->refusal || move_variable_is_on(MOVE_AGAIN) ||
-      number_of(r->refusal, "context") != context_hash(a) || !volumes_match_stamps(volumes, r))
+  if (!r->refusal || !a->facts.has_source || !a->facts.matches_stamps ||
+      number_of(r->refusal, "context") != context_hash(a))
     return false;
-  for (unsigned i = 0; i < volumes->count; i++) {
-    present += minio_files_state(volumes->paths[i]) == MINIO_FILES_PRESENT;
+  for (unsigned i = 0; i < volumes->count; i++)
     if (minio_files_touched_since(volumes->paths[i], number_of(r->refusal, "time_ns"),
                                   LOOK_MS / volumes->count))
       return false;
-  }
-  return present > 0;
+  return true;
 }
 
-bool refusal_repeat(struct attempt *a) {
-  const struct move_record *r = &a->record;
-  const json_t *lines = json_object_get(r->refusal, "lines"), *line;
-  const struct copy_progress to_copy = {.versions = (uint64_t)number_of(r->refusal, "versions"),
-                                        .bytes = (uint64_t)number_of(r->refusal, "bytes")};
+bool refusal_space_suffices(const struct attempt *a) {
+  const json_t *refusal = a->record.refusal;
+  return space_suffices(
+      a, &(struct copy_progress){.versions = (uint64_t)number_of(refusal, "versions"),
+                                 .bytes = (uint64_t)number_of(refusal, "bytes")});
+}
+
+void refusal_repeat(const struct attempt *a) {
+  const json_t *lines = json_object_get(a->record.refusal, "lines"), *line;
   size_t i;
-  a->refusal_stands = refusal_stands(a);
-  if (!a->refusal_stands) return false;
-  if (!lines && (move_variable_is_on(MOVE_LATER) || space_suffices(a, &to_copy))) return false;
-  if (lines && (!r->code[0] || (r->concluded ? code_is_given : code_permits_copy)(r->code)))
-    return false;
   json_array_foreach(lines, i, line) log_error("move", "%s", json_string_value(line));
   log_error("move",
             "this is the result of an earlier start. If you have changed MinIO's files by "
             "hand since, start once with " MOVE_AGAIN "=on");
-  if (lines) question_log(r);
-  return true;
+  if (lines) question_log(a);
 }

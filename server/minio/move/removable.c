@@ -1,10 +1,7 @@
-/* removable.c: decides which of MinIO's keys `kofn minio remove` may remove; see removal.h.
- *
- * A key goes only if each of its versions has been verified: kofn has the same bytes now, or had
- * them according to the ledger, and something other than the reader vouches for those bytes. */
+/* removable.c: finds out which of MinIO's keys a removal may remove; see removal.h. A key goes only
+ * if each of its versions does (decide.h). */
 #include <signal.h>
 
-#include "server/client/answer.h"
 #include "server/minio/drives/content.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/drives/walk.h"
@@ -13,26 +10,26 @@
 /* ---- the comparison ---- */
 
 struct comparison {
-  struct import_watch watch;
+  struct import_hooks hooks;
   struct removal *removal;
   const char *bucket;
   bool has_failed; /* A bucket has not been compared to its end. */
 };
 
-static struct comparison *comparison_of(struct import_watch *watch) {
-  return container_of(watch, struct comparison, watch);
+static struct comparison *comparison_of(struct import_hooks *hooks) {
+  return container_of(hooks, struct comparison, hooks);
 }
 
 static struct slice key_path(const char *bucket, struct slice key, char room[PATH_MAX]) {
   return slice_str(minio_path(room, "%s/%.*s", bucket, (int)key.len, (const char *)key.data));
 }
 
-static void on_bucket_began(struct import_watch *watch, const char *name) {
-  comparison_of(watch)->bucket = name;
+static void on_bucket_began(struct import_hooks *hooks, const char *name) {
+  comparison_of(hooks)->bucket = name;
 }
 
-static void on_equal(struct import_watch *watch, const struct copy_candidate *version) {
-  const struct comparison *c = comparison_of(watch);
+static void on_equal(struct import_hooks *hooks, const struct copy_candidate *version) {
+  const struct comparison *c = comparison_of(hooks);
   struct copy_candidate entry = *version;
   char path[PATH_MAX];
   entry.key = key_path(c->bucket, version->key, path);
@@ -40,8 +37,8 @@ static void on_equal(struct import_watch *watch, const struct copy_candidate *ve
 }
 
 /* The ledger decides about a version that kofn lacks, or whose tags differ. */
-static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
-  struct comparison *c = comparison_of(watch);
+static bool on_screen(struct import_hooks *hooks, struct copy_finding *f) {
+  struct comparison *c = comparison_of(hooks);
   char path[PATH_MAX];
   if (f->kind != COPY_FAILED && f->kind != COPY_UNSUPPORTED && !f->bytes_differ) return false;
   const struct copy_candidate entry = removal_entry(key_path(c->bucket, f->key, path));
@@ -50,24 +47,25 @@ static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
   return true;
 }
 
-static void on_object_finding(struct import_watch *watch, const char *finding, const json_t *item) {
-  if (strcmp(finding, "note") != 0 && strcmp(finding, "left") != 0)
-    import_item_print(finding, item);
+static void on_object_finding(struct import_hooks *hooks, const struct import_finding *f) {
+  if (f->kind != IMPORT_NOTE && f->kind != IMPORT_LEFT)
+    comparison_of(hooks)->removal->options->differs(f);
 }
 
-static void on_setting_finding(struct import_watch *watch, const char *finding,
-                               const json_t *item) {
-  if (strcmp(finding, "note") == 0) return;
-  comparison_of(watch)->removal->has_unmigrated_settings = true;
-  import_item_print(finding, item);
+static void on_setting_finding(struct import_hooks *hooks, const struct import_finding *f) {
+  struct removal *r = comparison_of(hooks)->removal;
+  if (f->kind == IMPORT_NOTE) return;
+  r->tally.has_unmigrated_settings = true;
+  r->options->differs(f);
 }
 
-static int comparison_run(struct comparison *c, struct cmd_args args) {
+static int comparison_run(struct comparison *c, struct import_options options) {
   const struct removal *r = c->removal;
-  args.address = r->args->address;
-  args.endpoint = r->args->endpoint;
-  args.cacert = r->args->cacert;
-  const int status = volumes_import(&r->volumes, args, &c->watch);
+  struct import_result result;
+  options.address = r->options->address;
+  options.endpoint = r->options->endpoint;
+  options.ca_file = r->options->cacert;
+  const int status = volumes_import(&r->volumes, options, &c->hooks, &result);
   signal(SIGINT, SIG_DFL);
   signal(SIGTERM, SIG_DFL);
   return c->has_failed ? CMD_FAILED : status;
@@ -76,23 +74,25 @@ static int comparison_run(struct comparison *c, struct cmd_args args) {
 static int objects_compare(struct removal *r) {
   const struct copy_progress whole = {.versions = (uint64_t)r->record.versions,
                                       .bytes = (uint64_t)r->record.bytes};
-  struct comparison c = {
-      {on_object_finding, .whole = &whole, .volume_flags = r->resumes ? MINIO_PARTLY_REMOVED : 0,
-       .bucket_began = on_bucket_began, .arrived = on_equal, .screen = on_screen},
-      r};
+  struct comparison c = {{on_object_finding, .bucket_began = on_bucket_began, .arrived = on_equal,
+                          .screen = on_screen},
+                         r};
   return comparison_run(
-      &c, (struct cmd_args){.verify_bytes = "--verify=bytes", .objects_only = "--objects-only"});
+      &c, (struct import_options){.verify_bytes = true,
+                                  .objects_only = true,
+                                  .whole = &whole,
+                                  .volume_flags = r->resumes ? MINIO_PARTLY_REMOVED : 0});
 }
 
 /* The base tells what was never migrated from what an operator has changed in kofn since. */
 static void settings_compare(struct removal *r) {
   const struct copy_candidate entry = removal_entry(SLICE_LIT(MINIO_SYSTEM));
-  struct comparison c = {
-      {on_setting_finding, .volume_flags = MINIO_RETIRED, .scope = IMPORT_PLAN_SETTINGS}, r};
+  const struct import_options options = {
+      .verify = true, .scope = IMPORT_PLAN_SETTINGS, .volume_flags = MINIO_RETIRED};
+  struct comparison c = {{on_setting_finding}, r};
   if (ledger_is_marked(&r->removable, LEDGER_REMOVABLE, &entry)) return;
-  r->has_unmigrated_settings |=
-      comparison_run(&c, (struct cmd_args){.verify = "--verify"}) != CMD_OK;
-  if (!r->has_unmigrated_settings) ledger_mark(&r->removable, LEDGER_REMOVABLE, &entry);
+  if (comparison_run(&c, options) != CMD_OK) r->tally.has_unmigrated_settings = true;
+  if (!r->tally.has_unmigrated_settings) ledger_mark(&r->removable, LEDGER_REMOVABLE, &entry);
 }
 
 /* ---- the keys ---- */
@@ -107,25 +107,36 @@ static bool parity_agrees(struct minio_volume *volume, const struct minio_key *k
   return !content.unproven;
 }
 
-/* Returns why a version must stay, or NULL. */
+/* Returns why a version must stay, or NULL. `facts` has those of the key. */
 static const char *version_objection(struct removal *r, struct ledger *migrated,
-                                     const struct minio_key *key, const struct minio_version *v) {
+                                     const struct minio_key *key, const struct minio_version *v,
+                                     struct version_facts facts) {
   const struct copy_candidate version = move_candidate(key, v);
   struct copy_candidate compared = version;
   compared.key = slice_str(key->path);
-  if (v->problem) return v->problem;
-  if (v->marker) return nullptr;
-  const bool needs_parity = !minio_version_proves_itself(v);
-  if (!ledger_has(&r->this_run, &compared)) {
-    if (!ledger_has(migrated, &version))
-      return migrated->err == -ENOENT ? "kofn lacks it, and the record of the migration is lost"
-                                      : "it was never migrated";
-    if (ledger_is_marked(migrated, LEDGER_DOUBTED, &version) ||
-        (r->record.needs_recheck && v->misnumbered && needs_parity))
+  facts.is_unreadable = v->problem;
+  facts.is_marker = v->marker;
+  facts.is_equal = ledger_has(&r->this_run, &compared);
+  facts.was_migrated = !facts.is_equal && ledger_has(migrated, &version);
+  facts.ledger_is_lost = migrated->err == -ENOENT;
+  facts.is_doubted = facts.was_migrated && ledger_is_marked(migrated, LEDGER_DOUBTED, &version);
+  facts.awaits_recheck = r->record.needs_recheck && v->misnumbered;
+  facts.proves_itself = minio_version_proves_itself(v);
+  switch (removal_version_decide(facts)) {
+    case VERSION_GOES:
+      break;
+    case VERSION_GOES_IF_PARITY_AGREES:
+      if (parity_agrees(r->reader, key, v)) break;
+      return "neither an ETag, a checksum nor MinIO's parity confirms its bytes";
+    case VERSION_UNREADABLE:
+      return v->problem;
+    case VERSION_NEVER_MIGRATED:
+      return "it was never migrated";
+    case VERSION_NOT_RECORDED:
+      return "kofn lacks it, and the record of the migration is lost";
+    case VERSION_MISREAD:
       return "release 0.4.0 may have migrated wrong bytes, and kofn no longer has them to compare";
   }
-  if (needs_parity && !parity_agrees(r->reader, key, v))
-    return "neither an ETag, a checksum nor MinIO's parity confirms its bytes";
   return nullptr;
 }
 
@@ -139,36 +150,29 @@ static bool path_is_marked(struct ledger *set, enum ledger_mark mark, const char
   return ledger_is_marked(set, mark, &entry);
 }
 
-static void key_print(const char *verdict, const struct minio_key *key, const char *id,
-                      const char *why) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s: object %s%s%s: %s", verdict, key->path, id ? ", version " : "",
-               id ? id : "", why);
-  puts(s.text);
-}
-
 /* Names the versions with a lock that was left out. Returns true if the key stays for them. */
 static bool locks_pin(struct removal *r, const struct minio_key *key) {
   bool found = false;
   for (const struct minio_version *v = key->versions; v < key->versions + key->count; v++) {
     if (!v->missed_locks) continue;
-    key_print(r->args->force ? "forced" : "kept", key, v->id,
-              "some drives have a stricter lock, which kofn may lack");
+    r->options->found(&(struct removal_finding){
+        r->options->force ? REMOVAL_FORCED_KEY : REMOVAL_KEPT_KEY,
+        "some drives have a stricter lock, which kofn may lack", key->path, v->id});
     found = true;
   }
-  if (!found || r->args->force) return false;
+  if (!found || r->options->force) return false;
   path_mark(&r->this_run, LEDGER_KEPT, key->dir);
-  r->has_unmigrated_settings = true;
+  r->tally.has_unmigrated_settings = true;
   return true;
 }
 
 static void key_keep(struct removal *r, const struct minio_key *key, const char *id,
                      const char *why) {
-  key_print("kept", key, id, why);
+  r->options->found(&(struct removal_finding){REMOVAL_KEPT_KEY, why, key->path, id});
   path_mark(&r->this_run, LEDGER_KEPT, key->dir);
-  r->kept_keys++;
+  r->tally.kept_keys++;
   for (size_t i = 0; i < key->count; i++)
-    r->keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
+    r->tally.keeps_misread |= key->versions[i].misnumbered && key->versions[i].k > 1;
 }
 
 static void key_release(struct removal *r, const struct minio_key *key) {
@@ -190,13 +194,13 @@ static void parents_release(struct removal *r, const struct minio_key *key) {
               minio_path(path, "%.*s/", (int)(slash - key->dir), key->dir));
 }
 
-/* In FS mode no file is ever half removed, and any program may put a new file under an old name. */
 static void key_judge(struct removal *r, struct ledger *migrated, const struct minio_key *key) {
-  const bool is_file = r->reader->fs_mode && key->dir[strlen(key->dir) - 1] != '/';
-  const bool was_released = !is_file && path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir);
+  const struct version_facts facts = {
+      .was_released = path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir),
+      .is_fs_file = r->reader->fs_mode && key->dir[strlen(key->dir) - 1] != '/'};
   if (r->reader->fs_mode) parents_release(r, key);
-  for (size_t i = 0; !was_released && i < key->count; i++) {
-    const char *objection = version_objection(r, migrated, key, &key->versions[i]);
+  for (size_t i = 0; i < key->count; i++) {
+    const char *objection = version_objection(r, migrated, key, &key->versions[i], facts);
     if (!objection) continue;
     key_keep(r, key, key->versions[i].id, objection);
     return;
@@ -205,8 +209,8 @@ static void key_judge(struct removal *r, struct ledger *migrated, const struct m
     key_keep(r, key, nullptr, "kofn's copy cannot be read or differs; see above");
     return;
   }
-  r->removable_keys++;
-  if (!was_released && locks_pin(r, key)) return;
+  r->tally.removable_keys++;
+  if (!facts.was_released && locks_pin(r, key)) return;
   if (!key->in_doubt) key_release(r, key); /* Otherwise it counts as a leftover. */
 }
 

@@ -6,11 +6,12 @@
 #ifndef KOFN_SERVER_MINIO_MOVE_REMOVAL_H
 #define KOFN_SERVER_MINIO_MOVE_REMOVAL_H
 
+#include "server/minio/move/remove.h"
 #include "server/minio/move/state.h"
 #include "server/minio/move/steps.h"
 
 struct removal {
-  const struct cmd_args *args;
+  const struct removal_options *options;
   struct dirs volumes;
   struct move_record record;
   bool resumes; /* An earlier run has retired a volume. */
@@ -23,12 +24,10 @@ struct removal {
       removable; /* the directory of a key, and with a slash each of its data directories */
   struct ledger this_run; /* what the comparison has found, and the keys that stay */
   json_t *judged;         /* the set of the buckets of which every key has been seen */
-  uint64_t removable_keys, kept_keys;
-  bool has_unmigrated_settings; /* or users, or locks of verified versions */
-  bool keeps_misread;           /* A kept key has a version that release 0.4.0 may have misread. */
+  struct removal_tally tally;
 };
 
-/* Compares, fills the sets, and prints what stays. Returns an exit status, after a message. */
+/* Compares, fills the sets, and reports what stays. Returns an exit status, after a message. */
 _must_check_ int removal_judge(struct removal *r);
 
 static inline struct copy_candidate removal_entry(struct slice path) {

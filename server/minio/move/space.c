@@ -1,4 +1,6 @@
-/* space.c: estimates whether MinIO's data fits a second time, for each file system. */
+/* space.c: see space.h. */
+#include "server/minio/move/space.h"
+
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -6,7 +8,6 @@
 #include "config/config.h"
 #include "config/util/format.h"
 #include "server/minio/files/minio_files.h"
-#include "server/minio/move/steps.h"
 #include "storage/cluster/file_system.h"
 
 #define DRIVE_BYTES (88 << 20) /* what an index and its log allocate ahead */
@@ -15,11 +16,6 @@
 #define CHECKSUM_SHARE 0.01
 #define RESERVE_BYTES_MIN (1 << 30)
 
-struct drive_space {
-  uint32_t device;
-  double size, free, needed; /* The size is 0 for a drive that has failed. */
-};
-
 /* Returns what one chunk of every version takes. */
 static double slot_bytes(const struct map_pool *pool, double versions, double bytes) {
   const double data = bytes / pool->profile.k;
@@ -27,61 +23,60 @@ static double slot_bytes(const struct map_pool *pool, double versions, double by
          MIN(data, versions * PADDING_BYTES_MAX);
 }
 
-static void drives_measure(const struct attempt *a, const struct copy_progress *to_copy,
-                           struct drive_space *drives) {
-  const struct config_host *self = config_self(a->move->config);
-  const struct map_pool *pool = &a->move->map->pools[a->move->map->pool_default];
+void space_estimate(const struct map_pool *pool, uint64_t reserve_bytes,
+                    const struct copy_progress *to_copy, struct drive_space *drives,
+                    unsigned count) {
   const double slot = slot_bytes(pool, (double)to_copy->versions, (double)to_copy->bytes);
   double total = 0;
-  for (unsigned i = 0; i < self->drive_count; i++) {
-    struct statvfs fs;
-    const char *path = a->only_checks ? a->move->volumes->paths[i] : self->drives[i].path;
-    if (statvfs(path, &fs) < 0) continue;
-    drives[i] = (struct drive_space){file_system_disks(path).space,
-                                     (double)fs.f_blocks * (double)fs.f_frsize,
-                                     (double)fs.f_bavail * (double)fs.f_frsize};
-    total += drives[i].size;
+  for (unsigned i = 0; i < count; i++) total += drives[i].size;
+  for (const struct drive_space *d = drives; d < drives + count; d++) {
+    if (d->size <= 0) continue;
+    const double share = count > pool->n ? MIN(1, pool->n * d->size / total) : 1;
+    struct drive_space *first = drives;
+    while (first->size <= 0 || first->device != d->device) first++;
+    first->needed += MAX(0, DRIVE_BYTES + share * slot - d->taken);
+    first->reserve = reserve_bytes == UINT64_MAX ? MAX(first->size / 100, RESERVE_BYTES_MIN)
+                                                 : (double)reserve_bytes;
+    if (first->needed > 0) first->missing = MAX(0, first->needed + first->reserve - first->free);
   }
-  for (unsigned i = 0; total > 0 && i < self->drive_count; i++) {
-    const double share = self->drive_count > pool->n ? MIN(1, pool->n * drives[i].size / total) : 1;
-    /* Once clients have written, a drive's size no longer tells how much has been copied. */
-    const double there =
-        a->record.served ? DRIVE_BYTES : (double)tree_disk_bytes(self->drives[i].path);
-    drives[i].needed = MAX(0, DRIVE_BYTES + share * slot - there);
-  }
+}
+
+static struct drive_space drive_measure(const struct attempt *a, unsigned i) {
+  const char *drive = config_self(a->move->config)->drives[i].path;
+  const char *path = a->only_checks ? a->move->volumes->paths[i] : drive;
+  struct statvfs fs;
+  if (statvfs(path, &fs) < 0) return (struct drive_space){};
+  /* Once clients have written, a drive's size no longer tells how much has been copied. */
+  return (struct drive_space){file_system_disks(path).space,
+                              (double)fs.f_blocks * (double)fs.f_frsize,
+                              (double)fs.f_bavail * (double)fs.f_frsize,
+                              a->record.served ? DRIVE_BYTES : (double)tree_disk_bytes(drive)};
 }
 
 bool space_suffices(const struct attempt *a, const struct copy_progress *to_copy) {
   const struct config *s = a->move->config;
+  const struct cluster_map *map = a->move->map;
   const unsigned count = config_self(s)->drive_count;
   _cleanup_free_ struct drive_space *drives = xcalloc(count, sizeof *drives);
   bool fits = true;
-  drives_measure(a, to_copy, drives);
+  for (unsigned i = 0; i < count; i++) drives[i] = drive_measure(a, i);
+  space_estimate(&map->pools[map->pool_default], s->drive.reserve_bytes, to_copy, drives, count);
   for (unsigned i = 0; i < count; i++) {
-    struct drive_space *d = &drives[i];
-    for (unsigned other = i + 1; other < count; other++) {
-      if (drives[other].device != d->device) continue;
-      d->needed += drives[other].needed;
-      drives[other].needed = 0;
-    }
-    const double reserve = s->drive.reserve_bytes == UINT64_MAX
-                               ? MAX(d->size / 100, RESERVE_BYTES_MIN)
-                               : (double)s->drive.reserve_bytes;
-    const double missing = d->needed + reserve - d->free;
-    if (d->size <= 0 || d->needed <= 0) continue;
-    if (missing <= 0 && a->only_checks)
+    const struct drive_space *d = &drives[i];
+    if (d->needed <= 0) continue;
+    if (d->missing <= 0 && a->only_checks)
       move_say(a, LOG_INFO,
                "space: the copy needs about %s on the file system of %s, which has %s free",
                bytes_words((long long)d->needed).text, a->move->volumes->paths[i],
                bytes_words((long long)d->free).text);
-    if (missing <= 0) continue;
+    if (d->missing <= 0) continue;
     move_say(a, LOG_ERROR,
              "MinIO's data does not fit twice: the file system of %s lacks %s. It has %s free, "
              "the copy needs about %s, and drive.reserve_bytes keeps %s. Enlarge it, or start "
              "kofn on a new volume and run `kofn import --from-drives`",
-             a->move->volumes->paths[i], bytes_words((long long)missing).text,
+             a->move->volumes->paths[i], bytes_words((long long)d->missing).text,
              bytes_words((long long)d->free).text, bytes_words((long long)d->needed).text,
-             bytes_words((long long)reserve).text);
+             bytes_words((long long)d->reserve).text);
     fits = false;
   }
   return fits;

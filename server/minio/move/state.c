@@ -6,8 +6,9 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/hex.h"
+#include "config/base/text.h"
+#include "config/util/file.h"
 #include "server/minio/files/minio_files.h"
-#include "server/minio/move/steps.h"
 
 #define WORK "kofn" /* the import's folder in a state directory */
 #define COPIES VOLUME_BESIDE_MINIO "/move"
@@ -67,22 +68,17 @@ static int file_copy(const char *from, const char *hash, const char *dir, const 
   if (mkdir(dir, 0700) < 0 && errno != EEXIST) return -errno;
   _cleanup_(minio_drive_closep) int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return -errno;
-  _cleanup_(minio_drive_closep) int fd =
-      openat(dir_fd, SCRATCH_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  int err = fd < 0 ? -errno : file_pass(from, fd, actual);
+  const int fd = openat(dir_fd, SCRATCH_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  if (fd < 0) return -errno;
+  int err = file_pass(from, fd, actual);
   if (err == 0 && strcmp(actual, hash) != 0) err = ERR_CORRUPT;
-  if (err == 0 &&
-      (fsync(fd) < 0 || renameat(dir_fd, SCRATCH_FILE, dir_fd, name) < 0 || fsync(dir_fd) < 0))
-    err = -errno;
-  if (err < 0) unlinkat(dir_fd, SCRATCH_FILE, 0);
+  if (err == 0) return file_commit(dir_fd, SCRATCH_FILE, fd, SLICE_LIT(""), name);
+  close(fd);
+  unlinkat(dir_fd, SCRATCH_FILE, 0);
   return err;
 }
 
 /* ---- the working files ---- */
-
-static bool ends_with(const char *text, const char *end) {
-  return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
-}
 
 /* Finds import-ID-BUCKET-CREATED.copied. Release 0.4.0 may have left several, and the last
  * counts. */
@@ -174,7 +170,7 @@ static json_int_t file_written_ns(const char *volume, const char *name) {
  * original disks, MinIO formatted all before kofn formatted any, and the state came last. */
 static bool may_be_incomplete(const struct dirs *volumes, json_int_t written_ns) {
   json_int_t last_minio_ns = 0, first_kofn_ns = INT64_MAX;
-  if (volumes->count == 1 || move_variable_is_on(MOVE_TRUST)) return false;
+  if (volumes->count == 1) return false;
   for (unsigned i = 0; i < volumes->count; i++) {
     const char *volume = volumes->paths[i];
     const json_int_t kofn_ns =
@@ -187,7 +183,8 @@ static bool may_be_incomplete(const struct dirs *volumes, json_int_t written_ns)
 }
 
 enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
-                                            const char *state_dir, struct path *ret_dir) {
+                                            const char *state_dir, bool trusts_record,
+                                            struct path *ret_dir) {
   unsigned found = 0;
   if (!r->served || r->serial == 0 || r->state || r->is_retired) return ORIGINAL_NONE;
   for (unsigned i = 0; i < volumes->count; i++) {
@@ -199,8 +196,9 @@ enum move_original move_state_find_original(const struct dirs *volumes, const st
     *ret_dir = path_in(state_dir, ".");
   else if (found == 0)
     return ORIGINAL_NONE;
-  return may_be_incomplete(volumes, state_written_ns(ret_dir->text)) ? ORIGINAL_DOUBTED
-                                                                     : ORIGINAL_FOUND;
+  return !trusts_record && may_be_incomplete(volumes, state_written_ns(ret_dir->text))
+             ? ORIGINAL_DOUBTED
+             : ORIGINAL_FOUND;
 }
 
 /* The base goes last, so an interrupted copy does not count as a state. */

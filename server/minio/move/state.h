@@ -33,7 +33,8 @@ _must_check_ int move_state_restore(const struct dirs *volumes, const struct mov
  * while that volume is offline. If the record has no copies yet, this looks for the files on every
  * volume and in `state_dir`, which may be NULL. */
 enum move_original move_state_find_original(const struct dirs *volumes, const struct move_record *r,
-                                            const char *state_dir, struct path *ret_dir);
+                                            const char *state_dir, bool trusts_record,
+                                            struct path *ret_dir);
 /* Copies the files from another state directory, unless `state_dir` has its own. */
 _must_check_ int move_state_adopt(const char *from_dir, const char *state_dir);
 /* Copies the files to every volume, and then stores the record. One volume must succeed. */

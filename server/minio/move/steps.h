@@ -3,13 +3,9 @@
 #define KOFN_SERVER_MINIO_MOVE_STEPS_H
 
 #include "config/base/log.h"
-#include "server/cmd/import/import.h"
+#include "server/import/import.h"
 #include "server/minio/move/move.h"
 
-#define MOVE_ACCEPT "KOFN_MOVE_ACCEPT"
-#define MOVE_AGAIN "KOFN_MOVE_AGAIN"
-#define MOVE_LATER "KOFN_MOVE_LATER"
-#define MOVE_TRUST "KOFN_MOVE_TRUST_RECORD"
 #define MOVE_PROGRESS_BYTES 256
 #define MOVE_NAMED_MAX 100000 /* Beyond this, a later step may name a finding a second time. */
 #define MOVE_LIST_BYTES (128u << 10)
@@ -47,9 +43,9 @@ struct attempt {
   uint64_t fingerprint;                   /* of all volumes together */
   char s3_address[32], admin_address[32]; /* of the private host */
   bool host_refused;                      /* It did not start, so the real one would not either. */
-  bool refusal_stands;                    /* Nothing has changed since the record's refusal. */
-  bool only_checks;                       /* It is `kofn minio check`. */
-  int host_output;                        /* The private host of a check writes to this file. */
+  struct move_facts facts;
+  bool only_checks; /* It is `kofn minio check`. */
+  int host_output;  /* The private host of a check writes to this file. */
 };
 
 static inline bool attempt_is_stopping(const struct attempt *a) {
@@ -88,9 +84,12 @@ int steps_run_with_host(struct attempt *a, step_fn *const steps[]);
 /* findings.c: writes a line to the log, or to the output of `kofn minio check`. */
 void move_say(const struct attempt *a, enum log_level level, const char *format, ...)
     _printf_(3, 4);
-void move_progress_show(const struct attempt *a, const char *lead, const char *words);
+/* Both publish the progress for the placeholder, and say it from time to time. */
+void move_count_show(const struct attempt *a, uint64_t versions);
+void move_progress_show(const struct attempt *a, const char *lead,
+                        const struct import_progress *progress);
 /* Names a finding or a note of an import, unless an earlier step has. */
-void findings_add(const struct attempt *a, const char *finding, const json_t *item);
+void findings_add(const struct attempt *a, const struct import_finding *item);
 /* Marks the end of what is known before the copy. */
 void findings_close_early(const struct attempt *a);
 /* Gives the confirmation code, or "" if nothing needs one. */
@@ -99,16 +98,17 @@ bool findings_permit_copy(const struct attempt *a);
 /* Returns whether kofn may follow MinIO's deletions, and whether the operator has chosen that. */
 bool findings_offer_deletion(const struct attempt *a);
 bool findings_order_deletion(const struct attempt *a);
-bool code_is_given(const char *code);
-bool code_permits_copy(const char *code);
-bool move_variable_is_on(const char *name);
 
 /* refusal.c: asks for the record's code, and puts the question into the record. */
 void refusal_announce(struct attempt *a);
 /* Stores that the data does not fit. */
 void refusal_keep_space(struct attempt *a);
-/* Sets a->refusal_stands. Returns true if it has logged the refusal again. */
-bool refusal_repeat(struct attempt *a);
+/* Returns whether the record has a refusal, and nothing has changed since. */
+bool refusal_stands(const struct attempt *a);
+/* Measures again for the counts that refusal_keep_space has stored. */
+bool refusal_space_suffices(const struct attempt *a);
+/* Logs the record's refusal again. */
+void refusal_repeat(const struct attempt *a);
 
 /* count.c: opens the volumes with MinIO's variables. It fails if a key is missing. */
 _must_check_ int volumes_open_reader(const struct dirs *volumes, unsigned flags,
@@ -116,14 +116,12 @@ _must_check_ int volumes_open_reader(const struct dirs *volumes, unsigned flags,
 /* Returns whether a bucket has versions that were never migrated, or cannot be read. */
 bool count_finds_news(const struct attempt *a, const char *bucket);
 
-/* transfer.c: runs an import with the options `args` from the volumes that have MinIO's files. */
-int volumes_import(const struct dirs *volumes, struct cmd_args args, struct import_watch *watch);
+/* transfer.c: runs an import from the volumes, which it puts into the options. */
+int volumes_import(const struct dirs *volumes, struct import_options options,
+                   struct import_hooks *hooks, struct import_result *ret_result);
 /* Prepares a child for imports, whose output goes to the log from then on. */
 void transfer_child_prepare(const struct attempt *a);
 /* Returns whether MinIO has not run on any volume since the record's stamps were taken. */
 bool volumes_match_stamps(const struct dirs *volumes, const struct move_record *r);
-
-/* space.c: returns whether so much fits, and says how much is missing if not. */
-bool space_suffices(const struct attempt *a, const struct copy_progress *to_copy);
 
 #endif

@@ -9,8 +9,10 @@
 #include "server/minio/move/steps.h"
 
 struct transfer {
-  struct import_watch watch;
+  struct import_hooks hooks;
   struct attempt *attempt;
+  enum import_scope scope;
+  struct import_result result;
   json_t *ended;        /* the set of the buckets that the import has dealt with */
   const char *bucket;   /* that is being walked */
   struct ledger ledger; /* of that bucket */
@@ -19,12 +21,12 @@ struct transfer {
 };
 
 /* A volume without MinIO's files is one of its missing drives. */
-int volumes_import(const struct dirs *volumes, struct cmd_args args, struct import_watch *watch) {
-  args.command = "import";
-  args.from_drives = "--from-drives";
-  args.words = (char **)volumes->paths;
-  args.word_count = volumes->count;
-  return import_watched(&args, watch);
+int volumes_import(const struct dirs *volumes, struct import_options options,
+                   struct import_hooks *hooks, struct import_result *ret_result) {
+  options.in_place = true;
+  options.drives = volumes->paths;
+  options.drive_count = volumes->count;
+  return import_perform(&options, hooks, ret_result);
 }
 
 bool volumes_match_stamps(const struct dirs *volumes, const struct move_record *r) {
@@ -53,21 +55,22 @@ static FILE *stream_open(enum log_level *level) {
   return f;
 }
 
-static struct transfer *transfer_of(struct import_watch *watch) {
-  return container_of(watch, struct transfer, watch);
+static struct transfer *transfer_of(struct import_hooks *hooks) {
+  return container_of(hooks, struct transfer, hooks);
 }
 
-static void on_finding(struct import_watch *watch, const char *finding, const json_t *item) {
-  findings_add(transfer_of(watch)->attempt, finding, item);
+static void on_finding(struct import_hooks *hooks, const struct import_finding *f) {
+  findings_add(transfer_of(hooks)->attempt, f);
 }
 
-static void on_progress(struct import_watch *watch, const char *words) {
-  move_progress_show(transfer_of(watch)->attempt,
-                     watch->scope ? "looking for changes: " : "copying: ", words);
+static void on_progress(struct import_hooks *hooks, const struct import_progress *progress) {
+  const struct transfer *t = transfer_of(hooks);
+  move_progress_show(t->attempt,
+                     t->scope == IMPORT_ALL ? "copying: " : "looking for changes: ", progress);
 }
 
-static void on_bucket_ended(struct import_watch *watch, const char *name) {
-  json_object_set_new(transfer_of(watch)->ended, name, json_true());
+static void on_bucket_ended(struct import_hooks *hooks, const char *name) {
+  json_object_set_new(transfer_of(hooks)->ended, name, json_true());
 }
 
 static bool key_was_rejected(struct transfer *t, struct slice key) {
@@ -76,8 +79,8 @@ static bool key_was_rejected(struct transfer *t, struct slice key) {
 
 /* What clients have done to a version after its migration is no conflict. A real conflict stays
  * one, or MinIO's side would arrive once clients have deleted theirs. */
-static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
-  struct transfer *t = transfer_of(watch);
+static bool on_screen(struct import_hooks *hooks, struct copy_finding *f) {
+  struct transfer *t = transfer_of(hooks);
   if (f->kind != COPY_CONFLICT && f->kind != COPY_MISSING) return true;
   if (key_was_rejected(t, f->key)) {
     f->words = "both sides have written it, and kofn has kept its own side before";
@@ -88,7 +91,7 @@ static bool on_screen(struct import_watch *watch, struct copy_finding *f) {
     f->kind = COPY_NOTE;
     return f->has_copy;
   }
-  if (f->kind == COPY_CONFLICT && watch->scope == IMPORT_ALL)
+  if (f->kind == COPY_CONFLICT && t->scope == IMPORT_ALL)
     ledger_mark(&t->ledger, LEDGER_REJECTED, &(struct copy_candidate){f->key});
   return true;
 }
@@ -100,8 +103,8 @@ static void transfer_ledger_close(struct transfer *t) {
   ledger_close(&t->ledger);
 }
 
-static void on_bucket_began(struct import_watch *watch, const char *name) {
-  struct transfer *t = transfer_of(watch);
+static void on_bucket_began(struct import_hooks *hooks, const char *name) {
+  struct transfer *t = transfer_of(hooks);
   transfer_ledger_close(t);
   t->bucket = name;
   move_ledger_open(t->attempt->move->config->server.state_dir, name, &t->ledger);
@@ -109,17 +112,17 @@ static void on_bucket_began(struct import_watch *watch, const char *name) {
 }
 
 static void doubt_note(const struct transfer *t, const struct copy_candidate *v) {
-  json_auto_t *item = json_pack(
-      "{s:s, s:s, s:o, s:o, s:s, s:b}", "kind", "object", "name", t->bucket, "key",
-      catalog_words("%.*s", (int)v->key.len, (const char *)v->key.data), "version_id",
-      catalog_words("%.*s", (int)v->version_id.len, (const char *)v->version_id.data), "why",
-      "release 0.4.0 may have migrated wrong bytes, and they are not repaired", "unverified", true);
-  findings_add(t->attempt, "note", item);
+  json_auto_t *key = catalog_words("%.*s", (int)v->key.len, (const char *)v->key.data);
+  json_auto_t *id = catalog_words("%.*s", (int)v->version_id.len, (const char *)v->version_id.data);
+  const char *why = "release 0.4.0 may have migrated wrong bytes, and they are not repaired";
+  findings_add(t->attempt, &(struct import_finding){IMPORT_NOTE, "object", t->bucket, why,
+                                                    json_string_value(key), json_string_value(id),
+                                                    .is_unverified = true});
 }
 
 /* In FS mode a version has the time of its file, of which tar keeps only the seconds. */
-static void on_arrived(struct import_watch *watch, const struct copy_candidate *version) {
-  struct transfer *t = transfer_of(watch);
+static void on_arrived(struct import_hooks *hooks, const struct copy_candidate *version) {
+  struct transfer *t = transfer_of(hooks);
   struct copy_candidate restored = *version;
   restored.time_ms -= restored.time_ms % 1000;
   ledger_add(&t->ledger, version);
@@ -128,8 +131,8 @@ static void on_arrived(struct import_watch *watch, const struct copy_candidate *
 }
 
 /* A ledger that fails must not let a deleted version through. The attempt then fails too. */
-static bool on_had_arrived(struct import_watch *watch, const struct copy_candidate *version) {
-  struct transfer *t = transfer_of(watch);
+static bool on_had_arrived(struct import_hooks *hooks, const struct copy_candidate *version) {
+  struct transfer *t = transfer_of(hooks);
   if (!t->attempt->record.served) return false;
   return ledger_has(&t->ledger, version) || key_was_rejected(t, version->key) || t->ledger.err < 0;
 }
@@ -157,21 +160,29 @@ void transfer_child_prepare(const struct attempt *a) {
 
 /* Fills in `t`, of which the caller frees `ended`. */
 static int transfer_import(struct attempt *a, enum import_scope scope, struct transfer *t) {
-  struct cmd_args args = {.address = a->admin_address};
-  *t = (struct transfer){{on_finding, on_progress, on_bucket_ended, &a->shared->counted,
-                          a->only_checks ? MINIO_MAY_RUN : 0, .scope = scope, on_bucket_began,
-                          on_arrived, on_had_arrived, on_screen},
-                         a,
-                         json_object(),
+  /* Until kofn has served, it has nothing of its own, and becomes an exact copy. */
+  const struct import_options options = {
+      .address = a->admin_address,
+      .force = !a->record.served,
+      .deletes = !a->record.served || (scope == IMPORT_ALL && findings_order_deletion(a)),
+      .scope = scope,
+      .whole = &a->shared->counted,
+      .volume_flags = a->only_checks ? MINIO_MAY_RUN : 0,
+      .has_served = a->record.served};
+  *t = (struct transfer){{.finding = on_finding,
+                          .progress = on_progress,
+                          .bucket_began = on_bucket_began,
+                          .bucket_ended = on_bucket_ended,
+                          .arrived = on_arrived,
+                          .had_arrived = on_had_arrived,
+                          .screen = on_screen},
+                         .attempt = a,
+                         .scope = scope,
+                         .ended = json_object(),
                          .ledger.fd = -1,
                          .fs_mode = minio_files_are_fs_mode(a->move->volumes->paths[0])};
-  t->watch.has_served = a->record.served;
-  /* Until kofn has served, it has nothing of its own, and becomes an exact copy. */
-  if (!a->record.served) args.force = "--force";
-  if (!a->record.served || (scope == IMPORT_ALL && findings_order_deletion(a)))
-    args.deletes = "--delete";
   transfer_child_prepare(a);
-  const int status = volumes_import(a->move->volumes, args, &t->watch);
+  const int status = volumes_import(a->move->volumes, options, &t->hooks, &t->result);
   transfer_ledger_close(t);
   if (status != CMD_OK || t->ledger_err == 0) return status;
   log_error("move", "cannot keep the record of the migrated versions: %s",
@@ -186,11 +197,12 @@ static void buckets_check(const struct transfer *t) {
   json_t *unused;
   json_object_foreach(a->buckets_on_disk, name, unused) {
     if (json_object_get(t->ended, name) || !count_finds_news(a, name)) continue;
-    json_auto_t *item = json_pack("{s:s, s:s, s:s}", "kind", "bucket", "name", name, "why",
-                                  json_object_get(a->record.buckets, name)
-                                      ? "it was deleted in kofn, and MinIO has new objects in it"
-                                      : "its directory has objects that are not copied");
-    findings_add(a, "unsupported", item);
+    const char *why = json_object_get(a->record.buckets, name)
+                          ? "it was deleted in kofn, and MinIO has new objects in it"
+                          : "its directory has objects that are not copied";
+    json_auto_t *bucket = catalog_words("%s", name);
+    findings_add(
+        a, &(struct import_finding){IMPORT_UNSUPPORTED, "bucket", json_string_value(bucket), why});
   }
 }
 
@@ -200,7 +212,7 @@ int transfer_plan(struct attempt *a) {
       transfer_import(a, a->record.served ? IMPORT_PLAN_ALL : IMPORT_PLAN_SETTINGS, &t);
   if (status == CMD_OK) buckets_check(&t);
   json_decref(t.ended);
-  a->shared->findings.has_deletions |= t.watch.has_undeleted;
+  a->shared->findings.has_deletions |= t.result.has_undeleted;
   findings_close_early(a);
   return status;
 }

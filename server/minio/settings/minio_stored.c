@@ -14,6 +14,7 @@
 #include "config/trim.h"
 #include "config/url.h"
 #include "server/identity/secret.h"
+#include "server/json/member.h"
 #include "server/minio/files/move_record.h"
 #include "server/minio/settings/minio_value.h"
 
@@ -40,10 +41,6 @@ static const struct setting {
     {MINIO_STORED_ROOT_USER, nullptr, SECTION_USERS, "access_key"},
     {MINIO_STORED_ROOT_PASSWORD, "minioadmin", SECTION_USERS, "secret_key"},
 };
-
-static const char *text_in(const json_t *variables, const char *name) {
-  return json_string_value(json_object_get(variables, name));
-}
 
 static bool is_given(const char *name) {
   char of_file[2 * MINIO_NAME_BYTES];
@@ -79,7 +76,8 @@ static json_t *settings_choose(json_t *found, struct start_notes *notes) {
         start_note(notes, "MinIO's stored %s has no effect, because it %s", name, fault);
     }
   }
-  if (!text_in(chosen, MINIO_STORED_ROOT_PASSWORD)) json_object_del(chosen, MINIO_STORED_ROOT_USER);
+  if (!text_or_null(chosen, MINIO_STORED_ROOT_PASSWORD))
+    json_object_del(chosen, MINIO_STORED_ROOT_USER);
   return chosen;
 }
 
@@ -110,7 +108,7 @@ static int parity_parse(const char *text, unsigned drives) {
 }
 
 static int parity_stored(const struct minio_stored *stored, unsigned drives) {
-  return is_given(PARITY) ? -1 : parity_parse(text_in(stored->variables, PARITY), drives);
+  return is_given(PARITY) ? -1 : parity_parse(text_or_null(stored->variables, PARITY), drives);
 }
 
 /* Up to five drives, MinIO's default is also kofn's. */
@@ -159,7 +157,7 @@ static void variables_open(json_t *variables, struct start_notes *notes) {
   const char *name;
   json_t *value;
   json_object_foreach(variables, name, value) {
-    const char *sealed = text_in(value, "sealed");
+    const char *sealed = text_or_null(value, "sealed");
     if (!sealed) continue;
     _cleanup_free_ char *plain = xcalloc(strlen(sealed) + 1, 1);
     if (secret_open(&keys, name, sealed, plain, strlen(sealed)) == 0)
@@ -272,10 +270,10 @@ json_t *minio_stored_variables(const struct minio_stored *stored) {
 
 /* The order is MinIO's. */
 static const char *region_of(const json_t *variables) {
-  const char *of_site = text_in(variables, "MINIO_SITE_REGION");
+  const char *of_site = text_or_null(variables, "MINIO_SITE_REGION");
   if (is_given("MINIO_REGION") || is_given("MINIO_SITE_REGION")) return nullptr;
   if (of_site || is_given("MINIO_REGION_NAME")) return of_site;
-  return text_in(variables, "MINIO_REGION_NAME");
+  return text_or_null(variables, "MINIO_REGION_NAME");
 }
 
 static int pool_put(struct raw *raw, const char *field, int number) {
@@ -286,7 +284,7 @@ static int pool_put(struct raw *raw, const char *field, int number) {
 
 int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
   const json_t *variables = minio_stored_variables(stored);
-  const char *region = region_of(variables), *origins = text_in(variables, CORS);
+  const char *region = region_of(variables), *origins = text_or_null(variables, CORS);
   struct raw_item *server = &raw->singles[SECTION_SERVER];
   int err = region ? raw_put(server, SECTION_SERVER, "region", region, nullptr) : 0;
   if (err == 0 && origins && !is_given(CORS))
@@ -301,8 +299,8 @@ int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
 int minio_stored_finish(const struct minio_stored *stored, struct config *s,
                         struct start_notes *notes, struct config_error *ret_error) {
   const json_t *variables = minio_stored_variables(stored);
-  const char *user = text_in(variables, MINIO_STORED_ROOT_USER);
-  const char *password = text_in(variables, MINIO_STORED_ROOT_PASSWORD);
+  const char *user = text_or_null(variables, MINIO_STORED_ROOT_USER);
+  const char *password = text_or_null(variables, MINIO_STORED_ROOT_PASSWORD);
   const unsigned parity = (unsigned)MAX(parity_stored(stored, config_self(s)->drive_count), 0);
   if (parity > s->pools[0].m && !stored->has_served)
     return start_refuse(ret_error,

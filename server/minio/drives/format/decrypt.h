@@ -6,6 +6,7 @@
 #ifndef KOFN_SERVER_MINIO_DRIVES_FORMAT_DECRYPT_H
 #define KOFN_SERVER_MINIO_DRIVES_FORMAT_DECRYPT_H
 
+#include "server/json/member.h"
 #include "server/minio/drives/format/record.h"
 
 #define MINIO_KEY_LEN 32
@@ -40,7 +41,7 @@ _must_check_ int minio_config_parse(const struct minio_secrets *secrets, const c
 json_t *minio_base64_json(struct slice text);
 
 static inline struct slice minio_json_text(const json_t *doc, const char *name) {
-  return slice_str(json_string_value(json_object_get(doc, name)));
+  return slice_str(text_or_null(doc, name));
 }
 
 #endif

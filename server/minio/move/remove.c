@@ -1,24 +1,28 @@
-/* remove.c: `kofn minio remove` frees the space of MinIO's files after a move.
- *
- *   the files are those that were moved -> judge every key (removal.h) -> the host is healthy
- *     -> retire every volume -> remove the files -> tell the host
- *
- * No file is removed before all volumes are retired, and MinIO cannot run after that. A run that
- * finds a retired volume compares again all that is still readable, because kofn may have lost data
- * since the interrupted run. */
-#include "config/util/format.h"
+/* remove.c: see remove.h. */
+#include "server/minio/move/remove.h"
+
+#include <stdarg.h>
+
+#include "server/admin/health/headline.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/minio/move/removal.h"
 
-#define HELP "run `kofn help minio` for usage"
-#define refuse(...) \
-  (advice_print(HELP, "kofn minio: nothing is removed: " __VA_ARGS__), CMD_REFUSED)
 #define HEAL_POLLS_MAX 75
 #define REMOVABLE_FILE "removable"
 #define THIS_RUN_FILE "this-run"
 
 /* ---- the checks ---- */
+
+static _printf_(2, 3) int refuse(const struct removal *r, const char *format, ...) {
+  char why[LOG_LINE_BYTES_MAX];
+  va_list args;
+  va_start(args, format);
+  vsnprintf(why, sizeof why, format, args);
+  va_end(args);
+  r->options->found(&(struct removal_finding){REMOVAL_REFUSED, why});
+  return CMD_REFUSED;
+}
 
 static int files_check(struct removal *r) {
   json_object_clear(r->record.stamps);
@@ -27,11 +31,12 @@ static int files_check(struct removal *r) {
     const enum minio_files_state state = minio_files_state(volume);
     if (state == MINIO_FILES_NONE) continue;
     if (access(path_in(volume, MINIO_SYSTEM).text, W_OK) < 0)
-      return refuse("cannot write to %s/" MINIO_SYSTEM ": %s", volume, err_words(-errno));
+      return refuse(r, "cannot write to %s/" MINIO_SYSTEM ": %s", volume, err_words(-errno));
     hash_set_add(r->record.stamps, minio_files_stamp(volume));
     const struct minio_survey survey = minio_files_survey(volume, r->on_disk);
     if (state == MINIO_FILES_PRESENT && !hash_set_has(r->record.fingerprints, survey.fingerprint))
       return refuse(
+          r,
           "MinIO's files in %s have changed since the migration. Stop MinIO, and start `kofn "
           "server` once with KOFN_MOVE_AGAIN=on to migrate the changes",
           volume);
@@ -42,12 +47,13 @@ static int files_check(struct removal *r) {
 /* While all drives are up, any write can leave one of them behind for a moment. */
 static int health_check(const struct removal *r) {
   for (unsigned polls = 0;; polls++) {
-    json_auto_t *status = cmd_ask_ok(r->args->address, "GET", "/admin/v1/status");
+    json_auto_t *status = cmd_ask_ok(r->options->address, "GET", "/admin/v1/status");
     if (!status) return CMD_FAILED;
     const char *verdict = text_of(json_object_get(status, "summary"), "storage_verdict");
     if (strcmp(verdict, "healthy") == 0) return CMD_OK;
-    if (strcmp(verdict, "degraded") != 0 || drive_down(status) || polls == HEAL_POLLS_MAX)
-      return refuse("the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
+    if (strcmp(verdict, "degraded") != 0 || status_has_drive_down(status) ||
+        polls == HEAL_POLLS_MAX)
+      return refuse(r, "the state of kofn is \"%s\"; " ADVICE_STATUS, verdict);
     usleep(ANSWER_POLL_US);
   }
 }
@@ -61,7 +67,7 @@ static int sets_open(struct removal *r) {
       r->dir = path_in(r->volumes.paths[i], VOLUME_BESIDE_MINIO "/removal");
       err = (pass ? mkdir(r->dir.text, 0700) : access(r->dir.text, W_OK)) < 0 ? -errno : 0;
     }
-  if (err < 0) return refuse("cannot create %s: %s", r->dir.text, err_words(err));
+  if (err < 0) return refuse(r, "cannot create %s: %s", r->dir.text, err_words(err));
   /* Until a volume is retired, MinIO may have run since the last decision. */
   if (!r->resumes) unlink(path_in(r->dir.text, REMOVABLE_FILE).text);
   unlink(path_in(r->dir.text, THIS_RUN_FILE).text);
@@ -72,7 +78,7 @@ static int sets_open(struct removal *r) {
   err = move_state_restore(&r->volumes, &r->record, r->dir.text);
   if (err == -ENOENT) move_state_discard(r->dir.text);
   if (err == 0 || err == -ENOENT) return CMD_OK;
-  return refuse("cannot read the record of the migration: %s", err_words(err));
+  return refuse(r, "cannot read the record of the migration: %s", err_words(err));
 }
 
 static int sets_error(const struct removal *r) {
@@ -96,34 +102,31 @@ static int removal_check(struct removal *r) {
     r->resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
   if (!r->record.served || !r->record.concluded || r->record.code[0])
     return refuse(
+        r,
         "kofn could not migrate MinIO's files to the end. A `kofn server` without KOFN_MOVE_LATER "
         "says why, and tries again");
   struct path original;
   if (r->record.state_is_lost &&
-      move_state_find_original(&r->volumes, &r->record, nullptr, &original) == ORIGINAL_FOUND)
-    return refuse(
-        "the record of the migration is back in %s. First restart `kofn server`, which "
-        "adds what release 0.4.0 has left out",
-        original.text);
+      move_state_find_original(&r->volumes, &r->record, nullptr, r->options->trusts_record,
+                               &original) == ORIGINAL_FOUND)
+    return refuse(r,
+                  "the record of the migration is back in %s. First restart `kofn server`, which "
+                  "adds what release 0.4.0 has left out",
+                  original.text);
   int status = health_check(r);
   if (status == CMD_OK) status = files_check(r);
   if (status != CMD_OK) return status;
   if (volumes_open_reader(&r->volumes, MINIO_RETIRED, &r->reader, &e) != 0)
-    return refuse("%s", e.text);
+    return refuse(r, "%s", e.text);
   if (sets_open(r) != CMD_OK) return CMD_REFUSED;
-  if (removal_judge(r) != CMD_OK) return refuse("not everything could be compared; see above");
+  if (removal_judge(r) != CMD_OK) return refuse(r, "not everything could be compared; see above");
   const int err = sets_error(r) < 0 ? sets_error(r) : file_system_sync(r->dir.text);
-  if (err < 0) return refuse("cannot write to %s: %s", r->dir.text, err_words(err));
-  /* A start does not repair from a retired volume. */
-  if (!r->resumes && r->record.needs_recheck && r->keeps_misread)
-    return refuse(
-        "release 0.4.0 may have misread objects above. First restart `kofn server` with this "
-        "release and without KOFN_MOVE_LATER, which repairs them");
-  if (!r->resumes && r->kept_keys && !r->removable_keys)
-    return refuse("every object has to stay; see above");
+  if (err < 0) return refuse(r, "cannot write to %s: %s", r->dir.text, err_words(err));
+  const char *objection = r->resumes ? nullptr : removal_objection(&r->record, &r->tally);
+  if (objection) return refuse(r, "%s", objection);
   status = health_check(r); /* The reads may have found damage. */
   if (status == CMD_OK && !volumes_match_stamps(&r->volumes, &r->record))
-    return refuse("MinIO is running on these volumes");
+    return refuse(r, "MinIO is running on these volumes");
   return status == CMD_OK ? files_check(r) : status; /* The comparison may have taken hours. */
 }
 
@@ -133,8 +136,7 @@ struct sweep {
   struct minio_removal files;
   struct removal *removal;
   bool fs_mode;
-  uint64_t leftovers, unjudged; /* directories that stay, besides those of the kept keys */
-  struct path named;            /* the last of them */
+  struct path named; /* the last directory that stays */
 };
 
 static struct slice parent_of(struct slice path) {
@@ -148,16 +150,16 @@ static bool set_has(struct ledger *set, enum ledger_mark mark, struct slice path
 }
 
 static void leftover_name(struct sweep *s, const char *volume, struct slice dir, bool is_judged) {
-  struct sentence line = {""};
+  struct removal *r = s->removal;
   struct path path;
   minio_path(path.text, "%s/%.*s", volume, (int)dir.len, (const char *)dir.data);
   if (strcmp(path.text, s->named.text) == 0) return;
   s->named = path;
-  ++*(is_judged ? &s->leftovers : &s->unjudged);
-  sentence_add(&line, "kept: %s: %s", path.text,
-               is_judged ? "it has leftovers that MinIO would not serve"
-                         : "it has just changed, or is in no bucket that could be read completely");
-  puts(line.text);
+  ++*(is_judged ? &r->tally.leftovers : &r->tally.unjudged);
+  const char *why = is_judged
+                        ? "it has leftovers that MinIO would not serve"
+                        : "it has just changed, or is in no bucket that could be read completely";
+  r->options->found(&(struct removal_finding){REMOVAL_KEPT_DIR, why, path.text});
 }
 
 /* A part lies in a data directory of its key, and the other files in the key's own directory. */
@@ -167,17 +169,18 @@ static bool file_goes(struct minio_removal *files, const char *volume, const cha
   struct removal *r = s->removal;
   const bool is_part = !s->fs_mode && strncmp(strrchr(path, '/'), "/part.", strlen("/part.")) == 0;
   const struct slice dir = s->fs_mode ? slice_str(path) : parent_of(slice_str(path));
-  if (set_has(&r->this_run, LEDGER_KEPT, dir) ||
-      (is_part && set_has(&r->this_run, LEDGER_KEPT, parent_of(dir))) || sets_error(r) < 0)
-    return false;
-  const bool is_late = changed_ns >= r->began_ns;
-  if (!is_late && set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part)))
-    return true;
-  const bool is_judged =
-      !is_late && !s->fs_mode && json_object_getn(r->judged, path, strcspn(path, "/"));
-  if (is_judged && r->args->force) return sets_error(r) == 0;
-  leftover_name(s, volume, dir, is_judged);
-  return false;
+  const enum file_verdict verdict = removal_file_decide((struct file_facts){
+      .is_kept = set_has(&r->this_run, LEDGER_KEPT, dir) ||
+                 (is_part && set_has(&r->this_run, LEDGER_KEPT, parent_of(dir))),
+      .is_released = set_has(&r->removable, LEDGER_REMOVABLE, slice_of(path, dir.len + is_part)),
+      .is_late = changed_ns >= r->began_ns,
+      .bucket_is_judged = json_object_getn(r->judged, path, strcspn(path, "/")),
+      .fs_mode = s->fs_mode,
+      .force = r->options->force});
+  if (sets_error(r) < 0) return false;
+  if (verdict == FILE_LEFTOVER || verdict == FILE_UNJUDGED)
+    leftover_name(s, volume, dir, verdict == FILE_LEFTOVER);
+  return verdict == FILE_GOES;
 }
 
 /* In FS mode an empty directory inside a bucket is an object. */
@@ -191,14 +194,12 @@ static bool dir_goes(struct minio_removal *files, const char *path) {
          !set_has(&r->this_run, LEDGER_KEPT, key) && sets_error(r) == 0;
 }
 
-static int removal_failed(const char *volume, int err) {
-  fflush(stdout);
-  advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` resumes from here", volume,
-               err_words(err));
+static int sweep_failed(const struct removal *r, const char *path, int err) {
+  r->options->found(&(struct removal_finding){REMOVAL_FAILED, err_words(err), path});
   return CMD_FAILED;
 }
 
-/* The objects that stay can be read only with the settings, so those go last. */
+/* The settings go last, when it is known whether an object stays. */
 static int volumes_sweep(struct removal *r, struct sweep *s, bool *ret_keeps) {
   char *const *paths = r->volumes.paths;
   r->record.is_retired = true;
@@ -206,49 +207,26 @@ static int volumes_sweep(struct removal *r, struct sweep *s, bool *ret_keeps) {
   for (unsigned i = 0; i < r->volumes.count; i++) {
     if (err == 0 && minio_files_state(paths[i]) == MINIO_FILES_PRESENT)
       err = minio_files_retire(paths[i]);
-    if (err < 0) return removal_failed(paths[i], err);
+    if (err < 0) return sweep_failed(r, paths[i], err);
   }
   for (unsigned i = 0; i < r->volumes.count; i++) {
     if (minio_files_state(paths[i]) == MINIO_FILES_NONE) continue;
     s->fs_mode = minio_files_are_fs_mode(paths[i]);
     err = minio_files_remove_objects(paths[i], &s->files);
-    if (sets_error(r) < 0) return removal_failed(r->dir.text, sets_error(r));
-    if (err < 0) status = removal_failed(s->files.failed.text, err);
+    if (sets_error(r) < 0) return sweep_failed(r, r->dir.text, sets_error(r));
+    if (err < 0) status = sweep_failed(r, s->files.failed.text, err);
   }
   if (status != CMD_OK) return status;
-  *ret_keeps = r->kept_keys || s->leftovers || s->unjudged ||
-               (r->has_unmigrated_settings && !r->args->force);
+  *ret_keeps = removal_keeps_settings(&r->tally, r->options->force);
   for (unsigned i = 0; i < r->volumes.count; i++) {
     if (minio_files_state(paths[i]) != MINIO_FILES_NONE)
       err = minio_files_remove_system(paths[i], *ret_keeps);
-    if (err < 0) return removal_failed(paths[i], err);
+    if (err < 0) return sweep_failed(r, paths[i], err);
   }
   return CMD_OK;
 }
 
-static void result_print(const struct removal *r, const struct sweep *s, json_int_t before) {
-  const json_int_t left = r->record.minio_disk_bytes;
-  if (left == 0)
-    printf("MinIO's files are removed; they took %s.\n", bytes_words(before).text);
-  else
-    printf(
-        "MinIO's files of the verified objects are removed, which frees %s. The items above stay "
-        "with MinIO's settings, and take %s.\n",
-        bytes_words(MAX(before - left, 0)).text, bytes_words(left).text);
-  if (s->leftovers || (left && r->has_unmigrated_settings && !r->args->force))
-    puts(
-        "Once kofn has all that you need of the leftovers, locks, users and settings listed above, "
-        "run `kofn minio remove --force`.");
-  if (r->kept_keys || s->unjudged)
-    puts(
-        "MinIO's files may have the only copy of the objects that are kept. If you need none, "
-        "delete their directories on every drive, and run this command again.");
-  if (s->files.foreign)
-    printf("Links and files that are not MinIO's stay in its buckets' directories: %llu.\n",
-           (unsigned long long)s->files.foreign);
-}
-
-static int removal_run(struct removal *r, bool *ret_ended) {
+static int files_remove(struct removal *r, struct removal_result *ret) {
   const json_int_t before = r->record.minio_disk_bytes;
   struct sweep s = {{r->on_disk, file_goes, dir_goes}, r};
   char route[80];
@@ -261,28 +239,27 @@ static int removal_run(struct removal *r, bool *ret_ended) {
     r->record.minio_disk_bytes +=
         (json_int_t)MAX(minio_files_survey(r->volumes.paths[i], r->on_disk).disk_bytes, 1);
   const int err = move_record_store(&r->volumes, &r->record);
-  if (err < 0) return removal_failed(r->volumes.paths[0], err);
-  *ret_ended = !keeps;
-  result_print(r, &s, before);
+  if (err < 0) return sweep_failed(r, r->volumes.paths[0], err);
+  *ret = (struct removal_result){REMOVAL_SWEPT, r->tally, before, r->record.minio_disk_bytes,
+                                 s.files.foreign};
   snprintf(route, sizeof route, "/admin/v1/minio-files/removed?bytes=%lld",
            r->record.minio_disk_bytes);
-  if (!keeps) *strchr(route, '?') = 0; /* The host may still run release 0.4.0. */
-  json_auto_t *answer = cmd_ask_ok(r->args->address, "POST", route);
+  json_auto_t *answer = cmd_ask_ok(r->options->address, "POST", route);
   return answer && !keeps ? CMD_OK : CMD_FAILED;
 }
 
-int cmd_minio_remove(const struct cmd_args *a) {
-  json_auto_t *host = cmd_ask_ok(a->address, "GET", "/admin/v1/status"), *on_disk = json_object(),
-              *judged = json_object();
+int removal_run(const struct removal_options *options, struct removal_result *ret) {
+  *ret = (struct removal_result){REMOVAL_UNFINISHED};
+  json_auto_t *host = cmd_ask_ok(options->address, "GET", "/admin/v1/status"),
+              *on_disk = json_object(), *judged = json_object();
   if (!host) return CMD_FAILED;
   const json_t *files = json_object_get(host, "minio_files"), *path;
   if (!json_is_object(files)) {
-    puts("This host has no record of any MinIO files.");
+    ret->end = REMOVAL_NO_FILES;
     return CMD_OK;
   }
-  struct removal r = {a, .on_disk = on_disk, .removable.fd = -1, .this_run.fd = -1,
+  struct removal r = {options, .on_disk = on_disk, .removable.fd = -1, .this_run.fd = -1,
                       .judged = judged};
-  bool ended = false;
   size_t i;
   json_array_foreach(json_object_get(files, "volumes"), i, path) {
     if (i < CONFIG_DRIVES_MAX)
@@ -293,12 +270,14 @@ int cmd_minio_remove(const struct cmd_args *a) {
   move_record_load(&r.volumes, &r.record);
   int status;
   if (lock == -EWOULDBLOCK)
-    status = refuse("another kofn is migrating or removing MinIO's files");
+    status = refuse(&r, "another kofn is migrating or removing MinIO's files");
   else if (lock < 0 || r.record.serial == 0 || r.record.id != number_of(files, "move_id"))
-    status = refuse("run this on the host's machine or in its container, as its user or as root");
+    status =
+        refuse(&r, "run this on the host's machine or in its container, as its user or as root");
   else
     status = removal_check(&r);
-  if (status == CMD_OK) status = removal_run(&r, &ended);
+  if (status == CMD_OK) status = files_remove(&r, ret);
+  const bool ended = ret->end == REMOVAL_SWEPT && ret->bytes_left == 0;
   sets_close(&r, r.record.is_retired && !ended);
   minio_volume_close(r.reader);
   if (lock >= 0) close(lock);
