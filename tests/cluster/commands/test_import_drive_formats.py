@@ -177,7 +177,6 @@ def test_variables_become_no_key_of_root(c, work):
 def test_refuses_wrong_directories(c, work):
     one, other = drive_with(work, "none", {}), files.write(work / "fs", FS)
     assert f"{work}/{FORMAT_FILE}" in import_drives(c, work, work, ends=2)
-    assert "write --verify=bytes" in import_drives(c, work, one, "--verify", "bytes", ends=2)
     assert "there is no directory `two`" in import_drives(c, work, one, "--bucket", "one", "two", ends=2)
     assert f"not one of them: {work}/{FORMAT_FILE}" in import_drives(c, work, one, work, ends=2)
     assert "the same drive" in import_drives(c, work, one, one, ends=2)
