@@ -14,6 +14,7 @@
 #include "config/config.h"
 #include "config/trim.h"
 #include "config/url.h"
+#include "config/util/percent.h"
 #include "server/admin/request/local_token.h"
 #include "server/client/advice.h"
 #include "server/copy/remote/sign.h"
@@ -211,6 +212,16 @@ static int request_repeat(const struct url *t, struct fetch_request request,
   if (may_sign && !options.host) fprintf(stderr, ", and add `--host http://%s`", t->address);
   fputc('\n', stderr);
   return status;
+}
+
+bool cmd_path_append(char *path, size_t cap, const char *text) {
+  const size_t at = strlen(path);
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = cap - at};
+  put_url(&w, slice_str(text), true); /* People read these paths in the audit. */
+  put_u8(&w, 0);
+  if (w.failed) return false;
+  memcpy(path + at, w.data, w.len);
+  return true;
 }
 
 void cmd_set_timeout(uint64_t timeout_ms) {

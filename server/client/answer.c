@@ -11,12 +11,6 @@
 #include "config/util/file.h"
 #include "server/client/advice.h"
 
-bool route_is_unknown(const json_t *answer) {
-  const char *code = text_of(answer, "code"); /* Hosts up to 0.3.0 send only the words. */
-  return code[0] ? strcmp(code, "NoSuchRoute") == 0
-                 : strcmp(text_of(answer, "error"), "no such page") == 0;
-}
-
 int cmd_file_write(const char *path, const char *text) {
   struct stat is;
   if (lstat(path, &is) < 0 || S_ISREG(is.st_mode)) return file_replace(path, slice_str(text), 0600);

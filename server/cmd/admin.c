@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
-#include "config/util/percent.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
@@ -220,16 +219,6 @@ int cmd_ready_uninstall(const struct cmd_args *a) {
     printf("cannot tell whether %s exists: %s\n", name, gai_strerror(result));
   }
   return result == EAI_NONAME ? CMD_OK : CMD_FAILED;
-}
-
-bool cmd_path_append(char *path, size_t cap, const char *text) {
-  const size_t at = strlen(path);
-  _cleanup_(byte_writer_free) struct byte_writer w = {.max = cap - at};
-  put_url(&w, slice_str(text), true); /* People read these paths in the audit. */
-  put_u8(&w, 0);
-  if (w.failed) return false;
-  memcpy(path + at, w.data, w.len);
-  return true;
 }
 
 static void where_print(const json_t *doc) {

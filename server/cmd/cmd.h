@@ -7,6 +7,7 @@
 
 #include "config/cluster_map.h"
 #include "server/client/admin_client.h"
+#include "server/client/sentence.h"
 
 struct cmd_args {
   const char *command, *verb;
@@ -63,5 +64,32 @@ cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 /* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
  * this CPU has the XOR kernel. It fills `err` as config_load does. */
 _must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);
+
+/* Returns the name of one of the status' drives that is not up, or NULL. */
+const char *drive_down(const json_t *status);
+bool repair_is_paused(const json_t *status);
+/* Appends the limit of `kofn heal bandwidth`, if there is one. */
+void add_limit(struct sentence *s, const json_t *status);
+/* These append how much is left to repair or to move, and for how long. */
+void add_heal(struct sentence *s, const json_t *status);
+void add_moves(struct sentence *s, const json_t *moves);
+/* Prints the "risk" and "steps" of the summary or of a drive's "advice". */
+void print_advice(const json_t *advice);
+/* Names all buckets that have no copy, or prints nothing. */
+void print_uncopied(const json_t *names);
+/* Describes the last recovery point of a backup. */
+void sentence_add_point(struct sentence *s, const json_t *point, bool is_cached);
+/* Prints what `kofn status --verbose` adds to the verdict. */
+void print_status_detail(const json_t *status);
+/* Returns whether two of the status' hosts were last seen with the same release. */
+bool same_release(const json_t *a, const json_t *b);
+/* Prints the status' "heal" as one line without its end. */
+void print_heal(const json_t *status);
+/* Prints the status' "moves", or nothing if there is nothing to say. */
+void print_moves(const json_t *moves);
+/* Prints the status' "undecided", or nothing if it names no key. */
+void print_undecided(const json_t *undecided);
+/* Shows the progress until the cluster is whole, and returns the exit status. */
+int heal_watch(const char *address, uint64_t timeout_ms);
 
 #endif
