@@ -20,13 +20,13 @@ _must_check_ int cluster_map_merge(const struct cluster_map *current, const stru
                                    struct cluster_map **ret_map, struct config_error *ret_error);
 /* Returns a copy of the map of `s` that borrows its strings, or NULL. A pool without a
  * `write_quorum` has the W of `first` in it. If that is NULL it has the usual one, which releases
- * before LEVEL_HOLDERS gave to every pool. */
+ * before 0.3.0 gave to every pool. */
 struct cluster_map *cluster_map_as_founded(const struct cluster_map *file, const struct config *s,
                                            const struct cluster_map *first);
 /* Returns true if every number of `earlier` means the same in `later`. */
 bool cluster_map_follows(const struct cluster_map *later, const struct cluster_map *earlier);
 
-/* Returns true if only releases of LEVEL_HOLDERS can decode the pool. */
+/* Returns true if the pool needs the last line of the stored form. */
 static inline bool pool_is_changed(const struct map_pool *p) {
   return p->w != p->w_first || p->state != POOL_IN_USE;
 }

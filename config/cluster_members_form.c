@@ -6,7 +6,7 @@
  *   pools u8; each: name, technique, k, m, first W u8, unit u32, drives u16; each: u16
  *   only if a pool has changed, for each pool: W u8, state u8
  *
- * Releases before LEVEL_HOLDERS refuse bytes with that last line. */
+ * Releases before 0.3.0 refuse bytes with that last line. */
 #include <errno.h>
 #include <stdlib.h>
 

@@ -10,7 +10,8 @@
  * recorded id counts as done.
  *
  * A new machine in a lost one's place starts here too. It waits until a member shows it the
- * order. A host that is to be added waits for a layout that names it, and starts over with it. */
+ * order. A host that is to be added waits for a layout that names it, and starts over with it.
+ * A host with data of an older level waits here for gate.c. */
 #include <sys/random.h>
 
 #include "config/base/err.h"
@@ -76,7 +77,7 @@ static int boot_join(struct boot *b) {
   for (const struct boot_host *h = b->hosts; h < b->hosts + map->host_count; h++) {
     if (!h->peer || !peer_host_connected(h->peer)) continue;
     const struct hello *hello = peer_host_hello(h->peer);
-    if (hello->boot != BOOT_FORMATTED ||
+    if (hello->boot != BOOT_FORMATTED || hello->level < CLUSTER_LEVEL ||
         hello->layout_number > hello_layout_number(&b->c->policy) ||
         hello->incarnation_count < map->drive_count ||
         memcmp(hello->map_digest, b->c->map_digest, SHA256_LEN) != 0 ||
@@ -87,14 +88,12 @@ static int boot_join(struct boot *b) {
   return BOOT_WAITS;
 }
 
-/* Fails if an initialised host refuses this one or has another cluster id. Either this host
- * replaces a lost member, or the coordinator has lost its state. */
+/* Fails if an initialised host has another cluster id. Either this host replaces a lost member, or
+ * the coordinator has lost its state. */
 static int boot_check_others(struct boot *b) {
   for (unsigned i = 0; i < b->c->map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];
     if (!h->peer) continue;
-    if (peer_host_refusal(h->peer) == REFUSED_EMPTY)
-      return error_words(b->e, ERR_CONFIG, "%s", peer_host_trouble(h->peer));
     const struct hello *hello = peer_host_hello(h->peer);
     if (!is_coordinator(b) || !peer_host_connected(h->peer) || hello->boot != BOOT_FORMATTED ||
         hello->layout_number)
@@ -113,7 +112,7 @@ static int boot_check_others(struct boot *b) {
     id128_hex(&hello->cluster_id, hex);
     return error_words(
         b->e, ERR_CONFIG,
-        "the drives of this host (%s) are empty, but host %s " INITIALISED_WORDS
+        "the drives of this host (%s) are empty, but host %s was initialised before"
         " with cluster id %s, which this host does not remember: are its "
         "disks and state directory mounted? If they are lost, run `kofn host replace "
         "%s` on another host and start this one again",
@@ -122,11 +121,16 @@ static int boot_check_others(struct boot *b) {
   return BOOT_WAITS;
 }
 
+static bool say_is_due(struct boot *b) {
+  const uint64_t now = uv_now(&b->loop);
+  if (now < b->say_ms) return false;
+  b->say_ms = now + BOOT_SAY_MS;
+  return true;
+}
+
 /* Logs periodically which hosts are still missing. */
 static void boot_say(struct boot *b) {
-  uint64_t now = uv_now(&b->loop);
-  if (now < b->say_ms) return;
-  b->say_ms = now + BOOT_SAY_MS;
+  if (!say_is_due(b)) return;
   char words[BOOT_WORDS_BYTES_MAX];
   size_t len = 0;
   words[0] = 0;
@@ -166,8 +170,7 @@ static _waits_ void host_initialise(void *arg) {
   const struct slice words = get_str16(&r);
   char text[BOOT_WORDS_BYTES_MAX];
   snprintf(text, sizeof text, "%.*s", (int)words.len, words.data ? (const char *)words.data : "");
-  const bool permanent =
-      byte_reader_left(&r) ? get_u8(&r) : hello_refusal_of_released(text) == REFUSED_EMPTY;
+  const bool permanent = get_u8(&r);
   if (err < 0)
     log_warn("cluster", "first start: host %s did not answer: %s", id, err_words(err));
   else if (permanent)
@@ -187,12 +190,6 @@ static bool all_are_empty(const struct boot *b) {
   return true;
 }
 
-static bool all_know_even_table(const struct boot *b) {
-  for (const struct boot_host *h = b->hosts; h < b->hosts + b->c->map->host_count; h++)
-    if (h->peer && peer_host_hello(h->peer)->level_max < LEVEL_HOLDERS) return false;
-  return true;
-}
-
 static _waits_ int coordinate(struct boot *b) {
   if (id128_is_zero(&b->init_id)) {
     struct config_error why;
@@ -201,7 +198,7 @@ static _waits_ int coordinate(struct boot *b) {
     if (spread_check(b->c->map, nullptr, b->c->config, &why) < 0)
       return error_words(b->e, ERR_CONFIG, "%s", why.text);
     if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return BOOT_WAITS;
-    founding_mark(&id, all_know_even_table(b));
+    founding_mark(&id);
     const int err = cluster_record_init(b->c, &id, b->e);
     if (err < 0) return err;
     b->init_id = id;
@@ -229,9 +226,16 @@ static int ask_step(struct boot *b) {
   return hope && ++b->ticks * BOOT_TICK_MS < BOOT_ASK_MS ? BOOT_WAITS : 0;
 }
 
+static int gate_step(struct boot *b) {
+  struct peer_host *peers[MAP_HOSTS_MAX];
+  for (unsigned h = 0; h < MAP_HOSTS_MAX; h++) peers[h] = b->hosts[h].peer;
+  return gate_opens(b->c, peers, say_is_due(b)) ? 0 : BOOT_WAITS;
+}
+
 static _waits_ int boot_step(struct boot *b) {
   if (__atomic_load_n(b->stop, __ATOMIC_SEQ_CST))
     return error_words(b->e, ERR_SHUTDOWN, "stopped before the first start was complete");
+  if (b->c->gated) return gate_step(b);
   const struct state *s = state_lock(b->c->dir);
   const bool got_init = !id128_is_zero(&s->cluster_id);
   b->init_id = s->init_id;
@@ -310,6 +314,7 @@ void bootstrap_ask(struct cluster *c) {
 }
 
 int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e) {
+  if (c->gated) return boot_run(&(struct boot){c, stop, e});
   bool any_formatted = false;
   struct state *s = state_lock(c->dir);
   bool begun = !id128_is_zero(&s->init_id);

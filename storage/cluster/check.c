@@ -375,40 +375,19 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   return 0;
 }
 
-/* A boot counter that went backwards means that the drive was restored from an older copy. Until
- * the cluster can repair it, the host records the finding and later starts without the drive. */
-static int check_boot_counter(struct own_drive *o, struct drive *d, struct drive_error *e) {
-  struct cluster *c = o->cluster;
-  const struct drive_identity *id = drive_identity_of(d);
-  uint64_t remembered = 0;
-  struct state *s = state_lock(c->dir);
-  struct state_drive *known = state_drive(s, own_first_name(o), false);
-  if (known) remembered = known->boot_counter;
-  bool back = id->boot_counter <= remembered;
-  if (back && c->level >= LEVEL_REPAIR) {
+/* A boot counter that went backwards means that the drive was restored from an older copy. */
+static void check_boot_counter(struct own_drive *o, struct drive *d) {
+  const struct state_drive *known =
+      state_drive(state_lock(o->cluster->dir), own_first_name(o), false);
+  if (known && drive_identity_of(d)->boot_counter <= known->boot_counter)
     (void)drive_doubt(d, (struct drive_serial){.number = drive_serial_of(d).number + 1});
-    back = false;
-  }
-  if (back)
-    snprintf(known->failed, sizeof known->failed,
-             "a restored snapshot: boot counter %llu where %llu was remembered",
-             (unsigned long long)id->boot_counter - 1, (unsigned long long)remembered);
-  state_unlock(c->dir);
-  if (!back) return 0;
-  int err = state_save(c->dir); /* logs its error; the refusal holds either way */
-  (void)err;
-  return error_words(e, ERR_CONFIG,
-                     "drive directory %s (%s) has boot counter %llu, but this host remembers %llu: "
-                     "a restored snapshot, which lacks writes that the drive has acknowledged. It "
-                     "is kept out of service at the next start. When every host runs this release, "
-                     "it comes back by itself or by `kofn drive check %s`",
-                     own_path(o), own_name(o), (unsigned long long)id->boot_counter - 1,
-                     (unsigned long long)remembered, own_name(o));
+  state_unlock(o->cluster->dir);
 }
 
 int cluster_check_open(struct own_drive *o, struct drive *d, struct drive_error *e) {
   if (strcmp(drive_canonical(d), o->cluster->canonical) != 0)
     return membership_differs(o->cluster, drive_canonical(d), own_path(o), e);
   int err = check_table(o, d, e);
-  return err < 0 ? err : check_boot_counter(o, d, e);
+  if (err == 0) check_boot_counter(o, d);
+  return err;
 }

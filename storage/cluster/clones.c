@@ -1,7 +1,7 @@
 /* clones.c: what this host does about a second copy of a host
  * (docs/internals/members.md#a-cloned-host).
  *
- * storage/net/runs finds the clone. Either copy may have acknowledged writes that the other
+ * storage/net/runs.h finds the clone. Either copy may have acknowledged writes that the other
  * lacks, and no heal queue names those. The other holders do have the rows, so every host makes its
  * own drives compare. That works whichever copy survives, and no drive loses its vote for it. */
 #include <time.h>
@@ -39,16 +39,12 @@ static uint64_t policy_run_of(struct hello_policy *p, unsigned host, const struc
   struct cluster *c = container_of(p, struct cluster, policy);
   const bool is_pong = !remote->host_id[0];
   struct state *s = state_lock(c->dir);
-  bool counts = c->boot == BOOT_FORMATTED && remote->level_max &&
-                (is_pong || id128_eq(&remote->cluster_id, &c->id));
+  bool counts = c->boot == BOOT_FORMATTED && (is_pong || id128_eq(&remote->cluster_id, &c->id));
   /* A new machine may be the first to tell of the order by which it replaces the old one. */
   if (counts) incarnations_take_orders(c, s, remote);
   counts = counts && holds_drives(c, s, host, remote);
   state_unlock(c->dir);
-  uint64_t run = remote->run;
-  /* An older release sends no id, so the nonce of its first open drive stands in. */
-  for (unsigned i = 0; !run && i < remote->drive_count; i++) run = remote->drives[i].boot_nonce;
-  return counts ? run : 0;
+  return counts ? remote->run : 0;
 }
 
 void clones_init(struct cluster *c) {

@@ -208,7 +208,7 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
 
 /* A host whose drives have all failed or are empty must run to check or replace them. It builds the
  * first slot table again. Its peers compare the digest, and so does drive.id if there is one. */
-static bool table_without_index(struct cluster *c, const struct own_drive *o) {
+bool table_without_index(struct cluster *c, const struct own_drive *o) {
   uint8_t *table = nullptr;
   size_t len = 0;
   if (!c->table && founding_table(&c->id, c->first, &c->table) < 0) return false;
@@ -248,7 +248,7 @@ static bool start_is_routine(const struct cluster *c, struct state *s) {
  * expose every restored drive that the boot counters would. */
 static int remember_drives(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  const bool may_wait = c->level >= LEVEL_REPAIR && start_is_routine(c, s);
+  const bool may_wait = start_is_routine(c, s);
   /* The process may have stopped after formatting and before recording it. */
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
   /* A host that has lost its state cannot tell a joining drive from a disk that is not mounted. */
@@ -312,7 +312,9 @@ static void start_without(struct own_drive *o) {
 
 int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
+  c->gated = false;
+  s->upgrade_pending |= s->level < CLUSTER_LEVEL;
+  s->level = MAX(s->level, CLUSTER_LEVEL);
   c->id = s->cluster_id;
   bandwidth_restore(c, s);
   if (s->compare_pending) runs_request_compare(&c->runs);
@@ -327,7 +329,7 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
       start_without(o);
   }
   if (err < 0) return err;
-  cluster_raise_level(c, state_lock(c->dir), LEVEL_FIRST);
+  state_lock(c->dir);
   if (!c->placement) c->placement = placement_hold(c->table);
   c->boot = BOOT_FORMATTED;
   state_unlock(c->dir);
@@ -365,7 +367,7 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
     if (id128_is_zero(&id)) {
       err = id_random(&id);
       if (err < 0) return error_words(ret_error, err, "no randomness: %s", err_words(err));
-      founding_mark(&id, true);
+      founding_mark(&id);
       err = cluster_record_init(c, &id, ret_error);
     }
     if (err == 0) err = cluster_format_own(c, ret_error);
@@ -385,7 +387,6 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   c->config = s;
   c->file = map;
   c->own = xcalloc(MAP_DRIVES_MAX, sizeof *c->own);
-  c->level = LEVEL_FIRST;
   c->bandwidth = BANDWIDTH_UNSET;
   serials_init(&c->serials, map);
   c->started_ms = monotonic_ms();
@@ -409,7 +410,8 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
   if (err == 0) knock_drives(config_self(s), c->silent);
   if (err == 0 && members_open(c) < 0) err = error_words(ret_error, -ENOMEM, "out of memory");
   if (err == 0) err = cluster_check(c, &first_start, ret_error);
-  if (err == 0 && !first_start) err = cluster_serve(c, ret_error);
+  if (err == 0 && !first_start) err = gate_check(c, ret_error);
+  if (err == 0 && !first_start && !c->gated) err = cluster_serve(c, ret_error);
   if (err < 0) {
     cluster_close(c);
     return err;
@@ -467,12 +469,16 @@ const uint64_t *cluster_first_sizes(const struct cluster *c) {
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;
 }
+bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown) {
+  return false;
+}
 const unsigned *cluster_level(const struct cluster *c) {
-  return &c->level;
+  static const unsigned level = CLUSTER_LEVEL;
+  return &level;
 }
 
 bool cluster_upgrade_is_pending(struct cluster *c) {
-  const bool pending = state_lock(c->dir)->upgrade_pending || c->level < LEVEL_SECRETS;
+  const bool pending = state_lock(c->dir)->upgrade_pending;
   state_unlock(c->dir);
   return pending;
 }

@@ -20,13 +20,13 @@ struct peer_host;
 
 /* Locks the state directory, creating it if needed, then probes and opens this host's drives. Fails
  * with ERR_CONFIG or ERR_BUSY and a message. After success, cluster_ready says whether the drives
- * are open or the first start is still to be done. */
+ * are open, or the first start or the gate of an upgrade (gate.c) is still ahead. */
 _must_check_ int cluster_open(const struct config *s, const struct cluster_map *map,
                               unsigned drive_readers, struct cluster **ret_cluster,
                               struct drive_error *ret_error);
 bool cluster_ready(const struct cluster *c);
 
-/* Runs the first start (bootstrap.c) and blocks until this host's drives are open, then returns 0.
+/* Runs the first start or the gate, and blocks until this host's drives are open, then returns 0.
  * It listens on the peer port unless the map has a single host, waits for all hosts, and formats
  * when every drive of the map is empty. It logs the missing hosts periodically. A signal handler
  * may set *stop atomically to end the wait with ERR_SHUTDOWN. */
@@ -50,7 +50,7 @@ void cluster_watch(struct cluster *c, void (*adopted)(void *arg), void *arg);
 /* The number of the newest layout that every loop of this host has adopted. */
 uint32_t cluster_layout_in_use(const struct cluster *c);
 void cluster_set_layout_in_use(struct cluster *c, uint32_t number);
-/* Returns the CONTROL request that asks another host for it, as a u32. It needs LEVEL_HOLDERS. */
+/* Returns the CONTROL request that asks another host for it, as a u32. */
 struct slice cluster_layout_in_use_request(void);
 
 struct hello_policy *cluster_policy(struct cluster *c);
@@ -59,8 +59,8 @@ struct hello_policy *cluster_policy(struct cluster *c);
 bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
-/* True below LEVEL_SECRETS, and then, across restarts, until this host calls cluster_upgrade_done.
- * A host that joins at that level has nothing pending. */
+/* True from a host's first start at CLUSTER_LEVEL until it calls cluster_upgrade_done, across
+ * restarts. A host that joins a running cluster has nothing pending. */
 bool cluster_upgrade_is_pending(struct cluster *c);
 void cluster_upgrade_done(struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A

@@ -14,10 +14,9 @@
 #define FOUNDING_EVEN 0x6576656eu
 #define FOUNDING_EVEN_AT 8
 
-/* `even` needs hosts that all know LEVEL_HOLDERS. */
-static inline void founding_mark(struct id128 *id, bool even) {
+static inline void founding_mark(struct id128 *id) {
   store_be32(id->bytes + FOUNDING_MARK_AT, FOUNDING_MARK);
-  if (even) store_be32(id->bytes + FOUNDING_EVEN_AT, FOUNDING_EVEN);
+  store_be32(id->bytes + FOUNDING_EVEN_AT, FOUNDING_EVEN);
 }
 static inline bool founded_before_tls(const struct id128 *id) {
   return load_be32(id->bytes + FOUNDING_MARK_AT) != FOUNDING_MARK;

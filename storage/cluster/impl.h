@@ -1,7 +1,7 @@
 /* impl.h: private declarations shared by the files of this folder.
  *
  *   cluster_open:  knock -> members_open -> cluster_check (read-only)
- *                  -> first start? -> cluster_serve
+ *                  -> first start, or gate? -> cluster_serve
  *   first start:   bootstrap (one host: cluster_format_own; several: INIT by the coordinator)
  *   cluster_serve: opens, compares, remembers durably, starts the lanes */
 #ifndef KOFN_STORAGE_CLUSTER_IMPL_H
@@ -25,7 +25,7 @@
 #define COORDINATOR_HOST 0
 
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
- * a u8 "accepted" and, on refusal, a str16 message and (after 0.3.0) a u8 "permanent". */
+ * a u8 "accepted" and, on refusal, a str16 message and a u8 "permanent". */
 #define CONTROL_INIT 1
 #define CONTROL_DRIVE 2    /* struct drive_order */
 #define CONTROL_LAYOUT 3   /* layouts_put, both ways */
@@ -156,7 +156,7 @@ struct cluster {
   struct layouts layouts;
   char *canonical; /* of `first` */
   uint8_t map_digest[SHA256_LEN];
-  /* The file's first membership by the rule for W of releases before LEVEL_HOLDERS. */
+  /* The file's first membership by the rule for W of releases before 0.3.0. */
   struct {
     char *canonical;
     uint8_t digest[SHA256_LEN];
@@ -183,9 +183,7 @@ struct cluster {
   } keeper;
   /* Handshakes read these concurrently, so change them only under the state's lock. */
   enum boot_state boot;
-  unsigned level;
-  uint8_t level_of[MAP_HOSTS_MAX];     /* the newest that each host knew at its last HELLO, or 0 */
-  uint8_t release_of[MAP_HOSTS_MAX];   /* see cluster_has_old_host; atomic */
+  bool gated; /* It waits in gate.c, and greets as a member without a drive in service. */
   uint32_t round_ms_of[MAP_HOSTS_MAX]; /* from each host's last HELLO, or 0 */
   _Atomic uint32_t round_ms;           /* the longest of them, for the drives */
   _Atomic uint64_t bandwidth;          /* the last order that any own drive has heard */
@@ -307,6 +305,8 @@ _must_check_ int cluster_format_own(struct cluster *c, struct drive_error *e);
 /* Records durably that cluster `id` is being initialised. Call it before formatting any drive. */
 _must_check_ int cluster_record_init(struct cluster *c, const struct id128 *id,
                                      struct drive_error *e);
+/* Builds the first slot table again, and returns false if it cannot be that of `o`. */
+bool table_without_index(struct cluster *c, const struct own_drive *o);
 /* Opens the drives, remembers their boot counters durably, starts their lanes. */
 _must_check_ int cluster_serve(struct cluster *c, struct drive_error *e);
 
@@ -385,10 +385,18 @@ _must_check_ int reports_answer(struct cluster *c, struct byte_writer *reply);
 void cluster_policy_init(struct cluster *c);
 /* Sets c->round_ms. The caller holds the state's lock. */
 void cluster_bound_rounds(struct cluster *c);
-/* Raises the level to `known`, or to what all hosts know. The caller holds the state's lock. */
-void cluster_raise_level(struct cluster *c, struct state *s, unsigned known);
+
+/* gate.c */
+
+/* Sets c->gated if the host must wait for the others. It fails if the operator keeps a way back. */
+_must_check_ int gate_check(struct cluster *c, struct drive_error *e);
+/* `peers` has the connections by host, and NULL for this one and those that are gone. */
+bool gate_opens(const struct cluster *c, struct peer_host *const *peers, bool says_why);
+
+/* bootstrap.c */
 
 /* Runs the first start of several hosts, and returns when this host's drives are formatted.
+ * A gated host returns when the gate opens.
  * -EAGAIN means that a member has sent a layout with other members, or that `older` was met. */
 _must_check_ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e);
 /* Asks the file's hosts for their layout, for a few seconds at most. */

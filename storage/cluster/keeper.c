@@ -41,7 +41,7 @@ void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
 static int trusted_record(const struct cluster *c, struct drive_error *e) {
   const char *dir = c->config->server.state_dir;
   const int err = trust_mark(dir, e);
-  return err < 0 ? err : pending_damage_add(dir, __atomic_load_n(&c->level, __ATOMIC_RELAXED), e);
+  return err < 0 ? err : pending_damage_add(dir, 5, e);
 }
 
 int trusted_answer(const struct cluster *c, struct byte_writer *reply) {
@@ -417,13 +417,13 @@ static void keeper_consider(struct own_drive *o) {
   keeper_admit(o, &s->incarnations[o->drive]);
   if (incarnation_expire_order(&s->incarnations[o->drive], &o->order_watch, now))
     state_touch(c->dir);
-  bool may = !own_is_joining(o, s->incarnations[o->drive]) && c->level >= LEVEL_REPAIR &&
-             c->config->repair.check_after_ms && !(known && known->failures >= OWN_FAILURES_MAX);
+  bool may = !own_is_joining(o, s->incarnations[o->drive]) && c->config->repair.check_after_ms &&
+             !(known && known->failures >= OWN_FAILURES_MAX);
   if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && now >= o->job.due_ms)
     job_start(o, DRIVE_CHECK);
   if (o->job.action == DRIVE_ASK && now >= o->job.replace_due_ms && replace_is_wanted(o, s))
     job_start(o, DRIVE_REPLACE);
-  if (compacts && c->level >= LEVEL_REPAIR && !o->trouble.text[0] && o->job.action == DRIVE_ASK) {
+  if (compacts && !o->trouble.text[0] && o->job.action == DRIVE_ASK) {
     log_info("drive", "%s is full, and compacts its index to make room", own_name(o));
     o->compaction.due_ms = now + COMPACT_PAUSE_MS;
     job_start(o, DRIVE_COMPACT);

@@ -172,9 +172,6 @@ static int settle(struct cluster *c, const struct cluster_map *first, const stru
   c->first = first;
   if (partition_count != first->partitions) partition_count = first->partitions;
   c->own_count = 0;
-  memset(c->level_of, 0, sizeof c->level_of);
-  c->level_of[map->self] = LEVEL_NEWEST;
-  if (p) c->level = MAX(c->level, (unsigned)LEVEL_REPAIR);
   publish(c, map, p);
   return 0;
 }

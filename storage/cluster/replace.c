@@ -41,7 +41,6 @@ void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct dri
 bool replace_is_wanted(const struct own_drive *o, struct state *s) {
   const struct cluster *c = o->cluster;
   const struct incarnation *t = &s->incarnations[o->drive];
-  if (c->level < LEVEL_REPAIR) return false;
   if (incarnation_is_ordered(t) || own_is_joining(o, *t)) return true;
   if (!c->config->cluster.auto_replace || !o->trouble.text[0]) return false;
   /* No person has said that the old disk is gone, so only the host that had it may give it up. */
@@ -122,7 +121,7 @@ int replace_join(struct cluster *c, const struct hello *member, struct drive_err
   err = cluster_name_state(c, s);
   if (err == 0) s->cluster_id = member->cluster_id;
   s->init_id = (struct id128){{0}};
-  cluster_raise_level(c, s, member->level);
+  s->level = CLUSTER_LEVEL;
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
     if (!own_is_gone(o)) own_say_empty(o, &o->trouble);
   state_unlock(c->dir);

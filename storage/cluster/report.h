@@ -3,20 +3,18 @@
  * The answer to the CONTROL request has, in this order:
  *
  *   an entry for each drive of the host
- *   an entry of zeros, at which release 0.3.0 stops reading
+ *   an entry of zeros
  *   a u64: the host's limit of file descriptors if it is short of them, or 0
  *   a str16: the summary of the host's configuration
  *   a u64: the host's uptime in ms, at least 1
  *   a detail for each drive
- *   14 bytes of 0xff, at which release 0.4.0 stops reading: it sees a string longer than the rest
+ *   14 bytes of 0xff
  *   a u16 count, and for so many drives a u16 number and a u8 `enum drive_medium`
  *   a u8: 1 if the host cannot save its state
  *   a struct work_report
  *   for each drive that is named after a former path, a u16 number and its path as a str16
  *   a u16 of 0xffff, at which release 0.5.0 stops reading
- *   for each drive, a u16 number and its struct drive_disks
- *
- * A host of a release before 0.3.0 refuses the request. */
+ *   for each drive, a u16 number and its struct drive_disks */
 #ifndef KOFN_STORAGE_CLUSTER_REPORT_H
 #define KOFN_STORAGE_CLUSTER_REPORT_H
 
@@ -113,8 +111,7 @@ bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
 
 /* ---- for storage/maintain/task/guard.h ---- */
 
-/* The answer is a u8, which is 0 if the host has never trusted a drive. Other hosts may be asked
- * from LEVEL_SECRETS on. */
+/* The answer is a u8, which is 0 if the host has never trusted a drive. */
 struct slice cluster_trusted_request(void);
 /* Returns true if `kofn drive check --rebuild` has given up the data of this host's drive. */
 bool cluster_drive_may_erase(struct cluster *c, unsigned drive);

@@ -40,7 +40,7 @@ struct state {
   bool unsaved;         /* The last write of this state has failed. */
   bool compare_pending; /* as in storage/net/runs.h */
   bool upgrade_pending; /* see cluster_upgrade_is_pending */
-  unsigned level;       /* enum cluster_level, or 0 */
+  unsigned level;       /* see storage/protocol/level.h; or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
   char *canonical;                          /* membership text; NULL: none */
   char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of this host at its last start, or "" */

@@ -2,7 +2,7 @@
  *
  *   request: CONTROL_SURVEY; each drive: first name str16, path str16
  *   answer:  each drive: size u64, free u64, trouble str16, which is empty if it is usable
- *            then each drive: FOUND_* u8, which releases up to 0.4.0 neither send nor read
+ *            then each drive: FOUND_* u8
  *            then each drive: struct drive_disks, likewise up to 0.5.0
  *
  * A host that is not connected gets a connection that lasts only as long as the survey. */

@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/psk_tls.h"
+#include "storage/protocol/level.h"
 
 uint64_t handshake_now_ms(void) {
   return uv_hrtime() / 1000000;
@@ -190,12 +191,13 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
   const struct hello_transcript t = transcript_of(hs);
   if (err == 0) err = hello_key(SLICE_LIT("hellos"), &t, hs->hellos_hash);
   if (err < 0) return refuse(hs, err, "no memory");
-  if (!digest_equal(proof, bytes.data, SHA256_LEN)) return refuse(hs, REFUSED_SECRET, SECRET_WORDS);
-  bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
-  if (!they_can && hs->policy->encrypt == CONFIG_ON) {
+  if (!digest_equal(proof, bytes.data, SHA256_LEN))
+    return refuse(hs, REFUSED_SECRET, "cluster secret differs");
+  if (hs->remote->level_max < CLUSTER_LEVEL) {
     snprintf(hs->why, sizeof hs->why,
-             "cluster.encrypt is on at host %s, and host %s runs a release without TLS",
-             hs->map->hosts[hs->map->self].id, hs->remote->host_id);
+             "host %s runs a release before 0.5.0, or has KOFN_ROLLBACK_TO: unset that there, and "
+             "install the release that `kofn version` names on host %s",
+             hs->remote->host_id, hs->map->hosts[hs->map->self].id);
     return ERR_REFUSED;
   }
   hs->step = HANDSHAKE_WAITS_RUN;
@@ -206,8 +208,7 @@ int handshake_retry(struct handshake *hs) {
   assert(hs->step == HANDSHAKE_WAITS_RUN);
   int err = handshake_identity(hs);
   if (err != 0) return err;
-  const bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
-  hs->tls = they_can && (hs->tls_wanted || hs->remote->tls >= HELLO_TLS_WANTED);
+  hs->tls = hs->tls_wanted || hs->remote->tls >= HELLO_TLS_WANTED;
   hs->step = HANDSHAKE_DONE;
   return 0;
 }

@@ -433,6 +433,10 @@ bool peer_host_away(const struct peer_host *h) {
   return h->away_logged;
 }
 
+bool peer_host_absent(const struct peer_host *h) {
+  return peer_host_away(h) && h->unanswered;
+}
+
 bool peer_host_pending(const struct peer_host *h) {
   return h->need != NEED_NONE && !peer_host_connected(h) && !peer_host_away(h) &&
          !h->map->hosts[h->host].gone;

@@ -52,6 +52,8 @@ _must_check_ int peer_host_follow(struct peer_host *h, const struct cluster_map 
 void peer_host_trade(struct peer_host *h);
 /* Returns true if the last connection, or the attempt to make it, has failed. */
 bool peer_host_away(const struct peer_host *h);
+/* Returns true if that was no refusal by either end: no program has answered. */
+bool peer_host_absent(const struct peer_host *h);
 /* Returns the peer for one of the host's drives, by map index. The peer_host owns it. */
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive);
 bool peer_host_connected(const struct peer_host *h);

@@ -93,7 +93,7 @@ struct peer_host {
   uint8_t *hello_bytes;
   char trouble[PEER_TROUBLE_BYTES];
   int refusal; /* see peer_host_refusal */
-  bool away_logged;
+  bool away_logged, unanswered;
   unsigned retries; /* of connecting, for the back-off */
   uv_timer_t retry; /* the next attempt, or the next poll of the resolver */
   struct resolver_question name, moved_name;

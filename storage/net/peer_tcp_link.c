@@ -13,14 +13,12 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "storage/net/peer_tcp_impl.h"
-#include "storage/protocol/level.h"
 
 #define HOSTNAME_BYTES 256
 #define RESOLVE_WORDS_BYTES 160
 /* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
-#define HURRY_MS 250          /* A younger attempt or PING is not repeated for a greeting. */
-#define FIRST_VERSION "0.1.0" /* of the hosts that name none */
+#define HURRY_MS 250 /* A younger attempt or PING is not repeated for a greeting. */
 
 static const char *host_id(const struct peer_host *h) {
   return h->map->hosts[h->host].id;
@@ -86,6 +84,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
                   "host %s (%s) is offline: %s", host_id(h), host_address(h), why);
   }
   h->away_logged = true;
+  h->unanswered = end == STREAM_GONE;
   next_address(h);
   retry_later(h);
 }
@@ -112,18 +111,6 @@ static struct hello_drive *hello_drive_find(struct hello *h, unsigned drive) {
   return nullptr;
 }
 
-/* Returns true if a drive's id or boot counter differs from what the policy has checked. */
-static bool drives_differ(struct hello *checked, struct hello *now) {
-  for (unsigned i = 0; i < now->drive_count; i++) {
-    const struct hello_drive *n = &now->drives[i];
-    const struct hello_drive *c = hello_drive_find(checked, n->drive);
-    if (!n->usable) continue;
-    if (!c || !id128_eq(&c->drive_id, &n->drive_id) || c->boot_counter != n->boot_counter)
-      return true;
-  }
-  return false;
-}
-
 static void note_usable(struct peer_host *h, struct hello *from) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct hello_drive *d = hello_drive_find(from, h->drives[i]->peer.drive);
@@ -138,8 +125,7 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   peer_host_trade(h);
   if (h->role == PEER_VISITOR) return;
   free(TAKE(h->hello_bytes));
-  if (h->hello) h->hello->canonical = nullptr;
-  if (from->level >= LEVEL_REPAIR) free(TAKE(h->hello)); /* drives_differ was its last user. */
+  free(TAKE(h->hello));
 }
 
 static void suspect_if_silent(struct drive_peer *d, uint64_t since, uint64_t now) {
@@ -177,18 +163,10 @@ static bool host_is_replaced(const struct hello_policy *p, const struct hello *h
 
 void link_take_drives(struct peer_host *h, const struct hello *from) {
   struct hello *now = (struct hello *)from;
-  if (host_is_replaced(h->policy, now)) {
+  if (host_is_replaced(h->policy, now))
     link_drop(h, "the machine that answers has only disks that were replaced");
-    return;
-  }
-  /* From that level on, a drive's own host judges whether it may vote again. */
-  if (now->level >= LEVEL_REPAIR || (h->hello && !drives_differ(h->hello, now))) {
+  else
     note_usable(h, now);
-    return;
-  }
-  /* A drive that was not in the HELLO needs a new handshake. Calls in flight are not interrupted
-   * for that; the next PONG repeats this check. */
-  if (list_empty(&h->flights)) link_drop(h, "its drives have changed");
 }
 
 /* ---- the stream ---- */
@@ -206,9 +184,8 @@ static void link_ready(struct stream *s) {
   h->tick_handed = h->tick_unsent = 0;
   h->ping_out = false;
   byte_writer_free(&s->hs.ours);
-  h->release.level = MAX(h->hello->level_max, (unsigned)LEVEL_FIRST);
-  snprintf(h->release.version, sizeof h->release.version, "%s",
-           h->hello->release[0] ? h->hello->release : FIRST_VERSION);
+  h->release.level = h->hello->level_max;
+  snprintf(h->release.version, sizeof h->release.version, "%s", h->hello->release);
   note_usable(h, h->hello);
   for (unsigned i = 0; i < h->drive_count; i++) {
     h->drives[i]->stalls = false;
@@ -219,10 +196,6 @@ static void link_ready(struct stream *s) {
   snprintf(key, sizeof key, "here %s", host_id(h));
   log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected%s", host_id(h),
               host_address(h), s->hs.tls ? " under TLS" : "");
-  if (s->hs.tls_wanted && !s->hs.tls)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
-                "host %s (%s) runs a release without TLS, so its traffic is not encrypted",
-                host_id(h), host_address(h));
   h->away_logged = false;
   waiting_release(h);
 }
@@ -409,9 +382,7 @@ static void renewal_answered(void *arg, int err, struct slice reply) {
 static void tick_renewal(struct peer_host *h, uint64_t now) {
   const struct slice secret = hello_secrets(h->policy).secret;
   uint8_t message[RENEWAL_BYTES];
-  if (slice_eq(h->stream->hs.secret, secret) || h->release.level < LEVEL_SECRETS ||
-      now - h->renewal_ms < PEER_PING_MS)
-    return;
+  if (slice_eq(h->stream->hs.secret, secret) || now - h->renewal_ms < PEER_PING_MS) return;
   h->renewal_ms = now;
   if (renewal_prove(&h->stream->hs, h->stream->tls, secret, message) == 0)
     peer_host_control(h, slice_of(message, sizeof message), PEER_TIMEOUT_MS_DEFAULT,

@@ -39,7 +39,7 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
     link_drop(h, "its drives have changed");
     return;
   }
-  runs_pong(claim, claim->run, h->ping_ms, now);
+  runs_pong(claim, h->ping_ms);
   if (h->role != PEER_SCOUT || h->runs_asked_ms || !pong->runs_digest ||
       pong->runs_digest == runs_digest(p->runs, h->map->self, now))
     return;
@@ -47,7 +47,6 @@ void link_take_run(struct peer_host *h, const struct hello *pong) {
   peer_host_control(h, p->runs_request, PEER_TIMEOUT_MS_DEFAULT, list_received, h);
 }
 
-/* Hosts of 0.4.0 and earlier refuse the request. */
 static void serials_told(void *arg, int err, struct slice reply) {}
 
 bool link_tell_serials(struct peer_host *h) {

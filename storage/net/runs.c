@@ -40,10 +40,6 @@ static void note_clone(struct runs *t, struct clone_sighting *s, struct slice ad
     snprintf(s->address, sizeof s->address, "%.*s", (int)address.len, (const char *)address.data);
 }
 
-static bool is_admitted(const struct host_runs *h, uint64_t run) {
-  return run == h->admitted || run == h->alias;
-}
-
 static bool was_rejected(const struct host_runs *h, uint64_t run) {
   for (unsigned i = 0; i < RUN_REJECTED_MAX; i++)
     if (h->rejected[i] == run) return true;
@@ -57,7 +53,7 @@ static void reject(struct host_runs *h, uint64_t run) {
 static void supersede(struct host_runs *h, uint64_t run, uint64_t now_ms) {
   reject(h, h->admitted);
   h->generation++;
-  h->admitted = h->alias = run;
+  h->admitted = run;
   h->connections = h->outgoing = 0;
   h->reached = h->retiring = false;
   h->first_ms = now_ms;
@@ -69,7 +65,7 @@ static void supersede(struct host_runs *h, uint64_t run, uint64_t now_ms) {
 
 static enum run_verdict judge(const struct host_runs *h, const struct run_claim *c,
                               uint64_t now_ms) {
-  if (is_admitted(h, c->run) || h->retiring) return RUN_ADMITTED;
+  if (c->run == h->admitted || h->retiring) return RUN_ADMITTED;
   const bool confirmed = now_ms < h->confirmed_until_ms;
   const bool rejected = was_rejected(h, c->run);
   /* The handshake may be the last act of a killed process, and then its connection ends now. */
@@ -84,7 +80,7 @@ static enum run_verdict judge(const struct host_runs *h, const struct run_claim 
 }
 
 static void admit(struct runs *t, struct host_runs *h, struct run_claim *c, uint64_t now_ms) {
-  if (!is_admitted(h, c->run)) {
+  if (c->run != h->admitted) {
     /* The last serials of an unreached run are unknown, so a restart and a copy can look alike. */
     if (was_rejected(h, c->run) || (h->admitted && !h->reached)) request_compare(t);
     supersede(h, c->run, now_ms);
@@ -137,18 +133,13 @@ bool runs_wants_ping(const struct run_claim *c, uint64_t last_ping_ms) {
   return wanted;
 }
 
-void runs_pong(const struct run_claim *c, uint64_t run, uint64_t ping_ms, uint64_t now_ms) {
+void runs_pong(const struct run_claim *c, uint64_t ping_ms) {
   if (!c->runs) return;
   struct host_runs *h = &c->runs->hosts[c->host];
   pthread_mutex_lock(&c->runs->mutex);
   if (!runs_superseded(c)) {
-    h->retiring = run == 0;
+    h->retiring = c->run == 0;
     h->last_ms = MAX(h->last_ms, ping_ms);
-    if (run && !is_admitted(h, run)) {
-      h->alias = h->admitted;
-      h->admitted = run;
-      h->first_ms = now_ms;
-    }
   }
   pthread_mutex_unlock(&c->runs->mutex);
 }
@@ -191,7 +182,7 @@ void runs_put_list(struct runs *t, uint64_t now_ms, struct byte_writer *w) {
 static void take_listed(struct runs *t, struct host_runs *h, const struct listed_run *theirs,
                         uint64_t now_ms) {
   if (!theirs->run) return;
-  if (is_admitted(h, theirs->run)) {
+  if (theirs->run == h->admitted) {
     if (h->confirmed_until_ms && theirs->outgoing) h->confirmed_until_ms = now_ms + RUN_LINGER_MS;
     return;
   }

@@ -34,7 +34,6 @@ struct clone_sighting {
 
 struct host_runs {
   uint64_t admitted;           /* or 0 */
-  uint64_t alias;              /* its previous id; that of an older release can change */
   _Atomic uint32_t generation; /* counts the changes of run */
   unsigned connections, outgoing;
   bool reached;                /* It has had an outgoing connection. */
@@ -88,8 +87,8 @@ static inline bool runs_superseded(const struct run_claim *c) {
   return c->runs && c->generation != c->runs->hosts[c->host].generation;
 }
 bool runs_wants_ping(const struct run_claim *c, uint64_t last_ping_ms);
-/* Records the answer to the PING of ping_ms. `run` is 0 if the host is retiring. */
-void runs_pong(const struct run_claim *c, uint64_t run, uint64_t ping_ms, uint64_t now_ms);
+/* Records the answer to the PING of ping_ms. The claim's run is 0 if the host is retiring. */
+void runs_pong(const struct run_claim *c, uint64_t ping_ms);
 
 /* Two hosts with the same digest have nothing to learn from each other's list. It is never 0. */
 uint64_t runs_digest(struct runs *t, unsigned self, uint64_t now_ms);

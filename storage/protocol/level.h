@@ -16,4 +16,7 @@ enum cluster_level {
   LEVEL_NEWEST = LEVEL_SECRETS,
 };
 
+/* The level at which this release serves, and the only one. 0.5.0 has it too. */
+constexpr unsigned CLUSTER_LEVEL = 5;
+
 #endif

@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "storage/net/frame.h"
 #include "storage/net/hello.h"
+#include "storage/protocol/level.h"
 #include "storage/protocol/placement.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -114,8 +115,9 @@ static void hello(struct slice in) {
     FUZZ_CHECK(strlen(h->canonical) < in.len);
     for (unsigned i = 0; i < h->drive_count; i++) FUZZ_CHECK(h->drives[i].drive < MAP_DRIVES_MAX);
     struct byte_writer w = {.max = in.len + HELLO_BYTES_MAX};
-    hello_put(&w, h, challenge); /* an older host's HELLO is shorter, a newer one's longer */
-    FUZZ_CHECK(!w.failed && memcmp(w.data, bytes, MIN(w.len, in.len)) == 0);
+    hello_put(&w, h, challenge); /* A newer host's HELLO is longer. */
+    FUZZ_CHECK(!w.failed);
+    if (h->level_max == CLUSTER_LEVEL) FUZZ_CHECK(memcmp(w.data, bytes, MIN(w.len, in.len)) == 0);
     FUZZ_CHECK(hello_get(slice_of(w.data, w.len), again, second) == 0);
     FUZZ_CHECK(hello_get_versions(slice_of(bytes, in.len), &min, &max) == 0);
     if (hello_version_agree(min, max, &version) == 0)
@@ -130,14 +132,15 @@ static void hello(struct slice in) {
   free(again);
 }
 
-/* A PONG holds the drives, the clock, and from a newer host its levels and incarnations. */
+/* A PONG holds the drives, the clock, the levels and the incarnations. */
 static void pong(struct slice bytes, struct hello *h, size_t drives_len) {
   struct byte_reader r = byte_reader_of(bytes);
   struct byte_writer w = {.max = bytes.len + 8};
   const size_t least = drives_len + 8;
   int err = hello_get_pong(&r, h);
-  if (bytes.len <= least) FUZZ_CHECK((err == 0) == (bytes.len == least));
-  if (err < 0 || h->heard_count) return; /* Only a HELLO is written with those. */
+  if (bytes.len <= least) FUZZ_CHECK(err < 0);
+  /* Only a HELLO is written with what was heard. */
+  if (err < 0 || h->heard_count || h->level_max != CLUSTER_LEVEL) return;
   hello_put_pong(&w, h);
   FUZZ_CHECK(!w.failed && w.len >= least && w.len <= bytes.len);
   FUZZ_CHECK(memcmp(w.data, bytes.data, w.len) == 0);

@@ -245,7 +245,8 @@ static void run_until_awaited(struct cluster_bed *b, unsigned empty) {
     usleep(10000);
     nobody_gave_up();
     CHECK(fseek(log, 0, SEEK_SET) == 0);
-    for (seen = 0; fgets(line, sizeof line, log);) seen += strstr(line, AWAITED_WORDS) != nullptr;
+    for (seen = 0; fgets(line, sizeof line, log);)
+      seen += strstr(line, "it waits for `kofn host replace") != nullptr;
   }
   fclose(log);
   stop_all();

@@ -468,7 +468,8 @@ static void believes(struct policy_bed *p, int host, const struct hello *h) {
 static void disbelieves(struct policy_bed *p, int host, const struct hello *h, const char *text) {
   char why[512] = "";
   int err = p->policy->check(p->policy, host, h, why, sizeof why);
-  cr_assert_eq(err, hello_refusal_of_released(why), "not refused: %s", text);
+  cr_assert_eq(err, h->boot == BOOT_EMPTY ? REFUSED_EMPTY_REPLACEABLE : ERR_REFUSED,
+               "not refused: %s", text);
   cr_assert(strstr(why, text), "no \"%s\" in: %s", text, why);
 }
 
@@ -511,62 +512,6 @@ Test(policy, each_difference_is_named) {
   policy_bed_close(&p);
 }
 
-Test(policy, a_boot_counter_that_goes_back_is_refused_also_after_a_restart) {
-  struct policy_bed p;
-  struct drive_error e = {""};
-  policy_bed_open(&p);
-  believes(&p, 2, p.hello);
-  p.hello->drives[0].boot_counter = 5;
-  disbelieves(&p, 2, p.hello, "n2/d0 came back with boot counter 5, we remember 7");
-  p.hello->drives[0].boot_counter = 9;
-  believes(&p, 2, p.hello);
-  node_close(&p.n);
-  cr_assert_eq(node_open(&p.bed, 1, &p.n, &e), 0, "%s", e.text);
-  p.policy = cluster_policy(p.n.cluster);
-  p.hello->drives[0].boot_counter = 8;
-  disbelieves(&p, 2, p.hello, "restored snapshot");
-  /* A refused hello teaches nothing: drive 1's higher counter was not taken. */
-  p.hello->drives[1].boot_counter = 100;
-  disbelieves(&p, 2, p.hello, "restored snapshot");
-  p.hello->drives[0].boot_counter = 9;
-  p.hello->drives[1].boot_counter = 7;
-  believes(&p, 2, p.hello);
-  policy_bed_close(&p);
-}
-
-Test(policy, a_snapshot_does_not_displace_the_right_disk_at_level_1) {
-  struct policy_bed p;
-  policy_bed_open(&p);
-  believes(&p, 2, p.hello);
-  const uint64_t right = p.hello->drives[0].serial;
-  p.hello->drives[0].usable = false;
-  p.hello->drives[0].serial += 1ull << 32; /* It has recorded its loss. */
-  p.policy->pong(p.policy, p.hello);
-  cr_assert_eq(serials_get(&p.n.cluster->serials, 4).number, right);
-  policy_bed_close(&p);
-}
-
-/* A snapshot of the boot before, restored with the host's own memory of it, counts the lost boot
- * once more: only the nonce tells them apart. Found by the simulator. */
-Test(policy, the_same_boot_twice_is_refused_also_after_a_restart) {
-  struct policy_bed p;
-  struct drive_error e = {""};
-  policy_bed_open(&p);
-  p.hello->drives[0].boot_nonce = 1234;
-  believes(&p, 2, p.hello);
-  believes(&p, 2, p.hello);
-  for (unsigned restarted = 0; restarted <= 1; restarted++) {
-    p.hello->drives[0].boot_nonce = 4321;
-    disbelieves(&p, 2, p.hello, "n2/d0 reports boot counter 7 for the second time");
-    p.hello->drives[0].boot_nonce = 1234;
-    believes(&p, 2, p.hello);
-    node_close(&p.n);
-    cr_assert_eq(node_open(&p.bed, 1, &p.n, &e), 0, "%s", e.text);
-    p.policy = cluster_policy(p.n.cluster);
-  }
-  policy_bed_close(&p);
-}
-
 Test(policy, an_empty_host_is_welcome_until_all_are_formatted_and_it_was_met_with_drives) {
   struct policy_bed p;
   policy_bed_open(&p);
@@ -583,7 +528,7 @@ Test(policy, an_empty_host_is_welcome_until_all_are_formatted_and_it_was_met_wit
   believes(&p, 0, coordinator);
   believes(&p, 2, empty); /* formatted, but not serving yet: it was never met with drives */
   believes(&p, 2, p.hello);
-  disbelieves(&p, 2, empty, INITIALISED_WORDS);
+  disbelieves(&p, 2, empty, "was initialised before");
   free(empty);
   free(coordinator);
   policy_bed_close(&p);
@@ -596,7 +541,8 @@ Test(policy, a_reply_to_init_of_an_older_cluster_is_a_refusal) {
   policy_bed_open(&p);
   cr_assert_eq(init_by(p.policy, p.n.map, 0, &other, &reply), 0);
   cr_assert_eq(reply.data[0], 0);
-  cr_assert(memmem(reply.data, reply.len, INITIALISED_WORDS, strlen(INITIALISED_WORDS)));
+  cr_assert(
+      memmem(reply.data, reply.len, "was initialised before", strlen("was initialised before")));
   byte_writer_free(&reply);
   policy_bed_close(&p);
 }

@@ -113,7 +113,7 @@ Test(wall_clock, a_pong_brings_drives_and_clock) {
   cr_assert_eq(in->wall_ms, 1234567890123);
   cr_assert_eq(in->drive_count, 2);
   cr_assert_eq(in->drives[1].boot_counter, 9);
-  /* A PONG without the clock is malformed. */
+  /* A PONG that is cut is malformed. */
   r = byte_reader_of(slice_of(w.data, w.len - 8));
   cr_assert_lt(hello_get_pong(&r, in), 0);
   r = byte_reader_of(slice_of(w.data, w.len - 9));
@@ -126,7 +126,6 @@ Test(wall_clock, a_pong_brings_drives_and_clock) {
 Test(wall_clock, the_marks_follow_the_suspect_drives_in_a_pong) {
   struct hello *out = calloc(1, sizeof *out), *in = calloc(1, sizeof *in);
   struct byte_writer w = {.max = 4096};
-  out->level_max = 1;
   out->latest_ms = 7;
   out->proven_ms = 5;
   out->version_ms = 9;
@@ -137,12 +136,6 @@ Test(wall_clock, the_marks_follow_the_suspect_drives_in_a_pong) {
   cr_assert_eq(hello_get_pong(&r, in), 0);
   cr_assert(in->latest_ms == 7 && in->proven_ms == 5 && in->version_ms == 9);
   cr_assert(in->drives[0].suspect && !in->drives[1].suspect);
-  r = byte_reader_of(slice_of(w.data, w.len - 8)); /* as 0.3.0 ends it */
-  cr_assert_eq(hello_get_pong(&r, in), 0);
-  cr_assert(in->proven_ms == 5 && in->version_ms == 0);
-  r = byte_reader_of(slice_of(w.data, w.len - 26)); /* as 0.2.0 ends it */
-  cr_assert_eq(hello_get_pong(&r, in), 0);
-  cr_assert(in->latest_ms == 0 && in->proven_ms == 0);
   byte_writer_free(&w);
   free(out);
   free(in);

@@ -19,7 +19,6 @@ static struct hello sample(void) {
                     .drive_count = 2,
                     .tls = HELLO_TLS_WANTED,
                     .level = 1,
-                    .level_max = 2,
                     .heard_count = 1,
                     .heard = {{77, 78}},
                     .canonical = "cluster demo\nhost n2\n"};
@@ -45,12 +44,11 @@ Test(hello, goes_there_and_back_and_refuses_every_cut) {
   }
   cr_assert(back->epoch == 0 && got[0] == 1, "results were touched");
   cr_assert_eq(hello_get(slice_of(w.data, oldest_len), back, got), 0);
-  cr_assert_eq(back->tls, HELLO_TLS_UNABLE);
   cr_assert_eq(back->level_max, 0);
   put_u8(&w, 99); /* a newer version's field */
   cr_assert_eq(hello_get(slice_of(w.data, w.len), back, got), 0);
   cr_assert(back->protocol_min == 1 && back->protocol_max == 3 && back->boot == BOOT_FORMATTED);
-  cr_assert(back->level == 1 && back->level_max == 2 && back->heard_count == 1);
+  cr_assert(back->level == 1 && back->level_max == 5 && back->heard_count == 1);
   cr_assert(back->heard[0].number == 77 && back->heard[0].boot_nonce == 78);
   cr_assert_str_eq(back->cluster_name, "demo");
   cr_assert_str_eq(back->host_id, "n2");
@@ -270,37 +268,11 @@ Test(handshake, only_a_proof_of_the_new_secret_keeps_a_connection) {
   free(e);
 }
 
-Test(hello, a_refusal_has_its_code_whatever_the_words_and_also_from_a_released_host) {
-  const struct {
-    int sent;
-    const char *words;
-    int meant;
-  } cases[] = {
-      {REFUSED_CLONE, "reworded", REFUSED_CLONE},
-      {REFUSED_EMPTY, "cluster secret differs", REFUSED_EMPTY},
-      {ERR_REFUSED, "cluster secret differs", REFUSED_SECRET},
-      {ERR_REFUSED, "two machines have been running as host n1: stop", REFUSED_CLONE},
-      {ERR_REFUSED, "c was initialised before: takes `kofn host replace n1`", REFUSED_EMPTY},
-      {ERR_REFUSED, "c was initialised before: it waits for `kofn host replace n1`",
-       REFUSED_EMPTY_REPLACEABLE},
-      {ERR_REFUSED, "membership differs", ERR_REFUSED},
-  };
-  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-    struct byte_writer w = {.max = HELLO_WORDS_BYTES_MAX};
-    char words[HELLO_WORDS_BYTES_MAX];
-    int err;
-    hello_put_bye(&w, cases[i].sent, cases[i].words);
-    cr_assert_eq(hello_get_bye(slice_of(w.data, w.len), &err, words), 0);
-    cr_assert_eq(err, cases[i].meant, "%s", words);
-    byte_writer_free(&w);
-  }
-}
-
 static void assert_refused(struct ends *e, bool by_listener, const char *words) {
   char why[HELLO_WORDS_BYTES_MAX];
   bool listener;
   const int err = shake(e, why, &listener);
-  cr_assert_eq(err, hello_refusal_of_released(why), "a released host would misread: %s", why);
+  cr_assert_eq(err, strstr(why, "secret differs") ? REFUSED_SECRET : ERR_REFUSED, "%s", why);
   cr_assert_eq(listener, by_listener);
   cr_assert(strstr(why, words), "\"%s\" lacks \"%s\"", why, words);
   cr_assert_eq(e->l.host, by_listener ? -1 : 0);
@@ -347,6 +319,28 @@ Test(handshake, the_connector_refuses_another_host_at_the_address) {
   ends_open(e, "s", "s");
   e->p2.host_id = "n7";
   assert_refused(e, false, "the address of host n2 leads to host n7");
+}
+
+Test(handshake, an_older_release_is_refused_by_name) {
+  /* After the membership text, 0.1.0 ends. The others send their wish for TLS and their level. */
+  for (unsigned level = 1; level <= 5; level++) {
+    struct ends *e = calloc(1, sizeof *e);
+    uint8_t c1[HELLO_CHALLENGE_BYTES] = {1}, c2[HELLO_CHALLENGE_BYTES] = {2}, proof[SHA256_LEN];
+    ends_open(e, "s", "s");
+    cr_assert_eq(handshake_open(&e->c, &e->p1.policy, &e->map1, HELLO_CONNECTOR, 1, c1), 0);
+    cr_assert_eq(handshake_open(&e->l, &e->p2.policy, &e->map2, HELLO_LISTENER, -1, c2), 0);
+    const size_t len = strlen(e->p1.canonical) + 1;
+    uint8_t *tail = (uint8_t *)memmem(e->c.ours.data, e->c.ours.len, e->p1.canonical, len) + len;
+    tail[1] = (uint8_t)level;
+    if (level == 1) e->c.ours.len = (size_t)(tail - e->c.ours.data);
+    cr_assert(handshake_hello(&e->l, ours(&e->c)) == 0 && handshake_hello(&e->c, ours(&e->l)) == 0);
+    cr_assert_eq(handshake_prove(&e->c, proof), 0);
+    cr_assert_eq(handshake_proof(&e->l, slice_of(proof, sizeof proof)),
+                 level < 5 ? ERR_REFUSED : 0);
+    cr_assert_eq(strstr(e->l.why, "n1 runs a release before 0.5.0") != nullptr, level < 5);
+    ends_close(e);
+    free(e);
+  }
 }
 
 Test(handshake, a_mirror_is_refused) {

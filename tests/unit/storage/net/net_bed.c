@@ -60,7 +60,6 @@ void bed_free_address(char out[32]) {
 static void policy_fill(struct hello_policy *p, struct hello *out) {
   struct bed_policy *b = container_of(p, struct bed_policy, policy);
   *out = (struct hello){.boot = BOOT_FORMATTED, .epoch = 1, .canonical = b->canonical};
-  out->level_max = out->level = b->level;
   snprintf(out->cluster_name, sizeof out->cluster_name, "%s", b->cluster_name);
   snprintf(out->host_id, sizeof out->host_id, "%s", b->host_id);
   const struct map_host *h = &b->map->hosts[b->map->self];

@@ -24,7 +24,6 @@ struct bed_policy {
   const struct cluster_map *map;
   const char *cluster_name, *canonical, *host_id;
   bool unusable[4];  /* drives told as out of service; read by several threads: set before */
-  uint8_t level;     /* 0: it greets as the first release did */
   unsigned controls; /* atomic */
 };
 void bed_policy_open(struct bed_policy *p, const struct cluster_map *map, const char *secret);

@@ -5,7 +5,6 @@
 
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
-#include "storage/protocol/level.h"
 #include "tests/unit/storage/loop/idle_clock.h"
 #include "tests/unit/storage/net/tcp_client.h"
 #include "tests/unit/storage/net/toy_host.h"
@@ -97,7 +96,7 @@ static void test_pong_clears_a_drive_whose_call_was_cancelled(void) {
 }
 
 static void test_pong_names_a_drive_that_hangs(void) {
-  remote = (struct toy_host){.suspect[DRIVE + 1] = true, .level = LEVEL_NEWEST};
+  remote = (struct toy_host){.suspect[DRIVE + 1] = true};
   toy_host_start(&remote, 1, nullptr);
   client_open(&c, remote.address, "s3cret");
   run_connected(&c, true);

@@ -83,7 +83,8 @@ Test(runs, a_power_cut_costs_a_second_and_a_late_pong_proves_nothing) {
   struct run_claim out = admitted(&a, OLD, true), c = claim(NEW, false);
   const uint64_t began = now;
   cr_assert_eq(runs_admit(&a, &c, now), RUN_WAITS);
-  runs_pong(&out, OLD, began - 1, ++now);
+  now++;
+  runs_pong(&out, began - 1);
   cr_assert_eq(outcome(&a, c), RUN_ADMITTED);
   cr_assert(now - began <= 1000 && runs_superseded(&out) && !a.compare_pending);
 }
@@ -110,12 +111,8 @@ Test(runs, only_a_compare_after_the_clone_counts) {
   cr_assert(!a.compare_pending);
 }
 
-Test(runs, a_reopened_drive_of_an_older_release_and_a_replacement_are_no_clones) {
-  struct run_claim out = admitted(&a, OLD, true), c = claim(NEW, false);
-  cr_assert_eq(runs_admit(&a, &c, now), RUN_WAITS);
-  out.run = NEW;
-  pong(&out);
-  cr_assert(outcome(&a, c) == RUN_ADMITTED && !runs_superseded(&out));
+Test(runs, a_replacement_is_no_clone) {
+  struct run_claim out = admitted(&a, OLD, true);
   out.run = 0;
   pong(&out);
   admitted(&a, NEW + 1, false);

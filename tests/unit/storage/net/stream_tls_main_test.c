@@ -119,28 +119,6 @@ static void test_what_may_follow_the_proofs(void) {
   bed_log_end();
 }
 
-static void test_auto_serves_an_older_host(void) {
-  uint8_t challenge[HELLO_CHALLENGE_BYTES] = {1}, proof[SHA256_LEN], *meta;
-  struct frame_header head;
-  struct raw r = raw_connect(host.address);
-  CHECK(handshake_open(&r.hs, &client.policy.policy, &client.map, HELLO_CONNECTOR, 1, challenge) ==
-        0);
-  size_t text_len = strlen(client.policy.canonical) + 1; /* its HELLO ends with this text */
-  const uint8_t *text = memmem(r.hs.ours.data, r.hs.ours.len, client.policy.canonical, text_len);
-  r.hs.ours.len = (size_t)(text - r.hs.ours.data) + text_len;
-  raw_frame(&r, FRAME_HELLO, 0, slice_of(r.hs.ours.data, r.hs.ours.len), (struct slice){0});
-  CHECK(raw_next(&r, &head, &meta) && handshake_hello(&r.hs, slice_of(meta, head.meta_len)) == 0);
-  free(meta);
-  CHECK(r.hs.remote->tls == HELLO_TLS_WANTED && handshake_prove(&r.hs, proof) == 0);
-  raw_frame(&r, FRAME_PROOF, 0, slice_of(proof, sizeof proof), (struct slice){0});
-  raw_frame(&r, FRAME_PING, 0, (struct slice){0}, (struct slice){0});
-  CHECK(raw_next(&r, &head, &meta) && head.type == FRAME_PROOF);
-  free(meta);
-  CHECK(raw_next(&r, &head, &meta) && head.type == FRAME_PONG);
-  free(meta);
-  raw_close(&r);
-}
-
 int main(void) {
   idle_clock_start();
   signal(SIGPIPE, SIG_IGN); /* as the server does */
@@ -150,7 +128,6 @@ int main(void) {
   client_open(&client, host.address, "s3cret");
   run_connected(&client, true);
   CHECK(peer_host_encrypted(client.host)); /* by `auto` at both ends */
-  test_auto_serves_an_older_host();
   test_back_pressure();
   test_what_may_follow_the_proofs();
   toy_host_stop_begin(&host);

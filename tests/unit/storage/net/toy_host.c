@@ -209,7 +209,6 @@ void toy_host_start(struct toy_host *n, unsigned self, const char *address) {
   if (n->cluster_name) n->policy.cluster_name = n->cluster_name;
   if (n->canonical) n->policy.canonical = n->canonical;
   if (n->host_id) n->policy.host_id = n->host_id;
-  n->policy.level = n->level;
   memcpy(n->policy.unusable, n->unusable, sizeof n->unusable);
   n->stop_sent = n->stopped = false;
   CHECK(pthread_barrier_init(&n->ready, nullptr, 2) == 0);

@@ -32,7 +32,6 @@ struct toy_host {
   /* set before toy_host_start */
   const char *secret, *cluster_name, *canonical, *host_id; /* NULL: as the bed's */
   bool unusable[4], suspect[4];
-  uint8_t level;
   bool bootstrap; /* no local peers at all */
   /* the node's */
   char address[32];
