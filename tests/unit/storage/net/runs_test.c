@@ -33,7 +33,7 @@ static enum run_verdict outcome(struct runs *t, struct run_claim c) {
 
 static void pong(const struct run_claim *c) {
   now += 10;
-  runs_pong(c, c->run, now, now);
+  runs_pong(c, now);
 }
 
 static void refuse_clone(const struct run_claim *original) {
