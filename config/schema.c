@@ -250,9 +250,7 @@ const struct field schema_fields[] = {
      1, "false", 0,
      "accept HTTP Basic and the console's sign-in without TLS from private addresses"},
     {SECTION_SERVER, "allow_plain_sse_c", FIELD_SWITCH, IN_CONFIG(server.allow_plain_sse_c), false,
-     0, 0, "auto", 0,
-     "allow SSE-C without TLS; auto: from loopback, or from anywhere in the clusters that the "
-     "upgrade guide names"},
+     0, 0, "auto", 0, "allow SSE-C without TLS; auto: only from loopback"},
     {SECTION_SERVER, "lifecycle_day", FIELD_TIME, IN_CONFIG(server.lifecycle_day_ms), false, 1000,
      DAY, "24h", 0, "how long a day of a lifecycle rule is; shorter for tests"},
     {SECTION_SERVER, "sigv2_query", FIELD_BOOL, IN_CONFIG(server.sigv2_query), false, 0, 1, "true",

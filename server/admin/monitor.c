@@ -85,7 +85,7 @@ static _waits_ void status_check_run(void *worker) {
   w->status_check.began_ms = env_now_ms(fiber_env());
   json_auto_t *status = admin_status_json(w, POLL_QUICK);
   w->status_check.healthy =
-      strcmp(catalog_text(json_object_get(status, "summary"), "verdict"), "healthy") == 0;
+      strcmp(text_of(json_object_get(status, "summary"), "verdict"), "healthy") == 0;
 }
 
 /* The status can wait for hosts that hang, and a scrape must not. It therefore runs in a fiber of

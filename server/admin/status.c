@@ -16,14 +16,11 @@
 #include "server/host/clock_watch.h"
 #include "server/host/reload.h"
 #include "server/keys/keeper.h"
+#include "storage/protocol/level.h"
 #include "storage/protocol/survival.h"
 
 static json_t *count_json(uint64_t count) {
   return json_integer((json_int_t)count);
-}
-
-static unsigned status_level(const struct worker *w) {
-  return __atomic_load_n(cluster_level(w->host->cluster), __ATOMIC_RELAXED);
 }
 
 static void status_drive_health(const struct health *p, const struct space *space, unsigned drive,
@@ -195,7 +192,7 @@ static json_t *status_host(struct worker *w, const struct health *health, const 
   json_object_set_new(out, "state", json_string(admin_host_is_down(w, health, h) ? "down" : "up"));
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
-  const struct peer_release own = {KOFN_VERSION, status_level(w)};
+  const struct peer_release own = {KOFN_VERSION, CLUSTER_LEVEL};
   const struct peer_release *runs = self ? &own : peer_host_release(w->peer_hosts[h]);
   if (runs->level) {
     json_object_set_new(out, "version", admin_text(runs->version));
@@ -344,7 +341,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
   json_object_set_new(doc, "clocks_behind_ms", json_integer((json_int_t)spread.behind_ms));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
-  json_object_set_new(doc, "level", json_integer(status_level(w)));
+  json_object_set_new(doc, "level", json_integer(CLUSTER_LEVEL));
   if (w->host->fronts.minio_files)
     json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
   json_object_set_new(json_object_get(doc, "minio_files"), "changed",

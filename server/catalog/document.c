@@ -119,6 +119,6 @@ json_t *catalog_policy_document(const json_t *entry) {
 
 enum dialect catalog_dialect(const json_t *entry) {
   enum dialect dialect;
-  const int err = dialect_parse(slice_str(catalog_text(entry, "dialect")), &dialect);
+  const int err = dialect_parse(slice_str(text_of(entry, "dialect")), &dialect);
   return err < 0 ? DIALECT_UNSET : dialect;
 }

@@ -119,7 +119,7 @@ static int bucket_settle(json_t *bucket, struct catalog_fault *fault) {
   int err = policy_field_settle(CATALOG_BUCKETS, bucket, fault);
   if (err == 0) err = catalog_settings_settle(bucket, fault);
   if (err < 0 || !json_is_true(json_object_get(bucket, "object_lock"))) return err;
-  const char *versioning = catalog_text(bucket, "versioning");
+  const char *versioning = text_of(bucket, "versioning");
   if (versioning[0] && strcmp(versioning, "enabled") != 0)
     return refuse(fault, "versioning", "object lock needs versioning to be enabled");
   return json_object_set_new(bucket, "versioning", json_string("enabled")) < 0 ? -ENOMEM : 0;
@@ -136,14 +136,13 @@ int catalog_entry_settle(enum catalog_section section, const char *name, json_t 
                       "with `dialect: minio`");
       return named_policy_settle(entry, ret_fault);
     case CATALOG_KEYS:
-      if (strcmp(catalog_text(entry, "policy"), "readwrite") == 0) json_object_del(entry, "policy");
+      if (strcmp(text_of(entry, "policy"), "readwrite") == 0) json_object_del(entry, "policy");
       err = policy_field_settle(section, entry, ret_fault);
       return err < 0 ? err : secret_take(entry, secrets, ret_fault);
     case CATALOG_BUCKETS:
       return bucket_settle(entry, ret_fault);
     default:
-      if (strcmp(catalog_text(entry, "display_name"), name) == 0)
-        json_object_del(entry, "display_name");
+      if (strcmp(text_of(entry, "display_name"), name) == 0) json_object_del(entry, "display_name");
       err = links_check(entry, "groups", ret_fault);
       return err < 0 ? err : links_check(entry, "policies", ret_fault);
   }

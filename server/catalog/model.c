@@ -27,11 +27,6 @@ json_t *catalog_entry(const json_t *catalog, enum catalog_section section, const
   return json_object_get(catalog_entries(catalog, section), name);
 }
 
-const char *catalog_text(const json_t *object, const char *field) {
-  const char *text = json_string_value(json_object_get(object, field));
-  return text ? text : "";
-}
-
 bool catalog_user_creates_buckets(const json_t *user) {
   const json_t *given = json_object_get(user, "create_buckets");
   if (given) return json_is_true(given);

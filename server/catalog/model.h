@@ -16,6 +16,7 @@
 #include <jansson.h>
 
 #include "config/base/bytes.h"
+#include "server/json/member.h"
 
 #define CATALOG_BYTES_MAX (32u << 20) /* of a file */
 #define CATALOG_PROBLEMS_MAX 20
@@ -52,7 +53,6 @@ json_t *catalog_new(void);
 /* These return a borrowed value. The entry is NULL if there is none, and the text is then "". */
 json_t *catalog_entries(const json_t *catalog, enum catalog_section section);
 json_t *catalog_entry(const json_t *catalog, enum catalog_section section, const char *name);
-const char *catalog_text(const json_t *object, const char *field);
 
 /* Unless its entry says otherwise, a user may make buckets while it has no policy and no group. */
 bool catalog_user_creates_buckets(const json_t *user);

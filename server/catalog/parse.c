@@ -518,7 +518,7 @@ void catalog_problems_place(json_t *problems, const json_t *lines) {
   size_t i;
   json_array_foreach(problems, i, problem) {
     char where[CATALOG_WORDS_BYTES], *dot;
-    snprintf(where, sizeof where, "%s", catalog_text(problem, "where"));
+    snprintf(where, sizeof where, "%s", text_of(problem, "where"));
     while (!json_object_get(lines, where) && (dot = strrchr(where, '.'))) *dot = 0;
     json_object_set_new(problem, "line",
                         json_integer(json_integer_value(json_object_get(lines, where))));
@@ -526,10 +526,10 @@ void catalog_problems_place(json_t *problems, const json_t *lines) {
 }
 
 json_t *catalog_problem_words(const json_t *problem, const char *file) {
-  const char *where = catalog_text(problem, "where");
+  const char *where = text_of(problem, "where");
   const json_int_t line = json_integer_value(json_object_get(problem, "line"));
   char number[32] = "";
   if (line > 0) snprintf(number, sizeof number, ":%lld", (long long)line);
   return catalog_words("%.300s%s: %s%s%s", file, number, where, where[0] ? ": " : "",
-                       catalog_text(problem, "cause"));
+                       text_of(problem, "cause"));
 }

@@ -37,7 +37,7 @@ static void ids_give(struct planner *p) {
   json_object_foreach(catalog_entries(p->c.wanted, CATALOG_USERS), name, user) {
     uint8_t sum[SHA256_LEN];
     char made[CONFIG_CANONICAL_ID_LEN + 1];
-    const char *given = catalog_text(user, "canonical_id");
+    const char *given = text_of(user, "canonical_id");
     if (json_object_get(ids, name)) continue;
     hmac_sha256(slice_of(&p->c.ground->seed, sizeof(struct id128)), slice_str(name), sum);
     hex_encode(sum, sizeof sum, made);
@@ -60,7 +60,7 @@ static void retired_plan(struct planner *p) {
   json_object_foreach(json_object_get(p->c.wanted, CATALOG_RETIRED), name, entry) {
     if (catalog_retired_is_marker(name)) continue;
     if (catalog_name_is_configured(p->c.ground->config, name)) {
-      if (catalog_name_is_configured(p->c.ground->config, catalog_text(entry, "access_key")))
+      if (catalog_name_is_configured(p->c.ground->config, text_of(entry, "access_key")))
         continue; /* It is the same user. */
       put(p, p->c.plan->notes, nullptr,
           catalog_words("the retired name %s is in the configuration, and its holder gets all that "
@@ -73,7 +73,7 @@ static void retired_plan(struct planner *p) {
         json_object_get(entry, "access_key") && !json_object_get(stored->admissions, name);
     _cleanup_free_ char *record = has_left ? json_dumps(entry, JSON_COMPACT) : nullptr;
     if (has_left) tombstone_plan(p, CONFIGURED_PREFIX, name, record);
-    if (is_new) tombstone_plan(p, RETIRED_PREFIX, name, catalog_text(entry, "id"));
+    if (is_new) tombstone_plan(p, RETIRED_PREFIX, name, text_of(entry, "id"));
     count += is_new || has_left;
   }
   if (count)
@@ -135,14 +135,14 @@ static bool is_displaced(const char *field, const json_t *is, const json_t *name
                          const json_t *to) {
   if (strcmp(field, "acl") == 0 || strcmp(field, "grants") == 0)
     return json_object_get(named, "acl") || json_object_get(named, "grants") ||
-           strcmp(catalog_text(to, "ownership"), S3_OWNER_ENFORCED) == 0;
+           strcmp(text_of(to, "ownership"), S3_OWNER_ENFORCED) == 0;
   if (strcmp(field, "ownership") == 0 && strcmp(json_string_value(is), S3_OWNER_ENFORCED) == 0)
     return json_object_get(to, "acl") || json_object_get(to, "grants");
   if (strcmp(field, "days") == 0 || strcmp(field, "years") == 0)
     return json_object_get(named, "mode");
   if (strcmp(field, "transition_minimum") == 0) return !json_object_get(to, "lifecycle");
   if (strcmp(field, "create_buckets") == 0) return catalog_dialect(to) == DIALECT_MINIO;
-  return strcmp(field, "key") == 0 && strcmp(catalog_text(to, "algorithm"), "AES256") == 0;
+  return strcmp(field, "key") == 0 && strcmp(text_of(to, "algorithm"), "AES256") == 0;
 }
 
 /* Gives the record `to` the fields of `from` that the file does not name. It descends into records
@@ -173,7 +173,7 @@ static void dialect_fill(struct planner *p, json_t *to) {
 }
 
 static bool is_backup_rule(const json_t *rule) {
-  return slice_starts_with(slice_str(catalog_text(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
+  return slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
 }
 
 /* A file that declares a bucket must not end its backup, so stored backup rules prevail. */
@@ -194,13 +194,12 @@ static void backup_rules_keep(struct planner *p, json_t *to) {
 
 /* ACLs are disabled in a new bucket, and stay so, unless its entry names an ACL or an ownership. */
 static void ownership_fill(struct planner *p, json_t *to) {
-  const bool enforced = p->c.from
-                            ? strcmp(catalog_text(p->c.from, "ownership"), S3_OWNER_ENFORCED) == 0
-                            : !p->c.ground->config->server.acls;
+  const bool enforced = p->c.from ? strcmp(text_of(p->c.from, "ownership"), S3_OWNER_ENFORCED) == 0
+                                  : !p->c.ground->config->server.acls;
   if (enforced && !json_object_get(to, "ownership") && !json_object_get(to, "acl") &&
       !json_object_get(to, "grants"))
     put(p, to, "ownership", json_string(S3_OWNER_ENFORCED));
-  if (strcmp(catalog_text(to, "ownership"), "none") == 0) json_object_del(to, "ownership");
+  if (strcmp(text_of(to, "ownership"), "none") == 0) json_object_del(to, "ownership");
 }
 
 static void bucket_fill(struct planner *p, json_t *to) {
@@ -213,7 +212,7 @@ static void bucket_fill(struct planner *p, json_t *to) {
   ownership_fill(p, to);
   if (!p->c.from && !json_object_get(to, "owner"))
     put(p, to, "owner", json_string(p->c.usual_owner));
-  if (strcmp(catalog_text(to, "versioning"), "off") == 0) json_object_del(to, "versioning");
+  if (strcmp(text_of(to, "versioning"), "off") == 0) json_object_del(to, "versioning");
   if (json_is_false(json_object_get(to, "object_lock"))) json_object_del(to, "object_lock");
 }
 
@@ -317,7 +316,7 @@ static bool has_root_key(const json_t *catalog) {
   const char *name;
   json_t *key;
   json_object_foreach(catalog_entries(catalog, CATALOG_KEYS), name, key) {
-    if (strcmp(catalog_text(key, "user"), S3_ROOT_NAME) == 0 && json_object_get(key, "secret_key"))
+    if (strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0 && json_object_get(key, "secret_key"))
       return true;
   }
   return false;
@@ -330,8 +329,7 @@ static const char *why_kept(const struct catalog_case *c, const json_t *is, bool
     return "it holds objects";
   if (c->section == CATALOG_BUCKETS && json_object_get(stored->moving, c->name))
     return "it is moving to another pool";
-  if (c->section == CATALOG_KEYS && !root_keys_go &&
-      strcmp(catalog_text(is, "user"), S3_ROOT_NAME) == 0)
+  if (c->section == CATALOG_KEYS && !root_keys_go && strcmp(text_of(is, "user"), S3_ROOT_NAME) == 0)
     return "it belongs to root, and the file has no access key with a secret for root";
   if (c->section == CATALOG_USERS && catalog_user_stays(c->ground, c->name))
     return "it is root, or a user of the configuration";
@@ -341,7 +339,7 @@ static const char *why_kept(const struct catalog_case *c, const json_t *is, bool
 /* Notes it if the prune deletes the owner of a bucket that stays. */
 static void owner_note(struct planner *p, const char *bucket, const json_t *is) {
   const struct catalog_case *c = &p->c;
-  const char *owner = catalog_text(is, "owner");
+  const char *owner = text_of(is, "owner");
   if (catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner) &&
       !catalog_entry(c->wanted, CATALOG_USERS, owner) && !catalog_user_stays(c->ground, owner))
     put(p, c->plan->notes, nullptr,
@@ -390,9 +388,9 @@ static void revived_keys_disable(struct planner *p) {
   json_object_foreach(catalog_entries(c->ground->stored->catalog, CATALOG_KEYS), c->name, is) {
     if (catalog_entry(c->wanted, CATALOG_KEYS, c->name) ||
         (c->prune && !why_kept(c, is, root_keys_go)) ||
-        !catalog_revoked_has(c->wanted, c->name, catalog_text(is, "secret_key")))
+        !catalog_revoked_has(c->wanted, c->name, text_of(is, "secret_key")))
       continue;
-    if (!catalog_revoked_has(c->revoked, c->name, catalog_text(is, "secret_key"))) {
+    if (!catalog_revoked_has(c->revoked, c->name, text_of(is, "secret_key"))) {
       if (!json_is_false(json_object_get(is, "enabled")))
         put(p, c->plan->notes, nullptr,
             catalog_words("the file revokes the access key %s, which stays enabled because it was "
@@ -452,20 +450,19 @@ void catalog_plan_free(struct catalog_plan *plan) {
 
 enum catalog_section catalog_change_section(const json_t *change) {
   unsigned s = 0;
-  while (s < CATALOG_BUCKETS && strcmp(catalog_entry_nouns[s], catalog_text(change, "kind")) != 0)
-    s++;
+  while (s < CATALOG_BUCKETS && strcmp(catalog_entry_nouns[s], text_of(change, "kind")) != 0) s++;
   return (enum catalog_section)s;
 }
 
 bool catalog_change_is(const json_t *change, const char *action) {
-  return strcmp(catalog_text(change, "action"), action) == 0;
+  return strcmp(text_of(change, "action"), action) == 0;
 }
 
 bool catalog_change_has(const json_t *change, const char *field) {
   const json_t *one;
   size_t i;
   json_array_foreach(json_object_get(change, "fields"), i, one) {
-    if (strcmp(catalog_text(one, "field"), field) == 0) return true;
+    if (strcmp(text_of(one, "field"), field) == 0) return true;
   }
   return false;
 }

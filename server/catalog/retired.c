@@ -56,8 +56,8 @@ int catalog_revoked_add(struct catalog_stored *s, struct slice key) {
 int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
                                const json_t *key) {
   char name[PAIR_NAME_BYTES], id[PAIR_NAME_BYTES];
-  tombstone_pair_name(access_key, catalog_text(key, "secret_key"), name);
-  json_auto_t *origin = catalog_words("%s %lld", catalog_text(key, "canonical_id"),
+  tombstone_pair_name(access_key, text_of(key, "secret_key"), name);
+  json_auto_t *origin = catalog_words("%s %lld", text_of(key, "canonical_id"),
                                       json_integer_value(json_object_get(key, "created")));
   if (!origin) return -ENOMEM;
   tombstone_pair_name(access_key, json_string_value(origin), id);
@@ -144,10 +144,10 @@ int catalog_retired_add(struct catalog_stored *s, const char *name, struct slice
 
 int catalog_retired_add_admission(struct catalog_stored *s, const char *name, struct slice text) {
   json_auto_t *record = json_loadb((const char *)text.data, text.len, 0, nullptr);
-  if (!canonical_id_valid(catalog_text(record, "id")) ||
-      !access_key_valid(slice_str(catalog_text(record, "access_key"))))
+  if (!canonical_id_valid(text_of(record, "id")) ||
+      !access_key_valid(slice_str(text_of(record, "access_key"))))
     return 0;
-  if (!catalog_text(record, "predecessor")[0]) json_object_del(record, "predecessor");
+  if (!text_of(record, "predecessor")[0]) json_object_del(record, "predecessor");
   if (s->for_backup) json_object_del(record, "host");
   return json_object_set(s->admissions, name, record) < 0 ? -ENOMEM : 0;
 }
@@ -162,9 +162,9 @@ static const char *folded(const char *name, char out[USERS_KEY_BYTES_MAX]) {
 /* Returns a new array of the names that the bucket's policy grants to, or NULL. */
 static json_t *grantees_of(const json_t *bucket) {
   const json_t *document = json_object_get(bucket, "policy");
-  if (!document || strcmp(catalog_text(bucket, "dialect"), "minio") == 0) return nullptr;
+  if (!document || strcmp(text_of(bucket, "dialect"), "minio") == 0) return nullptr;
   _cleanup_free_ char *dumped = json_dumps(document, JSON_COMPACT);
-  const char *text = dumped ? dumped : catalog_text(bucket, "policy"), *why;
+  const char *text = dumped ? dumped : text_of(bucket, "policy"), *why;
   struct policy *policy = nullptr;
   if (policy_parse(slice_str(text), DIALECT_AWS, &policy, &why) < 0) return nullptr;
   json_t *names = alloc_checked(policy_grantees(policy));
@@ -178,7 +178,7 @@ static void grantees_add(json_t *set, const json_t *bucket) {
   char name[USERS_KEY_BYTES_MAX];
   size_t i;
   json_array_foreach(json_object_get(bucket, "replication"), i, item) {
-    json_object_set(set, folded(catalog_text(item, "author"), name), json_true());
+    json_object_set(set, folded(text_of(item, "author"), name), json_true());
   }
   json_array_foreach(names, i, item) {
     json_object_set(set, folded(json_string_value(item), name), json_true());
@@ -257,9 +257,9 @@ json_t *catalog_retired_select(const struct catalog_stored *s) {
     const json_t *user = catalog_entry(s->catalog, CATALOG_USERS, name);
     if (json_object_get(value, "host")) {
       json_object_del(table, name);
-      json_object_del(table, catalog_text(value, "access_key"));
+      json_object_del(table, text_of(value, "access_key"));
     } else if (json_object_get(s->retired, name) &&
-               strcmp(catalog_text(user, "canonical_id"), catalog_text(value, "id")) != 0) {
+               strcmp(text_of(user, "canonical_id"), text_of(value, "id")) != 0) {
       json_object_set(table, name, value);
     }
   }

@@ -47,16 +47,16 @@ bool catalog_user_stays(const struct catalog_ground *ground, const char *name) {
 
 /* `user` is a name or a canonical id. */
 static const char *id_of(const struct catalog_case *c, const char *user) {
-  return json_object_get(c->plan->ids, user) ? catalog_text(c->plan->ids, user) : user;
+  return json_object_get(c->plan->ids, user) ? text_of(c->plan->ids, user) : user;
 }
 
 static bool grants_differ(const struct catalog_case *c, const json_t *from, const json_t *to) {
   bool same = from && to && json_array_size(from) == json_array_size(to);
   for (size_t i = 0; same && i < json_array_size(to); i++) {
     const json_t *a = json_array_get(from, i), *b = json_array_get(to, i);
-    same = strcmp(id_of(c, catalog_text(a, "user")), id_of(c, catalog_text(b, "user"))) == 0 &&
-           strcmp(catalog_text(a, "group"), catalog_text(b, "group")) == 0 &&
-           strcmp(catalog_text(a, "permission"), catalog_text(b, "permission")) == 0;
+    same = strcmp(id_of(c, text_of(a, "user")), id_of(c, text_of(b, "user"))) == 0 &&
+           strcmp(text_of(a, "group"), text_of(b, "group")) == 0 &&
+           strcmp(text_of(a, "permission"), text_of(b, "permission")) == 0;
   }
   return !same;
 }
@@ -68,7 +68,7 @@ bool catalog_case_changes(const struct catalog_case *c, const char *field) {
   if (from == to || json_equal(from, to)) return false;
   if (strcmp(field, "grants") == 0) return grants_differ(c, from, to);
   return strcmp(field, "owner") != 0 ||
-         strcmp(id_of(c, catalog_text(c->from, field)), id_of(c, catalog_text(c->to, field))) != 0;
+         strcmp(id_of(c, text_of(c->from, field)), id_of(c, text_of(c->to, field))) != 0;
 }
 
 static bool is_set_anew(const struct catalog_case *c, const char *field) {
@@ -171,14 +171,14 @@ static void named_policy_check(const struct catalog_case *c) {
 
 static void user_check(const struct catalog_case *c) {
   const struct catalog_stored *stored = c->ground->stored;
-  const char *id = catalog_text(c->to, "canonical_id"), *is = catalog_text(stored->ids, c->name);
+  const char *id = text_of(c->to, "canonical_id"), *is = text_of(stored->ids, c->name);
   const bool configured = json_object_get(stored->configured, c->name);
   const char *name;
   const json_t *value;
   if (id[0] && is[0] && strcmp(id, is) != 0)
     refuse(c, "canonical_id", "it cannot change, and the cluster's user has %s", is);
   json_object_foreach(stored->configured, name, value) {
-    if (!is[0] && strcmp(id, catalog_text(stored->ids, name)) == 0)
+    if (!is[0] && strcmp(id, text_of(stored->ids, name)) == 0)
       refuse(c, "canonical_id", "the user `%s` of the configuration has it", name);
   }
   json_object_foreach((json_t *)c->to, name, value) {
@@ -215,20 +215,20 @@ static void key_check(const struct catalog_case *c) {
     refuse(
         c, "user",
         "the key belongs to `%s`; to give it to another user, first remove it with `kofn key rm`",
-        catalog_text(c->from, "user"));
+        text_of(c->from, "user"));
   else
-    reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
+    reference_check(c, "user", CATALOG_USERS, text_of(c->to, "user"));
   policy_field_check(c);
   const json_t *entry = catalog_entry(c->wanted, CATALOG_KEYS, c->name);
   if (c->from && entry && !json_object_get(entry, "secret_key") &&
-      catalog_revoked_has(c->revoked, c->name, catalog_text(c->from, "secret_key")))
+      catalog_revoked_has(c->revoked, c->name, text_of(c->from, "secret_key")))
     refuse(c, nullptr,
            "its secret in this cluster may be a revoked one; give the entry a secret_key, or first "
            "run `kofn key rm %s`",
            c->name);
-  if (catalog_is_variable(catalog_text(c->to, "secret_key")))
+  if (catalog_is_variable(text_of(c->to, "secret_key")))
     warning(c, "secret_key", "kofn does not expand variables, so this very text is the secret");
-  const struct slice secret = slice_str(catalog_text(c->to, "secret_key"));
+  const struct slice secret = slice_str(text_of(c->to, "secret_key"));
   if (trim(secret).len != secret.len)
     warning(c, "secret_key", "it begins or ends with white space, which counts as part of it");
 }
@@ -236,14 +236,14 @@ static void key_check(const struct catalog_case *c) {
 /* ---- buckets ---- */
 
 static void pool_check(const struct catalog_case *c) {
-  const char *pool = catalog_text(c->to, "pool"), *name;
+  const char *pool = text_of(c->to, "pool"), *name;
   const json_t *open = json_object_get(c->ground->pools, pool);
   char known[CATALOG_WORDS_BYTES / 2] = "";
   size_t len = 0;
   if (!is_set_anew(c, "pool")) return;
   if (open && c->from)
     refuse(c, "pool", "the bucket is in the pool `%s`; `kofn bucket move %s %s` moves it",
-           catalog_text(c->from, "pool"), c->name, pool);
+           text_of(c->from, "pool"), c->name, pool);
   else if (json_is_false(open))
     problem(c, "pool", "the pool is new, and cannot be used until all its drives are in service");
   if (open) return;
@@ -257,23 +257,23 @@ static void pool_check(const struct catalog_case *c) {
 static void lasting_check(const struct catalog_case *c) {
   if (catalog_case_changes(c, "owner"))
     refuse(c, "owner", "the bucket belongs to `%s`; `kofn bucket set %s --owner USER` changes that",
-           catalog_text(c->from, "owner"), c->name);
+           text_of(c->from, "owner"), c->name);
   if (catalog_case_changes(c, "location"))
     refuse(c, "location", "it cannot change, and the bucket has `%s`",
-           catalog_text(c->from, "location"));
+           text_of(c->from, "location"));
   if (json_object_get(c->from, "object_lock") && !json_object_get(c->to, "object_lock"))
     refuse(c, "object_lock", "it is on, and cannot be switched off");
   if (json_object_get(c->from, "versioning") && !json_object_get(c->to, "versioning"))
     refuse(c, "versioning", "once it has been enabled, it can only be `suspended`");
   else if (json_object_get(c->to, "object_lock") && is_set_anew(c, "versioning") &&
-           strcmp(catalog_text(c->to, "versioning"), "enabled") != 0)
+           strcmp(text_of(c->to, "versioning"), "enabled") != 0)
     refuse(c, "versioning", "the bucket has object lock, which needs versioning to be enabled");
 }
 
 /* Users change before buckets. In between, this owner would have the full access that it has
  * neither before nor after the apply. */
 static void dialect_order_check(const struct catalog_case *c) {
-  const char *owner = catalog_text(c->from, "owner");
+  const char *owner = text_of(c->from, "owner");
   if (catalog_dialect(c->from) == DIALECT_UNSET && catalog_dialect(c->to) == DIALECT_MINIO &&
       catalog_dialect(catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner)) ==
           DIALECT_MINIO &&
@@ -305,7 +305,7 @@ static void replication_check(const struct catalog_case *c) {
   size_t i;
   json_array_foreach(json_object_get(c->to, "replication"), i, rule) {
     struct s3_replication_target to;
-    if (s3_replication_target_parse(slice_str(catalog_text(rule, "to")), &to) == 0 &&
+    if (s3_replication_target_parse(slice_str(text_of(rule, "to")), &to) == 0 &&
         !s3_remote_find(c->ground->config, to.remote))
       refuse(c, "replication", "the configuration has no remote `%s`", to.remote);
   }
@@ -316,7 +316,7 @@ static void authors_check(const struct catalog_case *c) {
   const json_t *rule;
   size_t i;
   json_array_foreach(json_object_get(c->to, "replication"), i, rule) {
-    const char *user = catalog_text(rule, "author"), *key = catalog_text(rule, "author_key");
+    const char *user = text_of(rule, "author"), *key = text_of(rule, "author_key");
     if (!user[0] && !key[0]) continue;
     if (!user_exists(c, user) || (key[0] && !entry_after(c, CATALOG_KEYS, key) &&
                                   !key_is_configured(c->ground->config, key)))
@@ -326,14 +326,13 @@ static void authors_check(const struct catalog_case *c) {
 }
 
 static void logging_check(const struct catalog_case *c) {
-  const char *name = catalog_text(json_object_get(c->to, "logging"), "bucket");
+  const char *name = text_of(json_object_get(c->to, "logging"), "bucket");
   const json_t *target = entry_after(c, CATALOG_BUCKETS, name);
   const json_t *is = catalog_entry(c->ground->stored->catalog, CATALOG_BUCKETS, name);
   reference_check(c, "logging", CATALOG_BUCKETS, name);
   if (!target || !catalog_case_changes(c, "logging")) return;
-  const char *owner = catalog_text(is ? is : target, "owner");
-  if (strcmp(id_of(c, owner[0] ? owner : c->usual_owner), id_of(c, catalog_text(c->to, "owner"))) !=
-      0)
+  const char *owner = text_of(is ? is : target, "owner");
+  if (strcmp(id_of(c, owner[0] ? owner : c->usual_owner), id_of(c, text_of(c->to, "owner"))) != 0)
     refuse(c, "logging", "the bucket `%s` has another owner", name);
   if (json_object_get(json_object_get(target, "object_lock") ? target : is, "retention"))
     refuse(c, "logging", "the bucket `%s` has a default retention", name);
@@ -341,9 +340,8 @@ static void logging_check(const struct catalog_case *c) {
 
 static void encryption_check(const struct catalog_case *c) {
   const json_t *rule = json_object_get(c->to, "encryption");
-  const char *key = catalog_text(rule, "key");
-  if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0 &&
-      !json_object_get(rule, "algorithm"))
+  const char *key = text_of(rule, "key");
+  if (strcmp(text_of(rule, "blocked_types"), "SSE-C") == 0 && !json_object_get(rule, "algorithm"))
     return;
   if (!s3_sse_key_find(c->ground->config, slice_str(key)))
     refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
@@ -351,7 +349,7 @@ static void encryption_check(const struct catalog_case *c) {
 }
 
 static void acl_check(const struct catalog_case *c, const char *field) {
-  if (is_set_anew(c, field) && strcmp(catalog_text(c->to, "ownership"), S3_OWNER_ENFORCED) == 0)
+  if (is_set_anew(c, field) && strcmp(text_of(c->to, "ownership"), S3_OWNER_ENFORCED) == 0)
     refuse(c, field, "the bucket has ACLs switched off; add `ownership: ObjectWriter`");
   if (catalog_dialect(c->to) == DIALECT_MINIO && json_object_get(c->to, field))
     warning(c, field, "an ACL has no effect in the dialect minio; grant the access by a policy");
@@ -361,10 +359,10 @@ static void bucket_check(const struct catalog_case *c) {
   const json_t *grant;
   size_t i;
   if (!c->from || json_object_get(catalog_entry(c->wanted, c->section, c->name), "owner"))
-    reference_check(c, "owner", CATALOG_USERS, catalog_text(c->to, "owner"));
+    reference_check(c, "owner", CATALOG_USERS, text_of(c->to, "owner"));
   json_array_foreach(json_object_get(c->to, "grants"), i, grant) {
     if (json_object_get(grant, "user"))
-      reference_check(c, "grants", CATALOG_USERS, catalog_text(grant, "user"));
+      reference_check(c, "grants", CATALOG_USERS, text_of(grant, "user"));
   }
   acl_check(c, "acl");
   acl_check(c, "grants");

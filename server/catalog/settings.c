@@ -69,15 +69,15 @@ static int acl_write(const json_t *bucket, struct byte_writer *w, char *why) {
   size_t i;
   if (grants && json_object_get(bucket, "acl")) return refuse(why, "give acl or grants, not both");
   if (json_array_size(grants) > S3_GRANTS_MAX) return refuse(why, "an ACL has at most 100 grants");
-  if (strcmp(catalog_text(bucket, "ownership"), S3_OWNER_ENFORCED) == 0)
+  if (strcmp(text_of(bucket, "ownership"), S3_OWNER_ENFORCED) == 0)
     return refuse(why, "a bucket whose ownership is " S3_OWNER_ENFORCED " has no ACL");
-  if (!json_array_size(grants)) put_bytes(w, slice_str(grants ? "-" : catalog_text(bucket, "acl")));
+  if (!json_array_size(grants)) put_bytes(w, slice_str(grants ? "-" : text_of(bucket, "acl")));
   json_array_foreach(grants, i, g) {
-    const char *user = catalog_text(g, "user"), *group = catalog_text(g, "group"), *to = user;
+    const char *user = text_of(g, "user"), *group = text_of(g, "group"), *to = user;
     if (!user[0] == !group[0]) return refuse(why, "each grant has either a user or a group");
-    if (strcmp(user, catalog_text(bucket, "owner")) == 0) to = ".";
+    if (strcmp(user, text_of(bucket, "owner")) == 0) to = ".";
     if (group[0]) to = strcmp(group, "AllUsers") == 0 ? "*" : "+";
-    const unsigned permission = s3_grant_permission(slice_str(catalog_text(g, "permission")));
+    const unsigned permission = s3_grant_permission(slice_str(text_of(g, "permission")));
     s3_grants_put(w, &(struct s3_grant){permission, slice_str(to)});
   }
   return 0;
@@ -90,7 +90,7 @@ static int acl_read(json_t *bucket, struct slice text, const struct xml_node *ro
   while (s3_grants_next(&text, &g)) {
     const int sign = g.to.len == 1 ? g.to.data[0] : 0;
     const bool group = sign == '*' || sign == '+';
-    struct slice to = sign ? slice_str(catalog_text(bucket, "owner")) : g.to;
+    struct slice to = sign ? slice_str(text_of(bucket, "owner")) : g.to;
     if (group) to = slice_str(sign == '*' ? "AllUsers" : "AuthenticatedUsers");
     json_t *grant = json_pack("{s:o, s:o}", group ? "group" : "user", string_of(to), "permission",
                               string_of(s3_grant_permission_name(g.permission)));
@@ -158,7 +158,7 @@ static int lifecycle_rules_write(const json_t *rules, size_t first, size_t count
     if (json_is_false(json_object_get(rule, "expire_delete_markers")) &&
         (json_object_get(rule, "expire_days") || json_object_get(rule, "expire_date")))
       json_object_del(rule, "expire_delete_markers");
-    if (!catalog_text(rule, "id")[0] && set(rule, "id", json_sprintf("rule-%zu", i + 1)) < 0)
+    if (!text_of(rule, "id")[0] && set(rule, "id", json_sprintf("rule-%zu", i + 1)) < 0)
       return -ENOMEM;
   }
   xml_open(&xml, "LifecycleConfiguration", nullptr);
@@ -198,7 +198,7 @@ static const struct {
                   {"function", "CloudFunctionConfiguration", "CloudFunction"}};
 
 struct slice catalog_rule_webhook(const json_t *rule) {
-  const char *text = catalog_text(rule, "webhook"), *tail = strrchr(text, ':');
+  const char *text = text_of(rule, "webhook"), *tail = strrchr(text, ':');
   size_t len = strlen(text);
   if (strncmp(text, "arn:minio:", 10) == 0 && tail && strcmp(tail, ":webhook") == 0)
     len = (size_t)(tail - text);
@@ -210,14 +210,14 @@ static void rule_filter_write(struct byte_writer *w, const json_t *rule, const c
   if (!json_object_get(rule, name)) return;
   xml_open(w, "FilterRule", nullptr);
   xml_text(w, "Name", slice_str(name));
-  xml_text(w, "Value", slice_str(catalog_text(rule, name)));
+  xml_text(w, "Value", slice_str(text_of(rule, name)));
   xml_close(w, "FilterRule");
 }
 
 static void rule_write(struct byte_writer *w, const json_t *rule) {
-  const char *webhook = catalog_text(rule, "webhook");
+  const char *webhook = text_of(rule, "webhook");
   size_t kind = ARRAY_LEN(rule_kinds) - 1;
-  while (kind > 0 && strcmp(rule_kinds[kind].name, catalog_text(rule, "kind")) != 0) kind--;
+  while (kind > 0 && strcmp(rule_kinds[kind].name, text_of(rule, "kind")) != 0) kind--;
   xml_open(w, rule_kinds[kind].rule, nullptr);
   catalog_xml_write_fields(w, bucket_field("notifications"), rule);
   xml_open(w, rule_kinds[kind].target, nullptr);
@@ -285,11 +285,11 @@ static void replication_rule_write(struct byte_writer *w, const json_t *rule) {
   xml_open(w, "Rule", nullptr);
   catalog_xml_write_fields(w, bucket_field("replication"), rule);
   put_bytes(w, slice_str(tags ? "<Filter><And>" : "<Filter>"));
-  xml_text(w, "Prefix", slice_str(catalog_text(rule, "prefix")));
+  xml_text(w, "Prefix", slice_str(text_of(rule, "prefix")));
   catalog_xml_write(w, &tag, tags);
   put_bytes(w, slice_str(tags ? "</And></Filter>" : "</Filter>"));
   put_bytes(w, SLICE_LIT("<Destination><Bucket>" S3_REPLICATION_ARN));
-  xml_escaped(w, slice_str(catalog_text(rule, "to")));
+  xml_escaped(w, slice_str(text_of(rule, "to")));
   put_bytes(w, SLICE_LIT("</Bucket></Destination></Rule>"));
 }
 
@@ -374,7 +374,7 @@ static int lock_read(json_t *bucket, struct slice text, const struct xml_node *r
 }
 
 static int ownership_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  put_bytes(w, slice_str(catalog_text(bucket, "ownership")));
+  put_bytes(w, slice_str(text_of(bucket, "ownership")));
   return 0;
 }
 
@@ -399,7 +399,7 @@ static int public_access_check(struct slice xml, struct byte_writer *w, char *wh
 }
 
 static int slashes_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  put_bytes(w, slice_str(catalog_text(bucket, "leading_slashes")));
+  put_bytes(w, slice_str(text_of(bucket, "leading_slashes")));
   return 0;
 }
 
@@ -513,7 +513,7 @@ int catalog_settings_load(json_t *bucket, struct slice document) {
   _cleanup_(catalog_unrefp) json_t *sections = document_load(document);
   int err = json_is_object(sections) ? 0 : ERR_CORRUPT;
   for (const struct setting *s = settings; err == 0 && s < settings + ARRAY_LEN(settings); s++)
-    err = setting_read(s, bucket, slice_str(catalog_text(sections, setting_section(s))));
+    err = setting_read(s, bucket, slice_str(text_of(sections, setting_section(s))));
   return err;
 }
 
@@ -525,7 +525,7 @@ int catalog_settings_load_sections(json_t *bucket, const struct slice *texts) {
 }
 
 static bool setting_is_same(const struct setting *s, const json_t *bucket, const char *stored) {
-  _cleanup_(catalog_unrefp) json_t *is = json_pack("{s:s}", "owner", catalog_text(bucket, "owner"));
+  _cleanup_(catalog_unrefp) json_t *is = json_pack("{s:s}", "owner", text_of(bucket, "owner"));
   bool same = is && setting_read(s, is, slice_str(stored)) == 0;
   for (size_t i = 0; same && i < ARRAY_LEN(s->fields) && s->fields[i]; i++) {
     const json_t *a = json_object_get(is, s->fields[i]), *b = json_object_get(bucket, s->fields[i]);
@@ -540,7 +540,7 @@ int catalog_settings_store(const json_t *bucket, struct slice document, struct b
   for (const struct setting *s = settings; s < settings + ARRAY_LEN(settings); s++) {
     _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
     char why[CATALOG_WORDS_BYTES];
-    if (setting_is_same(s, bucket, catalog_text(sections, setting_section(s)))) continue;
+    if (setting_is_same(s, bucket, text_of(sections, setting_section(s)))) continue;
     int err = setting_write(s, bucket, &text, why);
     if (err == 0 && text.len)
       err = set(sections, setting_section(s), string_of(slice_of(text.data, text.len)));

@@ -249,7 +249,7 @@ static json_t *choice_of(const char *choices, const char *text, char *wants) {
   return nullptr;
 }
 
-static json_t *text_of(const struct catalog_shape *shape, const char *text, char *wants) {
+static json_t *shaped_text(const struct catalog_shape *shape, const char *text, char *wants) {
   if (shape->choices) return choice_of(shape->choices, text, wants);
   snprintf(wants, CATALOG_WORDS_BYTES, "%s",
            shape->wants ? shape->wants : "a text without control characters");
@@ -260,7 +260,7 @@ static json_t *text_of(const struct catalog_shape *shape, const char *text, char
 }
 
 /* `none` gives JSON's null. */
-static json_t *number_of(const struct catalog_shape *shape, const char *text, char *wants) {
+static json_t *shaped_number(const struct catalog_shape *shape, const char *text, char *wants) {
   const bool size = shape->kind == CATALOG_SIZE;
   uint64_t number;
   if (size)
@@ -297,11 +297,11 @@ json_t *catalog_value_of(const struct catalog_shape *shape, const char *text,
       return truth_of(text) < 0 ? nullptr : json_boolean(truth_of(text));
     case CATALOG_NUMBER:
     case CATALOG_SIZE:
-      return number_of(shape, text, wants);
+      return shaped_number(shape, text, wants);
     case CATALOG_TIME:
       return time_of(text, wants);
     default:
-      return text_of(shape, text, wants);
+      return shaped_text(shape, text, wants);
   }
 }
 

@@ -277,7 +277,7 @@ static json_t *users_join(struct catalog_stored *s, int *err) {
   const char **sorted = catalog_sorted_keys(s->ids);
   if (!sorted) *err = -ENOMEM;
   for (const char **name = sorted; name && *name; name++) {
-    const char *id = catalog_text(s->ids, *name);
+    const char *id = text_of(s->ids, *name);
     if (!json_object_get(names, id)) put_text(names, id, *name, "", err);
     if (json_object_get(s->configured, *name)) put(users, *name, json_object(), err);
     json_t *entry = json_object_get(users, *name), *quota = json_object_get(s->quotas, id);
@@ -293,7 +293,7 @@ static json_t *users_join(struct catalog_stored *s, int *err) {
 }
 
 static void member_translate(json_t *object, const char *field, const json_t *by, int *err) {
-  json_t *other = json_object_get(by, catalog_text(object, field));
+  json_t *other = json_object_get(by, text_of(object, field));
   if (other) put(object, field, json_incref(other), err);
 }
 
@@ -323,7 +323,7 @@ static void removed_join(struct catalog_stored *s) {
 
 /* Removing a user revokes its keys, but damage to its record does not. */
 static int orphan_revoke(struct catalog_stored *s, const char *name, const json_t *key) {
-  json_auto_t *user = catalog_words("users.%s", catalog_text(key, "user"));
+  json_auto_t *user = catalog_words("users.%s", text_of(key, "user"));
   if (json_object_get(s->damaged, json_string_value(user))) return 0;
   return catalog_revoked_add_orphan(s, name, key);
 }
@@ -340,18 +340,18 @@ int catalog_stored_finish(struct catalog_stored *s) {
     links_join(s, entry, CATALOG_POLICIES, &err);
   }
   json_object_foreach_safe(keys, next, name, entry) {
-    const json_t *id = json_object_get(s->ids, catalog_text(entry, "user"));
+    const json_t *id = json_object_get(s->ids, text_of(entry, "user"));
     const bool his = json_equal(id, json_object_get(entry, "canonical_id"));
     if (!his && err == 0)
-      err = catalog_retired_add(s, name, slice_str(catalog_text(entry, "canonical_id")));
+      err = catalog_retired_add(s, name, slice_str(text_of(entry, "canonical_id")));
     if (!his && err == 0) err = orphan_revoke(s, name, entry);
     json_object_del(entry, "canonical_id");
     json_object_del(entry, "created");
-    if (!his) put_text(s->orphans, name, catalog_text(entry, "user"), "", &err);
+    if (!his) put_text(s->orphans, name, text_of(entry, "user"), "", &err);
     if (!his) json_object_del(keys, name);
   }
   json_object_foreach(buckets, name, entry) {
-    const char *uuid = catalog_text(json_object_get(s->bucket_ids, name), "uuid");
+    const char *uuid = text_of(json_object_get(s->bucket_ids, name), "uuid");
     json_t *quota = json_object_get(s->quotas, uuid);
     if (quota) put(entry, "quota", json_incref(quota), &err);
     put(buckets, name, catalog_bucket_translate(entry, names), &err);

@@ -36,9 +36,7 @@ static struct {
     enum key_verdict verdict;
   } checked[CONFIG_CIPHER_KEYS_MAX];
   unsigned checked_count;
-  char seen_name[CONFIG_NAME_BYTES_MAX + 1]; /* These three are under checked_lock too. */
-  struct key_fingerprint seen;
-  struct plaintext_rule plaintext;
+  struct plaintext_rule plaintext; /* under checked_lock too */
 
   struct moved_key moved[CIPHER_KEYS_KNOWN_MAX]; /* only appended to, so readers need no lock */
   _Atomic unsigned moved_count;
@@ -156,26 +154,6 @@ _waits_ struct plaintext_rule cipher_keys_await_plaintext_rule(void) {
 void cipher_keys_report_lack(void) {
   table.lacked = true;
   cipher_keys_request_check();
-}
-
-void cipher_keys_report_seen(struct slice name, struct slice fingerprint) {
-  uint8_t bytes[KEY_FINGERPRINT_LEN];
-  if (name.len == 0 || name.len >= sizeof table.seen_name ||
-      hex_decode(fingerprint, bytes, sizeof bytes) < 0)
-    return;
-  pthread_mutex_lock(&checked_lock);
-  memcpy(table.seen_name, name.data, name.len);
-  table.seen_name[name.len] = 0;
-  hex_encode(bytes, sizeof bytes, table.seen.hex);
-  pthread_mutex_unlock(&checked_lock);
-}
-
-struct key_fingerprint cipher_keys_seen(const char *name) {
-  struct key_fingerprint seen = {""};
-  pthread_mutex_lock(&checked_lock);
-  if (strcmp(table.seen_name, name) == 0) seen = table.seen;
-  pthread_mutex_unlock(&checked_lock);
-  return seen;
 }
 
 void cipher_keys_open(void (*wake)(void *arg), void *arg) {

@@ -57,8 +57,6 @@ bool cipher_keys_checked(uint64_t ticket);
 _waits_ int cipher_keys_await_current(const struct config *s);
 /* Tells the keeper that a request has needed a key which this host lacks. */
 void cipher_keys_report_lack(void);
-/* Tells it which key stored data has named. Only the last report is kept. */
-void cipher_keys_report_seen(struct slice name, struct slice fingerprint);
 
 /* Whether a host without any key may store a secret. */
 struct plaintext_rule {
@@ -96,7 +94,5 @@ uint64_t cipher_keys_last_ticket(void);
 void cipher_keys_end_check(uint64_t ticket);
 /* Returns whether a lack was reported since the last call. */
 bool cipher_keys_take_lack(void);
-/* Returns the fingerprint of cipher_keys_report_seen if it came with this name, or an empty one. */
-struct key_fingerprint cipher_keys_seen(const char *name);
 
 #endif

@@ -118,10 +118,10 @@ static void encryption_read(struct import_bucket *b, const char *field,
                             const struct xml_node *root) {
   const int err = catalog_xml_read(b->entry, shape_of(field), root);
   json_t *rule = json_object_get(b->entry, field);
-  const char *key = catalog_text(rule, "key");
+  const char *key = text_of(rule, "key");
   if (err < 0) b->found->err = err;
   if (strncmp(key, KMS_ARN, strlen(KMS_ARN)) == 0) key += strlen(KMS_ARN);
-  if (catalog_text(rule, "algorithm")[0]) import_use(b->found, b->found->kms_keys, slice_str(key));
+  if (text_of(rule, "algorithm")[0]) import_use(b->found, b->found->kms_keys, slice_str(key));
   if (import_list_has(b->keys, slice_str(key))) {
     import_put(b->found, rule, "key", json_string(key));
   } else if (key[0]) {
@@ -205,7 +205,7 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
   }
   const struct slice webhook = catalog_rule_webhook(rule);
   /* A webhook cannot stand in for MinIO's other targets, such as Kafka. */
-  if (!b->of_minio || strstr(catalog_text(rule, "webhook"), ":webhook"))
+  if (!b->of_minio || strstr(text_of(rule, "webhook"), ":webhook"))
     import_use(b->found, b->found->webhooks, webhook);
   if (!import_list_has(b->webhooks, webhook))
     LEAVE_MINOR(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
@@ -263,12 +263,10 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
   char others[128] = "";
   for (const struct xml_node *n = list && owner ? list->child : nullptr; n; n = n->next) {
     json_t *grant = grant_read(b, n, xml_child_text(owner, "ID"));
-    const char *permission = catalog_text(grant, "permission");
+    const char *permission = text_of(grant, "permission");
     const size_t len = strlen(others);
-    if (strcmp(catalog_text(grant, "user"), b->owner) != 0 ||
-        strcmp(permission, "FULL_CONTROL") != 0)
-      snprintf(others + len, sizeof others - len, "%s %s ", catalog_text(grant, "group"),
-               permission);
+    if (strcmp(text_of(grant, "user"), b->owner) != 0 || strcmp(permission, "FULL_CONTROL") != 0)
+      snprintf(others + len, sizeof others - len, "%s %s ", text_of(grant, "group"), permission);
     import_put(b->found, grants, nullptr, grant);
   }
   /* The source has ACLs, so its objects may rely on them. Its ownership controls are read later. */
@@ -309,7 +307,7 @@ static void quota_read(struct import_bucket *b, json_t *document, struct slice t
   json_int_t bytes = json_integer_value(json_object_get(document, "size"));
   if (bytes <= 0) bytes = json_integer_value(json_object_get(document, "quota"));
   if (bytes <= 0) return;
-  if (strcmp(catalog_text(document, "quotatype"), "fifo") == 0)
+  if (strcmp(text_of(document, "quotatype"), "fifo") == 0)
     LEAVE_MINOR(b, "its quota deletes the oldest objects when it is full, which kofn cannot do");
   else
     set(b, "quota", json_pack("{s:I}", "bytes", bytes));

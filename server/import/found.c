@@ -102,13 +102,12 @@ json_t *import_entry_settle(enum catalog_section section, const char *name, cons
   if (catalog_parse(slice_of(text.data, text.len), nullptr, &parsed) == 0)
     return json_incref(catalog_entry(parsed.catalog, section, name));
   const json_t *problem = json_array_get(parsed.problems, 0);
-  const char *where = catalog_text(problem, "where");
+  const char *where = text_of(problem, "where");
   const size_t at = strlen(catalog_section_names[section]) + strlen(name) + 2;
   if (strlen(where) > at)
     snprintf(ret_fault->field, sizeof ret_fault->field, "%.*s", (int)strcspn(where + at, "."),
              where + at);
-  if (problem)
-    snprintf(ret_fault->words, sizeof ret_fault->words, "%s", catalog_text(problem, "cause"));
+  if (problem) snprintf(ret_fault->words, sizeof ret_fault->words, "%s", text_of(problem, "cause"));
   return nullptr;
 }
 
@@ -126,7 +125,7 @@ static bool is_lacking(const struct import_found *f, enum catalog_section sectio
 /* Returns the name of an entry that this one refers to and that was left out, or NULL. */
 static const char *lacked_by(const struct import_found *f, const json_t *entry,
                              enum catalog_section *ret_section) {
-  const char *user = catalog_text(entry, "user");
+  const char *user = text_of(entry, "user");
   const json_t *link;
   size_t i;
   for (unsigned s = CATALOG_POLICIES; s <= CATALOG_GROUPS; s++) {
@@ -253,7 +252,7 @@ void import_drop(struct import_found *f, enum catalog_section section, const cha
 
 /* A name may have dots too, so the path "buckets.a.b" is tried as a field first. */
 bool import_drop_problem(struct import_found *f, const json_t *problem, bool anyway) {
-  const char *where = catalog_text(problem, "where"), *cause = catalog_text(problem, "cause");
+  const char *where = text_of(problem, "where"), *cause = text_of(problem, "cause");
   char name[CATALOG_WORDS_BYTES];
   for (unsigned n = 0; n < CATALOG_SECTIONS; n++) {
     const enum catalog_section s = (enum catalog_section)n;

@@ -35,7 +35,7 @@ struct sides {
 };
 
 static bool has_ownership(const json_t *entry, const char *kind) {
-  return strcmp(catalog_text(entry, "ownership"), kind) == 0;
+  return strcmp(text_of(entry, "ownership"), kind) == 0;
 }
 
 static json_t *value_of(json_t *entry, const char *field) {
@@ -123,7 +123,7 @@ static bool field_differs(const struct sides *s, const char *field) {
 /* Ownership has no effect in the dialect minio. Root and imported users do not rely on it, and an
  * owner that has only a canonical id is no user. */
 static bool locks_owner_out(const struct sides *s, const char *field) {
-  const char *owner = catalog_text(s->cluster, "owner");
+  const char *owner = text_of(s->cluster, "owner");
   return strcmp(field, "dialect") == 0 && is_minio(s->source) && owner[0] &&
          strcmp(owner, S3_ROOT_NAME) != 0 && !canonical_id_valid(owner) &&
          !catalog_entry(s->m->base, CATALOG_USERS, owner) &&
@@ -153,7 +153,7 @@ static void held_name(const struct sides *s, const char *field, const char *by) 
                  WITH_ADVICE(s->m,
                              "%s is left unchanged, because the owner %s would lose its access in "
                              "the dialect minio"),
-                 field, catalog_text(s->cluster, "owner"));
+                 field, text_of(s->cluster, "owner"));
     return;
   }
   if (by == field) {
@@ -370,7 +370,7 @@ static void later_buckets_note(const struct import_merge *m, struct import_found
   const char *name;
   json_t *bucket;
   json_object_foreach(catalog_entries(m->cluster, CATALOG_BUCKETS), name, bucket) {
-    const char *owner = catalog_text(bucket, "owner");
+    const char *owner = text_of(bucket, "owner");
     if (catalog_dialect(bucket) == DIALECT_UNSET &&
         !catalog_entry(f->named, CATALOG_BUCKETS, name) &&
         is_minio(catalog_entry(f->catalog, CATALOG_USERS, owner)))

@@ -37,7 +37,7 @@ static struct slice cut(struct slice *rest, char end) {
 
 static void variable_add(struct import_found *f, json_t *variables, const char *name,
                          struct slice value) {
-  if (value.len && !catalog_text(variables, name)[0] &&
+  if (value.len && !text_of(variables, name)[0] &&
       json_object_set_new_nocheck(variables, name, catalog_words("%.*s", TEXT(value))) < 0)
     f->err = -ENOMEM;
 }
@@ -75,7 +75,7 @@ void import_variables_parse(struct import_found *f, struct slice text, json_t *v
 }
 
 static const char *variable(const struct check *c, const char *name) {
-  return catalog_text(c->needs->variables, name);
+  return text_of(c->needs->variables, name);
 }
 
 /* ---- the snippet ---- */
@@ -184,7 +184,7 @@ static void webhooks_check(struct check *c) {
     if (!value_is_name(name, CONFIG_NAME_BYTES_MAX) && strcmp(name, "_") != 0) continue;
     if (!import_list_has(json_object_get(c->needs->s3, "webhooks"), slice_str(name))) {
       webhook_put(c, name);
-    } else if (c->needs->of_minio && strcmp(catalog_text(formats, name), "minio") != 0) {
+    } else if (c->needs->of_minio && strcmp(text_of(formats, name), "minio") != 0) {
       NOTE(c,
            "the webhook %s lacks `format: minio`, so its receiver gets S3's messages in place "
            "of MinIO's",
@@ -209,7 +209,7 @@ static bool origins_within(const char *some, const char *all) {
 }
 
 static void cors_check(struct check *c) {
-  const char *ours = catalog_text(c->needs->s3, "cors_origins");
+  const char *ours = text_of(c->needs->s3, "cors_origins");
   const char *theirs = variable(c, "MINIO_API_CORS_ALLOW_ORIGIN");
   const bool ours_open = !ours[0] || origins_have(ours, SLICE_LIT("*"));
   if (origins_have(theirs, SLICE_LIT("*")) || (!theirs[0] && c->needs->cors_open)) {

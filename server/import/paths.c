@@ -94,9 +94,8 @@ void import_paths_find(struct import_found *f, const json_t *catalog, const char
                        const char *bucket, json_t *paths) {
   const json_t *key = access_key ? catalog_entry(catalog, CATALOG_KEYS, access_key) : nullptr,
                *group;
-  const json_t *user = catalog_entry(catalog, CATALOG_USERS, catalog_text(key, "user"));
-  const struct search s = {f, catalog, bucket, key ? catalog_text(key, "user") : "anonymous",
-                           paths};
+  const json_t *user = catalog_entry(catalog, CATALOG_USERS, text_of(key, "user"));
+  const struct search s = {f, catalog, bucket, key ? text_of(key, "user") : "anonymous", paths};
   size_t i;
   policy_search(&s, json_object_get(key, "policy"));
   holder_search(&s, user);

@@ -42,7 +42,7 @@ static int file_load(const struct zip *zip, const char *name, json_t **ret_file)
 }
 
 static bool is_enabled(const json_t *record) {
-  const char *status = catalog_text(record, "status");
+  const char *status = text_of(record, "status");
   return strcmp(status, "disabled") != 0 && strcmp(status, "off") != 0;
 }
 
@@ -73,7 +73,7 @@ static void policy_add(struct export *e, const char *name, json_t *policy) {
 /* Returns an entry with the policies of a mapping. MinIO passes over those that are gone. */
 static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) {
   json_t *links = json_array();
-  for (const char *at = catalog_text(mapping, "policy"); *at; at += *at == ',') {
+  for (const char *at = text_of(mapping, "policy"); *at; at += *at == ',') {
     const size_t len = strcspn(at, ",");
     const struct slice word = trim(slice_of(at, len));
     _cleanup_(catalog_unrefp) json_t *name = json_stringn((const char *)word.data, word.len);
@@ -112,7 +112,7 @@ static void user_add(struct export *e, const char *name, const json_t *record) {
     import_put(e->f, user, "create_buckets", json_false());
   entry_add(e, CATALOG_USERS, name, user);
   entry_add(e, CATALOG_KEYS, name,
-            json_pack("{s:s, s:s}", "user", name, "secret_key", catalog_text(record, "secretKey")));
+            json_pack("{s:s, s:s}", "user", name, "secret_key", text_of(record, "secretKey")));
 }
 
 /* A key is not left out for a remark that is too long, or has several lines. */
@@ -131,7 +131,7 @@ static void text_put(struct export *e, json_t *key, const char *field, const cha
  * rights. A key of LDAP or OpenID has further claims. */
 static bool account_is_orphan(const struct export *e, const json_t *record) {
   static const char *const usual[] = {"accessKey", "parent", "exp", "sa-policy", "sessionPolicy"};
-  const char *parent = catalog_text(record, "parent");
+  const char *parent = text_of(record, "parent");
   const json_t *claims = json_object_get(record, "claims");
   size_t count = 0;
   for (size_t i = 0; i < ARRAY_LEN(usual); i++)
@@ -142,7 +142,7 @@ static bool account_is_orphan(const struct export *e, const json_t *record) {
 }
 
 static void account_add(struct export *e, const char *name, const json_t *record) {
-  const char *parent = catalog_text(record, "parent");
+  const char *parent = text_of(record, "parent");
   const json_t *limit = json_object_get(record, "sessionPolicy");
   const bool of_root = e->root && strcmp(parent, e->root) == 0;
   uint64_t expires_ms = 0;
@@ -154,13 +154,13 @@ static void account_add(struct export *e, const char *name, const json_t *record
     return;
   }
   json_t *key = json_pack("{s:s, s:s, s:b}", "user", of_root ? S3_ROOT_NAME : parent, "secret_key",
-                          catalog_text(record, "secretKey"), "enabled", is_enabled(record));
-  text_put(e, key, "name", catalog_text(record, "name"));
-  text_put(e, key, "description", catalog_text(record, "description"));
+                          text_of(record, "secretKey"), "enabled", is_enabled(record));
+  text_put(e, key, "name", text_of(record, "name"));
+  text_put(e, key, "description", text_of(record, "description"));
   /* The year 1 and 1970 both mean never. */
-  if (xml_timestamp(slice_str(catalog_text(record, "expiration")), &expires_ms) == 0 && expires_ms)
+  if (xml_timestamp(slice_str(text_of(record, "expiration")), &expires_ms) == 0 && expires_ms)
     import_put(e->f, key, "expires", catalog_time_of(expires_ms));
-  if (catalog_text(limit, "Version")[0] || catalog_text(limit, "ID")[0] ||
+  if (text_of(limit, "Version")[0] || text_of(limit, "ID")[0] ||
       json_is_array(json_object_get(limit, "Statement")))
     import_put(e->f, key, "policy", import_policy_sorted(limit));
   entry_add(e, CATALOG_KEYS, name, key);
@@ -185,7 +185,7 @@ static void outsiders_name(struct export *e) {
       import_leave_minor(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
   }
   json_object_foreach(e->files[OF_GROUPS], name, value) {
-    if (!json_object_get(e->files[GROUPS], name) && catalog_text(value, "policy")[0])
+    if (!json_object_get(e->files[GROUPS], name) && text_of(value, "policy")[0])
       import_leave_minor(e->f, CATALOG_GROUPS, name, "it is a group of LDAP, or has been deleted");
   }
 }

@@ -131,7 +131,7 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   struct sample *sample = arg;
   struct shipper *s = sample->s;
   const json_t *entry = json_array_get(sample->entries, i);
-  const char *target = catalog_text(entry, "target");
+  const char *target = text_of(entry, "target");
   struct target *t = target_find(s, target);
   if (!t || t->health != TARGET_GOOD || t->tracker.record.scan.due_ms) return 0;
   const struct bucket_info bucket = t->bucket;
@@ -187,7 +187,7 @@ static bool lacked_versions(const struct shipper *s, const struct target *t) {
 }
 
 _waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
-  const char *bucket = catalog_text(entry, "target");
+  const char *bucket = text_of(entry, "target");
   struct target *t = target_find(s, bucket);
   if (!t) return true;
   ret->last = json_object_get(entry, "last");
@@ -202,7 +202,7 @@ _waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snaps
 
 bool audit_summary(struct shipper *s, const json_t *entry) {
   const json_t *lost = json_object_get(json_object_get(entry, "summary"), "lost");
-  struct target *t = target_find(s, catalog_text(entry, "target"));
+  struct target *t = target_find(s, text_of(entry, "target"));
   if (!t || !lost) return false;
   const bool is_new = !t->had_losses;
   t->had_losses = json_integer_value(lost) > 0;
@@ -214,7 +214,7 @@ bool audit_awaits_list(struct shipper *s, bool until_used) {
   json_t *count;
   json_object_foreach(s->recorder.counts, hex, count) {
     if (point_get(count, until_used ? "point" : "done")) continue;
-    const struct target *t = target_find(s, catalog_text(count, "target"));
+    const struct target *t = target_find(s, text_of(count, "target"));
     if (t && (point_get(count, "needed") || t->had_losses || lacked_versions(s, t))) return true;
   }
   return false;
@@ -236,7 +236,7 @@ static bool summary_is_current(const struct shipper *s, const char *hex, const j
 /* Returns how many versions it has listed. */
 static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const json_t *entry) {
   const json_t *summary = json_object_get(entry, "summary");
-  const char *bucket = catalog_text(entry, "target");
+  const char *bucket = text_of(entry, "target");
   REQUEST call = {0};
   char why[WHY_BYTES];
   const struct point_place place = site_point_place(&s->site);
@@ -302,7 +302,7 @@ static bool retirement_goes_on(struct copy *copy, struct slice key) {
  * that the replicas expire. Returns whether nothing is left to do. */
 static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t *entry) {
   static const struct copy_store_ops empty = {empty_survey, empty_list, empty_exists};
-  const char *name = catalog_text(entry, "name"), *target = catalog_text(entry, "target");
+  const char *name = text_of(entry, "name"), *target = text_of(entry, "target");
   struct retirement r = {site_copier(&s->site, name, target, COPY_WRITE), s, target};
   struct copy_store store = {&copy_store_s3, remote_of(s->site.remote), .bucket = slice_str(target),
                              .marks_imports = true};

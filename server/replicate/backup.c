@@ -279,11 +279,11 @@ static _waits_ void pass_run(void *arg) {
   struct pass p = *(struct pass *)arg;
   const struct watched_buckets *all = &p.watch->buckets;
   json_auto_t *plan = json_incref(json_object_get(all->plans, p.remote));
-  const bool had_error = catalog_text(plan, "error")[0];
+  const bool had_error = text_of(plan, "error")[0];
   const uint64_t began_ms = env_date_ms(fiber_env());
   _cleanup_free_ struct job *jobs = xcalloc(all->pending_count + 1, sizeof *jobs);
   size_t count = 0;
-  snprintf(p.prefix, sizeof p.prefix, "%s", catalog_text(plan, "bucket_prefix"));
+  snprintf(p.prefix, sizeof p.prefix, "%s", text_of(plan, "bucket_prefix"));
   for (size_t i = 0; i < all->pending_count; i++)
     if (strcmp(all->pending[i].to.remote, p.remote) == 0)
       jobs[count++] = (struct job){&p, all->pending[i].of.bucket, all->pending[i].to};
@@ -292,7 +292,7 @@ static _waits_ void pass_run(void *arg) {
   if (!had_error) log_warn("replicate", "%s", p.error);
   if (p.err < 0) p.enroller->due_ms = env_now_ms(fiber_env()) + RETRY_MS;
   const bool was_refused = json_integer_value(json_object_get(plan, "refused_ms"));
-  if (!p.refused && !was_refused && error_repeats(catalog_text(plan, "error"), p.error)) return;
+  if (!p.refused && !was_refused && error_repeats(text_of(plan, "error"), p.error)) return;
   json_auto_t *result =
       alloc_checked(json_pack("{s:o, s:I}", "error", report_text(slice_str(p.error)), "refused_ms",
                               (json_int_t)(p.refused ? began_ms : 0)));

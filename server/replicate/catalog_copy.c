@@ -93,8 +93,8 @@ static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_rec
     error_copy(record->error, err_words(err));
   else if (unfinished || json_object_get(before, "unfinished"))
     error_copy(record->error, RESTORE_UNFINISHED);
-  else if (strcmp(catalog_text(report, "state"), "done") != 0)
-    error_copy(record->error, catalog_text(report, "error"));
+  else if (strcmp(text_of(report, "state"), "done") != 0)
+    error_copy(record->error, text_of(report, "error"));
   else
     return TAKE(report);
   return nullptr;
@@ -141,9 +141,8 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   if (has_imports) remote_call_header(&metadata, CATALOG_COPY_IMPORTS, SLICE_LIT("true"));
   const bool encrypts = s3_sse_default_kind(c->site->s3->config) == S3_SSE_SERVER;
   if (encrypts) remote_call_header(&metadata, CATALOG_COPY_ENCRYPTS, SLICE_LIT("true"));
-  metadata_add(c->site, record->copied_ms, catalog_text(restore, "copy"), &metadata);
-  struct content content = {c->site->config, slice_str(catalog_text(report, "catalog")),
-                            &encrypted};
+  metadata_add(c->site, record->copied_ms, text_of(restore, "copy"), &metadata);
+  struct content content = {c->site->config, slice_str(text_of(report, "catalog")), &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
   /* A copy after a hand-back shows that this cluster has run since, even if .points/ is lost. */
   content.hash += has_imports + 2u * encrypts + last.time_ms;

@@ -205,7 +205,7 @@ static _waits_ int remote_clock_read(struct draft *d) {
 /* Returns the bucket's entry in the last point, if that has the same target. */
 static json_t *entry_before(const struct draft *d, const char *hex, const char *target) {
   json_t *old = json_object_get(json_object_get(d->last, "buckets"), hex);
-  return strcmp(catalog_text(old, "target"), target) == 0 ? old : nullptr;
+  return strcmp(text_of(old, "target"), target) == 0 ? old : nullptr;
 }
 
 static void receipts_add(struct draft *d, json_t *ready) {
@@ -313,7 +313,7 @@ static uint64_t summary_pause(const json_t *summary, bool hurries) {
 static bool is_same_copy(const json_t *a, const json_t *b) {
   return a && point_omits_replicas(a) == point_omits_replicas(b) &&
          point_get(a, "scan") == point_get(b, "scan") &&
-         strcmp(catalog_text(a, "target"), catalog_text(b, "target")) == 0;
+         strcmp(text_of(a, "target"), text_of(b, "target")) == 0;
 }
 
 /* Returns false if the bucket is to be listed. A summary names the cut that it describes, so an old
@@ -380,7 +380,7 @@ static _waits_ int summary_count(void *arg, size_t i) {
   const bool has_loss = !audit_snapshot(b->s, entry, &copy);
   /* Without a snapshot, an older version of the same size could hide a loss from the summary. */
   const bool ok = !has_loss && copy.filter &&
-                  tally_source(b->s->site.s3, catalog_text(entry, "name"), time_ms, &copy, &t, why);
+                  tally_source(b->s->site.s3, text_of(entry, "name"), time_ms, &copy, &t, why);
   point_set(entry, "done", 1);
   point_set(entry, "loss", has_loss);
   if (!ok) return 0;
@@ -486,7 +486,7 @@ static _waits_ int summaries_add(struct draft *d, const json_t *ready) {
 
 /* A bucket that is not ready keeps the cut that it had, so that it holds up no other bucket. */
 static void entry_fill(struct draft *d, const char *hex, json_t *entry, json_t *ready) {
-  json_t *old = entry_before(d, hex, catalog_text(entry, "target"));
+  json_t *old = entry_before(d, hex, text_of(entry, "target"));
   if (!ready) {
     json_object_update(entry, old);
     point_set(d->point, "behind", point_get(d->point, "behind") + 1);

@@ -154,10 +154,10 @@ static _waits_ bool trial_read(struct site *site, struct remote_call *call, stru
   struct claim claim;
   *ret = (struct claim){""};
   if (!call_set_result(call, restore_record_read(site->o, &record))) return false;
-  snprintf(owner.cluster, sizeof owner.cluster, "%.32s", catalog_text(record, "owner"));
+  snprintf(owner.cluster, sizeof owner.cluster, "%.32s", text_of(record, "owner"));
   if (!owner.cluster[0] || json_object_get(json_object_get(record, "taken"), site->config->name))
     return true;
-  const char *copy = catalog_text(record, "copy");
+  const char *copy = text_of(record, "copy");
   if (!json_object_get(record, "trial") && !json_object_get(record, "ownerless") &&
       !slice_eq(owner.bucket, slice_of(copy, strcspn(copy, "/")))) {
     const bool known = claim_read(&owner, call, &claim);

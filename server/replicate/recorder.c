@@ -148,7 +148,7 @@ static void names_record(const json_t *point, const json_t *counts, struct point
   record->behind_names = record->lacking_names = (struct key_filter){0};
   record->lacking = 0;
   json_object_foreach(json_object_get(point, "buckets"), hex, entry) {
-    const struct slice name = slice_str(catalog_text(entry, "name"));
+    const struct slice name = slice_str(text_of(entry, "name"));
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
       key_filter_add(&record->behind_names, name);
     const json_t *summary = json_object_get(entry, "summary");

@@ -94,8 +94,7 @@ static struct target_report report_pending(const struct replicator *r,
   const uint64_t since_ms = (uint64_t)json_integer_value(json_object_get(plan, "since_ms"));
   struct target_report t = {&p->of, &p->to, &none->record, none->failures,
                             .through_ms = UINT64_MAX};
-  t.error =
-      s3_remote_find(r->s3->config, p->to.remote) ? catalog_text(plan, "error") : NO_SUCH_REMOTE;
+  t.error = s3_remote_find(r->s3->config, p->to.remote) ? text_of(plan, "error") : NO_SUCH_REMOTE;
   t.state = t.error[0] ? "failing" : "pending";
   t.refused_ms = (uint64_t)json_integer_value(json_object_get(plan, "refused_ms"));
   t.lag_seconds = report_age(r, MAX(since_ms, p->of.bucket.created_ms));

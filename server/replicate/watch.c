@@ -236,7 +236,7 @@ static void gaps_add(const struct bucket_info *bucket, const struct s3_replicati
     list->pending =
         alloc_checked(reallocarray(list->pending, list->pending_count + 1, sizeof *list->pending));
     list->pending[list->pending_count++] = (struct watched_pending){
-        {*bucket}, backup_target(remote, catalog_text(plan, "bucket_prefix"), bucket, false)};
+        {*bucket}, backup_target(remote, text_of(plan, "bucket_prefix"), bucket, false)};
   }
 }
 

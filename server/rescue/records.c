@@ -69,8 +69,7 @@ static int configured_note(struct catalog_stored *stored, struct slice key_text)
   explicit_bzero(key.secret_key, sizeof key.secret_key);
   const json_t *admission = json_object_get(stored->admissions, key.user);
   s3_canonical_id_of(key.user, id);
-  if (json_object_get(admission, "host"))
-    snprintf(id, sizeof id, "%s", catalog_text(admission, "id"));
+  if (json_object_get(admission, "host")) snprintf(id, sizeof id, "%s", text_of(admission, "id"));
   if (strcmp(id, key.canonical_id) != 0 || json_object_get(stored->ids, key.user)) return 0;
   return catalog_stored_add_configured(stored, key.user, id);
 }

@@ -469,14 +469,6 @@ const uint64_t *cluster_first_sizes(const struct cluster *c) {
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;
 }
-bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown) {
-  return false;
-}
-const unsigned *cluster_level(const struct cluster *c) {
-  static const unsigned level = CLUSTER_LEVEL;
-  return &level;
-}
-
 bool cluster_upgrade_is_pending(struct cluster *c) {
   const bool pending = state_lock(c->dir)->upgrade_pending;
   state_unlock(c->dir);

@@ -54,11 +54,6 @@ void cluster_set_layout_in_use(struct cluster *c, uint32_t number);
 struct slice cluster_layout_in_use_request(void);
 
 struct hello_policy *cluster_policy(struct cluster *c);
-/* Returns whether a member ran 0.4.0 or earlier at its last HELLO. With `or_unknown`, one counts
- * too that has not shown its release since this host started. Any thread may call it. */
-bool cluster_has_old_host(const struct cluster *c, const struct cluster_map *map, bool or_unknown);
-/* Points at the cluster's level, which any thread may read atomically. */
-const unsigned *cluster_level(const struct cluster *c);
 /* True from a host's first start at CLUSTER_LEVEL until it calls cluster_upgrade_done, across
  * restarts. A host that joins a running cluster has nothing pending. */
 bool cluster_upgrade_is_pending(struct cluster *c);

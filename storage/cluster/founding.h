@@ -1,8 +1,8 @@
-/* founding.h: a cluster's id says what the release that founded it had: TLS, and an even table.
+/* founding.h: a cluster's id says by which rule its first table was made.
  *
- * Clients of an older cluster may rely on what was allowed for lack of TLS, so some defaults depend
- * on this. A host that has lost its drives computes the first table again, by the rule of that
- * time. The id suits the purpose because every host knows it from its start, and it never changes.
+ * A host that has lost its drives computes that table again. The id suits the purpose because every
+ * host knows it from its start, and it never changes. FOUNDING_MARK tells 0.5.0 that the cluster is
+ * younger than TLS.
  * An older id is random, and has a mark with a chance of 2^-32. */
 #ifndef KOFN_STORAGE_CLUSTER_FOUNDING_H
 #define KOFN_STORAGE_CLUSTER_FOUNDING_H
@@ -17,9 +17,6 @@
 static inline void founding_mark(struct id128 *id) {
   store_be32(id->bytes + FOUNDING_MARK_AT, FOUNDING_MARK);
   store_be32(id->bytes + FOUNDING_EVEN_AT, FOUNDING_EVEN);
-}
-static inline bool founded_before_tls(const struct id128 *id) {
-  return load_be32(id->bytes + FOUNDING_MARK_AT) != FOUNDING_MARK;
 }
 static inline bool founded_even(const struct id128 *id) {
   return load_be32(id->bytes + FOUNDING_EVEN_AT) == FOUNDING_EVEN;

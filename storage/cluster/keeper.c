@@ -41,7 +41,7 @@ void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
 static int trusted_record(const struct cluster *c, struct drive_error *e) {
   const char *dir = c->config->server.state_dir;
   const int err = trust_mark(dir, e);
-  return err < 0 ? err : pending_damage_add(dir, 5, e);
+  return err < 0 ? err : pending_damage_add(dir, e);
 }
 
 int trusted_answer(const struct cluster *c, struct byte_writer *reply) {

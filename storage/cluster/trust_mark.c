@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/level.h"
 
 #define MARK_FILE "trusted"
 #define PENDING_FILE "damage.pending"
@@ -46,10 +45,10 @@ int trust_mark(const char *dir, struct drive_error *ret_error) {
   return mark_create(dir, MARK_FILE, ret_error);
 }
 
-int pending_damage_add(const char *state_dir, unsigned level, struct drive_error *ret_error) {
+int pending_damage_add(const char *state_dir, struct drive_error *ret_error) {
   pthread_mutex_lock(&pending_lock);
   pending = ++pending_last;
-  const int err = level >= LEVEL_SECRETS ? mark_create(state_dir, PENDING_FILE, ret_error) : 0;
+  const int err = mark_create(state_dir, PENDING_FILE, ret_error);
   pthread_mutex_unlock(&pending_lock);
   return err;
 }

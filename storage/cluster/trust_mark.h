@@ -13,10 +13,9 @@ bool trust_is_marked(const char *dir);
 _must_check_ int trust_mark(const char *dir, struct drive_error *ret_error);
 
 /* Damage is pending from an operator's order until the cluster has a write quorum to record it
- * (server/replicate/state/damage.h). From LEVEL_SECRETS on, a second file carries that over a
- * restart. After a failure it is pending in memory only. */
-_must_check_ int pending_damage_add(const char *state_dir, unsigned level,
-                                    struct drive_error *ret_error);
+ * (server/replicate/state/damage.h). A second file carries that over a restart.
+ * After a failure it is pending in memory only. */
+_must_check_ int pending_damage_add(const char *state_dir, struct drive_error *ret_error);
 void pending_damage_load(const char *state_dir);
 /* Returns the number of the newest pending damage, or 0. Only this one never waits for a disk. */
 unsigned pending_damage(void);

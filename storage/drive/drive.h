@@ -74,7 +74,6 @@ struct drive_options {
   uint64_t purge_after_ms;
   uint32_t segment_bytes; /* for tests: the length of a full segment; 0: SEGMENT_BYTES_MAX */
   const _Atomic uint32_t *round_ms; /* the longest that another host allows a round, or NULL */
-  const unsigned *level;            /* the cluster's, which is read atomically, or NULL */
   /* Where the host keeps an ordered bandwidth, so that it outlasts this open drive, or NULL. */
   _Atomic uint64_t *bandwidth;
   /* The writer calls this, if it is set, before it acknowledges a new value. */

@@ -5,7 +5,6 @@
 #include "codec/codec.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/env.h"
-#include "storage/protocol/level.h"
 #include "storage/protocol/maintain.h"
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
@@ -90,12 +89,6 @@ struct object_layer {
   _Atomic uint64_t *full_ms;
   _Atomic uint64_t own_full_ms[MAP_DRIVES_MAX];
   struct allowances *allowances; /* NULL: no quota applies */
-  const unsigned *level; /* shared by the loops of a host, or NULL; see object_layer_level */
-  /* Below LEVEL_HOLDERS no drive takes a note. A write that has one then waits for this, with its
-   * chosen row and the note in it. If it returns 0, cb runs exactly once, later. It may be NULL. */
-  int (*announce)(struct object_layer *o, struct slice key, const struct row *row,
-                  void (*cb)(void *arg, int err), void *arg);
-  const struct config *announce_config;
   struct digest_keys digest_keys;
   /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
    * ever. */
@@ -183,16 +176,6 @@ bool object_layer_has_spare(const struct object_layer *o, const struct key_place
  * bucket, key, timeout). `key` stays the caller's and must outlive the call. */
 void object_layer_request(struct object_layer *o, const struct key_place *place, unsigned slot,
                           struct slice key, enum peer_verb verb, struct peer_call *call);
-
-/* Returns the level that every host of the cluster understands. It only rises. */
-static inline unsigned object_layer_level(const struct object_layer *o) {
-  return o->level ? __atomic_load_n(o->level, __ATOMIC_RELAXED) : LEVEL_NEWEST;
-}
-
-/* Returns how many drives of a partition decide. */
-static inline unsigned object_layer_quorum(const struct object_layer *o, unsigned pool) {
-  return o->map->pools[pool].q;
-}
 
 static inline uint64_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {
   return epoch_in_tranche(peer->epoch ? peer->epoch : o->placement->epoch, o->placement->tranche);

@@ -63,7 +63,7 @@ def proofs(name: str, tests: str, subject: str) -> Suite:
 TIER_2 = (
     slow("minio", "host/test_minio_",
          "server/minio/drives/ codec/minio/ server/start/ server/cmd/server/ server/cmd/import/ server/import/ "
-         "server/minio/mc/ server/minio/move/ server/minio/files/ server/minio/settings/ docker/minio/"),
+         "server/minio/mc/ server/minio/move/ server/minio/files/ server/minio/settings/ server/volumes/ docker/minio/"),
     slow("import", "commands/test_import commands/test_odd_store commands/test_catalog s3/test_foreign",
          "server/cmd/import/ server/import/ server/copy/ server/catalog/ server/admin/catalog/ server/cmd/catalog/ "
          "server/minio/drives/ codec/minio/ codec/zip/ server/s3/meta/import storage/object/put/foreign "

@@ -84,7 +84,7 @@ static void found_check(struct import_found *f) {
   const char *name;
   json_t *key;
   json_object_foreach(catalog_entries(f->catalog, CATALOG_KEYS), name, key) {
-    const char *user = catalog_text(key, "user");
+    const char *user = text_of(key, "user");
     import_paths_find(f, f->catalog, name, "one", paths);
     FUZZ_CHECK(strcmp(user, "root") == 0 || catalog_entry(f->catalog, CATALOG_USERS, user));
   }

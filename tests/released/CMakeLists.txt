@@ -21,13 +21,13 @@ endfunction()
 
 # These releases upgrade with all hosts stopped. tests/stored has their drives, and only other cases belong here.
 kofn_released_tests(f969d0a _0_1 uploads:test_open_uploads wrong_key:test_wrong_key purge:test_purge
-  rescue:test_rescue_released move:test_move)
+  rescue:test_rescue_released move:test_move gate:test_gate)
 kofn_released_tests(879d91f _0_2 undecided:test_undecided quorum:test_quorum grown:test_grown policies:test_policies
   events:test_events)
 kofn_released_tests(4fa5c83 _0_3 dialects:test_upgrade_dialects leap:test_upgrade_leap failed_keys:test_failed_keys
   stamps:test_stamps site_restore:test_site_restore)
 kofn_released_tests(93e7455 _0_4 misread:test_misread slashes:test_upgrade_slashes keys:test_upgrade_keys
-  grants:test_upgrade_grants old_backup:test_old_backup)
+  grants:test_upgrade_grants old_backup:test_old_backup gate:test_gate)
 # The last release. Only its hosts run beside today's, and they can go back even after the last one is upgraded.
 kofn_released_tests(3490992e _0_5 upgrade:test_upgrade load:test_upgrade_load contention:test_mixed_contention
-  sites:test_mixed_sites interface:test_interface cost:test_cost)
+  sites:test_mixed_sites interface:test_interface cost:test_cost gate:test_gate)

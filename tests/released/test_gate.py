@@ -89,6 +89,10 @@ def the_drives_remember_the_level(c):
         shutil.rmtree(host.dir / "state")
     replace(c, [n1, n2], release.TODAY, HELD)
     serves(c, [n1, n2], ["old", "back", "new"])
+    if release.LEVEL < 5:
+        replace(c, [n3], release.BINARY)
+        eventually("the old program refuses the drive", lambda: "index cannot be read" in n3.log_text())
+        n3.kill()
 
 
 def main():

@@ -216,11 +216,6 @@ REPLACE(const struct id128 *, cluster_id, const struct cluster *c) {
   return &process_of_cluster(c)->gw->sim->bucket.uuid; /* It is random, and has no other use. */
 }
 
-REPLACE(const unsigned *, cluster_level, const struct cluster *c) {
-  static const unsigned level = 5;
-  return &level;
-}
-
 REPLACE(bool, cluster_upgrade_is_pending, struct cluster *c) {
   return false;
 }

@@ -23,7 +23,7 @@ static _waits_ struct admin_reply job_await(struct worker *w, struct http_reques
                                             const char *id) {
   json_t *report = catalog_job_wait(&w->catalog_jobs, id, WAIT_MS);
   if (!report) return admin_message(404, "this host has no such job; it may have been restarted");
-  const char *state = catalog_text(report, "state");
+  const char *state = text_of(report, "state");
   const int status = strcmp(state, "done") == 0      ? 200
                      : strcmp(state, "running") == 0 ? 202
                      : strcmp(state, "refused") == 0 ? 400

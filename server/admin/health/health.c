@@ -77,7 +77,7 @@ void admin_evidence(const struct worker *w, const struct state_poll *c, struct e
   const unsigned verifying = SCRUB_OWED | SCRUB_CHUNKS;
   *e = (struct evidence){c->map, c->placement};
   /* W may have been lower when an object was written, but never below the quorum that decides. */
-  for (unsigned i = 0; i < c->map->pool_count; i++) e->quorums[i] = object_layer_quorum(c->o, i);
+  for (unsigned i = 0; i < c->map->pool_count; i++) e->quorums[i] = c->o->map->pools[i].q;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct polled_drive *polled = &c->drives[d];
     struct drive_evidence *of = &e->drives[d];

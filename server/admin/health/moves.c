@@ -25,7 +25,7 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   for (unsigned s = 0; s < mp->n; s++) {
     struct moving_drive *from = &m->drives[slots[s]], *to = &m->drives[target[s]];
     bool destroyed = m->p->drives[slots[s]].status == PLACED_DESTROYED;
-    unsigned needed = destroyed ? mp->r : object_layer_quorum(m->c->o, pool);
+    unsigned needed = destroyed ? mp->r : m->c->o->map->pools[pool].q;
     from->slots += pool != MAP_POOL_SYSTEM;
     to->target += pool != MAP_POOL_SYSTEM;
     to->kept++;

@@ -234,7 +234,7 @@ static _waits_ struct admin_reply prefix_read(struct worker *w, const struct htt
   err = admin_param(req, "bucket_prefix", (uint8_t *)prefix, BACKUP_PREFIX_BYTES_MAX + 1, &len);
   if (err < 0)
     snprintf(prefix, BACKUP_PREFIX_BYTES_MAX + 1, "%s",
-             catalog_text(json_object_get(plans, remote), "bucket_prefix"));
+             text_of(json_object_get(plans, remote), "bucket_prefix"));
   snprintf(sample, sizeof sample, "%.*sabc", BACKUP_PREFIX_BYTES_MAX, prefix);
   if ((err == 0 || err == ERR_NOT_FOUND) && s3_bucket_name_valid(slice_str(sample)))
     return ADMIN_CONTINUE;

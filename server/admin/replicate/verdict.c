@@ -45,7 +45,7 @@ static const struct remedy state_unknown = {
 
 /* The first problem decides. Returns `problem`. */
 static json_t *degrade(json_t *summary, const struct remedy *r, json_t *problem) {
-  if (strcmp(catalog_text(summary, "verdict"), "healthy") == 0)
+  if (strcmp(text_of(summary, "verdict"), "healthy") == 0)
     json_object_update_new(
         summary,
         json_pack("{s:s, s:O, s:s, s:s, s:s?, s:[{s:s, s:s?, s:b}]}", "verdict", "degraded",
@@ -247,7 +247,7 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
   json_t *summary = json_object_get(status, "summary"), *webhook;
   size_t i;
   /* A status about drives in trouble must not wait long for them. */
-  const bool asks = strcmp(catalog_text(summary, "verdict"), "healthy") == 0;
+  const bool asks = strcmp(text_of(summary, "verdict"), "healthy") == 0;
   json_object_set(summary, "storage_verdict", json_object_get(summary, "verdict"));
   if (json_array_size(json_object_get(json_object_get(status, "undecided"), "keys")))
     json_decref(degrade(summary, &keys_undecided, json_string("some keys cannot be decided")));

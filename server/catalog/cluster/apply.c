@@ -19,8 +19,7 @@
 
 /* Returns the entry that a change aims at, or NULL for a deletion. */
 static const json_t *change_target(const struct catalog_apply *a, const json_t *change) {
-  return catalog_entry(a->plan->target, catalog_change_section(change),
-                       catalog_text(change, "name"));
+  return catalog_entry(a->plan->target, catalog_change_section(change), text_of(change, "name"));
 }
 
 static bool is_race(int err) {
@@ -36,8 +35,8 @@ static int change_report(const struct catalog_apply *a, const json_t *change, in
     a->made(a->arg, change);
   else if (!a->failure[0] || !is_race(err))
     snprintf(a->failure, CATALOG_WORDS_BYTES, "cannot %s the %s %s: %.300s",
-             catalog_text(change, "action"), catalog_text(change, "kind"),
-             catalog_text(change, "name"), words ? words : err_words(err));
+             text_of(change, "action"), text_of(change, "kind"), text_of(change, "name"),
+             words ? words : err_words(err));
   return err;
 }
 
@@ -97,7 +96,7 @@ static json_t *policy_body_of(const json_t *entry) {
 static json_t *body_of(const struct catalog_apply *a, const json_t *change) {
   const enum catalog_section section = catalog_change_section(change);
   const json_t *entry = change_target(a, change), *one;
-  const char *name = catalog_text(change, "name");
+  const char *name = text_of(change, "name");
   size_t i;
   json_t *in = section == CATALOG_POLICIES ? policy_body_of(entry) : json_object();
   if (section == CATALOG_POLICIES || catalog_change_has(change, "policy") ||
@@ -105,7 +104,7 @@ static json_t *body_of(const struct catalog_apply *a, const json_t *change) {
     put(&in, "dialect", json_string(dialect_name(catalog_dialect(entry))));
   if (section == CATALOG_POLICIES) return in;
   json_array_foreach(json_object_get(change, "fields"), i, one) {
-    const char *field = catalog_text(one, "field");
+    const char *field = text_of(one, "field");
     if (strcmp(field, "quota") != 0 && strcmp(field, "dialect") != 0)
       put(&in, field, field_value(entry, field));
   }
@@ -114,7 +113,7 @@ static json_t *body_of(const struct catalog_apply *a, const json_t *change) {
   if (!catalog_change_is(change, "create")) return in;
   if (section == CATALOG_USERS) {
     put(&in, "name", json_string(name));
-    put(&in, "canonical_id", json_string(catalog_text(a->plan->ids, name)));
+    put(&in, "canonical_id", json_string(text_of(a->plan->ids, name)));
   }
   if (section == CATALOG_KEYS) put(&in, "access_key", json_string(name));
   if (section == CATALOG_KEYS && !json_object_get(entry, "secret_key")) {
@@ -137,8 +136,8 @@ static void warnings_pass_on(const struct catalog_apply *a, const json_t *change
       json_array_append_new(a->warnings, json_string(text));
     if (slice_eq(slice_str(text), SLICE_LIT(PLAINTEXT_WARNING)) ||
         slice_starts_with(slice_str(text), SLICE_LIT(NO_OVERRIDE_WARNING)))
-      json_array_append_new(a->warnings, json_sprintf("%s %s: %s", catalog_text(change, "kind"),
-                                                      catalog_text(change, "name"), text));
+      json_array_append_new(a->warnings, json_sprintf("%s %s: %s", text_of(change, "kind"),
+                                                      text_of(change, "name"), text));
   }
 }
 
@@ -165,13 +164,13 @@ static _waits_ int account_request(const struct catalog_apply *a, const json_t *
   const struct directory_request request = {
       .kind = kinds[section],
       .verb = verb,
-      .name = creates && section >= CATALOG_USERS ? nullptr : catalog_text(change, "name"),
+      .name = creates && section >= CATALOG_USERS ? nullptr : text_of(change, "name"),
       .only_existing = !creates,
       .flaws_checked = true,
       .at_start = a->at_start,
       .declared_buckets = a->declared_buckets,
       /* A plan deletes the keys before their user. */
-      .has_no_keys = section == CATALOG_USERS && !has_orphans(a, catalog_text(change, "name")),
+      .has_no_keys = section == CATALOG_USERS && !has_orphans(a, text_of(change, "name")),
       .in = in};
   _cleanup_(directory_result_free) struct directory_result result = {0};
   const int status = directory_call(a->s3->users, &request, &result);
@@ -190,7 +189,7 @@ static _waits_ int account_change(const struct catalog_apply *a, const json_t *c
                                    : catalog_change_is(change, "create") ? DIRECTORY_CREATE
                                                                          : DIRECTORY_CHANGE;
   const bool orphaned = catalog_change_section(change) == CATALOG_KEYS &&
-                        json_object_get(a->stored->orphans, catalog_text(change, "name"));
+                        json_object_get(a->stored->orphans, text_of(change, "name"));
   int err = orphaned ? account_request(a, change, DIRECTORY_REMOVE) : 0;
   if (err == 0) err = account_request(a, change, verb);
   if (err == 0) a->made(a->arg, change);
@@ -202,9 +201,9 @@ static _waits_ int removed_write(const void *arg, size_t index) {
   const struct catalog_apply *a = arg;
   const json_t *tombstone = json_array_get(a->plan->removed, index);
   char key[USERS_KEY_BYTES_MAX];
-  users_key(catalog_text(tombstone, "prefix"), catalog_text(tombstone, "name"), key);
+  users_key(text_of(tombstone, "prefix"), text_of(tombstone, "name"), key);
   const int err = await_doc_write(a->s3->objects, &users_set, slice_str(key),
-                                  slice_str(catalog_text(tombstone, "text")), nullptr);
+                                  slice_str(text_of(tombstone, "text")), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -227,7 +226,7 @@ static int settings_edit(void *wait, struct slice document, struct byte_writer *
   _cleanup_(byte_writer_free) struct byte_writer step = {.max = ret->max};
   const int err = catalog_settings_store(s->entry, document, &step);
   if (err < 0 || step.failed) return err < 0 ? err : ERR_TOO_LARGE;
-  const char *choice = catalog_text(s->entry, "leading_slashes");
+  const char *choice = text_of(s->entry, "leading_slashes");
   if (choice[0])
     return s3_slashes_follow_choice(slice_of(step.data, step.len), strcmp(choice, "drop") == 0,
                                     ret);
@@ -237,7 +236,7 @@ static int settings_edit(void *wait, struct slice document, struct byte_writer *
 /* Versioning comes first, because object lock needs it. */
 static _waits_ int bucket_configure(struct object_layer *o, struct bucket_info *bucket,
                                     const json_t *change, const json_t *entry) {
-  const bool enables = strcmp(catalog_text(entry, "versioning"), "enabled") == 0;
+  const bool enables = strcmp(text_of(entry, "versioning"), "enabled") == 0;
   if (catalog_change_has(change, "versioning") ||
       (enables && bucket->versioning != VERSIONING_ENABLED)) {
     struct fiber_wait wait = FIBER_WAIT(bucket);
@@ -255,16 +254,16 @@ static _waits_ int bucket_configure(struct object_layer *o, struct bucket_info *
 
 static _waits_ int bucket_make(struct object_layer *o, struct slice name, const json_t *entry,
                                struct bucket_info *ret_bucket) {
-  const struct slice pool_name = slice_str(catalog_text(entry, "pool"));
+  const struct slice pool_name = slice_str(text_of(entry, "pool"));
   const int pool =
       pool_name.len ? s3_new_bucket_pool(o->map, pool_name) : (int)o->map->pool_default;
   if (pool < 0) return ERR_CONFLICT;
   const struct s3_new_bucket wanted = {
       name,
-      slice_str(catalog_text(entry, "owner")),
+      slice_str(text_of(entry, "owner")),
       (unsigned)pool,
       catalog_dialect(entry),
-      .location = slice_str(catalog_text(entry, "location")),
+      .location = slice_str(text_of(entry, "location")),
       .ownership = slice_str(json_string_value(json_object_get(entry, "ownership"))),
       .acls = true};
   struct fiber_wait wait = FIBER_WAIT(ret_bucket);
@@ -295,7 +294,7 @@ static _waits_ int root_keys_protect(const struct catalog_apply *a) {
 
 static _waits_ int bucket_change(const struct catalog_apply *a, const json_t *change) {
   struct object_layer *o = a->s3->objects;
-  const struct slice name = slice_str(catalog_text(change, "name"));
+  const struct slice name = slice_str(text_of(change, "name"));
   const json_t *target = change_target(a, change);
   const bool creates = catalog_change_is(change, "create");
   json_auto_t *entry =
@@ -349,7 +348,7 @@ static void quotas_free(struct quotas *q) {
 
 /* A user that is created again with an old canonical id would inherit the quota of that id. */
 static bool change_sets_quota(const struct catalog_apply *a, const json_t *change) {
-  const char *id = catalog_text(a->plan->ids, catalog_text(change, "name"));
+  const char *id = text_of(a->plan->ids, text_of(change, "name"));
   return catalog_change_has(change, "quota") ||
          (catalog_change_section(change) == CATALOG_USERS && catalog_change_is(change, "create") &&
           json_object_get(a->stored->quotas, id));
@@ -381,7 +380,7 @@ static bool quota_change_fill(const struct quotas *q, const json_t *change,
                               struct quota_change *c) {
   static const char *const names[] = {[QUOTA_BYTES] = "bytes", [QUOTA_OBJECTS] = "objects"};
   const json_t *quota = json_object_get(change_target(q->apply, change), "quota");
-  const char *name = catalog_text(change, "name");
+  const char *name = text_of(change, "name");
   c->change = change;
   for (unsigned i = 0; i < QUOTA_KINDS; i++) {
     const json_t *limit = json_object_get(quota, names[i]);
@@ -390,7 +389,7 @@ static bool quota_change_fill(const struct quotas *q, const json_t *change,
   }
   if (catalog_change_section(change) != CATALOG_BUCKETS) {
     snprintf(c->edit.name, sizeof c->edit.name, "%s", name);
-    snprintf(c->owner, sizeof c->owner, "%s", catalog_text(q->apply->plan->ids, name));
+    snprintf(c->owner, sizeof c->owner, "%s", text_of(q->apply->plan->ids, name));
     return true;
   }
   const size_t count = q->buckets.len / sizeof(struct bucket_info);
@@ -482,14 +481,12 @@ static bool changes_only_quota(const json_t *change) {
 /* A catalog cannot show the warning of `kofn bucket set`, so it refuses instead. */
 static _waits_ int slashes_check(const struct catalog_apply *a, const json_t *change) {
   if (!catalog_change_has(change, "leading_slashes") ||
-      strcmp(catalog_text(change_target(a, change), "leading_slashes"), "drop") != 0)
+      strcmp(text_of(change_target(a, change), "leading_slashes"), "drop") != 0)
     return 0;
-  if (!s3_slashes_hosts_are_new(a->s3))
-    return change_report(a, change, ERR_UNAVAILABLE, S3_SLASHES_NEED_HOSTS);
   if (catalog_change_is(change, "create")) return 0;
   struct bucket_info bucket;
   const int err =
-      await_bucket_lookup_anew(a->s3->objects, slice_str(catalog_text(change, "name")), &bucket);
+      await_bucket_lookup_anew(a->s3->objects, slice_str(text_of(change, "name")), &bucket);
   const int holds = err < 0 ? err : s3_slashes_are_held(a->s3, &bucket);
   if (holds <= 0) return holds < 0 ? change_report(a, change, holds, nullptr) : 0;
   return change_report(a, change, ERR_INVALID,

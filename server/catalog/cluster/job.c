@@ -157,7 +157,7 @@ static void file_report(const struct job *job, const json_t *report) {
     log_warn("catalog", "%s: %s", file, json_string_value(item));
   }
   json_array_foreach(job->made, i, item) created += catalog_change_is(item, "create");
-  const char *state = catalog_text(report, "state");
+  const char *state = text_of(report, "state");
   file_mark(job->jobs, false, strcmp(state, "done") != 0);
   if (strcmp(state, "done") == 0)
     log_info("catalog", "applied %s: %zu created, %zu changed", file, created,
@@ -165,13 +165,13 @@ static void file_report(const struct job *job, const json_t *report) {
   else
     log_line(fiber_cancelled() ? LOG_WARN : LOG_ERROR, "catalog",
              "%s is not applied: %s; `kofn reload` tries it again", file,
-             strcmp(state, "refused") == 0 ? "it has errors" : catalog_text(report, "error"));
+             strcmp(state, "refused") == 0 ? "it has errors" : text_of(report, "error"));
 }
 
 static void change_audit(void *arg, const json_t *change) {
   struct job *job = arg;
-  const char *action = catalog_text(change, "action"), *kind = catalog_text(change, "kind");
-  const char *name = catalog_text(change, "name");
+  const char *action = text_of(change, "action"), *kind = text_of(change, "kind");
+  const char *name = text_of(change, "name");
   char subject[CATALOG_WORDS_BYTES], operation[32], ip[IP_TEXT_BYTES];
   _cleanup_(byte_writer_free) struct byte_writer document = {.max = CATALOG_BYTES_MAX};
   snprintf(subject, sizeof subject, "%s %s", kind, name);
@@ -182,9 +182,9 @@ static void change_audit(void *arg, const json_t *change) {
   const json_t *field;
   size_t i;
   json_array_foreach(json_object_get(change, "fields"), i, field) {
-    const char *to = catalog_text(field, "to");
+    const char *to = text_of(field, "to");
     put_bytes(&document, slice_str(i ? ", " : ""));
-    put_bytes(&document, slice_str(catalog_text(field, "field")));
+    put_bytes(&document, slice_str(text_of(field, "field")));
     put_bytes(&document, SLICE_LIT(": "));
     put_bytes(&document, slice_str(to[0] ? to : "null"));
   }
@@ -251,7 +251,7 @@ static _waits_ int attempt_run(struct attempt *a, json_t *warnings) {
   if (err < 0) return err;
   const json_t *problem = json_array_get(a->plan.problems, 0), *change;
   if (problem && a->plan.only_early && request->file)
-    return attempt_fail(a, ERR_UNAVAILABLE, catalog_text(problem, "cause"));
+    return attempt_fail(a, ERR_UNAVAILABLE, text_of(problem, "cause"));
   struct catalog_plan *plan = problem && request->file ? &a->disabling : &a->plan;
   if (json_array_size(plan->problems) || request->verb == CATALOG_PLAN) return 0;
   size_t i;

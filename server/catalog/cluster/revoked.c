@@ -16,34 +16,33 @@ static void note(struct catalog_plan *plan, const json_t *change, const char *wh
   json_array_append_new(
       plan->notes,
       catalog_words("the %s %s %s; update the file, or enforce it with `kofn catalog apply`",
-                    catalog_text(change, "kind"), catalog_text(change, "name"), what));
+                    text_of(change, "kind"), text_of(change, "name"), what));
 }
 
 static bool field_drop(json_t *fields, const char *field) {
   for (size_t i = 0; i < json_array_size(fields); i++)
-    if (strcmp(catalog_text(json_array_get(fields, i), "field"), field) == 0)
+    if (strcmp(text_of(json_array_get(fields, i), "field"), field) == 0)
       return json_array_remove(fields, i) == 0;
   return false;
 }
 
 static _waits_ int secret_is_revoked(const struct trim *t, const json_t *change,
                                      const json_t *target) {
-  const char *name = catalog_text(change, "name");
+  const char *name = text_of(change, "name");
   if (!catalog_change_has(change, "secret_key")) return 0;
   if (json_object_get(t->stored->orphans, name)) return 1;
-  return tombstone_has_secret(t->users, name, catalog_text(target, "secret_key"));
+  return tombstone_has_secret(t->users, name, text_of(target, "secret_key"));
 }
 
 /* Returns 1 if the entry may be created, else 0 or an error. */
 static _waits_ int creation_trim(const struct trim *t, const json_t *change, const json_t *target) {
   const enum catalog_section section = catalog_change_section(change);
-  const char *name = catalog_text(change, "name");
-  if (json_object_get(t->removed,
-                      catalog_text(target, section == CATALOG_KEYS ? "user" : "owner"))) {
+  const char *name = text_of(change, "name");
+  if (json_object_get(t->removed, text_of(target, section == CATALOG_KEYS ? "user" : "owner"))) {
     note(t->plan, change, "is not created, because its user was removed");
     return 0;
   }
-  if (key_is_of_import(catalog_text(target, "user"), catalog_text(target, "name"))) {
+  if (key_is_of_import(text_of(target, "user"), text_of(target, "name"))) {
     note(t->plan, change, "is not created, because it belonged to an import");
     return 0;
   }
@@ -57,13 +56,13 @@ static _waits_ int creation_trim(const struct trim *t, const json_t *change, con
 
 /* The file may still shorten a key's life, or renew the key with a new date. */
 static _waits_ int expiry_is_revoked(const struct trim *t, const char *name, const json_t *target) {
-  const char *is = catalog_text(catalog_entry(t->stored->catalog, CATALOG_KEYS, name), "expires");
-  const char *wanted = catalog_text(target, "expires");
+  const char *is = text_of(catalog_entry(t->stored->catalog, CATALOG_KEYS, name), "expires");
+  const char *wanted = text_of(target, "expires");
   return is[0] && strcmp(wanted, is) > 0 ? tombstone_has_term(t->users, name, wanted) : 0;
 }
 
 static _waits_ int key_trim(const struct trim *t, const json_t *change, const json_t *target) {
-  const char *name = catalog_text(change, "name");
+  const char *name = text_of(change, "name");
   json_t *fields = json_object_get(change, "fields");
   int revoked = secret_is_revoked(t, change, target);
   if (revoked < 0) return revoked;
@@ -85,7 +84,7 @@ static _waits_ int key_trim(const struct trim *t, const json_t *change, const js
 static _waits_ int change_trim(const struct trim *t, const json_t *change) {
   const enum catalog_section section = catalog_change_section(change);
   if (section < CATALOG_USERS) return 1;
-  const json_t *target = catalog_entry(t->plan->target, section, catalog_text(change, "name"));
+  const json_t *target = catalog_entry(t->plan->target, section, text_of(change, "name"));
   if (catalog_change_is(change, "create")) return creation_trim(t, change, target);
   if (section == CATALOG_BUCKETS) return 1;
   json_t *fields = json_object_get(change, "fields");

@@ -80,10 +80,7 @@ int cmd_user_add(const struct cmd_args *a) {
 }
 
 int cmd_user_set(const struct cmd_args *a) {
-  if (!a->adopt_files) return access_change_dialect(a, "users?name=");
-  json_t *body = json_pack("{s:b}", "adopt_files", 1);
-  return access_finish(a, access_ask(a, "PUT", "users?name=", a->words[0], body), a->command,
-                       a->words[0]);
+  return access_change_dialect(a, "users?name=");
 }
 
 int cmd_user_list(const struct cmd_args *a) {

@@ -150,7 +150,7 @@ static int catalog_hold_back(json_t *catalog) {
       json_object_del(entry, held[i].field);
     }
   json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
-    if (strcmp(catalog_text(entry, "versioning"), "suspended") == 0 &&
+    if (strcmp(text_of(entry, "versioning"), "suspended") == 0 &&
         json_object_set_new(entry, "versioning", json_string("enabled")) < 0)
       return -ENOMEM;
   }

@@ -44,7 +44,7 @@ const struct cmd cmd_rows_access[] = {
          {"list", cmd_user_list, .options = {AT(json)}},
          {"info", cmd_user_info, {{"NAME"}}, {AT(json)},
           "shows the user's policies, groups, access keys and buckets."},
-         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect), AT(adopt_files))},
+         {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
          {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
           "blocks the user's access keys on every host within about a second."},
          {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},

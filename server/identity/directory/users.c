@@ -252,10 +252,10 @@ _waits_ bool users_change(struct txn *t) {
   struct user_record u = {.name = ""};
   bool rights = false, idle = false;
   if (!user_existing(t, &u) || !take_profile(t, &u) || !take_rights(t, &u, &rights, &idle) ||
-      !take_dialect(t, &u) || !take_adoption(t))
+      !take_dialect(t, &u))
     return false;
-  const bool more = rights || txn_has(t, "adopt_files") || txn_has(t, "dialect") ||
-                    txn_has(t, "display_name") || txn_has(t, "email");
+  const bool more =
+      rights || txn_has(t, "dialect") || txn_has(t, "display_name") || txn_has(t, "email");
   if (!more && !txn_has(t, "enabled"))
     return txn_refuse(
         t, DIRECTORY_INVALID,

@@ -462,12 +462,6 @@ bool policy_is_public(const struct policy *p) {
   return false;
 }
 
-bool policy_concerns_users(const struct policy *p) {
-  for (const struct statement *s = p->statements; s < p->statements + p->count; s++)
-    if (!s->allow || !(s->minio.for_anonymous || principal_is_all(s->principal))) return true;
-  return false;
-}
-
 bool policy_admits_anonymous(const struct policy *p) {
   for (unsigned i = 0; i < p->count; i++) {
     const struct statement *s = &p->statements[i];

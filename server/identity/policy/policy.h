@@ -85,8 +85,6 @@ struct slice policy_sid(const struct policy *p, unsigned statement);
 /* Returns whether the policy has an Allow for all principals that no condition ties to addresses or
  * users. */
 bool policy_is_public(const struct policy *p);
-/* Returns whether a bucket's policy in AWS's dialect has a Deny, or a statement for named users. */
-bool policy_concerns_users(const struct policy *p);
 /* Returns whether some Allow is for anonymous callers, under whatever condition. */
 bool policy_admits_anonymous(const struct policy *p);
 /* Returns whether the policy has an Allow with NotPrincipal, which S3 refuses. */

@@ -27,7 +27,7 @@ _waits_ int damage_record(struct s3 *s3) {
 static int pending_add(void *arg) {
   const struct pending_work *work = arg;
   struct drive_error e;
-  if (pending_damage_add(work->state_dir, 5, &e) < 0) log_error("admin", "%s", e.text);
+  if (pending_damage_add(work->state_dir, &e) < 0) log_error("admin", "%s", e.text);
   return 0;
 }
 

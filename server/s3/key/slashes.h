@@ -26,10 +26,6 @@ _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, b
  * if the bucket drops them without the operator's choice. */
 _waits_ int s3_slashes_admit_import(struct s3 *s3, const struct bucket_info *bucket);
 
-#define S3_SLASHES_NEED_HOSTS ""
-static inline bool s3_slashes_hosts_are_new(struct s3 *s3) {
-  return true;
-}
 /* Stores the operator's choice. */
 _waits_ int s3_slashes_choose(struct s3 *s3, const struct bucket_info *bucket, bool drops);
 /* Copies a settings document, with the finding that is to apply if this choice is removed. */

@@ -145,8 +145,6 @@ static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *p
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
   if (refused != S3E_UNAVAILABLE) return refused;
-  struct slice fingerprint, name;
-  if (s3_sse_names_key(attr, &fingerprint, &name)) cipher_keys_report_seen(name, fingerprint);
   sse_lacks(op, ret->name);
   return refused;
 }

@@ -138,10 +138,6 @@ uint32_t drive_epoch(const struct drive *d) {
   return (uint32_t)atomic_load(&d->published.epochs);
 }
 
-unsigned drive_level(const struct drive *d) {
-  return DRIVE_LEVEL;
-}
-
 struct drive_serial drive_serial_of(const struct drive *d) {
   return (struct drive_serial){atomic_load(&d->published.serial), d->identity.boot_nonce};
 }

@@ -19,7 +19,7 @@
 static json_t *catalog_of(const char *text) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
   const int err = catalog_parse(slice_str(text), nullptr, &p);
-  cr_assert_eq(err, 0, "%s: %s", text, catalog_text(json_array_get(p.problems, 0), "cause"));
+  cr_assert_eq(err, 0, "%s: %s", text, text_of(json_array_get(p.problems, 0), "cause"));
   return TAKE(p.catalog);
 }
 
@@ -210,9 +210,9 @@ static void changes_are(const struct catalog_plan *plan, const char *text, const
   json_t *change, *field;
   size_t i, n;
   json_array_foreach(plan->changes, i, change) {
-    fprintf(out, "%s %s", catalog_text(change, "action"), catalog_text(change, "name"));
+    fprintf(out, "%s %s", text_of(change, "action"), text_of(change, "name"));
     json_array_foreach(json_object_get(change, "fields"), n, field) {
-      fprintf(out, " %s=%s", catalog_text(field, "field"), catalog_text(field, "to"));
+      fprintf(out, " %s=%s", text_of(field, "field"), text_of(field, "to"));
     }
     fputc(';', out);
   }
@@ -331,7 +331,7 @@ Test(catalog, the_markers_of_0_5_0_parse_and_are_not_stored) {
   plan_of("x-kofn-retired-names: {'*': {id: unknown}, '*/ann': {id: unknown}, eva: {id: unknown}}",
           false, &plan);
   cr_assert_eq(json_array_size(plan.removed), 1);
-  cr_expect_str_eq(catalog_text(json_array_get(plan.removed, 0), "name"), "eva");
+  cr_expect_str_eq(text_of(json_array_get(plan.removed, 0), "name"), "eva");
 }
 
 Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
