@@ -74,7 +74,10 @@ def a_lost_host_is_declared_stopped(c):
 
     replace(c, [n3], release.BINARY, OLD_ENV)
     eventually("the old program is refused", lambda: "host n3 runs a release before 0.5.0" in n1.log_text())
-    assert not n3.ready("read")
+    if release.LEVEL < 5:
+        assert not n3.ready("read")
+    else:  # 0.5.0 takes the level from the hosts that refuse it, and may then serve.
+        serves(c, [n3], ["old", "back"])
     replace(c, [n3], release.TODAY)
     c.wait_ready()
     expect(c.put("gate", "new", BODY), 200)
