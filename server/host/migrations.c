@@ -3,11 +3,9 @@
 
 #include "config/base/log.h"
 #include "config/util/backoff.h"
-#include "server/host/reload.h"
-#include "server/host/secrets.h"
+#include "server/host/host.h"
 #include "server/identity/directory/configured.h"
 #include "server/identity/directory/tombstones.h"
-#include "server/keys/keeper.h"
 
 static constexpr uint64_t RETRY_MS = 500;
 static constexpr uint64_t RETRY_MS_MAX = 60000;
@@ -24,12 +22,6 @@ static _waits_ const char *configured_users_admit(struct worker *w) {
   return nullptr;
 }
 
-static _waits_ const char *keys_survey(struct worker *w) {
-  struct key_keeper *keeper = reload_key_keeper(w->host);
-  if (!keeper || key_keeper_await_survey(keeper)) return nullptr;
-  return "not all objects have been read; see `kofn encryption list`";
-}
-
 static const struct migration {
   const char *name;
   /* It waits, and returns NULL, or why it has to be repeated. */
@@ -37,8 +29,6 @@ static const struct migration {
 } migrations[] = {
     {"reserve the names of removed users", removed_users_reserve},
     {"record the configured users", configured_users_admit},
-    {"find the encryption keys of stored data", keys_survey},
-    {"encrypt the stored secrets", secrets_encrypt},
 };
 
 /* Returns false if the host stops. */

@@ -69,14 +69,6 @@ static _waits_ const char *pass_run(struct worker *w, const struct config_cipher
   return nullptr;
 }
 
-_waits_ const char *secrets_encrypt(struct worker *w) {
-  [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(w->config);
-  const struct config_cipher_key *key = secret_key_current(w->config);
-  if (!reload_key_keeper(w->host) || !key || cipher_key_verdict(key->key) != KEY_ACCEPTED)
-    return nullptr;
-  return pass_run(w, key, true);
-}
-
 static _waits_ void progress_advance(struct rewriting *p, struct worker *w,
                                      const struct config_cipher_key *key) {
   struct rewriting fresh = {""};
@@ -103,8 +95,6 @@ _waits_ void secrets_watch(void *worker) {
     /* A reload may have brought back a key that was missing. */
     if (seen_keys != w->config->encryption.keys) progress = (struct rewriting){""};
     seen_keys = w->config->encryption.keys;
-    if (key && cipher_key_verdict(key->key) == KEY_ACCEPTED &&
-        !cluster_upgrade_is_pending(w->host->cluster))
-      progress_advance(&progress, w, key);
+    if (key && cipher_key_verdict(key->key) == KEY_ACCEPTED) progress_advance(&progress, w, key);
   } while (fiber_sleep(LOOK_MS) == 0);
 }

@@ -1,6 +1,6 @@
 /* secrets.h: keeps the stored secrets encrypted with the current key.
  *
- * Each host rewrites them as a migration, after its start, and when its current key changes. It
+ * Each host rewrites them after its start, and when its current key changes. It
  * first waits until every host has that key, because a host without it could authenticate no stored
  * user. It also waits for the survey (server/keys/keeper.h), which may show that the key is a wrong
  * one. A pass that is interrupted simply begins again. */
@@ -9,11 +9,7 @@
 
 #include "storage/fiber/fiber.h"
 
-struct worker;
-
-/* Makes one pass if the host has an accepted key. Returns NULL, or why it has to be repeated. */
-_waits_ const char *secrets_encrypt(struct worker *w);
-/* The fiber of the first worker, which is its argument. It begins after the migrations. */
+/* The fiber of the first worker, which is its argument. */
 _waits_ void secrets_watch(void *worker);
 
 #endif

@@ -318,12 +318,6 @@ _waits_ void key_keeper_await_first_check(struct key_keeper *k) {
   if (k && !k->has_checked) key_keeper_settle(k, FIRST_CHECK_MS);
 }
 
-_waits_ bool key_keeper_await_survey(struct key_keeper *k) {
-  do key_keeper_settle(k, RETRY_MS_MAX);
-  while (k->counting && !fiber_cancelled());
-  return k->has_checked && (k->record.surveyed || k->record.count == 0);
-}
-
 json_t *key_keeper_summary(const struct key_keeper *k, const struct config *s) {
   return json_pack("{s:o, s:O*, s:s*, s:s*}", "fingerprints", fingerprints_of(s), "writing",
                    k->writing, "problem", k->problem.text[0] ? k->problem.text : nullptr, "warning",

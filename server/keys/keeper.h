@@ -71,9 +71,6 @@ _waits_ void key_keeper_settle(struct key_keeper *k, uint64_t timeout_ms);
 _waits_ void key_keeper_reloaded(struct key_keeper *k, uint64_t timeout_ms);
 /* Waits briefly if no check has succeeded since the start. `k` may be NULL. */
 _waits_ void key_keeper_await_first_check(struct key_keeper *k);
-/* Waits for a check, and for a survey that this host runs. Returns whether the record is surveyed,
- * or has no key. */
-_waits_ bool key_keeper_await_survey(struct key_keeper *k);
 /* Starts a count, now or after the one that runs. */
 _must_check_ int key_keeper_count(struct key_keeper *k);
 /* Returns whether the cluster has refused this configured key from the start, and the survey has
