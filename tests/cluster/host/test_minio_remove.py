@@ -99,6 +99,20 @@ def test_an_import_after_the_migration_revives_nothing(work):
         assert contents() == {} and "anna" not in host.run("key", "list")
 
 
+def test_a_new_file_under_a_removed_name_stays(work):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    host = Swapped(work)
+    volume = minio_files.write(work / "data", {
+        ".minio.sys/format.json": {"format": "fs", "id": "fs"}, "box/daily": b"monday",
+        ".minio.sys/config/iam/users/anna/identity.json": b"damaged"})
+    with host.serving(**accepting(host.refusal())):
+        host.run("minio", "remove", ends=1)
+        assert not (volume / "box").exists()
+        minio_files.write(volume, {"box/daily": b"tuesday"})
+        assert "box/daily, version null: it was never migrated" in host.run("minio", "remove", "--force", ends=1)
+        assert (volume / "box/daily").read_bytes() == b"tuesday"
+
+
 def test_an_empty_directory_that_was_never_migrated_stays(work):
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     host = Swapped(work)

@@ -298,6 +298,15 @@ def test_questions_come_before_the_copy(work):
         assert contents() == {"good": noise(MIB)} and "counting" not in host.log_text()
 
 
+def test_lack_of_space_is_repeated_at_once(work):
+    host, files = Swapped(work), {f"box/{i}": b"1" for i in range(1000)}
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    minio_files.write(work / "data", {".minio.sys/format.json": {"format": "fs", "id": "fs"}} | files)
+    first, second = (host.refusal(KOFN_DRIVE_RESERVE_BYTES="900TiB") for _ in range(2))
+    assert "does not fit twice" in first and "counting" in first and "kofn import" in first
+    assert "does not fit twice" in second and "counting" not in second
+
+
 def test_check_beside_a_running_minio(work):
     host = Swapped(work, FOUR, TMPDIR=str(work / "scratch"))
     (work / "scratch").mkdir()
