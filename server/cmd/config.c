@@ -143,7 +143,8 @@ static int config_check(const struct config *s, const struct cluster_map *map,
   if (err == 0) err = preflight_secrets(s, !started, print_warning, e);
   if (err == 0) err = preflight_machine(s, started, print_warning, e);
   log_level_set(LOG_ERROR); /* The checks of a start would log its warnings. */
-  if (err == 0 && (started || preflight_is_its_machine(s))) err = stored_check_start(s, map, e);
+  if (err == 0 && (started || preflight_is_its_machine(s)))
+    err = stored_check_start(s, map, print_warning, e);
   if (err == 0)
     printf("%s: cluster `%s`: %u hosts, %u drives, this host is `%s`\n", s->file, map->name,
            map->host_count, map->drive_count, map->hosts[map->self].id);

@@ -164,7 +164,7 @@ void supervisor_open(void) {
 }
 
 void supervisor_waiting(void) {
-  tell("READY=1\nSTATUS=first start: waiting for the other hosts");
+  tell("READY=1\nSTATUS=waiting for the other hosts");
 }
 
 void supervisor_moving(void) {

@@ -396,6 +396,10 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   return 0;
 }
 
+static void upgrade_warn(const char *words) {
+  log_warn("cluster", "upgrade: %s", words);
+}
+
 int cluster_open(const struct config *s, const struct cluster_map *map, unsigned drive_readers,
                  struct cluster **ret_cluster, struct drive_error *ret_error) {
   struct cluster *c = nullptr;
@@ -410,7 +414,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
   if (err == 0) knock_drives(config_self(s), c->silent);
   if (err == 0 && members_open(c) < 0) err = error_words(ret_error, -ENOMEM, "out of memory");
   if (err == 0) err = cluster_check(c, &first_start, ret_error);
-  if (err == 0 && !first_start) err = gate_check(c, ret_error);
+  if (err == 0 && !first_start) err = gate_check(c, upgrade_warn, ret_error);
   if (err == 0 && !first_start && !c->gated) err = cluster_serve(c, ret_error);
   if (err < 0) {
     cluster_close(c);
@@ -421,7 +425,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
 }
 
 int stored_check_start(const struct config *s, const struct cluster_map *file,
-                       struct config_error *ret_error) {
+                       void (*warn)(const char *words), struct config_error *ret_error) {
   struct cluster *c = nullptr;
   struct drive_error e = {""};
   bool first_start = false;
@@ -431,6 +435,7 @@ int stored_check_start(const struct config *s, const struct cluster_map *file,
     err = state_dir_read(s->server.state_dir, &c->dir, &e);
     if (err == 0 && members_open(c) < 0) err = error_words(&e, -ENOMEM, "out of memory");
     if (err == 0) err = cluster_check(c, &first_start, &e);
+    if (err == 0 && !first_start) err = gate_check(c, warn, &e);
   }
   cluster_close(c);
   if (err < 0)

@@ -14,6 +14,7 @@
 
 #define ROLLBACK_VARIABLE "KOFN_ROLLBACK_TO"
 #define STOPPED_VARIABLE "KOFN_STOPPED_HOSTS"
+#define OLDER_WORDS "the drives have a format before that of 0.5.0. "
 
 static bool is_sound(const struct own_drive *o) {
   return o->state == DRIVE_FORMATTED && !o->trouble.text[0];
@@ -31,16 +32,19 @@ static bool level_is_reached(struct cluster *c) {
   return level >= CLUSTER_LEVEL;
 }
 
-int gate_check(struct cluster *c, struct drive_error *e) {
+int gate_check(struct cluster *c, void (*warn)(const char *words), struct drive_error *e) {
   const char *rollback = getenv(ROLLBACK_VARIABLE);
   if (level_is_reached(c)) return 0;
   if (rollback && rollback[0])
-    return error_words(e, ERR_CONFIG,
-                       ROLLBACK_VARIABLE
-                       " keeps the way back to 0.4.0, and this release would end it. Install 0.5.0 "
-                       "again, or unset the variable on all hosts");
+    return error_words(
+        e, ERR_CONFIG,
+        ROLLBACK_VARIABLE
+        " keeps the way back to an earlier release, and this one would end it. Install "
+        "the previous release again, or unset the variable on all hosts");
   for (unsigned h = 0; h < c->map->host_count; h++)
     c->gated |= h != c->map->self && !c->map->hosts[h].gone;
+  warn(c->gated ? OLDER_WORDS "Stop and upgrade all hosts: this one serves and changes it only then"
+                : OLDER_WORDS "The first start changes it, and older releases then refuse them");
   if (!c->gated) return 0;
   /* A host that serves compares these before it answers. */
   for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
@@ -63,7 +67,7 @@ static bool is_declared_stopped(const char *id) {
   return false;
 }
 
-/* The handshake refuses an older release, so a host that is connected is a new one. */
+/* The handshake refuses an older release, so a connected host supports CLUSTER_LEVEL. */
 bool gate_opens(const struct cluster *c, struct peer_host *const *peers, bool says_why) {
   bool awaited[MAP_HOSTS_MAX] = {}, waits = false;
   for (unsigned h = 0; h < c->map->host_count; h++) {
@@ -78,13 +82,17 @@ bool gate_opens(const struct cluster *c, struct peer_host *const *peers, bool sa
     }
     waits |= awaited[h];
   }
-  for (unsigned h = 0; says_why && h < c->map->host_count; h++) {
-    const char *id = c->map->hosts[h].id, *why = awaited[h] ? peer_host_trouble(peers[h]) : "";
-    if (awaited[h])
-      log_warn("cluster",
-               "upgrade: this host serves once all hosts run this release, and waits for %s (%s). "
-               "If that host is lost, start this one with " STOPPED_VARIABLE "=%s",
-               id, why[0] ? why : "it belongs to another cluster", id);
+  for (unsigned h = 0; h < c->map->host_count; h++) {
+    const char *id = c->map->hosts[h].id;
+    if (!waits && peers[h] && !peer_host_connected(peers[h]))
+      log_warn("cluster", "upgrade: going on without host %s, which is declared stopped", id);
+    if (!says_why || !awaited[h]) continue;
+    const char *why = peer_host_trouble(peers[h]);
+    const bool absent = peer_host_absent(peers[h]);
+    log_warn("cluster", "upgrade: this host waits for %s (%s)%s%s", id,
+             why[0] ? why : "it belongs to another cluster",
+             absent ? ". If that host is lost, start this one with " STOPPED_VARIABLE "=" : "",
+             absent ? id : "");
   }
   return !waits;
 }

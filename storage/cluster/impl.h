@@ -389,7 +389,8 @@ void cluster_bound_rounds(struct cluster *c);
 /* gate.c */
 
 /* Sets c->gated if the host must wait for the others. It fails if the operator keeps a way back. */
-_must_check_ int gate_check(struct cluster *c, struct drive_error *e);
+_must_check_ int gate_check(struct cluster *c, void (*warn)(const char *words),
+                            struct drive_error *e);
 /* `peers` has the connections by host, and NULL for this one and those that are gone. */
 bool gate_opens(const struct cluster *c, struct peer_host *const *peers, bool says_why);
 

@@ -10,8 +10,10 @@
  * ERR_NOT_FOUND means that neither its state directory nor its drives say so. */
 _must_check_ int stored_layout(const struct config *s, const struct cluster_map *file,
                                struct cluster_map **ret_map, const struct placement **ret_layout);
-/* Runs the checks of a start that open no index, and returns its refusal. */
+/* Runs the checks of a start that open no index, and returns its refusal. `warn` hears of an
+ * upgrade that the start would begin. */
 _must_check_ int stored_check_start(const struct config *s, const struct cluster_map *file,
+                                    void (*warn)(const char *words),
                                     struct config_error *ret_error);
 /* Returns the members that the state directory knows, for the caller to free, or NULL. It touches
  * no drive. */

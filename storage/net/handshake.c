@@ -195,8 +195,8 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
     return refuse(hs, REFUSED_SECRET, "cluster secret differs");
   if (hs->remote->level_max < CLUSTER_LEVEL) {
     snprintf(hs->why, sizeof hs->why,
-             "host %s runs a release before 0.5.0, or has KOFN_ROLLBACK_TO: unset that there, and "
-             "install the release that `kofn version` names on host %s",
+             "host %s runs a release before 0.5.0, or has KOFN_ROLLBACK_TO. All hosts need the "
+             "release of host %s, without that variable, and stop together for such an upgrade",
              hs->remote->host_id, hs->map->hosts[hs->map->self].id);
     return ERR_REFUSED;
   }

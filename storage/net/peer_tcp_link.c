@@ -123,7 +123,10 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   host_update_up(h);
   h->layout_number = from->layout_number;
   peer_host_trade(h);
-  if (h->role == PEER_VISITOR) return;
+  if (h->role == PEER_VISITOR) {
+    h->hello->level = from->level; /* That of 0.5.0 can rise while it is connected. */
+    return;
+  }
   free(TAKE(h->hello_bytes));
   free(TAKE(h->hello));
 }

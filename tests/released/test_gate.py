@@ -6,6 +6,7 @@ import shutil
 import signal
 
 import release
+from program import kofn
 from wire import eventually, expect, running
 
 HELD = {"KOFN_ROLLBACK_TO": "0.4.0"}
@@ -44,6 +45,8 @@ def old_cluster(c):
 
 def an_unfinished_upgrade_keeps_the_way_back(c):
     n1, n2, n3 = c.hosts
+    assert "Stop and upgrade all hosts" in kofn("config", "check", n1.config, binary=release.TODAY)
+    assert "unset the variable" in kofn("config", "check", n1.config, binary=release.TODAY, env=HELD, ends=2)
     replace(c, [n1], release.TODAY, {"KOFN_STOPPED_HOSTS": "n2, n3"})  # Both still answer, so that does not count.
     waits(n1, "waits for n3 (")
     assert "runs a release before 0.5.0" in n1.log_text()
@@ -71,6 +74,8 @@ def a_lost_host_is_declared_stopped(c):
     waits(n1, "waits for n2 (")
     replace(c, [n2], release.TODAY)  # It follows n1.
     serves(c, [n1, n2], ["old", "back"])
+    # While they are pending, a start lets a configured user take the grants of a removed one.
+    eventually("the migrations end without n3", lambda: "all migrations are complete" in n1.log_text())
 
     replace(c, [n3], release.BINARY, OLD_ENV)
     eventually("the old program is refused", lambda: "host n3 runs a release before 0.5.0" in n1.log_text())
@@ -100,7 +105,7 @@ def the_drives_remember_the_level(c):
 
 def main():
     release.build()
-    with running(binary=release.BINARY, env=OLD_ENV) as c:
+    with running(binary=release.BINARY, env=OLD_ENV, cipher_keys=("k1",)) as c:
         for host in c.hosts:
             host.cluster_env = {}
         c.make_bucket("gate")

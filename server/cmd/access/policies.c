@@ -23,7 +23,9 @@ static json_t *document_read(const char *path, enum dialect dialect) {
   json_t *doc = dialect == DIALECT_MINIO ? minio_json_load(slice_of(text, len), &where)
                                          : json_loadb(text, len, JSON_REJECT_DUPLICATES, &where);
   if (!doc)
-    cmd_misused("policy", "%s, line %d, column %d: %s", path, where.line, where.column, where.text);
+    cmd_misused("policy", "%s, line %d, column %d: %s%s", path, where.line, where.column,
+                where.text,
+                json_error_code(&where) == json_error_invalid_utf8 ? "; save it as UTF-8" : "");
   free(text);
   return doc;
 }

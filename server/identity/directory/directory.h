@@ -2,8 +2,8 @@
  * JSON or a refusal comes out. It also decides whether the caller may, so every API that leads here
  * has the same rules.
  *
- * USERS     CREATE takes name and canonical_id. CREATE and CHANGE take display_name, email,
- *           enabled, create_buckets, policies, groups and adopt_files (folders.h). An entry
+ * USERS     CREATE takes name, canonical_id and adopt_files (folders.h). CREATE and CHANGE take
+ *           display_name, email, enabled, create_buckets, policies and groups. An entry
  *           adds created and source. REMOVE also removes the user's keys.
  * KEYS      CREATE takes user and access_key. CREATE and CHANGE take secret_key, policy, name,
  *           description, expires and enabled. An entry adds created, source and expired.

@@ -8,7 +8,6 @@
  *
  * The packed form is used only where UTF-8 would take more than S3_TAGS_TEXT_BYTES_MAX, which needs
  * many four-byte characters. Any tag set thus leaves over 4 KiB of a row to the other fields.
- * Release 0.1.0 stores such rows, but cannot decode tags of more than 8 KiB in either form.
  *
  * Source: Amazon S3 user guide, "Categorizing your objects using tags". */
 #ifndef KOFN_SERVER_S3_FORMAT_TAGS_H

@@ -64,8 +64,7 @@ static void lease_written(void *arg, int err) {
 
 static void lease_write(struct lease *l) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = LEASE_BYTES_MAX};
-  for (unsigned i = 0; i < ARRAY_LEN(l->marks); i++)
-    l->proposed.marks[i] = MAX(l->text.marks[i], l->marks[i]);
+  memcpy(l->proposed.marks, l->text.marks, sizeof l->text.marks);
   snprintf(l->proposed.holder, sizeof l->proposed.holder, "%s", lease_self(l));
   if (l->text.holder[0] && strcmp(l->text.holder, l->proposed.holder) != 0)
     l->begins_ms = lease_now(l) + LEASE_HANDOVER_MS;

@@ -24,7 +24,6 @@ struct lease {
   struct object_layer *o;
   const struct id128 *set;
   const char *name;
-  uint64_t marks[2];      /* The next write raises the document's marks to these. */
   struct lease_text text; /* as last read or written */
   bool known;             /* It was read at least once. */
   bool pending;

@@ -117,7 +117,7 @@ def test_refusals(c, work):
     root, wide = Admin(c), OBJECTS.encode("utf-16")
     (work / "wide").write_bytes(wide)
     said = kofn(c, "policy", "create", "wide", work / "wide", ends=2)
-    assert "wide, line 1, column 0: unable to decode byte 0xff" in said
+    assert "wide, line 1, column 0: unable to decode byte 0xff; save it as UTF-8" in said
     assert root.ask("PUT", "add-canned-policy", wide, name="wide") and b"not a JSON object" in root.answer.body
     only_minio = policy(allow("s3:GetObject", Principal="*"))
     admin(c, "PUT", "policies?name=odd&dialect=minio", json.loads(only_minio))
