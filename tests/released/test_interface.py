@@ -78,7 +78,7 @@ TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
 
 # What was removed on purpose. The changelog has an upgrade step for each.
-REMOVED = re.compile(r"\b(admin_auth|metrics_auth|open_admin_ports|automatic)\b")
+REMOVED = re.compile(r"user set --adopt-files|\b(admin_auth|metrics_auth|open_admin_ports|automatic)\b")
 
 # The fields that `kofn config print` leaves out unless they are given.
 CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}
@@ -238,7 +238,7 @@ def offered_by(binary, root, table):
 
 def main():
     release.build()
-    lost = usages(release.BINARY) - usages(release.TODAY)
+    lost = kept(usages(release.BINARY)) - usages(release.TODAY)
     assert not lost, lost
     with unittest.mock.patch("cluster.SOURCE", release.SOURCE):  # The release's routes.py imports today's cluster.py.
         released_table = runpy.run_path(next(release.SOURCE.glob("tests/cluster/**/routes.py")))["routes"]()

@@ -148,9 +148,10 @@ def check_start(work):
     with host.serving(**accepting(host.refusal())):
         change_as_clients(original)
         misread = histories()
+    host.binary = release.TODAY
+    with host.serving(KOFN_MOVE_LATER="on"):
         repair_until_deletion(host, key("locked/held"))
         assert key("locked/held") not in histories()
-    host.binary = release.TODAY
     with host.started():
         while host.alive() and "is repaired" not in host.log_text() and "serving S3" not in host.log_text():
             time.sleep(0.002)
