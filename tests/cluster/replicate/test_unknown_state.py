@@ -59,6 +59,10 @@ def c():
         c.start()
         kofn(c, "catalog", "apply", "-",
              text="buckets: {photos: {notifications: [{webhook: receiver, events: ['s3:ObjectCreated:*']}]}}")
+        for bucket in "original", "replica":
+            c.make_bucket(bucket)
+        kofn(c, "replicate", "add", "original", "self/replica")  # An empty list of records would need no memory.
+        kofn(c, "replicate", "wait")
         assert c.put("photos", "event", "x").status == 200
         c.stop()  # This brings the records from the log into the tree.
         c.wait_ready([host.start({"LD_PRELOAD": str(build_preload(c.dir, PRELOAD)), "UNREADABLE": str(c.dir / "link"),
