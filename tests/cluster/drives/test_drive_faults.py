@@ -9,6 +9,7 @@ import re
 import shutil
 import struct
 import subprocess
+import time
 
 import pytest
 
@@ -184,7 +185,7 @@ def deletes_make_room(c, store, drive, size):
 
 def put_until_refused(c, store, size):
     body = os.urandom(size)
-    for number in range(200):
+    for number in range(len(store.bodies), 200):
         if (answer := c.put(B, f"k{number}", body)).status != 200:
             break
         store.bodies[f"/{B}/k{number}"] = body
@@ -235,7 +236,10 @@ def test_inodes(kind):
 def test_quota(kind):
     """A drive is full at its btrfs quota"""
     with on_disk(kind, quota="48M", pool="1+0") as (c, store, drive):
-        put_until_refused(c, store, 3 << 20)
+        # A look at the free space during a PUT counts its chunk twice, until the next look a second later.
+        for _ in range(2):
+            put_until_refused(c, store, 3 << 20)
+            free_bytes(drive)
+            time.sleep(1.1)
         assert drives(c.hosts[0])["n1/d1"]["total_bytes"] == 48 << 20
-        free_bytes(drive)
         deletes_make_room(c, store, drive, 3 << 20)
