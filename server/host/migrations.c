@@ -45,11 +45,13 @@ static _waits_ bool migration_complete(const struct migration *m, struct worker 
 _waits_ void migrations_run(void *worker) {
   struct worker *w = worker;
   if (!cluster_upgrade_is_pending(w->host->cluster)) return;
+  /* A new cluster runs them too, but is no upgrade to its operator. */
+  const enum log_level level = cluster_first_sizes(w->host->cluster) ? LOG_DEBUG : LOG_INFO;
   for (size_t i = 0; i < ARRAY_LEN(migrations); i++) {
-    log_info("upgrade", "migration %zu of %zu: %s", i + 1, ARRAY_LEN(migrations),
+    log_line(level, "upgrade", "migration %zu of %zu: %s", i + 1, ARRAY_LEN(migrations),
              migrations[i].name);
     if (!migration_complete(&migrations[i], w)) return;
   }
   cluster_upgrade_done(w->host->cluster);
-  log_info("upgrade", "all migrations are complete");
+  log_line(level, "upgrade", "all migrations are complete");
 }
