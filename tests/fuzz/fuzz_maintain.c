@@ -37,7 +37,8 @@ static void check_state(struct slice in) {
     FUZZ_CHECK(tally.partition < PARTITIONS_USUAL && tally.pool < MAP_POOLS_MAX);
     heal_tally_put(&w, &tally);
   }
-  FUZZ_CHECK(!w.failed && slice_eq(in, slice_of(w.data, w.len)));
+  /* The first byte is only for 0.5.0, and is not read. */
+  FUZZ_CHECK(!w.failed && w.len == in.len && memcmp(in.data + 1, w.data + 1, w.len - 1) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
