@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <time.h>
 
-
 static void xml_raw(struct byte_writer *w, const char *s) {
   put_bytes(w, slice_str(s));
 }

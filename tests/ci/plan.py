@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 # The last commit of main that has passed `.ci/run`. A clone without commits of its own checks all changes since then,
 # so an old value only costs time.
-LANDED = "610983df"
+LANDED = "a3e1694e"
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 SHARED = ("tests/cluster/bed", "tests/proof", "tests/manual", "tests/bench")  # Other folders import their modules.
@@ -63,7 +63,8 @@ def proofs(name: str, tests: str, subject: str) -> Suite:
 TIER_2 = (
     slow("minio", "host/test_minio_",
          "server/minio/drives/ codec/minio/ server/start/ server/cmd/server/ server/cmd/import/ server/import/ "
-         "server/minio/mc/ server/minio/move/ server/minio/files/ server/minio/settings/ server/volumes/ docker/minio/"),
+         "server/minio/mc/ server/minio/move/ server/minio/files/ server/minio/settings/ server/volumes/ "
+         "docker/minio/"),
     slow("import", "commands/test_import commands/test_odd_store commands/test_catalog s3/test_foreign",
          "server/cmd/import/ server/import/ server/copy/ server/catalog/ server/admin/catalog/ server/cmd/catalog/ "
          "server/minio/drives/ codec/minio/ codec/zip/ server/s3/meta/import storage/object/put/foreign "

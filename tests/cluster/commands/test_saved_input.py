@@ -105,7 +105,8 @@ def test_certificates(work):
     c, host = single(work, "tls", tls=True)
     first, begin = own.cert.read_text(), "-----BEGIN CERTIFICATE-----"
     c.key_file.write_text(BOM + own.key.read_text(), newline="\r\n")
-    slips = ("----BEGIN CERTIFICATE-----", "-----BEGIN CERTIFICATE----", "\u2014BEGIN CERTIFICATE\u2014", "", " " + begin)
+    slips = ("----BEGIN CERTIFICATE-----", "-----BEGIN CERTIFICATE----", "\u2014BEGIN CERTIFICATE\u2014", "",
+             " " + begin)
     for content, words in (*(((first + a.replace(begin, slip) + b).encode(), "skips a PEM block") for slip in slips),
                            ((first + a.replace("\n", "\r")).encode(), "skips a PEM block"),
                            ((first.rstrip() + a).encode(), "bad end line"),

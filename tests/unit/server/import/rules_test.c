@@ -4,7 +4,8 @@
 #include <criterion/criterion.h>
 
 static json_t *json_of(const char *text) {
-  _cleanup_free_ char *copy = strdup(text);
+  char copy[1024];
+  cr_assert_lt(snprintf(copy, sizeof copy, "%s", text), (int)sizeof copy);
   for (char *c = copy; (c = strchr(c, '\''));) *c = '"';
   json_t *value = json_loads(copy, 0, nullptr);
   cr_assert(value, "%s", text);
