@@ -30,12 +30,12 @@ static const struct way {
   bool by_group; /* The right comes from a group. */
   struct step revoke, afterwards;
 } ways[] = {
+    {"user removed", false, {"DELETE", USER}, {"POST", "users", "{'name':'@','policies':['@']}"}},
     {"key disabled", false, {"PUT", KEY, "{'enabled':false}"}},
     {"key removed", false, {"DELETE", KEY}},
     {"key limited", false, {"PUT", KEY, "{'policy':'other=readonly'}"}},
     {"secret replaced", false, {"PUT", KEY, "{'secret_key':'another-secret-key'}"}},
     {"user disabled", false, {"PUT", USER, "{'enabled':false}"}},
-    {"user removed", false, {"DELETE", USER}, {"POST", "users", "{'name':'@','policies':['@']}"}},
     {"policy detached", false, {"PUT", USER, "{'remove_policies':['@']}"}},
     {"policy rewritten", true, {"PUT", "policies?name=@", POLICY("Deny")}},
     {"policy removed",
@@ -110,7 +110,9 @@ static _waits_ int probe(const struct user *u, bool writes) {
 static _waits_ void users_prepare(void) {
   request_must(SITE_MAIN, "PUT", "/guarded", nullptr);
   for (struct user *u = users; u < users + USERS; u++) {
-    *u = (struct user){text("user%d", (int)(u - users)), &PICK(ways), NOT_SENT};
+    /* Only a rare race leaves a removed user's key behind, so that way gets more turns. */
+    const struct way *way = chance(0.4) ? ways : &PICK(ways);
+    *u = (struct user){text("user%d", (int)(u - users)), way, NOT_SENT};
     step_must(u, (struct step){"PUT", "policies?name=@", POLICY("Allow")});
     step_must(u, (struct step){"PUT", "groups?name=@", "{'policies':['@']}"});
     step_must(u, (struct step){"POST", "users",
