@@ -385,14 +385,6 @@ void sentence_add_point(struct sentence *s, const json_t *point, bool is_cached)
   if (text_of(point, "error")[0]) sentence_add(s, "; failing: %s", text_of(point, "error"));
 }
 
-/* Such a backup may lack anything, so its lag is only the age of its rules. */
-static bool backup_has_other_owner(const json_t *replication) {
-  const json_t *points = json_object_get(replication, "points");
-  for (size_t i = 0; i < json_array_size(points); i++)
-    if (flag_of(json_array_get(points, i), "has_other_owner")) return true;
-  return false;
-}
-
 static void print_copies(const json_t *replication) {
   const long long lag = number_of(replication, "lag_seconds");
   struct sentence s = {""};
@@ -400,8 +392,8 @@ static void print_copies(const json_t *replication) {
   sentence_add_count(&s, number_of(replication, "targets"), "target");
   if (flag_of(replication, "stale"))
     sentence_add(&s, ", state unknown: this host cannot read the replication queue");
-  else if (backup_has_other_owner(replication))
-    sentence_add(&s, ", lag unknown: another cluster owns a backup");
+  else if (flag_of(replication, "paused"))
+    sentence_add(&s, ", paused");
   else if (lag)
     sentence_add(&s, ", at most %lld s behind", lag);
   else if (json_array_size(json_object_get(replication, "warnings")) ||

@@ -8,7 +8,6 @@
 #ifndef KOFN_SERVER_COPY_COPY_H
 #define KOFN_SERVER_COPY_COPY_H
 
-#include "server/copy/format/lineage.h"
 #include "server/copy/remote/remote.h"
 #include "server/copy/store/history.h"
 
@@ -69,7 +68,6 @@ struct copy_candidate {
     uint64_t time_ms;
     bool exact;    /* The target tells copies from other objects, and their originals' times. */
     bool imported; /* The target has got it as a copy, and not from a client. */
-    uint64_t arrived_ms; /* by the target's clock, or 0 if it is unknown */
   } hides;
 };
 
@@ -161,21 +159,15 @@ struct copy {
   const struct copy_restore *restore; /* may be NULL */
   struct copy_uploads *uploads;       /* NULL: an interrupted upload starts over */
   /* For a replica at a target that keeps history. A version that the source lacks is recorded as
-   * lost if it has come from the bucket with this identity, or if the source is `complete`. */
+   * lost if it has come from the bucket with this identity. */
   struct id128 sender;
-  bool complete;
+  bool complete; /* Every replica that the source lacks counts as deleted, whoever has sent it. */
   /* For a backup at another store: where deletions.c keeps its records, or NULL, and when the
    * source's bucket was created. */
   const char *catalog_bucket;
   uint64_t created_ms;
-  /* When the backup was last taken back from another cluster, or 0. That cluster's versions stay,
-   * unless they would hide one of the source's. */
-  uint64_t reclaimed_ms;
-  /* A restore has given the bucket every copy that had arrived before this time of the target's
-   * clock, which may be 0. */
-  uint64_t restored_ms;
 
-  /* Each hook may be NULL, and only the first eight may wait.
+  /* Each hook may be NULL, and only the first six may wait.
    * A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
   /* Returns 0 if an object or a deletion may be sent, or else ERR_REFUSED or a transient error,
@@ -190,10 +182,6 @@ struct copy {
   /* Runs just before a key is deleted, hidden or given a tombstone. Returns 1 if the caller will
    * have that done later, 0, or an error. */
   int (*defers_deletion)(struct copy *copy, struct slice key, bool of_walk);
-  /* These two go together. The first returns 0 or an error. The second gets the id of a cluster
-   * that has replaced this one, when its replica was about to be overwritten. */
-  int (*lineage_read)(struct copy *copy, struct lineage *ret);
-  void (*successor_found)(struct copy *copy, const char *cluster);
   /* Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */

@@ -106,14 +106,12 @@ static _waits_ enum outcome presence_ask(struct transfer *key, const struct copy
 
 /* Finds out whether an absent original was deleted. */
 static _waits_ enum outcome deletion_confirm(struct transfer *key, struct original o,
-                                             uint64_t arrived_ms, bool of_deletion,
-                                             bool *ret_deleted) {
+                                             bool of_deletion, bool *ret_deleted) {
   const struct plan_rules *r = key->rules;
-  const uint64_t created_ms = key->copy->created_ms;
-  const bool is_ours = o.time_ms >= created_ms || arrived_ms < key->copy->restored_ms;
+  const bool is_ours = o.time_ms >= key->copy->created_ms || key->copy->complete;
   if (!r->source.versioned) {
     const struct copy_candidate marker = {r->key, o.id, env_wall_ms(fiber_env()), true,
-                                          .hides = {o.time_ms, true, true, arrived_ms}};
+                                          .hides = {o.time_ms, true, true}};
     *ret_deleted = (is_ours || r->changed_id.len) && key->copy->wanted(key->copy, &marker);
     return OUTCOME_OK;
   }
@@ -143,7 +141,7 @@ static _waits_ enum outcome copy_visit(struct transfer *key, struct copy_version
   *unrecorded = key->copy->mode != COPY_WRITE;
   if (*unrecorded) return OUTCOME_OK;
   bool deleted = presence == BEHIND_MARKER;
-  if (!deleted) outcome = deletion_confirm(key, o, v->time_ms, of_deletion, &deleted);
+  if (!deleted) outcome = deletion_confirm(key, o, of_deletion, &deleted);
   if (!outcome && deleted) outcome = deletion_admit(key);
   if (outcome || !deleted) return outcome;
   return tombstone_send(key, REMOTE_PUT, tombstone_of(key->target.store, v->key, o));

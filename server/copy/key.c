@@ -148,7 +148,7 @@ static void rules_set(struct key *k) {
                                       .changed_id = k->changed_id,
                                       .stale = k->lists == LISTS_FROM_WALK,
                                       .source_latest_ms = latest_ms,
-                                      .reclaimed_ms = copy->reclaimed_ms};
+                                      .complete = copy->complete};
   k->sends_blind = may_send_blind(k);
 }
 
@@ -387,7 +387,7 @@ static struct plan_attempt attempt_of(const struct key *k) {
       .of_walk = k->of_walk,
       .only_loss = k->only_loss,
       .rechecks = k->rechecks,
-      .complete = copy->complete,
+      .complete = copy->complete && !k->changed_id.len && !k->rechecks,
       .follows_current = copy->follows_current && copy->follows_current(copy),
       .has_sent = k->has_sent,
       .change_is_new = k->change_is_new};

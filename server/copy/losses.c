@@ -3,9 +3,10 @@
  *
  *   one version, or all of the target's -> does the source have it? -> record -> the stand-in
  *
- * A scan takes a version for lost only if this very bucket has sent or held it. So a cluster that
- * is new, or half restored, records nothing about what it has yet to get. Nor is a version recorded
- * that the source may have lost by damage, unless its deletion has been reported.
+ * A scan takes a version for lost only if this very bucket has sent or held it, or is `complete`.
+ * So a cluster that is new, or half restored, records nothing about what it has yet to get. Nor is
+ * a version recorded that the source may have lost by damage, unless its deletion has been
+ * reported.
  *
  * The exception is a replicated delete marker directly above one of the source's objects. It has
  * no data, and would hide that object in a restore, now or once the newer versions are deleted. */
@@ -29,8 +30,6 @@ struct pass {
   bool null_lost;            /* They are lost instead, or one of them would take its place. */
   struct copy_version *postponed; /* the first of these, which hides the rest until the end */
   bool has_spared;
-  bool above_current; /* After a hand-back: the source has versions, and none has been seen yet. */
-  bool only_above;    /* The pass ends with that. */
   bool spared_marker; /* since the last object that the source has */
   bool marker_stays;  /* It has deleted a spared object, which must not come back instead. */
   enum { TOP_UNSEEN, TOP_SPARED_MARKER, TOP_HIDES_NOTHING } top; /* of what a restore would get */
@@ -47,14 +46,11 @@ static void pass_free(struct pass *p) {
 
 static bool was_ours(const struct copy *copy, const struct copy_version *v) {
   if (copy->complete || SITE_MUTANT(scan_loses_anything)) return v->replica;
-  if (id128_is_zero(&copy->sender)) return false;
-  /* A cluster that owned the backup for a while has adopted what it restored. */
-  return id128_eq(&v->sender, &copy->sender) ||
-         (copy->backup && id128_eq(&v->first_sender, &copy->sender));
+  return !id128_is_zero(&copy->sender) && id128_eq(&v->sender, &copy->sender);
 }
 
 static bool needs_adoption(const struct copy *copy, const struct copy_version *v) {
-  return copy->mode == COPY_WRITE && !id128_is_zero(&copy->sender) &&
+  return copy->mode == COPY_WRITE && !copy->complete && !id128_is_zero(&copy->sender) &&
          !id128_eq(&v->sender, &copy->sender);
 }
 
@@ -153,19 +149,6 @@ static _waits_ enum outcome null_find(struct pass *p) {
   return outcome;
 }
 
-/* The restore has left out what was marked as deleted at its time, even if that is back now. */
-static _waits_ enum outcome restored_ask(struct transfer *key, const struct copy_version *v,
-                                         bool *ret_restored) {
-  struct copy_store then = *key->target.store;
-  then.at_ms = key->copy->restored_ms;
-  *ret_restored = v->replica && (v->arrived_ms ? v->arrived_ms : v->time_ms) < then.at_ms;
-  if (!*ret_restored) return OUTCOME_OK;
-  REQUEST call = request_for(&(struct copy_object){&then, key->target.key, v->id});
-  remote_call_header(&call, S3_HISTORY_EXISTS, SLICE_LIT("true"));
-  *ret_restored = request_send(&then, REMOTE_HEAD, &call);
-  return *ret_restored || call.status == 404 ? OUTCOME_OK : request_outcome(&then, &call, key->why);
-}
-
 static void spared_note(struct pass *p, const struct copy_version *v) {
   const bool is_null = version_copies_null(v), is_marker = v->replica && v->marker;
   p->has_spared |= v->replica;
@@ -185,17 +168,12 @@ static _waits_ enum outcome absent_visit(struct pass *p, const struct copy_versi
     p->null_settled = true;
     return OUTCOME_OK;
   }
-  bool sent_here = was_ours(key->copy, v);
-  enum outcome outcome = sent_here ? OUTCOME_OK : restored_ask(key, v, &sent_here);
-  if (outcome) return outcome;
-  const bool hides = key->copy->reclaimed_ms && v->replica && !sent_here &&
-                     (p->above_current || (is_null && p->null));
   const bool covers = p->uncovers && v->replica && v->marker;
-  const bool ours = sent_here || hides || covers || (is_null && p->null_lost);
-  const bool certain = covers || (is_null && (p->null_deleted || p->null || p->postponed)) ||
-                       (hides && !id128_is_zero(&v->sender) && id128_is_zero(&v->first_sender));
+  const bool ours = was_ours(key->copy, v) || covers || (is_null && p->null_lost);
+  const bool certain = covers || (is_null && (p->null_deleted || p->null || p->postponed));
   bool damaged = false;
-  if (ours && !certain) outcome = damage_ask(key, v->time_ms, &damaged);
+  const enum outcome outcome =
+      ours && !certain ? damage_ask(key, v->time_ms, &damaged) : OUTCOME_OK;
   if (outcome) return outcome;
   if (!ours || damaged) {
     if (compares && v->replica && !p->has_spared)
@@ -250,7 +228,6 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   if (!outcome && !held && !version_is_null(v)) outcome = losses_source_has(p->key, v->id, &held);
   if (outcome) return outcome;
   if (!held) return absent_visit(p, v);
-  p->above_current = false;
   if (!v->marker) object_visit(p, v);
   p->top = TOP_HIDES_NOTHING;
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
@@ -265,40 +242,19 @@ static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store 
   return outcome;
 }
 
-_waits_ enum outcome losses_read_arrival(struct transfer *t, uint64_t *ret_ms) {
-  struct copy_store target = *t->target.store;
-  *ret_ms = target.traits.exact ? 0 : t->target.listed->time_ms;
-  if (!target.traits.history) return OUTCOME_OK;
-  VERSIONS newest;
-  list_init(&newest);
-  target.lists_history = true;
-  const enum outcome outcome = newest_list(t, &target, &newest);
-  if (!list_empty(&newest)) *ret_ms = version_of(newest.next)->arrived_ms;
-  return outcome;
-}
-
-static bool pass_goes_on(const struct pass *p) {
-  return !p->only_above || p->above_current || p->postponed;
-}
-
 static _waits_ enum outcome pass_run(struct pass start, struct copy_store *target,
                                      struct copy_version **ret_hidden) {
   _cleanup_(pass_free) struct pass p = start;
   struct transfer *key = p.key;
   LISTER lister = {target, key->source.key, .one_key = true};
-  VERSIONS ours;
-  list_init(&ours);
-  enum outcome outcome =
-      key->copy->reclaimed_ms ? newest_list(key, key->source.store, &ours) : OUTCOME_OK;
-  p.above_current = !list_empty(&ours);
+  enum outcome outcome = OUTCOME_OK;
   /* A page also has the keys that begin with this one, and each version costs the target a read. */
-  for (unsigned count = 8; !outcome && !lister.ended && pass_goes_on(&p);
-       count = MIN(4 * count, PLAN_WINDOW)) {
+  for (unsigned count = 8; !outcome && !lister.ended; count = MIN(4 * count, PLAN_WINDOW)) {
     VERSIONS page;
     list_init(&page);
     outcome = lister_fetch(&lister, count, &page, key->why);
     list_foreach(it, &page) {
-      if (!outcome && pass_goes_on(&p)) outcome = version_visit(&p, version_of(it));
+      if (!outcome) outcome = version_visit(&p, version_of(it));
     }
   }
   if (ret_hidden) *ret_hidden = TAKE(p.hidden);
@@ -379,9 +335,6 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
     if (!outcome && !damaged) outcome = record(key, id, !held);
     /* A copy that was listed has expired since. Any other was not to be sent. */
     if (outcome == OUTCOME_NO_COPY && !versions_find(key->plan->target, id)) outcome = OUTCOME_OK;
-    /* The deletion may have uncovered a version of another owner. */
-    if (!outcome && !held && key->copy->reclaimed_ms)
-      outcome = versions_visit((struct pass){key, .only_above = true}, &target);
   }
   return outcome || !key->rules->source.versioned ? outcome : current_follow(key, &target);
 }

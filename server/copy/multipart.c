@@ -105,7 +105,6 @@ static void fingerprint_set(struct multipart *u, const struct remote_call *creat
   put_str32(&w, source->listed->etag);
   put_u64(&w, source->listed->time_ms);
   put_u8(&w, u->t->rules->target.exact);
-  if (u->t->lineage.chosen_ms) put_u64(&w, u->t->lineage.chosen_ms);
   for (unsigned i = 0; i < source->layout.count; i++) {
     put_u32(&w, source->layout.parts[i].number);
     put_u64(&w, source->layout.parts[i].size);
@@ -468,7 +467,6 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
                        slice_str(u.checksum.composite ? "COMPOSITE" : "FULL_OBJECT"));
   }
   fingerprint_set(&u, &create);
-  overwrite_add_lineage(t, &create); /* Its text varies with the target's clock. */
   t->is_resumed = upload_resume(&u);
   if (!t->is_resumed) {
     /* A kofn aborts an interrupted conditional completion only after a later write of its key. */

@@ -204,8 +204,8 @@ _waits_ enum outcome records_check_rights(struct transfer *t) {
 
 _waits_ enum outcome records_add_undo(struct transfer *t, unsigned groups) {
   const struct copy *copy = t->copy;
-  if (!(groups & FACTS_UNDONE) || !copy->catalog_bucket || !(copy->backup || copy->complete) ||
-      t->rules->target.kofn || !t->rules->target.versioned)
+  if (!(groups & FACTS_UNDONE) || !copy->catalog_bucket || !copy->backup || t->rules->target.kofn ||
+      !t->rules->target.versioned)
     return OUTCOME_OK;
   return record_write(t, undo_record(&t->target, t->target.id));
 }

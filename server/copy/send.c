@@ -225,7 +225,6 @@ static _waits_ enum outcome object_put(struct transfer *t) {
   const bool has_md5 = send_etag_digest(t, md5) && !t->read_twice;
   t->checksum_is_redundant = has_md5 && checksum.value.data;
   send_add_metadata(t, &call);
-  overwrite_add_lineage(t, &call);
   send_add_identity(t, &call, !has_md5);
   condition_add(t, REMOTE_PUT, &call);
   if (checksum.value.data)
@@ -316,7 +315,6 @@ static _waits_ enum outcome send_once(struct transfer *t) {
     outcome = explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
   if (!outcome && t->source.listed->marker) outcome = transfer_authorize_deletion(t);
   if (!outcome && t->copy->replica && deletes_key(t)) outcome = deletion_admit(t);
-  if (!outcome) outcome = overwrite_admit(t);
   if (outcome) return outcome;
   if (t->source.listed->marker) return marker_put(t);
   t->read_twice |= t->source.store->lacks & LACKS_TRUE_ETAGS && t->source.foreign_etag &&
@@ -383,24 +381,6 @@ static bool is_of_other_import(const struct transfer *t) {
   return !t->copy->had_arrived(t->copy, &original);
 }
 
-/* A restore from another store undoes a deletion by writing the object anew. After a hand-back,
- * such a copy counts as old as the first one with its bytes. */
-static _waits_ enum outcome revival_backdate(struct transfer *t, struct copy_candidate *marker) {
-  const struct copy_version *first = t->target.listed;
-  if (t->rules->target.exact || marker->hides.time_ms > t->copy->reclaimed_ms) return OUTCOME_OK;
-  list_foreach(it, &t->plan->target->newest) {
-    if (slice_eq(version_of(it)->etag, first->etag)) first = version_of(it);
-  }
-  if (first == t->target.listed || t->rules->source.versioned) return OUTCOME_OK;
-  struct transfer older = *t;
-  struct copy_candidate origin = {.hides = {first->time_ms}};
-  older.target = (struct copy_object){t->target.store, first->key, first->id, first->size, first};
-  const enum outcome outcome = proof_read_origin(&older, &origin);
-  if (outcome) return explain(outcome, t->why, "%s", older.why);
-  if (origin.hides.imported) marker->hides.time_ms = origin.hides.time_ms;
-  return OUTCOME_OK;
-}
-
 _waits_ enum outcome send_deletion(struct transfer *t) {
   struct copy *copy = t->copy;
   const struct copy_version *v = t->target.listed;
@@ -410,18 +390,13 @@ _waits_ enum outcome send_deletion(struct transfer *t) {
   if (outcome != OUTCOME_GONE) return outcome;
   struct copy_candidate marker = {t->target.key, v->id, env_wall_ms(fiber_env()), true,
                                   .hides = {v->time_ms, t->rules->target.exact, v->imported}};
-  enum outcome unknown = proof_read_origin(t, &marker);
-  if (!unknown && copy->restored_ms && marker.hides.time_ms < copy->created_ms)
-    unknown = losses_read_arrival(t, &marker.hides.arrived_ms);
-  if (!unknown) unknown = revival_backdate(t, &marker);
+  const enum outcome unknown = proof_read_origin(t, &marker);
   if (unknown) return unknown;
   if (copy->replica && copy->wanted && !copy->wanted(copy, &marker)) return OUTCOME_UNWANTED;
-  if (copy->complete && t->rules->target.exact && !v->imported) return OUTCOME_UNWANTED;
   if (!copy->deletes || copy->mode != COPY_WRITE)
     return explain(OUTCOME_EXTRA, t->why, "it is gone from the source");
   enum outcome withheld = transfer_authorize_deletion(t);
   if (!withheld) withheld = deletion_admit(t);
-  if (!withheld) withheld = overwrite_admit(t);
   if (withheld) return withheld;
 
   const enum outcome refusal = deletion_send(t);

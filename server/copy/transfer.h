@@ -87,12 +87,11 @@ struct transfer {
   unsigned checksum_refusals;
   /* How the version is sent after a refusal; see send_version. */
   bool without_tags, without_condition, in_even_parts, read_twice;
-  bool etag_is_unused;    /* The parts are cut anew, so the ETag cannot be checked. */
-  bool etag_is_false;     /* Two reads agree with each other, and not with the ETag. */
-  bool bytes_differ;      /* A comparison has found that. */
-  bool has_no_place;      /* The target has refused to put it beneath the other version. */
-  bool is_resumed;        /* Its upload began in an earlier run. */
-  struct lineage lineage; /* of this cluster; overwrite_admit reads it where it matters */
+  bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
+  bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
+  bool bytes_differ;   /* A comparison has found that. */
+  bool has_no_place;   /* The target has refused to put it beneath the other version. */
+  bool is_resumed;     /* Its upload began in an earlier run. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };
@@ -157,8 +156,6 @@ _waits_ enum outcome losses_check_undelete(struct transfer *key);
 /* Asks whether the source may have lost a version of that date by damage. */
 _waits_ enum outcome damage_ask(struct transfer *key, uint64_t time_ms, bool *ret_damaged);
 _waits_ enum outcome losses_source_has(struct transfer *key, struct slice id, bool *ret_has);
-/* Finds when the target's current version arrived. A kofn without history gives 0. */
-_waits_ enum outcome losses_read_arrival(struct transfer *t, uint64_t *ret_ms);
 
 /* ---- deletions.c ---- */
 
@@ -197,13 +194,6 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
 bool original_keeps_rights(const struct transfer *t);
 /* Adds the default retention to the facts of a version that was written during a failover. */
 void original_retain(struct transfer *t);
-
-/* ---- overwrite.c ---- */
-
-/* Runs before a version or a deletion is sent. It refuses to destroy a successor's replica. */
-_waits_ enum outcome overwrite_admit(struct transfer *t);
-/* Adds the lineage to an admitted write that has its other metadata, if it needs one. */
-void overwrite_add_lineage(const struct transfer *t, struct remote_call *call);
 
 /* ---- hidden.c ---- */
 

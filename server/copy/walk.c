@@ -106,12 +106,8 @@ static void mark_advance(struct walk *w) {
 static bool is_skipped(const struct walk *w, struct slice key) {
   const struct copy *copy = w->copy;
   if (copy->after.len && slice_cmp(key, copy->after) <= 0) return true;
-  if (!key_names_fence(key)) return false;
-  /* A bucket in use may be another site's target, whose markers must not go back in time. */
-  const struct copy_version *live = versions_newest(&w->target.gathered);
-  if (copy->restore && copy->repair && copy->repair->began_ms != UINT64_MAX)
-    return live && !live->marker && live->size == ID128_HEX_LEN;
-  return copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count;
+  return copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count &&
+         key_names_fence(key);
 }
 
 /* Takes what has been gathered before it first waits. */

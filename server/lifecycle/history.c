@@ -111,14 +111,8 @@ static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
 static bool is_point(struct slice key, const struct listed *v) {
   const size_t id_at = strlen(POINTS_FOLDER), rest_at = id_at + ID128_HEX_LEN;
   struct id128 id;
-  if (v->replica || key.len < rest_at || !slice_starts_with(key, SLICE_LIT(POINTS_FOLDER)) ||
-      hex_decode(slice_of(key.data + id_at, ID128_HEX_LEN), id.bytes, sizeof id) < 0)
-    return false;
-  const struct slice rest = slice_of(key.data + rest_at, key.len - rest_at);
-  return slice_starts_with(rest, SLICE_LIT("/points/")) ||
-         slice_starts_with(rest, SLICE_LIT("/clock/")) || slice_eq(rest, SLICE_LIT("/claim")) ||
-         slice_eq(rest, SLICE_LIT("/doubt")) || slice_eq(rest, SLICE_LIT("/question")) ||
-         slice_eq(rest, SLICE_LIT("/successor")) || slice_eq(rest, SLICE_LIT("/replaced"));
+  return !v->replica && key.len > rest_at && slice_starts_with(key, SLICE_LIT(POINTS_FOLDER)) &&
+         hex_decode(slice_of(key.data + id_at, ID128_HEX_LEN), id.bytes, sizeof id) == 0;
 }
 
 /* The current version stays even if it is lost, because an older one would take its place. */

@@ -24,7 +24,7 @@ static _waits_ void bucket_read(struct holds *holds, struct object_layer *o,
   if (v->size)
     log_info("lifecycle",
              "older versions do not expire in the backup whose catalog is in %s, until `kofn "
-             "replicate add --all REMOTE --take-over` at the first site confirms its restore",
+             "site resume REMOTE` has run at the first site",
              bucket->name);
   const char *name = v->size ? "placed_ms" : "released_ms";
   const json_int_t ms = MAX(number_of(entry, name), (json_int_t)v->mtime_ms);

@@ -1,5 +1,5 @@
-/* holds.h: the backups whose expiry waits, because a restore has taken them over without a
- * confirmation (docs/internals/points.md). */
+/* holds.h: the backups whose expiry waits, because an unattended restore of release 0.5.0 has
+ * placed a hold (docs/internals/points.md). */
 #ifndef KOFN_SERVER_LIFECYCLE_HOLDS_H
 #define KOFN_SERVER_LIFECYCLE_HOLDS_H
 

@@ -6,8 +6,8 @@
 #include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/state/damage.h"
-#include "server/replicate/state/restore_record.h"
 #include "server/replicate/target.h"
+#include "server/replicate/writer.h"
 #include "storage/protocol/instance.h"
 
 #define VERSIONS_PER_HEAD 50  /* Stores charge for each request. */
@@ -295,7 +295,7 @@ static _waits_ int retirement_damaged_since(struct copy *copy, uint64_t time_ms)
 /* A restore may create the bucket again, with the same target. */
 static bool retirement_goes_on(struct copy *copy, struct slice key) {
   struct retirement *r = container_of(copy, struct retirement, copy);
-  return !target_find(r->s, r->target) && !owner_is_stopped(&r->s->site);
+  return !target_find(r->s, r->target) && !writer_refusal(&r->s->site, true);
 }
 
 /* A bucket's last deletions are dropped with it. This records them by a scan of an empty bucket, so
@@ -319,9 +319,12 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
   if (!store.traits.history || target_find(s, target)) return true;
   /* What a restore has given the bucket may still have the lost one as its sender. */
   json_auto_t *to = alloc_checked(json_sprintf("%s/%s", s->site.config->name, target));
-  if (restored_copy_find(s->site.o, &(struct bucket_info){.uuid = r.copy.sender},
-                         json_string_value(to), s->site.config->url, &r.copy.restored_ms) < 0)
-    return false;
+  const struct site_gate gate = *writer_gate(&s->site);
+  bucket =
+      (struct bucket_info){.uuid = r.copy.sender, .created_ms = point_get(entry, "created_ms")};
+  const int whole = whole_bucket_find(s->site.o, &gate, &bucket, json_string_value(to));
+  if (whole < 0) return false;
+  r.copy.complete = whole;
   r.copy.source.ops = &empty;
   r.copy.follows_losses = retirement_goes_on;
   r.copy.damaged_since = retirement_damaged_since;

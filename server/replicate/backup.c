@@ -4,8 +4,8 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "server/catalog/model.h"
-#include "server/replicate/owner.h"
 #include "server/replicate/report.h"
+#include "server/replicate/writer.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/protocol/instance.h"
@@ -64,6 +64,28 @@ _waits_ int backup_start(struct object_layer *o, const char *remote, const char 
   json_auto_t *plan = alloc_checked(json_pack("{s:s, s:I}", "bucket_prefix", prefix, "since_ms",
                                               (json_int_t)env_date_ms(o->env)));
   return plan_change(o, remote, plan, true);
+}
+
+_waits_ int backup_plans_restore(struct watch *w, const char *remote) {
+  json_auto_t *prefixes = alloc_checked(json_object());
+  const char *name;
+  json_t *prefix;
+  int err = watch_refresh(w);
+  for (size_t i = 0; i < w->buckets.count; i++) {
+    const struct s3_replication *all = w->buckets.items[i].settings->replication;
+    for (const struct s3_replication_rule *r = all->rules; r < all->rules + all->rule_count; r++) {
+      name = all->targets[r->target].remote;
+      if (!slice_starts_with(r->id, SLICE_LIT(S3_BACKUP_RULE)) ||
+          json_object_get(w->buckets.plans, name) || (remote && strcmp(remote, name) != 0))
+        continue;
+      _cleanup_free_ char *id = xmemdup(r->id.data, r->id.len);
+      json_object_set_new(prefixes, name, json_string(strrchr(id, ':') + 1));
+    }
+  }
+  json_object_foreach(prefixes, name, prefix) {
+    if (err == 0) err = backup_start(w->s3->objects, name, json_string_value(prefix));
+  }
+  return err;
 }
 
 /* ---- names ---- */
@@ -199,7 +221,7 @@ static _waits_ int target_create(struct job *j, bool lock) {
   const struct pass *p = j->pass;
   const struct s3_target_key key = s3_target_key_of(&j->bucket, p->remote);
   const struct s3_replication_target unique = backup_target(p->remote, p->prefix, &j->bucket, true);
-  if (!owner_confirm(p->site, &call)) return call_failed(j, &call);
+  if (!writer_confirm(p->site, true, &call)) return call_failed(j, &call);
   call.timeout_ms = BACKUP_REQUEST_MS;
   int err = await_doc_read(p->site->o, &backup_docs, slice_str(key.text), &reserved);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
@@ -239,7 +261,10 @@ static _waits_ int bucket_enroll(struct job *j) {
   if (err == 0) err = await_settings(p->s3, &now, &settings);
   if (err != 0 || s3_replication_backup_find(settings->replication, p->remote)) return err;
   j->bucket = now;
-  if (!target_reuse(j, settings->replication)) err = target_create(j, settings->lock.on);
+  if (!target_reuse(j, settings->replication)) {
+    err = target_create(j, settings->lock.on);
+    if (err == 0) err = whole_bucket_add(o, &j->bucket, j->to.name);
+  }
   if (err == 0) err = await_bucket_settings_change(o, &j->bucket, rule_edit, j);
   if (err < 0) return err == ERR_PRECONDITION ? 0 : err; /* Another host was faster. */
   if (backup_plans_read(o, &plans) == 0 && !json_object_get(plans, p->remote)) {
@@ -302,7 +327,7 @@ static _waits_ void pass_run(void *arg) {
 void backup_enroll(struct enroller *e, struct site *site, const struct watch *w) {
   struct pass p = {site->s3, w, site->config->name, e, site};
   if (!e->pass.count && env_now_ms(site->o->env) >= e->due_ms &&
-      json_object_get(w->buckets.plans, p.remote))
+      json_object_get(w->buckets.plans, p.remote) && !writer_refusal(site, true))
     (void)!fiber_start(site->o->env, &e->pass, "replicate enroll", pass_run, &p);
 }
 

@@ -21,6 +21,8 @@
  * some bucket cannot be enrolled it also has "error", and "refused_ms" unless that is transient. */
 _waits_ int backup_plans_read(struct object_layer *o, json_t **ret_plans);
 _waits_ int backup_start(struct object_layer *o, const char *remote, const char *prefix);
+/* Stores the plan that restored rules of a backup imply, for one remote or, with NULL, for all. */
+_waits_ int backup_plans_restore(struct watch *w, const char *remote);
 /* Deletes the plan and some of its rules. The caller repeats it until *ret_removed is 0. Returns
  * ERR_NOT_FOUND if there is neither. The configuration need not have the remote. */
 _waits_ int backup_stop(struct watch *w, const char *remote, unsigned *ret_removed);

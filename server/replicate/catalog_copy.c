@@ -7,16 +7,14 @@
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/format/facts.h"
-#include "server/replicate/owner.h"
-#include "server/replicate/presence.h"
-#include "server/replicate/renew.h"
 #include "server/replicate/state/restore_record.h"
-#include "server/replicate/successor.h"
 #include "server/replicate/watch.h"
+#include "server/replicate/writer.h"
 #include "server/s3/format/sse.h"
 #include "storage/await/iter.h"
 
 #define RETRY_MS 10000
+#define LOOK_EVERY_ROUNDS 5 /* An idle round asks for the last copy only now and then. */
 
 struct s3_target_key catalog_copy_key(const struct config_remote *remote) {
   struct s3_target_key key;
@@ -66,28 +64,22 @@ static _waits_ bool last_copy_is_gone(struct site *site, uint64_t copied_ms) {
   return call.status == 404;
 }
 
-static void metadata_add(const struct site *site, uint64_t previous_ms, const char *restored,
-                         struct remote_call *call) {
-  char id[ID128_HEX_LEN + 1], name[CATALOG_COPY_NAME_BYTES], previous[2 * CATALOG_COPY_NAME_BYTES];
+static void metadata_add(const struct site *site, struct remote_call *call) {
+  char id[ID128_HEX_LEN + 1];
   id128_hex(&site->s3->cluster_id, id);
-  catalog_copy_name(site->o, previous_ms, name);
-  snprintf(previous, sizeof previous, "%.63s/%s", site->config->catalog_bucket, name);
   remote_call_header(call, CATALOG_COPY_CLUSTER, slice_str(id));
   remote_call_header(call, CATALOG_COPY_REMOTE, slice_str(site->config->name));
-  if (previous_ms) remote_call_header(call, CATALOG_COPY_PREVIOUS, slice_str(previous));
-  if (restored[0]) remote_call_header(call, CATALOG_COPY_RESTORED, slice_str(restored));
   remote_call_header(call, CATALOG_COPY_POINTS, SLICE_LIT("true"));
 }
 
 /* Returns the export's report, or NULL with an error in `record`. The record of restores is read
  * before and after the export, so that no copy shows a cluster that is half restored. */
-static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_record *record,
-                                      json_t **ret_restore) {
-  json_auto_t *before = nullptr;
+static _waits_ json_t *content_export(struct catalog_copy *c, struct catalog_record *record) {
+  json_auto_t *before = nullptr, *after = nullptr;
   int err = restore_record_read(c->site->o, &before);
   json_auto_t *report = err == 0 ? catalog_export(c->site->s3, true) : nullptr;
-  if (err == 0) err = restore_record_read(c->site->o, ret_restore);
-  const bool unfinished = err == 0 && json_object_get(*ret_restore, "unfinished");
+  if (err == 0) err = restore_record_read(c->site->o, &after);
+  const bool unfinished = err == 0 && json_object_get(after, "unfinished");
   if (unfinished) c->refused_ms = c->began_wall_ms;
   if (err < 0)
     error_copy(record->error, err_words(err));
@@ -111,14 +103,10 @@ static _waits_ bool content_upload(struct catalog_copy *c, struct remote_call *c
          site_put(c->site, call, bucket, name, headers, body);
 }
 
-/* An idle cluster that starts must not pass for current before it has looked for a successor. */
-static _waits_ void successor_check(struct catalog_copy *c, struct catalog_record *record) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  successor_refresh(c->site, &call);
-  if ((!successor_of(c->site)[0] && !presence_find_lost(c->site)) || owner_confirm(c->site, &call))
-    return;
-  if (!remote_call_may_pass(&call)) c->refused_ms = c->began_wall_ms;
-  error_copy(record->error, call.words);
+/* The spare of a drill must write nothing before its restore pauses it. */
+static _waits_ bool has_content(struct site *site) {
+  _cleanup_(iter_free) struct iter buckets = {site->o, .page_items = 1};
+  return site->has_points || iter_next_bucket(&buckets) || buckets.err < 0;
 }
 
 /* Uploads the catalog unless the remote has it, and notes the copy or the error in `record`. */
@@ -126,14 +114,12 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
   _cleanup_(remote_call_reset) struct remote_call call = {0};
   _cleanup_(remote_call_reset) struct remote_call metadata = {0};
-  json_auto_t *restore = nullptr;
-  json_auto_t *report = content_export(c, record, &restore);
+  if (!record->copied_ms && !has_content(c->site)) return;
+  json_auto_t *report = content_export(c, record);
   if (!report) return;
   _cleanup_(iter_free) struct iter imports = {c->site->o, .set = &import_docs, .page_items = 1};
   const bool has_imports = iter_next_object(&imports) != nullptr;
-  struct hand_back last = {0};
-  int err =
-      imports.err < 0 ? imports.err : hand_back_read(c->site->o, c->site->config->name, &last);
+  int err = imports.err;
   if (err < 0) {
     error_copy(record->error, err_words(err));
     return;
@@ -141,34 +127,23 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
   if (has_imports) remote_call_header(&metadata, CATALOG_COPY_IMPORTS, SLICE_LIT("true"));
   const bool encrypts = s3_sse_default_kind(c->site->s3->config) == S3_SSE_SERVER;
   if (encrypts) remote_call_header(&metadata, CATALOG_COPY_ENCRYPTS, SLICE_LIT("true"));
-  metadata_add(c->site, record->copied_ms, text_of(restore, "copy"), &metadata);
+  metadata_add(c->site, &metadata);
   struct content content = {c->site->config, slice_str(text_of(report, "catalog")), &encrypted};
   await_work(content_hash, &content, CATALOG_BYTES_MAX);
-  /* A copy after a hand-back shows that this cluster has run since, even if .points/ is lost. */
-  content.hash += has_imports + 2u * encrypts + last.time_ms;
+  content.hash += has_imports + 2u * encrypts;
   if (content.hash == record->content_hash && !c->must_upload &&
-      (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms))) {
-    successor_check(c, record);
+      (c->just_seen || !last_copy_is_gone(c->site, record->copied_ms)))
     return;
-  }
   c->must_upload = true;
   env_random(fiber_env(), &content.salt, sizeof content.salt);
   err = await_work(content_encrypt, &content, CATALOG_BYTES_MAX);
-  if (err == 0 && owner_confirm(c->site, &call) &&
+  if (err == 0 && writer_confirm(c->site, false, &call) &&
       content_upload(c, &call, written(&metadata.headers), written(&encrypted))) {
     *record = (struct catalog_record){content.hash, c->began_wall_ms};
     return;
   }
   if (err == 0 && !remote_call_may_pass(&call)) c->refused_ms = c->began_wall_ms;
   error_copy(record->error, err < 0 ? err_words(err) : call.words);
-}
-
-/* This follows the catalog's copy, which creates a bucket that has gone. */
-static _waits_ void successors_renew(struct catalog_copy *c, struct catalog_record *record) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  if (record->error[0] || renew_successors(c->site, &call) || is_silent(&call)) return;
-  c->refused_ms = c->began_wall_ms;
-  error_copy(record->error, call.words);
 }
 
 /* Returns 0 if the remote has the catalog, and the record says so. */
@@ -184,8 +159,9 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   const struct catalog_record old =
       err == 0 ? catalog_record_decode(doc.text) : (struct catalog_record){0};
   struct catalog_record now = {old.content_hash, old.copied_ms};
-  if (!unchanged || err < 0 || last_copy_is_gone(c->site, old.copied_ms)) remote_update(c, &now);
-  successors_renew(c, &now);
+  const bool looks = old.copied_ms && ++c->rounds % LOOK_EVERY_ROUNDS == 0;
+  if (!unchanged || (looks && last_copy_is_gone(c->site, old.copied_ms))) remote_update(c, &now);
+  if (!now.copied_ms && !now.error[0] && !old.error[0]) return 0;
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (now.error[0] && !old.error[0])
     log_warn("replicate", "the catalog is not replicated to %s: %s", c->site->config->name,
@@ -222,7 +198,9 @@ void catalog_copy_tick(struct catalog_copy *c, bool serves) {
   /* A round whose date is ahead would vouch for later changes. */
   if (s3_date_is_ahead(MAX(c->through_ms, c->refused_ms), env_date_ms(env)))
     c->due_ms = c->through_ms = c->refused_ms = 0;
-  if (!serves || !c->site->config->catalog_bucket || c->round.count) return;
+  if (!serves || !c->site->config->catalog_bucket || c->round.count ||
+      writer_refusal(c->site, false))
+    return;
   if (env_now_ms(env) >= c->due_ms || c->site->has_new_rules)
     (void)!fiber_start(env, &c->round, "replicate catalog", catalog_round, c);
 }

@@ -26,7 +26,7 @@ struct catalog_copy {
 
   uint64_t copied_ms; /* of the copy that the last successful round has made or found */
   struct fiber_group round;
-  uint64_t due_ms, began_wall_ms;
+  uint64_t due_ms, began_wall_ms, rounds;
   uint64_t generation; /* of the drives before the last export; 0 forces the next one */
   /* The record's copy is gone, or is another host's and may not be the last by its name. */
   bool just_seen; /* The round need not ask whether the remote still has the last copy. */

@@ -16,7 +16,6 @@
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
-#include "server/copy/store/fences.h"
 #include "server/replicate/site.h"
 #include "server/s3/meta/replication.h"
 #include "storage/await/iter.h"
@@ -71,10 +70,6 @@ static void note_put(const struct site *site, const struct doubt *d, struct byte
 
 bool change_is_recheck(const struct feed_change *change) {
   return change && slice_eq(change->memo, SLICE_LIT(MEMO));
-}
-
-bool change_checks_fence(const struct feed_change *change) {
-  return change_is_recheck(change) && slice_eq(change->key, SLICE_LIT(COPY_FENCE_NAME));
 }
 
 /* Removes the document if `text` has no data. With `noted`, it adds a recheck to the feed. */
@@ -253,16 +248,7 @@ static bool extras_are_pending(const struct site *site, uint64_t oldest_ms) {
          !s3_date_is_ahead(added_ms, env_date_ms(site->o->env));
 }
 
-static struct listed fence_check_of(struct site *site, const struct bucket_info *bucket) {
-  struct listed l = {site, .doubt.bucket = bucket_identity(&bucket->uuid)};
-  l.id = doc_id(site, &l.doubt.bucket, 0);
-  memcpy(l.doubt.bucket_name, bucket->name, sizeof l.doubt.bucket_name);
-  memcpy(l.doubt.key, COPY_FENCE_NAME, l.doubt.key_len = strlen(COPY_FENCE_NAME));
-  return l;
-}
-
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms,
-                        const struct bucket_info *fenced, size_t fenced_count) {
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms) {
   _cleanup_(iter_free) struct iter it = {site->o, .set = &recheck_docs};
   const struct id128 identity = bucket ? bucket_identity(&bucket->uuid) : (struct id128){0};
   const struct id128 wanted = doc_id(site, &identity, 0);
@@ -272,13 +258,9 @@ _waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uin
   bool adding = false;
   int result = 0;
   if (SITE_MUTANT(wait_skips_rechecks)) return 0;
-  for (const struct object_list_item *item; result >= 0;) {
-    if (fenced_count)
-      l = fence_check_of(site, &fenced[--fenced_count]);
-    else if (!(item = iter_next_object(&it)))
-      break;
-    else if (!listed_parse(site, item->key, &l) ||
-             memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
+  for (const struct object_list_item *item; result >= 0 && (item = iter_next_object(&it));) {
+    if (!listed_parse(site, item->key, &l) ||
+        memcmp(&l.id, &wanted, bucket ? STAGE_AT : REMOTE_HASH_BYTES) != 0)
       continue;
     if (!adding && extras_are_pending(site, oldest_ms)) return ERR_BUSY;
     adding = true;

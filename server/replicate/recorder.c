@@ -9,8 +9,8 @@
 #include "server/catalog/cluster/sealed.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
-#include "server/replicate/successor.h"
 #include "server/replicate/target.h"
+#include "server/replicate/writer.h"
 
 #define EVERY_MS 40000
 #define QUIET_MS 1000 /* A pause in the changes brings a point forward, */
@@ -289,8 +289,8 @@ static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
       asked ? is_outdated(s) || r->record.behind || r->is_unsure : point_is_due(s, now_ms);
   if ((due || r->outdated_ms) && !r->record.outdated_ms)
     r->record.outdated_ms = time_earlier(s->site.cut.oldest_ms, env_date_ms(fiber_env()));
-  if (asked) s->site.owner.valid_ms = s->site.owner.write_ms = 0;
-  if (!owner_confirm(&s->site, &call)) {
+  if (asked) s->site.writer.valid_ms = 0;
+  if (!writer_confirm(&s->site, true, &call)) {
     r->failures = 0;
     return call_error(&call, why);
   }
@@ -361,38 +361,9 @@ static _waits_ void round_run(void *arg) {
 
 /* ---- for the shipper ---- */
 
-/* A change of the owner must reach the status at once. */
-static _waits_ void poll_run(void *arg) {
-  struct shipper *s = arg;
-  const bool owned = !s->site.owner.other[0];
-  owner_poll(&s->site);
-  if (owned != !s->site.owner.other[0]) s->recorder.check_ms = s->recorder.retry_ms = 0;
-}
-
-static _waits_ void answer_run(void *site) {
-  owner_answer(site);
-}
-
-/* Any rule counts, because a restore from this remote would resume those of the others too. */
-static void answer_tick(struct shipper *s, uint64_t now_ms) {
-  struct recorder *r = &s->recorder;
-  if (s->serves && s->site.config->catalog_bucket && r->watch->buckets.count && !r->answer.count &&
-      now_ms >= s->site.owner.answer_ms)
-    (void)!fiber_start(s->site.o->env, &r->answer, "replicate answer", answer_run, &s->site);
-}
-
-/* Every host reads it, because each one answers for the cluster's status. */
-static void successor_tick(struct shipper *s) {
-  struct recorder *r = &s->recorder;
-  if (r->watch->buckets.count && !r->successor.count && successor_is_due(&s->site))
-    (void)!fiber_start(s->site.o->env, &r->successor, "replicate successor", successor_poll,
-                       &s->site);
-}
-
 static void recorder_cancel(struct shipper *s) {
   struct recorder *r = &s->recorder;
   fiber_group_cancel(&r->round);
-  fiber_group_cancel(&r->poll);
   fiber_group_cancel(&r->audit);
   fiber_group_cancel(&r->lists);
   cut_reset(&s->site);
@@ -407,15 +378,12 @@ void recorder_tick(struct shipper *s) {
   struct recorder *r = &s->recorder;
   struct env *env = s->site.o->env;
   const uint64_t now_ms = env_now_ms(env);
-  successor_tick(s);
   /* A point needs the watch's buckets, which come with its plans. */
-  if (!s->serves || !s->site.has_points || !r->watch->buckets.plans) {
+  if (!s->serves || !s->site.has_points || !r->watch->buckets.plans ||
+      writer_refusal(&s->site, true)) {
     recorder_cancel(s);
-    answer_tick(s, now_ms);
     return;
   }
-  if (!r->poll.count && now_ms >= s->site.owner.poll_ms)
-    (void)!fiber_start(env, &r->poll, "replicate owner", poll_run, s);
   if (r->round.count) return;
   const uint64_t ticket = watch_record(r->watch, recorder_key(s->site.config))->point.asked;
   const bool asked = is_asked(s, ticket, now_ms);
@@ -432,12 +400,7 @@ void recorder_tick(struct shipper *s) {
 
 _waits_ void recorder_stop(struct shipper *s) {
   recorder_cancel(s);
-  fiber_group_cancel(&s->recorder.answer);
-  fiber_group_cancel(&s->recorder.successor);
-  fiber_join(&s->recorder.answer);
-  fiber_join(&s->recorder.successor);
   fiber_join(&s->recorder.round);
-  fiber_join(&s->recorder.poll);
   recorder_cancel(s);
   fiber_join(&s->recorder.lists);
   fiber_join(&s->recorder.audit);

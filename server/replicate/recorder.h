@@ -8,7 +8,7 @@
 #ifndef KOFN_SERVER_REPLICATE_RECORDER_H
 #define KOFN_SERVER_REPLICATE_RECORDER_H
 
-#include "server/replicate/owner.h"
+#include "server/replicate/site.h"
 #include "server/replicate/watch.h"
 
 struct snapshot;
@@ -17,7 +17,7 @@ struct shipper;
 /* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
 struct recorder {
   struct watch *watch;
-  struct fiber_group round, poll, answer, successor, audit, lists;
+  struct fiber_group round, audit, lists;
   struct catalog_key key;
   bool has_key;
   struct point_record record; /* as this host has last read it */

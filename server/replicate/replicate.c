@@ -105,10 +105,8 @@ int replicator_new(struct s3 *s3, const struct config *config, struct replicator
   int err = 0;
   for (; err == 0 && r->remote_count < config->remote_count; r->remote_count++)
     err = remote_prepare(&r->remotes[r->remote_count], s3, &config->remotes[r->remote_count]);
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    r->remotes[i].recorder.watch = &r->watch;
-    r->remotes[i].site.next = &r->remotes[(i + 1) % r->remote_count].site;
-  }
+  for (unsigned i = 0; i < r->remote_count; i++)
+    r->remotes[i].recorder.watch = r->remotes[i].site.watch = &r->watch;
   if (err < 0)
     replicator_free(r);
   else
@@ -149,9 +147,4 @@ void replicator_free(struct replicator *r) {
 struct site *replicator_site(struct replicator *r, const char *remote) {
   const struct config_remote *found = s3_remote_find(r->s3->config, remote);
   return found ? &r->remotes[found - r->s3->config->remotes].site : nullptr;
-}
-
-struct replicator *replicator_of(struct site *site) {
-  return container_of(container_of(site, struct shipper, site)->recorder.watch, struct replicator,
-                      watch);
 }

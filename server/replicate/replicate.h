@@ -35,6 +35,5 @@ _waits_ void replicator_stop(struct replicator *r);
 void replicator_free(struct replicator *r); /* NULL is allowed */
 /* Returns NULL if the configuration has no such remote. */
 struct site *replicator_site(struct replicator *r, const char *remote);
-struct replicator *replicator_of(struct site *site);
 
 #endif

@@ -4,8 +4,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/catalog/model.h"
-#include "server/replicate/presence.h"
-#include "server/replicate/successor.h"
+#include "server/replicate/writer.h"
 #include "server/xml/write.h"
 #include "storage/object/feed/feed.h"
 
@@ -27,7 +26,7 @@ uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
 
 const struct point_record *report_point(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
-  if (!site->has_points || !r->watch.buckets.plans) return nullptr;
+  if (!site->has_points || !r->watch.buckets.plans || writer_refusal(site, true)) return nullptr;
   return &watch_record(&r->watch, recorder_key(site->config))->point;
 }
 
@@ -48,34 +47,11 @@ uint64_t report_point_age(const struct replicator *r, unsigned remote) {
 json_t *report_point_json(const struct replicator *r, unsigned remote) {
   const struct point_record *p = report_point(r, remote);
   if (!p) return nullptr;
-  return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:b}", "remote",
+  return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "remote",
                    r->remotes[remote].site.config->name, "time_ms", (json_int_t)p->time_ms,
                    "age_seconds", (json_int_t)report_point_age(r, remote), "outdated_ms",
                    (json_int_t)p->outdated_ms, "buckets_behind", (json_int_t)p->behind, "answered",
-                   (json_int_t)p->answered, "error", report_text(slice_str(p->error)),
-                   "has_other_owner", owner_has_refused(p->error) && !owner_is_doubted(p->error));
-}
-
-json_t *report_successor_json(const struct replicator *r, unsigned remote) {
-  const struct site *site = &r->remotes[remote].site;
-  if (!site->config->catalog_bucket || !r->watch.buckets.count) return nullptr;
-  const struct cluster_map *map = site->o->map;
-  const char *error = site->successor.error;
-  char warning[RECORD_ERROR_BYTES + 320] = "";
-  if (owner_is_doubted(error))
-    snprintf(warning, sizeof warning, "%s", error);
-  else if (error[0] || successor_is_outdated(site))
-    snprintf(warning, sizeof warning,
-             "host %.63s cannot check in %.63s/%.63s/" POINTS_FOLDER
-             " whether a restore has replaced this "
-             "cluster: %s",
-             map->hosts[map->self].id, site->config->name, site->config->catalog_bucket,
-             error[0] ? error : "no answer yet");
-  else if (site->successor.id[0])
-    snprintf(warning, sizeof warning, OWNER_REPLACED);
-  return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)successor_age_ms(site), "refused",
-                   error[0] && !site->successor.failing, "warning",
-                   report_text(slice_str(warning)));
+                   (json_int_t)p->answered, "error", report_text(slice_str(p->error)));
 }
 
 /* A backup gets its rule some time after the bucket was created, but owes all since then. */
@@ -87,6 +63,18 @@ static void report_from_creation(const struct replicator *r, struct target_repor
   t->horizon_ms = MAX(t->horizon_ms, before_ms + 1);
 }
 
+/* A target that the gate keeps closed has no record of that. */
+static void report_gate(const struct replicator *r, struct target_report *t) {
+  const struct config_remote *remote = s3_remote_find(r->s3->config, t->to->remote);
+  const char *refusal =
+      remote ? writer_refusal(&r->remotes[remote - r->s3->config->remotes].site, t->to->backup)
+             : nullptr;
+  if (!refusal || !t->to->enabled) return;
+  t->is_paused = true;
+  t->error = refusal;
+  t->refused_ms = env_date_ms(r->s3->objects->env);
+}
+
 static struct target_report report_pending(const struct replicator *r,
                                            const struct watched_pending *p) {
   const struct watched_record *none = watch_record(&r->watch, (struct s3_target_key){""});
@@ -95,8 +83,9 @@ static struct target_report report_pending(const struct replicator *r,
   struct target_report t = {&p->of, &p->to, &none->record, none->failures,
                             .through_ms = UINT64_MAX};
   t.error = s3_remote_find(r->s3->config, p->to.remote) ? text_of(plan, "error") : NO_SUCH_REMOTE;
-  t.state = t.error[0] ? "failing" : "pending";
   t.refused_ms = (uint64_t)json_integer_value(json_object_get(plan, "refused_ms"));
+  report_gate(r, &t);
+  t.state = t.error[0] ? "failing" : "pending";
   t.lag_seconds = report_age(r, MAX(since_ms, p->of.bucket.created_ms));
   report_from_creation(r, &t);
   return t;
@@ -121,12 +110,7 @@ static void report_fill(const struct replicator *r, struct target_report *t) {
   t->refused_ms = p->refused_ms;
   t->failures = watched->failures;
   t->error = remote ? p->error : NO_SUCH_REMOTE;
-  /* The record says so only after the serving host has noticed. */
-  const struct site *lost = r->remote_count ? presence_find_lost(&r->remotes[0].site) : nullptr;
-  if (t->to->enabled && r->remote_count && (lost || successor_of(&r->remotes[0].site)[0])) {
-    if (!owner_has_refused(t->error)) t->error = lost ? OWNER_DOUBTED : OWNER_REPLACED;
-    t->refused_ms = env_date_ms(r->s3->objects->env);
-  }
+  report_gate(r, t);
   t->stuck = begun && t->to->enabled && !failed->transient_ms &&
              MIN(failed->denied, watched_failure_count(watched)) > DENIED_KEYS_MAX;
   if (t->stuck && !t->error[0]) t->error = failed->denial;

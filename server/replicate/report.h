@@ -25,6 +25,7 @@ struct target_report {
   uint64_t lag_seconds, refused;
   uint64_t refused_ms; /* when the remote last refused the bucket, or 0 */
   bool stuck;          /* The target denies so many keys that it counts as failing. */
+  bool is_paused;      /* The gate lets it send nothing. */
   bool lacks_versions; /* A restore to the last recovery point would find some missing. */
 };
 
@@ -48,8 +49,6 @@ const struct point_record *report_point(const struct replicator *r, unsigned rem
 uint64_t report_point_age(const struct replicator *r, unsigned remote);
 /* Describes it for the admin port, or returns NULL. */
 json_t *report_point_json(const struct replicator *r, unsigned remote);
-/* Describes this host's last look for a successor, or returns NULL if it does not look there. */
-json_t *report_successor_json(const struct replicator *r, unsigned remote);
 /* Returns the whole seconds since a time of the wall clock. Only the time 0 gives 0, because
  * that age means "up to date". */
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms);

@@ -8,6 +8,7 @@
 #include "server/s3/meta/settings_document.h"
 
 #define REQUEST_MS 20000
+#define BUCKETS_AT_ONCE 64
 #define CLAIM_MS 15000
 #define CLAIM_POLL_MS 100
 #define CLAIM_PATIENCE_MS (CLAIM_MS + 10000)
@@ -101,8 +102,19 @@ _waits_ int replicate_resync(struct s3 *s3, struct rule_change *c) {
   return rules_store((struct edit){RESYNC, s3, c});
 }
 
+struct resync {
+  struct s3 *s3;
+  const struct bucket_info *buckets;
+};
+
+static _waits_ int resync_one(void *arg, size_t i) {
+  const struct resync *all = arg;
+  _cleanup_(rule_change_free) struct rule_change c = {.bucket = all->buckets[i]};
+  return replicate_resync(all->s3, &c);
+}
+
 _waits_ int replicate_resync_remote(struct replicator *r, const char *remote) {
-  int err = watch_refresh(&r->watch);
+  const int err = watch_refresh(&r->watch);
   _cleanup_free_ struct bucket_info *buckets = xcalloc(r->watch.buckets.count + 1, sizeof *buckets);
   size_t count = 0;
   for (size_t i = 0; i < r->watch.buckets.count; i++) {
@@ -112,11 +124,9 @@ _waits_ int replicate_resync_remote(struct replicator *r, const char *remote) {
       uses |= rules->targets[t].enabled && strcmp(rules->targets[t].remote, remote) == 0;
     if (uses) buckets[count++] = r->watch.buckets.items[i].bucket;
   }
-  for (size_t i = 0; err == 0 && i < count; i++) {
-    _cleanup_(rule_change_free) struct rule_change c = {.bucket = buckets[i]};
-    err = fiber_cancelled() ? ERR_CANCELLED : replicate_resync(r->s3, &c);
-  }
-  return err;
+  return err < 0
+             ? err
+             : fiber_for_each(count, BUCKETS_AT_ONCE, resync_one, &(struct resync){r->s3, buckets});
 }
 
 /* ---- the target's bucket ---- */

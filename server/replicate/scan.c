@@ -1,9 +1,7 @@
 /* scan.c: a target's work on many keys: full scans, retries, and the order of deletions. */
 #include "config/config.h"
 #include "config/util/site_mutant.h"
-#include "server/replicate/recorder.h"
-#include "server/replicate/state/point.h"
-#include "server/replicate/state/restore_record.h"
+#include "server/replicate/state/gate.h"
 #include "server/replicate/task.h"
 
 #define RETRY_STRIDE_MAX 144 /* so many rounds take a day */
@@ -86,6 +84,16 @@ static _waits_ bool earlier_tasks_await(struct target *t) {
   return true;
 }
 
+_waits_ void target_whole_read(struct target *t) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  struct site_gate gate;
+  int result = t->copy.backup ? site_gate_read(t->site->o, t->to.remote, &doc, &gate) : 0;
+  if (result == 0 && t->copy.backup)
+    result = whole_bucket_find(t->site->o, &gate, &t->bucket, t->to.name);
+  t->copy.complete = result > 0;
+  t->tracker.closed |= result < 0;
+}
+
 /* Lists the bucket on both sides, and copies what is missing. */
 _waits_ void target_scan(void *arg) {
   struct target *t = arg;
@@ -93,7 +101,7 @@ _waits_ void target_scan(void *arg) {
   const uint64_t rules_ms = tr->record.rules_ms;
   schedule_begin(&tr->scan);
   t->site->bulk_jobs++;
-  hand_back_follow(t);
+  target_whole_read(t);
   const struct slice rules_prefix = t->settings->replication->targets[t->index].prefix;
   _cleanup_free_ void *prefix = xmemdup(rules_prefix.data, rules_prefix.len);
   t->copy.prefix = slice_of(prefix, rules_prefix.len);
@@ -105,8 +113,7 @@ _waits_ void target_scan(void *arg) {
   _cleanup_free_ void *after = xmemdup(tr->record.resume.key, tr->record.resume.len);
   t->copy.passed = scan_passed;
   t->copy.after = slice_of(after, tr->record.resume.len);
-  t->scan.aborted = !target_fence_passes(t);
-  if (!t->scan.aborted && earlier_tasks_await(t) && tracker_sync(tr))
+  if (earlier_tasks_await(t) && tracker_sync(tr))
     copy_walk(&t->copy); /* finding_record has seen every failure. */
   if (!tr->closed) interrupted_keys_scan(t);
   t->site->bulk_jobs--;
@@ -215,76 +222,4 @@ _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_w
     tr->dirty = true;
   }
   return tracker_sync(tr) ? 1 : ERR_UNAVAILABLE;
-}
-
-/* ---- deletions, once another cluster has replicated in place of this one ---- */
-
-/* The other cluster may change the copy before this one gets it back. Its restore also brings back
- * what was deleted here after the recovery point. */
-static void hand_back_add_scan(struct target *t, uint64_t point_ms) {
-  struct tracker *tr = &t->tracker;
-  const uint64_t owned_ms = MAX(point_ms, t->site->owner.owned_ms);
-  if (!tr->record.owned_ms) tr->record.owned_ms = MAX(owned_ms, 1);
-  tr->record.had_other_owner = tr->dirty = true;
-  tracker_add_scan(tr, t->settings->replication->written_ms, true);
-}
-
-_waits_ void hand_back_prepare(struct target *t) {
-  struct point_record point = {0};
-  if (recorder_read(t->site, &point) < 0)
-    t->tracker.closed = true; /* It is opened again. */
-  else
-    hand_back_add_scan(t, point.time_ms);
-}
-
-/* Clients may delete restored versions before the first full scan has seen them. */
-static _waits_ void restore_follow(struct target *t) {
-  if (restored_copy_find(t->site->o, &t->bucket, t->to.name, t->site->config->url,
-                         &t->copy.restored_ms) < 0)
-    t->tracker.closed = true;
-}
-
-/* A target that was offline may never have seen the other owner's claim. */
-_waits_ void hand_back_follow(struct target *t) {
-  struct record *r = &t->tracker.record;
-  struct hand_back last = {0};
-  if (t->copy.backup) restore_follow(t);
-  t->copy.reclaimed_ms = MAX(t->copy.reclaimed_ms, r->fence.lost_ms);
-  if (hand_back_read(t->site->o, t->to.remote, &last) < 0) t->tracker.closed = true;
-  if (last.time_ms <= t->bucket.created_ms || (!t->copy.backup && last.time_ms < r->since_ms))
-    return;
-  t->copy.reclaimed_ms = MAX(last.time_ms, r->fence.lost_ms);
-  if (last.time_ms == r->reclaimed_ms || last.time_ms < r->since_ms) return;
-  r->reclaimed_ms = last.time_ms;
-  t->fence.is_outdated = true;
-  t->site->fence.count = 0;
-  hand_back_add_scan(t, last.point_ms);
-}
-
-bool target_is_deposed(const struct target *t) {
-  return t->tracker.record.owned_ms && owner_has_refused(t->tracker.record.error);
-}
-
-/* Returns whether a DELETE that is pending may hide the copy. Another owner's objects stay. */
-_waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,
-                             enum hides needed) {
-  struct tracker *tr = &t->tracker;
-  if (was_restored(t, marker)) return tracker_may_hide(tr, marker->key, needed, target_has_gap(t));
-  if (tr->record.had_other_owner && needed == HIDES_NEW_COPY) needed = HIDES_OLD_COPY;
-  if (!tr->record.owned_ms || marker->hides.time_ms <= tr->record.owned_ms)
-    return tracker_may_hide(tr, marker->key, needed, target_has_gap(t));
-  const struct failure_row row = tracker_find(tr, marker->key);
-  if (row.failure.hides == HIDES_ANYTHING) return true;
-  tracker_spare(tr, marker->key, row.found);
-  return false;
-}
-
-/* After the scan and its retries, the other owner's keys are among the spared ones. */
-void hand_back_tick(struct target *t) {
-  struct record *r = &t->tracker.record;
-  if (!r->owned_ms || r->scan.due_ms || (r->failed.count && r->failed.has_deletes) ||
-      target_has_gap(t))
-    return;
-  r->owned_ms = 0;
-  t->tracker.dirty = true;
 }

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/replicate/target.h"
+#include "server/replicate/writer.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/origin.h"
@@ -21,12 +22,14 @@ static bool is_ours(const struct shipper *s, const struct s3_replication_target 
   return to->enabled && strcmp(to->remote, s->site.config->name) == 0;
 }
 
-/* Returns NULL if this host does not serve, and while an earlier target of this name is closing. */
+/* Returns NULL if this host does not serve or the gate forbids it, and while an earlier target of
+ * this name is closing. */
 static struct target *target_get(struct shipper *s, const struct bucket_info *bucket,
                                  struct s3_settings *settings, unsigned index) {
   const struct s3_target_key key =
       s3_target_key_of(bucket, settings->replication->targets[index].name);
-  if (!s->serves) return nullptr;
+  if (!s->serves || writer_refusal(&s->site, settings->replication->targets[index].backup))
+    return nullptr;
   list_foreach(it, &s->targets) {
     struct target *t = container_of(it, struct target, link);
     if (strcmp(t->key.text, key.text) == 0) return t->tracker.closed ? nullptr : t;
@@ -69,8 +72,10 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
   bool settled = true;
   for (unsigned i = 0; rules && i < rules->target_count; i++) {
     if (!is_ours(s, &rules->targets[i])) continue;
-    const bool concerns_all = c->kind == FEED_GAP || change_checks_fence(c);
-    if (!concerns_all && !s3_replication_follows(rules, i, c->kind, c->key)) continue;
+    /* An idle rule must not hold up the others. It gets a full scan when the gate opens. */
+    if (writer_refusal(&s->site, rules->targets[i].backup) && !writer_refusal(&s->site, false))
+      continue;
+    if (c->kind != FEED_GAP && !s3_replication_follows(rules, i, c->kind, c->key)) continue;
     struct target *t = target_get(s, &bucket, settings, i);
     if (t && rules->written_ms > t->settings->replication->written_ms)
       target_adopt(t, &bucket, settings, i);
@@ -83,7 +88,6 @@ static _waits_ bool change_ship(struct shipper *s, const struct feed_change *c) 
 
 static void plan_follow(struct shipper *s, bool has_plan) {
   s->site.has_points = has_plan && s->site.config->catalog_bucket;
-  s->site.has_backup |= s->site.has_points;
   s->knows_plan = true;
 }
 
@@ -193,21 +197,22 @@ static void shipper_tick(struct shipper *s, uint64_t now_ms) {
     struct target *t = container_of(it, struct target, link);
     t->probe_waits = s->cut_off && offline_count > PROBED_TARGETS_MAX &&
                      t->health == TARGET_OFFLINE && turn++ != now_ms / 1000 % offline_count;
-    /* It is opened again, and its probe then says that another cluster has taken over. */
-    if (owner_is_stopped(&s->site) && t->health == TARGET_GOOD) target_stop(t);
+    if (writer_refusal(&s->site, t->copy.backup)) target_stop(t);
     if (s->serves) target_tick(t);
     if (!s->serves || t->tracker.closed) target_stop(t);
     if (t->tracker.closed && t->fibers.count == 0) target_free(t);
   }
+  if (s->serves) writer_tick(&s->site);
   catalog_copy_tick(&s->catalog, s->serves);
   recheck_tick(&s->site);
   recorder_tick(s);
   feed_yield(s->site.feed, s->cut_off);
 }
 
-/* While all targets are offline, every change would only return to the feed. */
+/* While all targets are offline or paused, every change would only return to the feed. */
 static bool shipper_may_take(const struct shipper *s) {
   if (!s->serves || s->changes.count >= s->site.config->connections) return false;
+  if (writer_refusal(&s->site, false)) return false;
   list_foreach(it, &s->targets) {
     if (container_of(it, struct target, link)->health != TARGET_OFFLINE) return true;
   }
@@ -256,6 +261,8 @@ static _waits_ void shipper_run(void *arg) {
   recorder_tick(s);
   fiber_group_cancel(&s->probe.fiber);
   fiber_join(&s->probe.fiber);
+  fiber_group_cancel(&s->site.writer.poller);
+  fiber_join(&s->site.writer.poller);
   fiber_group_cancel(&s->enroller.pass);
   fiber_join(&s->enroller.pass);
   /* A change waits for a fiber of its target. */

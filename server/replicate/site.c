@@ -37,6 +37,23 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .stamps_encryption = true};
 }
 
+struct point_place site_point_place(const struct site *site) {
+  struct point_place place = {remote_of(site->remote), slice_str(site->config->catalog_bucket)};
+  id128_hex(&site->s3->cluster_id, place.cluster);
+  return place;
+}
+
+bool call_is_silent(const struct remote_call *call) {
+  return call->err < 0 || remote_call_may_pass(call);
+}
+
+bool call_set_result(struct remote_call *call, int err) {
+  remote_call_reset(call);
+  call->err = err;
+  if (err < 0) snprintf(call->words, sizeof call->words, "%s", err_words(err));
+  return err == 0;
+}
+
 static void call_reuse(struct remote_call *call) {
   const uint64_t timeout_ms = call->timeout_ms;
   remote_call_reset(call);

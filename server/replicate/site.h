@@ -4,6 +4,7 @@
 
 #include "server/copy/copy.h"
 #include "server/replicate/cut.h"
+#include "server/replicate/state/point.h"
 #include "server/replicate/state/record.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
@@ -18,12 +19,6 @@ struct rechecks {
   uint64_t extras_ms; /* the date when recheck_all last added some, or UINT64_MAX while it does */
 };
 
-/* It belongs to presence.c. */
-struct record_date {
-  uint64_t ms, since_ms; /* as the remote names it, and when this host has first read that */
-  bool is_stored;
-};
-
 struct site {
   const struct config_remote *config;
   struct s3 *s3;
@@ -32,49 +27,16 @@ struct site {
   struct feed *feed;
   struct rechecks rechecks;
   struct cut cut;
-  bool has_backup; /* Some bucket has or has had a backup rule for it. */
+  struct watch *watch;
   bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
   struct {
-    char other[ID128_HEX_LEN + 1]; /* the cluster that owns the backup, or "" for this one */
-    uint64_t valid_ms, poll_ms, answer_ms, write_ms, dispute_ms; /* by the loop's clock */
-    unsigned misses, refusals; /* in a row: of polls, and of writes of the claim */
-    /* The date of the newest version sent under a valid claim: now, and when the claim was lost. */
-    uint64_t sent_ms, owned_ms;
-    bool reading, failing;
-    struct fiber_cond read;
-  } owner;
-  struct {
-    char id[ID128_HEX_LEN + 1]; /* the cluster that has replaced this one, or "" */
-    uint64_t due_ms;
-    uint64_t seen_ms, took_ms; /* the start of the last answered read, or 0, and its duration */
-    char error[RECORD_ERROR_BYTES]; /* of the last read, or "" */
-    bool reading, failing, is_stored, is_wanted;
-    bool has_read;   /* Some read has shown that the access key has the right. */
-    bool is_missing; /* The last answer has shown no take-over, in either direction. */
-    struct fiber_cond read;
-  } successor; /* as this remote names it */
-  struct {
-    bool is_kept;     /* The cluster's object should exist. */
-    bool is_noted;    /* The cluster has recorded that it does. */
-    bool is_lost;     /* It has gone or changed, and may have named a successor. */
-    bool is_refused;  /* It is missing, and the access key may not write it. */
-    bool was_refused; /* ever, so targets may have markers */
-    bool checks_predecessors;
-    uint64_t returns;              /* see presence_returns */
-    uint64_t versions;             /* that this host had sent at the last such check */
-    uint64_t inspect_ms, write_ms; /* the earliest times of the next attempts */
-    struct record_date date;
-  } presence;
-  struct {
-    size_t count;      /* of the predecessors that have been dealt with */
-    uint64_t quiet_ms; /* when they will have read what this cluster has written for them */
-    bool needs_markers, has_asked;
-  } fence;
-  struct {
-    struct lineage value;
-    uint64_t valid_ms;
-  } lineage;
-  struct site *next;      /* The host's remotes form a ring. */
+    /* By the loop's clock: until when the backup counts as having no later generation, and when to
+     * look again. */
+    uint64_t valid_ms, poll_ms;
+    bool has_stored_key, checking, failing;
+    struct fiber_cond checked;
+    struct fiber_group poller;
+  } writer;               /* It belongs to writer.c. */
   uint64_t answered_ms;   /* when one of its buckets last answered a probe */
   unsigned offline_count; /* its buckets that do not */
   unsigned bulk_jobs;     /* running scans and rounds of retries */
@@ -91,6 +53,13 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode);
 
+/* Returns where this cluster's points are. The remote must have a catalog_bucket. */
+struct point_place site_point_place(const struct site *site);
+
+/* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
+bool call_is_silent(const struct remote_call *call);
+/* Makes `call` describe a local result, and returns whether that is a success. */
+bool call_set_result(struct remote_call *call, int err);
 /* Returns whether a failed call has asked for something that the store does not offer. */
 bool site_lacks_feature(const struct remote_call *call);
 /* Returns false in doubt. */
@@ -129,15 +98,12 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
 void recheck_add(struct site *site, const struct bucket_info *bucket, struct slice key);
 /* Adds an extra recheck to the feed for each key that is in doubt, of one bucket or, with NULL, of
  * all. Returns their number, or an error. Any host may call it. The error is ERR_BUSY until those
- * of its last call are done, as the date of the feed's oldest change shows. Each of the `fenced`
- * buckets gets a change that only has its targets' markers checked (fence.h). */
-_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms,
-                        const struct bucket_info *fenced, size_t fenced_count);
+ * of its last call are done, as the date of the feed's oldest change shows. */
+_waits_ int recheck_all(struct site *site, const struct bucket_info *bucket, uint64_t oldest_ms);
 /* Starts the background work that is due. The owner calls it several times a second. */
 void recheck_tick(struct site *site);
 /* Ends that work, and makes a last attempt to store what was added. */
 _waits_ void recheck_stop(struct site *site);
 bool change_is_recheck(const struct feed_change *change);
-bool change_checks_fence(const struct feed_change *change);
 
 #endif

@@ -9,13 +9,10 @@
 #include "config/util/site_mutant.h"
 #include "server/copy/format/plan.h"
 #include "server/replicate/backup.h"
-#include "server/replicate/fence.h"
-#include "server/replicate/owner.h"
-#include "server/replicate/presence.h"
 #include "server/replicate/state/damage.h"
 #include "server/replicate/state/restore_record.h"
-#include "server/replicate/successor.h"
 #include "server/replicate/task.h"
+#include "server/replicate/writer.h"
 #include "server/s3/meta/replication.h"
 #include "storage/protocol/instance.h"
 
@@ -73,7 +70,7 @@ static struct plan_checks checks_of(const struct target *t, const struct task *t
                              .hidden_ms = version->hides.time_ms,
                              .exact = version->hides.exact,
                              .imported = version->hides.imported,
-                             .bucket_ms = was_restored(t, version) ? 0 : t->bucket.created_ms,
+                             .bucket_ms = t->copy.complete ? 0 : t->bucket.created_ms,
                              .rules_ms = t->tracker.record.since_ms};
   if (task && task->change)
     offer.cause = task->change->kind == FEED_DELETED ? CAUSE_DELETE : CAUSE_CHANGE;
@@ -114,7 +111,10 @@ static _waits_ bool version_wanted(struct copy *copy, const struct copy_candidat
   const bool is_new = task && (date_set_has(&task->unsent, version->time_ms) ||
                                (change && change->kind <= FEED_MARKER &&
                                 slice_eq(slice_str(task->version_id), version->version_id)));
-  if (checks.pending_delete && !target_may_hide(t, version, needed[checks.hidden])) return false;
+  const bool is_void = t->copy.complete && checks.hidden == HIDDEN_NEW_COPY;
+  if (checks.pending_delete && !is_void &&
+      !tracker_may_hide(&t->tracker, version->key, needed[checks.hidden], target_has_gap(t)))
+    return false;
   if (checks.damage && may_be_damage(t, version)) return false;
   return site_wants(t->settings->replication, t->index, is_new ? 0 : t->tracker.record.since_ms,
                     version);
@@ -179,8 +179,6 @@ static void ahead_add(struct target *t, uint64_t hash) {
 static void version_arrived(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   const struct task *task = task_find(t, version->key);
-  if (now_of(t) < t->site->owner.valid_ms && version->time_ms <= date_of(t))
-    t->site->owner.sent_ms = MAX(t->site->owner.sent_ms, version->time_ms);
   if (!task || slice_eq(slice_str(task->version_id), version->version_id) ||
       slice_eq(version->version_id, SLICE_LIT("null")))
     return;
@@ -287,20 +285,10 @@ static bool backup_needs_lock(const struct target *t) {
   return is_backup(t) && t->settings->lock.on && !t->lock_passed_on;
 }
 
-static _waits_ bool target_may_write(struct target *t, struct remote_call *call) {
-  if (owner_confirm(t->site, call) && successor_prepare(t->site, call)) return true;
-  if (owner_is_stopped(t->site) && !target_is_deposed(t)) hand_back_prepare(t);
-  if (presence_find_lost(t->site)) fence_find_successor(t);
-  return false;
-}
-
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
-  if (!target_may_write(t, call)) return false;
+  if (!writer_confirm(t->site, is_backup(t), call)) return false;
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
-  /* The outage may have been this site's own, and have hidden a take-over at another remote. */
-  if (ok && t->silent_since_ms && successor_retry(t->site) && !target_may_write(t, call))
-    return false;
   t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
   if (t->missing && is_backup(t)) {
     tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
@@ -309,7 +297,6 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
          site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
   }
   if (ok) t->missing = false;
-  ok = ok && fence_check(t, call) && fence_place(t, call);
   if (!ok || !backup_needs_lock(t)) return ok;
   _cleanup_(remote_call_reset) struct remote_call put = {0};
   t->lock_passed_on = true;
@@ -317,15 +304,6 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
     log_warn("replicate", "bucket %s: its replicas at %s get no object locks: %s", t->bucket.name,
              t->to.name, put.words);
   return true;
-}
-
-/* A scan goes on for as long as the bucket accepts it, whatever the probe has found. */
-static _waits_ void scan_interrupt(struct target *t) {
-  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = POINT_REQUEST_MS};
-  bool versioned;
-  if (t->tracker.scan.running && fence_is_due(t) &&
-      site_probe(t->site, &call, t->to.bucket, nullptr, &versioned) && t->health != TARGET_GOOD)
-    t->tracker.closed = true; /* It is opened again. */
 }
 
 /* Finds out whether the bucket works. Callers share one request. */
@@ -355,16 +333,8 @@ _waits_ void target_probe(void *arg) {
   if (!ok || t->health != TARGET_GOOD) tracker_set_error(&t->tracker, ok ? "" : call.words);
   if (!ok || !t->scan.denied) tracker_set_refused(&t->tracker, !ok && !silent);
   health_set(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_OFFLINE : TARGET_BROKEN);
-  if (!ok && (!silent || t->site->successor.error[0])) scan_interrupt(t);
-}
-
-_waits_ bool target_fence_passes(struct target *t) {
-  while (fence_is_due(t)) {
-    if (t->health != TARGET_GOOD || t->tracker.closed || fiber_cancelled()) return false;
-    target_probe(t);
-    if (t->health != TARGET_GOOD) return false;
-  }
-  return true;
+  /* The access key may have been revoked for a new writer. */
+  if (!ok && !silent) t->site->writer.valid_ms = 0;
 }
 
 /* ---- one key ---- */
@@ -388,7 +358,7 @@ static _waits_ int task_copy(struct target *t, const struct task *task) {
 }
 
 static bool change_leave_to_scan(struct target *t, const struct feed_change *c) {
-  if (SITE_MUTANT(gap_forgotten) || change_checks_fence(c)) return true;
+  if (SITE_MUTANT(gap_forgotten)) return true;
   if (change_is_recheck(c)) { /* A scan would replace what clients have written at the target. */
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
                 "bucket %s: cannot check %s for late writes; run `kofn replicate verify` once it "
@@ -396,8 +366,6 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
                 t->bucket.name, t->to.name);
     return true;
   }
-  /* A scan could not always tell the deleted version from one of the other owner. */
-  if (target_is_deposed(t) && (c->kind == FEED_DELETED || c->kind == FEED_KILLED)) return false;
   order_note_change(t, c);
   tracker_add_scan(&t->tracker, c->time_ms, c->kind == FEED_DELETED || c->kind == FEED_GAP);
   return true;
@@ -407,7 +375,6 @@ static bool change_leave_to_scan(struct target *t, const struct feed_change *c) 
 _waits_ bool task_run(struct target *t, struct task *task) {
   const struct feed_change *c = task->change;
   struct tracker *tr = &t->tracker;
-  if (!target_fence_passes(t)) return false;
   while (task_find(t, task->key))
     if (fiber_cond_wait(&t->key_released, FIBER_FOREVER) < 0) return false;
   list_push_back(&t->copying, &task->link);
@@ -454,11 +421,6 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
   if (t->health == TARGET_OFFLINE) return false;
-  if (change_checks_fence(c)) {
-    t->fence.requests += t->tracker.record.fence.is_watched;
-    t->fence.is_outdated |= t->tracker.record.fence.is_watched;
-    return target_fence_passes(t);
-  }
   if (order_holds_change(t, c)) return false;
   if (c->version.id[0] || c->version.is_null)
     snprintf(task.version_id, sizeof task.version_id, "%s",
@@ -509,7 +471,7 @@ static _waits_ void target_open(void *arg) {
   t->opening = true;
   tracker_open(&t->tracker);
   if (!t->tracker.closed) rules_follow(t);
-  if (!t->tracker.closed) hand_back_follow(t);
+  if (!t->tracker.closed) target_whole_read(t);
   if (tracker_sync(&t->tracker)) target_probe(t);
 }
 
@@ -552,10 +514,7 @@ void target_tick(struct target *t) {
       schedule_is_due(&t->probe, now_ms, good ? PROBE_PAUSE_MS_MAX : 0, PROBE_PAUSE_MS_MAX))
     background_start(t, "replicate probe", target_probe);
   if (!good) return;
-  hand_back_tick(t);
-  const bool checks_fence = tr->scan.running || t->site->presence.was_refused;
-  if ((backup_needs_lock(t) || (checks_fence && fence_is_due(t)) || fence_wants_look(t)) &&
-      !t->probe.running)
+  if (backup_needs_lock(t) && !t->probe.running)
     background_start(t, "replicate probe", target_probe);
   const bool has_room = t->site->bulk_jobs * t->copy.keys_max < BULK_KEYS_MAX;
   if (has_room && tr->record.scan.due_ms && now_ms >= t->adopted_ms + RULES_SPREAD_MS &&
@@ -579,7 +538,6 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
   t->settings = settings;
   t->index = index;
   t->copy.backup = is_backup(t);
-  t->site->has_backup |= t->copy.backup;
   t->copy.passes_replicas = s3_replication_passes_replicas(settings->replication, index);
   t->bucket = *bucket;
   target_tick(t);
@@ -614,8 +572,6 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.may_have_added = sent_note_gap;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
-  t->copy.lineage_read = descent_read;
-  t->copy.successor_found = descent_heed;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
   t->uploads.hooks.secret = site->config->secret_key;
   t->copy.uploads = &t->uploads.hooks;

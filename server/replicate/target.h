@@ -81,15 +81,6 @@ struct target {
   uint64_t silent_since_ms;
 
   struct {
-    uint64_t valid_ms; /* until when the target is known to have no marker for this cluster */
-    uint64_t quiet_ms; /* when the predecessors will have seen theirs */
-    uint64_t look_ms;  /* when to check that those are still there */
-    uint64_t requests; /* for such a check, by `kofn replicate wait` */
-    uint64_t returns;  /* presence_returns at the last look for this cluster's own */
-    bool is_outdated;  /* Nothing is written before the next such check. */
-  } fence;
-
-  struct {
     bool aborted;
     bool denied; /* The bucket answers the probe, but refuses a list or another of its settings. */
     uint64_t pause_ms_max, versions_before, reported_ms;

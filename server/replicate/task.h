@@ -38,12 +38,6 @@ static inline bool target_has_gap(const struct target *t) {
   return feed_has_gap(t->site->feed, &identity);
 }
 
-/* Returns whether a restore has given the bucket the copy that the marker would hide. */
-static inline bool was_restored(const struct target *t, const struct copy_candidate *marker) {
-  const uint64_t arrived_ms = marker->hides.arrived_ms;
-  return marker->hides.imported && arrived_ms && arrived_ms < t->copy.restored_ms;
-}
-
 static inline bool schedule_is_due(const struct schedule *s, uint64_t now_ms, uint64_t min_ms,
                                    uint64_t max_ms) {
   const uint64_t pause_ms = s->attempts ? backoff_ms(PAUSE_MS, max_ms, s->attempts - 1) : 0;
@@ -63,16 +57,10 @@ static inline void schedule_end(struct schedule *s) {
 struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
-/* Returns whether a write may start; see fence.h. */
-_waits_ bool target_fence_passes(struct target *t);
 
 /* draft.c: the copier's hooks `added` and `may_have_added` */
 void sent_count(struct copy *copy, const struct copy_candidate *version);
 void sent_note_gap(struct copy *copy, bool is_empty_folder);
-
-/* descent.c: the copier's hooks `lineage_read` and `successor_found` */
-_waits_ int descent_read(struct copy *copy, struct lineage *ret);
-_waits_ void descent_heed(struct copy *copy, const char *cluster);
 
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */
@@ -86,13 +74,7 @@ _waits_ int order_defers_deletion(struct copy *copy, struct slice key, bool of_w
 /* scan.c: `arg` is the target. */
 _waits_ void target_retry(void *arg);
 _waits_ void target_scan(void *arg);
-
-/* scan.c, for a backup that has had another owner */
-_waits_ void hand_back_prepare(struct target *t);
-_waits_ void hand_back_follow(struct target *t);
-void hand_back_tick(struct target *t);
-bool target_is_deposed(const struct target *t);
-_waits_ bool target_may_hide(struct target *t, const struct copy_candidate *marker,
-                             enum hides needed);
+/* Sets t->copy.complete if the bucket is whole (state/gate.h). An error closes the tracker. */
+_waits_ void target_whole_read(struct target *t);
 
 #endif

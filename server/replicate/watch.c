@@ -140,6 +140,8 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
     catalog_load(o, r, doc.text);
   else if (err == 0 && slice_starts_with(key, SLICE_LIT(POINT_RECORD_PREFIX)))
     r->point = point_record_decode(doc.text);
+  else if (err == 0 && slice_starts_with(key, SLICE_LIT(GATE_RECORD_PREFIX)))
+    r->gate = site_gate_decode(doc.text);
   else if (err == 0)
     record_from_doc(&doc, &r->record, &legacy);
   if (err == 0 && !legacy.present && old &&

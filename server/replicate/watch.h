@@ -9,7 +9,7 @@
 #ifndef KOFN_SERVER_REPLICATE_WATCH_H
 #define KOFN_SERVER_REPLICATE_WATCH_H
 
-#include "server/replicate/state/rows.h"
+#include "server/replicate/state/gate.h"
 #include "server/s3/request/front.h"
 
 #define CATALOG_RECORD_PREFIX "catalog:" /* The name of the remote follows. */
@@ -51,6 +51,7 @@ struct watched_record {
   char etag[ETAG_BYTES_MAX + 1];
   struct catalog_record catalog; /* A catalog's record has only this. */
   struct point_record point;     /* and a recovery point's only this */
+  struct site_gate gate;         /* and a gate only this */
   bool follows_restore;          /* The catalog's error holds only while a restore is unfinished. */
   struct record record;
   struct watched_failures *failures;

@@ -132,7 +132,7 @@ USES = {
     "server/cmd/replicate": ["server/cmd"],
     "server/cmd/import": ["server/cmd", "server/import"],
     "server/cmd/server": ["server/cmd", "server/minio/move"],
-    "server/cmd/site": ["server/cmd/bucket", "server/cmd/import"],
+    "server/cmd/site": ["server/cmd/bucket", "server/cmd/import", "server/cmd/replicate"],
     "server/cmd/line": ["server/cmd/replicate", "server/cmd/site",
                         "server/cmd/server", "server/minio/mc",
                         "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],

@@ -336,7 +336,7 @@ static _waits_ int site_rebuild(const char *options, bool *is_unattended) {
   *is_unattended |= !chance(0.8) && !has_no_history();
   return command_run(PROGRESS_MS,
                      text("site restore --from http://%s.invalid:%d --config kofn.yaml%s%s",
-                          site_names[far], S3_PORT, options, *is_unattended ? "" : " --take-over")
+                          site_names[far], S3_PORT, options, "")
                          .s);
 }
 

@@ -6,11 +6,9 @@
 #include "server/catalog/model.h"
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
-#include "server/replicate/presence.h"
-#include "server/replicate/renew.h"
+#include "server/replicate/resume.h"
 #include "server/replicate/rules.h"
 #include "server/replicate/state/restore_record.h"
-#include "server/replicate/successor.h"
 #include "server/replicate/verify.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/request/params.h"
@@ -102,17 +100,13 @@ static struct admin_reply target_check(const struct s3 *s3,
                        words, names);
 }
 
-/* A replaced cluster would store the request, and copy nothing. */
-static _waits_ struct admin_reply replaced_check(struct replicator *r) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  if (!r || !r->remote_count) return ADMIN_CONTINUE;
-  for (unsigned i = 0; i < r->remote_count; i++)
-    successor_reread(&r->remotes[i].site, OWNER_POLL_MS, &call);
-  const struct site *lost = presence_find_lost(&r->remotes[0].site);
-  if (lost && !presence_refuse(lost, &call)) return admin_message(409, "%s", call.words);
-  if (!successor_of(&r->remotes[0].site)[0]) return ADMIN_CONTINUE;
-  return admin_message(409,
-                       OWNER_REPLACED ", and no longer replicates; see `kofn replicate status`");
+/* A new rule would create its bucket at a remote to which this cluster must not write. */
+static _waits_ struct admin_reply pause_check(struct worker *w, const char *remote) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  struct site_gate gate;
+  const int err = site_gate_read(&w->objects, remote, &doc, &gate);
+  if (err < 0) return admin_error(503, err);
+  return gate.paused[0] ? admin_message(409, "%s", gate.paused) : ADMIN_CONTINUE;
 }
 
 _waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_request *req) {
@@ -126,7 +120,7 @@ _waits_ struct admin_reply admin_replication_add(struct worker *w, struct http_r
                          "a prefix is up to 1024 bytes of UTF-8 without control characters, and "
                          "delete_markers and existing_objects are true or false");
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
-  if (!reply.status) reply = replaced_check(w->replicator);
+  if (!reply.status) reply = pause_check(w, c.to.remote);
   if (reply.status) return reply;
   const int err = w->replicator ? replicate_add(w->replicator, &c) : ERR_SHUTDOWN;
   if (err < 0) return change_reply(&c, err);
@@ -149,65 +143,12 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
   char name[NAME_BYTES];
   struct admin_reply reply = names_read(req, name, nullptr);
   if (!reply.status) reply = bucket_find(w, name, &c.bucket);
-  if (!reply.status) reply = replaced_check(w->replicator);
   return reply.status ? reply : change_reply(&c, replicate_resync(&w->s3, &c));
 }
 
 static struct admin_reply remote_error(const struct site *site, const struct remote_call *call) {
-  return admin_message(call->status == 403 ? 409 : 502, "remote %s: %s", site->config->name,
-                       call->words);
-}
-
-static _waits_ int remotes_resync(struct replicator *r) {
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < r->remote_count; i++)
-    err = replicate_resync_remote(r, r->remotes[i].site.config->name);
-  return err;
-}
-
-/* A successor at any remote stops them all. `claimed` has just got its backup back, or is NULL. */
-static _waits_ struct admin_reply remotes_return(struct replicator *r, const struct site *claimed,
-                                                 bool *ret_taken) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    struct site *site = &r->remotes[i].site;
-    if (site->config->catalog_bucket && !owner_return(site, &call, site == claimed, ret_taken))
-      return remote_error(site, &call);
-  }
-  return ADMIN_CONTINUE;
-}
-
-/* Until their next read, the other hosts would still refuse, and `wait` would fail. */
-static _waits_ void hosts_await(const struct worker *w) {
-  if (w->config->host_count > 1) fiber_sleep(OWNER_POLL_MS);
-}
-
-_waits_ struct admin_reply admin_replication_take_over(struct worker *w, struct http_request *req) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  struct replicator *r = w->replicator;
-  bool taken = false;
-  (void)req;
-  if (!r || !r->remote_count) return admin_message(404, "the configuration has no remotes");
-  const struct admin_reply reply = remotes_return(r, nullptr, &taken);
-  if (reply.status) return reply;
-  const int err = taken ? remotes_resync(r) : 0;
-  if (err < 0) return admin_error(503, err);
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    struct site *site = &r->remotes[i].site;
-    if (successor_reread(site, POINT_REQUEST_MS, &call)) continue;
-    if (!taken) return remote_error(site, &call);
-    return admin_message(502,
-                         "replication is taken back, and the other cluster's objects are not "
-                         "fetched; repeat the command, because remote %s could not be checked: %s",
-                         site->config->name, call.words);
-  }
-  for (unsigned i = 0; i < r->remote_count; i++) {
-    struct site *site = &r->remotes[i].site;
-    if ((!taken || successor_of(site)[0]) && !owner_confirm(site, &call))
-      return remote_error(site, &call);
-  }
-  if (taken) hosts_await(w);
-  return admin_json(200, json_pack("{s:b}", "taken", taken));
+  return admin_message(call->status == 403 || call->status == 409 ? 409 : 502, "remote %s: %s",
+                       site->config->name, call->words);
 }
 
 /* ---- the backup of all buckets ---- */
@@ -254,89 +195,114 @@ static _waits_ void hosts_check(struct worker *w, const char *remote, json_t *pr
                             map->hosts[host].id, remote, map->hosts[map->self].id));
 }
 
-static _waits_ struct admin_reply trial_check(struct site *site, json_t *problems) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  bool is_trial;
-  if (!owner_trial_check(site, &call, &is_trial))
-    return admin_message(502, "remote %s: %s", site->config->name, call.words);
-  if (is_trial)
-    json_array_append_new(
-        problems,
-        json_string("this cluster is a trial, and what was deleted or changed here while "
-                    "testing would be deleted or changed in the backup too; to avoid that, "
-                    "keep `remotes` configured, empty the drives, and run `kofn site restore` with "
-                    "--take-over"));
-  return ADMIN_CONTINUE;
+static struct admin_reply site_find(struct worker *w, const struct http_request *req,
+                                    struct site **ret_site) {
+  struct s3_replication_target to = {0};
+  const struct admin_reply reply = remote_read(req, to.remote);
+  if (reply.status) return reply;
+  if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
+  *ret_site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
+  return *ret_site ? ADMIN_CONTINUE : admin_error(503, ERR_SHUTDOWN);
 }
 
-/* Sets *ret_returned if the cluster had been replaced, which has stopped all its remotes. */
-static _waits_ struct admin_reply owner_check(struct replicator *r, struct site *site,
-                                              bool take_over, json_t *notes, bool *ret_returned) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  bool taken = false, confirmed = false;
-  if (take_over && !owner_take_over(site, &call, &taken, &confirmed))
-    return remote_error(site, &call);
-  const struct admin_reply reply =
-      take_over ? remotes_return(r, taken ? site : nullptr, ret_returned) : ADMIN_CONTINUE;
-  if (reply.status) return reply;
-  for (struct site *at = site->next; *ret_returned && at != site; at = at->next)
-    if (!successor_reread(at, OWNER_POLL_MS, &call))
-      json_array_append_new(
-          notes, admin_words("remote %s could not be checked, and may still stop this cluster; run "
-                             "`kofn replicate resync --take-over` when it answers",
-                             at->config->name));
-  const bool ok = owner_confirm(site, &call);
-  if (confirmed)
-    json_array_append_new(notes, json_string("the take-over is confirmed, so what only the "
-                                             "previous owner had will expire in the backup"));
-  if (taken)
-    json_array_append_new(notes,
-                          json_string("this fetches none of the previous owner's objects, and a "
-                                      "later restore may or may not have them. Copy those that you "
-                                      "need. To leave all out, restore onto empty drives with "
-                                      "`kofn site restore --from URL --at TIME --take-over`"));
-  return ok ? ADMIN_CONTINUE : remote_error(site, &call);
+static struct admin_reply catalog_bucket_check(const struct site *site) {
+  if (site->config->catalog_bucket) return ADMIN_CONTINUE;
+  return admin_message(409,
+                       "users, keys and settings would not be backed up: give the remote %s a "
+                       "catalog_bucket and a catalog_key_file in the configuration",
+                       site->config->name);
+}
+
+/* It precedes the check of the remote, which writes there. */
+static struct admin_reply writer_check(const struct resume *r) {
+  const char *remote = r->site->config->name;
+  if (r->gate.paused[0] && r->has_rules) return admin_message(409, "%s", r->gate.paused);
+  if (!r->last.number || r->is_writer) return ADMIN_CONTINUE;
+  return admin_message(409,
+                       "the bucket %s at %s has the backup of another cluster. To continue that "
+                       "backup, run `kofn site restore` and then `kofn site resume %s`. A separate "
+                       "backup needs another catalog_bucket, as from `kofn site prepare` with "
+                       "another name",
+                       r->site->config->catalog_bucket, remote, remote);
 }
 
 _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_request *req) {
-  struct s3_replication_target to = {0};
+  _cleanup_(resume_free) struct resume r = {.has_backup = true};
   char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
-  bool force = false, take_over = false, dry_run = false, returned = false;
-  struct admin_reply reply = remote_read(req, to.remote);
-  if (!reply.status) reply = prefix_read(w, req, to.remote, prefix);
+  bool force = false, dry_run = false;
+  struct admin_reply reply = site_find(w, req, &r.site);
+  if (!reply.status) reply = prefix_read(w, req, r.site->config->name, prefix);
+  if (!reply.status) reply = catalog_bucket_check(r.site);
   if (reply.status) return reply;
-  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run) ||
-      !flag_read(req, "take_over", &take_over))
-    return admin_message(400, "the parameters force, dry_run and take_over are true or false");
-  if (!s3_remote_find(w->s3.config, to.remote)) return target_check(&w->s3, &to);
-  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
-  if (!site) return admin_error(503, ERR_SHUTDOWN);
-  if (!site->config->catalog_bucket)
-    return admin_message(409,
-                         "users, keys and settings would not be backed up: give the remote %s a "
-                         "catalog_bucket and a catalog_key_file in the configuration",
-                         to.remote);
+  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
+    return admin_message(400, "the parameters force and dry_run are true or false");
+  const bool is_known = resume_read(&r); /* The check explains a failure better. */
+  if ((reply = writer_check(&r)).status) return reply;
+  const char *remote = r.site->config->name;
   json_auto_t *problems = json_array(), *notes = json_array();
   struct backup_findings found = {prefix, problems, notes};
-  int err = backup_check(site, &found);
-  if (err == 0) hosts_check(w, to.remote, problems);
-  if (err == 0 && take_over && !found.fatal) reply = trial_check(site, problems);
-  if (reply.status) return reply;
+  int err = backup_check(r.site, &found);
+  if (err == 0) hosts_check(w, remote, problems);
   const bool refused = found.fatal || (json_array_size(problems) && !force);
-  if (err == 0 && !refused && !dry_run)
-    reply = owner_check(w->replicator, site, take_over, notes, &returned);
-  if (reply.status) return reply;
-  if (err == 0 && !refused && !dry_run && take_over)
-    err = returned ? remotes_resync(w->replicator)
-                   : replicate_resync_remote(w->replicator, to.remote);
-  if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, to.remote, prefix);
+  if (err == 0 && !refused && (!is_known || (!dry_run && !resume_perform(&r))))
+    return remote_error(r.site, &r.call);
+  if (err == 0 && !refused && !dry_run) err = backup_start(&w->objects, remote, prefix);
   if (err < 0) return admin_error(503, err);
-  if (!refused && !dry_run && take_over) hosts_await(w);
-  return admin_json(
-      refused ? 409 : 200,
-      json_pack("{s:s, s:s, s:O, s:O, s:b, s:O*}", "remote", to.remote, "bucket_prefix", prefix,
-                "problems", problems, "notes", notes, "fatal", found.fatal, "error",
-                refused ? json_array_get(problems, 0) : nullptr));
+  return admin_json(refused ? 409 : 200,
+                    json_pack("{s:s, s:s, s:O, s:O, s:b, s:O*}", "remote", remote, "bucket_prefix",
+                              prefix, "problems", problems, "notes", notes, "fatal", found.fatal,
+                              "error", refused ? json_array_get(problems, 0) : nullptr));
+}
+
+/* Returns why the last writer could still write, or NULL. Plain rules are no backup, so for them
+ * only a known key counts. */
+static json_t *key_problem(const struct resume *r) {
+  const char *remote = r->site->config->name, *id = writer_key_id(&r->previous_key);
+  if (r->key == LAST_KEY_DEAD || (r->key == LAST_KEY_UNKNOWN && !r->has_backup)) return nullptr;
+  if (r->key == LAST_KEY_UNKNOWN)
+    return admin_words(
+        "the backup does not say which access key its last writer has, as before release 0.6.0. "
+        "Replace that key at %s, give the new one to this cluster, and then use --force",
+        remote);
+  return admin_words(
+      "the last writer's access key %s %s, so that cluster would write again if it came back. "
+      "Replace the key at %s: at a kofn, run `kofn key rm %s` and `kofn site prepare` again. Then "
+      "run `kofn site connect` and `kofn reload` on every host here",
+      id, r->key == LAST_KEY_SAME ? "is also this cluster's" : "may still work", remote, id);
+}
+
+_waits_ struct admin_reply admin_backup_resume(struct worker *w, struct http_request *req) {
+  _cleanup_(resume_free) struct resume r = {nullptr};
+  json_auto_t *problems = json_array(), *restore = nullptr;
+  bool force = false, dry_run = false;
+  struct admin_reply reply = site_find(w, req, &r.site);
+  if (reply.status) return reply;
+  if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
+    return admin_message(400, "the parameters force and dry_run are true or false");
+  if (!resume_survey(&r)) return remote_error(r.site, &r.call);
+  if (r.has_backup && (reply = catalog_bucket_check(r.site)).status) return reply;
+  const char *remote = r.site->config->name;
+  if (r.is_writer && !r.has_rules && !r.has_backup)
+    return admin_message(409,
+                         "nothing is replicated to %s; restore the site first, or start a "
+                         "backup with `kofn replicate add --all %s`",
+                         remote, remote);
+  json_array_append_new(problems, key_problem(&r));
+  hosts_check(w, remote, problems);
+  const bool refused = json_array_size(problems) && !force;
+  int err = restore_record_read(&w->objects, &restore);
+  if (err == 0 && !refused && !dry_run) {
+    if (!resume_perform(&r)) return remote_error(r.site, &r.call);
+    if (!flag_of(restore, "unfinished")) err = backup_plans_restore(r.site->watch, remote);
+  }
+  if (err < 0) return admin_error(503, err);
+  return admin_json(refused ? 409 : 200,
+                    json_pack("{s:s, s:b, s:b, s:I, s:I, s:I, s:b, s:O, s:O, s:O*}", "remote",
+                              remote, "backup", r.has_backup, "is_writer", r.is_writer,
+                              "generation", (json_int_t)r.gate.generation.number, "last_point_ms",
+                              (json_int_t)r.previous_point_ms, "origin_ms", (json_int_t)r.origin_ms,
+                              "versioned", r.versioned, "partial", r.partial, "problems", problems,
+                              "error", refused ? json_array_get(problems, 0) : nullptr));
 }
 
 _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_request *req) {
@@ -350,23 +316,13 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
   return admin_json(200, json_pack("{s:b, s:i}", "found", err == 0, "removed", (int)removed));
 }
 
-_waits_ struct admin_reply admin_backup_restored(struct worker *w, struct http_request *req) {
-  char name[NAME_BYTES], cluster[ID128_HEX_LEN + 1], until[24];
-  uint64_t until_ms;
-  struct s3_replication_target to;
+_waits_ struct admin_reply admin_restore_whole(struct worker *w, struct http_request *req) {
+  char name[NAME_BYTES];
   struct bucket_info bucket;
-  struct admin_reply reply = names_read(req, name, &to);
+  struct admin_reply reply = names_read(req, name, nullptr);
   if (!reply.status) reply = bucket_find(w, name, &bucket);
   if (reply.status) return reply;
-  struct site *site = w->replicator ? replicator_site(w->replicator, to.remote) : nullptr;
-  if (!site) return admin_message(400, "the configuration has no remote %s", to.remote);
-  if (admin_param_text(req, "until_ms", until, sizeof until) < 0 ||
-      xml_number(slice_str(until), INT64_MAX, &until_ms) < 0)
-    return admin_message(400, "the parameter until_ms is a number");
-  const int given = admin_param_text(req, "taken_from", cluster, sizeof cluster);
-  if (given != ERR_NOT_FOUND && (given < 0 || !owner_has_succeeded(site, cluster)))
-    return admin_message(409, "the remote %s does not show that take-over", to.remote);
-  const int err = restored_copy_add(&w->objects, &bucket, to.name, site->config->url, until_ms);
+  const int err = whole_bucket_add(&w->objects, &bucket, nullptr);
   return err < 0 ? admin_error(503, err) : admin_message(200, "stored");
 }
 
@@ -456,7 +412,7 @@ static json_t *target_json(const struct target_report *t) {
       !s3_replication_passes_replicas(rules, (unsigned)(t->to - rules->targets));
   return json_pack(
       "{s:s, s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:b, s:b, s:b, s:o, s:b, s:b, "
-      "s:I, s:b}",
+      "s:I, s:b, s:b}",
       "bucket", t->of->bucket.name, "to", t->to->name, "prefix", report_text(t->to->prefix),
       "state", t->state, "lag_seconds", (json_int_t)t->lag_seconds, "through_ms",
       (json_int_t)t->through_ms, "horizon_ms", (json_int_t)t->sure_horizon_ms, "refused_ms",
@@ -465,7 +421,7 @@ static json_t *target_json(const struct target_report *t) {
       report_rules(rules, t->to->name), "backup", t->to->backup, "pending", !rules, "stuck",
       t->stuck, "error", admin_text(t->error), "omits_replicas", omits_replicas, "complete",
       strcmp(t->state, "current") == 0 && !omits_replicas, "stripped",
-      (json_int_t)t->record->stripped, "lacks_versions", t->lacks_versions);
+      (json_int_t)t->record->stripped, "lacks_versions", t->lacks_versions, "paused", t->is_paused);
 }
 
 /* With a bucket's name, it describes only the point that has this bucket, and counts no other. */
@@ -488,17 +444,21 @@ static json_t *remote_json(const struct replicator *r, unsigned i, const char *b
   const struct config_remote *remote = &r->s3->config->remotes[i];
   const struct catalog_record *p = report_catalog(r, i);
   const struct catalog_copy *own = &r->remotes[i].catalog;
+  const char *paused = writer_refusal(&r->remotes[i].site, false);
+  const uint64_t refused_ms = paused ? env_date_ms(r->s3->objects->env) : own->refused_ms;
   char copy[CATALOG_COPY_NAME_BYTES] = "";
   if (p->copied_ms) catalog_copy_name(r->s3->objects, p->copied_ms, copy);
   json_t *catalog =
       remote->catalog_bucket
           ? json_pack("{s:s, s:s, s:I, s:I, s:o}", "bucket", remote->catalog_bucket, "copy", copy,
                       "through_ms", (json_int_t)own->through_ms, "refused_ms",
-                      (json_int_t)own->refused_ms, "error", admin_text(p->error))
+                      (json_int_t)refused_ms, "error", admin_text(paused ? paused : p->error))
           : json_null();
-  return json_pack("{s:s, s:s, s:I, s:o, s:o*, s:o*}", "name", remote->name, "url", remote->url,
+  return json_pack("{s:s, s:s, s:I, s:o, s:o*, s:I, s:b}", "name", remote->name, "url", remote->url,
                    "waiting", (json_int_t)r->watch.feeds[i].waiting, "catalog", catalog, "point",
-                   point_json(r, i, bucket), "successor_check", report_successor_json(r, i));
+                   point_json(r, i, bucket), "generation",
+                   (json_int_t)writer_gate(&r->remotes[i].site)->generation.number, "paused",
+                   paused != nullptr);
 }
 
 /* Heeds the parameter catalog_since, and returns false if it is no number. */
@@ -514,47 +474,12 @@ static bool catalogs_hurry(struct replicator *r, const struct http_request *req)
   return true;
 }
 
-/* Finds the buckets that have markers to keep at the remote. `found` has room for all buckets. */
-static size_t fenced_find(const struct replicator *r, const struct site *site,
-                          const struct bucket_info *only, struct bucket_info *found) {
-  struct report_cursor at = {0};
-  size_t count = 0;
-  for (struct target_report t; report_next(r, &at, &t);) {
-    const char *name = t.of->bucket.name;
-    if (!t.record->fence.is_watched || !t.to->enabled ||
-        strcmp(t.to->remote, site->config->name) != 0 || (only && strcmp(only->name, name) != 0))
-      continue;
-    if (!count || strcmp(found[count - 1].name, name) != 0) found[count++] = t.of->bucket;
-  }
-  return count;
-}
-
-/* A renewal starts full scans, which are newer than the request of a waiting client. */
-static _waits_ int renewal_hurry(struct site *site, struct admin_reply *ret_refusal) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  struct hand_back last;
-  if (renew_successors(site, &call)) {
-    const int err = hand_back_read(site->o, site->config->name, &last);
-    return err < 0 ? err : last.time_ms != 0;
-  }
-  if (!is_silent(&call)) *ret_refusal = remote_error(site, &call);
-  return ERR_BUSY;
-}
-
 /* Returns how many rechecks it has started, or an error. Anyone who may read the status may ask for
  * them, so none is added while the last ones are pending. */
-static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket,
-                                  struct admin_reply *ret_refusal) {
+static _waits_ int rechecks_hurry(struct replicator *r, const struct bucket_info *bucket) {
   int count = 0;
   for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
-    const int result = renewal_hurry(&r->remotes[i].site, ret_refusal);
-    count = result < 0 ? result : MAX(count, result);
-  }
-  for (unsigned i = 0; count >= 0 && r && i < r->remote_count; i++) {
-    struct site *site = &r->remotes[i].site;
-    _cleanup_free_ struct bucket_info *fenced = xcalloc(r->watch.buckets.count + 1, sizeof *fenced);
-    const int result = recheck_all(site, bucket, r->watch.feeds[i].oldest_ms, fenced,
-                                   fenced_find(r, site, bucket, fenced));
+    const int result = recheck_all(&r->remotes[i].site, bucket, r->watch.feeds[i].oldest_ms);
     count = result < 0 ? result : count + result;
   }
   return count;
@@ -578,9 +503,7 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   struct bucket_info bucket;
   char name[NAME_BYTES] = ""; /* "": all buckets */
   size_t len = 0;
-  bool rechecks = false, points = false, successors = false;
-  if (!flag_read(req, "successor", &successors))
-    return admin_message(400, "the parameter successor is true or false");
+  bool rechecks = false, points = false;
   if (!flag_read(req, "point", &points))
     return admin_message(400, "the parameter point is true or false");
   if (!flag_read(req, "recheck", &rechecks))
@@ -592,14 +515,12 @@ _waits_ struct admin_reply admin_replication_status(struct worker *w, struct htt
   int err = admin_param(req, "bucket", (uint8_t *)name, sizeof name, &len);
   if (err < 0 && err != ERR_NOT_FOUND) return admin_message(404, "no such bucket");
   if (name[0] && !s3_bucket_name_valid(slice_of(name, len))) return no_such_bucket(name);
-  struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
+  const struct admin_reply reply = name[0] ? bucket_find(w, name, &bucket) : ADMIN_CONTINUE;
   if (reply.status) return reply;
-  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : nullptr, &reply) : 0;
-  if (reply.status) return reply;
+  const int rechecked = rechecks ? rechecks_hurry(r, name[0] ? &bucket : nullptr) : 0;
   if (rechecked > 0) asked_ms = env_date_ms(w->objects.env);
   err = rechecked < 0 && rechecked != ERR_BUSY ? rechecked : r ? watch_refresh(&r->watch) : 0;
   if (err < 0) return admin_error(503, err);
-  admin_successors_await(w, successors);
 
   json_auto_t *targets = json_array(), *remotes = json_array();
   struct report_cursor at = {0};

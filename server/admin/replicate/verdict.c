@@ -9,7 +9,7 @@
 #include "server/notify/message.h"
 #include "server/replicate/report.h"
 #include "server/replicate/state/restore_record.h"
-#include "server/replicate/successor.h"
+#include "server/replicate/writer.h"
 
 #define COPY_LAG_S 900
 #define WEBHOOK_LAG_S 300
@@ -74,22 +74,6 @@ static _waits_ bool copies_refresh(struct worker *w, uint64_t patience_ms) {
   return true;
 }
 
-static bool successors_are_awaited(const struct replicator *r, bool only_outdated) {
-  for (unsigned i = 0; r && r->watch.buckets.count && i < r->remote_count; i++) {
-    const struct site *site = &r->remotes[i].site;
-    if (successor_is_awaited(site) && (!only_outdated || successor_is_outdated(site))) return true;
-  }
-  return false;
-}
-
-_waits_ void admin_successors_await(struct worker *w, bool refresh) {
-  const uint64_t until_ms = env_now_ms(fiber_env()) + (refresh ? REFRESH_MS : REFRESH_DEGRADED_MS);
-  for (unsigned i = 0; refresh && w->replicator && i < w->replicator->remote_count; i++)
-    successor_hurry(&w->replicator->remotes[i].site);
-  while (successors_are_awaited(w->replicator, !refresh))
-    if (env_now_ms(fiber_env()) >= until_ms || fiber_sleep(REFRESH_POLL_MS) < 0) return;
-}
-
 static json_t *target_warning(const struct target_report *t) {
   const char *bucket = t->of->bucket.name, *to = t->to->name;
   if (!t->to->enabled) return nullptr;
@@ -129,16 +113,6 @@ static json_t *points_json(const struct replicator *r, json_t *summary, json_t *
   return points;
 }
 
-/* Any other warning about replication probably has the same cause. */
-static void successors_judge(const struct replicator *r, json_t *summary, json_t *warnings) {
-  for (unsigned i = 0; i < r->remote_count && !json_array_size(warnings); i++) {
-    json_auto_t *check = report_successor_json(r, i);
-    json_t *warning = json_object_get(check, "warning");
-    if (json_string_length(warning))
-      json_array_append(warnings, degrade(summary, &copy_failing, warning));
-  }
-}
-
 /* A rule that a user stored with 0.4.0 looks like an administrator's, so this is only a note. */
 static json_t *authors_note(const struct replicator *r) {
   struct report_cursor at = {0};
@@ -162,11 +136,13 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
   struct report_cursor at = {0};
   json_int_t count = 0, unfinished = 0, lag_seconds = 0;
   unsigned troubled = 0;
+  bool paused = false;
   struct target_report shown = {0};
   if (!r || watch_is_unused(&r->watch)) return json_null();
   json_t *warnings = json_array();
   for (struct target_report t; report_next(r, &at, &t);) {
     count += t.to->enabled;
+    paused |= t.is_paused;
     unfinished += strcmp(t.state, "pending") == 0 || strcmp(t.state, "comparing") == 0;
     lag_seconds = MAX(lag_seconds, (json_int_t)t.lag_seconds);
     json_auto_t *warning = target_warning(&t);
@@ -183,7 +159,9 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
         admin_words("%u targets need attention; `kofn replicate status` names all", troubled));
   for (unsigned i = 0; i < r->remote_count; i++) {
     const struct config_remote *remote = &r->s3->config->remotes[i];
-    const char *error = report_catalog(r, i)->error;
+    const char *error = writer_refusal(&r->remotes[i].site, false);
+    if (error && json_array_size(warnings)) continue; /* Its targets have said so. */
+    if (!error) error = report_catalog(r, i)->error;
     if (error[0] && remote->catalog_bucket)
       json_array_append_new(warnings, degrade(summary, &copy_failing,
                                               admin_words("the catalog is not replicated to %s: %s",
@@ -196,24 +174,20 @@ static json_t *copies_json(const struct replicator *r, json_t *summary) {
   if (unknown)
     degrade_unknown(summary, "replication", "", r->watch.err < 0 ? r->watch.err : ERR_TIMEOUT);
   json_t *points = points_json(r, summary, warnings);
-  successors_judge(r, summary, warnings);
-  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o, s:o*}", "targets", count, "unfinished",
-                   unfinished, "stale", stale, "lag_seconds", lag_seconds, "warnings", warnings,
-                   "uncopied", r->watch.buckets.uncopied, "points", points, "note",
-                   authors_note(r));
+  return json_pack("{s:I, s:I, s:b, s:I, s:o, s:O*, s:o, s:o*, s:b}", "targets", count,
+                   "unfinished", unfinished, "stale", stale, "lag_seconds", lag_seconds, "warnings",
+                   warnings, "uncopied", r->watch.buckets.uncopied, "points", points, "note",
+                   authors_note(r), "paused", paused);
 }
 
-/* Returns whether a take-over waits for its confirmation. */
-static _waits_ bool restore_judge(struct worker *w, json_t *summary) {
+static _waits_ void restore_judge(struct worker *w, json_t *summary) {
   json_auto_t *record = nullptr;
   const int err = restore_record_read(&w->objects, &record);
   if (err < 0) degrade_unknown(summary, "site restores", "", err);
-  if (!json_is_true(json_object_get(record, "unfinished")))
-    return json_is_false(json_object_get(record, "confirmed"));
+  if (!json_is_true(json_object_get(record, "unfinished"))) return;
   json_decref(
       degrade(summary, &restore_unfinished,
               json_string("a restore has not finished, so objects and settings may be missing")));
-  return false;
 }
 
 /* ---- webhooks ---- */
@@ -254,16 +228,10 @@ _waits_ void admin_status_add_deliveries(struct worker *w, bool refresh, json_t 
   if (json_is_true(json_object_get(json_object_get(status, "minio_files"), "changed")))
     json_decref(degrade(summary, &minio_changed,
                         json_string("MinIO has written to its files since the migration")));
-  const bool unconfirmed = asks && restore_judge(w, summary);
+  if (asks) restore_judge(w, summary);
   const bool fresh = refresh && copies_refresh(w, asks ? REFRESH_MS : REFRESH_DEGRADED_MS);
-  if (asks) admin_successors_await(w, refresh);
   json_object_set_new(status, "replication", copies_json(w->replicator, summary));
   json_object_set_new(json_object_get(status, "replication"), "cached", json_boolean(!fresh));
-  if (unconfirmed)
-    json_object_set_new(json_object_get(status, "replication"), "note",
-                        json_string("the take-over of the backup is not confirmed, so older "
-                                    "versions do not expire there; unless this cluster is only a "
-                                    "test, run `kofn replicate add --all REMOTE --take-over`"));
   json_object_set_new(status, "webhooks", asks ? webhooks_json(w, summary) : json_null());
   json_array_foreach(json_object_get(status, "webhooks"), i, webhook) {
     json_t *warning = json_object_get(webhook, "warning");

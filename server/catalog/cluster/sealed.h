@@ -10,12 +10,9 @@
 #include "config/base/bytes.h"
 
 /* The metadata of a copy at a remote, by which `kofn site restore` tells clusters of one name
- * apart. The last two name other copies as BUCKET/KEY: the one before, and the one that the cluster
- * was built from. */
+ * apart. */
 #define CATALOG_COPY_CLUSTER "x-amz-meta-kofn-cluster"
 #define CATALOG_COPY_REMOTE "x-amz-meta-kofn-remote"
-#define CATALOG_COPY_PREVIOUS "x-amz-meta-kofn-previous"
-#define CATALOG_COPY_RESTORED "x-amz-meta-kofn-restored"
 /* Present if a backup of the cluster must have recovery points. */
 #define CATALOG_COPY_POINTS "x-amz-meta-kofn-points"
 /* Present if the cluster encrypts by default. Its replicas need not show that. */

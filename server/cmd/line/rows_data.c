@@ -200,7 +200,7 @@ const struct cmd cmd_rows_data[] = {
           "now on. It replaces the rules that BUCKET has for this target, and refuses a target to "
           "which another bucket may replicate the same keys."},
          {"add", cmd_replicate_add_all, {{"REMOTE", WORD_NO_COLON}},
-          {AT(bucket_prefix), AT(force), AT(take_over), AT(dry_run), AT(json)},
+          {AT(bucket_prefix), AT(force), AT(dry_run), AT(json)},
           "with --all, checks that REMOTE supports what this cluster uses, and then replicates "
           "the catalog (users and settings) and every bucket, present and future. It creates the "
           "buckets there.", NEEDS(AT(all))},
@@ -218,9 +218,6 @@ const struct cmd cmd_rows_data[] = {
          {"resync", cmd_replicate_resync, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "starts a full scan of BUCKET, and replicates what its targets are missing. The rules "
           "are unchanged."},
-         {"resync", cmd_replicate_take_over, {{0}}, {AT(json)},
-          "with --take-over, resumes all replication after a restored cluster has replaced this "
-          "one, and stops that cluster's.", NEEDS(AT(take_over))},
          {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
           {AT(json)}, "stops replication to this target. Existing replicas are kept."},
          {"rm", cmd_replicate_remove_all, {{"REMOTE", WORD_NO_COLON}}, {0},
@@ -229,8 +226,6 @@ const struct cmd cmd_rows_data[] = {
    OPTIONS({AT(all), "--all", nullptr, "the whole site in place of one bucket"},
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
-           {AT(take_over), "--take-over", nullptr,
-            "takes over from another cluster, or confirms it."},
            {AT(force), "--force", nullptr, "accepts the problems that the check finds."},
            {AT(dry_run), "--dry-run", nullptr, "only checks the remote."},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
@@ -255,12 +250,15 @@ const struct cmd cmd_rows_data[] = {
           "configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
-          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(take_over),
-          AT(trial)},
+          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest)},
           "restores users, access keys, settings and objects into an empty cluster. With --bucket "
-          "it repairs a bucket of a cluster that is in use. It uses the keys of the configured "
-          "remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, KOFN_IMPORT_SECRET_KEY and "
-          "--key-file give others. If it is interrupted, run it again.", NEEDS(AT(from))}),
+          "it repairs a bucket of a cluster that is in use. It only reads the backup. It uses the "
+          "keys of the configured remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, "
+          "KOFN_IMPORT_SECRET_KEY and --key-file give others. If it is interrupted, run it again.",
+          NEEDS(AT(from))},
+         {"resume", cmd_site_resume, {{"REMOTE", WORD_NO_COLON}}, {AT(yes), AT(force), AT(json)},
+          "makes a restored cluster the writer of the backup at REMOTE. The previous writer's "
+          "access key must have been replaced there."}),
    OPTIONS({AT(url), "--url", "URL", "this cluster's S3 address, as the other site reaches it"},
            {AT(keep), "--keep", "TIME",
             "how long a version is kept after the other site has deleted or overwritten it "
@@ -276,8 +274,6 @@ const struct cmd cmd_rows_data[] = {
            {AT(at), "--at", "TIME", "restores the state at this time, such as \"2h ago\" or 14:30"},
            {AT(plan), "--plan", nullptr, "only shows what would be restored."},
            {AT(latest), "--latest", nullptr, "also takes what arrived after the recovery point."},
-           {AT(take_over), "--take-over", nullptr, "takes the backup even from a running cluster."},
-           {AT(trial), "--trial", nullptr, "tests the restore, and writes nothing to the backup."},
            {AT(new_secrets), "--new-secrets", "FILE",
             "replaces every restored secret key and password, and writes the new ones to FILE."},
            {AT(catalog), "--catalog", "NAME", "BUCKET[/CLUSTER[/COPY]] of the catalog to restore"},
@@ -286,7 +282,8 @@ const struct cmd cmd_rows_data[] = {
             "in a repair, also deletes the keys that are not in the backup."},
            {AT(yes), "--yes", nullptr, "goes on without asking."},
            {AT(force), "--force", nullptr,
-            "finishes a restore even if parts have failed or expired."},
+            "finishes a restore even if parts have failed or expired. With resume, it takes your "
+            "word that the previous writer's access key is dead."},
            {AT(profile), "--profile", "NAME", "takes the key pair from the aws cli or mc."},
            {AT(bandwidth), "--bandwidth", "SIZE", "reads at most SIZE per second, such as 100MiB."},
            {AT(from_cacert), "--from-cacert", "FILE", "the certificates to trust for --from"},
@@ -294,7 +291,7 @@ const struct cmd cmd_rows_data[] = {
             "kofn's S3 address (default: that of the host at ADMIN)"},
            {AT(ca_file), "--ca-file", "FILE", "the certificates to trust for the remote"},
            {AT(config), "--config", "FILE",
-            "this host's configuration (default: /etc/kofn/kofn.yaml)"}),
+            "this host's configuration (default: /etc/kofn/kofn.yaml)"}, JSON),
    "After `prepare` at the second site and `connect` at the first, `kofn replicate add --all "
    "REMOTE` starts the backup.",
    .admin = OWN_HOST},

@@ -5,7 +5,7 @@
 #include "server/cmd/cmd.h"
 
 cmd_fn cmd_replicate_add, cmd_replicate_remove, cmd_replicate_status, cmd_replicate_wait;
-cmd_fn cmd_replicate_verify, cmd_replicate_failed, cmd_replicate_resync, cmd_replicate_take_over;
+cmd_fn cmd_replicate_verify, cmd_replicate_failed, cmd_replicate_resync;
 cmd_fn cmd_replicate_add_all, cmd_replicate_remove_all;
 
 #endif

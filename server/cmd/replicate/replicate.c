@@ -6,7 +6,6 @@
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/replicate/shared.h"
-#include "server/replicate/owner.h"
 
 #define NO_REMOTES "this host's configuration has no remotes, so it cannot replicate"
 
@@ -129,27 +128,9 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   return result;
 }
 
-int cmd_replicate_take_over(const struct cmd_args *a) {
-  json_auto_t *doc = nullptr;
-  const struct path p = {ROUTE "/take-over"};
-  cmd_set_timeout(CHECK_MS);
-  const int result = replicate_ask(a, "POST", &p, &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result != CMD_OK || a->json) return result;
-  puts(flag_of(doc, "taken")
-           ? "This cluster has taken replication back, and started a full scan of every bucket.\n"
-             "The other cluster's objects are not fetched, so copy what you need before you stop "
-             "it.\n"
-             "Then run `kofn replicate wait` and `kofn replicate verify`. Where they name a key "
-             "whose\n"
-             "current version at the target is the other cluster's, write that key again."
-           : "No other cluster is known to have replaced this one, so nothing has changed.");
-  return CMD_OK;
-}
-
 /* ---- all buckets ---- */
 
-static void sentences_print(const char *lead, const json_t *list) {
+void replicate_sentences_print(const char *lead, const json_t *list) {
   for (size_t i = 0; json_is_string(json_array_get(list, i)); i++) {
     struct sentence s = {""};
     sentence_add(&s, "%s", json_string_value(json_array_get(list, i)));
@@ -165,7 +146,6 @@ static void backup_print(const char *remote, const json_t *plan) {
 int cmd_replicate_add_all(const struct cmd_args *a) {
   json_auto_t *doc = nullptr;
   struct path p = {ROUTE "/all"};
-  path_add(&p, "take_over", a->take_over ? "true" : nullptr);
   path_add(&p, "force", a->force ? "true" : nullptr);
   path_add(&p, "dry_run", a->dry_run ? "true" : nullptr);
   path_add(&p, "bucket_prefix", a->bucket_prefix);
@@ -175,8 +155,8 @@ int cmd_replicate_add_all(const struct cmd_args *a) {
   const json_t *problems = json_object_get(doc, "problems");
   if (a->json && problems) print_json(doc);
   if (a->json || !problems) return result;
-  sentences_print(result == CMD_OK ? "warning: " : "problem: ", problems);
-  sentences_print("note: ", json_object_get(doc, "notes"));
+  replicate_sentences_print(result == CMD_OK ? "warning: " : "problem: ", problems);
+  replicate_sentences_print("note: ", json_object_get(doc, "notes"));
   fflush(stdout);
   if (result != CMD_OK) {
     advice_print("see `kofn help replicate`",
@@ -216,19 +196,17 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
 /* ---- status ---- */
 
 /* Without a bucket, a time other than 0 has the host copy the catalog unless it has since. */
-static int status_ask(const struct cmd_args *a, long long since_ms, bool checks, json_t **ret_doc) {
+static int status_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
   struct path p = {ROUTE};
   if (since_ms && !a->word_count)
     snprintf(p.text, sizeof p.text, ROUTE "?catalog_since=%lld", since_ms);
-  path_add(&p, "successor", checks ? "true" : nullptr);
   path_add(&p, "bucket", a->word_count ? a->words[0] : nullptr);
   return replicate_ask(a, "GET", &p, ret_doc);
 }
 
 /* Like status_ask, but refuses if there is no target. */
-int replicate_targets_ask(const struct cmd_args *a, long long since_ms, bool checks,
-                          json_t **ret_doc) {
-  const int result = status_ask(a, since_ms, checks, ret_doc);
+int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc) {
+  const int result = status_ask(a, since_ms, ret_doc);
   const json_t *target;
   size_t i;
   const bool has_remotes = json_array_size(json_object_get(*ret_doc, "remotes")) > 0;
@@ -311,8 +289,6 @@ void replicate_remote_print(const json_t *remote, const json_t *targets) {
     sentence_add(&s, "no copy yet");
   if (text_of(catalog, "error")[0]) sentence_add(&s, "; failing: %s", text_of(catalog, "error"));
   printf("  catalog: %s\n", s.text);
-  const char *warning = text_of(json_object_get(remote, "successor_check"), "warning");
-  if (warning[0]) printf("  %s\n", warning);
   if (!json_object_get(remote, "point")) return;
   s = (struct sentence){""};
   sentence_add_point(&s, json_object_get(remote, "point"), false);
@@ -323,16 +299,14 @@ static bool is_stopped(const json_t *doc, const char *name) {
   const json_t *remote;
   size_t i;
   json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
-    if (strcmp(text_of(remote, "name"), name) == 0)
-      return owner_has_refused(text_of(json_object_get(remote, "catalog"), "error"));
+    if (strcmp(text_of(remote, "name"), name) == 0) return flag_of(remote, "paused");
   }
   return false;
 }
 
 int cmd_replicate_status(const struct cmd_args *a) {
   json_auto_t *doc = nullptr;
-  const int result =
-      a->word_count ? replicate_targets_ask(a, 0, true, &doc) : status_ask(a, 0, true, &doc);
+  const int result = a->word_count ? replicate_targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
@@ -379,7 +353,7 @@ struct causes {
 static void causes_advise(const struct causes *c, const json_t *target) {
   const char *bucket = text_of(target, "bucket");
   struct sentence s = {""};
-  if (owner_has_refused(text_of(target, "error")))
+  if (flag_of(target, "paused"))
     sentence_add(&s, "%s", text_of(target, "error"));
   else if (c->failed)
     sentence_add(&s, "fix what has failed, and run `kofn replicate verify %s` again", bucket);
@@ -490,7 +464,7 @@ static int targets_each(const struct cmd_args *a,
   json_auto_t *doc = nullptr;
   const json_t *t;
   size_t i;
-  int result = replicate_targets_ask(a, 0, false, &doc);
+  int result = replicate_targets_ask(a, 0, &doc);
   if (result != CMD_OK) return result;
   json_array_foreach(json_object_get(doc, "targets"), i, t) {
     if (strcmp(text_of(t, "state"), "disabled") == 0) continue;

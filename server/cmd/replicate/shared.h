@@ -1,4 +1,4 @@
-/* shared.h: what wait.c uses of replicate.c. */
+/* shared.h: what wait.c and `kofn site resume` use of replicate.c. */
 #ifndef KOFN_SERVER_CMD_REPLICATE_SHARED_H
 #define KOFN_SERVER_CMD_REPLICATE_SHARED_H
 
@@ -16,9 +16,8 @@ struct path {
 void path_add(struct path *p, const char *name, const char *value);
 int replicate_ask(const struct cmd_args *a, const char *method, const struct path *p,
                   json_t **ret_doc);
-/* With `checks`, the host first looks for a cluster that has replaced this one. */
-int replicate_targets_ask(const struct cmd_args *a, long long since_ms, bool checks,
-                          json_t **ret_doc);
+int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc);
+void replicate_sentences_print(const char *lead, const json_t *list);
 void replicate_target_print(const json_t *t);
 void replicate_remote_print(const json_t *remote, const json_t *targets);
 

@@ -8,7 +8,6 @@
 #include "config/config.h"
 #include "server/client/advice.h"
 #include "server/cmd/replicate/shared.h"
-#include "server/replicate/owner.h"
 
 #define POINT_WAIT_MS 900000    /* without --timeout; later writes can delay a point for ever */
 #define POINT_WAIT_MS_MIN 10000 /* An idle backup must pass `--timeout 1s`, as it did in 0.4.0. */
@@ -19,13 +18,12 @@
 
 /* How far the copies are that `wait` waits for. */
 struct state {
-  bool behind, failing, is_replaced, is_doubted;
-  bool awaits_point, awaits_check;
+  bool behind, failing, awaits_point;
   const json_t *unconfirmed; /* a recovery point that may lack the writes, or NULL */
   const char *bucket;        /* the first of which something will not arrive, or NULL */
   const char *hopeless;      /* why some will not arrive, or NULL */
   const char *cause;         /* what a target says that refuses many objects, or NULL */
-  const char *unchecked;     /* why another cluster may have replaced this one unnoticed, or NULL */
+  const char *paused;        /* why this cluster sends nothing to a target, or NULL */
   const json_t *lacking;     /* a target that lacks versions of the last recovery point, or NULL */
 };
 
@@ -45,40 +43,13 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
     s->bucket = text_of(copy, "bucket");
   if (flag_of(copy, "lacks_versions")) s->lacking = copy;
   s->failing |= text_of(copy, "error")[0] != 0;
-  s->is_replaced |= refused_ms >= began_ms && owner_has_refused(text_of(copy, "error"));
-  s->is_doubted |= owner_is_doubted(text_of(copy, "error"));
-}
-
-/* A cluster that has replaced this one may have overwritten the copies, at any remote. So the host
- * must have looked for one since the command began, `ms` ago. */
-static void successor_checks_add(struct state *s, const json_t *doc, uint64_t ms) {
-  const json_t *remote;
-  size_t i;
-  json_array_foreach(json_object_get(doc, "remotes"), i, remote) {
-    const json_t *check = json_object_get(remote, "successor_check");
-    const char *warning = text_of(check, "warning");
-    if (s->behind || s->hopeless) return;
-    if (!warning[0] && (uint64_t)number_of(check, "age_ms") <= ms) continue;
-    s->unchecked =
-        warning[0] ? warning : "no answer yet whether a restore has replaced this cluster";
-    s->awaits_check = !warning[0];
-    if (flag_of(check, "refused"))
-      s->hopeless = s->unchecked;
-    else
-      s->behind = true;
-  }
+  if (flag_of(copy, "paused")) s->paused = text_of(copy, "error");
 }
 
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
-  if (s->is_replaced) {
-    advice_print("see `kofn replicate status`", "kofn: %s",
-                 s->is_doubted ? OWNER_DOUBTED : "another cluster has taken replication over");
-    return CMD_FAILED;
-  }
-  if (s->unchecked) {
-    advice_print("once the cause is fixed, run `kofn replicate wait` again", "kofn: %s",
-                 s->unchecked);
+  if (s->paused) {
+    advice_print("see `kofn help site`", "kofn: %s", s->paused);
     return CMD_FAILED;
   }
   if (!s->behind && !s->hopeless && s->lacking) {
@@ -167,7 +138,6 @@ static int points_follow(const struct cmd_args *a, const json_t *doc, uint64_t m
 
 static bool wait_is_over(const struct state *s, const struct points *p, uint64_t ms,
                          uint64_t timeout_ms) {
-  if (s->awaits_check) return ms >= MAX(timeout_ms, POINT_WAIT_MS_MIN);
   if (s->behind) return ms >= timeout_ms;
   if (!s->awaits_point) return true;
   if (s->hopeless) return ms >= MIN(timeout_ms, p->asked_ms + HOPELESS_WAIT_MS);
@@ -177,9 +147,7 @@ static bool wait_is_over(const struct state *s, const struct points *p, uint64_t
 
 static int point_tell(const json_t *point) {
   const char *error = text_of(point, "error");
-  advice_print(flag_of(point, "has_other_owner")
-                   ? "see `kofn replicate status`"
-                   : "run `kofn replicate wait` again; until it succeeds, a restore needs --latest",
+  advice_print("run `kofn replicate wait` again; until it succeeds, a restore needs --latest",
                "kofn: no recovery point at %s confirms the writes%s%s", text_of(point, "remote"),
                error[0] ? ": " : " yet", error);
   return CMD_FAILED;
@@ -196,14 +164,13 @@ int cmd_replicate_wait(const struct cmd_args *a) {
   const uint64_t began_ns = uv_hrtime();
   uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
   long long rechecks = -1;
-  bool checks = true;
   _cleanup_(points_free) struct points points = {0};
   if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
     return cmd_misused("replicate", "--timeout needs a time such as 90s or 2h, not `%s`",
                        a->timeout);
   for (long long began_ms = 0, catalog_ms = 0, goal_ms = INT64_MAX;; usleep(ANSWER_POLL_US)) {
     answer_timeout_set((uv_hrtime() - began_ns) / 1000000, timeout_ms);
-    const int result = replicate_targets_ask(a, catalog_ms, checks, &doc);
+    const int result = replicate_targets_ask(a, catalog_ms, &doc);
     if (result != CMD_OK) return result;
     const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     const json_t *targets = json_object_get(doc, "targets"), *item;
@@ -225,8 +192,6 @@ int cmd_replicate_wait(const struct cmd_args *a) {
       const long long since_ms = MAX(began_ms, catalog_ms);
       standing_add(&s, json_object_get(item, "catalog"), since_ms, since_ms);
     }
-    successor_checks_add(&s, doc, ms);
-    checks = s.unchecked;
     if (!s.behind && !s.hopeless && rechecks < 0) {
       const int started = rechecks_start(a, &rechecks);
       if (started != CMD_OK) return started;
@@ -244,7 +209,6 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     if (!over && ms < line_ms) continue;
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
-    if (!over && s.unchecked) printf("still waiting: %s\n", s.unchecked);
     print_uncopied(json_object_get(doc, "uncopied"));
     fflush(stdout);
     line_ms = ms + LINE_EVERY_MS;

@@ -11,14 +11,13 @@
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
-#include "server/replicate/successor.h"
+#include "server/replicate/state/point.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
 #define NAME_TIME "2026-03-01T13-30-00.012Z"
 #define NAME_END ".catalog"
 #define UNNAMED_CHECKED 10 /* how many copies without a cluster id are checked for a mix-up */
-#define FAMILY_MAX 32
 
 /* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
  * "restored", "points", "imports", "encrypts"}. */
@@ -123,9 +122,9 @@ static _waits_ bool copy_read(struct search *s, const json_t *copy, struct remot
 
 static _waits_ void copy_describe(void *arg) {
   static const char *const members[][2] = {
-      {"cluster", CATALOG_COPY_CLUSTER},   {"remote", CATALOG_COPY_REMOTE},
-      {"previous", CATALOG_COPY_PREVIOUS}, {"restored", CATALOG_COPY_RESTORED},
-      {"points", CATALOG_COPY_POINTS},     {"imports", CATALOG_COPY_IMPORTS},
+      {"cluster", CATALOG_COPY_CLUSTER},        {"remote", CATALOG_COPY_REMOTE},
+      {"previous", "x-amz-meta-kofn-previous"}, {"restored", "x-amz-meta-kofn-restored"},
+      {"points", CATALOG_COPY_POINTS},          {"imports", CATALOG_COPY_IMPORTS},
       {"encrypts", CATALOG_COPY_ENCRYPTS}};
   struct search *s = arg;
   json_t *copy = s->next;
@@ -210,90 +209,6 @@ static bool descends_from(const struct search *s, const json_t *copy, const char
   return false;
 }
 
-static struct point_place place_of(const struct search *s, const json_t *copy) {
-  const char *name = text_of(copy, "name");
-  struct point_place place = {s->r->run.source, slice_of(name, strcspn(name, "/"))};
-  snprintf(place.cluster, sizeof place.cluster, "%.32s", text_of(copy, "cluster"));
-  return place;
-}
-
-/* Returns the time of the cluster's first copy after its restore, or UINT64_MAX. */
-static uint64_t restored_at(const struct search *s, const char *cluster) {
-  uint64_t first_ms = UINT64_MAX;
-  const char *name;
-  json_t *copy;
-  json_object_foreach(s->copies, name, copy) {
-    if (text_of(copy, "restored")[0] && strcmp(text_of(copy, "cluster"), cluster) == 0)
-      first_ms = MIN(first_ms, (uint64_t)number_of(copy, "ms"));
-  }
-  return first_ms;
-}
-
-static _waits_ void successor_fetch(struct search *s, const struct point_place *place,
-                                    struct remote_call *call, struct claim *ret) {
-  if (!successor_read(place, call, ret) && call->status != 403)
-    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call->words);
-}
-
-/* Returns whether an operator has handed replication back to a successor that has a later copy. */
-static _waits_ bool has_chosen_successor(struct search *s, const json_t *copy) {
-  struct point_place place = place_of(s, copy);
-  struct claim next = {""};
-  const char *name;
-  json_t *copies;
-  CALL call = {0};
-  for (size_t i = 0; i < json_object_size(s->clusters) && place.cluster[0]; i++) {
-    successor_fetch(s, &place, &call, &next);
-    if (!next.text[0]) break;
-    memcpy(place.cluster, next.text, sizeof place.cluster);
-  }
-  if (call.status != 200 || (call.answer.len && !successor_is_confirmed(&call))) return false;
-  json_object_foreach(s->clusters, name, copies) {
-    if (strcmp(text_of(last_of(copies), "cluster"), place.cluster) == 0 &&
-        strcmp(text_of(copy, "cluster"), place.cluster) != 0 &&
-        number_of(last_of(copies), "ms") > number_of(copy, "ms"))
-      return true;
-  }
-  return false;
-}
-
-/* After a loss of their records, an operator may have kept one that knew no successor to stop. */
-static _waits_ bool has_confirmed_ancestor(struct search *s, const json_t *copy) {
-  const uint64_t restored_ms = restored_at(s, text_of(copy, "cluster"));
-  struct claim next;
-  CALL call = {0};
-  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
-    copy = json_object_get(s->copies, text_of(copy, "restored"));
-    if (!text_of(copy, "cluster")[0]) break;
-    /* A confirmation writes a copy. Without a later one, it has preceded the restore. */
-    if ((uint64_t)number_of(last_of(cluster_of(s, copy)), "ms") < restored_ms) continue;
-    const struct point_place place = place_of(s, copy);
-    successor_fetch(s, &place, &call, &next);
-    if (successor_is_confirmed(&call)) return true;
-  }
-  return false;
-}
-
-/* Returns whether a cluster that this one has replaced has taken replication back. */
-static _waits_ bool is_undone(struct search *s, const json_t *copy) {
-  struct point_place place = place_of(s, copy);
-  struct claim claim;
-  CALL call = {0};
-  if (!text_of(copy, "restored")[0]) return false;
-  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
-    const bool known = claim_read(&place, &call, &claim) &&
-                       (names_successor(&claim) || successor_read(&place, &call, &claim));
-    if (!known && call.status != 403)
-      snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
-    if (!names_successor(&claim)) break;
-    if (descends_from(s, copy, claim.text) ||
-        restored_at(s, claim.text) < restored_at(s, text_of(copy, "cluster")))
-      return true;
-    memcpy(place.cluster, claim.text, sizeof place.cluster);
-  }
-  return has_confirmed_ancestor(s, copy);
-}
-
 static _waits_ void clusters_gather(struct search *s) {
   _cleanup_free_ const char **names = alloc_checked(catalog_sorted_keys(s->copies));
   struct fiber_group heads = {0};
@@ -307,12 +222,6 @@ static _waits_ void clusters_gather(struct search *s) {
     json_array_append(cluster_of(s, copy), copy);
   }
   json_object_foreach(s->clusters, name, copies) {
-    if (is_undone(s, last_of(copies))) { /* At --at, either cluster may have been the owner. */
-      if (!s->r->at_ms) json_object_set(last_of(copies), "replaced", json_true());
-      continue;
-    }
-    if (json_object_size(s->clusters) > 1 && has_chosen_successor(s, last_of(copies)))
-      json_object_set(last_of(copies), "replaced", json_true());
     json_array_foreach(copies, i, copy) {
       predecessor_mark(s, copy, "previous");
       if (i == 0 || !text_of(json_array_get(copies, i - 1), "restored")[0])
@@ -400,75 +309,6 @@ static void candidates_print(const json_t *candidates) {
   }
 }
 
-/* Returns whether the copy's cluster has taken the backup over without a confirmation. */
-static _waits_ bool is_doubted(struct search *s, const json_t *copy, struct claim *ret_doubt) {
-  const struct point_place place = place_of(s, copy);
-  CALL call = {0};
-  if (!text_of(copy, "restored")[0]) return false;
-  if (!doubt_read(&place, &call, ret_doubt) && call.status != 403)
-    snprintf(s->failure, sizeof s->failure, "cannot read who owns the backup: %s", call.words);
-  return ret_doubt->text[0] && strcmp(ret_doubt->text, DOUBT_SETTLED) != 0;
-}
-
-/* Follows unconfirmed restores back, and returns a copy of the cluster before them, or NULL. */
-static _waits_ const json_t *original_find(struct search *s, const json_t *copy) {
-  struct claim doubt;
-  for (size_t i = 0; i < json_object_size(s->clusters) && is_doubted(s, copy, &doubt); i++)
-    copy = json_object_get(s->copies, text_of(copy, "restored"));
-  return copy;
-}
-
-/* Adds the last copy of that cluster, and of each owner since, unless it has a role already. */
-static _waits_ void owners_add(struct search *s, struct point_place place, struct claim owner,
-                               json_t *list) {
-  const char *name;
-  json_t *copies;
-  CALL call = {0};
-  for (size_t i = 0; i < json_object_size(s->clusters) && strlen(owner.text) == ID128_HEX_LEN;
-       i++) {
-    memcpy(place.cluster, owner.text, sizeof place.cluster);
-    json_object_foreach(s->clusters, name, copies) {
-      json_t *last = last_of(copies);
-      if (strcmp(text_of(last, "cluster"), place.cluster) != 0 || text_of(last, "role")[0])
-        continue;
-      copy_open_sealed(s, last);
-      json_object_set_new(last, "role",
-                          json_string(i ? "a restored cluster; " : "the original cluster; "));
-      json_array_append(list, last);
-    }
-    if (!claim_read(&place, &call, &owner)) break;
-  }
-}
-
-/* The only candidate may be a drill that has taken the backup over while the site was cut off.
- * Scripts for 0.4.0 expect the last restored cluster, so they get it unless that is disputed. */
-static _waits_ void doubt_check(struct search *s, json_t *candidates) {
-  json_t *copy = json_array_get(candidates, 0);
-  json_auto_t *earlier = alloc_checked(json_array());
-  struct claim owner;
-  if (restore_is_own(s->r, copy) || !is_doubted(s, copy, &owner)) return;
-  const bool disputed = strlen(owner.text) == ID128_HEX_LEN;
-  if (!disputed)
-    snprintf(owner.text, sizeof owner.text, "%.32s", text_of(original_find(s, copy), "cluster"));
-  json_object_set_new(copy, "role", json_string("the last restored cluster; "));
-  owners_add(s, place_of(s, copy), owner, earlier);
-  puts("The last restore took the backup over without a confirmation.");
-  if (!json_array_size(earlier)) {
-    puts("If it was only a test, give --at a time before it.");
-  } else if (!disputed && restore_is_unconfirmed(s->r)) {
-    puts("This run follows it. If it was only a test, restore onto empty drives with:");
-    candidates_print(earlier);
-  } else {
-    printf(
-        "%s may have been only a test. If the right cluster still runs,\n"
-        "`kofn replicate add --all REMOTE --take-over` there settles it.\n",
-        disputed ? "The original cluster has run since.\nThat restore" : "It");
-    json_array_append(earlier, copy);
-    json_array_clear(candidates);
-    json_array_extend(candidates, earlier);
-  }
-}
-
 static int candidates_refuse(struct search *s, const json_t *candidates) {
   candidates_print(candidates);
   if (json_array_size(candidates))
@@ -496,7 +336,6 @@ static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret
     json_array_append(candidates, named);
   else
     s->locked++;
-  if (!named && json_array_size(candidates) == 1) doubt_check(s, candidates);
   if (s->failure[0]) return FAIL(s->r, "%s", s->failure);
   if (json_array_size(candidates) != 1) return candidates_refuse(s, candidates);
   if (s->locked) puts("Copies of the catalog that the key does not decrypt are left out.");
@@ -504,57 +343,13 @@ static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret
   return CMD_OK;
 }
 
-/* The record of the restore has little room, so only the first are kept. */
-static json_t *family_of(struct search *s, const json_t *copy) {
-  json_t *family = alloc_checked(json_object()), *copies;
-  const json_t *origin = ancestor_of(s, cluster_of(s, copy));
-  const char *name;
-  json_object_foreach(s->clusters, name, copies) {
-    const char *id = text_of(last_of(copies), "cluster");
-    if (id[0] && !restore_is_own(s->r, last_of(copies)) && ancestor_of(s, copies) == origin &&
-        json_object_size(family) < FAMILY_MAX)
-      json_object_set(family, id, json_true());
-  }
-  return family;
-}
-
 _waits_ int restore_catalog_find(struct restore *r, const char *place, struct slice secret) {
   struct search s = {r, secret, json_object(), json_object()};
   const int status = copy_choose(&s, place, &r->copy);
   r->catalog = json_object_get(r->copy, "catalog");
-  if (status == CMD_OK && !r->family) r->family = family_of(&s, r->copy);
   json_decref(s.copies);
   json_decref(s.clusters);
   return status;
-}
-
-/* A backup takes over the copies of rules for single buckets, so an earlier catalog leads to it. */
-_waits_ bool restore_backup_find(struct restore *r) {
-  bool found = restore_has_backup_rule(r->catalog);
-  if (found || restore_is_own(r, r->copy)) return found;
-  const char *chosen = text_of(r->copy, "name"), *name;
-  json_auto_t *bucket = catalog_words("%.*s", (int)strcspn(chosen, "/"), chosen);
-  struct search s = {r, r->key, json_object(), json_object(), .ignores_at = true};
-  json_t *copies;
-  r->relatives = alloc_checked(json_object());
-  place_list(&s, json_string_value(bucket));
-  clusters_gather(&s);
-  const json_t *origin = ancestor_of(&s, cluster_of(&s, r->copy));
-  json_object_foreach(s.clusters, name, copies) {
-    json_t *last = last_of(copies);
-    const char *id = text_of(last, "cluster");
-    if (restore_is_own(r, last) || ancestor_of(&s, copies) != origin) continue;
-    if (id[0]) json_object_set(r->relatives, id, json_true());
-    if (number_of(last, "ms") <= number_of(r->copy, "ms")) continue;
-    const json_t *catalog = copy_open_sealed(&s, last);
-    found |= !catalog || restore_has_backup_rule(catalog);
-  }
-  if (s.failure[0])
-    restore_report(r, IMPORT_NOTE, "*",
-                   catalog_words("the site may have begun a backup since: %s", s.failure));
-  json_decref(s.copies);
-  json_decref(s.clusters);
-  return found || s.failure[0];
 }
 
 /* ---- whose objects a repair reads ---- */

@@ -65,7 +65,7 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
                                  number_of(entry, "refused")));
 }
 
-/* The new owner rewinds the backup. After that, only an --at from before shows later changes. */
+/* `kofn site resume` marks them as deleted. After that, only an --at from before shows later changes. */
 static void later_report(struct restore *r, const json_t *source, const struct tally *t) {
   const char *bucket = text_of(source, "bucket");
   const unsigned long long count = t->later + t->later_tombstones;
@@ -75,11 +75,8 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   struct sentence s = {""};
   if (!count) return;
   sentence_add(&s, "writes and deletions after the recovery point that are left out: %llu", count);
-  if (r->has_successor) sentence_add(&s, ", including those of a later owner of the backup");
   if (r->a->plan || !restore_fills(r, source))
     sentence_add(&s, "; --latest takes %s", which);
-  else if (r->is_trial)
-    sentence_add(&s, "; --latest takes %s, on empty drives", which);
   else if (point_can_cut(&t->traits))
     sentence_add(&s, "; `--bucket %s --latest --at @%lld.%03lld --delete` takes %s", bucket,
                  ms / 1000, ms % 1000, which);

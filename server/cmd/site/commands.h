@@ -4,6 +4,6 @@
 
 #include "server/cmd/cmd.h"
 
-cmd_fn cmd_site_prepare, cmd_site_connect, cmd_site_restore;
+cmd_fn cmd_site_prepare, cmd_site_connect, cmd_site_restore, cmd_site_resume;
 
 #endif

@@ -5,15 +5,13 @@
  *
  *   buckets   when each one that --bucket has filled was created; one made anew does not count
  *   all       the latest such time of a whole rebuild, whose names might not fit into the record
- *   except    the buckets of that rebuild that are not known to be complete
- *   trial     whether that was a trial, which leaves the backup as it is */
+ *   except    the buckets of that rebuild that are not known to be complete */
 #include "server/cmd/site/restore.h"
 
 #define EXCEPTIONS_MAX 100 /* With more, the next run fills all buckets again. */
 
 static json_t *filled_of(const struct restore *r) {
-  json_t *filled = json_object_get(r->record, "filled");
-  return flag_of(filled, "trial") == r->is_trial ? filled : nullptr;
+  return json_object_get(r->record, "filled");
 }
 
 static bool was_filled(const struct restore *r, const char *bucket) {
@@ -28,7 +26,6 @@ static bool was_filled(const struct restore *r, const char *bucket) {
 void restore_filled_resume(struct restore *r) {
   json_t *source;
   size_t i;
-  if (!filled_of(r)) json_object_del(r->record, "filled");
   json_array_foreach(r->sources, i, source) {
     const char *bucket = text_of(source, "bucket");
     if (!restore_fills(r, source) || !was_filled(r, bucket)) continue;
@@ -52,8 +49,7 @@ void restore_filled_note(struct restore *r) {
   }
   if (r->has_failures || json_object_size(except) > EXCEPTIONS_MAX) return;
   if (!filled_of(r))
-    json_object_set_new(r->record, "filled",
-                        alloc_checked(json_pack("{s:{}, s:b}", "buckets", "trial", r->is_trial)));
+    json_object_set_new(r->record, "filled", alloc_checked(json_pack("{s:{}}", "buckets")));
   if (!r->a->bucket) json_object_set(filled_of(r), "except", except);
   json_t *times = r->a->bucket ? json_object_get(filled_of(r), "buckets") : filled_of(r);
   json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), name, unused) {

@@ -14,8 +14,6 @@
 #include "server/replicate/state/point.h"
 #include "server/s3/format/lifecycle.h"
 
-#define DATE_TICK_MS 1050 /* The header Date counts whole seconds. */
-
 /* One copy at the second site. It must not move while it is read. */
 struct view {
   struct copy_stamped stamped; /* for another store */
@@ -23,8 +21,6 @@ struct view {
   bool of_kofn, versioned;
   struct copy_restore defaults;
   bool takes_folders; /* including later ones */
-  uint64_t opened_ms; /* a time of the store's clock from before the first list */
-  uint64_t cut_ms;    /* of the recovery point that it shows, or 0 */
 };
 
 static struct slice bucket_of(const json_t *source) {
@@ -113,9 +109,8 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
                      defaults_of(entry_of(r, source))};
   v->defaults.rights = flag_of(source, "complete");
   const uint64_t cut_ms = uses_point(r, source) ? restore_point_cut(r, source) : 0;
-  v->opened_ms = MAX(store.traits.date_ms, cut_ms);
   if (cut_ms && point_can_cut(&store.traits)) {
-    v->cut_ms = v->history.at_ms = cut_ms;
+    v->history.at_ms = cut_ms;
     v->history.clients_ms = r->at_ms ? r->at_ms : UINT64_MAX;
   }
   const char *catalog =
@@ -215,10 +210,8 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   if (!copy.repair && copy.mode == COPY_WRITE && r->run.result.findings == findings &&
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
-  json_object_set(source, "rewinds", json_boolean(has_later && r->run.result.findings == findings));
   const bool whole = !failed && r->run.result.findings == earlier_findings;
-  point_set(source, "whole_ms", whole ? v.opened_ms : 0);
-  point_set(source, "whole_cut_ms", whole ? v.cut_ms : 0);
+  json_object_set(source, "is_whole", json_boolean(whole));
   if (reports) view_report(r, source, &v);
   if (reports) restore_doubt_report(r, source, !whole);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
@@ -233,7 +226,8 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   return CMD_OK;
 }
 
-_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint32_t if_unknown) {
+static _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source,
+                                          uint32_t if_unknown) {
   REQUEST call = {.bucket = bucket_of(source)};
   const struct slice prefix = slice_str(text_of(source, "prefix"));
   uint32_t days = UINT32_MAX;
@@ -348,94 +342,17 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   return status == CMD_OK && r->has_history && !r->a->bucket ? strays_report(r) : status;
 }
 
-/* The rewind has revived versions, so only the history after it shows what a bucket has got. */
-static _waits_ int rewind_date(struct restore *r, const json_t *rewound) {
-  char why[WHY_BYTES];
-  json_t *source;
-  size_t i;
-  if (!r->has_history || !json_array_size(rewound)) return CMD_OK;
-  struct copy_store store = {&copy_store_s3, r->run.source,
-                             .bucket = bucket_of(json_array_get(rewound, 0))};
-  fiber_sleep(0); /* The loop's clock has stood still. */
-  fiber_sleep(DATE_TICK_MS);
-  if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why))
-    return FAIL(r, "cannot read the backup's time: %s", why);
-  json_array_foreach(rewound, i, source) {
-    if (number_of(source, "whole_ms"))
-      point_set(source, "whole_ms", MAX(point_get(source, "whole_ms"), store.traits.date_ms));
-  }
-  return CMD_OK;
-}
-
-/* Without this, a later restore would bring back what came after --at. */
-_waits_ int restore_backup_rewind(struct restore *r) {
-  const struct remote_config config = import_source_config(&r->run);
-  struct remote_writable *backup;
-  struct copy_progress sum = {0};
-  char words[REMOTE_WORDS_BYTES];
-  json_auto_t *rewound = alloc_checked(json_array());
-  json_t *source;
-  size_t i;
-  int status = CMD_OK;
-  if (remote_open_writable(fiber_env(), &config, words, &backup) < 0) return FAIL(r, "%s", words);
-  json_array_foreach(r->sources, i, source) {
-    const json_t *remote = restore_remote_find(r, text_of(source, "target"));
-    if (status != CMD_OK || !restore_fills(r, source) || !flag_of(source, "complete") ||
-        !flag_of(source, "rewinds") || !remote)
-      continue;
-    if (!restore_is_source(r, remote)) {
-      restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
-                     catalog_words("its replica keeps the later changes, because the remote "
-                                   "%s has another url than --from",
-                                   text_of(remote, "name")));
-      continue;
-    }
-    const char *catalog = text_of(json_object_get(remote, "catalog"), "bucket");
-    struct copy copy = {.source = copy_source_s3(remote_of(r->run.target)),
-                        .target = backup,
-                        .source_bucket = slice_str(text_of(source, "bucket")),
-                        .target_bucket = bucket_of(source),
-                        .prefix = slice_str(text_of(source, "prefix")),
-                        .mode = COPY_WRITE,
-                        .replica = true,
-                        .deletes = true,
-                        .complete = true,
-                        .catalog_bucket = catalog[0] ? catalog : nullptr};
-    status = import_walk_one(&r->run, text_of(source, "bucket"), &copy, &sum, &r->has_failures);
-    json_array_append(rewound, source);
-  }
-  remote_close(remote_of(backup));
-  return status == CMD_OK && !r->has_failures ? rewind_date(r, rewound) : status;
-}
-
-/* Returns the time before which the bucket has all that counts in its copy, or 0. What came after
- * the cut stays valid unless it was rewound, and during a trial the owner goes on writing. */
-static long long whole_until(const struct restore *r, const json_t *source, bool has_url) {
-  const bool keeps_later =
-      r->is_trial || (flag_of(source, "rewinds") && (!has_url || r->has_failures));
-  return number_of(source, keeps_later ? "whole_cut_ms" : "whole_ms");
-}
-
-/* A remote with another url than --from is the same store if it shows this cluster's claim. */
 int restore_copies_record(struct restore *r) {
-  bool may_show_claim = r->has_claim && r->rebuilds && !r->is_trial;
   const json_t *source;
   size_t i;
   json_array_foreach(r->sources, i, source) {
-    const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
-    const json_t *remote = restore_remote_find(r, target);
-    const bool has_url = restore_is_source(r, remote);
-    const long long until_ms = whole_until(r, source, has_url);
-    if (!remote || !restore_fills(r, source) || !flag_of(source, "complete") || !until_ms ||
-        text_of(source, "prefix")[0] || (!has_url && !may_show_claim))
+    const char *bucket = text_of(source, "bucket");
+    if (!restore_fills(r, source) || !flag_of(source, "complete") || !flag_of(source, "is_whole") ||
+        text_of(source, "prefix")[0])
       continue;
-    json_auto_t *path = catalog_words(
-        "/admin/v1/replication/restored?bucket=%s&to=%s&until_ms=%lld%s%s", bucket, target,
-        until_ms, has_url ? "" : "&taken_from=", has_url ? "" : text_of(r->copy, "cluster"));
+    json_auto_t *path = catalog_words("/admin/v1/site/restore/whole?bucket=%s", bucket);
     json_auto_t *answer = nullptr;
-    const int status = cmd_ask(r->a->address, "POST", json_string_value(path), nullptr, &answer);
-    may_show_claim &= status != 409;
-    if (status != 200 && status != 409)
+    if (cmd_ask(r->a->address, "POST", json_string_value(path), nullptr, &answer) != 200)
       return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
   }
   return CMD_OK;

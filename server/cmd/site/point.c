@@ -1,13 +1,12 @@
 /* point.c: chooses the recovery point of a restore. See docs/internals/points.md. */
+#include "server/replicate/state/point.h"
+
 #include "config/config.h"
 #include "config/util/clock.h"
 #include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
-#include "server/replicate/owner.h"
 #include "server/s3/replication/rules.h"
-
-#define PAGE_VERSIONS 1000
 
 struct point_place restore_point_place(const struct restore *r, const char *cluster) {
   const char *name = text_of(r->copy, "name");
@@ -80,26 +79,17 @@ static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct
   return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
 }
 
-/* Sets r->lacks_point, unless a release without points made the backup. Either the catalog or the
- * claim shows that: an upgrade copies no new catalog, and the claim may be refused or lost. */
+/* Sets r->lacks_point, unless a release without points made the backup. */
 static _waits_ bool absence_judge(struct restore *r, const struct point_place *place, char *why) {
-  r->lacks_point = text_of(r->copy, "points")[0] || (r->has_claim && !r->at_ms);
-  if (!r->has_claim || !r->at_ms) return true;
-  const struct point_key key = claim_key(place);
   struct copy_store store = {&copy_store_s3, place->remote, .bucket = place->bucket};
-  _cleanup_(lister_free) struct lister l = {&store, slice_str(key.text), .one_key = true};
   json_auto_t *later = nullptr;
-  if (store.ops->survey(&store, l.prefix, &store.traits, why)) return false;
+  r->lacks_point = text_of(r->copy, "points")[0];
+  if (!r->lacks_point || !r->at_ms) return true;
+  if (store.ops->survey(&store, SLICE_LIT(POINTS_FOLDER), &store.traits, why)) return false;
   /* Without versions, a later point has overwritten the one of that time. */
   if (!store.traits.versioned && !point_find(place, (struct point_query){0}, &later, why))
     return false;
-  if (later) r->lacks_point = false;
-  while (!later && !l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    if (lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
-    list_foreach(it, &page) r->lacks_point |= version_of(it)->time_ms <= r->at_ms;
-  }
+  r->lacks_point = !later;
   return true;
 }
 
@@ -110,16 +100,8 @@ _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct s
   /* A thief who has the catalog's key can backdate a point, but not its arrival. */
   const struct point_query query = {point_get(choice, "point"), r->at_ms,
                                     a->new_secrets ? r->at_ms : 0};
-  CALL call = {0};
-  struct claim claim;
   char why[WHY_BYTES];
-  const bool has_backup = catalog_has_backup(r);
-  if (!place.cluster[0] || (!has_backup && !r->copy)) return CMD_OK;
-  /* The backup may have begun after this catalog, and then has an owner all the same. */
-  if (!claim_read(&place, &call, &claim) && (has_backup || call.status != 403))
-    return FAIL(r, "cannot read who owns the backup: %s", call.words);
-  r->has_claim = claim.text[0];
-  if (a->latest || !has_backup) return CMD_OK;
+  if (!place.cluster[0] || a->latest || !catalog_has_backup(r)) return CMD_OK;
   struct catalog_key key;
   if (catalog_key_derive(secret, slice_str(place.cluster), &key) < 0)
     return FAIL(r, "out of memory");

@@ -16,7 +16,6 @@
 #include "server/client/answer.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
-#include "server/replicate/backup.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/replication/rules.h"
 

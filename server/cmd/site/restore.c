@@ -9,9 +9,7 @@
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
- *   owner, trial                   in a trial, the cluster that owns the backup, and --trial
- *   ownerless                      that cluster has written no claim
- *   confirmed                      after a take-over, whether an operator has agreed to it
+ *   cluster, point_ms              the restored cluster's id, and the time of that point
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   doubts                         how many buckets are not known to be complete
@@ -78,7 +76,8 @@ static int record_begin(struct restore *r) {
     json_object_set_new(choice, "began_ms", json_integer((json_int_t)r->began_ms));
   if (r->rebuilds) {
     json_object_update(r->record, choice);
-    if (json_object_size(r->family)) json_object_set(r->record, "family", r->family);
+    json_object_set_new(r->record, "cluster", json_string(text_of(r->copy, "cluster")));
+    json_object_set_new(r->record, "point_ms", json_integer(number_of(r->point, "time_ms")));
     if (text_of(r->copy, "imports")[0]) json_object_set(r->record, "imports", json_true());
     json_object_set(r->record, "unfinished", json_true());
     if (a->new_secrets) json_object_set(r->record, "new_secrets", json_true());
@@ -110,8 +109,6 @@ static _waits_ int record_end(struct restore *r) {
         "and new buckets are not replicated to the second site.\n",
         left);
   } else {
-    if (!r->is_trial && (restore_owner_confirm(r) != CMD_OK || restore_backup_resume(r) != CMD_OK))
-      return CMD_FAILED;
     if (left)
       restore_report(r, IMPORT_MISSING, "*", catalog_words("buckets that are given up: %zu", left));
     if (earlier)
@@ -276,6 +273,8 @@ static int work_choose(struct restore *r, const json_t *names) {
                    json_string("the catalog lacks records that the lost cluster could not read"));
   for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
   if (!r->rebuilds) restore_names_want(r);
+  if (!r->rebuilds && r->copy && !restore_is_own(r, r->copy) && !json_object_get(r->record, "copy"))
+    restore_rules_drop(r);
   return status;
 }
 
@@ -387,16 +386,13 @@ static int imports_record(struct restore *r) {
 static _waits_ int fill_steps(struct restore *r) {
   int status = restore_settings_send(r, RESTORE_BEFORE_OBJECTS);
   if (status == CMD_OK) status = imports_record(r);
-  /* The forced repair of another bucket must not prevent the rewind. */
   if (r->a->force) r->has_failures = false;
   if (status == CMD_OK) status = restore_fill(r, COPY_WRITE);
-  if (status == CMD_OK && !r->is_trial && !r->has_failures) status = restore_backup_rewind(r);
   if (status == CMD_OK && (!r->has_failures || r->a->force)) status = restore_copies_record(r);
   if (status != CMD_OK) return status;
   if (r->has_failures && !r->a->force)
     return FAIL(r, "the settings wait for a run without failures, or for --force");
   import_target_close(&r->run); /* The next copy of the catalog must not have its access key. */
-  restore_predecessors_wait(r);
   restore_filled_note(r);
   status = record_write(r);
   if (status == CMD_OK) status = restore_settings_send(r, RESTORE_AFTER_OBJECTS);
@@ -405,13 +401,10 @@ static _waits_ int fill_steps(struct restore *r) {
 
 static _waits_ int fill_run(struct restore *r) {
   const bool replaces = r->a->new_secrets && !json_object_get(r->record, "done");
-  const bool had_owner = json_object_get(r->record, "owner");
   int status = replaces ? restore_secrets_replace(r) : CMD_OK;
-  if (status == CMD_OK) status = restore_owner_settle(r);
   if (status == CMD_OK) restore_filled_resume(r);
   if (status == CMD_OK) status = record_begin(r);
   if (status != CMD_OK) return status;
-  if (had_owner && !json_object_get(r->record, "owner")) restore_owner_wait();
   if (fill_steps(r) != CMD_OK) {
     fflush(stdout);
     fputs("The restore is unfinished. The same command continues it.\n", stderr);
@@ -437,11 +430,6 @@ static int doubts_print(long long count) {
 /* Clients may have used the cluster since, so the same command changes nothing. */
 static int finished_report(struct restore *r) {
   const long long findings = number_of(r->record, "findings");
-  if (restore_owner_check(r) != CMD_OK) return CMD_REFUSED;
-  if (r->a->trial)
-    return REFUSE(r,
-                  "this cluster has already been restored, so nothing was tested; "
-                  "use a spare cluster with empty drives");
   if (!choice_is_repeated(r, r->record) ||
       (r->a->new_secrets && !flag_of(r->record, "new_secrets")))
     return REFUSE(r,
@@ -468,7 +456,6 @@ static _waits_ int restore_run(struct restore *r) {
   import_signals_catch();
   if (status == CMD_OK) status = import_target_open(&r->run);
   if (status == CMD_OK) status = catalog_choose(r, names);
-  if (status == CMD_OK) status = restore_owner_check(r);
   if (status == CMD_OK) status = work_choose(r, names);
   if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
@@ -477,11 +464,8 @@ static _waits_ int restore_run(struct restore *r) {
     status = REFUSE(r,
                     "the saved cluster encrypted its objects, and this has no encryption.keys; "
                     "add a key, or give --force to store them unencrypted");
-  r->has_ownerless_backup = status == CMD_OK && fills && !r->has_claim && !restore_only_reads(r) &&
-                            restore_backup_find(r) && !(r->rebuilds && a->take_over);
   if (status == CMD_OK && import_stopped) status = FAIL(r, "interrupted");
   if (status == CMD_OK && (fills || r->at_ms)) restore_point_print(r);
-  if (status == CMD_OK && fills) restore_owner_print(r);
   if (status == CMD_OK && fills) status = restore_settings_send(r, RESTORE_PLAN);
   if (status == CMD_OK && !r->rebuilds && json_array_size(r->sources) &&
       !set_has_all(buckets_of(r->wanted), names))
@@ -513,7 +497,6 @@ int cmd_site_restore(const struct cmd_args *a) {
   if (fault) return cmd_misused("site", "--at `%s` %s", a->at, fault);
   if (!a->bucket && (a->prefix || a->deletes))
     return cmd_misused("site", "%s needs --bucket", a->prefix ? "--prefix" : "--delete");
-  if (a->trial && a->take_over) return cmd_misused("site", "give --trial or --take-over, not both");
   json_auto_t *prefix = json_string(a->prefix ? a->prefix : "");
   if (!prefix) return cmd_misused("site", "--prefix is not UTF-8");
   _cleanup_(config_file_free) struct config_file f = {.any_host = true};
@@ -531,8 +514,7 @@ int cmd_site_restore(const struct cmd_args *a) {
   const int status = import_run_steps(&r.run, restore_main);
   free(options.buckets);
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
-  json_t *all[] = {r.remotes, r.record, r.copy,   r.relatives,
-                   r.family,  r.point,  r.wanted, r.sources};
+  json_t *all[] = {r.remotes, r.record, r.copy, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;
 }

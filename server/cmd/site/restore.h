@@ -26,30 +26,23 @@ struct restore {
   struct slice key;   /* the catalog_key, or empty */
   uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
 
-  json_t *copy;       /* the chosen copy of the catalog, or NULL; see catalogs.c */
-  json_t *catalog;    /* borrowed from `copy` */
-  json_t *relatives;  /* the set of the ids of all clusters that have been this site, or NULL */
-  json_t *family;     /* the same, as far as the search for the catalog has seen them */
-  json_t *point;      /* the recovery point, or NULL */
-  uint64_t quiet_ms;  /* when the predecessors will have read their successor, or 0 */
-  bool has_claim;     /* The lost cluster has written recovery points, or was about to. */
-  bool lacks_point;   /* It had begun to by --at, but had not reached one. */
-  bool lacks_key;     /* A repair has no catalog_key, so it cannot read the points. */
-  bool is_trial;      /* Another cluster owns the backup. */
-  bool has_successor; /* Another cluster has taken the backup from the one that is restored. */
-  bool rebuilds;      /* The cluster is new, and takes the place of the lost one. */
-  json_t *wanted;     /* a catalog of the entries that this run brings back */
+  json_t *copy;     /* the chosen copy of the catalog, or NULL; see catalogs.c */
+  json_t *catalog;  /* borrowed from `copy` */
+  json_t *point;    /* the recovery point, or NULL */
+  bool lacks_point; /* It had begun to by --at, but had not reached one. */
+  bool lacks_key;   /* A repair has no catalog_key, so it cannot read the points. */
+  bool rebuilds;    /* The cluster is new, and takes the place of the lost one. */
+  json_t *wanted;   /* a catalog of the entries that this run brings back */
   /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;
   struct copy_progress sum;
-  bool has_ownerless_backup; /* The site has a backup, and the chosen cluster has no claim. */
-  bool has_history;          /* Some copy is in a bucket of `kofn site prepare`. */
-  bool has_failures;         /* that another run may not have */
-  long long doubts;          /* how many copies are not known to be complete */
+  bool has_history;  /* Some copy is in a bucket of `kofn site prepare`. */
+  bool has_failures; /* that another run may not have */
+  long long doubts;  /* how many copies are not known to be complete */
 };
 
-/* filled.c: follows restore_owner_settle. Sets `was_filled` in sources that need no second fill. */
+/* filled.c: sets `was_filled` in sources that need no second fill. */
 void restore_filled_resume(struct restore *r);
 /* Notes the wanted buckets in r->record, if this run has found them all complete. */
 void restore_filled_note(struct restore *r);
@@ -57,9 +50,6 @@ void restore_filled_note(struct restore *r);
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
                                               struct slice secret);
-/* Returns whether r->catalog has a backup, or the site may have begun one since. If not, it
- * has set r->relatives, unless the catalog is this cluster's own. */
-_waits_ bool restore_backup_find(struct restore *r);
 /* Returns a new array with the catalogs of the other clusters whose objects this run reads.
  * An earlier cluster's catalog that cannot be read is a finding. */
 _waits_ json_t *restore_predecessors_find(struct restore *r);
@@ -89,34 +79,12 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
 void restore_doubt_report(struct restore *r, json_t *source, bool has_findings);
 void restore_result_print(const struct restore *r);
 
-/* owner.c: returns whether --trial holds, from this run or from the one that built the cluster. */
-bool restore_only_reads(const struct restore *r);
-/* Returns whether the run would take the backup over without an operator's word. */
-bool restore_is_unconfirmed(const struct restore *r);
-/* Refuses a --trial or --take-over that this cluster cannot honour. */
-_must_check_ int restore_owner_check(struct restore *r);
-/* Says beforehand whether the cluster will write to the backup. */
-void restore_owner_print(const struct restore *r);
-/* Takes the backup over unless this is a trial. It sets r->is_trial, and changes r->record. */
-_must_check_ _waits_ int restore_owner_settle(struct restore *r);
-/* Waits until the hosts have noticed that the record names no other owner any more. */
-_waits_ void restore_owner_wait(void);
-/* Waits until no running predecessor can overwrite this cluster's first copies. */
-_waits_ void restore_predecessors_wait(const struct restore *r);
-/* Ends the hold of an earlier take-over, if an operator has chosen this cluster. It comes last,
- * because what the restore reads may then expire. */
-_must_check_ _waits_ int restore_owner_confirm(struct restore *r);
-
 /* sources.c: returns whether one of r->remotes has the address of --from. */
 bool restore_is_source(const struct restore *r, const json_t *remote);
 /* Returns the remote with that URL, or NULL. Of several, it must be the only one with a catalog. */
 const struct config_remote *restore_remote_configured(const struct config *config, const char *url);
-/* Returns whether a bucket of the catalog has a rule of `kofn replicate add --all`. */
-bool restore_has_backup_rule(const json_t *catalog);
 /* Adds a bucket's copies to r->sources, and reports what its rules leave out. */
 _must_check_ int restore_sources_add(struct restore *r, const char *bucket, const json_t *entry);
-/* Sets *ret_keeps if every copy of the backup keeps what a new owner deletes or replaces. */
-_must_check_ _waits_ int restore_keeping_check(struct restore *r, bool *ret_keeps);
 
 /* settings.c: these add to r->wanted. */
 void restore_accounts_want(struct restore *r);
@@ -126,22 +94,15 @@ void restore_bucket_want(struct restore *r, const char *bucket);
 /* Reports the users and access keys that the backup shows as revoked, and refuses a new cluster
  * that has any. */
 _must_check_ _waits_ int restore_revived_check(struct restore *r);
-/* Drops the wanted rules that no claim would stop: those to remotes without a catalog, and
- * those for single buckets to other remotes. */
-void restore_unclaimed_rules_drop(struct restore *r);
 /* Drops all wanted rules, because their copies are another cluster's. */
 void restore_rules_drop(struct restore *r);
 /* Gives the wanted access keys new secrets, and writes them to the file of --new-secrets. */
 _must_check_ int restore_secrets_replace(struct restore *r);
 enum restore_stage { RESTORE_PLAN, RESTORE_BEFORE_OBJECTS, RESTORE_AFTER_OBJECTS };
 _must_check_ int restore_settings_send(struct restore *r, enum restore_stage stage);
-/* Has future buckets copied again, if the lost cluster did that. */
-_must_check_ int restore_backup_resume(struct restore *r);
 
 /* objects.c: gives a bucket of this cluster that has objects, if there is one. */
 _must_check_ _waits_ int restore_filled_find(struct restore *r, const char **ret_bucket);
-/* Returns for how many days a copy keeps old versions, or UINT32_MAX without a limit. */
-_waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source, uint32_t if_unknown);
 /* Refuses an --at whose versions may have expired. With --force that is only a finding. */
 _must_check_ _waits_ int restore_expiry_check(struct restore *r);
 /* Counts or copies the versions of the wanted buckets into r->sum. */
@@ -149,8 +110,6 @@ _must_check_ _waits_ int restore_fill(struct restore *r, enum copy_mode mode);
 /* Shows (COPY_COMPARE) or makes the changes of the other buckets, and counts them in `repair`. */
 _must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
                                         struct copy_repair *repair);
-/* Tells the second site that the filled buckets lack what came after their point or --at. */
-_must_check_ _waits_ int restore_backup_rewind(struct restore *r);
 /* Tells the cluster which buckets have got all of their copies. It must precede their rules. */
 _must_check_ int restore_copies_record(struct restore *r);
 

@@ -238,7 +238,6 @@ static void stale_pool_drop(struct restore *r, const char *bucket, json_t *entry
 void restore_bucket_want(struct restore *r, const char *bucket) {
   json_t *entry = json_deep_copy(catalog_entry(r->catalog, CATALOG_BUCKETS, bucket));
   json_t *rules = json_object_get(entry, "replication");
-  if (restore_only_reads(r)) json_array_clear(rules);
   for (size_t i = json_array_size(rules); i-- > 0;) {
     const char *to = text_of(json_array_get(rules, i), "to");
     if (restore_remote_find(r, to)) continue;
@@ -255,28 +254,6 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   stale_key_drop(r, bucket, entry);
   stale_pool_drop(r, bucket, entry);
   json_object_set_new(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry);
-}
-
-void restore_unclaimed_rules_drop(struct restore *r) {
-  const json_t *claimed = restore_remote_find(r, text_of(r->copy, "remote"));
-  const char *bucket;
-  json_t *entry;
-  json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry) {
-    json_t *rules = json_object_get(entry, "replication");
-    for (size_t i = json_array_size(rules); i-- > 0;) {
-      const json_t *rule = json_array_get(rules, i);
-      const json_t *remote = restore_remote_find(r, text_of(rule, "to"));
-      if (text_of(json_object_get(remote, "catalog"), "bucket")[0] &&
-          (remote == claimed ||
-           slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE))))
-        continue;
-      restore_report(
-          r, IMPORT_NOTE, bucket,
-          catalog_words("its rule for %s is left out of the trial", text_of(rule, "to")));
-      json_array_remove(rules, i);
-    }
-    if (!json_array_size(rules)) json_object_del(entry, "replication");
-  }
 }
 
 void restore_rules_drop(struct restore *r) {
@@ -389,39 +366,4 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
   if (i > 0) return REFUSE(r, "this cluster cannot apply the catalog, for the reasons above");
   if (strcmp(text_of(report, "state"), "done") == 0) return CMD_OK;
   return FAIL(r, "cannot apply the catalog: %s", text_of(report, "error"));
-}
-
-/* The lost cluster has passed the checks of this remote, or its operator has accepted them. */
-static int remote_resume_all(struct restore *r, const char *remote, const char *prefix) {
-  char path[ADMIN_PATH_BYTES_MAX];
-  json_auto_t *answer = nullptr;
-  snprintf(path, sizeof path,
-           "/admin/v1/replication/all?remote=%s&force=true&bucket_prefix=", remote);
-  if (cmd_path_append(path, sizeof path, prefix) &&
-      cmd_ask(r->a->address, "POST", path, nullptr, &answer) == 200)
-    return CMD_OK;
-  restore_report(
-      r, IMPORT_FAILED, "*",
-      catalog_words("new buckets are not replicated; see `kofn replicate add --all %s`: %s", remote,
-                    text_of(answer, "error")));
-  return r->a->force ? CMD_OK : CMD_FAILED;
-}
-
-int restore_backup_resume(struct restore *r) {
-  json_auto_t *resumed = json_object();
-  const char *name;
-  json_t *entry, *rule;
-  size_t i;
-  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
-    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
-      const char *id = text_of(rule, "id");
-      const char *remote = text_of(restore_remote_find(r, text_of(rule, "to")), "name");
-      if (!remote[0] || json_object_get(resumed, remote) ||
-          !slice_starts_with(slice_str(id), SLICE_LIT(S3_BACKUP_RULE)))
-        continue;
-      json_object_set(resumed, remote, json_true());
-      if (remote_resume_all(r, remote, strrchr(id, ':') + 1) != CMD_OK) return CMD_FAILED;
-    }
-  }
-  return CMD_OK;
 }

@@ -1,8 +1,6 @@
 /* sources.c: follows a bucket's rules of replication to its copies at the second site. */
 #include "config/config.h"
 #include "server/cmd/site/restore.h"
-#include "server/copy/store/request.h"
-#include "server/replicate/state/point.h"
 #include "server/s3/replication/rules.h"
 
 static struct slice url_bare(const char *url) {
@@ -78,18 +76,6 @@ static enum flaw flaw_of(const json_t *rule) {
 
 static bool is_backup(const json_t *rule) {
   return slice_starts_with(slice_str(text_of(rule, "id")), SLICE_LIT(S3_BACKUP_RULE));
-}
-
-bool restore_has_backup_rule(const json_t *catalog) {
-  const char *name;
-  json_t *entry, *rule;
-  size_t i;
-  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
-    json_array_foreach(json_object_get(entry, "replication"), i, rule) {
-      if (is_backup(rule)) return true;
-    }
-  }
-  return false;
 }
 
 static unsigned rank_of(const json_t *rule) {
@@ -174,57 +160,4 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     restore_report(r, IMPORT_MISSING, bucket,
                    catalog_words("only the keys that begin with %s have a replica", prefixes.text));
   return CMD_OK;
-}
-
-/* A prepared kofn of 0.4.0 knows no hold. It records no rights either, which shows its age. */
-static _waits_ int copy_keeps(struct restore *r, const char *bucket, const char *to,
-                              bool *ret_keeps) {
-  struct copy_store store = {&copy_store_s3, r->run.source,
-                             .bucket = slice_str(strchr(to, '/') + 1), .is_target = true,
-                             .marks_imports = true};
-  json_auto_t *source = json_pack("{s:s, s:s}", "bucket", bucket, "target", to);
-  char why[WHY_BYTES];
-  if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) {
-    if (strstr(why, "NoSuchBucket")) return CMD_OK;
-    return FAIL(r, "cannot tell whether %s keeps versions: %s; give --take-over or --trial", to,
-                why);
-  }
-  *ret_keeps =
-      point_can_cut(&store.traits) &&
-      (store.traits.history ? store.traits.rights : restore_kept_days(r, source, 0) == UINT32_MAX);
-  return CMD_OK;
-}
-
-/* Plain rules count only for a bucket without a backup. The hold reaches no other remote. */
-static _waits_ int bucket_keeps(struct restore *r, const char *bucket, const json_t *rules,
-                                bool *ret_keeps) {
-  const json_t *rule;
-  bool has_backup = false;
-  size_t i;
-  json_array_foreach(rules, i, rule) has_backup |= is_backup(rule);
-  json_array_foreach(rules, i, rule) {
-    const char *to = text_of(rule, "to");
-    if (is_backup(rule) != has_backup) continue;
-    if (target_is_there(r, to) <= 0)
-      *ret_keeps = !has_backup || !restore_remote_find(r, to);
-    else if (copy_keeps(r, bucket, to, ret_keeps) != CMD_OK)
-      return CMD_FAILED;
-    if (*ret_keeps) continue;
-    printf("%s cannot keep the owner's last state, so only --take-over takes the backup over.\n",
-           to);
-    break;
-  }
-  return CMD_OK;
-}
-
-_waits_ int restore_keeping_check(struct restore *r, bool *ret_keeps) {
-  const char *name;
-  json_t *entry;
-  int status = CMD_OK;
-  *ret_keeps = true;
-  json_object_foreach(catalog_entries(r->catalog, CATALOG_BUCKETS), name, entry) {
-    if (status == CMD_OK && *ret_keeps)
-      status = bucket_keeps(r, name, json_object_get(entry, "replication"), ret_keeps);
-  }
-  return status;
 }

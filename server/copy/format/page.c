@@ -97,11 +97,9 @@ static bool history_parse(const struct xml_node *node, struct copy_version *v) {
   const struct slice arrived = xml_child_text(node, "Arrived");
   if (!arrived.len) return true;
   const struct slice sender = xml_child_text(node, "Sender");
-  const struct slice first = xml_child_text(node, "FirstSender");
   v->lost = says_true(node, "Lost");
   v->unnamed = says_true(node, "Unnamed");
   return xml_timestamp_exact(arrived, &v->arrived_ms) == 0 &&
-         (!first.len || hex_decode(first, v->first_sender.bytes, sizeof v->first_sender) == 0) &&
          (!sender.len || hex_decode(sender, v->sender.bytes, sizeof v->sender) == 0);
 }
 

@@ -24,8 +24,8 @@ struct copy_version {
   /* From the list of a bucket's history (docs/reference/history.md). */
   uint64_t arrived_ms;
   bool lost, unnamed;
-  struct id128 sender, first_sender; /* The second is zero unless they differ. */
-  struct slice stored_id;            /* by which requests name it, if that is not `id` */
+  struct id128 sender;
+  struct slice stored_id; /* by which requests name it, if that is not `id` */
 };
 
 /* Where a list goes on. Both are NULL at its beginning. */

@@ -395,15 +395,6 @@ static bool target_is_ahead(const struct plan *p) {
   return !(ours->marker && theirs->marker) && !plan_is_copy(p, ours, theirs);
 }
 
-/* A kofn without history cannot be told that another owner's version is void. */
-static bool other_owner_hides(const struct plan *p) {
-  const struct plan_rules *r = &p->rules;
-  const struct copy_version *theirs = versions_newest(p->target);
-  if (!r->reclaimed_ms || !keeps_ids(r) || r->target.history) return false;
-  return p->source->count && p->align.reached == p->align.seen && target_is_ahead(p) &&
-         theirs->replica && theirs->time_ms <= r->reclaimed_ms;
-}
-
 /* An ordinary target follows no undelete, and any target may have its own writers. Most backups
  * record what a restore leaves out, which losses.c and deletions.c check. A kofn without history
  * cannot, so its replica must not be ahead, unless a newer version is on its way. */
@@ -417,10 +408,6 @@ void plan_summary(struct plan *p) {
   const struct copy_version *theirs = versions_newest(p->target);
   const bool hash_differs =
       p->source->has_older && p->source->count == p->target->count && plan_has_extras(p);
-  if (other_owner_hides(p))
-    action_add(p, (struct action){ACTION_CONFLICT,
-                                  .words = "a version from before the hand-back hides it at the "
-                                           "target; write the key again"});
   if (p->rules.goal != PLAN_COMPARE) return;
   if (keeps_ids(&p->rules) && (p->align.out_of_order || hash_differs)) {
     const char *words = "the two differ in the order or the times of their versions";
@@ -469,8 +456,8 @@ struct slice plan_id_at_target(const struct plan *p, const struct copy_version *
                                char room[PLAN_ID_BYTES]) {
   const struct plan_rules *r = &p->rules;
   const struct copy_version *newest = versions_newest(p->target);
-  /* A restore or a hand-back brings back an object that was replaced. It is new in the history. */
-  if (r->replica && (r->target.history || r->reclaimed_ms) && !r->source.versioned && newest &&
+  /* A restore brings back an object that was replaced. It is new in the history. */
+  if (r->replica && (r->target.history || r->complete) && !r->source.versioned && newest &&
       newest->replica && (plan_find_copy(p, v) || p->target->count >= PLAN_WINDOW)) {
     snprintf(room, PLAN_ID_BYTES, ALIGN_NULL_PREFIX "%" PRIu64 "-%" PRIu32, v->time_ms,
              crc32c(0, newest->id.data, newest->id.len));
@@ -519,9 +506,7 @@ enum plan_step plan_current(const struct plan *p, const struct plan_attempt *att
   const struct copy_version *theirs = versions_newest(p->target);
   const bool emptied = p->source->count == 0;
   if (!theirs || r->target.exact || newest_only(r) || key_is_folder(r)) return PLAN_KEEP;
-  /* After a hand-back, an ordinary target follows too. It keeps the other cluster's own keys. */
-  const bool is_reclaimed = !emptied && r->reclaimed_ms && theirs->time_ms <= r->reclaimed_ms;
-  if (!is_reclaimed && !plan_follows_current(p, attempt)) return PLAN_KEEP;
+  if (!plan_follows_current(p, attempt)) return PLAN_KEEP;
   if (attempt->has_sent || (emptied ? theirs->marker : a->reached < a->seen)) return PLAN_KEEP;
   if (a->reached && a->last + 1 == a->count && !attempt->only_loss) return PLAN_KEEP;
   if (!emptied && SITE_MUTANT(undelete_ignored)) return PLAN_KEEP;

@@ -43,7 +43,7 @@ struct plan_rules {
   /* The latest date among the source's versions. If the clocks of its hosts differ, that need not
    * be the date of the newest version. */
   uint64_t source_latest_ms;
-  uint64_t reclaimed_ms; /* as in struct copy */
+  bool complete; /* as in struct copy */
 };
 
 /* The versions of the key on one side. */

@@ -1,4 +1,4 @@
-/* fences.h: the markers that replication leaves in a target to stop a replaced cluster.
+/* fences.h: the markers that release 0.5.0 has left in targets, to stop a replaced cluster.
  *
  * They were never part of the bucket, so restores and recovery points leave them out. A bucket that
  * is another site's target has markers of its own. Their replicas count like any other. */

@@ -6,7 +6,7 @@
 
 #define FORMAT 1
 #define HAS_STRIPPED 0x80u
-#define HAS_FENCE 0x40u
+#define PASS_BITS 0x06u
 #define CATALOG_UNUSED_BYTES (6 * 8 + 1) /* 0.3.0 reads a catalog's record like a target's. */
 
 /* Returns the length. `out` gets no NUL. */
@@ -190,22 +190,6 @@ static void legacy_put(struct byte_writer *w, const struct record *r) {
   put_str16(w, slice_of(&r->spared.filter, r->spared.known ? sizeof r->spared.filter : 0));
 }
 
-static void fence_get(struct byte_reader *in, struct record *r) {
-  r->fence.markers = get_u8(in);
-  r->fence.is_watched = get_u8(in);
-  r->fence.lost_ms = get_u64(in);
-  r->fence.stopped_ms = get_u64(in);
-  r->fence.successor = get_id(in);
-}
-
-static void fence_put(struct byte_writer *w, const struct record *r) {
-  put_u8(w, r->fence.markers);
-  put_u8(w, r->fence.is_watched);
-  put_u64(w, r->fence.lost_ms);
-  put_u64(w, r->fence.stopped_ms);
-  put_id(w, &r->fence.successor);
-}
-
 int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy) {
   struct byte_reader in = byte_reader_of(bytes);
   struct record r = {0};
@@ -232,13 +216,10 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
     r.resume.len = text_get(&in, r.resume.key, sizeof r.resume.key);
     const unsigned flags = get_u8(&in);
     r.resume.deletes = flags & 1;
-    r.resume.pass = MIN((flags & ~(HAS_STRIPPED | HAS_FENCE)) >> 1, (unsigned)PASS_DELETES);
+    r.resume.pass = MIN((flags & PASS_BITS) >> 1, (unsigned)PASS_DELETES);
     if (flags & HAS_STRIPPED) r.stripped = get_u64(&in);
-    if (flags & HAS_FENCE) fence_get(&in, &r);
   }
-  r.had_other_owner = !in.failed && byte_reader_left(&in);
-  if (r.had_other_owner) r.owned_ms = get_u64(&in);
-  if (!in.failed && byte_reader_left(&in)) r.reclaimed_ms = get_u64(&in);
+  /* Release 0.5.0 may have written more, about other writers of the target. */
   if (!valid || in.failed) return ERR_CORRUPT;
   *ret = r;
   *ret_legacy = (struct legacy_failures){0};
@@ -258,15 +239,11 @@ void record_encode(const struct record *r, struct byte_writer *w) {
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
-  const bool has_fence = r->fence.markers || r->fence.is_watched || r->fence.stopped_ms;
-  const unsigned parts = (r->stripped ? HAS_STRIPPED : 0) | (has_fence ? HAS_FENCE : 0);
-  if (!r->resume.len && !r->resume.pass && !r->had_other_owner && !parts) return;
+  const unsigned parts = r->stripped ? HAS_STRIPPED : 0;
+  if (!r->resume.len && !r->resume.pass && !parts) return;
   put_str16(w, slice_of(r->resume.key, r->resume.len));
   put_u8(w, (uint8_t)(r->resume.pass << 1 | r->resume.deletes | parts));
   if (r->stripped) put_u64(w, r->stripped);
-  if (has_fence) fence_put(w, r);
-  if (r->had_other_owner) put_u64(w, r->owned_ms);
-  if (r->had_other_owner && r->reclaimed_ms) put_u64(w, r->reclaimed_ms);
 }
 
 bool record_add_scan(struct record *r, struct s3_pending_scan span) {

@@ -100,16 +100,6 @@ struct record {
   /* Versions whose tags or metadata the store drops. Only a full scan lowers the count. */
   uint64_t stripped;
   struct spared_keys spared;
-  bool had_other_owner; /* Any copy may be another cluster's, so all count as old. */
-  uint64_t owned_ms; /* Until a scan has sorted them: later copies may be that cluster's. Or 0. */
-  uint64_t reclaimed_ms; /* the time of the last hand-back that has got its scan */
-  struct {
-    uint8_t markers;  /* a bit for each of the target's two markers that has been seen in place */
-    bool is_watched;  /* A predecessor may depend on a marker here. */
-    uint64_t lost_ms; /* Until then a predecessor may have written without a marker. Or 0. */
-    uint64_t stopped_ms;    /* when this cluster has found its own marker, or 0 */
-    struct id128 successor; /* as that names it */
-  } fence;
   struct {
     struct id128 rows;
     uint64_t count;

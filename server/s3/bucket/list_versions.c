@@ -64,9 +64,6 @@ static void versions_history(struct byte_writer *w, const struct object_version_
   if (e->lost) xml_bool(w, "Lost", true);
   if (item->replica && item->keep && !item->foreign_id.len) xml_bool(w, "Unnamed", true);
   if (!id128_is_zero(&e->sender)) xml_text(w, "Sender", slice_str(sender));
-  if (id128_is_zero(&e->first_sender) || id128_eq(&e->first_sender, &e->sender)) return;
-  id128_hex(&e->first_sender, sender);
-  xml_text(w, "FirstSender", slice_str(sender));
 }
 
 static void versions_item(struct byte_writer *w, const struct versions_answer *a,

@@ -122,7 +122,6 @@ struct s3_history_entry s3_history_entry_at(const struct row *row, struct slice 
   struct s3_arrival arrival = {row->mtime_ms};
   arrival_find(row, &arrival);
   struct s3_history_entry e = {arrival.time_ms, arrival.time_ms, .sender = arrival.sender};
-  e.first_sender = arrival.sender;
   if (sender.len == sizeof e.sender && !SITE_MUTANT(never_adopted))
     memcpy(e.sender.bytes, sender.data, sender.len);
   if (loss.len < S3_LOSS_BYTES) return e;

@@ -33,7 +33,7 @@ struct s3_history_entry {
   uint64_t arrived_ms; /* of a version that has no record of its arrival, its own date */
   uint64_t since_ms;   /* when it has last arrived, been lost or come back */
   bool lost;           /* The source has deleted it permanently. */
-  struct id128 sender, first_sender; /* They differ once another bucket has adopted it. */
+  struct id128 sender;
 };
 
 /* Below, `attrs` are those of the version's register, and may be empty. */

@@ -4,7 +4,7 @@
 
 #define POINTS_FOLDER ".points/"
 #define POINTS_FOLDER_END ".points0" /* sorts after its keys */
-/* While this object is not empty, a take-over of the backup waits for its confirmation. */
+/* While this object of release 0.5.0 is not empty, nothing older expires in the backup. */
 #define POINTS_HOLD POINTS_FOLDER "hold"
 
 #endif

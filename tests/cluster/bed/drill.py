@@ -50,10 +50,22 @@ class Drill(contextlib.ExitStack):
         kofn(c, "replicate", "add", "--all", "backup")
         return c
 
-    def restore(self, c, *words, asks=False, **options):
-        """Takes the backup over, because a restore that `asks` a lost owner waits for ten seconds."""
-        role = [] if asks or "--trial" in words else ["--take-over"]
-        return kofn(c, *self.command, *role, *words, env=self.env, **options)
+    def restore(self, c, *words, **options):
+        return kofn(c, *self.command, *words, env=self.env, **options)
+
+    def rotate(self, *clusters):
+        """Replaces the access key at a prepared second site, and gives the new one to these and later clusters."""
+        old, file = self.remote["secret_key"], self.work / "main.site"
+        kofn(self.far, "key", "rm", "backup-main")
+        kofn(self.far, "site", "prepare", "main", "--url", self.link.url, "--output", file)
+        self.connect(self.link.url, "backup-main", json.loads(file.read_text())["secret_key"], "main-catalogs")
+        for host in (host for c in clusters for host in c.hosts):
+            host.config.write_text(host.config.read_text().replace(old, self.remote["secret_key"]))
+            kofn(host, "reload")
+
+    def resume(self, c, *words, **options):
+        """Makes `c` the writer. Without `words` it takes the operator's word that the old key is dead."""
+        return kofn(c, "site", "resume", "backup", "--yes", *(words or ["--force"]), **options)
 
 
 def copied(c):

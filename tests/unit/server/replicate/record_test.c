@@ -100,25 +100,15 @@ Test(record, an_error_repeats_however_long_the_request_took) {
   cr_assert(!error_repeats("HTTP 500", "HTTP 503"));
 }
 
-Test(record, the_fence_is_stored_between_the_other_optional_parts) {
-  for (unsigned others = 0; others < 2; others++) {
-    _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-    struct record r = {.stripped = 5 * others, .had_other_owner = others, .owned_ms = 7 * others};
-    struct record read;
-    struct legacy_failures legacy;
-    r.fence.markers = 2;
-    r.fence.is_watched = others;
-    r.fence.stopped_ms = 11;
-    r.fence.successor.bytes[15] = 13;
-    r.fence.lost_ms = 9;
-    record_encode(&r, &w);
-    cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
-    cr_assert(read.fence.markers == 2 && read.fence.lost_ms == 9);
-    cr_assert(read.fence.is_watched == others && read.fence.stopped_ms == 11);
-    cr_assert(id128_eq(&read.fence.successor, &r.fence.successor));
-    cr_assert(read.stripped == r.stripped && read.owned_ms == r.owned_ms);
-    cr_assert(read.had_other_owner == others && read.resume.pass == PASS_COPIES);
-  }
+Test(record, what_0_5_0_has_stored_about_other_writers_is_skipped) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+  struct record r = {.stripped = 5, .resume.pass = PASS_HAS_HELD}, read;
+  struct legacy_failures legacy;
+  record_encode(&r, &w);
+  w.data[w.len - 9] |= 0x40; /* the flag of its fence, which is followed by two dates */
+  for (unsigned i = 0; i < 34 + 16; i++) put_u8(&w, 7);
+  cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
+  cr_assert(read.stripped == 5 && read.resume.pass == PASS_HAS_HELD);
 }
 
 Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
@@ -128,7 +118,7 @@ Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
     struct legacy_failures legacy;
     record_encode(&r, &w);
     cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
-    cr_assert(read.resume.pass == pass && !read.resume.deletes && !read.had_other_owner);
+    cr_assert(read.resume.pass == pass && !read.resume.deletes);
     cr_assert(record_add_scan(&read, r.scan) && read.resume.pass == PASS_COPIES);
   }
 }

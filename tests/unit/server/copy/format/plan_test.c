@@ -27,7 +27,6 @@ enum {
   STALE = 64,
   UNSTAMPED = 128,
   FOLDER = 256,
-  RECLAIMED = 512,
 };
 
 static struct plan_rules rules_of(unsigned flags) {
@@ -41,7 +40,6 @@ static struct plan_rules rules_of(unsigned flags) {
                                         .clock_slack_ms = 2000,
                                         .clock_ahead_ms = AHEAD_MS},
                              .key = slice_str(flags & FOLDER ? "key/" : "key"),
-                             .reclaimed_ms = flags & RECLAIMED ? INT64_MAX : 0,
                              .stale = flags & STALE};
 }
 
@@ -339,8 +337,6 @@ Test(copy_plan, the_current_version_at_the_target) {
       {plan_current, "a", "a1", &backup, PLAN_RESEND},
       {plan_current, "a", "a1", &recheck, PLAN_RESEND},
       {plan_current, "a", "a1", &rule, PLAN_KEEP},
-      {plan_current, "a", "a1", &rule, PLAN_RESEND, .flags = RECLAIMED},
-      {plan_current, "", "a", &rule, PLAN_KEEP, {.damage = DAMAGE_NONE}, RECLAIMED},
       {plan_current, "a", "a1", &sent, PLAN_KEEP},
       {plan_current, "a", "a1", &backup, PLAN_RELIST, .flags = STALE},
       {plan_current, "a", "a1", &backup, PLAN_KEEP, .flags = KOFN},

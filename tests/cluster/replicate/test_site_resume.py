@@ -1,0 +1,173 @@
+"""test_site_resume.py: a backup has one writer, and only `add --all` or `site resume` makes a cluster that."""
+import json
+
+import pytest
+
+import sites
+from drill import Drill, catalog, contents, copied, current
+from program import kofn
+from wire import eventually, expect
+
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(400)]
+
+
+@pytest.fixture
+def d(work):
+    with Drill(work) as d:
+        d.prepare()
+        yield d
+
+
+def resume(c, *words, **options):
+    return kofn(c, "site", "resume", "backup", *words, **options)
+
+
+def remote(c):
+    return c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]
+
+
+def stored(d):
+    """Every version at the second site."""
+    pages = sites.client_of(d.far).get_paginator("list_object_versions")
+    return {(bucket, v["Key"], v["VersionId"]) for bucket in ("repo", "main-catalogs")
+            for page in pages.paginate(Bucket=bucket) for v in page.get("Versions", []) + page.get("DeleteMarkers", [])}
+
+
+@pytest.mark.parametrize("versioned", [False, True])
+def test_a_restored_cluster_goes_on(d, versioned):
+    old = d.cluster()
+    kofn(old, "bucket", "create", "repo", *["--versioning"] * versioned)
+    for key in "kept", "overwritten", "deleted":
+        expect(old.put("repo", key, "first"), 200)
+    kofn(old, "replicate", "add", "--all", "backup")
+    then, wanted = copied(old), current(old, "repo")
+    expect(old.put("repo", "overwritten", "second"), 200)
+    expect(old.put("repo", "added", "second"), 200)
+    expect(old.request("DELETE", "/repo/deleted"), 204)
+    later, last = copied(old), current(old, "repo")
+    old.stop()
+
+    before, new = stored(d), d.cluster()
+    d.restore(new, "--at", then)
+    expect(new.put("repo", "own", "third"), 200)
+    wanted["own"] = current(new, "repo")["own"]
+    assert "kofn site resume backup" in kofn(new, "status", "--check", ends=1)
+    assert "kofn site resume backup" in kofn(new, "replicate", "wait", ends=1)
+    assert "kofn site resume backup" in kofn(new, "replicate", "add", "--all", "backup", ends=2)
+    assert "is also this cluster's" in resume(new, "--yes", ends=2)
+    d.rotate(new)
+    assert "marked as deleted" in resume(new, text="no\n", ends=2)
+    assert stored(d) == before
+
+    assert "generation 2" in resume(new, text="yes\n")
+    copied(new)
+    kofn(new, "status", "--check")
+    kofn(new, "replicate", "verify")
+    assert current(d.far, "repo") == wanted and stored(d) >= before
+    assert "generation 2" in resume(new), "the writer is not asked again"
+
+    before = stored(d)
+    old.start()
+    expect(old.put("repo", "stale", "x"), 200)
+    assert "403" in kofn(old, "replicate", "wait", "--timeout", "30s", ends=1)
+    d.rotate(old)
+    eventually("it pauses", lambda: remote(old)["paused"])
+    assert "new writer" in kofn(old, "status", "--check", ends=1)
+    assert stored(d) == before
+
+    new.stop()
+    spare = d.cluster()
+    d.restore(spare)
+    assert current(spare, "repo") == wanted
+    d.restore(spare := d.cluster(), "--at", later)
+    assert current(spare, "repo") == last, "the new writer has destroyed nothing"
+
+
+def test_the_old_cluster_is_kept(d):
+    old = d.backed_up("a", "b")
+    copied(old)
+    old.stop()
+    d.rotate()
+    new = d.cluster()
+    d.restore(new)
+    resume(new, "--yes")
+    expect(new.put("repo", "a", "of the other"), 200)
+    expect(new.put("repo", "c", "of the other"), 200)
+    expect(new.request("DELETE", "/repo/b"), 204)
+    copied(new)
+    old.hosts[0].config.write_text(old.hosts[0].config.read_text().split("remotes:")[0])
+    sites.add_remotes(old, d.remote)
+    old.start()
+    assert "is also this cluster's" in resume(old, "--yes", ends=2)
+    d.rotate(old)
+    assert json.loads(resume(old, "--yes", "--json").stdout)["generation"] == 3
+    copied(old)
+    assert current(d.far, "repo") == current(old, "repo")
+    d.restore(spare := d.cluster())
+    assert current(spare, "repo") == current(old, "repo")
+
+
+def test_an_exported_catalog_makes_no_writer(d):
+    main = d.backed_up("a")
+    copied(main)
+    before, second = contents(d.far)["repo"], d.cluster()
+    kofn(second, "catalog", "apply", "-", text=catalog(main))
+    expect(second.put("repo", "a", "of the second cluster"), 200)
+    kofn(second, "bucket", "create", "plain")
+    expect(second.put("plain", "k", "x"), 200)
+    kofn(d.far, "bucket", "create", "plain", "--versioning", "--owner", "backup-main")
+    kofn(second, "replicate", "add", "plain", "backup/plain")
+    kofn(second, "replicate", "wait", "plain")
+    assert "the rule is idle" in kofn(second, "replicate", "wait", ends=1)
+    assert "backup of another cluster" in kofn(second, "replicate", "add", "--all", "backup", "--force", ends=2)
+    assert contents(d.far)["repo"] == before and d.far.get("plain", "k").body == b"x"
+
+    d.rotate(second)
+    assert "are not deleted: repo" in resume(second, "--yes")
+    expect(second.request("DELETE", "/repo/a"), 204)
+    kofn(second, "replicate", "wait", "repo")
+
+
+def test_another_key_id_must_be_unknown(d):
+    old = d.backed_up("a")
+    copied(old)
+    kofn(d.far, "catalog", "apply", "-", text="keys: {second: {user: backup-main, secret_key: another-secret-key}}")
+    d.connect(d.link.url, "second", "another-secret-key", "main-catalogs")
+    new = d.cluster()
+    d.restore(new)
+    assert "backup-main may still work" in resume(new, "--yes", ends=2)
+    assert "warning: " in resume(new, "--yes", "--force")
+    expect(old.put("repo", "b", "x"), 200)
+    kofn(old, "replicate", "wait", ends=1)
+    assert remote(old)["paused"]
+    kofn(d.far, "key", "rm", "second")
+    assert "generation 3" in resume(old, "--yes")
+
+
+def test_the_writer_puts_its_generation_back(d):
+    main = d.backed_up("a")
+    copied(main)
+    key = ".points/generations/1"
+    written = d.far.get("main-catalogs", key)
+    expect(d.far.request("DELETE", f"/main-catalogs/{key}?versionId={written.headers['x-amz-version-id']}"), 204)
+    copied(main)
+    assert d.far.get("main-catalogs", key).body == written.body
+
+
+def test_plain_rules_wait_for_resume(d):
+    old = d.cluster()
+    old.make_bucket("repo")
+    kofn(d.far, "bucket", "create", "repo", "--versioning", "--owner", "backup-main")
+    kofn(old, "replicate", "add", "repo", "backup/repo")
+    copied(old)
+    old.stop()
+    new = d.cluster()
+    d.restore(new)
+    expect(new.put("repo", "k", "x"), 200)
+    assert "paused" in kofn(new, "replicate", "wait", ends=1)
+    resume(new, "--yes", ends=2)
+    assert not d.far.list_keys("repo")
+    d.rotate(new)
+    resume(new, "--yes")
+    copied(new)
+    assert d.far.list_keys("repo") == ["k"] and remote(new)["generation"] == 0
