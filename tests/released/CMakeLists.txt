@@ -30,4 +30,5 @@ kofn_released_tests(93e7455 _0_4 misread:test_misread slashes:test_upgrade_slash
   grants:test_upgrade_grants old_backup:test_old_backup gate:test_gate)
 # The last release. Only its hosts run beside today's, and they can go back even after the last one is upgraded.
 kofn_released_tests(3490992e _0_5 upgrade:test_upgrade load:test_upgrade_load contention:test_mixed_contention
-  sites:test_mixed_sites interface:test_interface cost:test_cost gate:test_gate)
+  sites:test_mixed_sites interface:test_interface cost:test_cost gate:test_gate
+  old_backup:test_old_backup)

@@ -1,127 +1,125 @@
-"""test_old_backup.py: 0.4.0 knows neither an owner nor a hold, so an unattended restore leaves its backups alone."""
+"""test_old_backup.py: a backup that the release has begun goes on after the upgrade, and has only one writer."""
+import contextlib
+import signal
+
 import release
 import sites
-from drill import Drill, catalog, contents, copied
+from drill import Drill, contents, copied, current
 from program import kofn
 from scratch import scratch
-from wire import expect
+from upgrading import start, stop, upgrade_all
+from wire import eventually, expect
+
+OLD = {"binary": release.BINARY}
 
 
-def stays_a_trial(spare, *stores):
-    before = [contents(store)["repo"] for store in stores]
-    expect(spare.delete("repo", "old"), 204)
-    assert "--take-over" in kofn(spare, "replicate", "wait", ends=1)
-    assert [contents(store)["repo"] for store in stores] == before
-
-
-def a_living_owner():
+@contextlib.contextmanager
+def prepared():
     with scratch() as work, Drill(work) as d:
         d.prepare()
-        other = d.cluster(connected=False)
-        d.other_remotes = [sites.remote("other", other, catalog_bucket="catalogs", catalog_key_file=d.key_file)]
-        c = d.backed_up("old", binary=release.BINARY)
-        c.make_bucket("more")
-        kofn(c, "replicate", "add", "--all", "other")
-        then = copied(c)
-        expect(c.put("repo", "new", "x"), 200)
+        yield d
+
+
+def remote(c):
+    return c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]
+
+
+def version_ids(d):
+    return {version["VersionId"] for version in sites.client_of(d.far).list_object_versions(Bucket="repo")["Versions"]}
+
+
+def restores_whole(d, c, *words):
+    d.restore(spare := d.cluster(connected=False), *words)
+    assert current(spare, "repo") == current(c, "repo")
+    spare.stop()
+
+
+def is_paused_after_upgrade(d, c):
+    before = contents(d.far)["repo"]
+    upgrade_all(c, keep_config=True)
+    expect(c.put("repo", "stale", "x"), 200)
+    eventually("the pause", lambda: remote(c)["paused"])
+    assert "kofn site resume backup" in kofn(c, "replicate", "wait", ends=1)
+    assert contents(d.far)["repo"] == before
+    c.stop()
+
+
+def an_upgrade_copies_nothing_again():
+    with prepared() as d:
+        c = d.backed_up("kept", "deleted", **OLD)
+        then, first, sent = copied(c), current(c, "repo"), version_ids(d)
+        with d.link.cut():
+            expect(c.put("repo", "waiting", "x"), 200)
+            expect(c.delete("repo", "deleted"), 204)
+            upgrade_all(c, keep_config=True)
         copied(c)
-
-        spare = d.cluster()
-        assert "this is a trial" in d.restore(spare, "--at", then, "--bucket", "more", asks=True)
-        assert "this is a trial" in d.restore(spare, "--at", then, asks=True)
-        assert spare.list_keys("repo") == ["old"] and d.far.list_keys("repo") == ["new", "old"]
-        stays_a_trial(spare, d.far, other)
-        print("ok: a drill writes to neither backup")
-
-        spare.stop()
-        c.stop()
-        new = d.cluster()
-        assert "this is a trial" in d.restore(new, asks=True)
-        for remote in "backup", "other":
-            kofn(new, "replicate", "add", "--all", remote, "--take-over", "--force")
-        expect(new.delete("repo", "old"), 204)
-        copied(new)
-        assert d.far.list_keys("repo") == other.list_keys("repo") == ["new"]
-        d.restore(third := d.cluster(connected=False))
-        assert third.list_keys("repo") == ["new"]
-        print("ok: an operator hands the backups over")
+        kofn(c, "status", "--check")
+        assert remote(c)["generation"] == 1 and len(version_ids(d) - sent) == 1
+        restores_whole(d, c)
+        d.restore(spare := d.cluster(connected=False), "--at", then)
+        assert current(spare, "repo") == first
+        print("ok: the upgraded cluster is the first generation, and earlier times still restore")
 
 
-def a_cluster_in_use():
-    with scratch() as work, Drill(work) as d:
-        d.prepare()
-        c, used = d.backed_up("old", binary=release.BINARY), d.cluster()
-        then = copied(c)
-        expect(c.put("repo", "new", "x"), 200)
-        copied(c)
-        used.make_bucket("scratch")
-        assert "another cluster made" in d.restore(used, "--bucket", "repo", "--at", then, asks=True)
-        assert "replication" not in catalog(used) and d.far.list_keys("repo") == ["new", "old"]
-        print("ok: a cluster in use gets a bucket without its rules")
-
-
-def a_time_before_the_backup():
-    with scratch() as work, Drill(work) as d:
-        d.far = d.cluster()
-        d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
-        c = d.cluster(binary=release.BINARY)
-        c.make_bucket("repo")
-        expect(c.put("repo", "old", "x"), 200)
-        kofn(c, "replicate", "add", "repo", "backup")
-        then = copied(c)
-        kofn(c, "replicate", "add", "--all", "backup")
-        expect(c.put("repo", "new", "x"), 200)
-        copied(c)
-        spare = d.cluster()
-        assert "this is a trial" in d.restore(spare, "--at", then, asks=True)
-        assert d.far.list_keys("repo") == ["new", "old"]
-        stays_a_trial(spare, d.far)
-        print("ok: a catalog from before the backup leads to a trial too")
-
-
-def a_drill_that_gets_its_remote_later():
-    with scratch() as work, Drill(work) as d:
-        d.prepare()
-        c, spare = d.backed_up("old", binary=release.BINARY), d.cluster(connected=False)
-        c.make_bucket("more")
-        then = copied(c)
-        expect(c.put("repo", "new", "x"), 200)
-        copied(c)
-        d.restore(spare, "--at", then, "--bucket", "more", asks=True)
-        spare.stop()
-        sites.add_remotes(spare, d.remote)
-        assert "this is a trial" in d.restore(spare.start(), "--at", then, asks=True)
-        assert d.far.list_keys("repo") == ["new", "old"]
-        print("ok: a restore without remotes remains a trial")
-
-
-def an_operator_decides_halfway():
-    with scratch() as work, Drill(work) as d:
-        d.prepare(binary=release.BINARY)
-        c = d.backed_up("old", binary=release.BINARY)
-        c.make_bucket("more")
-        copied(c)
-        c.stop()
-        new = d.cluster()
-        assert "only --take-over" in d.restore(new, "--plan", asks=True)
-        assert "this is a trial" in d.restore(new, "--bucket", "more", asks=True)
-        d.restore(new)
+def a_lost_cluster_returns_upgraded():
+    with prepared() as d:
+        old = d.backed_up("kept", **OLD)
+        copied(old)
+        old.stop()
+        d.restore(new := d.cluster())
+        assert "does not say which access key" in kofn(new, "site", "resume", "backup", "--yes", ends=2)
+        d.resume(new)
         expect(new.put("repo", "new", "x"), 200)
         copied(new)
-        assert d.far.list_keys("repo") == ["new", "old"]
-        print("ok: --take-over ends an unfinished trial")
+        is_paused_after_upgrade(d, old)
+        restores_whole(d, new)
+        print("ok: a restored cluster goes on with the release's backup")
 
-        new.stop()
-        spare = d.cluster()
-        assert "cannot keep" in d.restore(spare, asks=True)
-        stays_a_trial(spare, d.far)
-        print("ok: a silent owner keeps its backup at a second site that knows no hold")
+
+def a_rolling_upgrade():
+    """Hosts of both releases take turns at serving the remote."""
+    with prepared() as d:
+        c = d.backed_up("kept", shape="3 hosts", **OLD)
+        copied(c)
+        for host in c.hosts:
+            stop(c, host, signal.SIGTERM)
+            c.binary = release.TODAY
+            start(c, host)
+            expect(c.put("repo", host.id, "x"), 200)
+            expect(c.put("repo", "kept", host.id), 200)
+            copied(c)
+            restores_whole(d, c)
+        print("ok: each point of a rolling upgrade restores")
+
+
+def owners_of_0_5_0():
+    """An unattended restore has taken the backup from a stopped cluster, and another was a trial."""
+    with prepared() as d:
+        first = d.backed_up("kept", **OLD)
+        copied(first)
+        first.stop()
+        d.restore(trial := d.cluster(**OLD), "--trial")
+        assert "no answer" in d.restore(owner := d.cluster(**OLD))
+        copied(owner)
+        is_paused_after_upgrade(d, first)
+        upgrade_all(trial, keep_config=True)
+        eventually("the trial's pause", lambda: remote(trial)["paused"])
+
+        upgrade_all(owner, keep_config=True)
+        expect(owner.delete("repo", "kept"), 204)
+        expect(owner.put("repo", "new", "x"), 200)
+        copied(owner)
+        restores_whole(d, owner)
+        assert d.far.get("main-catalogs", ".points/hold").body
+        kofn(owner, "site", "resume", "backup")
+        assert not d.far.get("main-catalogs", ".points/hold").body
+        print("ok: only the owner goes on, and `resume` releases its hold")
 
 
 if __name__ == "__main__":
     release.build()
-    a_living_owner()
-    a_cluster_in_use()
-    a_time_before_the_backup()
-    a_drill_that_gets_its_remote_later()
-    an_operator_decides_halfway()
+    an_upgrade_copies_nothing_again()
+    a_lost_cluster_returns_upgraded()
+    if release.VERSION == "0.5.0":
+        a_rolling_upgrade()
+        owners_of_0_5_0()

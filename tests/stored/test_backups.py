@@ -18,6 +18,6 @@ def test_backup_restores_whole(name):
         for restore in expected["restores"]:
             choice = ["--catalog", restore["catalog"]] if restore["catalog"] else []
             with running("1 host", cipher_keys=far.cipher_keys, server=archives.PATIENT) as c:
-                kofn(c, "site", "restore", "--from", far.hosts[0].s3, "--key-file", key_file, "--trial", *choice,
+                kofn(c, "site", "restore", "--from", far.hosts[0].s3, "--key-file", key_file, *choice,
                      env=expected["environment"])
                 archives.check(c, c.hosts[0], restore["answers"])

@@ -140,7 +140,7 @@ def two_owners():
         original, ours = cluster_id(c), site_of(c)
         c.stop()
 
-        assert "no answer" in d.restore(spare := d.cluster(**OLD), "--at", then, asks=True)
+        assert "no answer" in d.restore(spare := d.cluster(**OLD), "--at", then)
         for bucket in "plain", "photos":
             for key in "changed", "of the drill":
                 put(spare, bucket, key)
@@ -173,7 +173,7 @@ def markers_in_a_backup():
         original = cluster_id(c)
         c.stop()
         expect(d.far.put("main-catalogs", f".points/{original}/unread", "yes"), 200)  # the request for markers
-        d.restore(new := d.cluster(**OLD))
+        d.restore(new := d.cluster(**OLD), "--take-over")
         for bucket in "plain", "photos":
             put(new, bucket, "changed")
         copied(new)

@@ -209,20 +209,10 @@ def test_wait_and_recovery_points():
         eventually("the bucket", lambda: not sites.targets(c.hosts[0], "refused")[0]["error"])
         wait(c)
 
-        claim, = (key for key in far.list_keys("main-catalogs") if key.endswith("/claim"))
-        sites.client_of(far).put_object(Bucket="main-catalogs", Key=claim, Body=b"a" * 32)
-        eventually("it is deposed", lambda: "add --all far --take-over" in str(summary(c.hosts[0])["problem"]))
-        assert "belongs to" in wait(c, ends=1)
-        eventually("no lag is claimed", lambda: "lag unknown" in kofn(c, "status", ends=None))
-        expect(far.request("DELETE", f"/busy/last?versionId={far.head('busy', 'last').headers['x-amz-version-id']}"),
-               204)
-        assert "previous owner's objects" in kofn(c, "replicate", "add", "--all", "far", "--take-over")
-        wait(c)
-        assert far.list_keys("busy") == ["key", "last", "later"]
-
         # The second site is rolled back, and a new point must not hide that.
         s3 = sites.client_of(far)
-        for bucket, prefix in ("busy", "last"), ("main-catalogs", claim.replace("claim", "points/")):
+        points = next(key for key in far.list_keys("main-catalogs") if "/points/" in key)
+        for bucket, prefix in ("busy", "last"), ("main-catalogs", points):
             newest = s3.list_object_versions(Bucket=bucket, Prefix=prefix)["Versions"][0]
             s3.delete_object(Bucket=bucket, Key=newest["Key"], VersionId=newest["VersionId"])
         expect(c.put("idle", "more", "x"), 200)

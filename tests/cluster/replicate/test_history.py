@@ -239,7 +239,7 @@ def test_a_new_object_does_not_revive_a_deleted_one(work):
         kofn(c, "replicate", "resync", "repo")
         eventually("the new object's turn", lambda: "refused" in steps)
         c.stop()
-        d.restore(new := d.cluster(keys=(), connected=False), "--trial", ends=None)
+        d.restore(new := d.cluster(keys=(), connected=False), ends=None)
         assert new.list_keys("repo") == ["kept"]
 
 

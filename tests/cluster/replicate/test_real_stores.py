@@ -252,7 +252,8 @@ def test_backup_and_restore(work, kind):
             before = {bucket: current(store, ours, bucket) for bucket in ("early", "late")}
 
         with cluster(work / "new", store, **remote) as c:
-            said = kofn(c, "site", "restore", "--from", store.url, "--key-file", key_file, "--take-over", env=env_of(c))
+            said = kofn(c, "site", "restore", "--from", store.url, "--key-file", key_file, env=env_of(c))
+            kofn(c, "site", "resume", "far", "--yes", "--force")
             assert ("deleted objects come back" in said) != store.versioning, said
             app = sites.client(c.hosts[0].s3, "APPKEY", "the secret of app")
             assert {bucket: current(store, app, bucket) for bucket in before} == before
