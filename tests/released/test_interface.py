@@ -78,7 +78,8 @@ TRANSIENT = re.compile(r"(heal( list --json)?\.entries|\.(undecided\.keys|drives
                        r"|summary\.(problem|action|next)|tasks\[\]\.error))$")
 
 # What was removed on purpose. The changelog has an upgrade step for each.
-REMOVED = re.compile(r"user set --adopt-files|\b(admin_auth|metrics_auth|open_admin_ports|automatic)\b")
+REMOVED = re.compile(r"user set --adopt-files|--take-over|--trial|replication/(take-over|restored)"
+                     r"|\b(admin_auth|metrics_auth|open_admin_ports|automatic|successor_check|has_other_owner)\b")
 
 # The fields that `kofn config print` leaves out unless they are given.
 CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}

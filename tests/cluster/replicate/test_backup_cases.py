@@ -84,7 +84,9 @@ def test_a_point_is_outdated_from_a_write_until_the_next_point():
 
 def test_a_finished_restore_is_not_called_unfinished():
     with connected() as (c, _, _, _):
+        fill(c, "done")
         admin(c, "POST", "site/restore", {"unfinished": True})
+        kofn(c, "site", "resume", "far", "--yes")
         assert "unfinished" in catalog_round(c)
         admin(c, "POST", "site/restore", {"findings": 0})
         assert "unfinished" not in kofn(c, "status", ends=None) + kofn(c, "replicate", "status", ends=None)
