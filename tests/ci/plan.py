@@ -70,7 +70,7 @@ TIER_2 = (
          "server/minio/drives/ codec/minio/ codec/zip/ server/s3/meta/import storage/object/put/foreign "
          "docs/deploy/import.md"),
     slow("site", "replicate/test_site_ replicate/test_backup replicate/test_history replicate/test_real_stores",
-         f"{REPLICATION} server/cmd/site/ server/import/ server/catalog/"),
+         f"{REPLICATION} server/cmd/site/ server/restore/ server/import/ server/catalog/"),
     slow("replicate", "replicate/", f"{REPLICATION} {FEED} server/fetch/"),
     slow("access", "access/",
          "server/access/ server/identity/ server/s3/authorize/ server/s3/sts/ server/s3/dialect/ server/s3/meta/acl "
@@ -127,10 +127,10 @@ TIER_2 = (
           "tests/package.json", "tests/console/"),
     Suite("stored", "codec/ storage/ config/cluster_ server/s3/meta/ server/s3/history/ server/s3/format/ "
           "server/identity/ server/keys/ server/notify/ server/catalog/ server/copy/ server/replicate/ server/import/ "
-          "server/cmd/import/ server/cmd/site/ server/rescue/ tests/released/stock tests/released/history",
+          "server/cmd/import/ server/cmd/site/ server/restore/ server/rescue/ tests/released/stock tests/released/history",
           "tests/stored/"),
     Suite("sites", f"tests/sites/ tests/sim/ {REPLICATION} {FEED} server/cmd/site/ server/cmd/import/ server/import/ "
-          "server/lifecycle/ server/identity/* server/identity/directory/"),
+          "server/restore/ server/lifecycle/ server/identity/* server/identity/directory/"),
     Suite("simulator", f"tests/sim/ {QUORUMS} {REPAIR} storage/maintain/rebalance/ storage/maintain/migrate/"),
 )
 

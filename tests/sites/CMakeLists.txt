@@ -1,7 +1,6 @@
 # kofn-sites links the product's libraries as they are. Only the files that have a SITE_MUTANT are compiled again, and
 # the linker takes them in the place of the libraries' own.
 set(mutated
-  cmd/site/check.c
   copy/check.c
   copy/condition.c
   copy/deletions.c
@@ -30,6 +29,7 @@ set(mutated
   replicate/target.c
   replicate/verify.c
   replicate/watch.c
+  restore/check.c
   s3/history/journal.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
 list(APPEND mutated ${CMAKE_SOURCE_DIR}/storage/object/put/foreign.c)

@@ -9,8 +9,8 @@
 #include "config/config.h"
 #include "config/schema.h"
 #include "config/trim.h"
+#include "server/client/moment.h"
 #include "server/cmd/access/ask.h"
-#include "server/cmd/bucket/moment.h"
 #include "server/cmd/client_config.h"
 
 #define SECRET_FILE_BYTES_MAX 4096

@@ -4,9 +4,9 @@
 
 #include "config/dialect.h"
 #include "server/client/advice.h"
+#include "server/client/moment.h"
 #include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"
-#include "server/cmd/bucket/moment.h"
 #include "server/cmd/bucket/space.h"
 
 #define BUCKETS "/admin/v1/buckets"

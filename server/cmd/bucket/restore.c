@@ -3,8 +3,8 @@
 
 #include "config/util/clock.h"
 #include "server/client/advice.h"
+#include "server/client/moment.h"
 #include "server/cmd/bucket/commands.h"
-#include "server/cmd/bucket/moment.h"
 #include "storage/protocol/row.h"
 
 struct restore {

@@ -1,7 +1,7 @@
 /* resume.c: `kofn site resume`, which makes this cluster the writer at a remote. */
 #include "config/util/clock.h"
 #include "server/client/advice.h"
-#include "server/cmd/bucket/moment.h"
+#include "server/client/moment.h"
 #include "server/cmd/replicate/shared.h"
 #include "server/cmd/site/commands.h"
 

@@ -1,14 +1,14 @@
-/* restore.h: the state of one `kofn site restore`, and the steps that restore.c puts in order.
+/* run.h: the state of one `kofn site restore`, and the steps that restore.c puts in order.
  *
  * A step that returns an exit status has printed the reason unless that is CMD_OK. */
-#ifndef KOFN_SERVER_CMD_SITE_RESTORE_H
-#define KOFN_SERVER_CMD_SITE_RESTORE_H
+#ifndef KOFN_SERVER_RESTORE_RUN_H
+#define KOFN_SERVER_RESTORE_RUN_H
 
 #include "config/base/alloc.h"
 #include "config/base/config_types.h"
-#include "server/cmd/bucket/moment.h"
-#include "server/cmd/import/import.h"
+#include "server/client/moment.h"
 #include "server/import/run.h"
+#include "server/restore/restore.h"
 
 #define FAIL(r, ...) import_report_error(&(r)->run, CMD_FAILED, __VA_ARGS__)
 #define REFUSE(r, ...) import_report_error(&(r)->run, CMD_REFUSED, __VA_ARGS__)
@@ -17,7 +17,7 @@ struct point_place;
 
 struct restore {
   struct import_run run; /* the two stores, the cluster's catalog and the report */
-  const struct cmd_args *a;
+  const struct restore_options *o;
   uint64_t at_ms;     /* 0: the latest state */
   uint64_t began_ms;  /* by the host's clock */
   uint64_t repair_ms; /* A repair keeps the keys that have a later date. */

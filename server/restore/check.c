@@ -3,8 +3,8 @@
  * A bucket lacks something, or is complete, or the point cannot tell. The restore succeeds only if
  * every bucket is complete. See docs/internals/points.md. */
 #include "config/util/site_mutant.h"
-#include "server/cmd/site/restore.h"
 #include "server/replicate/state/point.h"
+#include "server/restore/run.h"
 
 #define SILENT_VERSIONS_MAX 100000 /* A longer list is announced. */
 
@@ -32,7 +32,7 @@ bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
 
 /* A repair must not delete what only the backup lacks. */
 static void deletions_block(struct restore *r, const json_t *source) {
-  if (!r->a->deletes || restore_fills(r, source)) return;
+  if (!r->run.o->deletes || restore_fills(r, source)) return;
   r->has_failures = true;
   restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
                  json_string("--delete would also delete the objects that its backup lacks"));
@@ -75,7 +75,7 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   struct sentence s = {""};
   if (!count) return;
   sentence_add(&s, "writes and deletions after the recovery point that are left out: %llu", count);
-  if (r->a->plan || !restore_fills(r, source))
+  if (r->run.o->plan || !restore_fills(r, source))
     sentence_add(&s, "; --latest takes %s", which);
   else if (point_can_cut(&t->traits))
     sentence_add(&s, "; `--bucket %s --latest --at @%lld.%03lld --delete` takes %s", bucket,

@@ -1,6 +1,6 @@
 /* sources.c: follows a bucket's rules of replication to its copies at the second site. */
 #include "config/config.h"
-#include "server/cmd/site/restore.h"
+#include "server/restore/run.h"
 #include "server/s3/replication/rules.h"
 
 static struct slice url_bare(const char *url) {
@@ -115,7 +115,7 @@ static void source_add(struct restore *r, const char *bucket, json_t *rule, bool
       [FLAW_NEW_ONLY] = "did not replicate objects that were older than the rule",
       [FLAW_NO_DELETES] = "replicated no deletions, so deleted objects come back"};
   const char *to = text_of(rule, "to"), *prefix = text_of(rule, "prefix");
-  const char *chosen = r->a->prefix ? r->a->prefix : "";
+  const char *chosen = r->o->prefix ? r->o->prefix : "";
   const enum flaw flaw = flaw_of(rule);
   if (strncmp(prefix, chosen, MIN(strlen(prefix), strlen(chosen))) != 0) return;
   if (flaw != FLAW_NONE)
@@ -139,12 +139,12 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
       return REFUSE(r,
                     "cannot tell whether %s is stored at %s; give --from the url that this remote "
                     "has in the configuration",
-                    text_of(rule, "to"), r->a->from);
+                    text_of(rule, "to"), r->run.o->from);
     if (there) json_array_append(rules, rule);
   }
   json_array_foreach(rules, i, rule) {
     if (is_covered(rules, i)) continue;
-    whole |= slice_starts_with(slice_str(r->a->prefix), slice_str(text_of(rule, "prefix")));
+    whole |= slice_starts_with(slice_str(r->o->prefix), slice_str(text_of(rule, "prefix")));
     sentence_add(&prefixes, "%s\"%s\"", prefixes.text[0] ? " or " : "", text_of(rule, "prefix"));
     source_add(r, bucket, rule, !has_plain_rule(rules, text_of(rule, "to")));
     if (is_backup(rule) && has_plain_rule(rules, text_of(rule, "to")))
@@ -154,8 +154,9 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
                                    text_of(rule, "to")));
   }
   if (!json_array_size(rules))
-    restore_report(r, IMPORT_MISSING, bucket,
-                   catalog_words("it has no replica at %s, so no object comes back", r->a->from));
+    restore_report(
+        r, IMPORT_MISSING, bucket,
+        catalog_words("it has no replica at %s, so no object comes back", r->run.o->from));
   else if (!whole)
     restore_report(r, IMPORT_MISSING, bucket,
                    catalog_words("only the keys that begin with %s have a replica", prefixes.text));

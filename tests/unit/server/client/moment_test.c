@@ -1,5 +1,5 @@
 /* moment_test.c: times as people type them, on a machine in central Europe. */
-#include "server/cmd/bucket/moment.h"
+#include "server/client/moment.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -6,12 +6,12 @@
  * A copy without a history cannot be told that its newest versions are void, and the next restore
  * would bring them back. So a bucket is filled with all of such a copy, and then repaired back to
  * --at. Replication passes that on like any other change. */
-#include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/stamped.h"
 #include "server/copy/store/history.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/state/point.h"
+#include "server/restore/run.h"
 #include "server/s3/format/lifecycle.h"
 
 /* One copy at the second site. It must not move while it is read. */
@@ -265,7 +265,7 @@ _waits_ int restore_expiry_check(struct restore *r) {
                    catalog_words("%s keeps deleted and overwritten versions only for %u day%s",
                                  text_of(source, "target"), days, days == 1 ? "" : "s"));
   }
-  if (!expired || r->a->force) return CMD_OK;
+  if (!expired || r->run.o->force) return CMD_OK;
   return REFUSE(
       r, "versions of that time may have expired; give a later --at, or --force for what is left");
 }
@@ -339,7 +339,7 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
           (struct copy){.mode = mode,
                         .deletes = flag_of(source, "complete") || is_only_source(r, i)});
   }
-  return status == CMD_OK && r->has_history && !r->a->bucket ? strays_report(r) : status;
+  return status == CMD_OK && r->has_history && !r->run.o->buckets ? strays_report(r) : status;
 }
 
 int restore_copies_record(struct restore *r) {
@@ -352,7 +352,7 @@ int restore_copies_record(struct restore *r) {
       continue;
     json_auto_t *path = catalog_words("/admin/v1/site/restore/whole?bucket=%s", bucket);
     json_auto_t *answer = nullptr;
-    if (cmd_ask(r->a->address, "POST", json_string_value(path), nullptr, &answer) != 200)
+    if (cmd_ask(r->run.o->address, "POST", json_string_value(path), nullptr, &answer) != 200)
       return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
   }
   return CMD_OK;
@@ -415,14 +415,14 @@ _waits_ int restore_repair(struct restore *r, enum copy_mode mode, struct copy_r
   *repair =
       (struct copy_repair){r->repair_ms, mode == COPY_WRITE ? nullptr : change_print, &r->run};
   /* A --force that gets past a failure is no consent to discard objects. */
-  if (!r->at_ms && (!r->a->force || r->has_failures)) repair->protects = unreplicated_protect;
+  if (!r->at_ms && (!r->run.o->force || r->has_failures)) repair->protects = unreplicated_protect;
   json_array_foreach(r->sources, i, source) {
     if (status != CMD_OK || restore_fills(r, source)) continue;
-    if (r->a->deletes && !flag_of(source, "complete"))
+    if (r->run.o->deletes && !flag_of(source, "complete"))
       return REFUSE(r, "--delete needs a complete replica, and the rule for %s leaves changes out",
                     text_of(source, "target"));
-    status = source_walk(r, source,
-                         (struct copy){.mode = mode, .deletes = r->a->deletes, .repair = repair});
+    status = source_walk(
+        r, source, (struct copy){.mode = mode, .deletes = r->run.o->deletes, .repair = repair});
   }
   return status;
 }

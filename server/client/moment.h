@@ -1,7 +1,7 @@
 /* moment.h: reads a point in time as people type it, and writes one. Times are milliseconds since
  * 1970, and local ones are those of TZ. */
-#ifndef KOFN_SERVER_CMD_BUCKET_MOMENT_H
-#define KOFN_SERVER_CMD_BUCKET_MOMENT_H
+#ifndef KOFN_SERVER_CLIENT_MOMENT_H
+#define KOFN_SERVER_CLIENT_MOMENT_H
 
 #include "server/client/answer.h"
 

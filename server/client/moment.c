@@ -4,7 +4,7 @@
  *
  * A local time that the change of the clocks skips or repeats is refused, since a guess could be an
  * hour wrong. */
-#include "server/cmd/bucket/moment.h"
+#include "server/client/moment.h"
 
 #include <ctype.h>
 #include <stdio.h>

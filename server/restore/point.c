@@ -3,9 +3,9 @@
 
 #include "config/config.h"
 #include "config/util/clock.h"
-#include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
+#include "server/restore/run.h"
 #include "server/s3/replication/rules.h"
 
 struct point_place restore_point_place(const struct restore *r, const char *cluster) {
@@ -39,7 +39,7 @@ int restore_catalog_order(const struct restore *r) {
 }
 
 static bool catalog_is_named(const struct restore *r) {
-  return r->a->catalog && strcmp(r->a->catalog, text_of(r->copy, "name")) == 0;
+  return r->o->catalog && strcmp(r->o->catalog, text_of(r->copy, "name")) == 0;
 }
 
 /* The catalog is not copied at the moment of the cut, so the two may have different buckets. */
@@ -54,7 +54,7 @@ static void buckets_match(struct restore *r) {
           json_object_del(buckets, name) == 0)
         restore_report(r, IMPORT_NOTE, name,
                        json_string("it was created after the recovery point"));
-    } else if (!r->a->bucket && !json_object_get(buckets, name)) {
+    } else if (!r->run.o->buckets && !json_object_get(buckets, name)) {
       restore_report(r, catalog_is_named(r) ? IMPORT_NOTE : IMPORT_MISSING, name,
                      json_string("the recovery point has it, but this catalog does not; restore it "
                                  "with --bucket and another --at"));
@@ -66,7 +66,7 @@ static void buckets_match(struct restore *r) {
 static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct slice secret) {
   const int order = restore_catalog_order(r);
   if (!r->copy || !order || catalog_is_named(r) || restore_is_own(r, r->copy)) return CMD_OK;
-  if (r->at_ms && (order < 0 || r->a->new_secrets)) return CMD_OK;
+  if (r->at_ms && (order < 0 || r->o->new_secrets)) return CMD_OK;
   json_auto_t *name =
       catalog_words("%.*s/%s", (int)bucket.len, bucket.data, text_of(r->point, "catalog"));
   if (order > 0)
@@ -94,14 +94,13 @@ static _waits_ bool absence_judge(struct restore *r, const struct point_place *p
 }
 
 _waits_ int restore_point_find(struct restore *r, const json_t *choice, struct slice secret) {
-  const struct cmd_args *a = r->a;
   struct point_place place = restore_point_place(
       r, r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id"));
   /* A thief who has the catalog's key can backdate a point, but not its arrival. */
   const struct point_query query = {point_get(choice, "point"), r->at_ms,
-                                    a->new_secrets ? r->at_ms : 0};
+                                    r->o->new_secrets ? r->at_ms : 0};
   char why[WHY_BYTES];
-  if (!place.cluster[0] || a->latest || !catalog_has_backup(r)) return CMD_OK;
+  if (!place.cluster[0] || r->o->latest || !catalog_has_backup(r)) return CMD_OK;
   struct catalog_key key;
   if (catalog_key_derive(secret, slice_str(place.cluster), &key) < 0)
     return FAIL(r, "out of memory");
@@ -150,7 +149,7 @@ void restore_point_print(struct restore *r) {
                                        : "the backup has not reached its first recovery point");
   } else {
     printf("%s, so this restores whatever had arrived, unchecked.\n",
-           r->a->latest   ? "--latest uses no recovery point"
+           r->o->latest   ? "--latest uses no recovery point"
            : r->lacks_key ? "Recovery points need --key-file"
                           : "There is no recovery point");
   }

@@ -8,10 +8,10 @@
 #include "server/catalog/cluster/sealed.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/stored.h"
-#include "server/cmd/site/restore.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 #include "server/replicate/state/point.h"
+#include "server/restore/run.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
@@ -281,7 +281,7 @@ static _waits_ void candidates_find(struct search *s, json_t *candidates) {
   json_object_foreach(s->clusters, name, copies) {
     if (!restore_is_own(s->r, last_of(copies))) continue;
     s->own++;
-    if (s->r->a->bucket) candidates_add(s, copies, candidates);
+    if (s->r->run.o->buckets) candidates_add(s, copies, candidates);
   }
   if (json_array_size(candidates) || s->locked) return;
   json_object_foreach(s->clusters, name, copies) {
@@ -315,12 +315,12 @@ static int candidates_refuse(struct search *s, const json_t *candidates) {
     return REFUSE(s->r, "more than one copy of the catalog could be meant; choose one as above");
   if (s->locked)
     return REFUSE(s->r, "%s is not the catalog_key of the newest copy of the catalog",
-                  s->r->a->key_file ? s->r->a->key_file : "the key in the configuration");
+                  s->r->o->key_file ? s->r->o->key_file : "the key in the configuration");
   if (s->later)
     return REFUSE(s->r, "no catalog with a bucket had been copied by %s; give a later --at",
                   moment_utc((int64_t)s->r->at_ms).text);
   return REFUSE(s->r, "%s has no copy of a catalog with a bucket%s; --catalog says where to look",
-                s->r->a->from, s->own ? " from another cluster than this one" : "");
+                s->r->run.o->from, s->own ? " from another cluster than this one" : "");
 }
 
 static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret_copy) {
@@ -404,7 +404,7 @@ static _waits_ void predecessor_add(struct search *s, const json_t *copies, json
     struct sentence remedy = {"give its catalog_key as --key-file"};
     if (s->secret.len) sentence_add(&remedy, ", with --catalog %s", text_of(copy, "name"));
     sentence_add(&remedy, ", or --force if that cluster is unrelated");
-    unchecked_report(s->r, !s->r->a->force, s->failure[0] ? s->failure : remedy.text);
+    unchecked_report(s->r, !s->r->run.o->force, s->failure[0] ? s->failure : remedy.text);
   }
   json_array_foreach(s->r->sources, i, source) {
     is_read |= replicates_to(catalog, text_of(source, "target"));
@@ -425,7 +425,7 @@ _waits_ json_t *restore_predecessors_find(struct restore *r) {
   /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
   const bool is_final = strstr(s.failure, "it answers 403") || strstr(s.failure, "NoSuchBucket");
   if (s.failure[0])
-    unchecked_report(r, !is_final && !r->a->force, s.failure);
+    unchecked_report(r, !is_final && !r->run.o->force, s.failure);
   else
     json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
   json_decref(s.copies);

@@ -9,9 +9,9 @@
 #include "server/catalog/document.h"
 #include "server/catalog/retired.h"
 #include "server/catalog/write.h"
-#include "server/cmd/site/restore.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_root.h"
+#include "server/restore/run.h"
 #include "server/s3/format/sse.h"
 #include "server/s3/replication/rules.h"
 
@@ -75,7 +75,7 @@ static bool revoked_key_print(const struct restore *r, const json_t *lost, const
   if (key_is_disabled(lost, was))
     printf("access key %s: it or its user was disabled; run `kofn key disable %s`\n", name, name);
   else if (policy && !json_equal(policy, json_object_get(is, "policy")) &&
-           !(r->a->force && json_object_get(is, "policy")))
+           !(r->run.o->force && json_object_get(is, "policy")))
     printf("access key %s: it had another inline policy; run `kofn key set %s` with --policy%s\n",
            name, name, json_object_get(is, "policy") ? ", or keep this one with --force" : "");
   else if (expired[0] && (!expires[0] || has_old_date))
@@ -177,7 +177,7 @@ static bool user_is_gone(const struct restore *r, const char *name) {
   return user_name_valid(name) && !canonical_id_valid(name) &&
          !catalog_entry(r->wanted, CATALOG_USERS, name) &&
          cmd_path_append(path, sizeof path, name) &&
-         cmd_ask(r->a->address, "GET", path, nullptr, &answer) == 404;
+         cmd_ask(r->run.o->address, "GET", path, nullptr, &answer) == 404;
 }
 
 /* A new Deny cannot have the ARN of a user that does not exist. The bare name is accepted, and also
@@ -206,7 +206,7 @@ static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry)
   json_t *rule = json_object_get(entry, "encryption");
   const json_t *keys = json_object_get(r->run.s3, "encryption_keys");
   const char *id = text_of(rule, "key");
-  if (rule && !json_array_size(keys) && r->a->force) {
+  if (rule && !json_array_size(keys) && r->run.o->force) {
     restore_report(
         r, IMPORT_MISSING, bucket,
         json_string("its default encryption is left out, because encryption.keys is empty"));
@@ -288,7 +288,7 @@ int restore_secrets_replace(struct restore *r) {
   _cleanup_(text_wipe) struct byte_writer text = {0};
   json_auto_t *file = catalog_new();
   json_t *keys = catalog_entries(r->wanted, CATALOG_KEYS), *key;
-  const char *name, *path = r->a->new_secrets;
+  const char *name, *path = r->o->new_secrets;
   json_object_foreach(keys, name, key) {
     const char *secret = text_of(catalog_entry(r->run.cluster, CATALOG_KEYS, name), "secret_key");
     struct key_record generated;
@@ -353,9 +353,9 @@ int restore_settings_send(struct restore *r, enum restore_stage stage) {
   if (stage == RESTORE_BEFORE_OBJECTS) catalog_reduce(r, catalog);
   const int err = text_write(catalog, &text);
   if (err < 0) return FAIL(r, "cannot write the catalog: %s", err_words(err));
-  json_auto_t *report = cmd_catalog_job(r->a->address, "POST", path, (const char *)text.data);
+  json_auto_t *report = cmd_catalog_job(r->run.o->address, "POST", path, (const char *)text.data);
   if (!report) return CMD_FAILED;
-  json_array_foreach(r->a->plan ? json_object_get(report, "changes") : nullptr, i, item) {
+  json_array_foreach(r->run.o->plan ? json_object_get(report, "changes") : nullptr, i, item) {
     import_report_change(&r->run, item, false);
   }
   json_array_foreach(json_object_get(report, "problems"), i, item) {

@@ -6,7 +6,7 @@
  *   buckets   when each one that --bucket has filled was created; one made anew does not count
  *   all       the latest such time of a whole rebuild, whose names might not fit into the record
  *   except    the buckets of that rebuild that are not known to be complete */
-#include "server/cmd/site/restore.h"
+#include "server/restore/run.h"
 
 #define EXCEPTIONS_MAX 100 /* With more, the next run fills all buckets again. */
 
@@ -50,11 +50,11 @@ void restore_filled_note(struct restore *r) {
   if (r->has_failures || json_object_size(except) > EXCEPTIONS_MAX) return;
   if (!filled_of(r))
     json_object_set_new(r->record, "filled", alloc_checked(json_pack("{s:{}}", "buckets")));
-  if (!r->a->bucket) json_object_set(filled_of(r), "except", except);
-  json_t *times = r->a->bucket ? json_object_get(filled_of(r), "buckets") : filled_of(r);
+  if (!r->run.o->buckets) json_object_set(filled_of(r), "except", except);
+  json_t *times = r->run.o->buckets ? json_object_get(filled_of(r), "buckets") : filled_of(r);
   json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), name, unused) {
     if (json_object_get(except, name)) continue;
-    const char *member = r->a->bucket ? name : "all";
+    const char *member = r->run.o->buckets ? name : "all";
     const long long created_ms = (long long)import_bucket_created_ms(&r->run, name);
     json_object_set_new(times, member, json_integer(MAX(created_ms, number_of(times, member))));
   }
