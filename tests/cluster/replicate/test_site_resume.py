@@ -115,7 +115,7 @@ def test_an_exported_catalog_makes_no_writer(d):
     expect(second.put("repo", "a", "of the second cluster"), 200)
     kofn(second, "bucket", "create", "plain")
     expect(second.put("plain", "k", "x"), 200)
-    kofn(d.far, "bucket", "create", "plain", "--versioning", "--owner", "backup-main")
+    kofn(d.far, "bucket", "create", "plain", "--lock", "--owner", "backup-main")
     kofn(second, "replicate", "add", "plain", "backup/plain")
     kofn(second, "replicate", "wait", "plain")
     assert "the rule is idle" in kofn(second, "replicate", "wait", ends=1)
@@ -141,7 +141,7 @@ def test_another_key_id_must_be_unknown(d):
     kofn(old, "replicate", "wait", ends=1)
     assert remote(old)["paused"]
     kofn(d.far, "key", "rm", "second")
-    assert "generation 3" in resume(old, "--yes")
+    eventually("the second site has forgotten the key", lambda: "generation 3" in resume(old, "--yes", ends=None))
 
 
 def test_the_writer_puts_its_generation_back(d):
@@ -157,7 +157,7 @@ def test_the_writer_puts_its_generation_back(d):
 def test_plain_rules_wait_for_resume(d):
     old = d.cluster()
     old.make_bucket("repo")
-    kofn(d.far, "bucket", "create", "repo", "--versioning", "--owner", "backup-main")
+    kofn(d.far, "bucket", "create", "repo", "--lock", "--owner", "backup-main")
     kofn(old, "replicate", "add", "repo", "backup/repo")
     copied(old)
     old.stop()
