@@ -249,9 +249,10 @@ _waits_ int copy_recheck(struct copy *copy, struct slice key);
  * with `follows_current`. */
 _waits_ int copy_loss(struct copy *copy, struct slice key, struct slice id);
 _waits_ int copy_walk(struct copy *copy);
-/* Returns true if one of the key's newest versions can never be read, as with SSE-C. It asks only
- * the source, and returns false in doubt. */
-_waits_ bool copy_key_is_unreadable(struct copy *copy, struct slice key);
+/* Returns true if one of a failed key's newest versions would fail again. If the target has denied
+ * the key, the version needs an encryption that the target has just refused. Otherwise it can never
+ * be read, as with SSE-C. It asks only the source, and returns false in doubt. */
+_waits_ bool copy_retry_is_futile(struct copy *copy, struct slice key, bool was_denied);
 
 enum copy_redo_result {
   REDO_RIGHT,

@@ -574,17 +574,20 @@ _waits_ int key_copy_listed(struct copy *copy, struct slice key, struct key_vers
   return key_run(&k, &source->newest, &target->newest);
 }
 
-_waits_ bool copy_key_is_unreadable(struct copy *copy, struct slice key) {
+_waits_ bool copy_retry_is_futile(struct copy *copy, struct slice key, bool was_denied) {
   struct copy_store *source = &copy->state->source;
   _cleanup_(history_clear) struct key_history h = {0};
   char why[WHY_BYTES];
   history_init(&h, source, key);
-  if (history_read_newest(&h, why)) return false;
+  if ((was_denied && !copy->state->encryption.retest_ms) || history_read_newest(&h, why))
+    return false;
   list_foreach(it, &h.versions.newest) {
     const struct copy_version *v = version_of(it);
     _cleanup_(copy_object_clear) struct copy_object o = {source, key, v->id, v->size, v};
-    if (!v->marker && source->ops->describe(&o, DESCRIBE_HEAD, why) == OUTCOME_UNSUPPORTED)
-      return true;
+    if (v->marker) continue;
+    const enum outcome outcome = source->ops->describe(&o, DESCRIBE_HEAD, why);
+    if (!was_denied && outcome == OUTCOME_UNSUPPORTED) return true;
+    if (was_denied && original_sse_asked(&o).data) return !multipart_retest_encryption(copy->state);
   }
   return false;
 }

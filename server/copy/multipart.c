@@ -22,6 +22,7 @@
 #define ANSWER_ELEMENTS_MAX 64
 #define UPLOADS_ELEMENTS_MAX 40000
 #define CLEAN_UP_MS 3000
+#define ENCRYPTION_RETEST_MS 10000
 #define FRUITLESS_MAX 100 /* resumed attempts in a row; then the upload itself may be broken */
 
 struct multipart {
@@ -275,19 +276,34 @@ static _waits_ void upload_close(struct multipart *u) {
 /* A store may ignore the header and keep the object in clear. So before the first encrypted object
  * it gets a part of one byte, in an upload that is aborted, and must report it as encrypted. */
 _waits_ enum outcome multipart_try_encryption(struct transfer *t) {
+  typeof(t->copy->state->encryption) *known = &t->copy->state->encryption;
+  if (known->refusal[0]) return explain(OUTCOME_DENIED, t->why, "%s", known->refusal);
   _cleanup_(upload_close) struct multipart u = {t};
   REQUEST create = upload_request(&u, 0);
   remote_call_header(&create, FACT_SSE, SLICE_LIT("AES256"));
-  const enum outcome outcome = upload_create(&u, &create);
-  if (outcome) return outcome;
+  enum outcome outcome = upload_create(&u, &create);
   REQUEST put = upload_request(&u, 1);
   request_set_body(&put, SLICE_LIT("0"));
-  if (!request_send(t->target.store, REMOTE_PUT, &put)) return send_refusal(t, &put, t->why);
-  if (!remote_call_answer(&put, FACT_SSE).len)
-    return explain(OUTCOME_DENIED, t->why,
-                   "it is encrypted, and the target would store it unencrypted");
-  t->copy->state->target_encrypts = true;
-  return OUTCOME_OK;
+  if (!outcome && !request_send(t->target.store, REMOTE_PUT, &put))
+    outcome = send_refusal(t, &put, t->why);
+  if (!outcome && !remote_call_answer(&put, FACT_SSE).len)
+    outcome = explain(OUTCOME_DENIED, t->why,
+                      "it is encrypted, and the target would store it unencrypted");
+  if (!outcome) *known = (typeof(*known)){.works = true};
+  /* A 403 may concern only this key. */
+  if (outcome != OUTCOME_DENIED || create.status == 403 || put.status == 403 || known->works)
+    return outcome;
+  memcpy(known->refusal, t->why, sizeof known->refusal);
+  known->retest_ms = env_now_ms(fiber_env()) + ENCRYPTION_RETEST_MS;
+  return outcome;
+}
+
+bool multipart_retest_encryption(struct copy_state *s) {
+  const uint64_t now_ms = env_now_ms(fiber_env());
+  if (now_ms < s->encryption.retest_ms) return false;
+  s->encryption.retest_ms = s->encryption.refusal[0] ? now_ms + ENCRYPTION_RETEST_MS : 0;
+  s->encryption.refusal[0] = 0;
+  return true;
 }
 
 /* ---- the parts ---- */

@@ -63,7 +63,7 @@ void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_
   if (exact &&
       (!copy->backup || !e.key.len || keeps_kms_key || headers_count(headers) > KOFN_HEADERS_MAX))
     return;
-  if (!proof_can_stamp(t->source.listed, headers)) return;
+  if (!proof_stamp_fits(strlen(align_stamp(t->source.listed).text), headers)) return;
   snprintf(text, sizeof text, "%s %s%.*s", align_stamp(t->source.listed).text, kinds[e.kind],
            (int)MIN(e.key.len, 256), e.key.len ? (const char *)e.key.data : "");
   if (copy->stamps_encryption && proof_stamp_fits(strlen(text), headers))

@@ -21,8 +21,9 @@ bool proof_stamp_fits(size_t len, struct slice headers) {
   return facts_metadata_bytes(headers) + strlen(FACT_STAMP) + len <= USER_METADATA_BYTES_MAX;
 }
 
-bool proof_can_stamp(const struct copy_version *original, struct slice headers) {
-  return proof_stamp_fits(strlen(align_stamp(original).text), headers);
+/* With encryption or a lock, Backblaze B2 counts the key against the limit too. */
+bool proof_can_stamp(struct slice key, struct slice headers) {
+  return proof_stamp_fits(key.len + sizeof(struct stamp), headers);
 }
 
 static struct copy_object object_of(const struct copy_object *key, const struct copy_version *v) {
@@ -47,7 +48,8 @@ static bool needs_bytes(const struct search *s, const struct copy_version *origi
   const bool beneath_a_copy = s->next != s->originals->next;
   object.etag = original->etag;
   if (!plan_is_copy(s->key->plan, original, &object)) return false;
-  return !proof_can_stamp(original, headers) || s->key->target.store->lacks & LACKS_METADATA ||
+  return !proof_can_stamp(s->key->target.key, headers) ||
+         s->key->target.store->lacks & LACKS_METADATA ||
          (beneath_a_copy && (!changed_id.len || slice_eq(changed_id, original->id)));
 }
 
@@ -134,7 +136,7 @@ _waits_ enum outcome proof_read_origin(struct transfer *t, struct copy_candidate
   const struct slice stamp = remote_call_answer(&call, FACT_STAMP);
   _cleanup_free_ char *text = stamp.len ? xmemdup(stamp.data, stamp.len) : nullptr;
   marker->hides.imported = text != nullptr;
-  marker->hides.exact = text || proof_can_stamp(t->target.listed, written(&call.answer_headers));
+  marker->hides.exact = text || proof_can_stamp(t->target.key, written(&call.answer_headers));
   if (text)
     marker->hides.time_ms = align_stamp_time_ms(text);
   else

@@ -60,7 +60,8 @@ _waits_ void quirks_report_unread(struct transfer *t) {
 
 void quirks_forget(struct copy_state *s) {
   if (s->quirks.probing) return;
-  s->quirks.probed = s->quirks.probe_denied = s->target_lacks_encryption = false;
+  s->quirks.probed = s->quirks.probe_denied = false;
+  s->encryption = (typeof(s->encryption)){s->encryption.works};
   s->quirks.refused_conditions = s->quirks.read_back = 0;
   s->target.lacks &= ~(unsigned)(LACKS_TAGS | LACKS_METADATA);
 }

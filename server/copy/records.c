@@ -117,7 +117,8 @@ static _waits_ enum outcome record_write(struct transfer *t, struct record r) {
 /* ---- the backup ---- */
 
 static bool can_stamp(const struct transfer *t) {
-  return proof_can_stamp(t->source.listed, written(&t->source.facts)) &&
+  return !t->without_stamp &&
+         proof_stamp_fits(strlen(align_stamp(t->source.listed).text), written(&t->source.facts)) &&
          !key_is_bare_folder(t->rules) && !(t->target.store->lacks & LACKS_METADATA);
 }
 

@@ -76,12 +76,12 @@ void send_add_metadata(const struct transfer *t, struct remote_call *call) {
   const bool names_key = exact && e.key.len && e.key.len < sizeof s->unknown_kms_key &&
                          !slice_eq(e.key, slice_str(s->unknown_kms_key));
   facts_put(written(&t->source.facts), send_groups(t), &call->headers);
-  original_stamp(t, names_key, call);
+  if (!t->without_stamp) original_stamp(t, names_key, call);
   if (!exact && redirect.data) remote_call_header(call, FACT_REDIRECT, redirect);
   if (!e.kind && is_put_back(t)) remote_call_header(call, "x-kofn-import-plain", SLICE_LIT("true"));
   /* A kofn applies its own default. */
-  if (!e.kind && (exact || !s->target_encrypts || !fact(&t->source, FACT_SSE).data)) return;
-  INVARIANT(exact || s->target_encrypts);
+  if (!e.kind && (exact || !s->encryption.works || !fact(&t->source, FACT_SSE).data)) return;
+  INVARIANT(exact || s->encryption.works);
   remote_call_header(call, FACT_SSE,
                      slice_str(exact && e.kind == ENCRYPTION_KMS ? "aws:kms" : "AES256"));
   if (names_key) remote_call_header(call, FACT_KMS_KEY, e.key);
@@ -138,6 +138,9 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
     snprintf(s->unknown_kms_key, sizeof s->unknown_kms_key, "%.*s", (int)key.len, key.data);
     return OUTCOME_STALE;
   }
+  if (code_is(call, "MetadataTooLarge") && !t->without_stamp &&
+      !proof_can_stamp(t->target.key, written(&t->source.facts)))
+    return OUTCOME_BAD_STAMP;
   const enum outcome of_condition = mismatch ? OUTCOME_OK : condition_refusal(t, call, why);
   if (of_condition) return of_condition;
   if (t->checksum_is_redundant && !t->copy->replica && (mismatch || request_is_invalid(call)))
@@ -294,14 +297,11 @@ static bool erases_unasked(const struct transfer *t) {
 
 /* What is encrypted only by default also goes to a target that cannot encrypt. */
 static _waits_ enum outcome encryption_try(struct transfer *t) {
-  struct copy_state *s = t->copy->state;
-  if (!fact(&t->source, FACT_SSE).data || t->rules->target.exact || s->target_encrypts)
+  if (!fact(&t->source, FACT_SSE).data || t->rules->target.exact ||
+      t->copy->state->encryption.works)
     return OUTCOME_OK;
-  if (original_sse_asked(&t->source).data) return multipart_try_encryption(t);
-  if (s->target_lacks_encryption) return OUTCOME_OK;
   const enum outcome outcome = multipart_try_encryption(t);
-  s->target_lacks_encryption |= outcome == OUTCOME_DENIED;
-  return outcome == OUTCOME_DENIED ? OUTCOME_OK : outcome;
+  return outcome == OUTCOME_DENIED && !original_sse_asked(&t->source).data ? OUTCOME_OK : outcome;
 }
 
 static _waits_ enum outcome send_once(struct transfer *t) {
@@ -335,6 +335,8 @@ _waits_ enum outcome send_version(struct transfer *t) {
       t->checksum_refusals = 0;
     } else if (outcome == OUTCOME_BAD_PARTS) {
       t->in_even_parts = true;
+    } else if (outcome == OUTCOME_BAD_STAMP) {
+      t->without_stamp = true;
     } else if (outcome == OUTCOME_BAD_CONDITION) {
       t->without_condition = true;
     } else if (outcome == OUTCOME_BAD_TAGS) {

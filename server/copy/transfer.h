@@ -39,10 +39,13 @@ struct copy_state {
   struct tombstones tombstones; /* loaded during a walk */
   struct tombstones records;    /* likewise */
   bool overwrites;              /* The last changed key had an object at the target. */
-  bool target_encrypts;         /* A trial has shown that. */
-  bool target_lacks_encryption; /* A trial since the last full scan has shown that. */
   char unknown_kms_key[256];    /* a key id of SSE-KMS that the target lacks */
   struct list keys;             /* that are being copied, or wait for their turn */
+  struct {
+    bool works;              /* at the target, as a test has shown */
+    char refusal[WHY_BYTES]; /* of the last test, or "" */
+    uint64_t retest_ms;      /* when a retry may test it again, or 0 */
+  } encryption;
   unsigned streams;
   struct list stream_queue;
 };
@@ -86,7 +89,7 @@ struct transfer {
   bool checksum_is_redundant; /* A checksum is sent, and the ETag checks the bytes too. */
   unsigned checksum_refusals;
   /* How the version is sent after a refusal; see send_version. */
-  bool without_tags, without_condition, in_even_parts, read_twice;
+  bool without_tags, without_stamp, without_condition, in_even_parts, read_twice;
   bool etag_is_unused; /* The parts are cut anew, so the ETag cannot be checked. */
   bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
   bool bytes_differ;   /* A comparison has found that. */
@@ -219,8 +222,8 @@ _waits_ enum outcome gap_check(struct transfer *t, const struct action *a, struc
 
 /* Returns whether the user's metadata in these headers leaves room for a stamp of that length. */
 bool proof_stamp_fits(size_t len, struct slice headers);
-/* Returns whether a copy with these headers has room for a stamp. */
-bool proof_can_stamp(const struct copy_version *original, struct slice headers);
+/* Returns whether every store has room for the stamp of a copy with this key and these headers. */
+bool proof_can_stamp(struct slice key, struct slice headers);
 /* Adds to the target's list what the plan needs to recognise copies, or `all` stamps. It drops the
  * versions that are too old to matter. The list may then borrow from the source's. */
 _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history *target, bool all,
@@ -285,6 +288,9 @@ _waits_ enum outcome multipart_send(struct transfer *t);
 _waits_ void multipart_abort_interrupted(struct transfer *key);
 /* Fails unless the target shows that it encrypts what it is told to. */
 _waits_ enum outcome multipart_try_encryption(struct transfer *t);
+/* Returns whether a key that needs encryption is to be retried. After a refusal, only one key now
+ * and then is, and it repeats that test. */
+bool multipart_retest_encryption(struct copy_state *s);
 /* Aborts the uploads that an earlier run has left open, of one key or of all with that prefix.
  * Returns false if the target has refused to abort one. */
 _waits_ bool multipart_abort_old(const struct copy_store *target, struct slice key, bool as_prefix);

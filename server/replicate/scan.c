@@ -23,7 +23,7 @@ static _waits_ bool retry_skips(struct target *t, struct slice key, uint64_t pla
   if (!row.found || row.failure.kind == FAILURE_TRANSIENT) return false;
   const bool is_denied = row.failure.kind == FAILURE_DENIED;
   if (!is_denied && row.failure.has_gap) stride = RETRY_STRIDE_MAX;
-  if (place % stride == 0 && (is_denied || !copy_key_is_unreadable(&t->copy, key))) return false;
+  if (place % stride == 0 && !copy_retry_is_futile(&t->copy, key, is_denied)) return false;
   failure_totals_add(&t->tracker.retried, &row.failure);
   return true;
 }

@@ -43,6 +43,7 @@ enum outcome {
   OUTCOME_UNLISTED,      /* The target does not list the key under its name, or would not. */
   OUTCOME_BAD_CHECKSUM,  /* The target may have refused only the checksum; see send_version. */
   OUTCOME_BAD_TAGS,      /* or only the tags */
+  OUTCOME_BAD_STAMP,     /* or only the stamp */
   OUTCOME_BAD_PARTS,     /* or only the sizes of the parts */
   OUTCOME_BAD_CONDITION, /* or only the condition */
   OUTCOME_FAILED,
