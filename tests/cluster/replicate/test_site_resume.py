@@ -6,6 +6,7 @@ import pytest
 import sites
 from drill import Drill, catalog, contents, copied, current
 from program import kofn
+from user_keys import basic
 from wire import eventually, expect
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(400)]
@@ -20,6 +21,15 @@ def d(work):
 
 def resume(c, *words, **options):
     return kofn(c, "site", "resume", "backup", *words, **options)
+
+
+def reconnect(d, c):
+    """Gives a cluster the present access key, once the second site has dropped the previous one from its cache."""
+    key = basic(d.remote["access_key"], d.remote["secret_key"])
+    eventually("the key works", lambda: d.far.request("GET", "/main-catalogs", headers=key, auth=False).status == 200)
+    c.hosts[0].config.write_text(c.hosts[0].config.read_text().split("remotes:")[0])
+    sites.add_remotes(c, d.remote)
+    kofn(c, "reload")
 
 
 def remote(c):
@@ -55,7 +65,8 @@ def test_a_restored_cluster_goes_on(d, versioned):
     assert "kofn site resume backup" in kofn(new, "replicate", "wait", ends=1)
     assert "kofn site resume backup" in kofn(new, "replicate", "add", "--all", "backup", ends=2)
     assert "is also this cluster's" in resume(new, "--yes", ends=2)
-    d.rotate(new)
+    d.rotate()
+    reconnect(d, new)
     assert "marked as deleted" in resume(new, text="no\n", ends=2)
     assert stored(d) == before
 
@@ -70,7 +81,7 @@ def test_a_restored_cluster_goes_on(d, versioned):
     old.start()
     expect(old.put("repo", "stale", "x"), 200)
     assert "403" in kofn(old, "replicate", "wait", "--timeout", "30s", ends=1)
-    d.rotate(old)
+    reconnect(d, old)
     eventually("it pauses", lambda: remote(old)["paused"])
     assert "new writer" in kofn(old, "status", "--check", ends=1)
     assert stored(d) == before
@@ -95,11 +106,10 @@ def test_the_old_cluster_is_kept(d):
     expect(new.put("repo", "c", "of the other"), 200)
     expect(new.request("DELETE", "/repo/b"), 204)
     copied(new)
-    old.hosts[0].config.write_text(old.hosts[0].config.read_text().split("remotes:")[0])
-    sites.add_remotes(old, d.remote)
-    old.start()
+    reconnect(d, old.start())
     assert "is also this cluster's" in resume(old, "--yes", ends=2)
-    d.rotate(old)
+    d.rotate()
+    reconnect(d, old)
     assert json.loads(resume(old, "--yes", "--json").stdout)["generation"] == 3
     copied(old)
     assert current(d.far, "repo") == current(old, "repo")
@@ -122,7 +132,8 @@ def test_an_exported_catalog_makes_no_writer(d):
     assert "backup of another cluster" in kofn(second, "replicate", "add", "--all", "backup", "--force", ends=2)
     assert contents(d.far)["repo"] == before and d.far.get("plain", "k").body == b"x"
 
-    d.rotate(second)
+    d.rotate()
+    reconnect(d, second)
     assert "are not deleted: repo" in resume(second, "--yes")
     expect(second.request("DELETE", "/repo/a"), 204)
     kofn(second, "replicate", "wait", "repo")
@@ -167,7 +178,8 @@ def test_plain_rules_wait_for_resume(d):
     assert "paused" in kofn(new, "replicate", "wait", ends=1)
     resume(new, "--yes", ends=2)
     assert not d.far.list_keys("repo")
-    d.rotate(new)
+    d.rotate()
+    reconnect(d, new)
     resume(new, "--yes")
     copied(new)
     assert d.far.list_keys("repo") == ["k"] and remote(new)["generation"] == 0
