@@ -77,6 +77,17 @@ bool config_file_provides_key(const struct config_file *f, const char *name) {
          (path && access(json_string_value(path), F_OK) == 0);
 }
 
+/* A key that was copied from another host usually belongs to root. */
+static bool file_give(const char *path, const struct stat *user) {
+  struct stat is;
+  if (user->st_uid == 0 || stat(path, &is) < 0 || is.st_uid == user->st_uid ||
+      is.st_mode & S_IROTH || (is.st_gid == user->st_gid && is.st_mode & S_IRGRP) ||
+      chown(path, user->st_uid, user->st_gid) == 0)
+    return true;
+  cmd_misused("site", "cannot give %s to the server's user: %s", path, err_words(-errno));
+  return false;
+}
+
 json_t *config_file_secret(const struct config_file *f, const char *name, const char *secret,
                            bool replaces) {
   json_auto_t *made = secret_path(f, name);
@@ -85,17 +96,17 @@ json_t *config_file_secret(const struct config_file *f, const char *name, const 
   uint8_t old[CONFIG_SECRET_BYTES_MAX + 1];
   struct stat owner = {.st_uid = geteuid()};
   const int len = path ? value_read_secret(path, old) : ERR_INVALID;
+  /* The server's user owns the state directory, and before its first start the drives. */
+  if (stat(f->config->server.state_dir, &owner) < 0 && config_self(f->config)->drive_count)
+    (void)stat(config_self(f->config)->drives[0].path, &owner);
   if (len >= 0 && (!secret || slice_eq(slice_of(old, (size_t)len), slice_str(secret))))
-    return TAKE(made);
+    return file_give(path, &owner) ? TAKE(made) : nullptr;
   if (len != -ENOENT && (len < 0 || !replaces)) {
     cmd_misused("site", "%s: %s; move that file away, or choose another name",
                 path ? path : f->path, len < 0 ? err_words(len) : "it holds another secret");
     return nullptr;
   }
   secret_draw(drawn);
-  /* The server's user owns the state directory, and before its first start the drives. */
-  if (stat(f->config->server.state_dir, &owner) < 0 && config_self(f->config)->drive_count)
-    (void)stat(config_self(f->config)->drives[0].path, &owner);
   owner.st_mode = 0600;
   return file_write(path, secret ? secret : drawn, owner) ? TAKE(made) : nullptr;
 }
@@ -133,8 +144,9 @@ static char *text_with(const char *old, const char *section, const char *lines) 
   return alloc_checked(text);
 }
 
-bool config_file_add(const struct config_file *f, const char *section, const char *lines) {
-  _cleanup_free_ char *text = text_with(f->text, section, lines);
+/* Replaces the file with `text`, which has `lines` in addition, unless a host would refuse it. */
+static bool text_store(const struct config_file *f, const char *text, const char *section,
+                       const char *lines) {
   struct config *checked = nullptr;
   struct config_error e = {"it is gone"};
   struct stat was;
@@ -147,4 +159,25 @@ bool config_file_add(const struct config_file *f, const char *section, const cha
   }
   config_free(checked);
   return file_write(f->path, text, was);
+}
+
+bool config_file_add(const struct config_file *f, const char *section, const char *lines) {
+  _cleanup_free_ char *text = text_with(f->text, section, lines);
+  return text_store(f, text, section, lines);
+}
+
+bool config_file_add_to_remote(const struct config_file *f, const char *remote, const char *line) {
+  json_auto_t *first = alloc_checked(json_sprintf("- name: \"%s\"\n", remote));
+  const char *found = strstr(section_find(f->text, "remotes"), json_string_value(first));
+  if (!found) {
+    cmd_misused("site", "in %s, add this line to the remote %s by hand: %.*s", f->path, remote,
+                (int)strcspn(line, "\n"), line);
+    return false;
+  }
+  int indent = 2;
+  while (found[1 - indent] == ' ') indent++;
+  const char *at = line_after(found);
+  json_auto_t *text = alloc_checked(
+      json_sprintf("%.*s%*s%s%s", (int)(at - f->text), f->text, indent, "", line, at));
+  return text_store(f, json_string_value(text), "remotes", line);
 }

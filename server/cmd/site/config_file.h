@@ -32,6 +32,9 @@ bool config_file_provides_key(const struct config_file *f, const char *name);
 /* Puts `lines` at the top of a section, which it adds if needed. */
 _must_check_ bool config_file_add(const struct config_file *f, const char *section,
                                   const char *lines);
+/* Adds a field to a remote that config_file_add has written. */
+_must_check_ bool config_file_add_to_remote(const struct config_file *f, const char *remote,
+                                            const char *line);
 
 #define SECRET_HEX_BYTES 65
 void secret_draw(char out[SECRET_HEX_BYTES]);

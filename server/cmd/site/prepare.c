@@ -251,10 +251,9 @@ int cmd_site_prepare(const struct cmd_args *a) {
 /* ---- connect ---- */
 
 static bool remote_add(const struct config_file *f, const struct cmd_args *a, const json_t *site,
-                       const json_t *key_path, const json_t *catalog_key) {
+                       const json_t *ca, const json_t *key_path, const json_t *catalog_key) {
   _cleanup_(byte_writer_free) struct byte_writer lines = {.max = SIZE_MAX / 2};
-  _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, nullptr) : nullptr;
-  json_auto_t *name = json_string(a->words[0]), *ca = json_string(ca_path ? ca_path : a->ca_file);
+  json_auto_t *name = json_string(a->words[0]);
   field_put(&lines, "- name", name);
   field_put(&lines, "  url", json_object_get(site, "url"));
   field_put(&lines, "  ca_file", ca);
@@ -272,6 +271,13 @@ static bool remote_add(const struct config_file *f, const struct cmd_args *a, co
   return true;
 }
 
+static bool ca_file_add(const struct config_file *f, const char *remote, const json_t *ca) {
+  _cleanup_(byte_writer_free) struct byte_writer line = {.max = CONFIG_FILE_BYTES_MAX};
+  field_put(&line, "ca_file", ca);
+  put_u8(&line, 0);
+  return config_file_add_to_remote(f, remote, alloc_checked(line.failed ? nullptr : line.data));
+}
+
 int cmd_site_connect(const struct cmd_args *a) {
   _cleanup_(config_file_free) struct config_file f = {""};
   const char *name = a->words[0], *file = a->words[1];
@@ -287,10 +293,14 @@ int cmd_site_connect(const struct cmd_args *a) {
     return cmd_misused("site", "%s is not a file that `kofn site prepare` has written", file);
   if (!config_file_open(&f, a->config)) return CMD_REFUSED;
   const struct config_remote *known = s3_remote_find(f.config, name);
-  if (known && (strcmp(known->url, text_of(site, "url")) != 0 ||
+  _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, nullptr) : nullptr;
+  json_auto_t *ca = json_string(ca_path ? ca_path : a->ca_file);
+  if (known && ((ca && known->ca_file && strcmp(known->ca_file, json_string_value(ca)) != 0) ||
+                strcmp(known->url, text_of(site, "url")) != 0 ||
                 strcmp(known->access_key, text_of(site, "access_key")) != 0))
     return cmd_misused(
-        "site", "%s has a remote %s with another url or key; edit it, or choose another name",
+        "site",
+        "%s has a remote %s with another url, key or ca_file; edit it, or choose another name",
         f.path, name);
   const bool needs_key = !known || a->key_file;
   json_auto_t *catalog_key = needs_key ? shared_key(&f, a, "catalog") : nullptr;
@@ -301,7 +311,8 @@ int cmd_site_connect(const struct cmd_args *a) {
   json_auto_t *key_path =
       config_file_secret(&f, name, text_of(site, "secret_key"), known != nullptr);
   if (!key_path) return CMD_FAILED;
-  if (!known) return remote_add(&f, a, site, key_path, catalog_key) ? CMD_OK : CMD_FAILED;
+  if (!known) return remote_add(&f, a, site, ca, key_path, catalog_key) ? CMD_OK : CMD_FAILED;
+  if (ca && !known->ca_file && !ca_file_add(&f, name, ca)) return CMD_FAILED;
   printf(
       "%s has the remote %s already. Every host needs %s as its secret_key_file, and a reload.\n",
       f.path, name, json_string_value(key_path));
