@@ -94,10 +94,10 @@ static void variables_read(json_t *profile) {
 
 static void configured_read(const struct config_remote *remote, json_t *profile) {
   profile_set(profile, "ca_file", slice_str(remote->ca_file));
+  profile_set(profile, "region", slice_str(remote->region));
   if (json_object_get(profile, "access_key") || json_object_get(profile, "secret_key")) return;
   profile_set(profile, "access_key", slice_str(remote->access_key));
   profile_set(profile, "secret_key", slice_str(remote->secret_key));
-  profile_set(profile, "region", slice_str(remote->region));
 }
 
 int import_profile_read(struct import_run *r) {
@@ -120,8 +120,8 @@ int import_profile_read(struct import_run *r) {
     return cmd_misused(
         r->command, "`%s` is neither a URL such as http://minio:9000 nor an alias of mc", o->from);
   if (!json_object_get(p, "access_key")) variables_read(p);
-  profile_set(p, "ca_file", slice_str(getenv("AWS_CA_BUNDLE")));
   if (r->configured) configured_read(r->configured, p);
+  profile_set(p, "ca_file", slice_str(getenv("AWS_CA_BUNDLE")));
   if (json_object_get(p, "access_key") && json_object_get(p, "secret_key")) return CMD_OK;
   return cmd_misused(r->command,
                      "needs the source's key pair: set KOFN_IMPORT_ACCESS_KEY and "

@@ -33,6 +33,9 @@ struct import_run {
   struct minio_volume *volume; /* With --from-drives, these two take the place of `source`. */
   struct minio_source *drives;
   bool has_master_key;
+  /* The host's S3 port is on this machine, so no request leaves it. Its certificate is then not
+   * verified, and may be a private one, or be made for the clients' name of the cluster. */
+  bool trusts_target;
 
   json_t *status, *s3;     /* what kofn's admin port says of the cluster, and of its S3 service */
   json_t *own_key;         /* the key that this run has made for itself, or NULL */

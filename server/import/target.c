@@ -4,11 +4,15 @@
  * through the admin port, and removes it at its end. The key's name has the machine and process, so
  * that the next run can remove the key of one that was killed. */
 #include <errno.h>
+#include <ifaddrs.h>
+#include <netdb.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/ip.h"
 #include "config/trim.h"
+#include "config/url.h"
 #include "server/copy/store/store.h"
 #include "server/identity/principal.h"
 #include "server/identity/users_root.h"
@@ -18,10 +22,37 @@
 #define KEY_NAME IMPORT_KEY_NAME "%.64s, process "
 #define PATIENCE_PROBE_MS 3000
 
+static bool address_is_own(const struct addrinfo *to) {
+  const struct ip ip = ip_of_socket((const void *)to->ai_addr);
+  bool is_own = ip_is_loopback(&ip);
+  struct ifaddrs *all;
+  if (is_own || getifaddrs(&all) < 0) return is_own;
+  for (const struct ifaddrs *it = all; it && !is_own; it = it->ifa_next) {
+    if (!it->ifa_addr) continue;
+    const struct ip own = ip_of_socket((const void *)it->ifa_addr);
+    is_own = memcmp(&own, &ip, sizeof ip) == 0;
+  }
+  freeifaddrs(all);
+  return is_own;
+}
+
+static bool is_tls_on_this_machine(const char *text) {
+  struct addrinfo *all;
+  struct url url;
+  if (url_parse(text, &url) || !url.https ||
+      getaddrinfo(url.hostname, nullptr, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &all))
+    return false;
+  bool is_own = true;
+  for (const struct addrinfo *to = all; to; to = to->ai_next) is_own &= address_is_own(to);
+  freeaddrinfo(all);
+  return is_own;
+}
+
 int import_target_ask(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->o->address, "GET", "/admin/v1/cluster");
   r->status = cluster ? cmd_ask_ok(r->o->address, "GET", "/admin/v1/status") : nullptr;
   r->s3 = json_incref(json_object_get(cluster, "s3"));
+  r->trusts_target = !r->o->endpoint && is_tls_on_this_machine(text_of(r->s3, "own_url"));
   return r->status ? CMD_OK : CMD_FAILED;
 }
 
@@ -37,6 +68,7 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
       .access_key = text_of(pair, "access_key"),
       .secret_key = text_of(pair, "secret_key"),
       .ca_file = r->o->ca_file ? r->o->ca_file : import_env("AWS_CA_BUNDLE"),
+      .insecure = r->trusts_target,
       .patience_ms = patience_ms};
   return remote_open_writable(fiber_env(), &config, words, ret_remote);
 }
