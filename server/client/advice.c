@@ -8,20 +8,25 @@
 #include "config/base/next_step.h"
 #include "server/client/admin_client.h"
 
+static char last_text[LOG_LINE_BYTES_MAX];
+
+const char *advice_last(void) {
+  return last_text;
+}
+
 static bool has_next_step(const char *text) {
   return strstr(text, NEXT_STEP_MARK) || strstr(text, "`kofn ");
 }
 
 void advice_print(const char *otherwise, const char *fmt, ...) {
-  char text[LOG_LINE_BYTES_MAX];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  vsnprintf(last_text, sizeof last_text, fmt, ap);
   va_end(ap);
-  if (has_next_step(text))
-    fprintf(stderr, "%s\n", text);
+  if (has_next_step(last_text))
+    fprintf(stderr, "%s\n", last_text);
   else
-    fprintf(stderr, "%s; %s\n", text, otherwise);
+    fprintf(stderr, "%s; %s\n", last_text, otherwise);
 }
 
 int advice_help(const char *command) {
@@ -32,10 +37,9 @@ int advice_help(const char *command) {
 int cmd_misused(const char *name, const char *fmt, ...) {
   va_list ap;
   va_start(ap, fmt);
-  fprintf(stderr, "kofn %s: ", name);
-  vfprintf(stderr, fmt, ap);
-  fputc('\n', stderr);
+  vsnprintf(last_text, sizeof last_text, fmt, ap);
   va_end(ap);
+  fprintf(stderr, "kofn %s: %s\n", name, last_text);
   return advice_help(name);
 }
 

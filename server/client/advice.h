@@ -13,7 +13,9 @@
 
 /* Prints a line on standard error. Unless it names a step already, it ends with `otherwise`. */
 void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
-/* Does the same for a refused start, as an error in the log. */
+/* Returns the last text of advice_print or cmd_misused, or "". */
+const char *advice_last(void);
+/* Acts like advice_print for a refused start, as an error in the log. */
 void advice_log(const char *fmt, ...) _printf_(1, 2);
 /* Points to a command's help after a refusal that is already printed. Returns CMD_REFUSED. */
 int advice_help(const char *command);

@@ -1,36 +1,42 @@
-/* catalogs.c: finds the copies of the catalog at the second site, and chooses one.
+/* catalogs.c: finds the copies of the catalog at the second site, and the one to restore.
  *
- *   list all versions -> those up to --at -> HEAD: which cluster wrote it -> drop the clusters that
- *   were replaced, are empty or have another key -> the newest copy of the only one left
+ *   list the copies and generations up to --at -> HEAD, newest first: which cluster wrote it?
+ *   -> choice.h -> the last copy of the only cluster that fits
  *
- * A thief may have every key of the lost cluster. So the oldest version of a name counts, and a
- * copy is only as old as the second site's own clock says. Copies of 0.3.0 name no cluster id. */
+ * A thief may have every key of the lost cluster. So the oldest version of a name counts, and an
+ * object is only as old as the second site's own clock says. */
+#include "config/util/clock.h"
 #include "server/catalog/cluster/sealed.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/stored.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
-#include "server/replicate/state/point.h"
+#include "server/replicate/state/generation.h"
+#include "server/restore/choice.h"
 #include "server/restore/run.h"
 
 #define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
 #define NAME_TIME "2026-03-01T13-30-00.012Z"
 #define NAME_END ".catalog"
-#define UNNAMED_CHECKED 10 /* how many copies without a cluster id are checked for a mix-up */
 
-/* A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote", "previous",
- * "restored", "points", "imports", "encrypts"}. */
+/* The search in one bucket. A copy is {"name": "BUCKET/KEY", "version", "ms", "cluster", "remote",
+ * "points", "imports", "encrypts"}. A cluster is its last copy, with the members of choice.h. */
 struct search {
   struct restore *r;
-  struct slice secret;
-  json_t *copies;            /* by name */
-  json_t *clusters;          /* by "BUCKET/CLUSTER ID": its copies, oldest first */
-  json_t *next;              /* for the fiber that is being spawned */
-  size_t later, locked, own; /* what was left out, for the refusal */
-  bool ignores_at;
+  json_t *copies; /* by "TIME NAME" */
+  json_t *generation;
+  json_t *clusters; /* the last writer first */
+  json_t *next;     /* for the fiber that is being spawned */
+  bool has_later;   /* Something had not arrived by --at. */
   char failure[WHY_BYTES + 256];
 };
+
+static void search_free(struct search *s) {
+  json_decref(TAKE(s->copies));
+  json_decref(TAKE(s->generation));
+  json_decref(TAKE(s->clusters));
+}
 
 /* ---- listing ---- */
 
@@ -47,24 +53,50 @@ static int64_t name_time_ms(struct slice key) {
   return moment_parse(text, 0, &ms) ? 0 : ms;
 }
 
-static void copy_add(struct search *s, const struct copy_store *store, const struct copy_version *v,
-                     uint64_t at_ms) {
-  const int64_t ms = name_time_ms(v->key);
-  if (v->marker || ms <= 0) return;
+/* A list has the oldest version of a key last, so that one stays. */
+static void version_add(struct search *s, const struct copy_store *store,
+                        const struct copy_version *v, uint64_t at_ms) {
+  const json_int_t ms = name_time_ms(v->key), number = (json_int_t)generation_number(v->key);
+  const uint64_t arrived_ms = v->time_ms - MIN(v->time_ms, store->traits.clock_ahead_ms);
+  if (v->marker || (ms <= 0 && !number)) return;
   /* An imported version has the date that its sender chose. */
-  if (at_ms &&
-      (v->imported || (uint64_t)ms > at_ms || v->time_ms > at_ms + store->traits.clock_ahead_ms)) {
-    s->later++;
+  if (at_ms && (v->imported || (uint64_t)ms > at_ms || arrived_ms > at_ms)) {
+    s->has_later = true;
     return;
   }
-  json_t *name = alloc_checked(catalog_words("%.*s/%.*s", (int)store->bucket.len,
-                                             store->bucket.data, (int)v->key.len, v->key.data));
-  json_t *copy = json_pack("{s:o, s:s%, s:I}", "name", name, "version", v->id.data,
-                           store->traits.versioned ? v->id.len : 0, "ms", (json_int_t)ms);
-  json_object_set_new(s->copies, text_of(copy, "name"), copy);
+  json_auto_t *item =
+      alloc_checked(json_pack("{s:o, s:s%, s:I}", "name",
+                              catalog_words("%.*s/%.*s", (int)store->bucket.len, store->bucket.data,
+                                            (int)v->key.len, v->key.data),
+                              "version", v->id.data, store->traits.versioned ? v->id.len : 0, "ms",
+                              number ? (json_int_t)arrived_ms : ms));
+  json_auto_t *key = catalog_words("%020lld %s", (long long)ms, text_of(item, "name"));
+  if (!number) json_object_set(s->copies, json_string_value(key), item);
+  if (!number || number < number_of(s->generation, "number")) return;
+  json_object_set_new(item, "number", json_integer(number));
+  json_decref(s->generation);
+  s->generation = TAKE(item);
 }
 
-/* `place` is BUCKET, BUCKET/CLUSTER, or the name of one copy, for which --at does not count. */
+static _waits_ enum outcome prefix_list(struct search *s, struct copy_store *store,
+                                        const char *prefix, char *why) {
+  _cleanup_(lister_free) struct lister l = {store, slice_str(prefix)};
+  enum outcome outcome = OUTCOME_OK;
+  while (!outcome && !l.ended) {
+    _cleanup_(versions_free) struct list page;
+    list_init(&page);
+    outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
+    list_foreach(it, &page)
+        version_add(s, store, version_of(it), name_time_ms(l.prefix) ? 0 : s->r->at_ms);
+    if (!prefix[0] && l.count >= PAGE_VERSIONS && store->traits.form != LIST_OBJECTS &&
+        slice_starts_with(slice_str(l.place.key), SLICE_LIT(POINTS_FOLDER)))
+      place_set(&l.place, SLICE_LIT(POINTS_FOLDER_END), SLICE_LIT(""));
+  }
+  return outcome;
+}
+
+/* `place` is BUCKET, BUCKET/CLUSTER, or the name of one copy, for which --at does not count. Only
+ * the first of these has a generation. */
 static _waits_ void place_list(struct search *s, const char *place) {
   const size_t len = strcspn(place, "/");
   const char *rest = place + len + (place[len] == '/');
@@ -72,37 +104,39 @@ static _waits_ void place_list(struct search *s, const char *place) {
   snprintf(prefix, sizeof prefix, "%s%s", rest, rest[0] && !strchr(rest, '/') ? "/" : "");
   struct copy_store store = {&copy_store_s3, s->r->run.source, .bucket = slice_of(place, len),
                              .marks_imports = true};
-  _cleanup_(lister_free) struct lister l = {&store, slice_str(prefix)};
-  const uint64_t at_ms = s->ignores_at || name_time_ms(l.prefix) ? 0 : s->r->at_ms;
-  enum outcome outcome = store.ops->survey(&store, l.prefix, &store.traits, why);
-  while (!outcome && !l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
-    list_foreach(it, &page) copy_add(s, &store, version_of(it), at_ms);
-    if (l.count >= PAGE_VERSIONS && store.traits.form != LIST_OBJECTS &&
-        slice_starts_with(slice_str(l.place.key), SLICE_LIT(POINTS_FOLDER)))
-      place_set(&l.place, SLICE_LIT(POINTS_FOLDER_END), SLICE_LIT(""));
-  }
-  if (outcome)
+  REQUEST call = {0};
+  struct generation g;
+  if (store.ops->survey(&store, slice_str(prefix), &store.traits, why) ||
+      prefix_list(s, &store, prefix, why) ||
+      (!rest[0] && prefix_list(s, &store, GENERATIONS_FOLDER, why)))
     snprintf(s->failure, sizeof s->failure, "cannot list the copies of the catalog in %.200s: %s",
              place, why);
+  if (s->failure[0] || !s->generation) return;
+  if (generation_read(&(struct point_place){s->r->run.source, store.bucket},
+                      point_get(s->generation, "number"),
+                      slice_str(text_of(s->generation, "version")), &call, &g))
+    json_object_update_new(s->generation,
+                           json_pack("{s:s, s:s, s:I}", "cluster", g.cluster, "origin", g.origin,
+                                     "origin_point", (json_int_t)g.origin_point));
+  else
+    snprintf(s->failure, sizeof s->failure, "cannot read %.200s: %s",
+             text_of(s->generation, "name"), call.words);
 }
 
-/* Without a remote of this address, it tries the buckets whose names suggest it. */
-static _waits_ int places_list(struct search *s) {
-  json_auto_t *places = json_object();
+/* Without a remote of this address, it takes the buckets whose names suggest it. */
+static _waits_ int places_find(struct restore *r, json_t *places) {
   const char *name;
   json_t *item;
+  void *next;
   size_t i;
-  json_array_foreach(s->r->remotes, i, item) {
+  json_array_foreach(r->remotes, i, item) {
     name = text_of(json_object_get(item, "catalog"), "bucket");
-    if (name[0] && restore_is_source(s->r, item)) json_object_set(places, name, json_true());
+    if (name[0] && restore_is_source(r, item)) json_object_set(places, name, json_true());
   }
-  const bool configured = json_object_size(places) > 0;
-  const int status = configured ? CMD_OK : import_buckets_list(&s->r->run, places);
-  json_object_foreach(places, name, item) {
-    if (status == CMD_OK && (configured || strstr(name, "catalog"))) place_list(s, name);
+  if (json_object_size(places)) return CMD_OK;
+  const int status = import_buckets_list(&r->run, places);
+  json_object_foreach_safe(places, next, name, item) {
+    if (!strstr(name, "catalog")) json_object_del(places, name);
   }
   return status;
 }
@@ -121,11 +155,11 @@ static _waits_ bool copy_read(struct search *s, const json_t *copy, struct remot
 }
 
 static _waits_ void copy_describe(void *arg) {
-  static const char *const members[][2] = {
-      {"cluster", CATALOG_COPY_CLUSTER},        {"remote", CATALOG_COPY_REMOTE},
-      {"previous", "x-amz-meta-kofn-previous"}, {"restored", "x-amz-meta-kofn-restored"},
-      {"points", CATALOG_COPY_POINTS},          {"imports", CATALOG_COPY_IMPORTS},
-      {"encrypts", CATALOG_COPY_ENCRYPTS}};
+  static const char *const members[][2] = {{"cluster", CATALOG_COPY_CLUSTER},
+                                           {"remote", CATALOG_COPY_REMOTE},
+                                           {"points", CATALOG_COPY_POINTS},
+                                           {"imports", CATALOG_COPY_IMPORTS},
+                                           {"encrypts", CATALOG_COPY_ENCRYPTS}};
   struct search *s = arg;
   json_t *copy = s->next;
   CALL call = {.head_only = true};
@@ -138,13 +172,12 @@ static _waits_ void copy_describe(void *arg) {
 
 /* Returns the catalog, which the copy keeps. It is NULL if the key does not fit, or on a
  * failure. */
-static _waits_ json_t *copy_open_sealed(struct search *s, json_t *copy) {
+static _waits_ json_t *copy_decrypt(struct search *s, json_t *copy) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   CALL call = {.answer_bytes_max = CATALOG_BYTES_MAX};
   struct slice text;
-  if (json_object_get(copy, "catalog")) return json_object_get(copy, "catalog");
-  if (!copy_read(s, copy, &call) ||
-      catalog_unseal(call.answer.data, call.answer.len, s->secret, &text) < 0)
+  if (!s->r->key.len || !copy_read(s, copy, &call) ||
+      catalog_unseal(call.answer.data, call.answer.len, s->r->key, &text) < 0)
     return nullptr;
   if (catalog_parse(text, nullptr, &parsed) < 0)
     snprintf(s->failure, sizeof s->failure, "this release cannot read %.200s: %.300s",
@@ -158,225 +191,164 @@ static _waits_ json_t *copy_open_sealed(struct search *s, json_t *copy) {
 
 /* ---- which cluster ---- */
 
-static json_t *last_of(const json_t *copies) {
-  return json_array_get(copies, json_array_size(copies) - 1);
-}
-
-static json_t *cluster_of(struct search *s, const json_t *copy) {
-  const char *name = text_of(copy, "name");
-  json_auto_t *words = catalog_words("%.*s %s", (int)(strlen(name) - strlen(NAME_TIME NAME_END)),
-                                     name, text_of(copy, "cluster"));
-  const char *key = json_string_value(words);
-  if (!json_object_get(s->clusters, key)) json_object_set_new(s->clusters, key, json_array());
-  return json_object_get(s->clusters, key);
-}
-
-/* Follows restores and upgrades back to the first cluster. Forged links may form a cycle. */
-static const json_t *ancestor_of(struct search *s, const json_t *copies) {
-  for (size_t i = 0; i < json_object_size(s->clusters); i++) {
-    const json_t *earlier = json_object_get(s->copies, text_of(last_of(copies), "restored"));
-    if (!earlier)
-      earlier = json_object_get(s->copies, text_of(json_array_get(copies, 0), "previous"));
-    if (!earlier) break;
-    copies = cluster_of(s, earlier);
-  }
-  return copies;
-}
-
-/* A cluster is replaced by one that was restored from it, and the copies of 0.3.0 by those after
- * the upgrade. That does not hold if it has written copies since. */
-static void predecessor_mark(struct search *s, const json_t *copy, const char *link) {
-  const json_t *earlier = json_object_get(s->copies, text_of(copy, link));
-  if (!earlier || cluster_of(s, earlier) == cluster_of(s, copy)) return;
-  json_t *last = last_of(cluster_of(s, earlier));
-  if (number_of(last, "ms") >= number_of(copy, "ms")) return;
-  json_object_set(last, "replaced", json_true());
-  const char *name;
-  json_t *copies;
-  json_object_foreach(strcmp(link, "restored") == 0 ? s->clusters : nullptr, name, copies) {
-    /* With --at, a restore may reach back over an upgrade or over earlier restores. */
-    if (ancestor_of(s, copies) == ancestor_of(s, cluster_of(s, earlier)) &&
-        number_of(last_of(copies), "ms") < number_of(copy, "ms"))
-      json_object_set(last_of(copies), "replaced", json_true());
-  }
-}
-
-static bool descends_from(const struct search *s, const json_t *copy, const char *cluster) {
-  for (size_t i = 0; copy && i < json_object_size(s->clusters); i++) {
-    copy = json_object_get(s->copies, text_of(copy, "restored"));
-    if (copy && strcmp(text_of(copy, "cluster"), cluster) == 0) return true;
-  }
-  return false;
-}
-
-static _waits_ void clusters_gather(struct search *s) {
-  _cleanup_free_ const char **names = alloc_checked(catalog_sorted_keys(s->copies));
-  struct fiber_group heads = {0};
-  const char *name;
-  json_t *copies, *copy;
+/* Copies of 0.3.0 name no cluster id, and are told apart by their folder. */
+static json_t *cluster_of(struct search *s, json_t *copy) {
+  const char *id = text_of(copy, "cluster"), *name = text_of(copy, "name");
+  json_t *cluster;
   size_t i;
-  json_object_foreach(s->copies, name, s->next) fiber_spawn(&heads, HEADS_MAX, copy_describe, s);
-  fiber_join(&heads);
-  for (i = 0; names[i]; i++) {
-    copy = json_object_get(s->copies, names[i]);
-    json_array_append(cluster_of(s, copy), copy);
+  json_array_foreach(s->clusters, i, cluster) {
+    if (strcmp(text_of(cluster, "cluster"), id) == 0 &&
+        (id[0] ||
+         !strncmp(text_of(cluster, "name"), name, strlen(name) - strlen(NAME_TIME NAME_END))))
+      return cluster;
   }
-  json_object_foreach(s->clusters, name, copies) {
-    json_array_foreach(copies, i, copy) {
-      predecessor_mark(s, copy, "previous");
-      if (i == 0 || !text_of(json_array_get(copies, i - 1), "restored")[0])
-        predecessor_mark(s, copy, "restored");
+  json_array_append(s->clusters, copy);
+  return copy;
+}
+
+/* Reads a cluster's copies back to one with a bucket. If only the last one is damaged, the one
+ * before it is its "earlier". */
+static _waits_ void cluster_learn(struct search *s, json_t *cluster, json_t *copy) {
+  json_object_set(cluster, "first_ms", json_object_get(copy, "ms"));
+  if (flag_of(cluster, "is_known")) return;
+  const json_t *catalog = copy_decrypt(s, copy);
+  const bool has_buckets = json_object_size(catalog_entries(catalog, CATALOG_BUCKETS));
+  if (copy == cluster)
+    json_object_update_new(
+        cluster,
+        json_pack("{s:b, s:b, s:b}", "is_own", restore_is_own(s->r, copy), "locked", !catalog,
+                  "has_backup", restore_has_backup(catalog, text_of(copy, "remote"))));
+  else if (has_buckets && flag_of(cluster, "locked"))
+    json_object_set(cluster, "earlier", copy);
+  json_object_set(cluster, "has_buckets", json_boolean(has_buckets));
+  json_object_set(cluster, "is_known", json_boolean(catalog ? has_buckets : copy != cluster));
+}
+
+/* It usually ends at the first copy, which is that of the generation's cluster. */
+static _waits_ void clusters_read(struct search *s, const json_t *generation) {
+  _cleanup_free_ const char **keys = alloc_checked(catalog_sorted_keys(s->copies));
+  size_t left = json_object_size(s->copies), unasked = left;
+  while (left && !s->failure[0]) {
+    struct fiber_group heads = {0};
+    if (left == unasked) {
+      unasked -= json_array_size(s->clusters) ? MIN(left, HEADS_MAX) : 1;
+      for (size_t i = unasked; i < left; i++) {
+        s->next = json_object_get(s->copies, keys[i]);
+        fiber_spawn(&heads, HEADS_MAX, copy_describe, s);
+      }
+      fiber_join(&heads);
     }
+    json_t *copy = json_object_get(s->copies, keys[--left]), *cluster = cluster_of(s, copy);
+    cluster_learn(s, cluster, copy);
+    if (flag_of(cluster, "is_known") && choice_is_writer(cluster, generation)) return;
   }
 }
 
-static bool has_buckets(const json_t *catalog) {
-  return json_object_size(catalog_entries(catalog, CATALOG_BUCKETS)) > 0;
-}
-
-static bool share_a_bucket(const json_t *a, const json_t *b) {
-  const char *name;
-  json_t *entry;
-  json_object_foreach(catalog_entries(a, CATALOG_BUCKETS), name, entry) {
-    if (catalog_entry(b, CATALOG_BUCKETS, name)) return true;
-  }
-  return false;
-}
-
-/* Copies without an id may be those of several clusters. A break in their sequence shows that, and
- * this returns the last copy before the break, or NULL. */
-static _waits_ json_t *rival_find(struct search *s, const json_t *copies, size_t index) {
-  const json_t *later = copy_open_sealed(s, json_array_get(copies, index));
-  for (size_t i = index; i > 0 && index - i < UNNAMED_CHECKED; i--) {
-    const json_t *catalog = copy_open_sealed(s, json_array_get(copies, i - 1));
-    if (has_buckets(catalog) && !share_a_bucket(catalog, later))
-      return json_array_get(copies, i - 1);
-    if (catalog) later = catalog;
-  }
-  return nullptr;
-}
-
-/* Adds the copy that stands for a cluster, unless that cluster never had a bucket. */
-static _waits_ void candidates_add(struct search *s, const json_t *copies, json_t *candidates) {
-  const bool has_id = text_of(last_of(copies), "cluster")[0];
-  for (size_t i = json_array_size(copies); i-- > 0;) {
-    json_t *copy = json_array_get(copies, i);
-    const json_t *catalog = copy_open_sealed(s, copy);
-    if (!catalog && (i == 0 || !copy_open_sealed(s, json_array_get(copies, i - 1)))) {
-      s->locked++;
-      return;
-    }
-    if (catalog && !has_buckets(catalog)) continue;
-    json_array_append(candidates, has_id ? last_of(copies) : copy);
-    if (!catalog) json_array_append(candidates, json_array_get(copies, i - 1));
-    if (catalog && !has_id) json_array_append(candidates, rival_find(s, copies, i));
-    return;
-  }
-}
-
-/* A repair prefers the cluster's own copies, and a rebuild never takes them. */
-static _waits_ void candidates_find(struct search *s, json_t *candidates) {
-  const char *name;
+/* What the searches in all buckets have found. */
+struct candidates {
   json_t *copies;
-  json_object_foreach(s->clusters, name, copies) {
-    if (!restore_is_own(s->r, last_of(copies))) continue;
-    s->own++;
-    if (s->r->run.o->buckets) candidates_add(s, copies, candidates);
-  }
-  if (json_array_size(candidates) || s->locked) return;
-  json_object_foreach(s->clusters, name, copies) {
-    if (!restore_is_own(s->r, last_of(copies)) && !flag_of(last_of(copies), "replaced"))
-      candidates_add(s, copies, candidates);
-  }
-}
+  bool has_later, has_locked, has_own; /* what was left out */
+};
 
-static void candidates_print(const json_t *candidates) {
-  const char *name;
-  json_t *copy, *entry;
+static _waits_ int candidates_add(struct restore *r, const char *place, struct candidates *c) {
+  _cleanup_(search_free) struct search s = {r, json_object(), .clusters = json_array()};
+  json_t *cluster;
   size_t i;
-  json_array_foreach(candidates, i, copy) {
-    const json_t *catalog = json_object_get(copy, "catalog");
-    struct sentence line = {""};
-    sentence_add(&line, "%s", text_of(copy, "role"));
-    sentence_add(&line, catalog ? "buckets:" : "It is damaged, or encrypted with another key.");
-    json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
-      sentence_add(&line, " %s", name);
-    }
-    sentence_cut(&line, COLUMNS_MAX - 4);
-    printf("--catalog ");
-    print_text(text_of(copy, "name"));
-    printf("\n    %s\n", line.text);
+  place_list(&s, place);
+  clusters_read(&s, s.generation);
+  if (s.failure[0]) return FAIL(r, "%s", s.failure);
+  json_auto_t *chosen = name_time_ms(slice_str(place))
+                            ? json_incref(s.clusters)
+                            : choice_clusters(s.clusters, s.generation, r->run.o->buckets);
+  json_array_foreach(s.clusters, i, cluster) c->has_own |= flag_of(cluster, "is_own");
+  c->has_later |= s.has_later;
+  json_array_foreach(chosen, i, cluster) {
+    json_t *earlier = json_object_get(cluster, "earlier");
+    if (choice_is_named(cluster, s.generation))
+      json_object_set(cluster, "generation", s.generation);
+    c->has_locked |= flag_of(cluster, "locked");
+    if (!flag_of(cluster, "locked") || earlier) json_array_append(c->copies, cluster);
+    json_array_append(c->copies, earlier);
   }
-}
-
-static int candidates_refuse(struct search *s, const json_t *candidates) {
-  candidates_print(candidates);
-  if (json_array_size(candidates))
-    return REFUSE(s->r, "more than one copy of the catalog could be meant; choose one as above");
-  if (s->locked)
-    return REFUSE(s->r, "%s is not the catalog_key of the newest copy of the catalog",
-                  s->r->o->key_file ? s->r->o->key_file : "the key in the configuration");
-  if (s->later)
-    return REFUSE(s->r, "no catalog with a bucket had been copied by %s; give a later --at",
-                  moment_utc((int64_t)s->r->at_ms).text);
-  return REFUSE(s->r, "%s has no copy of a catalog with a bucket%s; --catalog says where to look",
-                s->r->run.o->from, s->own ? " from another cluster than this one" : "");
-}
-
-static _waits_ int copy_choose(struct search *s, const char *place, json_t **ret_copy) {
-  json_auto_t *candidates = json_array();
-  if (place) place_list(s, place);
-  const int status = place ? CMD_OK : places_list(s);
-  if (status != CMD_OK) return status;
-  clusters_gather(s);
-  json_t *named = json_object_get(s->copies, place);
-  if (!named)
-    candidates_find(s, candidates);
-  else if (copy_open_sealed(s, named))
-    json_array_append(candidates, named);
-  else
-    s->locked++;
-  if (s->failure[0]) return FAIL(s->r, "%s", s->failure);
-  if (json_array_size(candidates) != 1) return candidates_refuse(s, candidates);
-  if (s->locked) puts("Copies of the catalog that the key does not decrypt are left out.");
-  *ret_copy = json_incref(json_array_get(candidates, 0));
   return CMD_OK;
 }
 
-_waits_ int restore_catalog_find(struct restore *r, const char *place, struct slice secret) {
-  struct search s = {r, secret, json_object(), json_object()};
-  const int status = copy_choose(&s, place, &r->copy);
+static void candidate_print(const json_t *copy) {
+  const json_t *catalog = json_object_get(copy, "catalog");
+  struct sentence line = {""};
+  const char *name;
+  json_t *entry;
+  sentence_add(&line, "copied %s", moment_age(number_of(copy, "ms"), (int64_t)realtime_ms()).text);
+  if (number_of(copy, "first_ms"))
+    sentence_add(&line, " by a cluster that began on %.10s",
+                 moment_utc(number_of(copy, "first_ms")).text);
+  sentence_add(&line, catalog ? "; buckets:" : "; damaged, or encrypted with another key");
+  json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
+    sentence_add(&line, " %s", name);
+  }
+  sentence_cut(&line, COLUMNS_MAX - 4);
+  printf("--catalog ");
+  print_text(text_of(copy, "name"));
+  printf("\n    %s\n", line.text);
+}
+
+static int candidates_refuse(struct restore *r, const struct candidates *c) {
+  json_t *names = alloc_checked(json_array()), *copy;
+  size_t i;
+  json_object_set_new(r->facts, "catalogs", names);
+  json_array_foreach(c->copies, i, copy) {
+    candidate_print(copy);
+    json_array_append(names, json_object_get(copy, "name"));
+  }
+  if (i)
+    return REFUSE(r,
+                  "more than one copy of the catalog could be meant; choose one as above. If one "
+                  "cluster was restored from another, the later one is listed first");
+  if (c->has_locked)
+    return REFUSE(r, "%s is not the catalog_key of the newest copy of the catalog",
+                  r->o->key_file ? r->o->key_file : "the key in the configuration");
+  if (c->has_later && !c->has_own)
+    return REFUSE(r, "no catalog with a bucket had been copied by %s; give a later --at",
+                  moment_utc((int64_t)r->at_ms).text);
+  return REFUSE(r, "%s has no copy of a catalog with a bucket%s; --catalog says where to look",
+                r->run.o->from, c->has_own ? " from another cluster than this one" : "");
+}
+
+_waits_ int restore_catalog_find(struct restore *r, const char *place) {
+  json_auto_t *places = json_object(), *copies = json_array();
+  struct candidates c = {copies};
+  json_t *unused;
+  if (place) json_object_set(places, place, json_true());
+  int status = place ? CMD_OK : places_find(r, places);
+  json_object_foreach(places, place, unused) {
+    if (status == CMD_OK) status = candidates_add(r, place, &c);
+  }
+  if (status != CMD_OK) return status;
+  if (json_array_size(copies) != 1) return candidates_refuse(r, &c);
+  if (c.has_locked) puts("Copies of the catalog that the key does not decrypt are left out.");
+  json_decref(r->copy);
+  r->copy = json_incref(json_array_get(copies, 0));
   r->catalog = json_object_get(r->copy, "catalog");
-  json_decref(s.copies);
-  json_decref(s.clusters);
-  return status;
+  return CMD_OK;
 }
 
 /* ---- whose objects a repair reads ---- */
 
 /* Two clusters may have different names for the remote. */
-static bool replicates_to(const json_t *catalog, const char *target) {
+static bool replicates_to(const json_t *catalog, const json_t *sources) {
   const char *name;
-  json_t *entry, *rule;
-  size_t i;
+  json_t *entry, *rule, *source;
+  size_t i, n;
   json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
     json_array_foreach(json_object_get(entry, "replication"), i, rule) {
-      if (slice_eq(slice_str(strchr(text_of(rule, "to"), '/')), slice_str(strchr(target, '/'))))
-        return true;
+      json_array_foreach(sources, n, source) {
+        if (slice_eq(slice_str(strchr(text_of(rule, "to"), '/')),
+                     slice_str(strchr(text_of(source, "target"), '/'))))
+          return true;
+      }
     }
   }
   return false;
-}
-
-/* A cluster that began later, such as the spare of a drill, is no predecessor. */
-static bool began_earlier(const struct search *s, const json_t *copies) {
-  const long long began_ms = number_of(json_array_get(copies, 0), "ms");
-  const char *name;
-  json_t *copy;
-  json_object_foreach(s->copies, name, copy) {
-    if (restore_is_own(s->r, copy) && number_of(copy, "ms") < began_ms) return false;
-  }
-  return true;
 }
 
 /* Without a stored access key, the cluster has none that could have been revoked. */
@@ -386,49 +358,45 @@ static void unchecked_report(struct restore *r, bool fails, const char *why) {
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, key) {
     if (import_key_is_temporary(key)) continue;
     restore_report(
-        r, fails ? IMPORT_MISSING : IMPORT_NOTE, "*",
+        r, fails && !r->run.o->force ? IMPORT_MISSING : IMPORT_NOTE, "*",
         catalog_words("cannot check for access keys that an earlier cluster has revoked: %s", why));
     return;
   }
 }
 
-static _waits_ void predecessor_add(struct search *s, const json_t *copies, json_t *catalogs) {
-  json_t *copy = last_of(copies);
-  if (restore_is_own(s->r, copy) || flag_of(copy, "replaced") ||
-      descends_from(s, copy, text_of(s->r->run.status, "cluster_id")))
-    return;
-  json_t *catalog = s->secret.len ? copy_open_sealed(s, copy) : nullptr, *source;
-  bool is_read = false;
-  size_t i;
-  if (!catalog && began_earlier(s, copies)) {
-    struct sentence remedy = {"give its catalog_key as --key-file"};
-    if (s->secret.len) sentence_add(&remedy, ", with --catalog %s", text_of(copy, "name"));
-    sentence_add(&remedy, ", or --force if that cluster is unrelated");
-    unchecked_report(s->r, !s->r->run.o->force, s->failure[0] ? s->failure : remedy.text);
-  }
-  json_array_foreach(s->r->sources, i, source) {
-    is_read |= replicates_to(catalog, text_of(source, "target"));
-  }
-  if (is_read) json_array_append(catalogs, catalog);
-}
-
 /* server.catalog_file can give a new cluster the rules of a lost one. A repair then follows those
  * rules, and has not chosen the lost cluster's catalog. It must also work without any catalog. */
-_waits_ json_t *restore_predecessors_find(struct restore *r) {
-  if (r->rebuilds || (r->copy && !restore_is_own(r, r->copy))) return json_pack("[O]", r->catalog);
+_waits_ json_t *restore_predecessor_find(struct restore *r) {
+  if (r->rebuilds || (r->copy && !restore_is_own(r, r->copy))) return json_incref(r->catalog);
   const json_t *remote = restore_remote_find(r, text_of(json_array_get(r->sources, 0), "target"));
-  const char *place = text_of(json_object_get(remote, "catalog"), "bucket"), *name;
-  json_t *catalogs = alloc_checked(json_array()), *copies;
-  struct search s = {r, r->key, json_object(), json_object()};
-  if (place[0]) place_list(&s, place);
-  clusters_gather(&s);
+  const char *place = text_of(json_object_get(remote, "catalog"), "bucket");
+  _cleanup_(search_free) struct search s = {r, json_object(), .clusters = json_array()};
+  long long began_ms = LLONG_MAX;
+  json_t *cluster;
+  size_t i;
+  if (!place[0] || number_of(remote, "generation") == 1) return nullptr; /* It began the backup. */
+  place_list(&s, place);
+  clusters_read(&s, nullptr);
   /* A repair's access key need not read catalogs, and nothing then suggests an earlier cluster. */
-  const bool is_final = strstr(s.failure, "it answers 403") || strstr(s.failure, "NoSuchBucket");
-  if (s.failure[0])
-    unchecked_report(r, !is_final && !r->run.o->force, s.failure);
-  else
-    json_object_foreach(s.clusters, name, copies) predecessor_add(&s, copies, catalogs);
-  json_decref(s.copies);
-  json_decref(s.clusters);
-  return catalogs;
+  if (s.failure[0]) {
+    unchecked_report(r, !strstr(s.failure, "it answers 403") && !strstr(s.failure, "NoSuchBucket"),
+                     s.failure);
+    return nullptr;
+  }
+  json_array_foreach(s.clusters, i, cluster) {
+    if (flag_of(cluster, "is_own")) began_ms = number_of(cluster, "first_ms");
+  }
+  json_array_foreach(s.clusters, i, cluster) {
+    json_t *catalog = json_object_get(cluster, "catalog");
+    if (flag_of(cluster, "is_own") || number_of(cluster, "first_ms") > began_ms) continue;
+    if (replicates_to(catalog, r->sources)) return json_incref(catalog);
+    if (catalog) continue;
+    json_auto_t *remedy = catalog_words(
+        "give its catalog_key as --key-file, with --catalog %s, or --force if that cluster is "
+        "unrelated",
+        text_of(cluster, "name"));
+    unchecked_report(r, true, json_string_value(remedy));
+    break;
+  }
+  return nullptr;
 }

@@ -211,7 +211,8 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
       !v.history.has_client_deletions)
     restore_result_check(r, source, v.versioned && !goes_back);
   const bool whole = !failed && r->run.result.findings == earlier_findings;
-  json_object_set(source, "is_whole", json_boolean(whole));
+  json_object_set(source, "is_whole",
+                  json_boolean(whole && !r->lacks_point && !flag_of(source, "has_expired")));
   if (reports) view_report(r, source, &v);
   if (reports) restore_doubt_report(r, source, !whole);
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
@@ -255,12 +256,13 @@ static _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *sourc
 _waits_ int restore_expiry_check(struct restore *r) {
   const uint64_t age_days = r->at_ms ? (MAX(r->began_ms, r->at_ms) - r->at_ms) / DAY_MS : 0;
   bool expired = false;
-  const json_t *source;
+  json_t *source;
   size_t i;
   json_array_foreach(age_days ? r->sources : nullptr, i, source) {
     const uint32_t days = restore_kept_days(r, source, UINT32_MAX);
     if (age_days < days) continue;
     expired = true;
+    json_object_set(source, "has_expired", json_true());
     restore_report(r, IMPORT_MISSING, text_of(source, "bucket"),
                    catalog_words("%s keeps deleted and overwritten versions only for %u day%s",
                                  text_of(source, "target"), days, days == 1 ? "" : "s"));
@@ -342,20 +344,28 @@ _waits_ int restore_fill(struct restore *r, enum copy_mode mode) {
   return status == CMD_OK && r->has_history && !r->run.o->buckets ? strays_report(r) : status;
 }
 
+static int bucket_post(struct restore *r, const char *route, const char *bucket) {
+  json_auto_t *path = catalog_words("/admin/v1/%s?bucket=%s", route, bucket), *answer = nullptr;
+  if (cmd_ask(r->run.o->address, "POST", json_string_value(path), nullptr, &answer) == 200)
+    return CMD_OK;
+  return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
+}
+
 int restore_copies_record(struct restore *r) {
   const json_t *source;
+  int status = CMD_OK;
   size_t i;
   json_array_foreach(r->sources, i, source) {
     const char *bucket = text_of(source, "bucket");
-    if (!restore_fills(r, source) || !flag_of(source, "complete") || !flag_of(source, "is_whole") ||
-        text_of(source, "prefix")[0])
+    if (status != CMD_OK || !restore_fills(r, source) || !flag_of(source, "complete") ||
+        !flag_of(source, "is_whole") || text_of(source, "prefix")[0])
       continue;
-    json_auto_t *path = catalog_words("/admin/v1/site/restore/whole?bucket=%s", bucket);
-    json_auto_t *answer = nullptr;
-    if (cmd_ask(r->run.o->address, "POST", json_string_value(path), nullptr, &answer) != 200)
-      return FAIL(r, "cannot record the restore of %s: %s", bucket, text_of(answer, "error"));
+    status = bucket_post(r, "site/restore/whole", bucket);
+    if (status == CMD_OK && !r->rebuilds && json_object_get(entry_of(r, source), "replication") &&
+        flag_of(source, "only_backup"))
+      status = bucket_post(r, "replication/resync", bucket);
   }
-  return CMD_OK;
+  return status;
 }
 
 /* ---- repairing ---- */

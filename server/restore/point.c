@@ -5,6 +5,7 @@
 #include "config/util/clock.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
+#include "server/restore/choice.h"
 #include "server/restore/run.h"
 #include "server/s3/replication/rules.h"
 
@@ -16,11 +17,8 @@ struct point_place restore_point_place(const struct restore *r, const char *clus
   return place;
 }
 
-/* The points of a backup that has been stopped say nothing about what other rules have copied. */
-static bool catalog_has_backup(const struct restore *r) {
-  json_auto_t *id = catalog_words(S3_BACKUP_RULE "%s:",
-                                  r->copy ? text_of(r->copy, "remote") : r->run.configured->name);
-  const json_t *catalog = r->copy ? r->catalog : r->run.cluster;
+bool restore_has_backup(const json_t *catalog, const char *remote) {
+  json_auto_t *id = catalog_words(S3_BACKUP_RULE "%s:", remote);
   const char *name;
   json_t *entry, *rule;
   size_t i;
@@ -62,75 +60,113 @@ static void buckets_match(struct restore *r) {
   }
 }
 
+static _waits_ int catalog_take(struct restore *r) {
+  const struct slice bucket = restore_point_place(r, "").bucket;
+  json_auto_t *name =
+      catalog_words("%.*s/%s", (int)bucket.len, bucket.data, text_of(r->point, "catalog"));
+  if (restore_catalog_find(r, json_string_value(name)) == CMD_OK) return CMD_OK;
+  return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
+}
+
 /* Changes to the point's catalog, unless that was copied after --at. */
-static _waits_ int catalog_follow(struct restore *r, struct slice bucket, struct slice secret) {
+static _waits_ int catalog_follow(struct restore *r) {
   const int order = restore_catalog_order(r);
   if (!r->copy || !order || catalog_is_named(r) || restore_is_own(r, r->copy)) return CMD_OK;
   if (r->at_ms && (order < 0 || r->o->new_secrets)) return CMD_OK;
-  json_auto_t *name =
-      catalog_words("%.*s/%s", (int)bucket.len, bucket.data, text_of(r->point, "catalog"));
   if (order > 0)
     restore_report(r, IMPORT_NOTE, "*",
                    catalog_words("later changes of users, access keys and buckets are left out, "
                                  "including revocations; --catalog %s takes them",
                                  text_of(r->copy, "name")));
-  json_decref(TAKE(r->copy));
-  if (restore_catalog_find(r, json_string_value(name), secret) == CMD_OK) return CMD_OK;
-  return FAIL(r, "the recovery point's catalog is missing; --latest restores without it");
+  return catalog_take(r);
+}
+
+/* Gives NULL if the cluster has no such point. */
+static _waits_ int point_read(struct restore *r, const char *cluster, struct point_query query,
+                              json_t **ret_point) {
+  struct point_place place = restore_point_place(r, cluster);
+  struct catalog_key key;
+  char why[WHY_BYTES];
+  if (catalog_key_derive(r->key, slice_str(place.cluster), &key) < 0)
+    return FAIL(r, "out of memory");
+  place.key = &key;
+  const bool ok = point_find(&place, query, ret_point, why);
+  explicit_bzero(&key, sizeof key);
+  if (query.number && point_get(*ret_point, "number") != query.number)
+    json_decref(TAKE(*ret_point));
+  return ok ? CMD_OK
+            : FAIL(r, "cannot read the recovery points: %s; --latest restores without them", why);
 }
 
 /* Sets r->lacks_point, unless a release without points made the backup. */
-static _waits_ bool absence_judge(struct restore *r, const struct point_place *place, char *why) {
-  struct copy_store store = {&copy_store_s3, place->remote, .bucket = place->bucket};
+static _waits_ int absence_judge(struct restore *r, const char *cluster) {
+  struct copy_store store = {&copy_store_s3, r->run.source,
+                             .bucket = restore_point_place(r, "").bucket};
   json_auto_t *later = nullptr;
+  char why[WHY_BYTES];
   r->lacks_point = text_of(r->copy, "points")[0];
-  if (!r->lacks_point || !r->at_ms) return true;
-  if (store.ops->survey(&store, SLICE_LIT(POINTS_FOLDER), &store.traits, why)) return false;
+  if (!r->lacks_point || !r->at_ms) return CMD_OK;
+  if (store.ops->survey(&store, SLICE_LIT(POINTS_FOLDER), &store.traits, why))
+    return FAIL(r, "cannot read the recovery points: %s", why);
   /* Without versions, a later point has overwritten the one of that time. */
-  if (!store.traits.versioned && !point_find(place, (struct point_query){0}, &later, why))
-    return false;
+  if (store.traits.versioned) return CMD_OK;
+  const int status = point_read(r, cluster, (struct point_query){0}, &later);
   r->lacks_point = !later;
-  return true;
+  return status;
 }
 
-_waits_ int restore_point_find(struct restore *r, const json_t *choice, struct slice secret) {
-  struct point_place place = restore_point_place(
-      r, r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id"));
+/* If the origin's point has expired, the writer's own is the best that there is. */
+static _waits_ int origin_follow(struct restore *r, const json_t *generation) {
+  const bool is_writer = choice_is_writer(r->copy, generation);
+  json_auto_t *point = nullptr;
+  if (!choice_takes_origin(generation, is_writer ? r->point : nullptr)) return CMD_OK;
+  const int status =
+      point_read(r, text_of(generation, "origin"),
+                 (struct point_query){point_get(generation, "origin_point")}, &point);
+  if (status != CMD_OK) return status;
+  if (!point && is_writer) return CMD_OK;
+  if (!point)
+    return FAIL(r, "the recovery point that %s names is gone; --catalog %s takes the last one",
+                text_of(generation, "name"), text_of(r->copy, "name"));
+  json_decref(r->point);
+  r->point = TAKE(point);
+  r->young_generation = number_of(generation, "number");
+  return catalog_take(r);
+}
+
+_waits_ int restore_point_find(struct restore *r, const json_t *choice) {
+  const char *cluster =
+      r->copy ? text_of(r->copy, "cluster") : text_of(r->run.status, "cluster_id");
   /* A thief who has the catalog's key can backdate a point, but not its arrival. */
   const struct point_query query = {point_get(choice, "point"), r->at_ms,
                                     r->o->new_secrets ? r->at_ms : 0};
-  char why[WHY_BYTES];
-  if (!place.cluster[0] || r->o->latest || !catalog_has_backup(r)) return CMD_OK;
-  struct catalog_key key;
-  if (catalog_key_derive(secret, slice_str(place.cluster), &key) < 0)
-    return FAIL(r, "out of memory");
-  place.key = &key;
-  bool ok = (choice && !query.number) || point_find(&place, query, &r->point, why);
-  if (ok && !r->point) ok = absence_judge(r, &place, why);
-  explicit_bzero(&key, sizeof key);
-  if (!ok)
-    return FAIL(r, "cannot read the recovery points: %s; --latest restores without them", why);
-  if (choice && point_get(r->point, "number") != query.number)
+  /* The points of a backup that has been stopped say nothing about what other rules have copied. */
+  const bool has_backup = r->copy ? flag_of(r->copy, "has_backup")
+                                  : restore_has_backup(r->run.cluster, r->run.configured->name);
+  if (!cluster[0] || r->o->latest || !has_backup) return CMD_OK;
+  int status = choice && !query.number ? CMD_OK : point_read(r, cluster, query, &r->point);
+  if (status == CMD_OK && query.number && !r->point)
     return FAIL(r, "the recovery point of the unfinished restore is gone; begin with empty drives");
-  const int status = r->point && !choice ? catalog_follow(r, place.bucket, secret) : CMD_OK;
+  if (status == CMD_OK) status = origin_follow(r, json_object_get(r->copy, "generation"));
+  if (status == CMD_OK && !r->point) status = absence_judge(r, cluster);
+  if (status == CMD_OK && r->point && !choice) status = catalog_follow(r);
   if (status == CMD_OK && r->copy) buckets_match(r);
   return status;
 }
 
-/* A cluster that is lost soon after its own restore still has the points of its predecessor. */
 void restore_unfinished_report(struct restore *r, const char *bucket, const char *cause) {
-  const char *earlier = text_of(r->copy, "restored");
   restore_report(r, IMPORT_MISSING, bucket,
                  catalog_words("%s, so only what had arrived comes back", cause));
-  if (earlier[0])
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("the lost cluster was itself restored; to repeat that restore, "
-                                 "give --catalog %s and the same --at, if it had one",
-                                 earlier));
 }
 
 void restore_point_print(struct restore *r) {
   const long long time_ms = number_of(r->point, "time_ms");
+  if (r->young_generation)
+    printf(
+        "The backup's last writer (generation %lld) has no recovery point with all buckets yet.\n"
+        "This takes the point that it was restored from, with the users and secrets of that "
+        "time.\n",
+        r->young_generation);
   if (r->point) {
     printf("The recovery point is %s (@%lld.%03lld), %s.\n", moment_utc(time_ms).text,
            time_ms / 1000, time_ms % 1000, moment_age(time_ms, (int64_t)realtime_ms()).text);

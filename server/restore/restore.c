@@ -102,10 +102,7 @@ static _waits_ int record_end(struct restore *r) {
     json_object_set_new(r->record, "done_findings",
                         json_integer(earlier + (json_int_t)r->run.result.findings));
     names_add(r->record, "done", buckets_of(r->wanted));
-    printf(
-        "Buckets still to restore: %zu. Until a run without --bucket has done that, the catalog\n"
-        "and new buckets are not replicated to the second site.\n",
-        left);
+    printf("Buckets still to restore: %zu. A run without --bucket does that.\n", left);
   } else {
     if (left)
       restore_report(r, IMPORT_MISSING, "*", catalog_words("buckets that are given up: %zu", left));
@@ -151,9 +148,8 @@ static _waits_ int catalog_find(struct restore *r, const json_t *choice) {
   } else if (!r->key.len) {
     return REFUSE(r, "the catalog is encrypted; --key-file names the file with its catalog_key");
   }
-  const int status =
-      restore_catalog_find(r, choice ? text_of(choice, "copy") : r->o->catalog, r->key);
-  return status == CMD_OK ? restore_point_find(r, choice, r->key) : status;
+  const int status = restore_catalog_find(r, choice ? text_of(choice, "copy") : r->o->catalog);
+  return status == CMD_OK ? restore_point_find(r, choice) : status;
 }
 
 static bool set_has_all(const json_t *set, json_t *names) {
@@ -214,7 +210,7 @@ static _waits_ int catalog_choose(struct restore *r, json_t *names) {
   if (r->run.o->buckets && !r->o->key_file && !r->o->catalog &&
       set_has_all(buckets_of(r->run.cluster), names)) {
     r->lacks_key = !r->key.len;
-    return r->at_ms && r->key.len ? restore_point_find(r, nullptr, r->key) : CMD_OK;
+    return r->at_ms && r->key.len ? restore_point_find(r, nullptr) : CMD_OK;
   }
   const char *filled = nullptr;
   if (!r->run.o->buckets && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
@@ -269,15 +265,20 @@ static int work_choose(struct restore *r, const json_t *names) {
                    json_string("the catalog lacks records that the lost cluster could not read"));
   for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
   if (!r->rebuilds) restore_names_want(r);
-  if (!r->rebuilds && r->copy && !restore_is_own(r, r->copy) && !json_object_get(r->record, "copy"))
-    restore_rules_drop(r);
+  if (!r->rebuilds && r->copy && !restore_is_own(r, r->copy)) restore_rules_drop(r);
   return status;
 }
 
 /* ---- the run ---- */
 
-static uint64_t repair_print(const struct copy_repair *repair, const char *lead) {
+static uint64_t repair_print(struct restore *r, const struct copy_repair *repair,
+                             const char *lead) {
   const uint64_t *n = repair->counts;
+  json_object_set_new(
+      r->facts, "repair",
+      json_pack("{s:I, s:I, s:I, s:I}", "overwritten", (json_int_t)n[COPY_OVERWRITE], "created",
+                (json_int_t)n[COPY_CREATE], "deleted", (json_int_t)n[COPY_DELETE], "put_back",
+                (json_int_t)n[COPY_PUT_BACK]));
   printf(
       "%s%llu overwritten, %llu created, %llu deleted, and %llu put back with their version id.\n",
       lead, (unsigned long long)n[COPY_OVERWRITE], (unsigned long long)n[COPY_CREATE],
@@ -318,7 +319,7 @@ static _waits_ int buckets_repair(struct restore *r) {
     return FAIL(
         r, "nothing is changed, because the comparison is incomplete; --force continues anyway");
   unreadable_report(r);
-  const uint64_t changes = repair_print(&repair, "The plan: ");
+  const uint64_t changes = repair_print(r, &repair, "The plan: ");
   if (repair.counts[COPY_KEEP])
     printf("Keys that are kept although they are not in the backup: %llu. --delete deletes them.\n",
            (unsigned long long)repair.counts[COPY_KEEP]);
@@ -327,14 +328,18 @@ static _waits_ int buckets_repair(struct restore *r) {
         "The backup receives every change, including mistakes. --at chooses a time before the "
         "damage.");
   if (!changes || r->run.o->plan) return CMD_OK;
+  if (r->run.o->unattended && !r->run.o->yes)
+    return REFUSE(r, "nothing was changed, because --json asks no question; give --yes");
   status = import_confirm(&r->run);
   if (status == CMD_OK) status = restore_repair(r, COPY_WRITE, &repair);
-  if (status == CMD_OK) repair_print(&repair, "Done: ");
+  if (status == CMD_OK) repair_print(r, &repair, "Done: ");
   return status;
 }
 
-static void sum_print(const struct restore *r, enum copy_mode mode) {
+static void sum_print(struct restore *r, enum copy_mode mode) {
   struct sentence s = {"In all: "};
+  r->run.result.total = r->sum;
+  r->run.result.has_total = true;
   for (enum catalog_section section = CATALOG_USERS; section < CATALOG_SECTIONS; section++) {
     sentence_add_count(&s, (long long)json_object_size(catalog_entries(r->wanted, section)),
                        section == CATALOG_KEYS ? "access key" : catalog_entry_nouns[section]);
@@ -422,22 +427,23 @@ static int doubts_print(long long count) {
   return CMD_FAILED;
 }
 
-/* Clients may have used the cluster since, so the same command changes nothing. */
-static int finished_report(struct restore *r) {
-  const long long findings = number_of(r->record, "findings");
-  if (!choice_is_repeated(r, r->record) ||
-      (r->o->new_secrets && !flag_of(r->record, "new_secrets")))
-    return REFUSE(r,
-                  "this cluster has been restored with other options; --bucket repairs a bucket, "
-                  "and a whole restore needs empty drives");
-  puts(
-      "This restore has already finished, so nothing is compared or changed. --bucket repairs a "
-      "bucket.");
-  return findings ? FAIL(r,
-                         "things that it could not restore: %lld; `kofn site restore --bucket "
-                         "NAME` tries again",
-                         findings)
-                  : doubts_print(number_of(r->record, "doubts"));
+static void facts_note(struct restore *r) {
+  json_object_update_new(
+      r->facts, json_pack("{s:s?, s:o?}", "catalog", text_if_set(r->copy, "name"), "point_ms",
+                          json_incref(json_object_get(r->point, "time_ms"))));
+}
+
+/* A rebuild has paused all remotes. */
+static void resume_print(struct restore *r) {
+  json_t *paused = alloc_checked(json_array()), *remote;
+  size_t i;
+  json_object_set_new(r->facts, "paused", paused);
+  json_array_foreach(r->remotes, i, remote) {
+    if (!r->rebuilds && !flag_of(remote, "paused")) continue;
+    json_array_append(paused, json_object_get(remote, "name"));
+    printf("Nothing is sent to %s. Unless this is a drill, run `kofn site resume %s`.\n",
+           text_of(remote, "name"), text_of(remote, "name"));
+  }
 }
 
 static _waits_ int restore_run(struct restore *r) {
@@ -445,11 +451,14 @@ static _waits_ int restore_run(struct restore *r) {
   int status = names_read(r, names);
   if (status == CMD_OK) status = cluster_ask(r);
   if (status == CMD_OK && !r->run.o->buckets && json_object_get(r->record, "findings"))
-    return finished_report(r);
+    return REFUSE(r,
+                  "a restore has already finished here, so nothing is tested or changed. A whole "
+                  "restore needs empty drives, and --bucket repairs a bucket");
   if (status == CMD_OK) status = import_source_connect(&r->run);
   import_signals_catch();
   if (status == CMD_OK) status = import_target_open(&r->run);
   if (status == CMD_OK) status = catalog_choose(r, names);
+  if (status == CMD_OK) facts_note(r);
   if (status == CMD_OK) status = work_choose(r, names);
   if (status == CMD_OK) status = restore_revived_check(r);
   if (status == CMD_OK) status = restore_expiry_check(r);
@@ -468,10 +477,11 @@ static _waits_ int restore_run(struct restore *r) {
   if (status == CMD_OK && fills) status = r->run.o->plan ? fill_plan(r) : fill_run(r);
   if (status != CMD_OK) return status;
   status = doubts_print(r->doubts);
-  if (!r->run.result.findings) return status;
-  printf("Things that %s restored: %llu; see above.\n", r->run.o->plan ? "cannot be" : "are not",
-         (unsigned long long)r->run.result.findings);
-  return CMD_FAILED;
+  if (r->run.result.findings)
+    printf("Things that %s restored: %llu; see above.\n", r->run.o->plan ? "cannot be" : "are not",
+           (unsigned long long)r->run.result.findings);
+  if (!r->run.o->plan) resume_print(r);
+  return r->run.result.findings ? CMD_FAILED : status;
 }
 
 static _waits_ void restore_main(void *arg) {
@@ -481,16 +491,19 @@ static _waits_ void restore_main(void *arg) {
   remote_close(TAKE(r->run.source));
 }
 
-int restore_perform(const struct restore_options *options, struct import_hooks *hooks) {
+int restore_perform(const struct restore_options *options, struct import_hooks *hooks,
+                    struct restore_result *result) {
   struct restore r = {{&options->import, hooks, "site"},
                       options,
                       options->at_ms,
+                      .facts = json_object(),
                       .wanted = catalog_new(),
                       .sources = json_array()};
   if (options->config)
     r.run.configured = restore_remote_configured(options->config, options->import.from);
   if (r.run.configured) r.key = slice_str(r.run.configured->catalog_key);
   const int status = import_run_steps(&r.run, restore_main);
+  *result = (struct restore_result){r.run.result, r.facts};
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
   json_t *all[] = {r.remotes, r.record, r.copy, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);

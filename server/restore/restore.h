@@ -1,6 +1,7 @@
 /* restore.h: brings users, settings and objects back from a second site into a running cluster.
  *
- *   options -> restore_perform -> hooks: each finding, change and bucket
+ *   options -> restore_perform -+-> hooks: each finding, change and bucket
+ *                               +-> result: the totals
  *
  * A restore only reads the backup. It shares the copier and the report with server/import. */
 #ifndef KOFN_SERVER_RESTORE_RESTORE_H
@@ -19,8 +20,16 @@ struct restore_options {
   bool latest;
 };
 
+struct restore_result {
+  struct import_result import; /* the findings, the total and the error */
+  /* The caller owns it. As far as the run has come, it has "catalog" or else the "catalogs" to
+   * choose from, "point_ms", the counts of a "repair", and the remotes that are "paused". */
+  json_t *facts;
+};
+
 /* Runs a restore on an event loop of its own, and catches SIGINT and SIGTERM. It returns an exit
- * status, and prints why it ends early. */
-_must_check_ int restore_perform(const struct restore_options *options, struct import_hooks *hooks);
+ * status, always fills `result`, and prints why it ends early. */
+_must_check_ int restore_perform(const struct restore_options *options, struct import_hooks *hooks,
+                                 struct restore_result *result);
 
 #endif

@@ -22,17 +22,19 @@ struct restore {
   uint64_t began_ms;  /* by the host's clock */
   uint64_t repair_ms; /* A repair keeps the keys that have a later date. */
   json_t *remotes;    /* of the cluster's configuration, as the admin port lists them */
+  json_t *facts;      /* see struct restore_result */
   json_t *record;     /* see restore.c */
   struct slice key;   /* the catalog_key, or empty */
   uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
 
-  json_t *copy;     /* the chosen copy of the catalog, or NULL; see catalogs.c */
-  json_t *catalog;  /* borrowed from `copy` */
-  json_t *point;    /* the recovery point, or NULL */
-  bool lacks_point; /* It had begun to by --at, but had not reached one. */
-  bool lacks_key;   /* A repair has no catalog_key, so it cannot read the points. */
-  bool rebuilds;    /* The cluster is new, and takes the place of the lost one. */
-  json_t *wanted;   /* a catalog of the entries that this run brings back */
+  json_t *copy;               /* the chosen copy of the catalog, or NULL; see catalogs.c */
+  json_t *catalog;            /* borrowed from `copy` */
+  json_t *point;              /* the recovery point, or NULL */
+  long long young_generation; /* It has no point yet, so `point` is that of its origin; or 0. */
+  bool lacks_point;           /* The backup had begun by --at, but had not reached a point. */
+  bool lacks_key;             /* A repair has no catalog_key, so it cannot read the points. */
+  bool rebuilds;              /* The cluster is new, and takes the place of the lost one. */
+  json_t *wanted;             /* a catalog of the entries that this run brings back */
   /* The copies to read. Each is {"bucket", "target", "prefix", "complete"}. A bucket that
    * `wanted` has is filled, and any other is repaired. */
   json_t *sources;
@@ -48,16 +50,15 @@ void restore_filled_resume(struct restore *r);
 void restore_filled_note(struct restore *r);
 
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
-_must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place,
-                                              struct slice secret);
-/* Returns a new array with the catalogs of the other clusters whose objects this run reads.
- * An earlier cluster's catalog that cannot be read is a finding. */
-_waits_ json_t *restore_predecessors_find(struct restore *r);
+_must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place);
+/* Returns the catalog of the other cluster whose objects this run reads, or NULL. The caller owns
+ * it. An earlier cluster's catalog that cannot be read is a finding. */
+_waits_ json_t *restore_predecessor_find(struct restore *r);
 
 /* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished
  * run, or NULL. */
-_must_check_ _waits_ int restore_point_find(struct restore *r, const json_t *choice,
-                                            struct slice secret);
+_must_check_ _waits_ int restore_point_find(struct restore *r, const json_t *choice);
+bool restore_has_backup(const json_t *catalog, const char *remote);
 struct point_place restore_point_place(const struct restore *r, const char *cluster);
 void restore_point_print(struct restore *r);
 /* Returns the order in time of the chosen catalog and the point's own, like strcmp. */
@@ -110,7 +111,8 @@ _must_check_ _waits_ int restore_fill(struct restore *r, enum copy_mode mode);
 /* Shows (COPY_COMPARE) or makes the changes of the other buckets, and counts them in `repair`. */
 _must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
                                         struct copy_repair *repair);
-/* Tells the cluster which buckets have got all of their copies. It must precede their rules. */
+/* Tells the cluster which buckets have got all of their copies. It must precede their rules,
+ * except in a cluster in use, which scans them again. */
 _must_check_ int restore_copies_record(struct restore *r);
 
 /* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */

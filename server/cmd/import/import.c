@@ -8,17 +8,10 @@
 #include "config/config.h"
 #include "server/import/rules.h"
 
-struct document {
-  struct import_hooks hooks;
-  json_t *buckets, *changes;
-  json_t *configuration; /* NULL until it is known */
-  bool has_begun;
-};
-
 /* ---- --json ---- */
 
-static struct document *document_of(struct import_hooks *h) {
-  return container_of(h, struct document, hooks);
+static struct cmd_document *document_of(struct import_hooks *h) {
+  return container_of(h, struct cmd_document, hooks);
 }
 
 static void on_finding(struct import_hooks *h, const struct import_finding *f) {
@@ -32,9 +25,10 @@ static void on_finding(struct import_hooks *h, const struct import_finding *f) {
         item, json_pack("{s:s?, s:s, s:i, s:i}", "access_key", f->access.access_key, "request",
                         f->access.request, "source_status", f->access.source_status, "status",
                         f->access.status));
-  fputs(document_of(h)->has_begun ? ",\n    " : "{\n  \"findings\": [\n    ", stdout);
-  if (json_dumpf(item, stdout, JSON_SORT_KEYS) < 0) fputs("null", stdout);
-  document_of(h)->has_begun = true;
+  struct cmd_document *d = document_of(h);
+  fputs(d->has_begun ? ",\n    " : "{\n  \"findings\": [\n    ", d->out);
+  if (json_dumpf(item, d->out, JSON_SORT_KEYS) < 0) fputs("null", d->out);
+  d->has_begun = true;
 }
 
 static json_t *counts_of(const struct copy_progress *p) {
@@ -61,41 +55,61 @@ static void on_configuration(struct import_hooks *h, struct slice yaml) {
 static void on_summary(struct import_hooks *h, const char *words) {}
 
 /* Takes `value`, and prints nothing if that is NULL. */
-static void member_print(const char *name, json_t *value) {
+static void member_print(struct cmd_document *d, const char *name, json_t *value) {
   if (!value) return;
-  printf(",\n  \"%s\": ", name);
-  json_dumpf(value, stdout, JSON_ENCODE_ANY | JSON_SORT_KEYS);
+  fprintf(d->out, ",\n  \"%s\": ", name);
+  json_dumpf(value, d->out, JSON_ENCODE_ANY | JSON_SORT_KEYS);
   json_decref(value);
 }
 
-static void document_end(struct document *d, const struct import_result *r, bool is_plan,
-                         int status) {
-  const bool knows_space = r->space.verdict != IMPORT_SPACE_UNKNOWN;
-  fputs(d->has_begun ? "\n  ]" : "{\n  \"findings\": []", stdout);
+struct cmd_document cmd_document_new(FILE *out) {
+  return (struct cmd_document){
+      {on_finding, .change = on_change, on_bucket, on_configuration, on_summary},
+      out,
+      json_object(),
+      json_array()};
+}
+
+void cmd_document_free(struct cmd_document *d) {
+  json_decref(TAKE(d->buckets));
+  json_decref(TAKE(d->changes));
+  json_decref(TAKE(d->configuration));
+}
+
+void cmd_document_end(struct cmd_document *d, const struct import_result *r, json_t *more,
+                      int status) {
+  const char *name;
+  json_t *value;
+  fputs(d->has_begun ? "\n  ]" : "{\n  \"findings\": []", d->out);
   if (r->access.is_compared)
     member_print(
-        "access",
+        d, "access",
         json_pack("{s:I, s:I, s:I, s:I}", "access_keys", (json_int_t)r->access.access_keys,
                   "buckets", (json_int_t)r->access.buckets, "requests",
                   (json_int_t)r->access.requests, "different", (json_int_t)r->access.different));
   if (r->repair.has_ended)
-    member_print("repair", json_pack("{s:I, s:I, s:I}", "replaced", (json_int_t)r->repair.replaced,
-                                     "added", (json_int_t)r->repair.added, "not_repaired",
-                                     (json_int_t)r->repair.not_repaired));
-  if (r->has_total) member_print("total", counts_of(&r->total));
-  if (r->has_total && is_plan) {
-    member_print("fits", knows_space ? json_boolean(r->space.verdict == IMPORT_FITS) : json_null());
-    member_print("free_bytes", knows_space ? json_integer(r->space.free_bytes) : json_null());
-    member_print("needed_bytes", json_integer(r->space.needed_bytes));
-  }
-  member_print("configuration", json_incref(d->configuration));
-  if (r->has_verdict) member_print("listed_only", json_boolean(r->skips_hidden));
-  member_print("buckets", json_incref(d->buckets));
-  member_print("changes", json_incref(d->changes));
-  member_print("differences", json_integer((json_int_t)r->findings));
-  member_print("error", r->error[0] ? catalog_words("%s", r->error) : json_null());
-  member_print("exit_status", json_integer(status));
-  fputs("\n}\n", stdout);
+    member_print(
+        d, "repair",
+        json_pack("{s:I, s:I, s:I}", "replaced", (json_int_t)r->repair.replaced, "added",
+                  (json_int_t)r->repair.added, "not_repaired", (json_int_t)r->repair.not_repaired));
+  if (r->has_total) member_print(d, "total", counts_of(&r->total));
+  json_object_foreach(more, name, value) member_print(d, name, json_incref(value));
+  member_print(d, "configuration", json_incref(d->configuration));
+  if (r->has_verdict) member_print(d, "listed_only", json_boolean(r->skips_hidden));
+  member_print(d, "buckets", json_incref(d->buckets));
+  member_print(d, "changes", json_incref(d->changes));
+  member_print(d, "differences", json_integer((json_int_t)r->findings));
+  member_print(d, "error", r->error[0] ? catalog_words("%s", r->error) : json_null());
+  member_print(d, "exit_status", json_integer(status));
+  fputs("\n}\n", d->out);
+}
+
+static json_t *space_json(const struct import_space *space) {
+  const bool is_known = space->verdict != IMPORT_SPACE_UNKNOWN;
+  return json_pack("{s:o, s:o, s:I}", "fits",
+                   is_known ? json_boolean(space->verdict == IMPORT_FITS) : json_null(),
+                   "free_bytes", is_known ? json_integer(space->free_bytes) : json_null(),
+                   "needed_bytes", (json_int_t)space->needed_bytes);
 }
 
 /* ---- the command ---- */
@@ -138,18 +152,12 @@ int cmd_import_options_read(const struct cmd_args *a, struct import_options *ret
 int cmd_import(const struct cmd_args *a) {
   struct import_options options;
   struct import_result result;
-  struct document d = {0};
+  _cleanup_(cmd_document_free) struct cmd_document d = {0};
   if (cmd_import_options_read(a, &options) != CMD_OK) return CMD_REFUSED;
-  if (a->json)
-    d = (struct document){
-        {on_finding, .change = on_change, on_bucket, on_configuration, on_summary},
-        json_object(),
-        json_array()};
+  if (a->json) d = cmd_document_new(stdout);
   const int status = import_perform(&options, &d.hooks, &result);
-  if (a->json && result.has_begun) document_end(&d, &result, options.plan, status);
-  json_decref(d.buckets);
-  json_decref(d.changes);
-  json_decref(d.configuration);
+  json_auto_t *space = options.plan && result.has_total ? space_json(&result.space) : nullptr;
+  if (a->json && result.has_begun) cmd_document_end(&d, &result, space, status);
   free(options.buckets);
   return fflush(stdout) < 0 && status == CMD_OK ? CMD_FAILED : status;
 }

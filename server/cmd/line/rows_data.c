@@ -250,7 +250,7 @@ const struct cmd cmd_rows_data[] = {
           "configuration as REMOTE."},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
-          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest)},
+          AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(json)},
           "restores users, access keys, settings and objects into an empty cluster. With --bucket "
           "it repairs a bucket of a cluster that is in use. It only reads the backup. It uses the "
           "keys of the configured remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, "

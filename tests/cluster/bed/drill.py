@@ -8,6 +8,8 @@ from cluster import Cluster
 from program import kofn
 from wire import CLUSTERS, eventually, expect
 
+SHAPES = CLUSTERS | {"4 hosts": {"hosts": 4, "pool": "2+2"}}
+
 
 class Drill(contextlib.ExitStack):
     """`remote` is the entry of the second site in the configuration of each first site."""
@@ -21,7 +23,7 @@ class Drill(contextlib.ExitStack):
 
     def cluster(self, shape="1 host", more="", connected=True, keys=("one",), **options):
         self.count += 1
-        c = self.enter_context(Cluster(self.work / str(self.count), **CLUSTERS[shape], cipher_keys=keys, **options))
+        c = self.enter_context(Cluster(self.work / str(self.count), **SHAPES[shape], cipher_keys=keys, **options))
         if self.remote and connected:
             sites.add_remotes(c, self.remote, *self.other_remotes)
         for host in c.hosts:
@@ -58,6 +60,7 @@ class Drill(contextlib.ExitStack):
         old, file = self.remote["secret_key"], self.work / "main.site"
         kofn(self.far, "key", "rm", "backup-main")
         kofn(self.far, "site", "prepare", "main", "--url", self.link.url, "--output", file)
+        time.sleep(1)  # Each worker of the second site keeps an access key that long.
         self.connect(self.link.url, "backup-main", json.loads(file.read_text())["secret_key"], "main-catalogs")
         for host in (host for c in clusters for host in c.hosts):
             host.config.write_text(host.config.read_text().replace(old, self.remote["secret_key"]))

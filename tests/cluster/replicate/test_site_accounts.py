@@ -54,10 +54,13 @@ def d():
         kofn(c, "replicate", "add", "repo", "backup/copy")
         copied(c)
         assert " rm " not in d.restore(c, "--bucket", "repo", "--yes")
-        spare = d.cluster()
+        earlier, spare = d.far.list_keys("catalogs"), d.cluster()
+        spare.make_bucket("unrelated")
         assert not catalog_round(spare)
         spare.stop()
         kofn(c, *d.command[:4], "--bucket", "repo", "--yes", env=d.env)  # A later cluster's catalog needs no key.
+        [later] = [key for key in d.far.list_keys("catalogs") if key.endswith(".catalog") and key not in earlier]
+        expect(d.far.delete("catalogs", later), 204)
         c.stop()
         yield d
 
@@ -67,7 +70,7 @@ def test_omitted_users_stay_reserved(d):
         return new.request("GET", "/repo/k", headers=basic(*pair), auth=False).status
 
     new, gus = d.cluster(connected=False, users=("hal",)), d.lost.key_of("gus")[0]
-    d.restore(new, "--trial")
+    d.restore(new)
     assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
     assert "grants access" in apply(new, {"users": {"joe": {}}, "keys": {gus: {"user": "joe"}}}, ends=1)
     config = new.hosts[0].config.read_text()
@@ -111,7 +114,7 @@ def test_a_shared_configuration(d):
     other = "hosts:\n  - {id: n2, address: '127.0.0.1:1', drives: [/absent]}\n"
     shared.write_text(re.sub(r"  (host|state_dir): .*\n", "", d.lost.hosts[0].config.read_text())
                       .replace("hosts:\n", other))
-    kofn(new, *d.command[:4], "--trial", "--config", shared)
+    kofn(new, *d.command[:4], "--config", shared)
     assert new.get("repo", "k").body == b"data"
     assert "another-secret" in Rescue(d.lost.hosts[0].drives, "--secrets", "--catalog-only", "--config", shared).catalog
 
@@ -143,11 +146,11 @@ def test_too_many_revocations(d):
         sealed = madmin.aead(None, key, bytes(12), struct.pack(">Q", len(text)), text)
         name = "test/2026-03-01T13-30-00.012Z.catalog"
         expect(d.far.put("made", name, b"kofn catalog, encrypted, format 1\n" + salt + sealed), 200)
-        said = d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}", ends=ends)
+        said = d.restore(new, "--plan", "--catalog", f"made/{name}", ends=ends)
         assert ("`kofn key rm unlisted`" in said) == bool(ends)
         assert ("lacks some revocations" in said) == bool(ends)
     kofn(new, "key", "rm", "unlisted")
-    d.restore(new, "--trial", "--plan", "--catalog", f"made/{name}")
+    d.restore(new, "--plan", "--catalog", f"made/{name}")
 
 
 @pytest.mark.parametrize("has_rule", [False, True])

@@ -14,7 +14,7 @@ import pytest
 
 import clock_fault
 import sites
-from drill import Drill, catalog, catalog_round, contents, copied, current
+from drill import Drill, catalog, contents, copied, current
 from program import kofn
 from replaced import bucket_empty
 from webhooks import Receiver
@@ -116,7 +116,7 @@ def live(c, s3):
 def kill_at(d, c, request, reached, *words):
     """Runs a restore that cannot get past a request to the second site, and kills it there."""
     d.link.dropped = request
-    command = [c.binary, *d.command, "--take-over", *words, c.hosts[0].admin.removeprefix("http://")]
+    command = [c.binary, *d.command, *words, c.hosts[0].admin.removeprefix("http://")]
     with subprocess.Popen(command, env=d.env) as run:
         try:
             eventually("the restore gets that far", lambda: run.poll() is not None or reached())
@@ -139,15 +139,12 @@ def test_the_drill(d):
     c.stop(signal.SIGKILL)
 
     half = d.cluster(more=more)
-    assert not catalog_round(half)
     kill_at(d, half, b"/of-main-photos/parts", lambda: half.get("photos", "secret").status == 200)
-    assert "unfinished" in catalog_round(half)
     assert "a restore has not finished" in kofn(half, "status", "--check", ends=1)
     assert not re.search("lifecycle|quota|ALICEKEY", catalog(half))
     half.stop(signal.SIGKILL)
 
     new = d.cluster("3 hosts", more=more)
-    assert not catalog_round(new)
     empty = catalog(new)
     assert "create bucket late" in d.restore(new, "--plan") and catalog(new) == empty
     kill_at(d, new, b"range: bytes=5242880", lambda: new.get("photos", "secret").status == 200)
@@ -159,9 +156,10 @@ def test_the_drill(d):
     assert (contents(new), catalog(new)) == lost
     s3 = sites.client(new.hosts[0].s3, "ALICEKEY", SECRET, 5)
     assert not s3.list_multipart_uploads(Bucket="photos").get("Uploads")
-    assert "has already finished" in d.restore(new)
+    assert "has already finished" in d.restore(new, ends=2)
     assert "a restore has not finished" not in kofn(new, "status")
 
+    assert "are not deleted" not in d.resume(new), "the killed runs have left all buckets whole"
     put(s3, "photos", "after")
     assert [event.key for event in hook.wait("photos", 1)] == ["after"]
     s3.create_bucket(Bucket="later")
@@ -196,6 +194,7 @@ def test_a_theft(d):
     date = datetime.datetime.fromtimestamp(float(then[1:]) - 0.002, datetime.UTC).strftime("%Y-%m-%dT%H-%M-%S.%f")
     for name in (*names[:-1], f"test/{date[:-3]}Z.catalog"):
         far.put_object(Bucket="main-catalogs", Key=name, Body=body, Metadata=forged["Metadata"])
+    far.put_object(Bucket="main-catalogs", Key=".points/generations/1", Body='{"cluster": "%s"}' % ("0" * 32))
 
     new, file = d.cluster(), d.work / "secrets.yaml"
     words = "--at", then, "--new-secrets", file
@@ -211,6 +210,8 @@ def test_a_theft(d):
         with pytest.raises(botocore.exceptions.ClientError):
             stolen.list_buckets()
 
+    d.rotate(new)
+    d.resume(new, "--yes")
     copied(new)
     third = d.cluster(connected=False)
     assert "will not be replicated" in d.restore(third)
@@ -306,9 +307,12 @@ def test_writes_at_the_second_site_come_back(d):
             put(far, bucket, "new" + when)
             far.delete_object(Bucket=bucket, Key="deleted" + when)
         served = [current(d.far, bucket) for bucket in buckets]
-        d.restore(new, *words)
-        copied(new)
+        assert "kofn site resume backup" in d.restore(new, *words)
         assert [current(new, bucket) for bucket in buckets] == served
+    d.resume(new)
+    copied(new)
+    for site in new, d.far:
+        assert [current(site, bucket) for bucket in buckets] == served
     s3 = sites.client_of(new)
     for bucket in buckets:
         s3.delete_object(Bucket=bucket, Key="new")
@@ -379,9 +383,9 @@ def root_of(c):
 
 def fail_late(drill, c):
     with contextlib.closing(sites.Link([c.hosts[0].admin_port])) as line:
-        line.denied = b"POST /admin/v1/replication/all"
-        out = kofn(*drill.command, "--take-over", "--host", line.url, env=drill.env | root_of(c), ends=1)
-    assert "is unfinished" in out and "new buckets are not replicated" in out
+        line.denied = b'"findings":'  # The last write of the record has that.
+        out = kofn(*drill.command, "--host", line.url, env=drill.env | root_of(c), ends=1)
+    assert "is unfinished" in out and "cannot record the restore" in out
 
 
 def bodies(c):
@@ -402,6 +406,7 @@ def test_the_next_run_leaves_what_rules_and_clients_have_done(drill, versioning)
         drill.restore(new, "--bucket", "other")
     assert "bucket repo: filled by an earlier run" in drill.restore(new)
     assert bodies(new) == {"kept": b"kept", "overwritten": b"by a client", "added": b"by a client"}
+    assert "are not deleted" not in drill.resume(new)
 
 
 def test_a_bucket_that_was_made_anew_is_filled_again(drill):
@@ -425,16 +430,7 @@ def test_what_the_first_run_could_not_restore_still_counts(drill):
     assert "a client has written" in out and "recovery point: 1 of 2" in out
     assert "bucket other: filled by an earlier run" in out and "bucket repo: filled" not in out
     assert new.get("repo", "overwritten").body == b"by a client"
-
-
-def test_a_take_over_after_a_trial_takes_the_backup_back_too(drill):
-    lost_site(drill).start()
-    with contextlib.closing(sites.Link([(new := drill.cluster()).hosts[0].admin_port])) as line:
-        line.denied = b'"doubts":'  # The last write of the record has that.
-        out = kofn(*drill.command, "--host", line.url, env=drill.env | root_of(new), ends=1)
-    assert "this is a trial" in out and "cannot record the restore" in out
-    assert "filled by an earlier run" not in drill.restore(new)
-    assert drill.far.list_keys("repo") == KEYS
+    assert "are not deleted: repo\n" in drill.resume(new)
 
 
 def test_a_write_before_the_objects_are_complete_stays(drill):

@@ -1,4 +1,4 @@
-"""test_site_markers.py: a marker in a backup is no part of the bucket, but a marker in the bucket is."""
+"""test_site_markers.py: a marker of 0.5.0 in a backup is no part of the bucket, but a marker in the bucket is."""
 import subprocess
 
 import pytest
@@ -7,7 +7,7 @@ import real_minio
 import sites
 from drill import Drill, copied, current
 from program import kofn
-from replaced import MARKER, markers, on_own_line, replacement
+from replaced import MARKER
 from wire import expect
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
@@ -15,12 +15,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
 OWN = MARKER + "0" * 32
 
 
-def cluster_id(c):
-    return c.hosts[0].admin_json("/admin/v1/status")["cluster_id"]
-
-
 def assert_restores_leave_it_out(d, far, versioned, **options):
-    """The original has asked for a marker, and has had an earlier one removed."""
+    """The backup has an empty marker, one that names a successor, and one that has been removed."""
     c = d.cluster(**options)
     c.make_bucket("repo")
     if versioned:
@@ -28,13 +24,12 @@ def assert_restores_leave_it_out(d, far, versioned, **options):
     expect(c.put("repo", OWN, "1" * 32), 200)
     kofn(c, "replicate", "add", "--all", "backup")
     copied(c)
-    asked, removed = MARKER + cluster_id(c), MARKER + "2" * 32
-    far.put_object(Bucket="repo", Key=asked, Body=b"")
-    far.put_object(Bucket="repo", Key=removed, Body=b"3" * 32)
-    far.delete_object(Bucket="repo", Key=removed)
+    for digit, body in ("1", ""), ("2", "4" * 32), ("3", "4" * 32):
+        far.put_object(Bucket="repo", Key=MARKER + digit * 32, Body=body)
+    far.delete_object(Bucket="repo", Key=MARKER + "3" * 32)
     expect(c.put("repo", "key", "of the original"), 200)
     copied(c)
-    for _ in range(2):
+    for turn in range(2):
         before = current(c, "repo")
         c.stop()
         said = d.restore(c := d.cluster(**options))
@@ -42,9 +37,9 @@ def assert_restores_leave_it_out(d, far, versioned, **options):
         listed = sites.client_of(c).list_object_versions(Bucket="repo")
         assert {v["Key"] for v in listed["Versions"] + listed.get("DeleteMarkers", [])} == {OWN, "key"}
         assert current(c, "repo") == before
-        expect(c.put("repo", "key", f"of {cluster_id(c)}"), 200)
+        d.resume(c)
+        expect(c.put("repo", "key", f"of turn {turn}"), 200)
         copied(c)
-        assert len(far.get_object(Bucket="repo", Key=asked)["Body"].read()) == 32
         assert "0 differences" in kofn(c, "replicate", "verify")
 
 
@@ -78,12 +73,14 @@ def test_a_rule_for_one_bucket(work):
         d.far = d.cluster()
         d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
         d.far.make_bucket("copy")
-        c, _ = on_own_line(d, "backup/copy")
-        expect(c.put("repo", OWN, "1" * 32), 200)
+        c = d.cluster()
+        c.make_bucket("repo")
+        kofn(c, "replicate", "add", "repo", "backup/copy")
+        for key in OWN, "key":
+            expect(c.put("repo", key, "1" * 32), 200)
         copied(c)
         c.stop()
-        replacement(d).stop()
-        assert len(markers(d, "copy")) == 2
+        expect(d.far.put("copy", MARKER + "2" * 32, "3" * 32), 200)
         d.restore(last := d.cluster())
         assert last.list_keys("repo") == [OWN, "key"]
 

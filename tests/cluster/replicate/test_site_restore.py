@@ -62,7 +62,7 @@ def test_partial_and_missing_copies(d):
     said = d.restore(new, ends=1)
     assert "bucket forgotten: it has no replica" in said and 'only the keys that begin with "left"' in said
     assert contents(new) == lost | {"forgotten": {}} and catalog(new) == settings
-    d.restore(new, ends=1)
+    assert "nothing is tested" in d.restore(new, ends=2)
 
 
 def test_removed_users_are_remembered(d):
@@ -163,7 +163,7 @@ def test_a_catalog_file_revives_nothing(d):
 
     file.write_text("{}")
     new = d.cluster(server=f"catalog_file: {file}")
-    d.restore(new, "--trial")
+    d.restore(new)
     new.stop()
     file.write_text(json.dumps(declared | {"buckets": {"marker": {}}}))
     applied(new.start())
@@ -187,7 +187,7 @@ def test_default_encryption_needs_a_key(work):
         d.connect(d.far.hosts[0].s3, d.far.access_key, d.far.secret_key)
         site_with(d, "one")
         keyless = d.cluster(keys=())
-        assert "no encryption.keys" in d.restore(keyless, "--trial", ends=2)
+        assert "no encryption.keys" in d.restore(keyless, ends=2)
         expect(keyless.request("HEAD", "/one"), 404)
 
 
@@ -201,7 +201,7 @@ def test_refusals(d):
         assert reason in d.restore(new, *words, ends=2)
     assert "would replace nothing" in d.restore(c, "--bucket", "one", "--new-secrets", d.work / "file", ends=2)
     root = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
-    elsewhere = (*d.command, "--trial", "--endpoint", c.hosts[0].s3)
+    elsewhere = (*d.command, "--endpoint", c.hosts[0].s3)
     for env in (d.env | root, d.env):
         assert "belongs to another cluster" in kofn(new, *elsewhere, env=env, ends=2)
     assert "--key-file" in kofn(new, *d.command[:4], env=d.env, ends=2)
@@ -218,19 +218,42 @@ def test_two_clusters_and_more_than_a_page_of_copies(d):
         expect(d.far.put("catalogs", f"test/2025-01-01T00-00-{n / 1000:06.3f}Z.catalog", body, headers=headers), 200)
     site_with(d, "theirs").stop()
     new = d.cluster(connected=False)
-    choices = re.findall(r"--catalog (\S+)\n +buckets: (\w+)", d.restore(new, ends=2))
-    assert [bucket for _, bucket in choices] == ["ours", "theirs"]
-    d.restore(new, "--catalog", choices[0][0])
+    choices = re.findall(r"--catalog (\S+)\n.* buckets: (\w+)", d.restore(new, ends=2))
+    assert [bucket for _, bucket in choices] == ["theirs", "ours"]
+    assert json.loads(d.restore(new, "--json", ends=2).stdout)["catalogs"] == [name for name, _ in choices]
+    d.restore(new, "--catalog", choices[1][0])
     assert list(contents(new)) == ["ours"] and new.get("ours", "k").body == b"ours"
 
 
-def test_a_restore_that_reaches_back_over_two_others(d):
+def test_plain_rules_leave_the_choice_to_the_operator(d):
+    """They write no generation, so the restore lists the successor above the lost cluster."""
+    site_with(d, "one").stop()
+    assert d.restore(new := d.cluster()).stdout.endswith("run `kofn site resume backup`.\n")
+    d.resume(new)
+    new.make_bucket("two")
+    kofn(new, "replicate", "add", "two", "backup")
+    copied(new)
+    new.stop()
+    choices = re.findall(r"--catalog (\S+)\n.* buckets: (.*)", d.restore(last := d.cluster(), ends=2))
+    assert [buckets for _, buckets in choices] == ["one two", "one"]
+    d.restore(last, "--catalog", choices[0][0])
+    assert list(contents(last)) == ["one", "two"]
+
+
+def test_a_damaged_catalog_is_not_passed_over_in_silence(d):
     c = site_with(d, "one")
-    for words in ((), (), ("--at", copied(c)), ()):
-        c.stop()
-        c = d.cluster()
-        d.restore(c, *words)
-        copied(c)
+    kofn(c, "user", "add", "later")
+    copied(c)
+    c.stop()
+    far, key = sites.client_of(d.far), d.far.list_keys("catalogs")[-1]
+    old = far.get_object(Bucket="catalogs", Key=key)
+    far.put_object(Bucket="catalogs", Key=key.replace("/2", "/3"), Body=old["Body"].read()[:-1],
+                   Metadata=old["Metadata"])
+    choices = re.findall(r"--catalog (\S+)\n.*; (\w+)", d.restore(new := d.cluster(), ends=2))
+    assert [word for _, word in choices] == ["damaged", "buckets"]
+    assert "not the catalog_key" in d.restore(new, "--catalog", choices[0][0], ends=2)
+    d.restore(new, "--catalog", choices[1][0])
+    assert "later" in catalog(new)
 
 
 def test_a_lost_copy_needs_force(d):
@@ -254,7 +277,7 @@ def test_force_gives_up_no_other_bucket_unasked(d):
     d.restore(new, "--bucket", "bare", ends=1)
     assert "earlier runs" in d.restore(new, ends=1) and new.get("two", "k").body == b"two"
     assert "given up: 2" in d.restore(small, "--bucket", "one", "--force", "--yes", ends=1)
-    assert "has already finished" in d.restore(small, ends=1)
+    assert "has already finished" in d.restore(small, ends=2)
 
 
 def encryption(c, bucket, key):
@@ -301,7 +324,7 @@ def test_all_of_the_site_comes_back(work):
         expect(d.far.put("www", "failover", "x", headers=forged | {SSE: "AES256"}), 200)
 
         new = d.cluster(keys=["one", "tenant"])
-        said = kofn(new, *d.command[:4], "--take-over", "--config", new.hosts[0].config)
+        said = kofn(new, *d.command[:4], "--config", new.hosts[0].config)
         assert "webhook hook is not configured" in said and "logs had been deleted" in said
         assert "the deleted user left" in said and "another rule also names backup/both-ways" in said
         policy = expect(new.request("GET", "/denies?policy"), 200).body
@@ -327,6 +350,7 @@ def test_a_replica_undoes_nothing_where_it_came_from(work):
         kofn(c, "catalog", "apply", "-", text="""buckets: {www: {replication: [
           {id: "kofn-all:backup:", to: backup/www, delete_markers: true, existing_objects: true},
           {id: two-way, to: backup/partner, delete_markers: true, existing_objects: true}]}}""")
+        d.resume(c)
         expect(c.put("www", "own", "x"), 200)
         expect(c.put("www", "dropped", "x", headers=replica), 200)
         copied(c)
@@ -485,6 +509,7 @@ def test_from_minio(work):
             c = d.cluster()
             d.restore(c, *words)
             assert state(c) == expected
+            d.resume(c)
             copied(c)
             kofn(c, "replicate", "verify", "--deep")
 
@@ -552,6 +577,7 @@ def test_deletions_ids_and_dates_from_minio(work):
         def restored(*words):
             c.stop()
             d.restore(new := d.cluster(), *words)
+            d.resume(new)
             copied(new)
             return new
 
