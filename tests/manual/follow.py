@@ -227,7 +227,7 @@ def cluster(new_machine):
 
 
 def second_site(new_machine, backup, backup_address):
-    """A thief overwrites one object, deletes another for good and removes a user. Then the site burns."""
+    """A thief overwrites one object, deletes another for good and removes a user. Then the site burns twice."""
     def new_main():
         m = new_machine()
         m.sh(f"echo {backup_address} backup >>/etc/hosts; apt install -y ./kofn.deb curl")
@@ -241,11 +241,11 @@ def second_site(new_machine, backup, backup_address):
                 {PUT}; {OBJECTS}/second -T /etc/hosts""")
     backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
               "systemctl start kofn")
-    prepare, start = take("use/backup.md")
-    rebuild, after_theft, failover, failback, drill = take("recover/site.md")
+    prepare, connect, start = take("use/backup.md")
     backup.sh(prepare)
+    main.sh(connect)
     main.sh(start)
-    assert "2 versions" in main.sh("kofn replicate wait; kofn replicate verify --deep")
+    assert "2 versions" in main.sh("kofn replicate verify --deep")
     then = main.sh("date +%s.%N").strip()
     main.sh(f"{OBJECTS}/first -T /etc/passwd")
     main.sh(take("recover/deleted.md", "From the second site")[0].replace("2h ago", f"@{then}"), typed="yes\n")
@@ -257,17 +257,30 @@ def second_site(new_machine, backup, backup_address):
                 {OBJECTS}/second?versionId=$id -X DELETE
                 kofn replicate wait; systemctl poweroff""")
 
+    key, drill = take("recover/site.md", "Test the restore")
+    access_key, secret_key = re.findall(r"(?i)key: +(\S+)", backup.sh(key))
     spare = new_main()
-    spare.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
-    assert "This is a trial" in spare.sh(drill)
+    spare.sh("base64 -d | tar -x --strip-components=1 kofn/catalog.key; systemctl start kofn", typed=saved)
+    spare.sh(drill.replace("ACCESS-KEY", access_key).replace("SECRET-KEY", secret_key))
     spare.sh(f"{OBJECTS}/first | cmp - /etc/passwd; systemctl poweroff")
 
+    rotate, connect, restore, resume = take("recover/site.md", "Restore a lost site")
     main = new_main()
-    main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
+    main.sh("base64 -d | tar -xC /etc", typed=saved)
+    backup.sh(rotate)
+    main.sh(connect)
+    main.sh(restore)
+    main.sh(resume, typed="yes\n")
+    main.sh(f"{OBJECTS}/first | cmp - /etc/passwd; kofn replicate wait; systemctl poweroff")
+
+    secrets, restore, resume = take("recover/site.md", "Restore after a break-in")
+    main = new_main()
+    main.sh("base64 -d | tar -xC /etc", typed=saved)
     main.sh("cat >hook.py; python3 -u hook.py >events 2>/dev/null &", typed=WEBHOOK)
-    plan, restore = rebuild.splitlines(keepends=True)[1:]
-    assert after_theft.splitlines()[1] == restore.strip() + " \\"
-    main.sh(plan + after_theft.replace("2026-03-01 14:30", f"@{then}"))
+    backup.sh(rotate)
+    main.sh(connect.removesuffix("systemctl start kofn\n") + secrets)
+    main.sh(restore.replace("2026-03-01 14:30", f"@{then}"))
+    main.sh(resume + "kofn replicate wait", typed="yes\n")
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")
     main.sh("kofn catalog plan /etc/kofn/lost.yaml | grep 'Nothing to change'")
@@ -275,9 +288,9 @@ def second_site(new_machine, backup, backup_address):
     main.wait("grep -q third events")
     assert main.sh("cat events").count("eventName") == 1
     main.sh("kofn replicate wait")
-    backup.sh(failover)
+    backup.sh(*take("recover/site.md", "Fail over"))
     backup.sh("""curl -fsS -u "APPKEY:$(cat app.key)" http://127.0.0.1:9000/photos/fourth -T /usr/bin/curl""")
-    main.sh(failback, typed="yes\n")
+    main.sh(*take("recover/site.md", "Fail back"), typed="yes\n")
     main.sh(f"{READ}; {OBJECTS}/fourth | cmp - /usr/bin/curl")
 
 
