@@ -366,8 +366,8 @@ static void unchecked_report(struct restore *r, bool fails, const char *why) {
 
 /* server.catalog_file can give a new cluster the rules of a lost one. A repair then follows those
  * rules, and has not chosen the lost cluster's catalog. It must also work without any catalog. */
-_waits_ json_t *restore_predecessor_find(struct restore *r) {
-  if (r->rebuilds || (r->copy && !restore_is_own(r, r->copy))) return json_incref(r->catalog);
+_waits_ json_t *restore_predecessors_find(struct restore *r) {
+  if (r->rebuilds || (r->copy && !restore_is_own(r, r->copy))) return json_pack("[O]", r->catalog);
   const json_t *remote = restore_remote_find(r, text_of(json_array_get(r->sources, 0), "target"));
   const char *place = text_of(json_object_get(remote, "catalog"), "bucket");
   _cleanup_(search_free) struct search s = {r, json_object(), .clusters = json_array()};
@@ -386,17 +386,17 @@ _waits_ json_t *restore_predecessor_find(struct restore *r) {
   json_array_foreach(s.clusters, i, cluster) {
     if (flag_of(cluster, "is_own")) began_ms = number_of(cluster, "first_ms");
   }
+  json_t *catalogs = alloc_checked(json_array());
   json_array_foreach(s.clusters, i, cluster) {
     json_t *catalog = json_object_get(cluster, "catalog");
     if (flag_of(cluster, "is_own") || number_of(cluster, "first_ms") > began_ms) continue;
-    if (replicates_to(catalog, r->sources)) return json_incref(catalog);
+    if (replicates_to(catalog, r->sources)) json_array_append(catalogs, catalog);
     if (catalog) continue;
     json_auto_t *remedy = catalog_words(
         "give its catalog_key as --key-file, with --catalog %s, or --force if that cluster is "
         "unrelated",
         text_of(cluster, "name"));
     unchecked_report(r, true, json_string_value(remedy));
-    break;
   }
-  return nullptr;
+  return catalogs;
 }

@@ -51,9 +51,9 @@ void restore_filled_note(struct restore *r);
 
 /* catalogs.c: sets r->copy and r->catalog. `place` is as for --catalog, or NULL. */
 _must_check_ _waits_ int restore_catalog_find(struct restore *r, const char *place);
-/* Returns the catalog of the other cluster whose objects this run reads, or NULL. The caller owns
- * it. An earlier cluster's catalog that cannot be read is a finding. */
-_waits_ json_t *restore_predecessor_find(struct restore *r);
+/* Returns a new array with the catalogs of the other clusters whose objects this run reads, or
+ * NULL. An earlier cluster's catalog that cannot be read is a finding. */
+_waits_ json_t *restore_predecessors_find(struct restore *r);
 
 /* point.c: sets r->point, and replaces r->copy with its catalog. `choice` is that of an unfinished
  * run, or NULL. */

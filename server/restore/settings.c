@@ -121,9 +121,14 @@ static size_t removed_users_print(const struct restore *r, const json_t *lost) {
  * one back. A cluster in use gets its objects in any case, and its user may be another person. */
 _waits_ int restore_revived_check(struct restore *r) {
   if (json_object_get(r->record, r->rebuilds ? "done" : "copy")) return CMD_OK;
-  json_auto_t *lost = restore_predecessor_find(r);
+  json_auto_t *catalogs = restore_predecessors_find(r);
+  const json_t *lost;
   const char *filled = nullptr;
-  const size_t keys = revoked_keys_print(r, lost), users = removed_users_print(r, lost);
+  size_t i, keys = 0, users = 0;
+  json_array_foreach(catalogs, i, lost) {
+    keys += revoked_keys_print(r, lost);
+    users += removed_users_print(r, lost);
+  }
   if (!keys && !users) return CMD_OK;
   if (!r->rebuilds && restore_filled_find(r, &filled) != CMD_OK) return CMD_FAILED;
   if (!filled)
