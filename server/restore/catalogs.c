@@ -26,9 +26,10 @@ struct search {
   struct restore *r;
   json_t *copies; /* by "TIME NAME" */
   json_t *generation;
-  json_t *clusters; /* the last writer first */
-  json_t *next;     /* for the fiber that is being spawned */
-  bool has_later;   /* Something had not arrived by --at. */
+  json_t *clusters;   /* the last writer first */
+  json_t *next;       /* for the fiber that is being spawned */
+  uint64_t behind_ms; /* by how much the store's clock is at least behind ours */
+  bool has_later;     /* Something had not arrived by --at. */
   char failure[WHY_BYTES + 256];
 };
 
@@ -57,7 +58,9 @@ static int64_t name_time_ms(struct slice key) {
 static void version_add(struct search *s, const struct copy_store *store,
                         const struct copy_version *v, uint64_t at_ms) {
   const json_int_t ms = name_time_ms(v->key), number = (json_int_t)generation_number(v->key);
-  const uint64_t arrived_ms = v->time_ms - MIN(v->time_ms, store->traits.clock_ahead_ms);
+  /* A generation has no time of its own, so a slow clock would make it count too early. */
+  const uint64_t arrived_ms =
+      v->time_ms - MIN(v->time_ms, store->traits.clock_ahead_ms) + (number ? s->behind_ms : 0);
   if (v->marker || (ms <= 0 && !number)) return;
   /* An imported version has the date that its sender chose. */
   if (at_ms && (v->imported || (uint64_t)ms > at_ms || arrived_ms > at_ms)) {
@@ -106,8 +109,10 @@ static _waits_ void place_list(struct search *s, const char *place) {
                              .marks_imports = true};
   REQUEST call = {0};
   struct generation g;
-  if (store.ops->survey(&store, slice_str(prefix), &store.traits, why) ||
-      prefix_list(s, &store, prefix, why) ||
+  const uint64_t now_ms = env_wall_ms(fiber_env());
+  const enum outcome outcome = store.ops->survey(&store, slice_str(prefix), &store.traits, why);
+  if (store.traits.date_ms) s->behind_ms = now_ms - MIN(now_ms, store.traits.date_ms + 1000);
+  if (outcome || prefix_list(s, &store, prefix, why) ||
       (!rest[0] && prefix_list(s, &store, GENERATIONS_FOLDER, why)))
     snprintf(s->failure, sizeof s->failure, "cannot list the copies of the catalog in %.200s: %s",
              place, why);
