@@ -28,22 +28,31 @@ static void call_begin(const struct point_place *place, struct remote_call *call
 
 _waits_ bool generation_list(const struct point_place *place, uint64_t wanted,
                              struct remote_call *call, uint64_t *ret_last, bool *ret_has) {
-  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  call_begin(place, call);
-  remote_call_param(call, "prefix", SLICE_LIT(GENERATIONS_FOLDER));
-  if (!await_remote_read(place->remote, call)) return false;
-  call->err = xml_read(written(&call->answer), LIST_ELEMENTS_MAX, &doc);
-  if (call->err < 0) {
-    snprintf(call->words, sizeof call->words, "its list of generations cannot be understood");
-    return false;
-  }
+  _cleanup_free_ char *token = nullptr;
   *ret_last = 0;
   *ret_has = false;
-  for (const struct xml_node *item = doc.root->child; item; item = item->next) {
-    const uint64_t number = generation_number(xml_child_text(item, "Key"));
-    *ret_last = MAX(*ret_last, number);
-    *ret_has |= number && number == wanted;
-  }
+  do { /* A store may end a page before it is full. */
+    _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
+    call_begin(place, call);
+    remote_call_param(call, "list-type", SLICE_LIT("2"));
+    remote_call_param(call, "prefix", SLICE_LIT(GENERATIONS_FOLDER));
+    if (token) remote_call_param(call, "continuation-token", slice_str(token));
+    if (!await_remote_read(place->remote, call)) return false;
+    call->err = xml_read(written(&call->answer), LIST_ELEMENTS_MAX, &doc);
+    if (call->err < 0) {
+      snprintf(call->words, sizeof call->words, "its list of generations cannot be understood");
+      return false;
+    }
+    for (const struct xml_node *item = doc.root->child; item; item = item->next) {
+      const uint64_t number = generation_number(xml_child_text(item, "Key"));
+      *ret_last = MAX(*ret_last, number);
+      *ret_has |= number && number == wanted;
+    }
+    const struct slice next = xml_child_text(doc.root, "NextContinuationToken");
+    const bool goes_on = next.len && !slice_eq(next, slice_str(token));
+    free(token);
+    token = goes_on ? xmemdup(next.data, next.len) : nullptr;
+  } while (token);
   return true;
 }
 
