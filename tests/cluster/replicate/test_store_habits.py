@@ -494,16 +494,28 @@ def test_target_ignores_case_and_normalization(p):
     assert len(p.refused()) == 3 and p.copies() == sorted((key, key.encode()) for key in keys - p.refused().keys())
 
 
-def test_a_backup_follows_the_current_version(p):
+@pytest.fixture
+def backed_up(odd, work):
+    """A backup takes every bucket, so it needs a cluster of its own."""
+    with Cluster(work, hosts=1, drives_per_host=3) as c:
+        sites.add_remotes(c, {"name": "odd", "url": odd.url, "access_key": "odd", "secret_key": "12345678",
+                              "catalog_bucket": "catalogs", "catalog_key": "k" * 32})
+        p = Pair(c.start(), odd)
+        odd.buckets["catalogs"] = Bucket(versioned=False)
+        p.use_versions()
+        rule = {"id": "kofn-all:odd:", "to": f"odd/{p.name}", "delete_markers": True, "existing_objects": True}
+        bucket = {"versioning": "enabled", "replication": [rule]}
+        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {p.name: bucket}}))
+        kofn(c, "site", "resume", "odd", "--yes", "--force")
+        yield p
+
+
+def test_a_backup_follows_the_current_version(backed_up):
     """First by the changes, and then by a scan, because the target refuses the bucket meanwhile."""
     def erase(key):
         version = p.c.head(p.name, key).headers["x-amz-version-id"]
         expect(p.c.request("DELETE", f"/{p.name}/{key}?versionId={version}"), 204)
-    p.use_versions()
-    # This is the rule of `add --all`, which would copy the buckets of the other tests too.
-    rule = {"id": "kofn-all:odd:", "to": f"odd/{p.name}", "delete_markers": True, "existing_objects": True}
-    bucket = {"versioning": "enabled", "replication": [rule]}
-    kofn(p.c, "catalog", "apply", "-", text=json.dumps({"buckets": {p.name: bucket}}))
+    p = backed_up
     for n, refuses in enumerate([False, True]):
         keys = [f"{name}{n}" for name in ("undeleted", "rolled-back", "emptied", "deleted-again", "failover")]
         for key, bodies in zip(keys, ["a-", "ab", "a", "a-b", "a"], strict=True):
