@@ -4,6 +4,7 @@
  *
  * The source's ETag or checksum travels with the PUT, so the target itself refuses wrong bytes. */
 #include "config/util/format.h"
+#include "config/util/site_mutant.h"
 #include "server/copy/transfer.h"
 #include "server/s3/history/history.h"
 
@@ -357,7 +358,8 @@ static _waits_ enum outcome deletion_send(struct transfer *t) {
   /* Replication deletes no version by its id, and an import deletes nothing of a client's. */
   INVARIANT(copy->replica ? newest_only(t->rules) : v->imported);
   REQUEST call = {.key = t->target.key};
-  if (!newest_only(t->rules)) remote_call_param(&call, "versionId", v->id);
+  if (!newest_only(t->rules) || (copy->complete && SITE_MUTANT(void_erased)))
+    remote_call_param(&call, "versionId", v->id);
   send_add_identity(t, &call, false);
   condition_add(t, REMOTE_DELETE, &call);
   const bool deleted = request_send(t->target.store, REMOTE_DELETE, &call);

@@ -3,6 +3,7 @@
 
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/copy/history.h"
 #include "server/copy/store/request.h"
 #include "server/json/member.h"
@@ -111,10 +112,12 @@ static _waits_ bool key_judge(struct resume *r) {
   r->call = (struct remote_call){slice_str(r->site->config->catalog_bucket),
                                  .caller = &(struct remote_caller){id, secret},
                                  .timeout_ms = POINT_REQUEST_MS};
+  remote_call_param(&r->call, "list-type", SLICE_LIT("2"));
   remote_call_param(&r->call, "max-keys", SLICE_LIT("1"));
   await_remote_read(remote_of(r->site->remote), &r->call);
   r->call.caller = nullptr;
-  if (!code_is(&r->call, "InvalidAccessKeyId")) r->key = LAST_KEY_ALIVE;
+  if (!code_is(&r->call, "InvalidAccessKeyId") && !SITE_MUTANT(other_key_trusted))
+    r->key = LAST_KEY_ALIVE;
   return !call_is_silent(&r->call);
 }
 

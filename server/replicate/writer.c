@@ -4,6 +4,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "config/util/site_mutant.h"
 #include "server/copy/store/request.h"
 #include "server/json/member.h"
 #include "server/replicate/report.h"
@@ -17,8 +18,9 @@
   "new one"
 
 static const char *gate_refusal(const struct site_gate *gate, bool backup) {
-  if (gate->paused[0]) return gate->paused;
-  return backup && !gate->generation.number ? NOT_THE_WRITER : nullptr;
+  if (gate->paused[0] && !SITE_MUTANT(pause_ignored)) return gate->paused;
+  return backup && !gate->generation.number && !SITE_MUTANT(rule_makes_writer) ? NOT_THE_WRITER
+                                                                               : nullptr;
 }
 
 const struct site_gate *writer_gate(const struct site *site) {
@@ -157,8 +159,13 @@ static _waits_ bool generation_check(struct site *site, struct generation own,
   return true;
 }
 
-/* Only silence is a failure. A refusal of the catalog's bucket must not stop the other buckets, and
- * the recovery points report it. */
+/* A refusal of the catalog's bucket must not stop the other buckets, and the recovery points report
+ * it. But a store that refuses a new access key may accept it a moment later. */
+static bool is_final_refusal(const struct remote_call *call) {
+  return !call_is_silent(call) && !code_is(call, "InvalidAccessKeyId") &&
+         !code_is(call, "SignatureDoesNotMatch");
+}
+
 static _waits_ bool remote_check(struct site *site, struct site_gate *gate, const char *etag,
                                  struct remote_call *call) {
   const uint64_t until_ms =
@@ -166,8 +173,8 @@ static _waits_ bool remote_check(struct site *site, struct site_gate *gate, cons
   uint64_t last = 0;
   site->writer.poll_ms = until_ms;
   if (gate->generation.number && !generation_check(site, gate->generation, call, &last))
-    return !call_is_silent(call);
-  if (last) {
+    return is_final_refusal(call);
+  if (last && !SITE_MUTANT(new_writer_ignored)) {
     char cause[80];
     snprintf(cause, sizeof cause, "the backup has a new writer (generation %llu)",
              (unsigned long long)last);

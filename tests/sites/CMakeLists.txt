@@ -11,6 +11,7 @@ set(mutated
   copy/store/history.c
   copy/proof.c
   copy/quirks.c
+  copy/send.c
   identity/directory/txn.c
   identity/rights.c
   identity/users.c
@@ -23,12 +24,15 @@ set(mutated
   replicate/recheck.c
   replicate/recorder.c
   replicate/report.c
+  replicate/resume.c
   replicate/scan.c
   replicate/shipper.c
+  replicate/state/gate.c
   replicate/state/point.c
   replicate/target.c
   replicate/verify.c
   replicate/watch.c
+  replicate/writer.c
   restore/check.c
   s3/history/journal.c)
 list(TRANSFORM mutated PREPEND ${CMAKE_SOURCE_DIR}/server/)
@@ -56,6 +60,7 @@ add_test(NAME sim.sites_large COMMAND kofn-sites --seeds 4 --bias "fire large")
 add_test(NAME sim.sites_audit COMMAND kofn-sites --seeds 1 --bias "fire calm audit")
 add_test(NAME sim.sites_prune COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning overflow prune")
 add_test(NAME sim.sites_resync COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning prune")
+add_test(NAME sim.sites_resume COMMAND kofn-sites --seeds 12 --bias resume)
 add_test(NAME sim.sites_twice COMMAND kofn-sites --seed 4711 --twice)
 add_test(NAME sim.sites_mutant COMMAND kofn-sites --mutants --mutant rules_not_refreshed)
 # The limit on file sizes kills the seed's process at its first write.
@@ -63,6 +68,6 @@ add_test(NAME sim.sites_mutant_death COMMAND sh -c "ulimit -c 0; ulimit -f 0; \"
   $<TARGET_FILE:kofn-sites> --mutants --mutant extras_unseen --seeds 1)
 set_tests_properties(sim.sites_mutant_death PROPERTIES PASS_REGULAR_EXPRESSION "DIED.*exit 1\n")
 set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death sim.sites_fire
-                     sim.sites_large sim.sites_audit sim.sites_prune sim.sites_resync
+                     sim.sites_large sim.sites_audit sim.sites_prune sim.sites_resync sim.sites_resume
                      PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 set_property(TEST sim.sites_more APPEND PROPERTY LABELS slow)

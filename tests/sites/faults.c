@@ -17,7 +17,7 @@ static struct host_clock {
   struct clocks judge;
   int64_t error_ms;
   uint64_t stepped_ms;
-} host_clocks[SITE_OUTSIDE][SIM_HOSTS_MAX];
+} host_clocks[SITES][SIM_HOSTS_MAX];
 
 static void clock_step(enum site site, unsigned host) {
   struct host_clock *c = &host_clocks[site][host];
@@ -42,6 +42,7 @@ _waits_ void clocks_run(void *arg) {
   do {
     clocks_exchange(SITE_MAIN);
     clocks_exchange(SITE_BACKUP);
+    clocks_exchange(SITE_SPARE);
   } while (fiber_sleep(SECOND_MS) == 0);
 }
 
@@ -145,7 +146,8 @@ static _waits_ void hosts_slow(struct fault f) {
 }
 
 static struct line *line_pick(struct fault f, const char *words) {
-  const enum site site = below(SITES);
+  enum site site = below(SITE_SPARE);
+  if (site == SITE_MAIN && f.site == SITE_SPARE) site = SITE_SPARE;
   TRACE("the line to %s %s for %llu ms", site_names[site], words, (unsigned long long)f.length_ms);
   return &world.lines[site];
 }
@@ -177,7 +179,8 @@ static _waits_ void line_break(struct fault f) {
 
 /* Only the first host can be days off, so that the others outvote it. */
 static _waits_ void clock_wrong(struct fault f) {
-  const int64_t error_ms = f.host == 0 ? FAR_MS : below(world.skew_max_ms + 1);
+  const bool is_outvoted = f.host == 0 && world.sites[f.site].host_count > 2;
+  const int64_t error_ms = is_outvoted ? FAR_MS : below(world.skew_max_ms + 1);
   COUNT(wrong_clocks);
   clock_set(f.site, f.host, chance(0.5) ? error_ms : -error_ms);
   fiber_sleep(f.length_ms);
@@ -200,6 +203,11 @@ static _waits_ void fault_run(void *kind) {
   f.host = below(world.sites[f.site].host_count);
   f.length_ms = 200 + below((chance(0.3) ? 25 : 6) * SECOND_MS);
   kinds[*(unsigned *)kind](f);
+}
+
+_waits_ void fault_bring(enum site site, uint64_t length_ms) {
+  const unsigned host = below(world.sites[site].host_count);
+  PICK(kinds)((struct fault){site, host, length_ms});
 }
 
 _waits_ void faults_run(uint64_t length_ms) {

@@ -13,7 +13,8 @@
 #define PARTS_MAX 4
 
 bool foreign_habits[HABITS];
-unsigned foreign_denials;
+unsigned foreign_denials, foreign_key_lag;
+struct text foreign_dead_keys;
 
 /* A version or an upload. */
 struct object {
@@ -377,12 +378,20 @@ static int object_serve(struct call *c) {
 
 /* ---- requests ---- */
 
+static bool key_is_unknown(const struct call *c) {
+  if (c->of_product && foreign_key_lag) return foreign_key_lag--;
+  const struct text signature = header(c, "authorization");
+  const char *id = strchr(signature.s, '=');
+  return id && strstr(foreign_dead_keys.s, text("%.*s/", (int)strcspn(id + 1, "/"), id + 1).s);
+}
+
 static int call_serve(struct call *c) {
   struct text path = decoded(c->req->path);
   const struct text md5 = header(c, "content-md5");
   char *key = path.s + 1;
   const char *name = strsep(&key, "/");
   if (!http_header_count(c->req, "authorization")) return refuse(c, 403, "AccessDenied");
+  if (key_is_unknown(c)) return refuse(c, 403, "InvalidAccessKeyId");
   if (strikes(c, HABIT_THROTTLES, 0.15)) return refuse(c, 503, "SlowDown");
   if (md5.s[0] && strcmp(md5.s, md5_base64(c->body).s) != 0) return refuse(c, 400, "BadDigest");
   if (!name[0]) return buckets_list(c);

@@ -22,6 +22,10 @@ enum habit {
 extern bool foreign_habits[HABITS];
 /* While this is above zero, the product may not write objects. */
 extern unsigned foreign_denials;
+/* The store does not know the access keys that this text names, each followed by a slash. */
+extern struct text foreign_dead_keys;
+/* So many of the product's next requests meet a server that has yet to learn of a new key. */
+extern unsigned foreign_key_lag;
 
 /* Takes the habits that the bias names, and others by chance. */
 void foreign_open(void);

@@ -100,6 +100,12 @@ static const struct mutant {
     {"plan_not_awaited", "fire calm no_versioning early_start", "has just started"},
     {"tombstone_not_sent", "fire calm no_versioning", "at the reported time"},
     {"copies_not_audited", "fire calm audit", "a single loss"},
+    {"pause_ignored", "resume calm", "a restored cluster writes"},
+    {"rule_makes_writer", "resume calm", "has made a writer"},
+    {"other_key_trusted", "resume calm", "writes before `resume`"},
+    {"new_writer_ignored", "resume calm", "the previous writer changes"},
+    {"void_erased", "resume calm", "has destroyed"},
+    {"void_spared", "resume calm", "the last restore"},
     {"generation_frozen", "idle calm", "not copied after a rest"},
     {"generation_unknown", "idle calm", "grow with the buckets"},
     {"buckets_always_read", "idle calm", "has the buckets read again"},
@@ -153,7 +159,8 @@ static const char *bias_of(const struct mutant *mutant) {
 /* Returns false if the campaign should have counted some. */
 static bool count_print(uint64_t count, const char *story, const char *words) {
   const char *bias = bias_of(opts.mutant);
-  if (!story_is_chosen(bias, story) || (!bias[0] && strcmp(story, "fire") == 0)) return true;
+  const bool runs_alone = strcmp(story, "fire") == 0 || strcmp(story, "resume") == 0;
+  if (!story_is_chosen(bias, story) || (!bias[0] && runs_alone)) return true;
   const bool missing = !count && !bias[0] && opts.seeds >= COUNTED_SEEDS_MIN;
   printf("%9llu %s%s\n", (unsigned long long)count, words, missing ? ": FAILED" : "");
   return !missing;

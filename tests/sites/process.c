@@ -8,6 +8,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "config/base/cache.h"
 #include "config/config.h"
 #include "server/admin/admin.h"
 #include "server/cmd/line/table.h"
@@ -16,6 +17,7 @@
 #include "server/identity/directory/tombstones.h"
 #include "server/import/run.h"
 #include "server/minio/minio.h"
+#include "server/replicate/state/gate.h"
 #include "storage/cluster/report.h"
 #include "storage/loop/env_uv_fiber.h"
 #include "tests/sites/client.h"
@@ -37,6 +39,7 @@ struct server {
 static struct list processes = {&processes, &processes}; /* newest first */
 static struct fiber_group threads;
 static struct config *configs[SITES][SIM_HOSTS_MAX];
+static const char *remote_options[SITES];
 
 static struct process *process_open(struct sim_gateway *gw) {
   struct process *p = xcalloc(1, sizeof *p);
@@ -99,6 +102,14 @@ typeof(PKCS5_PBKDF2_HMAC) __real_PKCS5_PBKDF2_HMAC;
 REPLACE(int, PKCS5_PBKDF2_HMAC, const char *secret, int len, const unsigned char *salt,
         int salt_len, int rounds, const EVP_MD *digest, int key_len, unsigned char *key) {
   return __real_PKCS5_PBKDF2_HMAC(secret, len, salt, salt_len, 1, digest, key_len, key);
+}
+
+/* A story that restarts many hosts would spend a fifth of its time on their empty caches. */
+typeof(cache_new) __real_cache_new;
+REPLACE(int, cache_new, const struct cache_args *args, struct cache **ret_cache) {
+  struct cache_args small = *args;
+  if (biased("resume")) small.sets = MIN(small.sets, 16);
+  return __real_cache_new(&small, ret_cache);
 }
 
 REPLACE(int, isatty, int fd) {
@@ -291,19 +302,22 @@ static void server_kill(struct sim_gateway *gw) {
 
 static void encryption_key_write(enum site site) {
   const int fd = creat("key", 0600);
-  SIM_CHECK(fd >= 0 && dprintf(fd, "%064x", site + 1) > 0 && close(fd) == 0);
+  SIM_CHECK(fd >= 0 && dprintf(fd, "%064x", site == SITE_BACKUP ? 2 : 1) > 0 && close(fd) == 0);
 }
 
-static struct config *config_make(enum site site, unsigned host, const char *remote_fields) {
+static struct config *config_make(enum site site, unsigned host, const char *access_key,
+                                  const char *secret) {
+  const char *remote_fields = remote_options[site];
   const struct sim_layout *layout = world.sites[site].layout;
   struct config_error error;
   struct config *config;
   FILE *f = fopen("kofn.yaml", "w");
   SIM_CHECK(f);
-  fprintf(f, "cluster: {name: %s, secret: %s}\n", site_names[site], SECRET SECRET);
+  fprintf(f, "cluster: {name: %s, secret: %s}\n", site_names[site == SITE_SPARE ? SITE_MAIN : site],
+          SECRET SECRET);
   fprintf(f, "server: {host: n%02u, lifecycle_day: %llums}\n", host,
-          biased("fire") || (biased("idle") && site == SITE_MAIN) ? 86400 * SECOND_MS
-                                                                  : LIFECYCLE_DAY_MS);
+          site_has_backup() || (biased("idle") && site == SITE_MAIN) ? 86400 * SECOND_MS
+                                                                     : LIFECYCLE_DAY_MS);
   fputs("encryption: {keys: [{name: k1, file: /proc/self/cwd/key}]}\n", f);
   fprintf(f, "pools: [{name: default, k: %u, m: %u}]\n", layout->k, layout->m);
   fprintf(f, "users: [{name: root, access_key: %s, secret_key: %s}]\nhosts:\n", ROOT_KEY, SECRET);
@@ -316,18 +330,37 @@ static struct config *config_make(enum site site, unsigned host, const char *rem
       fprintf(f, "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, secret_key: %s, %s}\n",
               site_names[to], site_names[to], S3_PORT, ROOT_KEY, SECRET, remote_fields);
   }
-  if (site == SITE_MAIN && biased("fire")) {
+  if (site != SITE_BACKUP && site_has_backup()) {
     fputs("remotes:\n", f);
     const enum site to = world.sites[SITE_BACKUP].host_count ? SITE_BACKUP : SITE_OUTSIDE;
     fprintf(f,
-            "- {name: %s, url: 'http://%s.invalid:%d', access_key: " SITE_KEY
-            ", secret_key: %s, catalog_bucket: catalogs, catalog_key: %s, %s}\n",
-            site_names[to], site_names[to], S3_PORT, SECRET, SECRET, remote_fields);
+            "- {name: %s, url: 'http://%s.invalid:%d', access_key: %s, "
+            "secret_key: %s, catalog_bucket: catalogs, catalog_key: %s, %s}\n",
+            site_names[to], site_names[to], S3_PORT, access_key, secret, SECRET, remote_fields);
   }
   fclose(f);
   if (config_load("kofn.yaml", &config, &error) < 0) run_fail("%s", error.text);
   memcpy(config->server.admin_token, ADMIN_TOKEN, sizeof ADMIN_TOKEN);
   return config;
+}
+
+void cluster_connect(enum site site, const char *access_key, const char *secret) {
+  encryption_key_write(site);
+  for (unsigned i = 0; i < world.sites[site].host_count; i++)
+    configs[site][i] = config_make(site, i, access_key, secret);
+}
+
+void cluster_stop(enum site site) {
+  struct sim *s = &world.sites[site];
+  for (unsigned i = 0; i < s->host_count; i++) {
+    host_crash(&s->hosts[i], true, UINT64_MAX);
+    sim_stop(s, &s->hosts[i].restart);
+  }
+}
+
+void cluster_start(enum site site) {
+  struct sim *s = &world.sites[site];
+  for (unsigned i = 0; i < s->host_count; i++) host_start(&s->hosts[i]);
 }
 
 void cluster_open_site(enum site site) {
@@ -338,7 +371,11 @@ void cluster_open_site(enum site site) {
                        : biased("audit")   ? "catalog_every: 1s"
                                            : PICK(remote_fields);
   struct sim *s = &world.sites[site];
-  s->layout = sim_layout_at(biased("fire") ? 1 : below(3));
+  /* Two hosts cost less CPU time than three, and the story `resume` has three clusters. */
+  s->layout = sim_layout_at(biased("fire")      ? 1
+                            : !biased("resume") ? below(3)
+                            : chance(0.25)      ? 1
+                                                : 7);
   s->delay_us = 500;
   s->trash_delay_ms = 60 * SECOND_MS;
   s->purge_after_ms = (biased("idle") ? 60 : 600) * SECOND_MS;
@@ -346,16 +383,14 @@ void cluster_open_site(enum site site) {
   s->server_kill = server_kill;
   TRACE("%s has the layout %s; %s", site_names[site], s->layout->name, fields);
   sim_machines_open(s);
-  encryption_key_write(site);
-  for (unsigned i = 0; i < s->host_count; i++) {
-    configs[site][i] = config_make(site, i, fields);
-    host_start(&s->hosts[i]);
-  }
+  remote_options[site] = fields;
+  cluster_connect(site, SITE_KEY, SECRET);
+  cluster_start(site);
 }
 
 _waits_ void cluster_lose(enum site site) {
   struct sim *s = &world.sites[site];
-  for (unsigned i = 0; i < s->host_count; i++) host_crash(&s->hosts[i], true, UINT64_MAX);
+  cluster_stop(site);
   for (unsigned i = 0; i < s->drive_count; i++) {
     disk_free(s->drives[i].disk);
     s->drives[i].disk = disk_new(s);
@@ -364,12 +399,25 @@ _waits_ void cluster_lose(enum site site) {
   }
   s->bucket.uuid.bytes[0]++; /* the cluster's id */
   fiber_sleep(2 * SECOND_MS);
-  for (unsigned i = 0; i < s->host_count; i++) host_start(&s->hosts[i]);
+  cluster_start(site);
   fiber_sleep(SECOND_MS);
 }
 
+static _waits_ void gate_write(void *remote) {
+  struct server *s = process_find(&world.sites[SITE_MAIN].hosts[0], nullptr)->server;
+  const struct site_gate gate = {true, {.number = 1}};
+  SIM_CHECK(site_gate_write(&s->worker.objects, remote, nullptr, &gate) == 0);
+}
+
+_waits_ void cluster_make_writer(enum site remote) {
+  struct fiber_group group = {0};
+  SIM_CHECK(fiber_start(&world.sites[SITE_MAIN].hosts[0].gateway->env.env, &group, "gate",
+                        gate_write, (void *)site_names[remote]) == 0);
+  while (group.count) fiber_sleep(10);
+}
+
 _waits_ void clusters_close(void) {
-  for (struct sim *s = world.sites; s < OUTSIDE; s++)
+  for (struct sim *s = world.sites; s < world.sites + SITES; s++)
     for (unsigned i = 0; i < s->host_count; i++) host_crash(&s->hosts[i], false, UINT64_MAX);
   fiber_join(&threads);
 }
@@ -381,15 +429,16 @@ static _waits_ int admin_ask(const char *address, const char *method, const char
                              const char *body, json_t **ret_doc) {
   if (strcmp(path, "/admin/v1/status") == 0 || strcmp(path, "/admin/v1/cluster") == 0) {
     char id[ID128_HEX_LEN + 1];
-    id128_hex(&world.sites[SITE_MAIN].bucket.uuid, id);
+    id128_hex(&world.sites[world.operated].bucket.uuid, id);
     *ret_doc =
         json_pack("{s:s, s:i, s:{s:s, s:[s]}}", "cluster_id", id, "level", 5, "s3", "own_url",
-                  text("http://main.invalid:%d", S3_PORT).s, "encryption_keys", "k1");
+                  text("http://%s.invalid:%d", site_names[world.operated], S3_PORT).s,
+                  "encryption_keys", "k1");
     return 200;
   }
   ANSWER a = {0};
-  if (!request_once(&(struct request){SITE_MAIN, method, path, slice_str(body), .address = address},
-                    &a))
+  if (!request_once(
+          &(struct request){world.operated, method, path, slice_str(body), .address = address}, &a))
     return ERR_PEER_DOWN;
   *ret_doc = json_loadb((const char *)a.body.data, a.body.len, 0, nullptr);
   return a.status;
@@ -426,8 +475,9 @@ static _waits_ void command_main(void *arg) {
 }
 
 _waits_ int command_run(uint64_t life_ms, const char *line) {
-  const unsigned host = below(world.sites[SITE_MAIN].host_count);
-  struct command c = {text("%s main-%u.invalid:%d", line, host, ADMIN_PORT)};
+  const unsigned host = below(world.sites[world.operated].host_count);
+  struct command c = {
+      text("%s %s-%u.invalid:%d", line, site_names[world.operated], host, ADMIN_PORT)};
   struct process *p = process_open_outside();
   struct fiber_group group = {0};
   world.said[0] = 0;

@@ -14,6 +14,6 @@ struct story {
 };
 
 extern const struct story story_replicate, story_import, story_lifecycle, story_users,
-    story_history, story_undelete, story_late, story_idle, story_fire;
+    story_history, story_undelete, story_late, story_idle, story_fire, story_resume;
 
 #endif

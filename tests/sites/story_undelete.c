@@ -37,6 +37,7 @@ static _waits_ void undelete_prepare(void) {
   target.versioned = !foreign_habits[HABIT_NO_VERSIONING];
   bucket_make(&source);
   bucket_make(&target);
+  cluster_make_writer(SITE_OUTSIDE);
   request_must(SITE_MAIN, "POST", "/admin/v1/catalog/apply", catalog.s);
   fiber_sleep(2 * SECOND_MS);
 }

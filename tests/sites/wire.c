@@ -26,6 +26,8 @@ struct connection {
 
   struct transport *transport; /* NULL once the server has closed */
   size_t read;
+  uint64_t sent_ms, read_ms;
+  bool observed;
   bool reading, closing;
 };
 
@@ -44,6 +46,8 @@ static struct {
   struct slice beginning;
   struct connection *connection;
 } held;
+
+void (*wire_observer)(const struct exchange *e);
 
 static struct sim_host *host_of(const struct process *p) {
   return p->killed ? nullptr : p->gw->host;
@@ -69,6 +73,7 @@ static void serve_fire(struct sim_event *e) {
     const uv_buf_t buffer = t->events->buffer(t);
     const size_t len = MIN(buffer.len, c->request.arrived - c->read);
     if (len) memcpy(buffer.base, c->request.sent.data + c->read, len);
+    if (!c->read) c->read_ms = now_ms();
     c->read += len;
     t->events->received(t, len ? (ssize_t)len : UV_ENOBUFS);
   }
@@ -105,7 +110,8 @@ static uint64_t line_delay_us(const struct line *line) {
 static void carry_fire(struct sim_event *e) {
   struct connection *c = container_of(e, struct connection, carry);
   if (c->reset || c == held.connection) return;
-  if (c->line->cuts && !(c->line->spared && c->line->spared == host_of(c->client))) {
+  if ((c->line->cuts && !(c->line->spared && c->line->spared == host_of(c->client))) ||
+      world.lines[c->client->site].isolates) {
     sim_after(OUTSIDE, e, nullptr, below(CUT_POLL_MS * SIM_MS), carry_fire);
     return;
   }
@@ -163,9 +169,20 @@ static void transport_read_stop(struct transport *t) {
   ((struct connection *)t->state)->reading = false;
 }
 
+static void answer_observe(struct connection *c, const uv_buf_t *head) {
+  const char *line = (const char *)c->request.sent.data;
+  const char *end = line ? memmem(line, c->request.sent.len, " HTTP/", 6) : nullptr;
+  if (!wire_observer || c->observed || !end) return;
+  c->observed = true;
+  wire_observer(&(struct exchange){
+      c->client, c->server, text("%.*s", (int)MIN(end - line, 500), line),
+      (int)strtol(head->base + strlen("HTTP/1.1 "), nullptr, 10), c->sent_ms, c->read_ms});
+}
+
 static int transport_write(struct transport *t, struct transport_write *w, uv_buf_t *bufs,
                            unsigned count) {
   struct connection *c = t->state;
+  answer_observe(c, bufs);
   if (c->reset) return UV_EPIPE;
   for (unsigned i = 0; i < count; i++)
     stream_write(c, &c->answer, slice_of(bufs[i].base, bufs[i].len));
@@ -276,7 +293,8 @@ struct connection *wire_connect(struct process *from, const char *address, void 
                            .server = port->process,
                            .line = near ? &line_sound : &world.lines[port->process->site],
                            .wake = wake,
-                           .arg = arg};
+                           .arg = arg,
+                           .sent_ms = now_ms()};
   c->request.sent.max = c->answer.sent.max = BODY_BYTES_MAX;
   list_push_back(&connections, &c->link);
   COUNT(requests);
@@ -341,8 +359,9 @@ static void connection_trace(const struct connection *c) {
   const struct arrival a = wire_arrival(c);
   const char *line = (const char *)c->request.sent.data;
   const char *end = line ? memmem(line, c->request.sent.len, " HTTP/", 6) : nullptr;
-  const struct text from = c->client->server ? text("main-%u", c->client->gw->host->index)
-                                             : text(c->client == world.story ? "story" : "command");
+  const struct text from =
+      c->client->server ? text("%s-%u", site_names[c->client->site], c->client->gw->host->index)
+                        : text(c->client == world.story ? "story" : "command");
   if (!end) return;
   TRACE("    %s -> %s-%u %.*s: %d%s", from.s, site_names[c->server->site],
         c->server->gw->host->index, (int)(end - line), line, a.status, a.whole ? "" : ", broken");

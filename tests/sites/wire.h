@@ -32,6 +32,16 @@ struct process *wire_held_sender(void);
 /* Lets that request go on. */
 void wire_release(void);
 
+/* A request, when its server begins to answer. */
+struct exchange {
+  const struct process *client, *server;
+  struct text line; /* the method and the target */
+  int status;
+  uint64_t sent_ms, read_ms; /* when the client began, and when the server did */
+};
+/* It may be NULL, and does not wait. */
+extern void (*wire_observer)(const struct exchange *e);
+
 /* Returns the value of a header, or "". */
 struct text head_find(struct slice head, const char *name);
 extern const struct transport_ops wire_transport;

@@ -9,11 +9,11 @@
 
 struct world world;
 enum sim_mutant sim_mutant;
-const char *const site_names[SITES] = {"main", "backup", "foreign"};
+const char *const site_names[SITES] = {"main", "backup", "foreign", "spare"};
 
-static const struct story *const stories[] = {&story_replicate, &story_import,  &story_lifecycle,
-                                              &story_users,     &story_history, &story_undelete,
-                                              &story_late,      &story_idle,    &story_fire};
+static const struct story *const stories[] = {
+    &story_replicate, &story_import, &story_lifecycle, &story_users, &story_history,
+    &story_undelete,  &story_late,   &story_idle,      &story_fire,  &story_resume};
 
 struct text text(const char *format, ...) {
   struct text t;
@@ -51,7 +51,7 @@ static _waits_ int story_prepare(void *arg, size_t i) {
 
 static _waits_ void world_main(void *arg) {
   struct fiber_group clocks = {0}, playing = {0};
-  if (biased("fire") && !biased("no_versioning") && chance(0.5)) cluster_open_site(SITE_BACKUP);
+  if (site_has_backup() && !biased("no_versioning") && chance(0.5)) cluster_open_site(SITE_BACKUP);
   cluster_open_site(SITE_MAIN);
   if (story_is_chosen(world.bias, "replicate") || story_is_chosen(world.bias, "import") ||
       biased("history") || biased("delayed") || biased("idle"))
@@ -65,7 +65,7 @@ static _waits_ void world_main(void *arg) {
   for (size_t i = 0; i < ARRAY_LEN(stories); i++)
     if (stories[i]->play && story_is_chosen(world.bias, stories[i]->name))
       fiber_spawn(&playing, ARRAY_LEN(stories), stories[i]->play, nullptr);
-  faults_run(FAULTS_MS);
+  if (!biased("resume")) faults_run(FAULTS_MS); /* That story times its own. */
   world.faulty = false;
   TRACE("all faults have ended");
   fiber_join(&playing);
@@ -108,7 +108,7 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome 
   for (unsigned i = 0; i < SITES; i++) {
     struct sim *s = sim_current = &world.sites[i];
     s->seed = seed;
-    s->random_state = seed * SITES + i;
+    s->random_state = seed * SITE_SPARE + i;
     s->random_state = sim_random(s);
     s->trace = trace && (i == SITE_OUTSIDE || biased("drives"));
     s->out = stdout;
@@ -117,6 +117,7 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome 
   }
   output_capture();
   world.skew_max_ms = biased("calm") || biased("fire") ? 0
+                      : biased("resume")               ? skews_ms[below(4)]
                       : biased("skew")                 ? 20000
                                                        : PICK(skews_ms);
   world.story = process_open_outside();

@@ -27,8 +27,9 @@
   typeof(name) __wrap_##name;    \
   type __wrap_##name(__VA_ARGS__)
 
-/* The outside has the foreign store, the clients and the commands. */
-enum site { SITE_MAIN, SITE_BACKUP, SITE_OUTSIDE, SITES };
+/* The outside has the foreign store, the clients and the commands. The spare is a second cluster
+ * with the configuration of the main site, which only story_resume.c opens. */
+enum site { SITE_MAIN, SITE_BACKUP, SITE_OUTSIDE, SITE_SPARE, SITES };
 extern const char *const site_names[SITES];
 
 /* What a run has done and checked. A campaign fails if a count stays at zero. */
@@ -48,6 +49,11 @@ extern const char *const site_names[SITES];
   X(restores, "history", "restores compared")                \
   X(doubts, "fire", "doubts, at stores with history")        \
   X(exact_restores, "fire", "buckets restored exactly")      \
+  X(resumes, "resume", "clusters made the writer")           \
+  X(refusals, "resume", "refusals while a key lives")        \
+  X(pauses, "resume", "old clusters that have paused")       \
+  X(rebuilds, "resume", "rebuilt clusters compared")         \
+  X(findings, "resume", "restores with findings, unchecked") \
   X(expiries, "lifecycle", "expired objects justified")      \
   X(noncurrent, "lifecycle", "noncurrent ones justified")    \
   X(aborts, "lifecycle", "aborted uploads justified")        \
@@ -78,6 +84,7 @@ struct line {
   size_t segment_bytes;          /* pass in each delay */
   double breaks;                 /* the chance that a segment resets its connection */
   const struct sim_host *spared; /* Its connections pass a cut. */
+  bool isolates;                 /* Nothing that the site's hosts send gets out. */
 };
 
 struct world {
@@ -85,6 +92,7 @@ struct world {
   struct line lines[SITES];
   struct sim_host *at; /* whose code runs, or NULL for the remains of a killed one */
   const char *bias;
+  enum site operated;    /* the cluster that commands go to */
   bool faulty;           /* Faults may come. */
   uint64_t skew_max_ms;  /* how wrong a clock can be that its cluster believes */
   struct process *story; /* runs the stories */
@@ -103,6 +111,11 @@ void world_run(uint64_t seed, const char *bias, bool trace, struct seed_outcome 
 bool biased(const char *word);
 /* Returns whether the bias names this story, or none at all. */
 bool story_is_chosen(const char *bias, const char *name);
+
+/* These stories back the whole main site up, so they run alone. */
+static inline bool site_has_backup(void) {
+  return biased("fire") || biased("resume");
+}
 
 struct text {
   char s[1024];
@@ -139,11 +152,18 @@ struct process *process_current(void);
 struct env_uv *process_loop(struct process *p);
 struct process *process_of_loop(struct env_uv *loop);
 void cluster_open_site(enum site site);
+/* Kills all hosts, also those that a fault would start again. */
+void cluster_stop(enum site site);
+void cluster_start(enum site site);
+/* Gives the hosts another access key for the backup, from their next start on. */
+void cluster_connect(enum site site, const char *access_key, const char *secret);
 /* Starts a new cluster with the same configuration and empty drives. */
 _waits_ void cluster_lose(enum site site);
+/* Lets the main site's backup rules send to that remote, without the plan of `add --all`. */
+_waits_ void cluster_make_writer(enum site remote);
 /* Kills all hosts, and checks that every worker ends and leaves nothing behind. */
 _waits_ void clusters_close(void);
-/* Runs `kofn LINE` against a host of the main site, and returns its exit status. The command loses
+/* Runs `kofn LINE` against a host of world.operated, and returns its exit status. The command loses
  * its network after `life_ms`. */
 _waits_ int command_run(uint64_t life_ms, const char *line);
 
@@ -155,6 +175,8 @@ void clock_set(enum site site, unsigned host, int64_t error_ms);
 uint64_t clock_date_ms(struct env *env);
 /* Pauses a host of the main site, or kills it and starts it again, and returns at once. */
 void host_interrupt(unsigned host, bool kills, uint64_t length_ms);
+/* Brings one fault to a cluster or a line, and returns when that has ended. */
+_waits_ void fault_bring(enum site site, uint64_t length_ms);
 /* Brings faults for so long, and returns when the last has ended. */
 _waits_ void faults_run(uint64_t length_ms);
 extern const struct line line_sound;

@@ -2,6 +2,7 @@
 #include "server/replicate/state/gate.h"
 
 #include "config/base/alloc.h"
+#include "config/util/site_mutant.h"
 #include "server/json/member.h"
 #include "server/replicate/state/restore_record.h"
 
@@ -64,6 +65,7 @@ _waits_ int whole_bucket_add(struct object_layer *o, const struct bucket_info *b
 _waits_ int whole_bucket_find(struct object_layer *o, const struct site_gate *gate,
                               const struct bucket_info *bucket, const char *target) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  if (SITE_MUTANT(void_spared)) return 0;
   const bool had_other_writer = gate->generation.number > 1;
   int err = await_doc_read(o, &site_docs, slice_str(s3_target_key_of(bucket, "").text), &doc);
   if (err == ERR_NO_SUCH_KEY)
