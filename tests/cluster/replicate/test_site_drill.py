@@ -211,7 +211,7 @@ def test_a_theft(d):
             stolen.list_buckets()
 
     d.rotate(new)
-    d.resume(new, "--yes")
+    d.resume(new)
     copied(new)
     third = d.cluster(connected=False)
     assert "will not be replicated" in d.restore(third)
@@ -383,7 +383,7 @@ def root_of(c):
 
 def fail_late(drill, c):
     with contextlib.closing(sites.Link([c.hosts[0].admin_port])) as line:
-        line.denied = b'"findings":'  # The last write of the record has that.
+        line.denied = b',"findings":'  # The last write of the record has that, and no answer.
         out = kofn(*drill.command, "--host", line.url, env=drill.env | root_of(c), ends=1)
     assert "is unfinished" in out and "cannot record the restore" in out
 

@@ -234,6 +234,23 @@ def test_a_bucket_is_restored_into_another_cluster(d, case):
     assert contents(d.far)["repo"] == before
 
 
+def test_a_recreated_bucket_is_scanned_without_resume(d):
+    """The backup has missed a deletion, because it was stopped."""
+    c = d.backed_up("kept")
+    then = copied(c)
+    expect(c.put("repo", "later", "x"), 200)
+    copied(c)
+    kofn(c, "replicate", "rm", "--all", "backup")
+    for path in "/repo/kept", "/repo/later", "/repo":
+        expect(c.request("DELETE", path), 204)
+    kofn(c, "replicate", "add", "--all", "backup")
+    d.link.slowed, d.link.slowed_s = b"GET /repo/kept", 3  # The rule's own scan comes before the bucket is whole.
+    assert "resume" not in d.restore(c, "--bucket", "repo", "--at", then)
+    d.link.slowed = None
+    copied(c)
+    assert d.far.list_keys("repo") == ["kept"]
+
+
 def test_a_spare_whose_remote_has_no_catalog(d):
     copied(d.backed_up("k"))
     d.remote = {key: value for key, value in d.remote.items() if not key.startswith("catalog")}
