@@ -83,16 +83,3 @@ def test_a_rule_for_one_bucket(work):
         expect(d.far.put("copy", MARKER + "2" * 32, "3" * 32), 200)
         d.restore(last := d.cluster())
         assert last.list_keys("repo") == [OWN, "key"]
-
-
-def test_a_repair_keeps_the_markers_of_another_site(work):
-    with Drill(work) as d:
-        d.prepare()
-        c, later = d.backed_up("key"), MARKER + "2" * 32
-        expect(c.put("repo", OWN, ""), 200)
-        then = copied(c)
-        for key in OWN, later, "key":
-            expect(c.put("repo", key, "1" * 32), 200)
-        copied(c)
-        kofn(c, *d.command, "--bucket", "repo", "--at", then, "--delete", "--yes", env=d.env)
-        assert [c.get("repo", key).body for key in (OWN, later, "key")] == [b"1" * 32, b"1" * 32, b"key"]

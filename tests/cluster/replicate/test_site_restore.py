@@ -436,7 +436,7 @@ def test_from_a_cloud(work):
         if method == "PUT" and not key:
             odd.buckets.setdefault(name, Bucket())
             return 200, {}, b""
-        if "list-type" in target:
+        if "list-type" in target and name in odd.buckets:
             (view := Bucket(versioned=False)).versions = odd.buckets[name].versions
             view.page_sizes = iter([1000])
             return view.page(dict(urllib.parse.parse_qsl(target.partition("?")[2])))

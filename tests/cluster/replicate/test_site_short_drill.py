@@ -15,6 +15,7 @@ import sites
 from drill import Drill, catalog, catalog_round, contents, copied
 from program import kofn
 from tls_bed import Pair
+from user_keys import basic
 from wire import eventually, expect
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(400)]
@@ -235,15 +236,14 @@ def test_a_bucket_is_restored_into_another_cluster(d, case):
 
 
 def test_a_recreated_bucket_is_scanned_without_resume(d):
-    """The backup has missed a deletion, because it was stopped."""
+    """The backup has a replica whose deletion it has missed."""
     c = d.backed_up("kept")
     then = copied(c)
-    expect(c.put("repo", "later", "x"), 200)
-    copied(c)
-    kofn(c, "replicate", "rm", "--all", "backup")
-    for path in "/repo/kept", "/repo/later", "/repo":
+    for path in "/repo/kept", "/repo":
         expect(c.request("DELETE", path), 204)
-    kofn(c, "replicate", "add", "--all", "backup")
+    copied(c)
+    replica = {"x-kofn-import-time": "2024-05-01T12:00:00.123Z", "x-kofn-import-replica": "true"}
+    expect(d.far.put("repo", "missed", "x", headers=replica | basic(*d.env.values()), auth=False), 200)
     d.link.slowed, d.link.slowed_s = b"GET /repo/kept", 3  # The rule's own scan comes before the bucket is whole.
     assert "resume" not in d.restore(c, "--bucket", "repo", "--at", then)
     d.link.slowed = None
