@@ -7,7 +7,7 @@
 #ifndef KOFN_SERVER_RESTORE_RESTORE_H
 #define KOFN_SERVER_RESTORE_RESTORE_H
 
-#include "config/config.h"
+#include "config/base/config_types.h"
 #include "server/import/import.h"
 
 /* These mean what the options of `kofn site restore` mean. Each pointer may be NULL. */
