@@ -418,7 +418,10 @@ _waits_ void cluster_make_writer(enum site remote) {
 
 _waits_ void clusters_close(void) {
   for (struct sim *s = world.sites; s < world.sites + SITES; s++)
-    for (unsigned i = 0; i < s->host_count; i++) host_crash(&s->hosts[i], false, UINT64_MAX);
+    for (unsigned i = 0; i < s->host_count; i++) {
+      host_crash(&s->hosts[i], false, UINT64_MAX);
+      sim_stop(s, &s->hosts[i].restart);
+    }
   fiber_join(&threads);
 }
 
