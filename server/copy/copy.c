@@ -176,7 +176,6 @@ void transfer_arrived(const struct transfer *t) {
 
 void transfer_wrote(const struct transfer *t, const struct remote_call *call) {
   if (t->copy->wrote && call->attempts) t->copy->wrote(t->copy, t->target.key, call->in_doubt);
-  if (t->copy->may_have_added && call->in_doubt) t->copy->may_have_added(t->copy, false);
 }
 
 _waits_ enum outcome transfer_describe(struct transfer *t, struct copy_object *o, unsigned flags) {

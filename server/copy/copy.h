@@ -186,11 +186,6 @@ struct copy {
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
   /* Runs right before that if a written version matches its ETag, or if nothing confirms it. */
   void (*etag_checked)(struct copy *copy, const struct copy_candidate *version, bool matches);
-  /* Runs for each version that has surely become a new entry in the target's list of versions, with
-   * an arrival during this run of its key. See also copy_is_lasting. */
-  void (*added)(struct copy *copy, const struct copy_candidate *version);
-  /* Runs if the target may have gained a version for which `added` does not run. */
-  void (*may_have_added)(struct copy *copy, bool is_empty_folder);
   /* Runs for each written or checked version whose tags or user metadata the target drops. */
   void (*stripped)(struct copy *copy);
   /* Runs after each request that changes a key at the target, also in a cancelled fiber. One that
@@ -282,9 +277,6 @@ struct copy_redo {
 };
 /* The copy needs `had_arrived`. Calls for the same key must not overlap. */
 _waits_ enum copy_redo_result copy_redo(struct copy *copy, struct copy_redo *job);
-
-/* Returns false for a stand-in, and for a folder that the store may replace by the next. */
-bool copy_is_lasting(const struct store_traits *target, const struct copy_version *v);
 
 /* Returns "missing", "differs", "extra", "conflict", "unsupported", "failed" or "note". */
 const char *copy_finding_name(enum copy_finding_kind kind);

@@ -125,9 +125,6 @@ static _waits_ enum outcome record(struct transfer *key, struct slice id, bool l
   send_mark_import(key, &call);
   const bool recorded = request_send(key->target.store, REMOTE_DELETE, &call);
   transfer_wrote(key, &call);
-  const struct copy_version *listed = versions_find(key->plan->target, id);
-  if (recorded && !lost && (!listed || listed->lost) && key->copy->may_have_added)
-    key->copy->may_have_added(key->copy, false);
   if (recorded) return OUTCOME_OK;
   const enum outcome outcome = request_outcome(key->target.store, &call, key->why);
   return lost && outcome == OUTCOME_NO_COPY ? OUTCOME_OK : outcome;

@@ -483,8 +483,7 @@ _waits_ enum outcome multipart_send(struct transfer *t) {
                        slice_str(u.checksum.composite ? "COMPOSITE" : "FULL_OBJECT"));
   }
   fingerprint_set(&u, &create);
-  t->is_resumed = upload_resume(&u);
-  if (!t->is_resumed) {
+  if (!upload_resume(&u)) {
     /* A kofn aborts an interrupted conditional completion only after a later write of its key. */
     u.may_have_twin = !multipart_abort_old(t->target.store, t->target.key, false);
     outcome = upload_create(&u, &create);

@@ -150,34 +150,10 @@ enum outcome send_refusal(const struct transfer *t, const struct remote_call *ca
   return explain(OUTCOME_BAD_DIGEST, why, "its bytes do not match the source's ETag or checksum");
 }
 
-static bool is_folder(struct slice key) {
-  return key.len && key.data[key.len - 1] == '/';
-}
-
-bool copy_is_lasting(const struct store_traits *target, const struct copy_version *v) {
-  return !copy_id_is_stand_in(v->id) && (!(target->minio || target->seaweed) || !is_folder(v->key));
-}
-
-static void addition_report(const struct transfer *t, struct copy_candidate version,
-                            const struct remote_call *call, bool in_doubt) {
-  const struct slice id = remote_call_answer(call, "x-amz-version-id");
-  const struct copy_version copy = {.key = version.key, .id = id};
-  if (!t->copy->added) return;
-  /* Stores may date an upload by its start, and a key with a finding may be hidden from lists. */
-  if (!in_doubt && !t->is_resumed && !t->report->has_finding && id.len &&
-      !slice_eq(id, SLICE_LIT("null")) && copy_is_lasting(&t->rules->target, &copy))
-    t->copy->added(t->copy, &version);
-  else if (!version.marker && !t->stand_in.len)
-    t->copy->may_have_added(t->copy, !t->source.size && is_folder(version.key));
-}
-
 _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call *call) {
   t->has_no_place = t->beneath.len && code_is(call, "ImportConflict");
   if (!remote_call_ok(call)) return send_refusal(t, call, t->why);
   t->result = import_result_is(call, "present") ? WAS_PRESENT : SENT;
-  /* MinIO acknowledges a delete marker above another one, but does not store it. */
-  const bool may_be_dropped = call->method == REMOTE_DELETE && !t->rules->target.exact &&
-                              t->condition && t->condition->now.kind != EXPECT_OBJECT;
   if (t->result == SENT) {
     condition_advance(t, call); /* A version that was present may lie beneath others. */
     t->copy->progress.versions_copied++;
@@ -193,13 +169,10 @@ _waits_ enum outcome send_committed(struct transfer *t, const struct remote_call
   if (t->without_tags && !(t->target.store->lacks & LACKS_TAGS))
     transfer_report(t, OUTCOME_UNSUPPORTED, "the target refuses its tags, so the copy has none");
   quirks_learn_from_copy(t, call);
-  enum outcome outcome = records_add_rights(t);
-  if (!outcome) {
-    transfer_arrived(t);
-    outcome = hidden_check(t);
-  }
-  if (t->result == SENT) addition_report(t, transfer_candidate(t), call, outcome || may_be_dropped);
-  return outcome;
+  const enum outcome outcome = records_add_rights(t);
+  if (outcome) return outcome;
+  transfer_arrived(t);
+  return hidden_check(t);
 }
 
 /* ---- versions ---- */
@@ -367,8 +340,6 @@ static _waits_ enum outcome deletion_send(struct transfer *t) {
   if (deleted) {
     condition_advance(t, &call);
     copy->progress.deleted++;
-    addition_report(t, (struct copy_candidate){call.key, .marker = true}, &call,
-                    import_result_is(&call, "present"));
     return OUTCOME_OK;
   }
   /* An import may leave a locked version. A replica's DELETE stays pending until it arrives. */

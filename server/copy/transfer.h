@@ -94,7 +94,6 @@ struct transfer {
   bool etag_is_false;  /* Two reads agree with each other, and not with the ETag. */
   bool bytes_differ;   /* A comparison has found that. */
   bool has_no_place;   /* The target has refused to put it beneath the other version. */
-  bool is_resumed;     /* Its upload began in an earlier run. */
   enum { NOT_SENT, SENT, WAS_PRESENT } result;
   char why[WHY_BYTES];
 };

@@ -4,24 +4,26 @@
 #include "config/util/site_mutant.h"
 #include "server/catalog/cluster/job.h"
 #include "server/copy/store/request.h"
+#include "server/replicate/manifest/compare.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/state/damage.h"
-#include "server/replicate/target.h"
+#include "server/replicate/task.h"
 #include "server/replicate/writer.h"
 #include "storage/protocol/instance.h"
 
-#define VERSIONS_PER_HEAD 50  /* Stores charge for each request. */
 #define AUDIT_EVERY_CHECKS 60 /* times catalog_every, which makes an hour by default */
 #define AUDIT_MS_MAX 3600000
-#define AUDIT_MS_PER_VERSION 20
+/* Stores charge for each request, so the rolling comparison makes only 2,400 a day by default. */
+#define REQUEST_PERCENT_OF_CHECK 60
+#define REQUESTS_AT_ONCE 20
 #define STORE_POLL_MS 50
-#define SAMPLE_BUCKETS 10 /* at each check */
-#define SAMPLE_KEYS 1000  /* The witnesses are the oldest of a bucket's first objects. */
+#define SAMPLES_AT_ONCE 10
+#define SAMPLE_KEYS 1000 /* The witnesses are the oldest of a bucket's first objects. */
 #define WITNESSES 2
 
 struct audit {
   struct shipper *s;
-  json_t *point;
+  json_t *json; /* a point, or one of its entries */
 };
 
 static struct target *target_find(struct shipper *s, const char *bucket) {
@@ -164,103 +166,145 @@ static _waits_ int copy_sample(void *arg, size_t i) {
   return 0;
 }
 
+/* Other copies may have been emptied together with one that has. */
 _waits_ bool audit_sample(struct shipper *s, bool all) {
   json_auto_t *entries = alloc_checked(json_array());
   json_t *buckets = json_object_get(s->recorder.last, "buckets"), *entry;
   struct sample sample = {s, entries};
-  size_t place = s->recorder.sample_turn += SAMPLE_BUCKETS;
   const char *hex;
   json_object_foreach(buckets, hex, entry) {
-    if ((all || place++ % json_object_size(buckets) < SAMPLE_BUCKETS) &&
-        point_get(json_object_get(entry, "summary"), "objects"))
-      json_array_append(entries, entry);
+    if (point_get(entry, "cut_ms")) json_array_append(entries, entry);
   }
-  fiber_for_each(json_array_size(entries), SAMPLE_BUCKETS, copy_sample, &sample);
+  const size_t count = json_array_size(entries);
+  if (!all && count) copy_sample(&sample, s->recorder.sample_turn++ % count);
+  if (all || sample.refills) fiber_for_each(count, SAMPLES_AT_ONCE, copy_sample, &sample);
   return sample.refills;
-}
-
-/* ---- snapshots ---- */
-
-/* Unlike `had_losses`, this outlives a restart. */
-static bool lacked_versions(const struct shipper *s, const struct target *t) {
-  return key_filter_may_have(&s->recorder.record.lacking_names, slice_str(t->bucket.name));
-}
-
-_waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret) {
-  const char *bucket = text_of(entry, "target");
-  struct target *t = target_find(s, bucket);
-  if (!t) return true;
-  ret->last = json_object_get(entry, "last");
-  ret->gap_ms = point_get(entry, "gap_ms");
-  receipts_load(json_object_get(entry, "sent"), point_get(ret->last, "cut_ms"), &ret->sent);
-  snapshot_take(remote_of(s->site.remote), slice_str(bucket), *copy_target_traits(&t->copy), entry,
-                ret);
-  if (!snapshot_shows_loss(ret)) return true;
-  copy_refill(target_find(s, bucket));
-  return false;
-}
-
-bool audit_summary(struct shipper *s, const json_t *entry) {
-  const json_t *lost = json_object_get(json_object_get(entry, "summary"), "lost");
-  struct target *t = target_find(s, text_of(entry, "target"));
-  if (!t || !lost) return false;
-  const bool is_new = !t->had_losses;
-  t->had_losses = json_integer_value(lost) > 0;
-  return t->had_losses && is_new && copy_refill(t);
-}
-
-bool audit_awaits_list(struct shipper *s, bool until_used) {
-  const char *hex;
-  json_t *count;
-  json_object_foreach(s->recorder.counts, hex, count) {
-    if (point_get(count, until_used ? "point" : "done")) continue;
-    const struct target *t = target_find(s, text_of(count, "target"));
-    if (t && (point_get(count, "needed") || t->had_losses || lacked_versions(s, t))) return true;
-  }
-  return false;
 }
 
 /* ---- the rolling comparison ---- */
 
-/* Returns whether nothing has been sent to a copy since the cut of its summary. */
-static bool summary_is_current(const struct shipper *s, const char *hex, const json_t *summary) {
-  const struct recorder *r = &s->recorder;
-  const json_t *entry = json_object_get(json_object_get(r->last, "buckets"), hex);
-  const json_t *newest = json_object_get(entry, "summary");
-  return r->changed && !json_object_get(r->changed, hex) &&
-         !json_object_get(s->site.cut.changes, hex) &&
-         point_get(newest, "listed_ms") == point_get(summary, "listed_ms") &&
-         point_get(newest, "cut_ms") == point_get(r->last, "cut_ms");
+struct search {
+  struct comparison c;
+  struct shipper *s;
+  const json_t *entry;
+};
+
+static _waits_ void search_pace(void *arg) {
+  struct shipper *s = ((struct search *)arg)->s;
+  const uint64_t step_ms = recorder_check_ms(&s->site) * REQUEST_PERCENT_OF_CHECK / 100;
+  const uint64_t now_ms = env_now_ms(fiber_env());
+  s->recorder.paced_ms = MAX(s->recorder.paced_ms, now_ms) + step_ms;
+  if (s->recorder.paced_ms > now_ms + REQUESTS_AT_ONCE * step_ms) fiber_sleep(step_ms);
 }
 
-/* Returns how many versions it has listed. */
-static _waits_ uint64_t copy_compare(struct shipper *s, const char *hex, const json_t *entry) {
-  const json_t *summary = json_object_get(entry, "summary");
+/* A failed key has its retries. A store that shows only its present state rightly lacks what has
+ * been replaced or deleted since the cut. */
+static _waits_ bool search_excuses(struct comparison *c, struct slice key,
+                                   const struct manifest_line *current) {
+  const struct search *search = container_of(c, struct search, c);
+  _cleanup_(object_head_free) struct object_head head = {0};
+  _cleanup_(doc_copy_free) struct doc_copy row = {0};
+  const struct target *t = target_find(search->s, text_of(search->entry, "target"));
+  if (!t) return true;
+  struct object_layer *o = t->site->o;
+  const struct bucket_info bucket = t->bucket;
+  const struct id128 failed = t->tracker.record.failed.rows;
+  if (rows_read(o, &failed, key, &row) != ERR_NO_SUCH_KEY) return true;
+  if (point_can_cut(&c->traits)) return false;
+  await_head(o, &bucket, key, nullptr, &head);
+  return !head.found || !current || !id128_eq(&head.row.op_id, &current->op_id);
+}
+
+static void search_found(struct comparison *c, enum match_verdict verdict, struct slice key,
+                         const struct manifest_line *line) {
+  c->stops |=
+      !(line && line->replica && point_omits_replicas(container_of(c, struct search, c)->entry));
+}
+
+/* Unlike the target's `loss`, the record outlives a restart. */
+static bool loss_lasts(const struct shipper *s, const struct target *t, const char *bucket) {
+  if (t && t->loss) return t->loss == LOSS_LASTS;
+  const struct point_record *record = &s->recorder.record;
+  return record->lacking && key_filter_may_have(&record->lacking_names, slice_str(bucket));
+}
+
+/* Returns the entry's target if no full scan has been due since its manifest was made, or NULL. */
+static struct target *target_of_entry(struct shipper *s, const json_t *entry) {
+  struct target *t = target_find(s, text_of(entry, "target"));
+  const json_t *manifest = json_object_get(entry, "manifest");
+  return t && target_is_ready(t) && point_get(manifest, "scan") == target_scan_hash(t) ? t
+                                                                                       : nullptr;
+}
+
+/* A loss starts one full scan. If it outlasts that, the status reports it. */
+static _waits_ void copy_compare(struct shipper *s, const json_t *entry, bool paced) {
+  const struct point_place place = recorder_place(&s->recorder, &s->site);
   const char *bucket = text_of(entry, "target");
+  struct search search = {{&place, json_object_get(entry, "manifest"), place.remote,
+                           slice_str(bucket), point_get(entry, "cut_ms"), true, nullptr,
+                           search_found, paced ? search_pace : nullptr, search_excuses},
+                          s,
+                          entry};
   REQUEST call = {0};
   char why[WHY_BYTES];
-  const struct point_place place = site_point_place(&s->site);
-  struct tally t = {0};
-  struct receipts sent;
-  bool versioned, lacks;
-  struct target *target = target_find(s, bucket);
-  if (!summary || SITE_MUTANT(copies_not_audited)) return 0;
-  if (!target || env_now_ms(fiber_env()) < target->audit_ms) return 0;
-  receipts_load(json_object_get(entry, "sent"), point_get(summary, "cut_ms"), &sent);
-  if (site_probe(&s->site, &call, bucket, nullptr, &versioned))
-    lacks =
-        tally_copy(&place, slice_str(bucket), point_get(summary, "cut_ms"), &sent, &t, why) &&
-        snapshot_check(&place, slice_str(bucket), summary, &t, why) &&
-        (tally_missing(&t, summary) || (point_can_cut(&t.traits) && receipts_missing(&sent, 0)));
-  else
-    lacks = call.status == 404;
-  /* A store that shows only its present state rightly lacks what has been deleted since. */
-  if (call.status != 404 && !point_can_cut(&t.traits)) lacks &= summary_is_current(s, hex, summary);
-  target = target_find(s, bucket);
-  const uint64_t cost = t.listed + VERSIONS_PER_HEAD * t.heads;
-  if (target) target->audit_ms = env_now_ms(fiber_env()) + AUDIT_MS_PER_VERSION * cost;
-  if (lacks) copy_refill(target);
-  return t.listed;
+  bool versioned;
+  if (SITE_MUTANT(copies_not_audited)) return;
+  if (paced) search_pace(&search);
+  const bool exists = site_probe(&s->site, &call, bucket, nullptr, &versioned);
+  const enum outcome outcome = exists ? comparison_run(&search.c, why) : OUTCOME_FAILED;
+  const bool lacks = search.c.stops || call.status == 404;
+  struct target *t = fiber_cancelled() ? nullptr : target_of_entry(s, entry);
+  if (!t) return;
+  t->compared_scan = target_scan_hash(t);
+  t->base.is_wanted |= outcome == OUTCOME_GONE;
+  if (outcome && !lacks) return;
+  const bool lasted = loss_lasts(s, t, t->bucket.name);
+  t->loss = !lacks                                                  ? LOSS_NONE
+            : lasted || t->loss == LOSS_REFILLED || !copy_refill(t) ? LOSS_LASTS
+                                                                    : LOSS_REFILLED;
+  s->recorder.has_verdict |= lasted != (t->loss == LOSS_LASTS);
+}
+
+void audit_record(struct shipper *s) {
+  struct point_record *record = &s->recorder.record;
+  struct key_filter names = {0};
+  uint64_t count = 0;
+  const char *hex;
+  json_t *entry;
+  json_object_foreach(json_object_get(s->recorder.last, "buckets"), hex, entry) {
+    if (!loss_lasts(s, target_find(s, text_of(entry, "target")), text_of(entry, "name"))) continue;
+    key_filter_add(&names, slice_str(text_of(entry, "name")));
+    count++;
+  }
+  record->lacking_names = names;
+  record->lacking = count;
+  s->recorder.has_verdict = false;
+}
+
+/* A bucket that has changed first gets a new base. That spares the requests for its deltas, and
+ * shows what the bucket has got without a change in the feed. */
+static _waits_ void next_copy_compare(struct shipper *s, json_t *buckets) {
+  struct recorder *r = &s->recorder;
+  const uint64_t round_ms =
+      MIN(AUDIT_EVERY_CHECKS * s->site.config->catalog_every_ms, AUDIT_MS_MAX);
+  void *it = json_object_iter(buckets);
+  if (!it || env_now_ms(fiber_env()) < MAX(r->audit_ms, r->paced_ms)) return;
+  if (!r->audit_ms) { /* A host begins at a random bucket, so that restarts starve none. */
+    env_random(fiber_env(), &r->audit_turn, sizeof r->audit_turn);
+    r->audit_ms = env_now_ms(fiber_env()) + round_ms;
+    return;
+  }
+  for (size_t i = r->audit_turn % json_object_size(buckets); i > 0; i--)
+    it = json_object_iter_next(buckets, it);
+  const json_t *entry = json_object_iter_value(it);
+  struct target *t = target_of_entry(s, entry);
+  if (t && !r->renews && json_object_get(json_object_get(entry, "manifest"), "deltas"))
+    r->renews = t->base.is_wanted = true;
+  if (t && t->base.is_wanted && t->base.list.attempts < 2) return;
+  r->renews = false;
+  r->audit_turn++;
+  r->audit_ms = env_now_ms(fiber_env()) + round_ms / json_object_size(buckets);
+  if (t) copy_compare(s, entry, true);
 }
 
 /* ---- deleted buckets ---- */
@@ -338,10 +382,10 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
 
 static _waits_ void audit_run(void *arg) {
   struct shipper *s = ((struct audit *)arg)->s;
-  json_auto_t *point = json_incref(((struct audit *)arg)->point);
+  json_auto_t *point = json_incref(((struct audit *)arg)->json);
   json_auto_t *retired = json_object();
   struct recorder *r = &s->recorder;
-  json_t *buckets = json_object_get(point, "buckets"), *entry;
+  json_t *entry;
   const char *hex;
   json_object_foreach(json_object_get(point, "deleted"), hex, entry) {
     if (!json_object_get(r->retired, hex) && !copy_retire(s, hex, entry)) continue;
@@ -350,23 +394,28 @@ static _waits_ void audit_run(void *arg) {
   }
   json_decref(r->retired);
   r->retired = TAKE(retired);
-  if (env_now_ms(fiber_env()) < r->audit_ms) return;
+  next_copy_compare(s, json_object_get(point, "buckets"));
+}
 
-  /* A host begins at a random bucket, so that restarts starve none. */
-  uint64_t pause_ms = MIN(AUDIT_EVERY_CHECKS * s->site.config->catalog_every_ms, AUDIT_MS_MAX);
-  if (!r->audit_ms) env_random(fiber_env(), &r->audit_turn, sizeof r->audit_turn);
-  size_t place = r->audit_turn++;
-  json_object_foreach(buckets, hex, entry) {
-    if (!r->audit_ms || place++ % json_object_size(buckets)) continue;
-    const uint64_t listed = copy_compare(s, hex, entry);
-    pause_ms =
-        pause_ms / json_object_size(buckets) + MIN(AUDIT_MS_PER_VERSION * listed, AUDIT_MS_MAX);
-  }
-  r->audit_ms = env_now_ms(fiber_env()) + pause_ms;
+static _waits_ void recheck_run(void *arg) {
+  struct shipper *s = ((struct audit *)arg)->s;
+  json_auto_t *entry = json_incref(((struct audit *)arg)->json);
+  copy_compare(s, entry, false);
+  s->recorder.check_ms = 0; /* The next round starts the next one. */
 }
 
 void audit_start(struct shipper *s, json_t *point) {
-  if (!s->recorder.audit.count)
-    (void)!fiber_start(fiber_env(), &s->recorder.audit, "replicate audit", audit_run,
+  struct recorder *r = &s->recorder;
+  list_foreach(it, &s->targets) {
+    const struct target *t = container_of(it, struct target, link);
+    if (r->recheck.count || (t->loss != LOSS_REFILLED && !loss_lasts(s, t, t->bucket.name)))
+      continue;
+    json_t *entry = target_entry(t, point);
+    if (target_of_entry(s, entry) == t && t->compared_scan != target_scan_hash(t))
+      (void)!fiber_start(fiber_env(), &r->recheck, "replicate audit", recheck_run,
+                         &(struct audit){s, entry});
+  }
+  if (!r->audit.count)
+    (void)!fiber_start(fiber_env(), &r->audit, "replicate audit", audit_run,
                        &(struct audit){s, point});
 }

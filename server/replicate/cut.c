@@ -20,6 +20,7 @@
 #define PATIENCE_MS 15000
 #define PATIENCE_MS_MAX 60000
 #define FIRST_WRITE_VALID_MS 500
+#define UNSURE_BYTES_MAX (16u << 20) /* With more, a bucket is left out of the cut. */
 
 struct cut_read {
   uint64_t hash, date_ms;
@@ -47,16 +48,8 @@ static json_t *change_count(json_t **buckets, const struct feed_change *c, uint6
   struct foreign foreign;
   const bool old = c->kind == FEED_CREATED &&
                    (!c->row || c->row->mtime_ms <= cut_ms || row_foreign(c->row, &foreign));
-  count_up(entry, "gap", c->kind == FEED_GAP);
   count_up(entry, "backdated", old || c->kind == FEED_KILLED);
   return entry;
-}
-
-void cut_changes_add(json_t *sums, const char *name, const json_t *changes) {
-  if (!changes) return;
-  if (!json_object_get(sums, name)) json_object_set_new(sums, name, json_object());
-  count_up(json_object_get(sums, name), "gap", point_get(changes, "gap"));
-  count_up(json_object_get(sums, name), "backdated", point_get(changes, "backdated"));
 }
 
 static const json_t *living_find(const struct cut *cut, const struct feed_change *c) {
@@ -225,9 +218,21 @@ static _waits_ int feed_read(struct reading *r) {
 
 void cut_view_free(struct cut_view *view) {
   json_decref(TAKE(view->buckets));
+  byte_writer_free(&view->unsure);
+  view->unsure = (struct byte_writer){.max = SIZE_MAX};
 }
 
 /* ---- the cut ---- */
+
+static void unsure_add(struct reading *r, const struct feed_change *c) {
+  const struct manifest_line line = {c->key, .op_id = c->version.op_id, LINE_UNSURE,
+                                     c->version.is_null};
+  if (!change_has_slot(c) || SITE_MUTANT(ahead_is_sure)) return;
+  if (r->view->unsure.len < UNSURE_BYTES_MAX)
+    journal_line_put(&r->view->unsure, &c->bucket, &line);
+  else
+    count_up(bucket_entry(&r->view->buckets, &c->bucket), "gap", 1);
+}
 
 /* The catalog will lack a bucket that has been deleted, so the cut must follow its last change. */
 static bool cut_visit(struct reading *r, const struct feed_change *c) {
@@ -243,7 +248,11 @@ static bool cut_visit(struct reading *r, const struct feed_change *c) {
     return !r->unfinished;
   }
   r->view->time_ms = MIN(r->view->time_ms, c->time_ms - 1);
-  if (bucket && !may_have_been_sent(cut, c)) return true;
+  const bool is_ahead = !bucket || may_have_been_sent(cut, c);
+  /* The date of a fast clock cannot tell whether the change has been sent. */
+  const bool is_early = c->time_ms > env_date_ms(r->site->o->env) + CLOCK_SLACK_MS;
+  if (json_is_object(bucket) && (is_ahead || is_early)) unsure_add(r, c);
+  if (!is_ahead) return true;
   json_t *entry = bucket_entry(&r->view->buckets, &c->bucket);
   count_up(entry, "ahead", 1);
   json_object_set_new(entry, "ahead_key", report_text(c->key));
@@ -304,7 +313,9 @@ _waits_ int cut_changes_since(struct site *site, struct cut_view *ret) {
   const char *hex;
   json_t *started;
   if (!ret->buckets) ret->buckets = alloc_checked(json_object());
-  json_object_foreach(site->cut.changes, hex, started) cut_changes_add(ret->buckets, hex, started);
+  json_object_foreach(site->cut.changes, hex, started) {
+    if (point_get(started, "backdated")) json_object_set(ret->buckets, hex, started);
+  }
   return err;
 }
 

@@ -54,10 +54,13 @@ struct cut_view {
    *   backdated how many changes can make a version appear that is dated before the cut
    *   ahead     how many have been sent already, and `ahead_key`, the key of one */
   json_t *buckets;
+  struct byte_writer unsure; /* for journal_store: the slots of the changes that are ahead */
 };
 void cut_view_free(struct cut_view *view);
-/* Adds one bucket's changes, which may be NULL, to the member `name` of `sums`. */
-void cut_changes_add(json_t *sums, const char *name, const json_t *changes);
+/* Returns whether the change can alter what its version's slot holds (manifest/line.h). */
+static inline bool change_has_slot(const struct feed_change *change) {
+  return change->kind <= FEED_KILLED;
+}
 
 /* These take the place of feed_take, and follow feed_done or feed_retry. */
 const struct feed_change *cut_take(struct site *site);

@@ -31,6 +31,16 @@ struct s3_target_key recorder_key(const struct config_remote *remote) {
   return key;
 }
 
+struct point_place recorder_place(const struct recorder *r, const struct site *site) {
+  struct point_place place = site_point_place(site);
+  place.key = &r->key;
+  return place;
+}
+
+uint64_t recorder_check_ms(const struct site *site) {
+  return MIN(site->config->catalog_every_ms, CHECK_MS_MAX);
+}
+
 static _waits_ int record_read(struct site *site, struct doc_copy *doc, struct point_record *ret) {
   const struct s3_target_key key = recorder_key(site->config);
   const int err = await_doc_read(site->o, &record_docs, slice_str(key.text), doc);
@@ -44,8 +54,12 @@ _waits_ int recorder_read(struct site *site, struct point_record *ret) {
   return record_read(site, &doc, ret);
 }
 
-/* Stores all of *record but `asked`. With `asks` it changes only that, and returns the rest. */
-static _waits_ int record_store(struct site *site, struct point_record *record, bool asks) {
+enum store { STORE_ROUND, STORE_LINES_FROM, STORE_REQUEST };
+
+/* Stores all of *record but `asked` and `lines_from`. STORE_LINES_FROM sets the latter too.
+ * STORE_REQUEST changes only the former, and returns the rest. */
+static _waits_ int record_store(struct site *site, struct point_record *record, enum store what) {
+  const bool asks = what == STORE_REQUEST;
   const struct s3_target_key key = recorder_key(site->config);
   int err = ERR_CONFLICT;
   for (unsigned i = 0; i < RECORD_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++) {
@@ -57,6 +71,7 @@ static _waits_ int record_store(struct site *site, struct point_record *record, 
     if (asks) *record = stored;
     if (stored.number > record->number) return ERR_CONFLICT; /* Another host has taken over. */
     record->asked = stored.asked + asks;
+    if (what != STORE_LINES_FROM) record->lines_from = stored.lines_from;
     point_record_encode(record, &w);
     if (w.failed) return -ENOMEM;
     if (slice_eq(doc.text, written(&w))) return 0;
@@ -67,7 +82,7 @@ static _waits_ int record_store(struct site *site, struct point_record *record, 
 
 _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket) {
   struct point_record record = {0};
-  const int err = record_store(&s->site, &record, true);
+  const int err = record_store(&s->site, &record, STORE_REQUEST);
   if (err == 0) *ret_ticket = record.asked;
   return err;
 }
@@ -103,10 +118,6 @@ static int call_error(const struct remote_call *call, char *why) {
   return call->err < 0 || remote_call_may_pass(call) ? ERR_PEER_DOWN : ERR_REFUSED;
 }
 
-static uint64_t etag_hash(const struct remote_call *call) {
-  return s3_key_hash(remote_call_answer(call, "etag"));
-}
-
 static void last_set(struct recorder *r, json_t *point) {
   json_decref(r->last);
   r->last = json_incref(point);
@@ -124,7 +135,7 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   struct slice text;
   if (!record->time_ms) return 0;
   if (s->recorder.last && await_remote_read(place.remote, &head) &&
-      etag_hash(&head) == record->etag_hash)
+      s3_key_hash(remote_call_answer(&head, "etag")) == record->etag_hash)
     return 0;
   const bool found = await_remote_read(place.remote, &get);
   if (!found && get.status != 404) return call_error(&get, why);
@@ -136,29 +147,18 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   log_warn("replicate", "remote %s lacks the last recovery point; comparing all buckets with it",
            s->site.config->name);
   record->time_ms = s->recorder.behind_ms = 0;
-  const int err = record_store(&s->site, record, false);
+  const int err = record_store(&s->site, record, STORE_ROUND);
   return err < 0 ? err : ERR_BUSY;
 }
 
-/* A new loss starts a full scan in place of the point, so a point has only those that remain. */
-static void names_record(const json_t *point, const json_t *counts, struct point_record *record) {
-  const struct key_filter lacked = record->lacking_names;
+static void behind_record(const json_t *point, struct point_record *record) {
   const char *hex;
   json_t *entry;
-  record->behind_names = record->lacking_names = (struct key_filter){0};
-  record->lacking = 0;
+  record->behind = point_get(point, "behind");
+  record->behind_names = (struct key_filter){0};
   json_object_foreach(json_object_get(point, "buckets"), hex, entry) {
-    const struct slice name = slice_str(text_of(entry, "name"));
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
-      key_filter_add(&record->behind_names, name);
-    const json_t *summary = json_object_get(entry, "summary");
-    /* The bucket is being listed, or has changed so that its summary cannot tell. */
-    const bool is_unknown =
-        summary ? !json_object_get(summary, "lost") && !json_object_get(summary, "sizes")
-                : json_object_get(counts, hex) != nullptr;
-    if (is_unknown ? !key_filter_may_have(&lacked, name) : !point_get(summary, "lost")) continue;
-    key_filter_add(&record->lacking_names, name);
-    record->lacking++;
+      key_filter_add(&record->behind_names, slice_str(text_of(entry, "name")));
   }
 }
 
@@ -167,22 +167,18 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   struct point_record *record = &s->recorder.record;
   const struct point_place place = site_point_place(&s->site);
   const struct point_key key = point_key(&place, "points", point_get(point, "number"));
-  REQUEST call = {place.bucket, slice_str(key.text)};
   struct id128 salt;
   json_object_set_new(point, "key", json_string(key.text));
   _cleanup_free_ char *text = alloc_checked(json_dumps(point, JSON_COMPACT));
   env_random(fiber_env(), &salt, sizeof salt);
-  const int err = catalog_key_seal(slice_str(text), &s->recorder.key, &salt, &encrypted);
+  int err = catalog_key_seal(slice_str(text), &s->recorder.key, &salt, &encrypted);
+  if (err == 0) err = site_point_put(&s->site, key, &encrypted, &record->etag_hash, why);
   if (err < 0) return err;
-  if (!remote_put_checked(s->site.remote, &call, written(&encrypted)))
-    return call_error(&call, why);
   last_set(&s->recorder, point);
   record->number = point_get(point, "number");
   record->time_ms = point_get(point, "time_ms");
   record->catalog_ms = point_get(point, "catalog_ms");
-  record->etag_hash = etag_hash(&call);
-  record->behind = point_get(point, "behind");
-  names_record(point, s->recorder.counts, record);
+  behind_record(point, record);
   record->outdated_ms =
       time_earlier(s->site.cut.oldest_ms,
                    record->behind ? MAX(record->outdated_ms, point_get(point, "behind_ms")) : 0);
@@ -196,7 +192,7 @@ static bool is_outdated(const struct shipper *s) {
   const uint64_t catalog_ms =
       watch_record(r->watch, catalog_copy_key(s->site.config))->catalog.copied_ms;
   return !r->changed || json_object_size(r->changed) || s->site.cut.changes || !r->record.time_ms ||
-         catalog_ms > r->record.catalog_ms || env_now_ms(s->site.o->env) >= r->recount_ms;
+         catalog_ms > r->record.catalog_ms || env_now_ms(s->site.o->env) >= r->again_ms;
 }
 
 static bool burst_is_spent(uint64_t spent_ms, uint64_t now_ms) {
@@ -238,16 +234,16 @@ static _waits_ int point_write(struct shipper *s, char *why) {
   json_auto_t *last = json_incref(r->last), *point = nullptr;
   /* Even a PUT that fails may arrive, so no two drafts get the same number. */
   const uint64_t number = r->record.drafts = MAX(r->record.drafts, point_get(last, "number")) + 1;
-  int err = record_store(&s->site, &r->record, false);
+  int err = record_store(&s->site, &r->record, STORE_ROUND);
   if (err == 0) err = draft_make(s, last, number, &point, why);
   r->rest_ms = env_now_ms(fiber_env()) + MIN(REST_FACTOR * s->site.cut.read_ms, PAUSE_MS_MAX);
   /* The new point would hide the loss of the last one, which may also be the cause of a refusal. */
   const int lost = err == 0 || err == ERR_REFUSED ? last_point_check(s, why) : 0;
   if (lost < 0) err = lost;
   if (err == 0) err = point_store(s, point, why);
-  if (err == 0) err = record_store(&s->site, &r->record, false);
+  if (err == 0) err = record_store(&s->site, &r->record, STORE_ROUND);
   if (err < 0) {
-    r->recount_ms = 0; /* The point is still needed. */
+    r->again_ms = 0; /* The point is still needed. */
     return err;
   }
   const uint64_t now_ms = env_now_ms(fiber_env());
@@ -255,26 +251,43 @@ static _waits_ int point_write(struct shipper *s, char *why) {
   r->changed = alloc_checked(json_object());
   burst_spend(&r->spent_ms, now_ms);
   r->outdated_ms = 0;
+  journal_trim(&s->site, point_get(point, "journal"));
   return 0;
+}
+
+/* No base counts that is older than the last change without a line. */
+static _waits_ int lines_from_set(struct shipper *s) {
+  struct point_record record = s->recorder.record;
+  int err = journal_store(&s->site, SLICE_LIT(""), &record.lines_from);
+  if (err == 0) err = record_store(&s->site, &record, STORE_LINES_FROM);
+  if (err == 0) s->recorder.record.lines_from = record.lines_from;
+  return err;
 }
 
 static _waits_ int remote_visit(struct shipper *s, bool asked, bool due, char *why) {
   struct recorder *r = &s->recorder;
   const bool checks = asked || env_now_ms(fiber_env()) >= r->check_ms;
   if (!r->record.time_ms || point_get(r->last, "number") < r->record.number) last_set(r, nullptr);
-  int err = !r->last || (checks && !due) ? last_point_check(s, why) : 0;
-  if (err == 0 && checks && audit_sample(s, asked)) {
-    r->recount_ms = r->behind_ms = 0;
+  const bool samples = asked || (checks && r->checks_witness);
+  const bool checks_point = r->last && !due && (asked || (checks && !samples));
+  int err = r->last ? 0 : last_point_check(s, why);
+  if (err == 0 && !r->record.lines_from) err = lines_from_set(s);
+  if (err < 0) return err;
+  r->asked = asked;
+  bases_make(s);
+  if (due && waits_for_bucket(s, asked)) return ERR_BUSY;
+  if (checks_point) err = last_point_check(s, why);
+  if (err == 0 && samples && audit_sample(s, asked)) {
+    r->again_ms = r->behind_ms = 0;
     err = last_point_check(s, why);
     return err < 0 ? err : ERR_BUSY;
   }
-  r->asked = asked;
   if (err == 0 && due) err = point_write(s, why);
-  if (err == 0 && due && r->needs_second && !s->site.cut.stalled_ms)
-    err = fiber_sleep(QUIET_MS) < 0 ? ERR_CANCELLED : point_write(s, why);
   if (err < 0) return err;
-  if (checks)
-    r->check_ms = env_now_ms(fiber_env()) + MIN(s->site.config->catalog_every_ms, CHECK_MS_MAX);
+  if (checks) {
+    r->checks_witness = !samples;
+    r->check_ms = env_now_ms(fiber_env()) + recorder_check_ms(&s->site);
+  }
   if (r->last) audit_start(s, r->last);
   return 0;
 }
@@ -285,8 +298,7 @@ static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
   /* Another host may just have copied the catalog. */
   if (asked && !is_outdated(s) && watch_refresh(r->watch) < 0) return ERR_BUSY;
   const uint64_t now_ms = env_now_ms(fiber_env());
-  const bool due =
-      asked ? is_outdated(s) || r->record.behind || r->is_unsure : point_is_due(s, now_ms);
+  const bool due = asked ? is_outdated(s) || r->record.behind : point_is_due(s, now_ms);
   if ((due || r->outdated_ms) && !r->record.outdated_ms)
     r->record.outdated_ms = time_earlier(s->site.cut.oldest_ms, env_date_ms(fiber_env()));
   if (asked) s->site.writer.valid_ms = 0;
@@ -294,7 +306,7 @@ static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
     r->failures = 0;
     return call_error(&call, why);
   }
-  if (s->site.offline_count || (due && waits_for_bucket(s, asked))) return ERR_BUSY;
+  if (s->site.offline_count) return ERR_BUSY;
   if (due && now_ms < r->rest_ms && feed_backlog(s->site.feed).count >= FEED_WINDOW)
     return ERR_BUSY;
   const int err = remote_visit(s, asked, due, why);
@@ -326,10 +338,10 @@ static int key_derive(void *arg) {
                             &s->recorder.key);
 }
 
-/* A request waits for a list that a restore needs, or that shows whether a loss is repaired. */
+/* A request waits for the comparison that shows whether a loss is repaired. */
 static bool is_asked(struct shipper *s, uint64_t ticket, uint64_t now_ms) {
   const struct recorder *r = &s->recorder;
-  return ticket > r->record.answered && now_ms >= r->ask_ms && !audit_awaits_list(s, false);
+  return ticket > r->record.answered && now_ms >= r->ask_ms && !r->recheck.count;
 }
 
 static _waits_ void round_run(void *arg) {
@@ -349,11 +361,13 @@ static _waits_ void round_run(void *arg) {
   if (err == ERR_REFUSED && !record->error[0])
     log_warn("replicate", "remote %s gets no recovery point: %s", s->site.config->name, why);
   if (err == 0 || err == ERR_REFUSED) {
-    /* A list that has ended too late for this point has made another one due. */
-    if (asked && (err < 0 || !audit_awaits_list(s, !r->recount_ms))) record->answered = ticket;
+    if (asked && (err < 0 || !r->recheck.count)) record->answered = ticket;
     error_copy(record->error, err < 0 ? why : "");
   }
-  const bool stored = record_store(&s->site, record, false) == 0;
+  const bool has_verdict = r->has_verdict;
+  if (has_verdict) audit_record(s);
+  const bool stored = record_store(&s->site, record, STORE_ROUND) == 0;
+  r->has_verdict |= has_verdict && !stored;
   if (!stored) record->answered = 0;
   if (err < 0 || !stored) r->check_ms = 0;
   round_schedule(s, err, asked, began_ms);
@@ -365,10 +379,9 @@ static void recorder_cancel(struct shipper *s) {
   struct recorder *r = &s->recorder;
   fiber_group_cancel(&r->round);
   fiber_group_cancel(&r->audit);
-  fiber_group_cancel(&r->lists);
+  fiber_group_cancel(&r->recheck);
   cut_reset(&s->site);
   json_decref(TAKE(r->last));
-  json_decref(TAKE(r->counts));
   json_decref(TAKE(r->changed));
   json_decref(TAKE(r->retired));
   json_decref(TAKE(r->closed));
@@ -394,7 +407,7 @@ void recorder_tick(struct shipper *s) {
   if (now_ms < r->retry_ms) return;
   r->outdated_ms = is_outdated(s) ? time_earlier(r->outdated_ms, now_ms) : 0;
   const bool unrecorded = r->outdated_ms && !r->record.outdated_ms;
-  if (asked || unrecorded || now_ms >= r->check_ms || point_is_due(s, now_ms))
+  if (asked || unrecorded || r->has_verdict || now_ms >= r->check_ms || point_is_due(s, now_ms))
     (void)!fiber_start(env, &r->round, "replicate point", round_run, s);
 }
 
@@ -402,7 +415,7 @@ _waits_ void recorder_stop(struct shipper *s) {
   recorder_cancel(s);
   fiber_join(&s->recorder.round);
   recorder_cancel(s);
-  fiber_join(&s->recorder.lists);
+  fiber_join(&s->recorder.recheck);
   fiber_join(&s->recorder.audit);
   recorder_cancel(s);
 }

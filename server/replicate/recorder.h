@@ -1,6 +1,6 @@
 /* recorder.h: writes the recovery points of one backup (docs/internals/points.md).
  *
- *   cut (cut.h) -> read the remote's clock -> release the cut -> the catalog -> summaries
+ *   bases -> cut (cut.h) -> read the remote's clock -> release the cut -> the catalog -> deltas
  *   -> is the last point still there? -> PUT the point -> the record
  *
  * The host that serves the remote does this. A record in the system pool tells the other hosts
@@ -11,20 +11,21 @@
 #include "server/replicate/site.h"
 #include "server/replicate/watch.h"
 
-struct snapshot;
 struct shipper;
+struct target;
 
 /* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
 struct recorder {
   struct watch *watch;
-  struct fiber_group round, audit, lists;
+  struct fiber_group round, audit, recheck;
+  unsigned lists; /* for bases, which run in their targets' fibers */
   struct catalog_key key;
   bool has_key;
   struct point_record record; /* as this host has last read it */
   json_t *last;               /* the last point, or NULL if this host has not read it */
-  json_t *counts;             /* by bucket: the lists for summaries that no point has yet */
   json_t *changed; /* the buckets that have changed since the last point; NULL if that is unknown */
-  uint64_t retry_ms, check_ms, audit_ms, recount_ms; /* when these are due */
+  uint64_t retry_ms, check_ms, audit_ms; /* when these are due */
+  uint64_t again_ms;                     /* when a point is needed even without a change */
   uint64_t outdated_ms, behind_ms; /* since when a point is needed, and a bucket is not ready */
   uint64_t spent_ms;               /* Each point moves it forward, which limits their rate. */
   uint64_t ticket;                 /* the last request that a round has seen */
@@ -32,8 +33,10 @@ struct recorder {
   uint64_t rest_ms;                /* Until then, a backlog is not read for another cut. */
   unsigned failures;               /* of rounds that have cost requests, in a row */
   bool asked;                      /* The running round answers a request. */
-  bool is_unsure;    /* A new summary would let a restore check more of the last point. */
-  bool needs_second; /* The next point can be checked where the last one cannot. */
+  bool checks_witness;             /* The checks of the last point and of a witness take turns. */
+  bool has_verdict;                /* A target's `loss` has changed since the record was stored. */
+  bool renews;                     /* The rolling comparison waits for a new base. */
+  uint64_t paced_ms;               /* Each of its requests moves this forward. */
   uint64_t refills;
   uint32_t audit_turn, sample_turn;
   json_t *closed;  /* buckets whose targets have gone, and which may be in no point */
@@ -50,11 +53,23 @@ _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket);
 _waits_ int recorder_mark_outdated(struct shipper *s, uint64_t since_ms);
 _waits_ int recorder_read(struct site *site, struct point_record *ret);
 struct s3_target_key recorder_key(const struct config_remote *remote);
+/* Is site_point_place with the key. */
+struct point_place recorder_place(const struct recorder *r, const struct site *site);
+/* Returns the time between two checks of the remote. */
+uint64_t recorder_check_ms(const struct site *site);
+
+/* ---- base.c ---- */
+
+/* Starts the lists that are due, and waits a while for those without which a bucket is not ready. */
+_waits_ void bases_make(struct shipper *s);
+bool base_is_ready(const struct recorder *r, const struct target *t);
+/* Returns the target's manifest for a point that has its cut and its deltas, or NULL. */
+json_t *base_manifest_new(const struct recorder *r, const struct target *t, const json_t *point);
 
 /* ---- draft.c ---- */
 
-/* Returns the identities of the backup's buckets. Each is false unless its copy lacks only
- * changes that are in the feed, and keys that it refuses. */
+/* Returns the identities of the backup's buckets. Each is false unless it has a base, and its
+ * copy lacks only changes that are in the feed, and keys that it refuses. */
 json_t *draft_buckets_ready(struct shipper *s);
 /* Makes a cut and describes it. `last` may be NULL. A refusal by the remote is ERR_REFUSED, with
  * the reason in `why`. */
@@ -67,19 +82,14 @@ void draft_note_closed(struct shipper *s, const struct bucket_info *bucket, cons
 
 /* Has every bucket of the backup compared and filled again. Returns whether that is stored. */
 _waits_ bool audit_refill(struct shipper *s);
-/* Looks for an old object in the next few copies, or in all, and has those filled again that seem
+/* Looks for an old object in the next copy, or in all, and has those filled again that seem
  * to have been emptied. Returns whether there was one. */
 _waits_ bool audit_sample(struct shipper *s, bool all);
-/* Lists the copy of a point's bucket as of its cut. If it has lost something since the entry's
- * "last" summary, this has it filled again and returns false. */
-_waits_ bool audit_snapshot(struct shipper *s, const json_t *entry, struct snapshot *ret);
-/* Has a copy filled again if its new summary shows a loss. Returns whether it has done so. */
-bool audit_summary(struct shipper *s, const json_t *entry);
-/* Returns whether such a copy is being listed, or one that a restore could not check. That may
- * count `until_used` by a point. */
-bool audit_awaits_list(struct shipper *s, bool until_used);
 /* In the background, lets the copies of the point's deleted buckets expire, and compares one copy
- * with its summary if that is due. */
+ * with its manifest if that is due. Those that had lost something and have been scanned since are
+ * compared at once, in the group `recheck`. */
 void audit_start(struct shipper *s, json_t *point);
+/* Puts the results of these comparisons into the record. */
+void audit_record(struct shipper *s);
 
 #endif

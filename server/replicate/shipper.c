@@ -15,6 +15,7 @@
 #define PACED_AGE_MS (2 * TARGET_RACE_MS)
 #define PACE_DIVISOR 64
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host cannot reach the remote. */
+#define NOTING_MAX 128u      /* changes that only wait for the journal, and need no connection */
 #define PROBE_EVERY_MS 5000
 #define PROBED_TARGETS_MAX 10 /* More targets of a silent remote take turns, one a second. */
 
@@ -211,7 +212,8 @@ static void shipper_tick(struct shipper *s, uint64_t now_ms) {
 
 /* While all targets are offline or paused, every change would only return to the feed. */
 static bool shipper_may_take(const struct shipper *s) {
-  if (!s->serves || s->changes.count >= s->site.config->connections) return false;
+  const unsigned noting = MIN(s->site.journal.waiting, NOTING_MAX);
+  if (!s->serves || s->changes.count >= s->site.config->connections + noting) return false;
   if (writer_refusal(&s->site, false)) return false;
   list_foreach(it, &s->targets) {
     if (container_of(it, struct target, link)->health != TARGET_OFFLINE) return true;
@@ -242,6 +244,7 @@ static _waits_ void shipper_run(void *arg) {
       s->inherited.until_ms = env_date_ms(fiber_env());
       s->inherited.left = FEED_WINDOW;
       cut_reset(&s->site);
+      s->site.journal.next = 0;
     }
     if (s->serves != feed_serves(s->site.feed) || now_ms >= tick_ms) {
       s->serves = feed_serves(s->site.feed);
@@ -254,7 +257,7 @@ static _waits_ void shipper_run(void *arg) {
       continue;
     }
     const uint64_t changed_ms = job.change->time_ms;
-    fiber_spawn(&s->changes, s->site.config->connections, job_run, &job);
+    fiber_spawn(&s->changes, s->site.config->connections + NOTING_MAX, job_run, &job);
     shipper_pace(s, changed_ms);
   }
   s->serves = s->cut_off = false;

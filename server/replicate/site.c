@@ -47,6 +47,19 @@ bool call_is_silent(const struct remote_call *call) {
   return call->err < 0 || remote_call_may_pass(call);
 }
 
+_waits_ int site_point_put(struct site *site, struct point_key key, const struct byte_writer *body,
+                           uint64_t *ret_etag_hash, char *why) {
+  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(site->config->catalog_bucket),
+                                                          slice_str(key.text)};
+  if (body->failed) return -ENOMEM;
+  if (!remote_put_checked(site->remote, &call, written(body))) {
+    explain(OUTCOME_FAILED, why, "%s", call.words);
+    return call_is_silent(&call) ? ERR_PEER_DOWN : ERR_REFUSED;
+  }
+  if (ret_etag_hash) *ret_etag_hash = s3_key_hash(remote_call_answer(&call, "etag"));
+  return 0;
+}
+
 bool call_set_result(struct remote_call *call, int err) {
   remote_call_reset(call);
   call->err = err;

@@ -4,7 +4,7 @@
 
 #include "server/copy/copy.h"
 #include "server/replicate/cut.h"
-#include "server/replicate/state/point.h"
+#include "server/replicate/journal.h"
 #include "server/replicate/state/record.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
@@ -27,6 +27,7 @@ struct site {
   struct feed *feed;
   struct rechecks rechecks;
   struct cut cut;
+  struct line_journal journal;
   struct watch *watch;
   bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
   struct {
@@ -55,6 +56,9 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
 
 /* Returns where this cluster's points are. The remote must have a catalog_bucket. */
 struct point_place site_point_place(const struct site *site);
+/* Writes an object there. A refusal by the remote is ERR_REFUSED. `ret_etag_hash` may be NULL. */
+_waits_ int site_point_put(struct site *site, struct point_key key, const struct byte_writer *body,
+                           uint64_t *ret_etag_hash, char *why);
 
 /* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
 bool call_is_silent(const struct remote_call *call);

@@ -178,11 +178,14 @@ static void ahead_add(struct target *t, uint64_t hash) {
  * not fill the feed's window. */
 static void version_arrived(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
-  const struct task *task = task_find(t, version->key);
-  if (!task || slice_eq(slice_str(task->version_id), version->version_id) ||
-      slice_eq(version->version_id, SLICE_LIT("null")))
-    return;
-  ahead_add(t, version_hash(version->key, version->version_id));
+  struct task *task = task_find(t, version->key);
+  if (!task) return;
+  if (slice_eq(slice_str(task->version_id), version->version_id))
+    task->has_sent_row = adds_version(task->change) && task->change->row &&
+                         task->change->row->mtime_ms == version->time_ms &&
+                         slice_eq(task->change->row->etag, version->etag);
+  else if (!slice_eq(version->version_id, SLICE_LIT("null")))
+    ahead_add(t, version_hash(version->key, version->version_id));
 }
 
 static void version_stripped(struct copy *copy) {
@@ -382,7 +385,6 @@ _waits_ bool task_run(struct target *t, struct task *task) {
   task->failed_before = row.found;
   task->refused_before = row.failure.kind == FAILURE_PERMANENT || row.failure.has_gap;
   task->unsent = row.failure.unsent;
-  task->pending_ms = time_earlier(c ? c->time_ms : 0, row.failure.time_ms);
   task->rechecks = task->failure.only_recheck = c ? change_is_recheck(c) : row.failure.only_recheck;
   /* A failed key has its retries, whose pauses a recheck must not shorten. */
   const bool left_to_retry = row.found && change_is_recheck(c);
@@ -416,7 +418,6 @@ _waits_ bool task_run(struct target *t, struct task *task) {
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
   if (is_of_replica(c) && !is_backup(t)) return true;
-  if (is_of_replica(c) && !t->copy.passes_replicas) sent_note_gap(&t->copy, false);
   if (t->health == TARGET_UNKNOWN) fiber_cond_wait(&t->probed, PROBE_PAUSE_MS_MAX);
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
@@ -430,7 +431,7 @@ static _waits_ bool change_apply(struct target *t, const struct feed_change *c) 
   const uint64_t hash = version_hash(c->key, slice_str(task.version_id));
   uint64_t *ahead = ahead_find(t, hash, hash);
   if (ahead) *ahead = 0; /* A restore may add the version again. */
-  return (adds_version(c) && ahead) || task_run(t, &task);
+  return ((adds_version(c) && ahead) || task_run(t, &task)) && change_note(t, c, task.has_sent_row);
 }
 
 struct apply {
@@ -568,8 +569,6 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.arrived = version_arrived;
   t->copy.was_skipped = version_was_skipped;
   t->copy.is_newly_wanted = version_is_newly_wanted;
-  t->copy.added = sent_count;
-  t->copy.may_have_added = sent_note_gap;
   t->copy.stripped = version_stripped;
   t->copy.wrote = key_written;
   t->uploads = upload_notes_of(site->o, &t->tracker.record);
@@ -594,7 +593,7 @@ void target_free(struct target *t) {
   s3_settings_unref(t->settings);
   free(t->ahead.hashes);
   json_decref(t->witness);
-  json_decref(t->sent.spans);
+  json_decref(t->base.made);
   s3_identity_unref(t->author.identity);
   free(t);
 }

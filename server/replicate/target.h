@@ -12,7 +12,6 @@
 #define KOFN_SERVER_REPLICATE_TARGET_H
 
 #include "server/replicate/site.h"
-#include "server/replicate/state/receipts.h"
 #include "server/replicate/state/tracker.h"
 #include "server/s3/authorize/replication.h"
 #include "storage/object/feed/feed.h"
@@ -40,22 +39,20 @@ struct target {
   uint64_t released_ms;  /* the date of the newest deletion that may have left the feed */
 
   /* These belong to audit.c. */
-  uint64_t refills, refill_store, audit_ms;
-  json_t *witness;   /* an old object that the copy has had, or NULL */
-  bool seemed_empty; /* If a scan does not change that, no further one will. */
-  bool had_losses;   /* The same, for those that a summary has found. */
+  uint64_t refills, refill_store;
+  json_t *witness;        /* an old object that the copy has had, or NULL */
+  bool seemed_empty;      /* If a scan does not change that, no further one will. */
+  uint64_t compared_scan; /* the "scan" of the last manifest that has been compared, or 0 */
+  enum { LOSS_UNKNOWN, LOSS_NONE, LOSS_REFILLED, LOSS_LASTS } loss;
 
-  /* This belongs to draft.c. */
+  /* This belongs to base.c. */
   struct {
-    struct id128 scan_id;
-    struct receipt_span open, at_cut; /* what has been sent since `cut_ms`, and by the next cut */
-    uint64_t cut_ms;
-    bool has_gap;    /* `open` may lack a version. */
-    uint64_t gap_ms; /* the end of the last span for which that held */
-    bool has_folder; /* The same for an empty folder, which the next summary is enough for. */
-    uint64_t folder_ms;
-    json_t *spans; /* up to `cut_ms`, or NULL before this target's first cut */
-  } sent;
+    json_t *made; /* a base that the last point does not have, or NULL */
+    struct schedule list;
+    uint64_t slot, began_ms;
+    bool is_due;
+    bool is_wanted; /* Others may set it, to have the base renewed. */
+  } base;
 
   struct copy copy;
   struct s3_rule_reader author;

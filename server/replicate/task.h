@@ -16,9 +16,9 @@ struct task {
   const struct feed_change *change; /* NULL: it retries a failed key */
   char version_id[VERSION_ID_BYTES_MAX + 1];
   struct list link;
-  bool failed, failed_before, refused_before, precedes_scan, precedes_cut;
-  uint64_t pending_ms; /* the date of the oldest change that it stands for */
-  bool rechecks;       /* It only undoes a late write, and replaces no object of a client. */
+  bool failed, failed_before, refused_before, precedes_scan;
+  bool has_sent_row; /* The version of its change has arrived as the feed describes it. */
+  bool rechecks;     /* It only undoes a late write, and replaces no object of a client. */
   bool keeps_row; /* A scan takes its deletion over, and the row may be the only proof of that. */
   struct failure failure;
   struct date_set unsent;          /* as in its row */
@@ -58,9 +58,20 @@ struct task *task_find(struct target *t, struct slice key);
 _waits_ bool task_run(struct target *t, struct task *task);
 _waits_ void target_probe(void *arg);
 
-/* draft.c: the copier's hooks `added` and `may_have_added` */
-void sent_count(struct copy *copy, const struct copy_candidate *version);
-void sent_note_gap(struct copy *copy, bool is_empty_folder);
+/* draft.c */
+struct identity {
+  char hex[ID128_HEX_LEN + 1];
+};
+struct identity target_identity(const struct target *t);
+/* Returns its entry in a point, or NULL. */
+json_t *target_entry(const struct target *t, const json_t *point);
+uint64_t target_scan_hash(const struct target *t);
+/* Returns whether its copy lacks only changes that are in the feed, and keys that it refuses. */
+bool target_is_ready(const struct target *t);
+
+/* note.c: stores the line of a change that is to leave the feed, and returns whether it may. With
+ * `has_sent_row`, the change itself tells what the bucket has. */
+_waits_ bool change_note(struct target *t, const struct feed_change *c, bool has_sent_row);
 
 /* scan.c, for the order of deletions */
 /* Returns whether the change is a deletion that must stay in the feed for now. */

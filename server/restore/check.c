@@ -1,14 +1,21 @@
-/* check.c: compares each copy, and the restored bucket, with the recovery point.
- *
- * A bucket lacks something, or is complete, or the point cannot tell. The restore succeeds only if
- * every bucket is complete. See docs/internals/points.md. */
+/* check.c: compares each copy, and the restored bucket, with the recovery point's manifest. See
+ * docs/internals/points.md. */
 #include "config/util/site_mutant.h"
-#include "server/replicate/state/point.h"
+#include "server/replicate/manifest/compare.h"
 #include "server/restore/run.h"
 
-#define SILENT_VERSIONS_MAX 100000 /* A longer list is announced. */
+constexpr uint64_t SILENT_VERSIONS_MAX = 100000; /* A longer list is announced. */
 
-/* ---- the copy ---- */
+struct check {
+  struct comparison c;
+  struct point_place place;
+  struct restore *r;
+  json_t *source;
+  uint64_t faults;
+  bool has_deletions; /* that clients may have made at the second site */
+};
+
+/* ---- the point's entry ---- */
 
 static const json_t *entry_find(const struct restore *r, const json_t *source) {
   const char *hex, *target = strchr(text_of(source, "target"), '/') + 1;
@@ -38,12 +45,16 @@ static void deletions_block(struct restore *r, const json_t *source) {
                  json_string("--delete would also delete the objects that its backup lacks"));
 }
 
-static void entry_report(struct restore *r, const json_t *entry, const struct tally *t) {
+static void entry_report(struct restore *r, const json_t *entry, const struct comparison *t) {
   const char *bucket = text_of(entry, "name");
   const long long time_ms = number_of(entry, "time_ms");
   if (!point_can_cut(&t->traits))
-    restore_report(r, IMPORT_NOTE, bucket,
-                   json_string("its copy keeps no history, so it may also have later changes"));
+    restore_report(
+        r, IMPORT_NOTE, bucket,
+        catalog_words("its copy keeps no history, so later changes may come back too; %s",
+                      t->traits.versioned
+                          ? "it is checked for the point's versions, not for their order"
+                          : "it is checked only for the point's current objects"));
   if (time_ms != number_of(r->point, "time_ms"))
     restore_report(
         r, IMPORT_NOTE, bucket,
@@ -66,7 +77,7 @@ static void entry_report(struct restore *r, const json_t *entry, const struct ta
 }
 
 /* `kofn site resume` marks them as deleted. After that, only an --at from before shows later changes. */
-static void later_report(struct restore *r, const json_t *source, const struct tally *t) {
+static void later_report(struct restore *r, const json_t *source, const struct comparison *t) {
   const char *bucket = text_of(source, "bucket");
   const unsigned long long count = t->later + t->later_tombstones;
   const json_t *choice = r->rebuilds ? r->record : json_object_get(r->record, "deleted");
@@ -83,208 +94,160 @@ static void later_report(struct restore *r, const json_t *source, const struct t
   restore_report(r, IMPORT_NOTE, bucket, json_string(s.text));
 }
 
-/* Reports a loss and returns false, or else notes how the copy differs. */
-static bool summary_report(struct restore *r, const json_t *source, const json_t *summary,
-                           const struct tally *t) {
-  const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
-  const uint64_t versions = point_get(summary, "versions");
-  uint64_t missing = tally_missing(t, summary);
-  if (!missing && t->traits.versioned) missing = tally_versions_missing(t, summary);
-  if (missing && !SITE_MUTANT(summary_unchecked)) {
+/* ---- comparing ---- */
+
+static void difference_report(struct comparison *c, enum match_verdict verdict, struct slice key,
+                              const struct manifest_line *line) {
+  static const char *const words[] = {
+      [MATCH_MISSING] = "lacks this version of the recovery point",
+      [MATCH_COVERED] = "has another current version than this one of the recovery point",
+      [MATCH_DELETED] = "has a delete marker above this current version of the recovery point",
+      [MATCH_REVIVED] = "has a current object, although the key was deleted at the recovery point"};
+  struct check *k = container_of(c, struct check, c);
+  const bool is_fault = verdict != MATCH_DELETED || c->restored;
+  char id[S3_VERSION_ID_BYTES] = "";
+  if (line) line_version_id(line, id);
+  json_auto_t *why = catalog_words(
+      "%s %s", c->restored ? "the restored bucket" : text_of(k->source, "target"), words[verdict]);
+  k->faults += is_fault;
+  k->has_deletions |= !is_fault;
+  import_report_object(&k->r->run, is_fault ? IMPORT_MISSING : IMPORT_NOTE,
+                       text_of(k->source, "bucket"), key, slice_str(id), json_string_value(why));
+}
+
+/* Prepares the comparison of a copy with a manifest, which may be NULL. */
+static void check_init(struct check *k, struct restore *r, json_t *source, const json_t *manifest,
+                       uint64_t cut_ms) {
+  const char *key = text_of(r->point, "key");
+  *k = (struct check){
+      {&k->place, manifest, r->run.source, slice_str(strchr(text_of(source, "target"), '/') + 1),
+       cut_ms, .found = difference_report},
+      restore_point_place(r, key + strlen(POINTS_FOLDER)),
+      r,
+      source};
+  k->place.key = &r->point_key;
+  r->has_point_key = r->has_point_key ||
+                     catalog_key_derive(r->key, slice_str(k->place.cluster), &r->point_key) == 0;
+  if (point_get(manifest, "versions") <= SILENT_VERSIONS_MAX) return;
+  printf("bucket %s: comparing with the recovery point\n", text_of(source, "bucket"));
+  fflush(stdout);
+}
+
+/* Without its manifest, a copy must still be searched for later versions. */
+static _waits_ bool copy_compare(struct check *k, char *why) {
+  const enum outcome outcome = comparison_run(&k->c, why);
+  if (outcome != OUTCOME_GONE) return !outcome;
+  restore_report(k->r, IMPORT_MISSING, text_of(k->source, "bucket"),
+                 catalog_words("its list of versions cannot be checked: %s", why));
+  check_init(k, k->r, k->source, nullptr, k->c.cut_ms);
+  k->faults++;
+  return !comparison_run(&k->c, why);
+}
+
+/* A point of 0.5.0 has the least numbers that the copy had at the cut of a summary. */
+static _waits_ bool counts_compare(struct check *k, const json_t *summary, char *why) {
+  const char *bucket = text_of(k->source, "bucket");
+  const uint64_t objects = point_get(summary, "objects"), versions = point_get(summary, "versions");
+  const bool is_older = point_get(summary, "cut_ms") != k->c.cut_ms;
+  const bool can_count =
+      json_object_get(summary, "objects") && (!is_older || point_can_cut(&k->c.traits));
+  struct check then = *k;
+  restore_report(k->r, IMPORT_NOTE, bucket,
+                 catalog_words("its recovery point is from 0.5.0 and lists no versions, so %s",
+                               can_count ? "only their numbers are checked" : "it is not checked"));
+  if (!can_count) return true;
+  if (is_older) check_init(&then, k->r, k->source, nullptr, point_get(summary, "cut_ms"));
+  if (is_older && comparison_run(&then.c, why)) return false;
+  k->c.needs_folders = then.c.later_folders && then.c.objects < objects + then.c.later_folders;
+  k->faults = MAX(objects - MIN(objects, then.c.objects), point_get(summary, "lost"));
+  if (then.c.traits.versioned)
+    k->faults = MAX(k->faults, versions - MIN(versions, then.c.versions));
+  if (k->faults)
+    restore_report(k->r, IMPORT_MISSING, bucket,
+                   catalog_words("%s lacks at least %llu of the versions that the bucket had at %s",
+                                 text_of(k->source, "target"), (unsigned long long)k->faults,
+                                 moment_utc(number_of(summary, "time_ms")).text));
+  return true;
+}
+
+/* Notes how an intact copy differs, and leaves in "result" what the restored bucket must have. */
+static void copy_report(const struct check *k) {
+  const struct comparison *c = &k->c;
+  const char *bucket = text_of(k->source, "bucket"), *target = text_of(k->source, "target");
+  json_object_set(k->source, "has_later", json_boolean(c->later));
+  json_object_set(k->source, "takes_folders", json_boolean(c->needs_folders));
+  if (c->needs_folders)
     restore_report(
-        r, IMPORT_MISSING, bucket,
-        catalog_words("%s lacks at least %llu of the versions that the bucket had at %s", target,
-                      (unsigned long long)missing, moment_utc(number_of(summary, "time_ms")).text));
-    deletions_block(r, source);
-    return false;
-  }
-  if (json_object_get(summary, "sizes") && !tally_matches(t, summary))
-    restore_report(r, IMPORT_NOTE, bucket,
+        k->r, IMPORT_NOTE, bucket,
+        json_string(
+            "its copy keeps one version of each folder, so later empty folders come back too"));
+  if (k->faults) deletions_block(k->r, k->source);
+  if (k->faults || !c->manifest) return;
+  if (c->surplus && point_can_cut(&c->traits))
+    restore_report(k->r, IMPORT_NOTE, bucket,
                    catalog_words("%s has versions that the bucket did not have then", target));
-  if (!t->traits.versioned && versions > point_get(summary, "objects"))
+  const json_t *wanted = catalog_entry(k->r->wanted, CATALOG_BUCKETS, bucket);
+  if (!c->traits.versioned && json_object_get(wanted, "versioning"))
     restore_report(
-        r, IMPORT_NOTE, bucket,
+        k->r, IMPORT_NOTE, bucket,
         catalog_words("%s has no versioning, so no noncurrent version comes back", target));
-  return !missing;
-}
-
-/* Checks what was sent after the summary. Returns false after a loss. */
-static _waits_ bool receipts_report(struct restore *r, const json_t *source,
-                                    const struct receipts *sent, const struct tally *now) {
-  const char *bucket = text_of(source, "bucket"), *target = text_of(source, "target");
-  if (!receipts_missing(sent, 0) || SITE_MUTANT(receipts_unchecked)) return true;
-  const unsigned long long missing = receipts_missing(
-      sent, point_expiry_horizon(r->run.source, slice_str(strchr(target, '/') + 1), &now->traits));
-  if (!missing) return true;
-  restore_report(
-      r, IMPORT_MISSING, bucket,
-      catalog_words("%s lacks at least %llu of the versions that were sent since %s", target,
-                    missing, moment_utc((int64_t)receipts_total(sent).date_ms).text));
-  deletions_block(r, source);
-  return false;
-}
-
-/* Returns why the point does not describe all that the copy must have, or NULL. */
-static const char *entry_doubt(const json_t *entry, const struct tally *t) {
-  if (!json_object_get(entry, "summary")) return "it had not been listed yet";
-  if (point_entry_is_conclusive(entry)) return nullptr;
-  if (point_omits_replicas(entry) && !json_object_get(json_object_get(entry, "summary"), "objects"))
-    return "it has received replicas, which its backup omits";
-  return point_can_cut(&t->traits)
-             ? "it was changing, and not all that was sent since its last list could be counted"
-             : "it was changing, and its copy keeps no history";
-}
-
-/* Returns why a copy whose numbers are large enough may still lack a version of the summary, or
- * NULL. A surplus can hide a loss, unless the copy is exactly as the summary has found it. */
-static _waits_ const char *summary_doubt(const struct restore *r, const json_t *entry,
-                                         const struct tally *t) {
-  const json_t *summary = json_object_get(entry, "summary");
-  const json_t *stored = json_object_get(summary, "snapshot");
-  const struct slice target = slice_str(text_of(entry, "target"));
-  const bool needs_all = t->traits.versioned && json_object_get(summary, "version_groups");
-  /* Where the list includes later changes, an overwrite may have kept the size. */
-  if (tally_matches(t, summary) && point_can_cut(&t->traits) && (t->traits.history || !needs_all))
-    return nullptr;
-  /* The lists may have taken a lost delete marker for an expired version. */
-  if (point_get(stored, "excused") && t->objects > point_get(summary, "objects"))
-    return "its copy expires versions early, and may have lost deletions";
-  if (needs_all && t->has_tombstones) {
-    const struct point_place place = restore_point_place(r, "");
-    struct tally kept = *t;
-    char why[WHY_BYTES];
-    if (!tally_undeleted(&place, target, point_get(summary, "cut_ms"), &kept, why))
-      return "its copy cannot be listed a second time";
-    if (tally_versions_missing(&kept, summary)) return "its copy has too few noncurrent versions";
-    if (tally_matches(t, summary) && kept.versions == point_get(summary, "versions"))
-      return nullptr;
-  }
-  _cleanup_(snapshot_free) struct snapshot then = {.tally = *t};
-  const struct tally_fingerprint *f = &then.tally.fingerprint;
-  if (stored &&
-      (f->all != point_get(stored, "all") || f->current != point_get(stored, "current"))) {
-    snapshot_take(r->run.source, target, t->traits, stored, &then);
-    if (!then.filter) return "its copy cannot be listed a second time";
-  }
-  if (!summary_lacks_nothing(summary) || f->current != point_get(stored, "current"))
-    return "some of its objects have been replaced in its copy, or are lost";
-  if (needs_all && (f->all != point_get(stored, "all") || point_get(stored, "pruned")))
-    return "noncurrent versions have been removed from its copy";
-  return nullptr;
-}
-
-static void doubt_set(json_t *source, const char *why) {
-  if (why && !json_object_get(source, "doubt"))
-    json_object_set_new(source, "doubt", json_string(why));
-}
-
-/* Has the filled bucket compared with its copy. The numbers are lower bounds, and prove no match.
- * The tally of another store includes the versions that tombstones delete. */
-static void result_expect_copy(const struct restore *r, json_t *source, const struct tally *copy) {
-  const json_t *bucket = catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));
-  const bool versioned = json_object_get(bucket, "versioning") != nullptr;
-  if (copy->has_tombstones || text_of(source, "prefix")[0]) return;
-  json_t *expected = alloc_checked(json_object());
-  point_set(expected, "listed", copy->listed);
-  point_set(expected, "objects", copy->objects);
-  if (versioned && copy->traits.history) point_set(expected, "versions", copy->versions);
-  tally_groups_store(copy, expected);
-  json_object_set_new(source, "summary", expected);
+  if (k->has_deletions || text_of(k->source, "prefix")[0]) return;
+  if (!point_can_cut(&c->traits) && k->r->at_ms) return; /* That selects versions by their dates. */
+  const bool is_alone = !c->has_client_writes && (c->traits.history || !c->later);
+  json_object_set_new(
+      k->source, "result",
+      json_pack("{s:b, s:b, s:b}", "exact", c->traits.history, "has_order",
+                point_can_cut(&c->traits), "whole",
+                is_alone && point_can_cut(&c->traits) && flag_of(c->manifest, "whole")));
 }
 
 _waits_ bool restore_point_check(struct restore *r, json_t *source) {
-  const json_t *entry = entry_find(r, source);
-  if (r->lacks_point || (entry && !point_get(entry, "cut_ms")) || point_get(entry, "refused"))
+  const json_t *entry = entry_find(r, source), *manifest = json_object_get(entry, "manifest");
+  const char *bucket = text_of(source, "bucket");
+  char why[WHY_BYTES];
+  struct check k;
+  if (r->lacks_point || (r->point && !point_get(entry, "cut_ms")) || point_get(entry, "refused"))
     deletions_block(r, source);
   if (!r->point) return true;
-  json_t *summary = json_object_get(entry, "summary");
-  const char *bucket = text_of(source, "bucket");
-  const struct point_place place = restore_point_place(r, "");
-  const struct slice target = slice_str(text_of(entry, "target"));
-  const bool is_older = summary && point_get(summary, "cut_ms") != point_get(entry, "cut_ms");
-  char why[WHY_BYTES];
-  struct tally now, then;
-  struct receipts sent;
-  receipts_load(json_object_get(entry, "sent"), point_get(summary, "cut_ms"), &sent);
-  if (entry ? !point_get(entry, "cut_ms")
-            : restore_catalog_order(r) == 0 && restore_fills(r, source)) {
-    restore_unfinished_report(r, bucket, "its first copy was unfinished");
+  if (!point_get(entry, "cut_ms")) {
+    const bool is_new = entry || (restore_catalog_order(r) == 0 && restore_fills(r, source));
+    restore_unfinished_report(
+        r, bucket, is_new ? "its first copy was unfinished" : "it is not in the recovery point");
     return true;
   }
-  if (!entry) {
-    doubt_set(source, "it is not in the recovery point, so whatever had arrived comes back");
-    return true;
-  }
-  if (!tally_copy(&place, target, point_get(entry, "cut_ms"), &sent, &now, why) ||
-      (is_older &&
-       !tally_copy(&place, target, point_get(summary, "cut_ms"), nullptr, &then, why)) ||
-      !snapshot_check(&place, target, summary, is_older ? &then : &now, why)) {
+  check_init(&k, r, source, SITE_MUTANT(manifest_unchecked) ? nullptr : manifest,
+             point_get(entry, "cut_ms"));
+  if (!copy_compare(&k, why) ||
+      (!manifest && !counts_compare(&k, json_object_get(entry, "summary"), why))) {
     restore_report(r, IMPORT_FAILED, bucket,
                    catalog_words("cannot read %s: %s", text_of(source, "target"), why));
     return false;
   }
-  entry_report(r, entry, &now);
-  later_report(r, source, &now);
-  json_object_set(source, "has_later", json_boolean(now.later));
-  doubt_set(source, entry_doubt(entry, &now));
-  if ((!summary || is_older) && !point_can_cut(&now.traits)) {
-    doubt_set(source, "its copy no longer keeps history");
-    return true;
-  }
-  if ((!summary || is_older) && receipts_report(r, source, &sent, &now))
-    result_expect_copy(r, source, &now);
-  if (is_older && !receipts_match(&sent) && !SITE_MUTANT(receipts_unchecked))
-    doubt_set(source, "its latest versions in the copy are not those that were sent");
-  if (!summary) return true;
-  if (tally_folders_take(is_older ? &then : &now, summary)) {
-    json_object_set(source, "takes_folders", json_true());
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        json_string(
-            "its copy keeps one version of each folder, so later empty folders come back too"));
-  }
-  if (!summary_report(r, source, summary, is_older ? &then : &now)) return true;
-  doubt_set(source, summary_doubt(r, entry, is_older ? &then : &now));
-  if (!is_older && (point_can_cut(&now.traits) || !r->at_ms))
-    json_object_set(source, "summary", summary);
+  entry_report(r, entry, &k.c);
+  later_report(r, source, &k.c);
+  copy_report(&k);
   return true;
 }
 
 /* ---- the result ---- */
 
+/* Dates from another store may be those of its own clock, and so rule out no copy. */
 _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent) {
-  const json_t *summary = json_object_get(source, "summary");
-  const char *bucket = text_of(source, "bucket");
+  const json_t *result = json_object_get(source, "result");
+  const struct match_rules rules = {flag_of(result, "exact"), !with_noncurrent,
+                                    flag_of(result, "has_order"), flag_of(result, "whole"),
+                                    INT64_MAX};
   char why[WHY_BYTES];
-  struct tally t;
-  if (!summary) return;
-  if (point_get(summary, "listed") > SILENT_VERSIONS_MAX) {
-    printf("bucket %s: comparing the result with the recovery point\n", bucket);
-    fflush(stdout);
-  }
-  if (!tally_restored(remote_of(r->run.target), bucket, &t, why)) {
-    restore_report(r, IMPORT_FAILED, bucket,
-                   catalog_words("cannot list the restored bucket: %s", why));
-    r->has_failures = true;
-    return;
-  }
-  uint64_t missing = tally_missing(&t, summary);
-  if (!missing && with_noncurrent) missing = tally_versions_missing(&t, summary);
-  if (missing)
-    restore_report(
-        r, IMPORT_MISSING, bucket,
-        catalog_words("versions of the recovery point that have not come back: at least %llu",
-                      (unsigned long long)missing));
-}
-
-void restore_doubt_report(struct restore *r, json_t *source, bool has_findings) {
-  json_t *doubt = json_object_get(source, "doubt");
-  json_object_set(source, "is_complete", json_boolean(!doubt && !has_findings));
-  if (!doubt || has_findings || SITE_MUTANT(doubt_unreported)) return;
-  r->doubts++;
-  restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
-                 catalog_words("it is not known to be complete: %s", json_string_value(doubt)));
-  deletions_block(r, source);
+  struct check k;
+  if (!result) return;
+  check_init(&k, r, source, json_object_get(entry_find(r, source), "manifest"), 0);
+  k.c.remote = remote_of(r->run.target);
+  k.c.bucket = slice_str(text_of(source, "bucket"));
+  k.c.restored = &rules;
+  if (!comparison_run(&k.c, why)) return;
+  restore_report(r, IMPORT_FAILED, text_of(source, "bucket"),
+                 catalog_words("cannot check the restored bucket: %s", why));
+  r->has_failures = true;
 }
 
 void restore_result_print(const struct restore *r) {

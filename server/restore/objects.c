@@ -214,7 +214,7 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   json_object_set(source, "is_whole",
                   json_boolean(whole && !r->lacks_point && !flag_of(source, "has_expired")));
   if (reports) view_report(r, source, &v);
-  if (reports) restore_doubt_report(r, source, !whole);
+  json_object_set(source, "is_complete", json_boolean(whole));
   if (!copy.repair) import_report_bucket(&r->run, bucket, copy.mode, &copy.progress);
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */

@@ -12,7 +12,6 @@
  *   cluster, point_ms              the restored cluster's id, and the time of that point
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
- *   doubts                         how many buckets are not known to be complete
  *   filled                         see filled.c
  *   deleted                        {copy, at, at_ms, buckets}, while buckets of a living cluster
  *                                  are being created again */
@@ -94,8 +93,6 @@ static size_t buckets_left(const struct restore *r) {
 static _waits_ int record_end(struct restore *r) {
   const size_t left = r->rebuilds ? buckets_left(r) : 0;
   const long long earlier = number_of(r->record, "done_findings");
-  const long long doubts = number_of(r->record, "doubts") + r->doubts;
-  if (r->rebuilds) json_object_set_new(r->record, "doubts", json_integer(doubts));
   if (!r->rebuilds) {
     json_object_del(r->record, "deleted");
   } else if (left && !(r->run.o->force && r->run.o->yes)) {
@@ -109,7 +106,6 @@ static _waits_ int record_end(struct restore *r) {
     if (earlier)
       restore_report(r, IMPORT_MISSING, "*",
                      catalog_words("things that earlier runs could not restore: %lld", earlier));
-    r->doubts = doubts;
     json_object_del(r->record, "done_findings");
     json_object_del(r->record, "unfinished");
     json_object_del(r->record, "done");
@@ -420,13 +416,6 @@ static _waits_ int fill_run(struct restore *r) {
   return CMD_OK;
 }
 
-static int doubts_print(long long count) {
-  if (!count) return CMD_OK;
-  printf("Buckets that are not known to be complete: %lld; check them with their applications.\n",
-         count);
-  return CMD_FAILED;
-}
-
 static void facts_note(struct restore *r) {
   json_object_update_new(
       r->facts, json_pack("{s:s?, s:o?}", "catalog", text_if_set(r->copy, "name"), "point_ms",
@@ -476,12 +465,11 @@ static _waits_ int restore_run(struct restore *r) {
     status = buckets_repair(r);
   if (status == CMD_OK && fills) status = r->run.o->plan ? fill_plan(r) : fill_run(r);
   if (status != CMD_OK) return status;
-  status = doubts_print(r->doubts);
   if (r->run.result.findings)
     printf("Things that %s restored: %llu; see above.\n", r->run.o->plan ? "cannot be" : "are not",
            (unsigned long long)r->run.result.findings);
   if (!r->run.o->plan) resume_print(r);
-  return r->run.result.findings ? CMD_FAILED : status;
+  return r->run.result.findings ? CMD_FAILED : CMD_OK;
 }
 
 static _waits_ void restore_main(void *arg) {
@@ -505,6 +493,7 @@ int restore_perform(const struct restore_options *options, struct import_hooks *
   const int status = import_run_steps(&r.run, restore_main);
   *result = (struct restore_result){r.run.result, r.facts};
   explicit_bzero(r.key_bytes, sizeof r.key_bytes);
+  explicit_bzero(&r.point_key, sizeof r.point_key);
   json_t *all[] = {r.remotes, r.record, r.copy, r.point, r.wanted, r.sources};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   return status;

@@ -6,6 +6,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/config_types.h"
+#include "server/catalog/cluster/sealed.h"
 #include "server/client/moment.h"
 #include "server/import/run.h"
 #include "server/restore/restore.h"
@@ -26,6 +27,8 @@ struct restore {
   json_t *record;     /* see restore.c */
   struct slice key;   /* the catalog_key, or empty */
   uint8_t key_bytes[CONFIG_SECRET_BYTES_MAX + 1]; /* of --key-file */
+  struct catalog_key point_key; /* check.c derives it, and sets the next member. */
+  bool has_point_key;
 
   json_t *copy;               /* the chosen copy of the catalog, or NULL; see catalogs.c */
   json_t *catalog;            /* borrowed from `copy` */
@@ -41,7 +44,6 @@ struct restore {
   struct copy_progress sum;
   bool has_history;  /* Some copy is in a bucket of `kofn site prepare`. */
   bool has_failures; /* that another run may not have */
-  long long doubts;  /* how many copies are not known to be complete */
 };
 
 /* filled.c: sets `was_filled` in sources that need no second fill. */
@@ -70,14 +72,10 @@ void restore_unfinished_report(struct restore *r, const char *bucket, const char
 uint64_t restore_point_cut(const struct restore *r, const json_t *source);
 /* Returns whether the point shows that only the backup's rule wrote to a copy. */
 bool restore_point_is_exclusive(const struct restore *r, const json_t *source);
-/* Reports how a copy differs from the point, and sets its "has_later". It also sets its "summary"
- * if the restored bucket can be checked against that, and its "doubt" if a loss could go
- * unnoticed. False is a failure. */
+/* Reports how a copy differs from the point, and sets its "has_later". False is a failure. */
 _waits_ bool restore_point_check(struct restore *r, json_t *source);
-/* Lists a filled bucket, and reports what it lacks of that summary. */
+/* Reports how the filled bucket differs from the point, if its copy had all of that. */
 _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_noncurrent);
-/* Gives the verdict on a copy after both checks. */
-void restore_doubt_report(struct restore *r, json_t *source, bool has_findings);
 void restore_result_print(const struct restore *r);
 
 /* sources.c: returns whether one of r->remotes has the address of --from. */

@@ -19,8 +19,13 @@ set(mutated
   lifecycle/lifecycle.c
   lifecycle/scan.c
   replicate/audit.c
+  replicate/base.c
   replicate/cut.c
   replicate/draft.c
+  replicate/journal.c
+  replicate/manifest/compare.c
+  replicate/manifest/manifest.c
+  replicate/manifest/match.c
   replicate/recheck.c
   replicate/recorder.c
   replicate/report.c
@@ -28,7 +33,6 @@ set(mutated
   replicate/scan.c
   replicate/shipper.c
   replicate/state/gate.c
-  replicate/state/point.c
   replicate/target.c
   replicate/verify.c
   replicate/watch.c
@@ -46,7 +50,7 @@ target_precompile_headers(kofn-sites PRIVATE ${common_headers} ${server_headers}
 target_link_libraries(kofn-sites PRIVATE kofn_server)
 
 # Each REPLACE(type, name, ...) of these files takes the place of the function of that name.
-foreach(source curl.c faults.c process.c wire.c)
+foreach(source curl.c faults.c process.c story_fire.c wire.c)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
   file(STRINGS ${source} replaced REGEX "^REPLACE\\(")
   list(TRANSFORM replaced REPLACE "^[^,]*, ([A-Za-z0-9_]+),.*" "LINKER:--wrap=\\1")
@@ -56,7 +60,8 @@ endforeach()
 add_test(NAME sim.sites COMMAND kofn-sites --seeds 4)
 add_test(NAME sim.sites_more COMMAND kofn-sites --seeds 20 --from 5)
 add_test(NAME sim.sites_fire COMMAND kofn-sites --seeds 8 --bias fire)
-add_test(NAME sim.sites_large COMMAND kofn-sites --seeds 4 --bias "fire large")
+add_test(NAME sim.sites_churn COMMAND kofn-sites --seeds 4 --bias "fire churn any_loss")
+add_test(NAME sim.sites_requests COMMAND kofn-sites --seeds 1 --bias "fire calm requests")
 add_test(NAME sim.sites_audit COMMAND kofn-sites --seeds 1 --bias "fire calm audit")
 add_test(NAME sim.sites_prune COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning overflow prune")
 add_test(NAME sim.sites_resync COMMAND kofn-sites --seeds 2 --bias "fire calm no_versioning prune")
@@ -68,6 +73,6 @@ add_test(NAME sim.sites_mutant_death COMMAND sh -c "ulimit -c 0; ulimit -f 0; \"
   $<TARGET_FILE:kofn-sites> --mutants --mutant extras_unseen --seeds 1)
 set_tests_properties(sim.sites_mutant_death PROPERTIES PASS_REGULAR_EXPRESSION "DIED.*exit 1\n")
 set_tests_properties(sim.sites sim.sites_more sim.sites_twice sim.sites_mutant sim.sites_mutant_death sim.sites_fire
-                     sim.sites_large sim.sites_audit sim.sites_prune sim.sites_resync sim.sites_resume
+                     sim.sites_churn sim.sites_requests sim.sites_audit sim.sites_prune sim.sites_resync sim.sites_resume
                      PROPERTIES LABELS sim TIMEOUT 600 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 set_property(TEST sim.sites_more APPEND PROPERTY LABELS slow)

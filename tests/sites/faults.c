@@ -2,7 +2,6 @@
  *
  * Each fault is a fiber that breaks something, sleeps and repairs it. A seed has only some kinds,
  * because one fault often hides what another would show. */
-#include "server/replicate/state/point.h"
 #include "storage/loop/wall_clock.h"
 #include "tests/sites/foreign.h"
 
@@ -79,16 +78,6 @@ REPLACE(uint64_t, wall_clock_sure_ms, void) {
 
 REPLACE(uint64_t, wall_clock_retain_ms, void) {
   return verdict_now(world.at).retain_ms;
-}
-
-/* ---- the bias "large": a bucket seems too large to be summarised for every point ---- */
-
-typeof(tally_source) __real_tally_source;
-REPLACE(bool, tally_source, struct s3 *s3, const char *bucket, uint64_t time_ms,
-        struct snapshot *copy, struct tally *ret, char *why) {
-  const bool ok = __real_tally_source(s3, bucket, time_ms, copy, ret, why);
-  if (ok && biased("large")) ret->listed += 1000 + below(9000);
-  return ok && !(biased("large") && chance(0.1));
 }
 
 /* ---- faults ---- */

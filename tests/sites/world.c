@@ -5,7 +5,7 @@
 #include "tests/sites/story.h"
 
 #define FAULTS_MS (60 * SECOND_MS)
-#define RUN_MS_MAX (3600 * SECOND_MS)
+#define RUN_MS_MAX ((biased("requests") ? 3 : 1) * 3600 * SECOND_MS)
 
 struct world world;
 enum sim_mutant sim_mutant;

@@ -47,7 +47,7 @@ extern const char *const site_names[SITES];
   X(copies, "replicate", "copies found at their target")     \
   X(late_writes, "delayed", "late writes undone or refused") \
   X(restores, "history", "restores compared")                \
-  X(doubts, "fire", "doubts, at stores with history")        \
+  X(named_losses, "fire", "lost versions named")             \
   X(exact_restores, "fire", "buckets restored exactly")      \
   X(resumes, "resume", "clusters made the writer")           \
   X(refusals, "resume", "refusals while a key lives")        \

@@ -309,6 +309,7 @@ struct point_record point_record_decode(struct slice bytes) {
   if (!r.failed && byte_reader_left(&r)) p.lacking = get_u64(&r);
   for (size_t i = 0; p.lacking && i < sizeof p.lacking_names.bits; i++)
     p.lacking_names.bits[i] = get_u8(&r);
+  if (!r.failed && byte_reader_left(&r)) p.lines_from = get_u64(&r);
   return r.failed ? (struct point_record){0} : p;
 }
 
@@ -319,7 +320,7 @@ void point_record_encode(const struct point_record *p, struct byte_writer *w) {
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
   put_str16(w, slice_str(p->error));
   if (p->behind) put_bytes(w, slice_of(p->behind_names.bits, sizeof p->behind_names.bits));
-  if (!p->lacking) return;
   put_u64(w, p->lacking);
-  put_bytes(w, slice_of(p->lacking_names.bits, sizeof p->lacking_names.bits));
+  if (p->lacking) put_bytes(w, slice_of(p->lacking_names.bits, sizeof p->lacking_names.bits));
+  put_u64(w, p->lines_from);
 }

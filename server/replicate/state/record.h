@@ -130,8 +130,11 @@ struct point_record {
   uint64_t catalog_ms, etag_hash;
   uint64_t behind; /* buckets that have only an earlier point, or none */
   struct key_filter behind_names;
-  uint64_t lacking; /* buckets whose summaries show that their copies lack versions */
+  uint64_t lacking; /* buckets whose copies lack versions in spite of a full scan */
   struct key_filter lacking_names;
+  /* The journal has had the lines of all changes since this position. It is 0 after a host of
+   * 0.5.0 has written the record, which it does before it takes a change. */
+  uint64_t lines_from;
   uint64_t outdated_ms;     /* the date of the first change that it lacks, or 0 */
   uint64_t drafts;          /* the last number that has been used */
   uint64_t asked, answered; /* These count the requests for a new point. */

@@ -53,7 +53,7 @@ class Histories:
 
     def check(self, d, c, theirs, excused):
         new = d.cluster(connected=False)
-        d.restore(new, "--trial", ends=int(bool(excused)))
+        d.restore(new, ends=int(bool(excused)))
         restored, wrong = state(sites.client_of(new)), []
         for place, (latest, etags) in state(sites.client_of(c)).items():
             got, all_got = restored[place]
@@ -87,6 +87,7 @@ def play(d, far, records_deletions=True, rebuilt=False, **remote):
         copied(c)
         c.stop()
         d.restore(c := d.cluster())
+        d.resume(c)
     d.remote = direct
     if records_deletions:
         sites.client_of(c).put_bucket_versioning(Bucket="paused", VersioningConfiguration={"Status": "Suspended"})
@@ -99,11 +100,12 @@ def play(d, far, records_deletions=True, rebuilt=False, **remote):
         link.denied = None
         h.play(c, "cut off", (0, 0, 0, 1, 2))
         d.restore(other := d.cluster(), ends=0 if records_deletions else None)
+        d.resume(other)
         theirs = h.play(other, "other")
         copied(other)
         sent = set().union(*(etags & theirs for _, etags in state(far).values()))
         other.stop()
-    kofn(c, "replicate", "add", "--all", "backup", "--take-over", "--force")
+    d.resume(c)
     eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
     h.check(d, c, theirs, settle(c, not records_deletions))
     h.play(c, "back")

@@ -1,6 +1,5 @@
 """test_site_damage.py: losses at either site. A backup keeps what damage takes, and a restore names what it lacks."""
 import concurrent.futures
-import json
 import random
 import re
 import shutil
@@ -23,6 +22,7 @@ from wire import eventually, expect
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(1100)]
 
 BUCKETS = "plain", "photos"
+ROUNDS_S = 300  # for a few rounds of the rolling comparison
 
 
 @pytest.fixture
@@ -30,6 +30,15 @@ def d(work):
     with Drill(work) as d:
         d.prepare()
         yield d
+
+
+def missing(said):
+    """Returns BUCKET/KEY and the version of each finding about an object."""
+    return sorted(re.findall(r"(?m)^missing: object (\S+?)(?:, version (\S+))?: ", said))
+
+
+def compares_often(d):
+    d.remote["catalog_every"] = "1s"  # The rolling comparison takes 60 times as long for a round.
 
 
 def damaged_site(d):
@@ -117,11 +126,13 @@ def test_the_replica_of_a_deleted_version_hides_no_loss(work):
         c.stop()
         oldest = re.findall(b"<VersionId>(.*?)<", minio.ask("GET", "/repo?versions"))[-1]
         minio.ask("DELETE", f"/repo/k?versionId={oldest.decode()}")
-        assert "too few noncurrent" in d.restore(new := d.cluster(connected=False), "--plan", ends=1)
-        assert "have not come back: at least 1" in d.restore(new, ends=1)
+        new = d.cluster(connected=False)
+        for words in ["--plan"], []:
+            assert missing(d.restore(new, *words, ends=1)) == [("repo/k", ids[0])]
 
 
 def test_write_that_a_trust_undoes(d):
+    compares_often(d)
     c = d.cluster()
     drives = c.hosts[0].drives
     c.make_bucket("photos")
@@ -148,7 +159,7 @@ def test_write_that_a_trust_undoes(d):
     c.wait_ready()
     expect(c.get("photos", "undone"), 404)
     copied(c)
-    eventually("a summary has found the hidden object", lambda: "revived" in d.far.list_keys("photos"))
+    eventually("the rolling comparison has found the hidden object", lambda: "revived" in d.far.list_keys("photos"), ROUNDS_S)
     kofn(c, "replicate", "resync", "photos")
     copied(c)
     new = d.cluster(connected=False)
@@ -205,19 +216,48 @@ def test_losses_at_the_target_and_failback(d):
     assert [c.get("repo", key).body for key in c.list_keys("repo")] == [b"only here"] * 2
 
 
-def test_a_new_point_finds_a_single_loss(d):
+def test_the_rolling_comparison_repairs_a_single_loss(d):
+    compares_often(d)
     c = d.backed_up("one", "two")
     copied(c)
     erase(d.far, "repo", "two")
-    expect(c.put("repo", "three", "x"), 200)
+    eventually("it is sent again", lambda: d.far.list_keys("repo") == ["one", "two"], ROUNDS_S)
     copied(c)
-    assert d.far.list_keys("repo") == ["one", "three", "two"]
+    d.restore(d.cluster(connected=False), "--plan")
+
+
+def test_a_lost_manifest_is_reported_and_replaced(d):
+    compares_often(d)
+    c, new = d.backed_up("one"), d.cluster(connected=False)
+    copied(c)
+    c.stop()
+    for key in d.far.list_keys("main-catalogs"):
+        if "/base/" in key:
+            erase(d.far, "main-catalogs", key)
+    assert "cannot be checked" in d.restore(new, ends=1)
+    assert new.list_keys("repo") == ["one"]
+    c.start()
+    eventually("there is a new base", lambda: any("/base/" in key for key in d.far.list_keys("main-catalogs")), ROUNDS_S)
+    copied(c)
+    d.restore(d.cluster(connected=False), "--plan")
+
+
+def test_the_names_of_bases_are_used_again(d):
+    c = d.backed_up("first")
+    then = copied(c)
+    for n in range(3):
+        expect(c.put("repo", f"later{n}", "x"), 200)
+        kofn(c, "replicate", "resync", "repo")
+        copied(c)
+    assert len([key for key in d.far.list_keys("main-catalogs") if "/base/" in key]) == 2
+    erase(d.far, "repo", "first")
+    assert missing(d.restore(d.cluster(connected=False), "--plan", "--at", then, ends=1)) == [("repo/first", "null")]
 
 
 def burn_while_busy(c, buckets):
     """Writes, overwrites and deletes until a recovery point has been made meanwhile, and then kills the site."""
     def write():
-        for n in range(400):  # A larger bucket may keep an earlier summary.
+        for n in range(400):
             for bucket in buckets:
                 key = f"k{random.randrange(40)}"
                 c.delete(bucket, key) if random.random() < 0.2 else c.put(bucket, key, random.randbytes(8))
@@ -245,49 +285,54 @@ def second_site(d, work, store):
     return sites.client(url, *real_minio.ROOT)
 
 
-def site_with_a_big_bucket(d):
-    """Its summary serves for 20 s. On a stalled machine a newer one gives the same results."""
-    c = d.cluster(keys=[])
-    c.make_bucket("big")
-    with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        list(pool.map(lambda n: expect(c.put("big", f"k{n}", "x"), 200), range(1001)))
-    kofn(c, "replicate", "add", "--all", "backup", "--force")
-    copied(c)
-    return c
-
-
 @at_both_stores
-def test_a_loss_after_the_last_summary(work, store):
+def test_losses_after_the_base(work, store):
     with Drill(work) as d:
-        far, c = second_site(d, work, store), site_with_a_big_bucket(d)
+        far, c = second_site(d, work, store), d.backed_up("k1", "k2", keys=[])
+        copied(c)
         for key in "recent", "k1", "folder/", "gone":
-            expect(c.put("big", key, ""), 200)
+            expect(c.put("repo", key, ""), 200)
         copied(c)
         c.stop()
         c.start()
-        expect(c.delete("big", "gone"), 204)
+        for key in "gone", "k2":
+            expect(c.delete("repo", key), 204)
         for key in "k1", "folder/":
-            expect(c.put("big", key, ""), 200)
+            expect(c.put("repo", key, ""), 200)
         copied(c)
         c.stop()
         d.restore(new := d.cluster(connected=False), "--plan")
-        place = {"Bucket": "big", "Key": "recent"}
+        place = {"Bucket": "repo", "Key": "recent"}
         far.delete_object(**place, VersionId=far.head_object(**place)["VersionId"])
-        assert "/big lacks at least 1 " in d.restore(new, "--plan", ends=1)
+        marker, = far.list_object_versions(Bucket="repo", Prefix="k2")["DeleteMarkers"]
+        far.delete_object(Bucket="repo", Key="k2", VersionId=marker["VersionId"])
+        assert missing(d.restore(new, "--plan", ends=1)) == [("repo/k2", ""), ("repo/recent", "null")]
 
 
 @at_both_stores
-def test_a_lost_delete_marker_after_the_last_summary(work, store):
+def test_writes_at_the_second_site_are_no_loss(work, store):
+    """Clients change each key there, some before the last point and some after it."""
+    def fail_over(when):
+        for bucket in "repo", "photos":
+            far.put_object(Bucket=bucket, Key=f"{when}-new", Body="theirs")
+            far.put_object(Bucket=bucket, Key=f"{when}-replaced", Body="theirs")
+        far.delete_object(Bucket="deleted", Key=f"{when}-replaced")
+
     with Drill(work) as d:
-        far, c = second_site(d, work, store), site_with_a_big_bucket(d)
-        expect(c.put("big", "recent", "x"), 200)
-        expect(c.delete("big", "k7"), 204)
+        far, c = second_site(d, work, store), d.backed_up(keys=[])
+        kofn(c, "catalog", "apply", "-", text="buckets: {photos: {versioning: enabled}, deleted: {}}")
+        for bucket in "repo", "photos", "deleted":
+            for key in "0", "early-replaced", "late-replaced":
+                expect(c.put(bucket, key, "ours"), 200)
+        copied(c)
+        fail_over("early")
+        expect(c.put("repo", "z", "x"), 200)
         copied(c)
         c.stop()
-        d.restore(new := d.cluster(connected=False), "--plan")
-        marker, = far.list_object_versions(Bucket="big", Prefix="k7")["DeleteMarkers"]
-        far.delete_object(Bucket="big", Key="k7", VersionId=marker["VersionId"])
-        assert re.search("not those that were sent|lacks at least", d.restore(new, "--plan", ends=1))
+        fail_over("late")
+        assert "3 of 3" in d.restore(new := d.cluster(connected=False))
+        assert {new.get(bucket, key).body for bucket in ("repo", "photos")
+                for key in ("early-new", "early-replaced", "late-new", "late-replaced")} == {b"theirs"}
 
 
 @real_minio.needed
@@ -299,10 +344,7 @@ def test_an_older_version_of_the_same_size_hides_no_loss(work):
         expect(c.put("repo", "key", "KEY"), 200)
         copied(c)
         far.delete_object(Bucket="repo", Key="key", VersionId=far.head_object(Bucket="repo", Key="key")["VersionId"])
-        expect(c.put("repo", "other", "x"), 200)
-        copied(c)
-        d.restore(new := d.cluster(connected=False), "--trial")
-        assert new.get("repo", "key").body == b"KEY"
+        assert missing(d.restore(d.cluster(connected=False), "--plan", ends=1)) == [("repo/key", "null")]
 
 
 @real_minio.needed
@@ -316,10 +358,10 @@ def test_a_marker_that_minio_drops_is_no_loss(work):
             copied(c)
             expect(c.delete("repo", "key"), 204)
         copied(c)
-        assert "lacks objects" not in c.hosts[0].log_text()
+        d.restore(d.cluster(connected=False))
 
 
-def test_a_bucket_that_cannot_be_checked_is_no_success(d):
+def test_an_omitted_replica_is_named(d):
     c = d.cluster()
     kofn(c, "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
     kofn(c, "replicate", "add", "--all", "backup")
@@ -337,8 +379,8 @@ def test_a_bucket_that_cannot_be_checked_is_no_success(d):
     assert "nothing is changed" in d.restore(c, "--bucket", "repo", "--at", then, "--delete", "--yes", ends=1)
     assert c.list_keys("repo") == ["kept", "omitted"]
     c.stop()
-    for words in ["--plan"], ["--bucket", "repo"], [], []:  # The last run finds the restore finished.
-        assert "not known to be complete: 1" in d.restore(new, *words, ends=1)
+    for words in ["--plan"], []:
+        assert missing(d.restore(new, *words, ends=1)) == [("repo/omitted", "received")]
     assert new.get("repo", "omitted").body == b"y"
 
 
@@ -354,16 +396,18 @@ def test_a_loss_in_a_busy_bucket(work, store):
                 expect(c.put(bucket, f"k{n}", random.randbytes(8)), 200)
         copied(c)
         burn_while_busy(c, buckets)
-        healthy = d.restore(new := d.cluster(connected=False), "--trial")
+        healthy = d.restore(new := d.cluster(connected=False))
         assert "everything of the recovery point: 2 of 2" in healthy
 
+        keys = []
         for bucket in buckets:
             copies = {v["ETag"]: v for v in far.list_object_versions(Bucket=bucket)["Versions"]}
             objects = sites.client_of(new).list_objects_v2(Bucket=bucket, Prefix="k")["Contents"]
             lost = copies[random.choice(objects)["ETag"]]
             far.delete_object(Bucket=bucket, Key=lost["Key"], VersionId=lost["VersionId"])
-        said = d.restore(d.cluster(connected=False), "--trial", ends=1)
-        assert all(f"/{bucket} lacks at least" in said for bucket in buckets), said
+            keys.append(f"{bucket}/{lost['Key']}")
+        said = d.restore(d.cluster(connected=False), ends=1)
+        assert [key for key, _ in missing(said)] == sorted(keys), said
 
 
 def test_a_repair_keeps_what_the_backup_refused(d):
@@ -404,26 +448,24 @@ def test_a_surplus_hides_no_loss(d):
         expect(d.far.put("repo", key, "x"), 200)
     expect(c.put("repo", "three", "x"), 200)
     then = copied(c)
-    assert "has versions that the bucket did not have" in d.restore(new, "--plan")
     assert "1 of 1" in d.restore(d.cluster(connected=False))
     erase(d.far, "repo", "two", 1)  # An older version of the same size takes its place.
-    assert "lacks at least 1" in d.restore(new, "--plan", "--at", exact, ends=1)
+    assert missing(d.restore(new, "--plan", "--at", exact, ends=1)) == [("repo/two", "null")]
     erase(d.far, "repo", "one")
-    assert "lacks at least 1" in d.restore(new, "--plan", ends=1)
+    assert missing(d.restore(new, "--plan", ends=1)) == [("repo/one", "null"), ("repo/two", "null")]
     assert "nothing is changed" in d.restore(c, "--bucket", "repo", "--at", then, "--delete", "--yes", ends=1)
 
     c.stop()
     points, = (key for key in d.far.list_keys("main-catalogs") if "/points/" in key)
     expect(d.far.put("main-catalogs", points, "garbage"), 200)
     assert "damaged or have another key: 1" in d.restore(new, "--plan", ends=1)
-    for lost in points, points.partition("/points/")[0] + "/claim":
-        erase(d.far, "main-catalogs", lost)
-        for words in (), ("--at", then):
-            assert "not reached" in d.restore(new, "--plan", *words, ends=1)
+    erase(d.far, "main-catalogs", points)
+    for words in (), ("--at", then):
+        assert "not reached" in d.restore(new, "--plan", *words, ends=1)
 
 
 def deletes_before_the_first_scan(d, origin="complete"):
-    """A wrong key delays the scan, and the queue overflows. So only that scan can find the deletions."""
+    """The queue overflows while the backup is paused. So only that scan can find the deletions."""
     d.remote["queue_max"] = 1
     keys = [f"{n:03}" for n in range(8)]
     first = d.backed_up(*keys, keys=())
@@ -434,19 +476,16 @@ def deletes_before_the_first_scan(d, origin="complete"):
     for key in keys[::2]:
         s3.delete_object(Bucket="photos", Key=key)
     missed = s3.put_object(Bucket="photos", Key="missed", Body="x")
-    then, is_denied = copied(first), origin in ("incomplete", "trial")
+    then = copied(first)
     if origin == "rewound":
         s3.delete_object(Bucket="photos", Key="missed", VersionId=missed["VersionId"])
         copied(first)
         time.sleep(1)  # The restore reads the backup's clock in whole seconds.
     first.stop()
-    d.remote["access_key"], access_key = "held-back", d.remote["access_key"]
-    if is_denied:
-        d.link.denied = b"PUT /main-catalogs/" if origin == "trial" else b"/photos/missed"
-    said = d.restore(c := d.cluster(), "--force", *["--at", then] * (origin == "rewound"),
-                     asks=origin == "trial", ends=int(origin != "trial"))
-    assert ("this is a trial" if origin == "trial" else "new buckets are not replicated") in said
-    if is_denied:
+    if origin == "incomplete":
+        d.link.denied = b"/photos/missed"
+    d.restore(c := d.cluster(), "--force", *["--at", then] * (origin == "rewound"), ends=int(origin == "incomplete"))
+    if origin == "incomplete":
         d.link.denied = None
     s3 = sites.client_of(c)
     listed = s3.list_object_versions(Bucket="photos")
@@ -455,13 +494,11 @@ def deletes_before_the_first_scan(d, origin="complete"):
             s3.delete_object(Bucket="photos", Key=v["Key"], VersionId=v["VersionId"])
     for key in keys[1:]:
         s3.delete_object(Bucket="repo", Key=key)
-    c.stop()
-    c.hosts[0].config.write_text(c.hosts[0].config.read_text().replace("held-back", access_key))
-    kofn(c.start(), "replicate", "add", "--all", "backup", "--force", *["--take-over"] * (origin == "trial"))
+    d.resume(c)
     eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
     copied(c)
     notes = kofn(c, "replicate", "verify")
-    said = d.restore(new := d.cluster(connected=False), "--trial")
+    said = d.restore(new := d.cluster(connected=False))
     doubtful = [key for key in new.list_keys("photos") if key not in keys[::2]]
     assert (new.list_keys("photos"), new.list_keys("repo")) == (sorted(keys[::2] + doubtful), keys[:1])
     assert "missed" in doubtful if origin == "incomplete" else not doubtful
@@ -469,7 +506,7 @@ def deletes_before_the_first_scan(d, origin="complete"):
     assert not doubtful or "/photos has versions that the bucket did not have" in said
 
 
-@pytest.mark.parametrize("origin", ["complete", "incomplete", "trial", "rewound"])
+@pytest.mark.parametrize("origin", ["complete", "incomplete", "rewound"])
 def test_deletions_before_the_first_scan(d, origin):
     deletes_before_the_first_scan(d, origin)
 
@@ -490,11 +527,9 @@ def test_first_scan_keeps_what_a_restore_has_missed(d):
     d.restore(c := d.cluster(), "--force", ends=1)
     d.link.denied = None
     assert c.list_keys("repo") == ["got"]
-    unproven = f"/admin/v1/replication/restored?bucket=repo&to=backup/repo&until_ms=1&taken_from={'0' * 32}"
-    assert c.hosts[0].request_admin("POST", unproven)[0] == 409
-    kofn(c, "replicate", "resync", "repo")
+    d.resume(c)
     copied(c)
-    d.restore(new := d.cluster(connected=False), "--trial")
+    d.restore(new := d.cluster(connected=False))
     assert new.list_keys("repo") == ["got", "missed"]
 
 
@@ -515,12 +550,9 @@ def test_later_changes_that_a_restore_has_not_rewound(d):
     first.stop()
     d.link.denied = b"/repo/missed"
     d.restore(c := d.cluster(), ends=1)
-    rule = {"id": "kofn-all:backup:", "to": "backup/repo", "delete_markers": True, "existing_objects": True}
-    bucket = {"versioning": "suspended", "replication": [rule]}
-    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {"repo": bucket}}))
-    eventually("the marker stays", lambda: "unfinished restore" in refused(c, "repo").get("deleted", ""))
     d.restore(c, "--force", ends=1)
     d.link.denied = None
+    d.resume(c)
     expect(d.far.delete("repo", "failover"), 204)
     kofn(c, "replicate", "resync", "repo")
     kofn(c, "replicate", "wait", ends=1)
@@ -529,7 +561,7 @@ def test_later_changes_that_a_restore_has_not_rewound(d):
     expect(c.put("repo", "replaced", "again"), 200)
     sites.client_of(c).delete_object(Bucket="repo", Key="replaced", VersionId="null")
     copied(c)
-    d.restore(new := d.cluster(connected=False), "--trial")
+    d.restore(new := d.cluster(connected=False))
     assert new.list_keys("repo") == ["deleted", "missed", "replaced"]
 
 
@@ -543,31 +575,11 @@ def test_a_marker_stays_above_a_version_that_is_not_restored(d):
     d.link.denied = f"versionId={missed}".encode()
     d.restore(c := d.cluster(), "--force", ends=1)
     d.link.denied = None
+    d.resume(c)
     assert "a newer version and a delete marker" in kofn(c, "replicate", "wait", ends=1)
     assert (c.list_keys("repo"), d.far.list_keys("repo")) == (["k"], [])
     expect(c.delete("repo", "k"), 204)
     copied(c)
-
-
-def test_a_trial_spares_what_the_owner_has_put_back(d):
-    s3 = sites.client_of(first := d.backed_up())
-    s3.put_bucket_versioning(Bucket="repo", VersioningConfiguration={"Status": "Enabled"})
-    version = s3.put_object(Bucket="repo", Key="k", Body="x")["VersionId"]
-    then = copied(first)
-    s3.delete_object(Bucket="repo", Key="k", VersionId=version)
-    copied(first)
-    first.stop()
-    d.link.denied = b"PUT /main-catalogs/"
-    assert "this is a trial" in d.restore(c := d.cluster(), asks=True)
-    d.link.denied = None
-    d.restore(first.start(), "--bucket", "repo", "--at", then, "--yes")
-    copied(first)
-    first.stop()
-    kofn(c, "replicate", "add", "--all", "backup", "--take-over", "--force")
-    eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
-    copied(c)
-    d.restore(new := d.cluster(connected=False), "--trial")
-    assert (c.list_keys("repo"), new.list_keys("repo")) == ([], ["k"])
 
 
 def test_a_loss_that_a_full_scan_leaves(work):
@@ -576,26 +588,24 @@ def test_a_loss_that_a_full_scan_leaves(work):
         if method == "PUT" and not key:
             odd.buckets.setdefault(name, Bucket(versioned=name != "catalogs"))
             return 200, {}, b""
-        if doomed and name == "repo" and "versions" in target and not re.search("prefix=[^&]", target):
-            expect(c.request("DELETE", f"/repo/one?versionId={doomed.pop()}"), 204)
         answer = store_reply(method, target, headers, body)
         if forgets and key == "two":
             odd.buckets["repo"].versions[:] = odd.buckets["repo"].of("one")
         return answer
 
     with odd_store() as odd, Drill(work) as d:
-        store_reply, odd.reply, forgets, doomed = odd.reply, reply, True, []
+        store_reply, odd.reply, forgets = odd.reply, reply, True
         d.connect(odd.url, "odd", "12345678")
+        compares_often(d)
         kofn(c := d.cluster(keys=()), "catalog", "apply", "-", text="buckets: {repo: {versioning: enabled}, other: {}}")
-        ids = [sites.client_of(c).put_object(Bucket="repo", Key="one")["VersionId"] for _ in range(8)]
+        expect(c.put("repo", "one", "x"), 200)
         kofn(c, "replicate", "add", "--all", "backup", "--force")
         copied(c)
         expect(c.put("repo", "two", "x"), 200)
-        eventually("the status shows it", lambda: sites.targets(c.hosts[0], "repo")[0].get("lacks_versions"))
+        eventually("the status shows it", lambda: sites.targets(c.hosts[0], "repo")[0].get("lacks_versions"), ROUNDS_S)
         assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
         assert "the backup lacks versions" in kofn(c, "status", ends=None)
         kofn(c, "replicate", "wait", "other")
-        doomed += ids[:-1]  # A deletion during each summary could explain the loss.
         expect(c.put("repo", "one", "x"), 200)
         assert "a restore of repo would lack" in kofn(c, "replicate", "wait", ends=1)
         c.stop()
@@ -631,30 +641,6 @@ def test_hand_back(d):
 
 def test_hand_back_with_gaps(d):
     hand_back.play(d, sites.client_of(d.far), rebuilt=True, queue_max=5)
-
-
-def test_hand_back_keeps_a_late_copy(d):
-    """The version is older than the rebuilt cluster, but has reached the backup only after its restore."""
-    def take_back(c):
-        kofn(c.start(), "replicate", "add", "--all", "backup", "--take-over")
-        eventually("the errors end", lambda: not any(t["error"] for t in sites.targets(c.hosts[0], "")))
-        copied(c)
-        c.stop()
-
-    first = d.cluster()
-    kofn(first, "bucket", "create", "photos", "--versioning")
-    kofn(first, "replicate", "add", "--all", "backup")
-    copied(first)
-    with d.link.cut():
-        expect(first.put("photos", "late", "x"), 200)
-        first.stop()
-    d.restore(rebuilt := d.cluster())
-    copied(rebuilt)
-    rebuilt.stop()
-    take_back(first)
-    take_back(rebuilt)
-    d.restore(new := d.cluster(connected=False), "--trial")
-    assert new.list_keys("photos") == ["late"]
 
 
 def test_hand_back_without_history(work):

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from drill import Drill, copied
-from odd_store import Bucket, Version, document, error, odd_store, tag
+from odd_store import Bucket, Version, document, odd_store, tag
 from program import kofn
 from wire import expect
 
@@ -45,29 +45,40 @@ def back_up(d, *keys):
 
 
 def test_a_copy_that_has_lost_its_history(d):
-    """The bucket is so large that the last point has an earlier summary."""
-    back_up(d, *(f"k{n}" for n in range(1001)))
+    back_up(d, "oldest")
     expect(d.site.put("repo", "recent", "x"), 200)
     copied(d.site)
     d.site.stop()
     d.restore(new := d.cluster(connected=False), "--plan")
     d.far.versioned = False
     d.far.versions.pop()
-    assert re.search("not known to be complete|lacks at least", d.restore(new, "--plan", ends=1))
+    assert "missing: object repo/recent" in d.restore(new, "--plan", ends=1)
 
 
-def test_a_failed_list_leaves_no_weak_summary(d):
-    def refuse_lists(target):
-        return len(d.far.versions) > 1 and "versions" in target and not re.search("prefix=[^&]", target) and error(
-            403, "AccessDenied")
-
+def test_an_older_object_of_the_same_size_hides_no_loss(d):
     d.far.add(Version("k", [b"old"], time=time.time() - 86400))
-    d.habit = refuse_lists
     back_up(d, "k")
     d.site.stop()
-    d.habit = lambda target: None
     assert d.far.versions.pop().body == b"new"
-    assert "not known to be complete" in d.restore(d.cluster(connected=False), "--plan", ends=1)
+    assert "missing: object repo/k" in d.restore(d.cluster(connected=False), "--plan", ends=1)
+
+
+def test_a_list_that_is_out_of_order(d):
+    """Some stores list a folder's keys at the place of its name."""
+    def list_by_folders(target):
+        if "versions" not in target or re.search("prefix=[^&]", target):
+            return None
+        versions = sorted(d.far.versions, key=lambda v: v.key.split("/"))
+        return document("ListVersionsResult", tag("IsTruncated", "false"), *(tag(
+            "Version", tag("Key", v.key), tag("VersionId", v.id), tag("IsLatest", "true"), tag("ETag", v.etag),
+            tag("LastModified", "2024-05-01T12:00:00.000Z"), tag("Size", len(v.body))) for v in versions))
+
+    back_up(d, "a/b", "a-b", "a.c", "b")
+    d.site.stop()
+    d.habit = list_by_folders
+    d.restore(new := d.cluster(connected=False), "--plan")
+    d.far.versions[:] = [v for v in d.far.versions if v.key != "a.c"]
+    assert re.findall(r"missing: object (\S+),", d.restore(new, "--plan", ends=1)) == ["repo/a.c"]
 
 
 def expire_by_count(d):
@@ -89,21 +100,13 @@ def test_an_expiry_by_count_hides_no_lost_deletion(d):
     for n in range(2):
         expect(d.site.put("repo", "busy", b"%d" % n), 200)
         copied(d.site)
-    assert "may have lost deletions" in d.restore(d.cluster(connected=False), "--plan", ends=1)
+    assert "missing: object repo/deleted" in d.restore(d.cluster(connected=False), "--plan", ends=1)
 
 
-def test_an_expiry_by_count_starts_no_full_scan(d):
+def test_an_expiry_by_count_is_no_loss(d):
     expire_by_count(d)
     back_up(d, "oldest", "busy")
     for n in range(2):
         expect(d.site.put("repo", "busy", b"%d" % n), 200)
         copied(d.site)
-    assert "lacks objects" not in d.site.hosts[0].log_text()
-    d.restore(new := d.cluster(connected=False), "--plan")
-    expect(d.site.put("repo", "lost", "x"), 200)
-    copied(d.site)
-    d.far.versions[:] = [v for v in d.far.versions if v.key != "lost"]
-    expect(d.site.put("repo", "busy", "last"), 200)
-    copied(d.site)
-    d.restore(new, "--trial")
-    assert new.list_keys("repo") == ["busy", "lost", "oldest"]
+    d.restore(d.cluster(connected=False))
