@@ -622,7 +622,7 @@ def test_deletions_at_a_store_without_versions(work):
         c.stop()
         c, plain = d.cluster(), odd.buckets["plain"]
         plain.versions.remove(dropped := plain.of("other")[0])
-        assert "lacks at least 1" in d.restore(c, "--plan", ends=1)
+        assert "missing: object plain/other" in d.restore(c, "--plan", ends=1)
         plain.versions.append(dropped)
         said = d.restore(c)
         assert "deleted objects are left out" in said and "did not have then" not in said and "2 of 2" in said
