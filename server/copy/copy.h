@@ -161,7 +161,7 @@ struct copy {
   /* For a replica at a target that keeps history. A version that the source lacks is recorded as
    * lost if it has come from the bucket with this identity. */
   struct id128 sender;
-  bool complete; /* Every replica that the source lacks counts as deleted, whoever has sent it. */
+  bool complete; /* A replica from any sender counts as deleted if the source lacks it. */
   /* For a backup at another store: where deletions.c keeps its records, or NULL, and when the
    * source's bucket was created. */
   const char *catalog_bucket;

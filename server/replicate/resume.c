@@ -129,7 +129,7 @@ _waits_ bool resume_survey(struct resume *r) {
   if (r->is_writer || !site->config->catalog_bucket) return true;
   r->call.timeout_ms = POINT_REQUEST_MS;
   if (!site_probe(site, &r->call, site->config->catalog_bucket, nullptr, &r->versioned))
-    return code_is(&r->call, "NoSuchBucket"); /* Nobody has written to this store. */
+    return code_is(&r->call, "NoSuchBucket"); /* The store has no earlier writer. */
   memcpy(r->previous, r->last.number ? r->last.cluster : r->next.origin, sizeof r->previous);
   if (strcmp(r->previous, site_point_place(site).cluster) == 0) r->previous[0] = 0;
   if (r->previous[0]) {

@@ -1,7 +1,7 @@
 /* story_resume.c: a backup passes from one cluster to the next, and has one writer at any time.
  *
- *   add --all -> the site is lost or cut off -> restore -> a new key -> resume -> the old one returns
- *                      ^----------------------- a second fire ---------------------------'
+ *   add --all -> the site is lost or cut off -> restore -> a new key -> resume -> its return
+ *                      ^----------------------- a second fire ------------------------------'
  *
  * The checks see the requests that the backup's store gets, and what clients read:
  *
@@ -237,7 +237,7 @@ static _waits_ bool restore_run(const struct cluster_role *c, const struct check
   return true;
 }
 
-/* Another store cannot show an earlier state, so a restore takes all versions and then goes back. */
+/* Another store shows no earlier state, so a restore takes all versions and then goes back. */
 static _waits_ struct cluster_role *spare_restore(const struct cluster_role *writer,
                                                   const struct checkpoint *at, const char *what) {
   struct cluster_role *c = spare_start(writer);

@@ -1,4 +1,5 @@
-/* lineage.h: recognises what release 0.5.0 has added to some replicas, so that no copy passes it on.
+/* lineage.h: recognises what release 0.5.0 has added to some replicas, so that no copy passes it
+ * on.
  *
  * A lineage is the text "WRITER/TIME/ID,ID", which names clusters. It stands in the metadata, or
  * else in a last directive of Cache-Control. */
