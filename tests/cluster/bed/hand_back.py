@@ -68,7 +68,7 @@ def settle(c, may_refuse):
     if may_refuse:
         kofn(c, "replicate", "wait", ends=None)
     refused = {(bucket, k["key"]) for bucket in BUCKETS for k in sites.targets(c.hosts[0], bucket)[0]["refused_keys"]
-               if may_refuse and "hand-back" in k["why"]}
+               if may_refuse and "keeps no history" in k["why"]}
     kofn(c, "replicate", "wait", ends=int(bool(refused)))
     return refused
 

@@ -122,3 +122,14 @@ Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
     cr_assert(record_add_scan(&read, r.scan) && read.resume.pass == PASS_COPIES);
   }
 }
+
+/* 0.5.0 ends a point's record after the error, or after the buckets that lack versions. */
+Test(record, a_point_record_of_0_5_0_has_no_position_in_the_journal) {
+  for (uint64_t lacking = 0; lacking < 2; lacking++) {
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
+    point_record_encode(&(struct point_record){7, .lacking = lacking, .lines_from = 9}, &w);
+    cr_assert_eq(point_record_decode(slice_of(w.data, w.len)).lines_from, 9);
+    const struct point_record old = point_record_decode(slice_of(w.data, w.len - 16 + 8 * lacking));
+    cr_assert(old.number == 7 && old.lacking == lacking && old.lines_from == 0);
+  }
+}
