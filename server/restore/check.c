@@ -196,8 +196,8 @@ static void copy_report(const struct check *k) {
   const bool is_alone = !c->has_client_writes && (c->traits.history || !c->later);
   json_object_set_new(
       k->source, "result",
-      json_pack("{s:b, s:b, s:b}", "exact", c->traits.history, "has_order",
-                point_can_cut(&c->traits), "whole",
+      json_pack("{s:b, s:b, s:b, s:b}", "keeps_one_folder", c->keeps_one_folder, "exact",
+                c->traits.history, "has_order", point_can_cut(&c->traits), "whole",
                 is_alone && point_can_cut(&c->traits) && flag_of(c->manifest, "whole")));
 }
 
@@ -244,6 +244,7 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
   k.c.remote = remote_of(r->run.target);
   k.c.bucket = slice_str(text_of(source, "bucket"));
   k.c.restored = &rules;
+  k.c.keeps_one_folder = flag_of(result, "keeps_one_folder");
   if (!comparison_run(&k.c, why)) return;
   restore_report(r, IMPORT_FAILED, text_of(source, "bucket"),
                  catalog_words("cannot check the restored bucket: %s", why));

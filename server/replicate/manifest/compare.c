@@ -186,7 +186,7 @@ static _waits_ void key_compare(struct run *run, struct slice name, struct manif
                                 struct cursor *at) {
   const struct store_traits *traits = &run->store.traits;
   struct key k = {run, slice_of(xmemdup(name.data, name.len), name.len), .match = {run->rules}};
-  k.is_folder = (traits->minio || traits->seaweed) && name.len && name.data[name.len - 1] == '/';
+  k.is_folder = run->c->keeps_one_folder && name.len && name.data[name.len - 1] == '/';
   k.match.rules.only_current |= k.is_folder;
   k.match.rules.has_order &= !k.is_folder;
   key_take_lines(&k, lines);
@@ -208,6 +208,7 @@ static _waits_ bool store_open(struct run *run) {
   run_pace(run, 2);
   if (s->ops->survey(s, SLICE_LIT(""), &s->traits, run->why)) return false;
   c->traits = s->traits;
+  c->keeps_one_folder |= s->traits.minio || s->traits.seaweed;
   if (c->restored) {
     run->rules = *c->restored;
     return true;

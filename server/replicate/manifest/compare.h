@@ -32,7 +32,8 @@ struct comparison {
   void (*pace)(void *c);
   bool (*excuses)(struct comparison *c, struct slice key, const struct manifest_line *current);
 
-  bool stops; /* A hook may set it. */
+  bool stops;            /* A hook may set it. */
+  bool keeps_one_folder; /* For a restored bucket, the caller sets it as it was for the copy. */
   struct store_traits traits;
   uint64_t objects, versions;       /* of the store, without delete markers */
   uint64_t later, later_tombstones; /* than the cut, and left out */

@@ -30,8 +30,9 @@ static bool lines_equal(const struct manifest_line *a, struct manifest_line b) {
 
 /* Backups keep these bytes. */
 Test(line, the_stored_form) {
-  static const uint8_t stored[] = {0, 2, 0, 1, 'b', 0x09, 195, [22] = 0, 0, [30] = 1, 2, [39] = 85,
-                                   0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xfe, 0xfd};
+  static const uint8_t stored[] = {0,        2,    0,        1,    'b',       0x09, 195,
+                                   [22] = 0, 0,    [30] = 1, 2,    [39] = 85, 0xff, 0xff,
+                                   0xff,     0xff, 0xff,     0xff, 0xfe,      0xfd};
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = 100};
   const struct manifest_line line = line_of(85, 258);
   line_put(&w, &line, SLICE_LIT("a/a"));

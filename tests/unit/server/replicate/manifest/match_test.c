@@ -64,16 +64,17 @@ static const struct row_of_table table[] = {
 
 static struct match_copy copy_of(const char *at) {
   const bool marker = at[0] == '-';
-  return (struct match_copy){(uint64_t)(at[1] - '0'), marker ? 0 : 9,
-                             marker ? 0 : (uint64_t)tolower(at[0]),
-                             .marker = marker, isupper(at[0]) != 0, at[0] == '~'};
+  return (struct match_copy){
+      (uint64_t)(at[1] - '0'), marker ? 0 : 9,      marker ? 0 : (uint64_t)tolower(at[0]),
+      .marker = marker,        isupper(at[0]) != 0, at[0] == '~'};
 }
 
 static struct manifest_line line_of(const char *at) {
   const struct match_copy c = copy_of(at);
   const enum line_state state = at[0] == '?' ? LINE_UNSURE : c.marker ? LINE_MARKER : LINE_OBJECT;
-  return (struct manifest_line){SLICE_LIT("key"), .op_id = {{(uint8_t)at[1]}}, state, c.by_client,
-                                .time_ms = c.time_ms, c.size, c.etag_hash};
+  return (struct manifest_line){SLICE_LIT("key"), .op_id = {{(uint8_t)at[1]}}, state,
+                                c.by_client,      .time_ms = c.time_ms,        c.size,
+                                c.etag_hash};
 }
 
 /* Matches the lines in batches of that size, and returns a bit for the date of each missing one. */
@@ -93,7 +94,8 @@ static unsigned row_match(const struct row_of_table *row, size_t batch, enum mat
       match_add_copy(&m, &copy);
     }
     *ret = match_end(&m);
-    for (size_t i = 0; i < m.count; i++) missing |= (unsigned)m.lines[i].missing << m.lines[i].line->time_ms;
+    for (size_t i = 0; i < m.count; i++)
+      missing |= (unsigned)m.lines[i].missing << m.lines[i].line->time_ms;
     match_drop_lines(&m);
   } while (*at);
   return missing;
@@ -107,7 +109,8 @@ Test(match, table) {
     cr_expect_eq(row_match(row, SIZE_MAX, &verdict), missing, "%s / %s", row->lines, row->copies);
     cr_expect_eq(verdict, row->verdict, "%s / %s: %d", row->lines, row->copies, verdict);
     if (strchr(row->rules, 'e'))
-      cr_expect_eq(row_match(row, 1, &verdict), missing, "batches: %s / %s", row->lines, row->copies);
+      cr_expect_eq(row_match(row, 1, &verdict), missing, "batches: %s / %s", row->lines,
+                   row->copies);
   }
 }
 
