@@ -71,6 +71,8 @@ _waits_ int backup_plans_restore(struct watch *w, const char *remote) {
   const char *name;
   json_t *prefix;
   int err = watch_refresh(w);
+  if (remote && !json_object_get(w->buckets.plans, remote))
+    json_object_set_new(prefixes, remote, json_string(""));
   for (size_t i = 0; i < w->buckets.count; i++) {
     const struct s3_replication *all = w->buckets.items[i].settings->replication;
     for (const struct s3_replication_rule *r = all->rules; r < all->rules + all->rule_count; r++) {
@@ -117,6 +119,31 @@ static _waits_ int reservation_set(struct object_layer *o, const struct bucket_i
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   if (slice_eq(doc.text, text)) return 0;
   return await_doc_write(o, &backup_docs, slice_str(key.text), text, doc.etag);
+}
+
+_waits_ int backup_note_origin(struct object_layer *o, const struct bucket_info *bucket,
+                               const char *target) {
+  return reservation_set(o, bucket, "", target);
+}
+
+/* Only `kofn site resume` gives a generation an origin, and so a right to another cluster's copy. */
+static _waits_ int reservation_read(struct site *site, const struct bucket_info *bucket,
+                                    struct s3_replication_target *ret) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const char *remote = site->config->name;
+  struct s3_replication_target to;
+  struct site_gate gate;
+  int err = site_gate_read(site->o, remote, &doc, &gate);
+  if (err < 0) return err;
+  err =
+      await_doc_read(site->o, &backup_docs, slice_str(s3_target_key_of(bucket, remote).text), &doc);
+  if (err == ERR_NO_SUCH_KEY && gate.generation.origin[0])
+    err = await_doc_read(site->o, &backup_docs, slice_str(s3_target_key_of(bucket, "").text), &doc);
+  if (err < 0) return err;
+  if (s3_replication_target_parse(doc.text, &to) < 0 || strcmp(to.remote, remote) != 0)
+    return ERR_NO_SUCH_KEY;
+  *ret = to;
+  return 0;
 }
 
 /* ---- one bucket ---- */
@@ -217,15 +244,13 @@ static int call_failed(struct job *j, const struct remote_call *call) {
 /* Sets j->to to a bucket that it has created at the remote, now or in an earlier attempt. */
 static _waits_ int target_create(struct job *j, bool lock) {
   _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = BACKUP_REQUEST_MS};
-  _cleanup_(doc_copy_free) struct doc_copy reserved = {0};
   const struct pass *p = j->pass;
-  const struct s3_target_key key = s3_target_key_of(&j->bucket, p->remote);
   const struct s3_replication_target unique = backup_target(p->remote, p->prefix, &j->bucket, true);
   if (!writer_confirm(p->site, true, &call)) return call_failed(j, &call);
   call.timeout_ms = BACKUP_REQUEST_MS;
-  int err = await_doc_read(p->site->o, &backup_docs, slice_str(key.text), &reserved);
+  int err = reservation_read(p->site, &j->bucket, &j->to);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
-  const bool ours = err == 0 && s3_replication_target_parse(reserved.text, &j->to) == 0;
+  const bool ours = err == 0;
   bool versioned = false;
   const bool exists = site_probe(p->site, &call, j->to.bucket, &j->bucket, &versioned);
   const bool bad_key = strcmp(call.code, "InvalidAccessKeyId") == 0 ||

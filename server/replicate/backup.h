@@ -21,7 +21,7 @@
  * some bucket cannot be enrolled it also has "error", and "refused_ms" unless that is transient. */
 _waits_ int backup_plans_read(struct object_layer *o, json_t **ret_plans);
 _waits_ int backup_start(struct object_layer *o, const char *remote, const char *prefix);
-/* Stores the plan that restored rules of a backup imply, for one remote or, with NULL, for all. */
+/* Stores the plans that restored rules of a backup imply, or only that of `remote` in any case. */
 _waits_ int backup_plans_restore(struct watch *w, const char *remote);
 /* Deletes the plan and some of its rules. The caller repeats it until *ret_removed is 0. Returns
  * ERR_NOT_FOUND if there is neither. The configuration need not have the remote. */
@@ -31,6 +31,10 @@ _waits_ int backup_stop(struct watch *w, const char *remote, unsigned *ret_remov
  * bucket's identity. */
 struct s3_replication_target backup_target(const char *remote, const char *prefix,
                                            const struct bucket_info *bucket, bool unique);
+
+/* Notes the copy from which a bucket was restored without its rule, for want of that remote. */
+_waits_ int backup_note_origin(struct object_layer *o, const struct bucket_info *bucket,
+                               const char *target);
 
 /* A zeroed struct is idle. Its owner cancels and joins `pass`. */
 struct enroller {

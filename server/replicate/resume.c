@@ -36,12 +36,16 @@ _waits_ bool resume_read(struct resume *r) {
     r->has_backup |= t.to->backup;
   }
   r->is_writer = !r->has_backup && !r->gate.paused[0];
-  if (!r->has_backup || !site->config->catalog_bucket) return true;
+  /* A cluster that got the remote only after its restore has no rules for it. */
+  const bool may_continue = !r->has_rules && r->next.origin[0];
+  if ((!r->has_backup && !may_continue) || !site->config->catalog_bucket) return true;
   const struct point_place place = site_point_place(site);
   uint64_t number = 0;
   if (!generation_list(&place, 0, &r->call, &number, &(bool){false}))
     return code_is(&r->call, "NoSuchBucket");
   if (number && !generation_read(&place, number, SLICE_LIT(""), &r->call, &r->last)) return false;
+  r->has_backup |= number != 0;
+  if (!r->has_backup) return true;
   r->is_writer = number ? strcmp(r->last.cluster, place.cluster) == 0
                         : r->gate.generation.number && !r->gate.paused[0];
   return true;
@@ -123,7 +127,7 @@ static _waits_ bool key_judge(struct resume *r) {
 
 _waits_ bool resume_survey(struct resume *r) {
   struct site *site = r->site;
-  if (!resume_read(r) || !call_set_result(&r->call, origin_find(r)) ||
+  if (!call_set_result(&r->call, origin_find(r)) || !resume_read(r) ||
       !call_set_result(&r->call, partial_find(r)))
     return false;
   if (r->is_writer || !site->config->catalog_bucket) return true;

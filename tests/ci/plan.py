@@ -127,7 +127,8 @@ TIER_2 = (
           "tests/package.json", "tests/console/"),
     Suite("stored", "codec/ storage/ config/cluster_ server/s3/meta/ server/s3/history/ server/s3/format/ "
           "server/identity/ server/keys/ server/notify/ server/catalog/ server/copy/ server/replicate/ server/import/ "
-          "server/cmd/import/ server/cmd/site/ server/restore/ server/rescue/ tests/released/stock tests/released/history",
+          "server/cmd/import/ server/cmd/site/ server/restore/ server/rescue/ tests/released/stock "
+          "tests/released/history",
           "tests/stored/"),
     Suite("sites", f"tests/sites/ tests/sim/ {REPLICATION} {FEED} server/cmd/site/ server/cmd/import/ server/import/ "
           "server/restore/ server/lifecycle/ server/identity/* server/identity/directory/"),

@@ -293,7 +293,8 @@ _waits_ struct admin_reply admin_backup_resume(struct worker *w, struct http_req
   int err = restore_record_read(&w->objects, &restore);
   if (err == 0 && !refused && !dry_run) {
     if (!resume_perform(&r)) return remote_error(r.site, &r.call);
-    if (!flag_of(restore, "unfinished")) err = backup_plans_restore(r.site->watch, remote);
+    if (r.has_backup && !flag_of(restore, "unfinished"))
+      err = backup_plans_restore(r.site->watch, remote);
   }
   if (err < 0) return admin_error(503, err);
   return admin_json(refused ? 409 : 200,
@@ -318,11 +319,14 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
 
 _waits_ struct admin_reply admin_restore_whole(struct worker *w, struct http_request *req) {
   char name[NAME_BYTES];
+  char origin[S3_REPLICATION_TARGET_BYTES];
   struct bucket_info bucket;
   struct admin_reply reply = names_read(req, name, nullptr);
   if (!reply.status) reply = bucket_find(w, name, &bucket);
   if (reply.status) return reply;
-  const int err = whole_bucket_add(&w->objects, &bucket, nullptr);
+  int err = whole_bucket_add(&w->objects, &bucket, nullptr);
+  if (err == 0 && admin_param_text(req, "from", origin, sizeof origin) >= 0)
+    err = backup_note_origin(&w->objects, &bucket, origin);
   return err < 0 ? admin_error(503, err) : admin_message(200, "stored");
 }
 

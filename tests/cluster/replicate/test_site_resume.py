@@ -4,6 +4,7 @@ import json
 import pytest
 
 import sites
+from backup_bed import backups
 from drill import Drill, catalog, contents, copied, current
 from program import kofn
 from user_keys import basic
@@ -183,3 +184,19 @@ def test_plain_rules_wait_for_resume(d):
     resume(new, "--yes")
     copied(new)
     assert d.far.list_keys("repo") == ["k"] and remote(new)["generation"] == 0
+
+
+def test_the_remote_is_configured_after_the_restore(d):
+    old = d.backed_up("a")
+    copied(old)
+    old.stop()
+    d.restore(new := d.cluster(connected=False))
+    d.rotate()
+    reconnect(d, empty := d.cluster())
+    assert "restore the site first" in resume(empty, "--yes", ends=2)
+    reconnect(d, new)
+    assert "generation 2" in resume(new, "--yes")
+    expect(new.put("repo", "b", "x"), 200)
+    copied(new)
+    assert backups(new) == {"repo": "repo"} and len(contents(d.far)["repo"]["a"]) == 1
+    assert d.far.list_keys("repo") == ["a", "b"]
