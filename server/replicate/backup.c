@@ -262,7 +262,8 @@ static _waits_ int target_create(struct job *j, bool lock) {
     j->to = unique;
   } else {
     if (versioned) return 0;
-    err = reservation_set(p->site->o, &j->bucket, p->remote, j->to.name);
+    err = call.status == 404 ? whole_bucket_add(p->site->o, &j->bucket, j->to.name, false) : 0;
+    if (err == 0) err = reservation_set(p->site->o, &j->bucket, p->remote, j->to.name);
     if (err < 0 || backup_make_bucket(p->site, &call, j->to.bucket, lock)) return err;
     /* Backblaze B2 refuses a name of fewer than six characters. */
     const bool bad_name = strcmp(call.code, "BucketAlreadyExists") == 0 ||
@@ -270,7 +271,9 @@ static _waits_ int target_create(struct job *j, bool lock) {
     if (exists || !bad_name) return call_failed(j, &call);
     j->to = unique;
   }
-  return backup_make_bucket(p->site, &call, j->to.bucket, lock) ? 0 : call_failed(j, &call);
+  err = whole_bucket_add(p->site->o, &j->bucket, j->to.name, false);
+  return err < 0 || backup_make_bucket(p->site, &call, j->to.bucket, lock) ? err
+                                                                           : call_failed(j, &call);
 }
 
 static _waits_ int bucket_enroll(struct job *j) {
@@ -286,10 +289,7 @@ static _waits_ int bucket_enroll(struct job *j) {
   if (err == 0) err = await_settings(p->s3, &now, &settings);
   if (err != 0 || s3_replication_backup_find(settings->replication, p->remote)) return err;
   j->bucket = now;
-  if (!target_reuse(j, settings->replication)) {
-    err = target_create(j, settings->lock.on);
-    if (err == 0) err = whole_bucket_add(o, &j->bucket, j->to.name);
-  }
+  if (!target_reuse(j, settings->replication)) err = target_create(j, settings->lock.on);
   if (err == 0) err = await_bucket_settings_change(o, &j->bucket, rule_edit, j);
   if (err < 0) return err == ERR_PRECONDITION ? 0 : err; /* Another host was faster. */
   if (backup_plans_read(o, &plans) == 0 && !json_object_get(plans, p->remote)) {

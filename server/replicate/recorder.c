@@ -151,7 +151,8 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
   return err < 0 ? err : ERR_BUSY;
 }
 
-static void behind_record(const json_t *point, struct point_record *record) {
+/* A restore may take a generation's origin for all buckets while one of them has no cut. */
+static void behind_record(const json_t *point, bool has_origin, struct point_record *record) {
   const char *hex;
   json_t *entry;
   record->behind = point_get(point, "behind");
@@ -159,6 +160,8 @@ static void behind_record(const json_t *point, struct point_record *record) {
   json_object_foreach(json_object_get(point, "buckets"), hex, entry) {
     if (point_get(entry, "cut_ms") != point_get(point, "cut_ms"))
       key_filter_add(&record->behind_names, slice_str(text_of(entry, "name")));
+    if (has_origin && !point_get(entry, "cut_ms"))
+      memset(&record->behind_names, 0xff, sizeof record->behind_names);
   }
 }
 
@@ -178,7 +181,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   record->number = point_get(point, "number");
   record->time_ms = point_get(point, "time_ms");
   record->catalog_ms = point_get(point, "catalog_ms");
-  behind_record(point, record);
+  behind_record(point, writer_gate(&s->site)->generation.origin_point, record);
   record->outdated_ms =
       time_earlier(s->site.cut.oldest_ms,
                    record->behind ? MAX(record->outdated_ms, point_get(point, "behind_ms")) : 0);

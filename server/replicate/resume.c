@@ -33,8 +33,9 @@ _waits_ bool resume_read(struct resume *r) {
   for (struct target_report t; report_next(replicator_of(site), &at, &t);) {
     if (strcmp(t.to->remote, site->config->name) != 0) continue;
     r->has_rules = true;
-    r->has_backup |= t.to->backup;
+    r->has_backup_rules |= t.to->backup;
   }
+  r->has_backup |= r->has_backup_rules;
   r->is_writer = !r->has_backup && !r->gate.paused[0];
   /* A cluster that got the remote only after its restore has no rules for it. */
   const bool may_continue = !r->has_rules && r->next.origin[0];
@@ -46,7 +47,9 @@ _waits_ bool resume_read(struct resume *r) {
   if (number && !generation_read(&place, number, SLICE_LIT(""), &r->call, &r->last)) return false;
   r->has_backup |= number != 0;
   if (!r->has_backup) return true;
-  r->is_writer = number ? strcmp(r->last.cluster, place.cluster) == 0
+  /* A generation from before this cluster's restore says nothing about the restored copies. */
+  const bool is_stale = r->gate.paused[0] && !r->gate.generation.number && !r->last.origin[0];
+  r->is_writer = number ? strcmp(r->last.cluster, place.cluster) == 0 && !is_stale
                         : r->gate.generation.number && !r->gate.paused[0];
   return true;
 }
@@ -63,6 +66,9 @@ static _waits_ int origin_find(struct resume *r) {
   snprintf(r->next.origin, sizeof r->next.origin, "%s",
            has_own ? site_point_place(r->site).cluster : text_of(restore, "cluster"));
   r->next.origin_point = has_own ? own.number : point_get(restore, "point");
+  /* Each remote numbers its own points. */
+  if (!has_own && strcmp(text_of(restore, "remote"), r->site->config->name) != 0)
+    r->next.origin_point = 0;
   r->origin_ms = has_own ? own.time_ms : point_get(restore, "point_ms");
   return err;
 }
@@ -134,8 +140,10 @@ _waits_ bool resume_survey(struct resume *r) {
   r->call.timeout_ms = POINT_REQUEST_MS;
   if (!site_probe(site, &r->call, site->config->catalog_bucket, nullptr, &r->versioned))
     return code_is(&r->call, "NoSuchBucket"); /* The store has no earlier writer. */
-  memcpy(r->previous, r->last.number ? r->last.cluster : r->next.origin, sizeof r->previous);
-  if (strcmp(r->previous, site_point_place(site).cluster) == 0) r->previous[0] = 0;
+  const struct point_place own = site_point_place(site);
+  const bool has_other = r->last.number && strcmp(r->last.cluster, own.cluster) != 0;
+  memcpy(r->previous, has_other ? r->last.cluster : r->next.origin, sizeof r->previous);
+  if (strcmp(r->previous, own.cluster) == 0) r->previous[0] = 0;
   if (r->previous[0]) {
     r->previous_point_ms = last_point_arrival(site, r->previous);
     if (!writer_key_read(site, r->previous, &r->call, &r->previous_key) && call_is_silent(&r->call))

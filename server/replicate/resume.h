@@ -22,9 +22,9 @@ struct resume {
   struct remote_call call;
 
   struct site_gate gate;
-  bool has_rules, has_backup; /* for this remote */
-  struct generation last;     /* of the backup */
-  bool is_writer;             /* That is this cluster's, or the gate allows all its rules. */
+  bool has_rules, has_backup_rules, has_backup; /* for this remote */
+  struct generation last;                       /* of the backup */
+  bool is_writer; /* That is this cluster's, or the gate allows all its rules. */
 
   /* Only resume_survey sets these. */
   struct generation next;

@@ -12,7 +12,6 @@ struct check {
   struct restore *r;
   json_t *source;
   uint64_t faults;
-  bool has_deletions; /* that clients may have made at the second site */
 };
 
 /* ---- the point's entry ---- */
@@ -104,15 +103,13 @@ static void difference_report(struct comparison *c, enum match_verdict verdict, 
       [MATCH_DELETED] = "has a delete marker above this current version of the recovery point",
       [MATCH_REVIVED] = "has a current object, although the key was deleted at the recovery point"};
   struct check *k = container_of(c, struct check, c);
-  const bool is_fault = verdict != MATCH_DELETED || c->restored;
   char id[S3_VERSION_ID_BYTES] = "";
   if (line) line_version_id(line, id);
   json_auto_t *why = catalog_words(
       "%s %s", c->restored ? "the restored bucket" : text_of(k->source, "target"), words[verdict]);
-  k->faults += is_fault;
-  k->has_deletions |= !is_fault;
-  import_report_object(&k->r->run, is_fault ? IMPORT_MISSING : IMPORT_NOTE,
-                       text_of(k->source, "bucket"), key, slice_str(id), json_string_value(why));
+  k->faults++;
+  import_report_object(&k->r->run, IMPORT_MISSING, text_of(k->source, "bucket"), key, slice_str(id),
+                       json_string_value(why));
 }
 
 /* Prepares the comparison of a copy with a manifest, which may be NULL. */
@@ -191,7 +188,7 @@ static void copy_report(const struct check *k) {
     restore_report(
         k->r, IMPORT_NOTE, bucket,
         catalog_words("%s has no versioning, so no noncurrent version comes back", target));
-  if (k->has_deletions || text_of(k->source, "prefix")[0]) return;
+  if (text_of(k->source, "prefix")[0]) return;
   if (!point_can_cut(&c->traits) && k->r->at_ms) return; /* That selects versions by their dates. */
   const bool is_alone = !c->has_client_writes && (c->traits.history || !c->later);
   json_object_set_new(

@@ -360,10 +360,7 @@ int restore_copies_record(struct restore *r) {
     if (status != CMD_OK || !restore_fills(r, source) || !flag_of(source, "complete") ||
         !flag_of(source, "is_whole") || text_of(source, "prefix")[0])
       continue;
-    const char *target = text_of(source, "target");
-    const bool lacks_rule =
-        r->rebuilds && flag_of(source, "only_backup") && !restore_remote_find(r, target);
-    json_auto_t *query = catalog_words(lacks_rule ? "%s&from=%s" : "%s", bucket, target);
+    json_auto_t *query = catalog_words("%s&to=%s", bucket, text_of(source, "target"));
     status = bucket_post(r, "site/restore/whole", json_string_value(query));
     if (status == CMD_OK && !r->rebuilds && json_object_get(entry_of(r, source), "replication") &&
         flag_of(source, "only_backup"))

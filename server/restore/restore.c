@@ -9,7 +9,7 @@
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
- *   cluster, point_ms              the restored cluster's id, and the time of that point
+ *   cluster, remote, point_ms      the restored cluster, its name for the store, and the point's time
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   filled                         see filled.c
@@ -74,6 +74,7 @@ static int record_begin(struct restore *r) {
   if (r->rebuilds) {
     json_object_update(r->record, choice);
     json_object_set_new(r->record, "cluster", json_string(text_of(r->copy, "cluster")));
+    json_object_set_new(r->record, "remote", json_string(text_of(r->copy, "remote")));
     json_object_set_new(r->record, "point_ms", json_integer(number_of(r->point, "time_ms")));
     if (text_of(r->copy, "imports")[0]) json_object_set(r->record, "imports", json_true());
     json_object_set(r->record, "unfinished", json_true());
@@ -422,13 +423,13 @@ static void facts_note(struct restore *r) {
                           json_incref(json_object_get(r->point, "time_ms"))));
 }
 
-/* A rebuild has paused all remotes. */
 static void resume_print(struct restore *r) {
+  json_auto_t *now = cmd_ask_ok(r->run.o->address, "GET", "/admin/v1/replication");
   json_t *paused = alloc_checked(json_array()), *remote;
   size_t i;
   json_object_set_new(r->facts, "paused", paused);
-  json_array_foreach(r->remotes, i, remote) {
-    if (!r->rebuilds && !flag_of(remote, "paused")) continue;
+  json_array_foreach(json_object_get(now, "remotes"), i, remote) {
+    if (!flag_of(remote, "paused")) continue;
     json_array_append(paused, json_object_get(remote, "name"));
     printf("Nothing is sent to %s. Unless this is a drill, run `kofn site resume %s`.\n",
            text_of(remote, "name"), text_of(remote, "name"));

@@ -243,6 +243,10 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   struct backup_findings found = {prefix, problems, notes};
   int err = backup_check(r.site, &found);
   if (err == 0) hosts_check(w, remote, problems);
+  if (r.has_backup_rules && !r.is_writer)
+    json_array_append_new(
+        problems, json_string("the backup's rules have come from a catalog. If that was another "
+                              "cluster's, this one would overwrite that cluster's backup"));
   const bool refused = found.fatal || (json_array_size(problems) && !force);
   if (err == 0 && !refused && (!is_known || (!dry_run && !resume_perform(&r))))
     return remote_error(r.site, &r.call);
@@ -319,14 +323,14 @@ _waits_ struct admin_reply admin_backup_remove(struct worker *w, struct http_req
 
 _waits_ struct admin_reply admin_restore_whole(struct worker *w, struct http_request *req) {
   char name[NAME_BYTES];
-  char origin[S3_REPLICATION_TARGET_BYTES];
+  struct s3_replication_target to;
   struct bucket_info bucket;
-  struct admin_reply reply = names_read(req, name, nullptr);
+  struct admin_reply reply = names_read(req, name, &to);
   if (!reply.status) reply = bucket_find(w, name, &bucket);
   if (reply.status) return reply;
-  int err = whole_bucket_add(&w->objects, &bucket, nullptr);
-  if (err == 0 && admin_param_text(req, "from", origin, sizeof origin) >= 0)
-    err = backup_note_origin(&w->objects, &bucket, origin);
+  int err = whole_bucket_add(&w->objects, &bucket, to.name, true);
+  if (err == 0 && !s3_remote_find(w->s3.config, to.remote))
+    err = backup_note_origin(&w->objects, &bucket, to.name);
   return err < 0 ? admin_error(503, err) : admin_message(200, "stored");
 }
 

@@ -181,7 +181,8 @@ static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
                 &(struct admin_change){.operation = method, .subject = req->target});
   }
   const bool replicates =
-      slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/replication"));
+      slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/replication")) ||
+      slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/site/"));
   if (replicates && services_hold_replicator(w) < 0) return admin_error(503, ERR_SHUTDOWN);
   const struct admin_reply reply =
       route->run_keyed ? route->run_keyed(w, req, call->key) : route->run(w, req);

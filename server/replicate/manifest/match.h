@@ -30,7 +30,7 @@ enum match_verdict {
   MATCH_SURPLUS, /* A replica of an earlier writer is current. That is no fault. */
   MATCH_MISSING, /* Some of the lines are `missing`. */
   MATCH_COVERED, /* The current object has a copy, but another replica is current. */
-  MATCH_DELETED, /* The same beneath a delete marker, which a client may have written. */
+  MATCH_DELETED, /* The same beneath a delete marker. */
   MATCH_REVIVED, /* The key has no current object, but one of its replicas is current. */
 };
 

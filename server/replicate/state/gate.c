@@ -55,10 +55,10 @@ _waits_ int site_gate_write(struct object_layer *o, const char *remote, const ch
 /* ---- whole buckets ---- */
 
 _waits_ int whole_bucket_add(struct object_layer *o, const struct bucket_info *bucket,
-                             const char *target) {
-  const struct s3_target_key key = s3_target_key_of(bucket, target ? target : "");
+                             const char *target, bool is_restored) {
+  const struct s3_target_key key = s3_target_key_of(bucket, target);
   const int err = await_doc_write(o, &site_docs, slice_str(key.text),
-                                  target ? CREATED : SLICE_LIT("restored"), nullptr);
+                                  is_restored ? SLICE_LIT("restored") : CREATED, nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 
@@ -67,9 +67,8 @@ _waits_ int whole_bucket_find(struct object_layer *o, const struct site_gate *ga
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   if (SITE_MUTANT(void_spared)) return 0;
   const bool had_other_writer = gate->generation.number > 1;
-  int err = await_doc_read(o, &site_docs, slice_str(s3_target_key_of(bucket, "").text), &doc);
-  if (err == ERR_NO_SUCH_KEY)
-    err = await_doc_read(o, &site_docs, slice_str(s3_target_key_of(bucket, target).text), &doc);
+  const int err =
+      await_doc_read(o, &site_docs, slice_str(s3_target_key_of(bucket, target).text), &doc);
   if (err == 0) return had_other_writer || !slice_eq(doc.text, CREATED);
   if (err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   return had_other_writer && bucket->created_ms < gate->whole_ms;

@@ -35,10 +35,10 @@ _waits_ int site_gate_write(struct object_layer *o, const char *remote, const ch
                             const struct site_gate *gate);
 
 /* A bucket is whole if it has had everything that counts in its backup. So a replica that it lacks
- * is void, whichever cluster has sent it. That holds for a bucket that a restore has filled without
- * findings, for which `target` is NULL, and for one that has created the target. */
+ * is void, whichever cluster has sent it. That holds for a bucket that has created the
+ * target, or that a restore has filled from it without findings. */
 _waits_ int whole_bucket_add(struct object_layer *o, const struct bucket_info *bucket,
-                             const char *target);
+                             const char *target, bool is_restored);
 /* Returns 1 if the bucket is whole and another bucket may have sent replicas, 0, or an error. */
 _waits_ int whole_bucket_find(struct object_layer *o, const struct site_gate *gate,
                               const struct bucket_info *bucket, const char *target);

@@ -200,3 +200,25 @@ def test_the_remote_is_configured_after_the_restore(d):
     copied(new)
     assert backups(new) == {"repo": "repo"} and len(contents(d.far)["repo"]["a"]) == 1
     assert d.far.list_keys("repo") == ["a", "b"]
+
+
+def test_only_the_restored_copy_follows_the_bucket(d):
+    """The restore has not read the second backup, which may have versions that the first lacks."""
+    other = d.cluster(connected=False)
+    d.other_remotes = [sites.remote("other", other, catalog_bucket="catalogs", catalog_key_file=d.key_file)]
+    old = d.backed_up("a")
+    kofn(old, "replicate", "add", "--all", "other")
+    copied(old)
+    with d.link.cut():
+        expect(old.put("repo", "only there", "x"), 200)
+        eventually("it arrives", lambda: "only there" in other.list_keys("repo"))
+        old.stop()
+    d.restore(new := d.cluster())
+    d.resume(new)
+    assert "are not deleted: repo" in kofn(new, "site", "resume", "other", "--yes", "--force")
+    assert json.loads(other.get("catalogs", ".points/generations/2").body)["origin_point"] == 0
+    copied(new)
+    kofn(new, "replicate", "rm", "--all", "other")
+    kofn(new, "replicate", "add", "--all", "other")
+    copied(new)
+    assert other.list_keys("repo") == ["a", "only there"]
