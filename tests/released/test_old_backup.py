@@ -1,6 +1,5 @@
 """test_old_backup.py: a backup that the release has begun goes on after the upgrade, and has only one writer."""
 import contextlib
-import re
 import signal
 
 import release
@@ -66,12 +65,12 @@ def a_lost_cluster_returns_upgraded():
     with prepared() as d:
         old = d.backed_up("kept", **OLD)
         copied(old)
-        kofn(second := d.cluster(), "catalog", "apply", "-", text=catalog(old))
+        exported = catalog(old)
+        old.stop()
+        d.restore(new := d.cluster())
+        kofn(second := d.cluster(), "catalog", "apply", "-", text=exported)
         assert "come from a catalog" in kofn(second, "replicate", "add", "--all", "backup", ends=2)
         second.stop()
-        old.stop()
-        new = d.cluster()
-        d.restore(new, "--catalog", re.findall(r"^--catalog (\S+)", d.restore(new, ends=2), re.M)[-1])
         assert "does not say which access key" in kofn(new, "site", "resume", "backup", "--yes", ends=2)
         d.resume(new)
         expect(new.put("repo", "new", "x"), 200)
