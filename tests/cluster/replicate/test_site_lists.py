@@ -63,6 +63,15 @@ def test_an_older_object_of_the_same_size_hides_no_loss(d):
     assert "missing: object repo/k" in d.restore(d.cluster(connected=False), "--plan", ends=1)
 
 
+def test_an_expiry_hides_a_current_object(d):
+    back_up(d, "oldest", "hidden")
+    d.far.add(Version("hidden", None))
+    expect(d.site.put("repo", "later", "x"), 200)
+    copied(d.site)
+    d.site.stop()
+    assert "missing: object repo/hidden" in d.restore(d.cluster(connected=False), "--plan", ends=1)
+
+
 def test_a_list_that_is_out_of_order(d):
     """Some stores list a folder's keys at the place of its name."""
     def list_by_folders(target):
