@@ -310,8 +310,10 @@ static int candidates_refuse(struct restore *r, const struct candidates *c) {
                   "more than one copy of the catalog could be meant; choose one as above. If one "
                   "cluster was restored from another, the later one is listed first");
   if (c->has_locked)
-    return REFUSE(r, "%s is not the catalog_key of the newest copy of the catalog",
-                  r->o->key_file ? r->o->key_file : "the key in the configuration");
+    return REFUSE(
+        r,
+        "%s is not the catalog_key of the newest copy of the catalog; give that key as --key-file",
+        r->o->key_file ? r->o->key_file : "the key in the configuration");
   if (c->has_later && !c->has_own)
     return REFUSE(r, "no catalog with a bucket had been copied by %s; give a later --at",
                   moment_utc((int64_t)r->at_ms).text);

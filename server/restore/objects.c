@@ -149,7 +149,8 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
     restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("deleted objects are left out; `kofn import` can get them from %s",
                                  text_of(source, "target")));
-  if (!v->history.recorded && !has_tombstones && json_object_get(entry, "versioning"))
+  if (!v->history.recorded && !has_tombstones && (v->of_kofn || !r->point) &&
+      json_object_get(entry, "versioning"))
     restore_report(r, IMPORT_NOTE, bucket,
                    catalog_words("%s has not recorded permanent deletions, so these are undone%s",
                                  text_of(source, "target"),

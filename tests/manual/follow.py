@@ -288,9 +288,11 @@ def second_site(new_machine, backup, backup_address):
     main.wait("grep -q third events")
     assert main.sh("cat events").count("eventName") == 1
     main.sh("kofn replicate wait")
-    backup.sh(*take("recover/site.md", "Fail over"))
+    backup.sh("".join(take("recover/site.md", "Fail over")))
     backup.sh("""curl -fsS -u "APPKEY:$(cat app.key)" http://127.0.0.1:9000/photos/fourth -T /usr/bin/curl""")
-    main.sh(*take("recover/site.md", "Fail back"), typed="yes\n")
+    repair, enable = take("recover/site.md", "Fail back")
+    main.sh(repair.replace("ACCESS-KEY", access_key).replace("SECRET-KEY", secret_key), typed="yes\n")
+    backup.sh(enable)
     main.sh(f"{READ}; {OBJECTS}/fourth | cmp - /usr/bin/curl")
 
 

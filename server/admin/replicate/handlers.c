@@ -147,8 +147,11 @@ _waits_ struct admin_reply admin_replication_resync(struct worker *w, struct htt
 }
 
 static struct admin_reply remote_error(const struct site *site, const struct remote_call *call) {
-  return admin_message(call->status == 403 || call->status == 409 ? 409 : 502, "remote %s: %s",
-                       site->config->name, call->words);
+  return admin_message(call->status == 403 || call->status == 409 ? 409 : 502, "remote %s: %s%s",
+                       site->config->name, call->words,
+                       call->status == 403 ? " If its access key was replaced, give the new one to "
+                                             "every host here, and run `kofn reload`"
+                                           : "");
 }
 
 /* ---- the backup of all buckets ---- */
@@ -270,8 +273,8 @@ static json_t *key_problem(const struct resume *r) {
         remote);
   return admin_words(
       "the last writer's access key %s %s, so that cluster would write again if it came back. "
-      "Replace the key at %s: at a kofn, run `kofn key rm %s` and `kofn site prepare` again. Then "
-      "run `kofn site connect` and `kofn reload` on every host here",
+      "Replace the key at %s (at a kofn: `kofn key rm %s` and `kofn site prepare`). Then give the "
+      "new one to every host here (`kofn site connect`, or in `remotes`), and run `kofn reload`",
       id, r->key == LAST_KEY_SAME ? "is also this cluster's" : "may still work", remote, id);
 }
 

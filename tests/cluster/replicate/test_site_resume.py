@@ -222,3 +222,22 @@ def test_only_the_restored_copy_follows_the_bucket(d):
     kofn(new, "replicate", "add", "--all", "other")
     copied(new)
     assert other.list_keys("repo") == ["a", "only there"]
+
+
+def test_a_failback_names_what_both_sites_have_changed(d):
+    main = d.backed_up("both", "theirs")
+    copied(main)
+    with d.link.cut():
+        expect(main.put("repo", "both", "older, of main"), 200)
+        main.stop()
+    kofn(d.far, "key", "disable", "backup-main")
+    for key in "both", "theirs":
+        expect(d.far.put("repo", key, "of a client"), 200)
+    assert "403" in kofn(main.start(), "replicate", "wait", ends=1)
+    d.connect(d.link.url, d.far.access_key, d.far.secret_key, "main-catalogs")
+    assert "repo/both" in d.restore(main, "--bucket", "repo", "--delete", "--yes", ends=1)
+    assert main.get("repo", "theirs").body == d.far.get("repo", "both").body == b"of a client"
+    d.restore(main, "--bucket", "repo", "--delete", "--yes", "--force")
+    kofn(d.far, "key", "enable", "backup-main")
+    eventually("the backup goes on", lambda: kofn(main, "replicate", "wait", ends=None).returncode == 0)
+    assert main.get("repo", "both").body == d.far.get("repo", "both").body == b"of a client"
