@@ -15,6 +15,7 @@
 #include "tests/sites/wire.h"
 
 #define CALM_AGE_MS_MAX (60 * SECOND_MS)
+#define CHURN_MS (20 * SECOND_MS) /* before the fire */
 #define LISTING(name) _cleanup_free_ struct listing *name = xcalloc(1, sizeof *name)
 
 static struct bucket buckets[] = {{SITE_MAIN, "plain"}, {SITE_MAIN, "kept", .versioned = true}};
@@ -290,22 +291,25 @@ static _waits_ void changes_make(void *arg) {
   }
 }
 
+/* With the bias "fresh_keys", no key changes twice, so none moves a cut. */
 static _waits_ void churn_make(void *arg) {
   struct bucket *b = arg;
+  fiber_sleep(fire_ms - MIN(fire_ms, now_ms() + CHURN_MS));
   while (now_ms() < fire_ms && b->count + 2 < WRITES_MAX) {
-    change_make(b, chance(0.7) ? "busy" : text("key%u", below(4)).s, chance(0.2) ? 0 : 9);
+    const unsigned key = biased("fresh_keys") ? b->count : chance(0.7) ? 0 : below(4);
+    change_make(b, text("key%u", key).s, chance(0.2) ? 0 : 9);
     struct write *earlier = &b->writes[b->count - 1 - below(MIN(b->count, 3))];
-    if (b->versioned && earlier->id[0] && chance(0.3)) write_erase(b, earlier);
-    fiber_sleep(below(400));
+    if (b->versioned && earlier->id[0] && !biased("fresh_keys") && chance(0.3))
+      write_erase(b, earlier);
+    fiber_sleep(below(200));
   }
 }
 
 /* A full scan is followed by a new base, which is listed while the clients write. */
 static _waits_ void scan_ask(void *arg) {
-  const uint64_t scan_ms = fire_ms - (chance(0.5) ? 4 * SECOND_MS : below(30 * SECOND_MS));
-  fiber_sleep(scan_ms - MIN(scan_ms, now_ms()));
-  request_once(&(struct request){SITE_MAIN, "POST", "/admin/v1/replication/resync?bucket=erased"},
-               nullptr);
+  fiber_sleep(fire_ms - MIN(fire_ms, now_ms() + below(CHURN_MS)));
+  const struct text path = text("/admin/v1/replication/resync?bucket=%s", PICK(churned).name);
+  request_once(&(struct request){SITE_MAIN, "POST", path.s}, nullptr);
   request_once(&(struct request){SITE_MAIN, "GET", "/admin/v1/replication?point=true"}, nullptr);
 }
 
