@@ -298,9 +298,14 @@ static _waits_ void next_copy_compare(struct shipper *s, json_t *buckets) {
     it = json_object_iter_next(buckets, it);
   const json_t *entry = json_object_iter_value(it);
   struct target *t = target_of_entry(s, entry);
-  if (t && !r->renews && json_object_get(json_object_get(entry, "manifest"), "deltas"))
+  if (t && !r->renews && json_object_get(json_object_get(entry, "manifest"), "deltas")) {
     r->renews = t->base.is_wanted = true;
-  if (t && t->base.is_wanted && t->base.list.attempts < 2) return;
+    r->audit_ms = env_now_ms(fiber_env());
+  }
+  /* A base that fails, or that no cut takes, must not hold up the other buckets. */
+  if (t && t->base.is_wanted && t->base.list.attempts < 2 &&
+      (t->base.list.running || now_of(t) < MAX(r->audit_ms, t->base.list.ended_ms) + round_ms))
+    return;
   r->renews = false;
   r->audit_turn++;
   r->audit_ms = env_now_ms(fiber_env()) + round_ms / json_object_size(buckets);

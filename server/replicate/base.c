@@ -173,7 +173,7 @@ static bool base_is_old(const struct recorder *r, const json_t *base) {
                       weight + MIN(MAX(versions, RENEW_WEIGHT_MIN), RENEW_WEIGHT_MAX));
 }
 
-/* Forgets a base that a point has taken or that none can take. Returns whether one is to be made. */
+/* Forgets a base that a point has taken or that none can take. Returns whether one is due. */
 static bool base_follow(const struct recorder *r, struct target *t) {
   const json_t *last = base_last(r, t);
   const bool is_taken = last && point_get(last, "from") == point_get(t->base.made, "from");

@@ -367,7 +367,7 @@ static _waits_ void round_run(void *arg) {
     if (asked && (err < 0 || !r->recheck.count)) record->answered = ticket;
     error_copy(record->error, err < 0 ? why : "");
   }
-  const bool has_verdict = r->has_verdict;
+  const bool has_verdict = r->has_verdict && r->last;
   if (has_verdict) audit_record(s);
   const bool stored = record_store(&s->site, record, STORE_ROUND) == 0;
   r->has_verdict |= has_verdict && !stored;

@@ -60,7 +60,7 @@ uint64_t recorder_check_ms(const struct site *site);
 
 /* ---- base.c ---- */
 
-/* Starts the lists that are due, and waits a while for those without which a bucket is not ready. */
+/* Starts the lists that are due, and waits a while for those that a bucket needs to be ready. */
 _waits_ void bases_make(struct shipper *s);
 bool base_is_ready(const struct recorder *r, const struct target *t);
 /* Returns the target's manifest for a point that has its cut and its deltas, or NULL. */

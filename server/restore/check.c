@@ -75,7 +75,7 @@ static void entry_report(struct restore *r, const json_t *entry, const struct co
                                  number_of(entry, "refused")));
 }
 
-/* `kofn site resume` marks them as deleted. After that, only an --at from before shows later changes. */
+/* `kofn site resume` marks later changes as deleted. Then only an earlier --at shows them. */
 static void later_report(struct restore *r, const json_t *source, const struct comparison *t) {
   const char *bucket = text_of(source, "bucket");
   const unsigned long long count = t->later + t->later_tombstones;

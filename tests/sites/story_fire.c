@@ -4,7 +4,8 @@
  *
  * There is no `wait`. Every key must come back as it was at the time that the restore prints, also
  * with --at and after a second fire. The restore must name a version that the backup has lost, and
- * no other. The story backs up and destroys the whole site, so it runs alone, with the bias "fire". */
+ * no other. The story backs up and destroys the whole site, so it runs alone, with the bias
+ * "fire". */
 #include <jansson.h>
 
 #include "server/replicate/manifest/line.h"
@@ -307,7 +308,8 @@ static _waits_ void churn_make(void *arg) {
 
 /* A full scan is followed by a new base, which is listed while the clients write. */
 static _waits_ void scan_ask(void *arg) {
-  fiber_sleep(fire_ms - MIN(fire_ms, now_ms() + below(CHURN_MS)));
+  const uint64_t lead_ms = below(CHURN_MS);
+  fiber_sleep(fire_ms - MIN(fire_ms, now_ms() + lead_ms));
   const struct text path = text("/admin/v1/replication/resync?bucket=%s", PICK(churned).name);
   request_once(&(struct request){SITE_MAIN, "POST", path.s}, nullptr);
   request_once(&(struct request){SITE_MAIN, "GET", "/admin/v1/replication?point=true"}, nullptr);
