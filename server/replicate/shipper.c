@@ -15,7 +15,7 @@
 #define PACED_AGE_MS (2 * TARGET_RACE_MS)
 #define PACE_DIVISOR 64
 #define YIELD_AFTER_MS 30000 /* Perhaps only this host cannot reach the remote. */
-#define NOTING_MAX 128u      /* changes that only wait for the journal, and need no connection */
+#define NOTING_MAX 512u      /* changes that only wait for the journal, and need no connection */
 #define PROBE_EVERY_MS 5000
 #define PROBED_TARGETS_MAX 10 /* More targets of a silent remote take turns, one a second. */
 
