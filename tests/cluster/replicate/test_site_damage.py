@@ -159,7 +159,7 @@ def test_write_that_a_trust_undoes(d):
     c.wait_ready()
     expect(c.get("photos", "undone"), 404)
     copied(c)
-    eventually("the rolling comparison has found the hidden object", lambda: "revived" in d.far.list_keys("photos"), ROUNDS_S)
+    eventually("the comparison has found the hidden object", lambda: "revived" in d.far.list_keys("photos"), ROUNDS_S)
     kofn(c, "replicate", "resync", "photos")
     copied(c)
     new = d.cluster(connected=False)
@@ -237,7 +237,7 @@ def test_a_lost_manifest_is_reported_and_replaced(d):
     assert "cannot be checked" in d.restore(new, ends=1)
     assert new.list_keys("repo") == ["one"]
     c.start()
-    eventually("there is a new base", lambda: any("/base/" in key for key in d.far.list_keys("main-catalogs")), ROUNDS_S)
+    eventually("a base is back", lambda: any("/base/" in key for key in d.far.list_keys("main-catalogs")), ROUNDS_S)
     copied(c)
     d.restore(d.cluster(connected=False), "--plan")
 
