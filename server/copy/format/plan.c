@@ -395,6 +395,14 @@ static bool target_is_ahead(const struct plan *p) {
   return !(ours->marker && theirs->marker) && !plan_is_copy(p, ours, theirs);
 }
 
+/* A kofn without history cannot be told that another writer's version is void. */
+static bool void_version_hides(const struct plan *p) {
+  const struct plan_rules *r = &p->rules;
+  if (!r->complete || !keeps_ids(r) || r->target.history || r->changed_id.len) return false;
+  return p->source->count && p->align.reached == p->align.seen && target_is_ahead(p) &&
+         versions_newest(p->target)->replica;
+}
+
 /* An ordinary target follows no undelete, and any target may have its own writers. Most backups
  * record what a restore leaves out, which losses.c and deletions.c check. A kofn without history
  * cannot, so its replica must not be ahead, unless a newer version is on its way. */
@@ -408,6 +416,10 @@ void plan_summary(struct plan *p) {
   const struct copy_version *theirs = versions_newest(p->target);
   const bool hash_differs =
       p->source->has_older && p->source->count == p->target->count && plan_has_extras(p);
+  if (void_version_hides(p))
+    action_add(p, (struct action){ACTION_CONFLICT,
+                                  .words = "a later version hides it at the target, which keeps no "
+                                           "history; write the key again"});
   if (p->rules.goal != PLAN_COMPARE) return;
   if (keeps_ids(&p->rules) && (p->align.out_of_order || hash_differs)) {
     const char *words = "the two differ in the order or the times of their versions";

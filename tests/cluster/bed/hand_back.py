@@ -57,8 +57,7 @@ class Histories:
         restored, wrong = state(sites.client_of(new)), []
         for place, (latest, etags) in state(sites.client_of(c)).items():
             got, all_got = restored[place]
-            # A kofn without history cannot mark the other cluster's versions as deleted.
-            is_right = got == latest or (got in theirs and not (etags and self.erases))
+            is_right = got == latest or (not etags and got in theirs)
             if not (is_right and etags <= all_got <= etags | theirs) and place not in excused:
                 wrong.append(f"{place} {self.steps[place]}: {latest} of {etags}, but restored {got} of {all_got}")
         assert not wrong, "\n".join(wrong)

@@ -2,13 +2,13 @@
 #include "server/copy/format/lineage.h"
 
 #include <criterion/criterion.h>
-#include <stdio.h>
 
 #include "server/copy/format/facts.h"
 
-#define OURS "aaaaaaaa000000000000000000000000"
 #define THEIRS "bbbbbbbb000000000000000000000000"
-#define FORMER "eeeeeeee000000000000000000000000"
+#define TEXT THEIRS "/5000/aaaaaaaa,eeeeeeee"
+#define LINEAGE_DIRECTIVE "kofn-replaces=\""
+#define DIRECTIVE LINEAGE_DIRECTIVE TEXT "\""
 
 Test(copy_lineage, only_a_lineage_is_left_out_of_the_facts) {
   static const struct {
