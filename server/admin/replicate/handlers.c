@@ -234,7 +234,8 @@ _waits_ struct admin_reply admin_backup_add(struct worker *w, struct http_reques
   char prefix[BACKUP_PREFIX_BYTES_MAX + 1];
   bool force = false, dry_run = false;
   struct admin_reply reply = site_find(w, req, &r.site);
-  if (!reply.status) reply = prefix_read(w, req, r.site->config->name, prefix);
+  if (!r.site) return reply;
+  reply = prefix_read(w, req, r.site->config->name, prefix);
   if (!reply.status) reply = catalog_bucket_check(r.site);
   if (reply.status) return reply;
   if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
@@ -283,7 +284,7 @@ _waits_ struct admin_reply admin_backup_resume(struct worker *w, struct http_req
   json_auto_t *problems = json_array(), *restore = nullptr;
   bool force = false, dry_run = false;
   struct admin_reply reply = site_find(w, req, &r.site);
-  if (reply.status) return reply;
+  if (!r.site) return reply;
   if (!flag_read(req, "force", &force) || !flag_read(req, "dry_run", &dry_run))
     return admin_message(400, "the parameters force and dry_run are true or false");
   if (!resume_survey(&r)) return remote_error(r.site, &r.call);
