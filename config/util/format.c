@@ -1,10 +1,9 @@
 /* format.c: see format.h. */
 #include "config/util/format.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
-
-#include "config/base/base.h"
 
 struct words bytes_words(long long bytes) {
   static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
@@ -33,4 +32,12 @@ struct words time_iso_ms(uint64_t wall_ms) {
   const size_t len = strlen(w.text);
   snprintf(w.text + len, sizeof w.text - len, ".%03uZ", (unsigned)(wall_ms % 1000));
   return w;
+}
+
+int reason_write(int result, char *out, size_t cap, const char *format, ...) {
+  va_list args;
+  va_start(args, format);
+  vsnprintf(out, cap, format, args);
+  va_end(args);
+  return result;
 }

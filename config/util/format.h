@@ -4,7 +4,7 @@
 #ifndef KOFN_CONFIG_UTIL_FORMAT_H
 #define KOFN_CONFIG_UTIL_FORMAT_H
 
-#include <stdint.h>
+#include "config/base/base.h"
 
 struct words {
   char text[80];
@@ -18,5 +18,8 @@ struct words time_words(uint64_t wall_ms, const char *format)
     __attribute__((format(strftime, 2, 0)));
 struct words time_iso(uint64_t wall_ms);    /* 2027-01-31T12:00:00Z */
 struct words time_iso_ms(uint64_t wall_ms); /* 2027-01-31T12:00:00.000Z */
+
+/* Writes the reason for a failure as snprintf does, and returns `result`. */
+int reason_write(int result, char *out, size_t cap, const char *format, ...) _printf_(4, 5);
 
 #endif

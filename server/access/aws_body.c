@@ -57,7 +57,6 @@ static void body_decode(struct aws_body *b) {
 
 static void body_raw_done(void *arg, int err, size_t n) {
   struct aws_body *b = arg;
-  b->raw_reading = false;
   if (err < 0) {
     body_fail(b, err);
   } else {
@@ -72,7 +71,6 @@ static void body_raw_read(struct aws_body *b) {
   bool direct = room >= AWS_BODY_AHEAD_BYTES;
   b->raw_dst = direct ? b->dst + b->got : b->ahead;
   b->raw_asked = direct ? room : AWS_BODY_AHEAD_BYTES;
-  b->raw_reading = true;
   b->raw->ops->read(b->raw, b->raw_dst, b->raw_asked, body_raw_done, b);
 }
 

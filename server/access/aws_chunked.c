@@ -150,7 +150,7 @@ static int trailer_parse(struct aws_chunked *c, struct slice line) {
   for (unsigned i = 0; i < c->trailer_count; i++)
     if (slice_eq(c->trailers[i].name, slice_of(name, n))) return ERR_BODY_INVALID;
   if (c->trailer_count == AWS_CHUNK_TRAILERS_MAX) return ERR_BODY_INVALID;
-  c->trailers[c->trailer_count++] = (struct aws_trailer){slice_of(name, n), value};
+  c->trailers[c->trailer_count++] = (struct http_header){slice_of(name, n), value};
   return 0;
 }
 
@@ -178,9 +178,7 @@ int aws_chunked_end(struct aws_chunked *c) {
 }
 
 struct slice aws_chunked_trailer(const struct aws_chunked *c, const char *name) {
-  for (unsigned i = 0; i < c->trailer_count; i++)
-    if (slice_eq(c->trailers[i].name, slice_str(name))) return c->trailers[i].value;
-  return (struct slice){nullptr, 0};
+  return http_headers_find(c->trailers, c->trailer_count, name);
 }
 
 /* ---- signatures ---- */

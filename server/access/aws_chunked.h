@@ -16,6 +16,7 @@
 #define KOFN_SERVER_ACCESS_AWS_CHUNKED_H
 
 #include "codec/lanes/hash.h"
+#include "server/http/http.h"
 
 #define AWS_CHUNK_LINE_BYTES_MAX 128u
 #define AWS_CHUNK_TRAILER_BYTES_MAX 2048u
@@ -39,10 +40,6 @@ struct aws_chunk_mark {
   uint8_t signature[SHA256_LEN];
 };
 
-struct aws_trailer {
-  struct slice name, value; /* in the decoder; the name is lower case */
-};
-
 struct aws_chunked {
   enum aws_chunked_kind kind;
   enum aws_chunked_state state;
@@ -54,7 +51,7 @@ struct aws_chunked {
   size_t line_len;
   uint8_t trailer[AWS_CHUNK_TRAILER_BYTES_MAX];
   size_t trailer_len;
-  struct aws_trailer trailers[AWS_CHUNK_TRAILERS_MAX];
+  struct http_header trailers[AWS_CHUNK_TRAILERS_MAX]; /* They point into the decoder. */
   unsigned trailer_count;
   uint8_t trailer_signature[SHA256_LEN]; /* of AWS_CHUNKED_SIGNED_TRAILER, at the end */
   /* The decoder fills the marks and the caller empties them. mark_base counts the bytes that the

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "server/http/query.h"
-#include "server/http/token.h"
 
 #define SIGNED_NAMES_MAX 128 /* different signed parameters in one query */
 
@@ -28,9 +28,7 @@ static enum sigv4_fault fault(struct sigv2 *a, enum sigv4_fault what, const char
 }
 
 static struct slice header_find(const struct sigv4_request *r, const char *name) {
-  for (unsigned i = 0; i < r->header_count; i++)
-    if (slice_eq(r->headers[i].name, slice_str(name))) return r->headers[i].value;
-  return (struct slice){nullptr, 0};
+  return http_headers_find(r->headers, r->header_count, name);
 }
 
 enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice credentials,
@@ -78,12 +76,7 @@ enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,
   /* A plus that the client left bare means itself: base64 has it, a blank it has not. */
   if (base64_decode(signature, a->signature, SHA1_LEN) != SHA1_LEN)
     return fault(a, SIGV4_MALFORMED, "The signature is not the base64 of 20 bytes.");
-  for (size_t i = 0; i < a->date.len; i++) {
-    if (!http_is_digit(a->date.data[i]) || a->date.len > 15)
-      return fault(a, SIGV4_MALFORMED, "Expires is not a number of seconds since 1970.");
-    seconds = seconds * 10 + (a->date.data[i] - '0');
-  }
-  if (a->date.len == 0)
+  if (a->date.len > 15 || !parse_decimal(a->date, &seconds))
     return fault(a, SIGV4_MALFORMED, "Expires is not a number of seconds since 1970.");
   a->wall_ms = seconds * 1000;
   return SIGV4_OK;

@@ -2,10 +2,10 @@
  * sigv4_canonical.c makes the text that is signed. */
 #include "server/access/sigv4.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "config/util/format.h"
 #include "server/access/sigv4_canonical.h"
 #include "server/http/query.h"
@@ -41,12 +41,9 @@ static struct slice header_find(const struct sigv4_request *r, const char *name,
 /* ---- time ---- */
 
 static bool digits(struct slice text, size_t at, size_t n, int *ret) {
-  int value = 0;
-  for (size_t i = at; i < at + n; i++) {
-    if (!http_is_digit(text.data[i])) return false;
-    value = value * 10 + (text.data[i] - '0');
-  }
-  *ret = value;
+  uint64_t value;
+  if (!parse_decimal(slice_of(text.data + at, n), &value)) return false;
+  *ret = (int)value;
   return true;
 }
 
@@ -126,13 +123,8 @@ static enum sigv4_fault take_date(struct sigv4 *a, struct slice amz_date, struct
 }
 
 static bool is_signed(struct slice list, struct slice name) {
-  while (list.len > 0) {
-    const uint8_t *semi = memchr(list.data, ';', list.len);
-    size_t n = semi ? (size_t)(semi - list.data) : list.len;
-    if (slice_eq(slice_of(list.data, n), name)) return true;
-    n = MIN(n + 1, list.len);
-    list = slice_of(list.data + n, list.len - n);
-  }
+  while (list.len > 0)
+    if (slice_eq(http_cut(&list, ';'), name)) return true;
   return false;
 }
 
@@ -141,16 +133,13 @@ static enum sigv4_fault check_signed_headers(struct sigv4 *a) {
   struct slice list = a->signed_headers, before = {nullptr, 0};
   unsigned count = 0;
   while (list.len > 0) {
-    const uint8_t *semi = memchr(list.data, ';', list.len);
-    struct slice name = slice_of(list.data, semi ? (size_t)(semi - list.data) : list.len);
+    struct slice name = http_cut(&list, ';');
     for (size_t i = 0; i < name.len; i++)
       if (!http_is_token(name.data[i]) || http_lower(name.data[i]) != name.data[i]) name.len = 0;
     if (name.len == 0 || ++count > SIGV4_SIGNED_MAX ||
         (before.data && slice_cmp(before, name) >= 0))
       return fault(a, SIGV4_MALFORMED, "The list of signed headers is malformed.");
     before = name;
-    size_t n = MIN(name.len + 1, list.len);
-    list = slice_of(list.data + n, list.len - n);
   }
   if (!is_signed(a->signed_headers, SLICE_LIT("host")))
     return fault(a, SIGV4_HEADER_UNSIGNED, "The host header must be signed.");
@@ -211,15 +200,11 @@ static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv
 static struct slice header_field(struct slice list, const char *name) {
   struct slice found = {nullptr, 0};
   while (list.len > 0) {
-    const uint8_t *comma = memchr(list.data, ',', list.len);
-    size_t n = comma ? (size_t)(comma - list.data) : list.len;
-    struct slice one = http_trim(slice_of(list.data, n)), wanted = slice_str(name);
+    struct slice one = http_trim(http_cut(&list, ',')), wanted = slice_str(name);
     if (slice_starts_with(one, wanted)) {
       if (found.data) return (struct slice){nullptr, 0};
       found = slice_of(one.data + wanted.len, one.len - wanted.len);
     }
-    n = MIN(n + 1, list.len);
-    list = slice_of(list.data + n, list.len - n);
   }
   return found;
 }
@@ -252,17 +237,6 @@ static struct slice query_field(const struct sigv4_request *r, struct sigv4 *a, 
   return http_query_sole(r->query, name, a->text, sizeof a->text, used);
 }
 
-static bool parse_expires(struct slice text, uint64_t *ret_seconds) {
-  uint64_t value = 0;
-  if (!text.data || text.len == 0 || text.len > 18) return false;
-  for (size_t i = 0; i < text.len; i++) {
-    if (!http_is_digit(text.data[i])) return false;
-    value = value * 10 + (text.data[i] - '0');
-  }
-  *ret_seconds = value;
-  return true;
-}
-
 enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *a) {
   size_t used = 0;
   unsigned tokens, hashes;
@@ -285,7 +259,7 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
     return fault(a, SIGV4_MALFORMED,
                  "The query must have X-Amz-Date, X-Amz-Expires, X-Amz-SignedHeaders and "
                  "X-Amz-Signature, once each.");
-  if (!parse_expires(expires, &a->expires_s))
+  if (expires.len > 18 || !parse_decimal(expires, &a->expires_s))
     return fault(a, SIGV4_EXPIRED, "X-Amz-Expires should be a number of seconds.");
   if (!date.data || sigv4_timestamp_parse(date, &a->wall_ms) < 0)
     return fault(a, SIGV4_MALFORMED, "X-Amz-Date must be in the form yyyyMMddTHHmmssZ.");

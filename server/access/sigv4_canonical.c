@@ -143,13 +143,7 @@ static void put_header(struct byte_writer *w, const struct sigv4_request *r, str
 static void put_headers(struct byte_writer *w, const struct sigv4_request *r, const struct sigv4 *a,
                         unsigned spelling) {
   struct slice list = a->signed_headers;
-  while (list.len > 0) {
-    const uint8_t *semi = memchr(list.data, ';', list.len);
-    size_t n = semi ? (size_t)(semi - list.data) : list.len;
-    put_header(w, r, slice_of(list.data, n), spelling);
-    n = MIN(n + 1, list.len);
-    list = slice_of(list.data + n, list.len - n);
-  }
+  while (list.len > 0) put_header(w, r, http_cut(&list, ';'), spelling);
   put_u8(w, '\n');
   put_bytes(w, a->signed_headers);
 }

@@ -4,7 +4,6 @@
 
 #include "server/admin/health/health.h"
 #include "server/admin/health/usage.h"
-#include "storage/protocol/layout.h"
 
 #define FILL_MAX 0.95 /* The slots of a pool differ a little. */
 

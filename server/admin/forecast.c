@@ -1,7 +1,6 @@
 /* forecast.c: says what a draft would move, how long that takes, and whether the data fits.
  *
  * Keys are hashed, so every slot of a pool is taken to hold the same number of bytes. */
-#include <stdio.h>
 
 #include "config/config.h"
 #include "config/partitions.h"

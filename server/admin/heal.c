@@ -7,7 +7,6 @@
 #include "server/admin/handlers.h"
 #include "storage/await/iter.h"
 #include "storage/maintain/operator/browse.h"
-#include "storage/protocol/upload_key.h"
 
 #define ADMIN_HEAL_ENTRIES_MAX 10000
 

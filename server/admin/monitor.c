@@ -3,7 +3,6 @@
 #include "config/base/fd_limit.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
-#include "server/catalog/model.h"
 
 #define STATUS_REUSE_MS 5000
 #define STATUS_WAIT_MS 250

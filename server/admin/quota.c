@@ -84,9 +84,7 @@ static _waits_ int owner_of_user(struct worker *w, struct quota_request *q) {
   if (configured) return owner_set(q, configured->canonical_id, configured->name);
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct user_record user = {0};
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(USER_KEY_PREFIX, q->user, key);
-  int err = await_doc_read(&w->objects, &users_set, slice_str(key), &doc);
+  int err = await_users_doc(&w->objects, USER_KEY_PREFIX, q->user, &doc);
   if (err == 0) err = user_record_parse(doc.text, &user);
   if (err == 0) return owner_set(q, user.canonical_id, user.name);
   /* A canonical id names the owner whose user has been removed. */

@@ -2,7 +2,6 @@
  * it, also for one that is away (docs/recover/disk.md). */
 #include "config/config.h"
 #include "server/admin/handlers.h"
-#include "server/host/host.h"
 
 #define REPLACE_USAGE                                                                             \
   "expected ?drive=NAME or ?host=ID, and with POST &action=replace, force or cancel; a host may " \

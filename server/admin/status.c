@@ -1,6 +1,5 @@
 /* status.c: what this host knows of the cluster, as JSON. Every figure is
  * counted, none is assumed: a drive is `up` when its host's connection stands and it answers. */
-#include <stdio.h>
 
 #include "codec/xor/blocks.h"
 #include "config/cluster_spread.h"

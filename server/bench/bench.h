@@ -11,6 +11,8 @@
 #include <stdio.h>
 
 #include "config/base/base.h"
+#include "config/base/err.h"
+#include "config/util/format.h"
 
 #define BENCH_ROUNDS_MAX 99
 #define BENCH_LIST_MAX 64
@@ -102,7 +104,7 @@ void bench_pause_ms(unsigned ms);
 /* One line on standard error that replaces the last one; nothing unless that is a terminal. */
 void bench_progress(const char *fmt, ...) _printf_(1, 2);
 /* Writes what is wrong with an option into why[BENCH_WHY_BYTES]; returns ERR_INVALID. */
-int bench_refuse(char *why, const char *fmt, ...) _printf_(2, 3);
+#define bench_refuse(why, ...) reason_write(ERR_INVALID, why, BENCH_WHY_BYTES, __VA_ARGS__)
 void bench_progress_end(void);
 
 /* SIGINT and SIGTERM set this; every loop of a benchmark looks at it. */

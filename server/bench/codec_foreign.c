@@ -24,10 +24,9 @@ static int symbols_load(void *library, const char *file, const struct symbol *sy
                         char *why) {
   for (size_t i = 0; i < count; i++) {
     void *at = dlsym(library, symbols[i].name);
-    if (!at) {
-      snprintf(why, BENCH_WHY_BYTES, "%s has no %s", file, symbols[i].name);
-      return ERR_NOT_FOUND;
-    }
+    if (!at)
+      return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES, "%s has no %s", file,
+                          symbols[i].name);
     memcpy(symbols[i].into, &at, sizeof at);
   }
   return 0;
@@ -98,10 +97,8 @@ static int libec_open(const struct bench_shape *shape, void **ret_self, char *wh
   bool cauchy = strcmp(shape->technique, "cauchy") == 0;
   int err = libec_load(why);
   if (err < 0) return err;
-  if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0) {
-    snprintf(why, BENCH_WHY_BYTES, "liberasurecode has no %.40s", shape->technique);
-    return ERR_INVALID;
-  }
+  if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0)
+    return bench_refuse(why, "liberasurecode has no %.40s", shape->technique);
   struct libec_args args = {.k = (int)shape->k,
                             .m = (int)shape->m,
                             .w = 8,
@@ -284,10 +281,8 @@ static int jerasure_open(const struct bench_shape *shape, void **ret_self, char 
   bool cauchy = strcmp(shape->technique, "cauchy") == 0;
   int err = jerasure_load(why);
   if (err < 0) return err;
-  if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0) {
-    snprintf(why, BENCH_WHY_BYTES, "jerasure has no %.40s", shape->technique);
-    return ERR_INVALID;
-  }
+  if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0)
+    return bench_refuse(why, "jerasure has no %.40s", shape->technique);
   struct jerasure_self *self = xcalloc(1, sizeof *self);
   int k = self->k = (int)shape->k, m = self->m = (int)shape->m;
   self->cauchy = cauchy;

@@ -4,7 +4,6 @@
  * machine that is slow, or other work on it, makes samples shorter rather than the run longer. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
 #include "server/bench/codec.h"

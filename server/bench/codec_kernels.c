@@ -2,7 +2,6 @@
  * behind it, MD5 by the number of streams, and every XOR kernel beside ISA-L's and memcpy.
  *
  * Nanoseconds are of the CPU clock, medians of rounds in rotating order. */
-#include <unistd.h>
 
 #include "codec/lanes/hash.h"
 #include "codec/sum/crc32c.h"

@@ -1,7 +1,6 @@
 /* codec_options.c: what `kofn bench codec` may be told: Ceph's names, and kofn's own. */
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/util/machine.h"
 #include "server/bench/codec.h"
 

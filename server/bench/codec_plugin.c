@@ -18,10 +18,9 @@
 int bench_library(const char *file, const char *package, void **ret_library,
                   char why[BENCH_WHY_BYTES]) {
   void *library = dlopen(file, RTLD_NOW | RTLD_LOCAL);
-  if (!library) {
-    snprintf(why, BENCH_WHY_BYTES, "%s is not installed (Debian package %s)", file, package);
-    return ERR_NOT_FOUND;
-  }
+  if (!library)
+    return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES,
+                        "%s is not installed (Debian package %s)", file, package);
   *ret_library = library; /* stays open: some libraries leave threads and tables behind */
   return 0;
 }
@@ -42,10 +41,7 @@ struct isa {
 static int isa_open(const struct bench_shape *shape, void **ret_self, char *why) {
   int technique = technique_find(shape->technique);
   struct profile p = {.k = (uint8_t)shape->k, .m = (uint8_t)shape->m, .unit_bytes = 65536};
-  if (technique < 0) {
-    snprintf(why, BENCH_WHY_BYTES, "there is no technique `%.40s`", shape->technique);
-    return ERR_INVALID;
-  }
+  if (technique < 0) return bench_refuse(why, "there is no technique `%.40s`", shape->technique);
   p.technique = (uint8_t)technique;
   int err = codec_check(&p, why, BENCH_WHY_BYTES);
   if (err < 0) return err;
@@ -151,10 +147,9 @@ static int isal_load(char *why) {
   };
   for (size_t i = 0; i < ARRAY_LEN(symbols); i++) {
     void *at = dlsym(library, symbols[i].name);
-    if (!at) {
-      snprintf(why, BENCH_WHY_BYTES, "libisal.so.2 has no %s", symbols[i].name);
-      return ERR_NOT_FOUND;
-    }
+    if (!at)
+      return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES, "libisal.so.2 has no %s",
+                          symbols[i].name);
     memcpy(symbols[i].into, &at, sizeof at);
   }
   isal.loaded = library;

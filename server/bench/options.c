@@ -1,45 +1,24 @@
 /* options.c: the command line of `kofn bench`: one table of options for each command. */
-#include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "config/util/decimal.h"
 #include "server/bench/bench.h"
-
-int bench_refuse(char *why, const char *fmt, ...) {
-  va_list ap;
-  va_start(ap, fmt);
-  vsnprintf(why, BENCH_WHY_BYTES, fmt, ap);
-  va_end(ap);
-  return ERR_INVALID;
-}
-
-/* A whole decimal number, nothing around it. */
-static int parse_number(const char *text, uint64_t *ret_value) {
-  uint64_t value = 0;
-  const char *at = text;
-  for (; *at >= '0' && *at <= '9'; at++)
-    if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*at - '0')))
-      return ERR_INVALID;
-  if (at == text || *at) return ERR_INVALID;
-  *ret_value = value;
-  return 0;
-}
 
 static int option_number(const struct bench_option *o, const char *text, uint64_t *ret_value,
                          char *why) {
   uint64_t value = 0;
   bool size = o->kind == BENCH_SIZES || o->kind == BENCH_SIZE;
-  int err = size ? config_parse_size(text, &value) : parse_number(text, &value);
-  if (err == 0 && value >= o->min && value <= o->max) {
+  const bool valid =
+      size ? config_parse_size(text, &value) == 0 : parse_decimal(slice_str(text), &value);
+  if (valid && value >= o->min && value <= o->max) {
     *ret_value = value;
     return 0;
   }
-  snprintf(why, BENCH_WHY_BYTES, "%s%s: `%.60s` is not a %s from %llu to %llu",
-           strlen(o->name) > 1 ? "--" : "-", o->name, text, size ? "size" : "number",
-           (unsigned long long)o->min, (unsigned long long)o->max);
-  return ERR_INVALID;
+  return bench_refuse(why, "%s%s: `%.60s` is not a %s from %llu to %llu",
+                      strlen(o->name) > 1 ? "--" : "-", o->name, text, size ? "size" : "number",
+                      (unsigned long long)o->min, (unsigned long long)o->max);
 }
 
 /* One element of a list option. */
@@ -47,11 +26,8 @@ static int option_add(const struct bench_option *o, const char *text, void *at, 
   struct bench_texts *texts = at;
   struct bench_numbers *numbers = at;
   unsigned count = o->kind == BENCH_TEXTS ? texts->count : numbers->count;
-  if (count == BENCH_LIST_MAX || !text[0]) {
-    snprintf(why, BENCH_WHY_BYTES, "--%s: %s", o->name,
-             text[0] ? "too many values" : "an empty value");
-    return ERR_INVALID;
-  }
+  if (count == BENCH_LIST_MAX || !text[0])
+    return bench_refuse(why, "--%s: %s", o->name, text[0] ? "too many values" : "an empty value");
   if (o->kind == BENCH_TEXTS) {
     texts->at[texts->count++] = text;
     return 0;
@@ -116,15 +92,10 @@ int bench_options_parse(const struct bench_option *table, int argc, char **argv,
   for (int i = 1; i < argc; i++) {
     char *value;
     const struct bench_option *o = option_find(table, argv[i], &value);
-    if (!o) {
-      snprintf(why, BENCH_WHY_BYTES, "there is no option `%.100s`", argv[i]);
-      return ERR_INVALID;
-    }
-    if (o->kind == BENCH_FLAG ? value != nullptr : !value && i + 1 == argc) {
-      snprintf(why, BENCH_WHY_BYTES, "--%s needs %s", o->name,
-               o->kind == BENCH_FLAG ? "no value" : "a value");
-      return ERR_INVALID;
-    }
+    if (!o) return bench_refuse(why, "there is no option `%.100s`", argv[i]);
+    if (o->kind == BENCH_FLAG ? value != nullptr : !value && i + 1 == argc)
+      return bench_refuse(why, "--%s needs %s", o->name,
+                          o->kind == BENCH_FLAG ? "no value" : "a value");
     if (o->kind != BENCH_FLAG && !value) value = argv[++i];
     int err = option_set(o, value, into, !seen[o - table], why);
     if (err < 0) return err;

@@ -2,7 +2,6 @@
  *
  * The page has no script and names nothing outside itself: it can be mailed and opened anywhere. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"

@@ -10,9 +10,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "codec/codec.h"
 #include "codec/sum/digest.h"
-#include "codec/xor/blocks.h"
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/json/member.h"

@@ -1,8 +1,6 @@
 /* system_options.c: what `kofn bench system` may be told. */
-#include <stdlib.h>
 
 #include "codec/codec.h"
-#include "config/base/err.h"
 #include "server/bench/system.h"
 
 #define AT(field) offsetof(struct bench_system_options, field)

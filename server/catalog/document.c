@@ -86,7 +86,7 @@ static json_t *compact_string(struct slice text) {
 }
 
 json_t *catalog_document_of(struct slice text) {
-  _cleanup_(catalog_unrefp) json_t *document =
+  json_auto_t *document =
       json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);
   return fits_yaml(document) ? TAKE(document) : compact_string(text);
 }
@@ -97,7 +97,7 @@ bool catalog_is_document(const json_t *value) {
 
 /* The text is normalized as the directory stores it, or every plan would show a change. */
 json_t *catalog_policy_entry(struct slice text, enum dialect dialect) {
-  _cleanup_(catalog_unrefp) json_t *loaded =
+  json_auto_t *loaded =
       json_loadb((const char *)text.data, text.len, JSON_DISABLE_EOF_CHECK, nullptr);
   json_object_del(loaded, "dialect");
   char *stored = loaded ? json_dumps(loaded, JSON_COMPACT) : nullptr;
@@ -111,7 +111,7 @@ json_t *catalog_policy_entry(struct slice text, enum dialect dialect) {
 }
 
 json_t *catalog_policy_document(const json_t *entry) {
-  _cleanup_(catalog_unrefp) json_t *fields = json_copy((json_t *)entry);
+  json_auto_t *fields = json_copy((json_t *)entry);
   json_t *nested = json_object_get(entry, "document");
   json_object_del(fields, "dialect");
   return nested && json_object_size(fields) == 1 ? json_incref(nested) : TAKE(fields);

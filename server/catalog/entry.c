@@ -69,15 +69,14 @@ static int policy_field_settle(enum catalog_section section, json_t *entry,
 
 static int named_policy_settle(json_t *entry, struct catalog_fault *fault) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = POLICY_BYTES_MAX};
-  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(entry);
+  json_auto_t *document = catalog_policy_document(entry);
   const enum dialect dialect = catalog_dialect(entry);
   if (!document) return -ENOMEM;
   if (dialect == DIALECT_UNSET && json_object_get(entry, "dialect"))
     return refuse(fault, "dialect", "must be aws or minio");
   const int err = policy_check(CATALOG_POLICIES, document, dialect, &text, fault);
   if (err < 0) return err;
-  _cleanup_(catalog_unrefp) json_t *settled =
-      catalog_policy_entry(slice_of(text.data, text.len), dialect);
+  json_auto_t *settled = catalog_policy_entry(slice_of(text.data, text.len), dialect);
   json_object_clear(entry);
   return json_object_update(entry, settled) < 0 ? -ENOMEM : 0;
 }

@@ -77,8 +77,4 @@ json_t *catalog_words(const char *fmt, ...) _printf_(1, 2);
  * is a path such as "buckets.photos.owner", and `line` is 0 if the caller does not know it. */
 void catalog_problem_add(json_t *problems, const char *where, int line, const char *cause);
 
-static inline void catalog_unrefp(json_t **value) {
-  json_decref(*value);
-}
-
 #endif

@@ -200,7 +200,7 @@ static json_t *read_free(struct reader *r, const yaml_node_t *node, bool typed) 
          it++)
       put(r, node, value, nullptr, read_free(r, yaml_document_get_node(r->doc, *it), typed));
   } else {
-    _cleanup_(catalog_unrefp) json_t *members = members_of(r, node);
+    json_auto_t *members = members_of(r, node);
     value = made(r, node, json_object());
     json_object_foreach(members, name, member) {
       const bool condition = typed || strcasecmp(name, "Condition") == 0;
@@ -224,8 +224,7 @@ static bool is_minio_policy(const char *text) {
 static json_t *read_json_text(struct reader *r, const struct catalog_shape *shape,
                               const yaml_node_t *node) {
   json_error_t error;
-  _cleanup_(catalog_unrefp) json_t *value =
-      json_loads(node_text(node), JSON_REJECT_DUPLICATES, &error);
+  json_auto_t *value = json_loads(node_text(node), JSON_REJECT_DUPLICATES, &error);
   const bool is_entry = shape == catalog_entry_shape(CATALOG_POLICIES);
   if (!is_entry && (value || is_minio_policy(node_text(node))))
     return made(r, node, catalog_document_of(slice_str(node_text(node))));
@@ -317,8 +316,8 @@ static json_t *read_record(struct reader *r, const struct catalog_shape *shape,
                            const yaml_node_t *node) {
   const unsigned faults = r->faults;
   const bool is_short = shape->shorthand && node_text(node);
-  _cleanup_(catalog_unrefp) json_t *members = is_short ? nullptr : members_of(r, node);
-  _cleanup_(catalog_unrefp) json_t *record = made(r, node, json_object());
+  json_auto_t *members = is_short ? nullptr : members_of(r, node);
+  json_auto_t *record = made(r, node, json_object());
   const char *name;
   json_t *member;
   if (is_short) read_member(r, shape->of, node, record);
@@ -353,7 +352,7 @@ static void settle(struct reader *r, enum catalog_section section, const char *n
 
 static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
                           const yaml_node_t *node) {
-  _cleanup_(catalog_unrefp) json_t *members = members_of(r, node);
+  json_auto_t *members = members_of(r, node);
   json_t *table = made(r, node, json_object()), *member;
   const bool is_section = r->depth == 1 && shape < catalog_shape.of + CATALOG_SECTIONS;
   const char *name;
@@ -361,7 +360,7 @@ static json_t *read_table(struct reader *r, const struct catalog_shape *shape,
     char wants[CATALOG_WORDS_BYTES];
     const yaml_node_t *key = member_node(r, member, true);
     const unsigned faults = r->faults;
-    _cleanup_(catalog_unrefp) json_t *checked = catalog_value_of(shape, name, wants);
+    json_auto_t *checked = catalog_value_of(shape, name, wants);
     if (!checked) refuse(r, key, "`%.128s` is not %s", name, wants);
     const size_t len = where_enter(r, name, strlen(name), key);
     json_t *entry =
@@ -393,7 +392,7 @@ static json_t *read_item(struct reader *r, const struct catalog_shape *shape,
 static json_t *read_field(struct reader *r, const struct catalog_shape *shape,
                           const yaml_node_t *node) {
   if (!shape->list) return read_item(r, shape, node);
-  _cleanup_(catalog_unrefp) json_t *list = made(r, node, json_array());
+  json_auto_t *list = made(r, node, json_array());
   if (node->type != YAML_SEQUENCE_NODE) {
     put(r, node, list, nullptr, read_item(r, shape, node));
   } else {
@@ -417,7 +416,7 @@ static void read_root(yaml_document_t *doc, size_t text_len, const struct catalo
   struct reader r = {doc, secrets, out, out->named};
   const yaml_node_t *root = yaml_document_get_root_node(doc);
   r.budget = 3 * (NODE_BYTES * nodes + text_len) + CATALOG_BYTES_MAX;
-  _cleanup_(catalog_unrefp) json_t *sections = read_item(&r, &catalog_shape, root);
+  json_auto_t *sections = read_item(&r, &catalog_shape, root);
   out->catalog = sections ? catalog_new() : nullptr;
   if (out->catalog && json_object_update(out->catalog, sections) < 0)
     json_decref(TAKE(out->catalog));

@@ -251,8 +251,8 @@ static json_t *fields_changed(struct planner *p) {
   json_t *fields = json_array();
   dialect_add(p, fields);
   if (shape->kind != CATALOG_RECORD) {
-    _cleanup_(catalog_unrefp) json_t *from = catalog_policy_document(c->from);
-    _cleanup_(catalog_unrefp) json_t *to = catalog_policy_document(c->to);
+    json_auto_t *from = catalog_policy_document(c->from);
+    json_auto_t *to = catalog_policy_document(c->to);
     if (!json_equal(from, to)) field_add(p, fields, shape, "document", from, to);
     return fields;
   }
@@ -283,8 +283,8 @@ static void change_add(struct planner *p, const char *action, json_t *fields) {
 
 static void entry_plan(struct planner *p, const char *name, const json_t *wanted) {
   struct catalog_case *c = &p->c;
-  _cleanup_(catalog_unrefp) json_t *plain = json_object();
-  _cleanup_(catalog_unrefp) json_t *to = json_copy((json_t *)wanted);
+  json_auto_t *plain = json_object();
+  json_auto_t *to = json_copy((json_t *)wanted);
   if (!plain || !to) p->err = -ENOMEM;
   if (p->err < 0) return;
   c->name = name;

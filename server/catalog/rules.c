@@ -163,7 +163,7 @@ static void policy_field_check(const struct catalog_case *c) {
 }
 
 static void named_policy_check(const struct catalog_case *c) {
-  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(c->to);
+  json_auto_t *document = catalog_policy_document(c->to);
   policy_check(c, nullptr, document, !json_equal(c->from, c->to));
 }
 

@@ -151,7 +151,7 @@ static int lifecycle_check(struct slice xml, struct byte_writer *w, char *why) {
 static int lifecycle_rules_write(const json_t *rules, size_t first, size_t count,
                                  struct byte_writer *w, char *why) {
   _cleanup_(byte_writer_free) struct byte_writer xml = {.max = BUCKET_SETTINGS_BYTES_MAX};
-  _cleanup_(catalog_unrefp) json_t *named = json_array();
+  json_auto_t *named = json_array();
   for (size_t i = first; i < first + count; i++) {
     json_t *rule = json_copy(json_array_get(rules, i));
     if (json_array_append_new(named, rule) < 0) return -ENOMEM;
@@ -316,7 +316,7 @@ static int replication_check(struct slice xml, struct byte_writer *w, char *why)
 static json_t *replication_rule_read(const struct s3_replication *all,
                                      const struct s3_replication_rule *from) {
   json_t *rule = catalog_xml_read_fields(bucket_field("replication"), from->node);
-  _cleanup_(catalog_unrefp) json_t *tags = json_object();
+  json_auto_t *tags = json_object();
   int err = set(rule, "to", json_string(all->targets[from->target].name));
   if (err == 0 && from->prefix.len) err = set(rule, "prefix", string_of(from->prefix));
   if (err == 0 && from->markers) err = set(rule, "delete_markers", json_true());
@@ -387,7 +387,7 @@ static int policy_write(const json_t *bucket, struct byte_writer *w, char *why) 
 }
 
 static int policy_read(json_t *bucket, struct slice text, const struct xml_node *root) {
-  _cleanup_(catalog_unrefp) json_t *policy = catalog_document_of(text);
+  json_auto_t *policy = catalog_document_of(text);
   return catalog_is_document(policy) ? set(bucket, "policy", TAKE(policy)) : ERR_CORRUPT;
 }
 
@@ -510,7 +510,7 @@ int catalog_settings_settle(json_t *bucket, struct catalog_fault *ret_fault) {
 }
 
 int catalog_settings_load(json_t *bucket, struct slice document) {
-  _cleanup_(catalog_unrefp) json_t *sections = document_load(document);
+  json_auto_t *sections = document_load(document);
   int err = json_is_object(sections) ? 0 : ERR_CORRUPT;
   for (const struct setting *s = settings; err == 0 && s < settings + ARRAY_LEN(settings); s++)
     err = setting_read(s, bucket, slice_str(text_of(sections, setting_section(s))));
@@ -525,7 +525,7 @@ int catalog_settings_load_sections(json_t *bucket, const struct slice *texts) {
 }
 
 static bool setting_is_same(const struct setting *s, const json_t *bucket, const char *stored) {
-  _cleanup_(catalog_unrefp) json_t *is = json_pack("{s:s}", "owner", text_of(bucket, "owner"));
+  json_auto_t *is = json_pack("{s:s}", "owner", text_of(bucket, "owner"));
   bool same = is && setting_read(s, is, slice_str(stored)) == 0;
   for (size_t i = 0; same && i < ARRAY_LEN(s->fields) && s->fields[i]; i++) {
     const json_t *a = json_object_get(is, s->fields[i]), *b = json_object_get(bucket, s->fields[i]);
@@ -535,7 +535,7 @@ static bool setting_is_same(const struct setting *s, const json_t *bucket, const
 }
 
 int catalog_settings_store(const json_t *bucket, struct slice document, struct byte_writer *ret) {
-  _cleanup_(catalog_unrefp) json_t *sections = document_load(document);
+  json_auto_t *sections = document_load(document);
   if (!json_is_object(sections)) return ERR_CORRUPT;
   for (const struct setting *s = settings; s < settings + ARRAY_LEN(settings); s++) {
     _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};

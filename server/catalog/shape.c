@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "config/schema.h"
 #include "config/util/format.h"
 #include "server/catalog/retired.h"
 #include "server/identity/users_record.h"

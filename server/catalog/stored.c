@@ -39,7 +39,7 @@ static int entry_add(struct catalog_stored *s, enum catalog_section section, con
 }
 
 static int damage_note(struct catalog_stored *s, const char *section, const char *name) {
-  _cleanup_(catalog_unrefp) json_t *path = catalog_words("%s.%s", section, name);
+  json_auto_t *path = catalog_words("%s.%s", section, name);
   return json_object_set(s->damaged, json_string_value(path), json_true()) < 0 ? -ENOMEM : 0;
 }
 
@@ -88,7 +88,7 @@ static int policy_add(struct catalog_stored *s, const char *name, struct slice t
   struct policy_record r;
   if (!link_name_valid(name) || policy_record_parse(text, &r) < 0) return ERR_CORRUPT;
   const enum dialect dialect = r.dialect == DIALECT_MINIO ? DIALECT_MINIO : DIALECT_UNSET;
-  _cleanup_(catalog_unrefp) json_t *entry = catalog_policy_entry(slice_str(r.document), dialect);
+  json_auto_t *entry = catalog_policy_entry(slice_str(r.document), dialect);
   /* Only the dialect minio has valid documents that need the form of a text. */
   if (!entry || (dialect != DIALECT_MINIO && json_object_get(entry, "document")))
     return ERR_CORRUPT;
@@ -227,7 +227,7 @@ static json_t *bucket_ids_of(const struct bucket_info *info) {
 }
 
 bool catalog_stored_has_seen(const struct catalog_stored *s, const struct bucket_info *info) {
-  _cleanup_(catalog_unrefp) json_t *ids = bucket_ids_of(info);
+  json_auto_t *ids = bucket_ids_of(info);
   return json_equal(ids, json_object_get(s->bucket_ids, info->name));
 }
 
@@ -256,12 +256,12 @@ int catalog_stored_add_bucket(struct catalog_stored *s, const struct bucket_info
 /* Turns links into the sorted list of those that hold. */
 static void links_join(struct catalog_stored *s, json_t *entry, enum catalog_section to, int *err) {
   const char *field = catalog_section_names[to], *name;
-  _cleanup_(catalog_unrefp) json_t *names = json_array();
+  json_auto_t *names = json_array();
   const json_t *id;
   json_object_foreach(json_object_get(entry, field), name, id) {
     char key[NAME_BYTES + 16];
     link_key(to, name, key);
-    _cleanup_(catalog_unrefp) json_t *path = catalog_words("%s.%s", field, name);
+    json_auto_t *path = catalog_words("%s.%s", field, name);
     const bool holds = (to == CATALOG_POLICIES && builtin_policy_find(name) >= 0) ||
                        json_equal(json_object_get(s->link_ids, key), id) ||
                        json_object_get(s->damaged, json_string_value(path));
@@ -334,7 +334,7 @@ int catalog_stored_finish(struct catalog_stored *s) {
   const char *name;
   void *next;
   int err = 0;
-  _cleanup_(catalog_unrefp) json_t *names = users_join(s, &err);
+  json_auto_t *names = users_join(s, &err);
   removed_join(s);
   json_object_foreach(catalog_entries(s->catalog, CATALOG_GROUPS), name, entry) {
     links_join(s, entry, CATALOG_POLICIES, &err);
@@ -367,8 +367,7 @@ int catalog_stored_need_secrets(struct catalog_stored *s) {
   int count = 0;
   json_object_foreach(s->undecrypted, name, unused) {
     if (!catalog_entry(s->catalog, CATALOG_KEYS, name)) continue;
-    _cleanup_(catalog_unrefp) json_t *words =
-        catalog_words("%s (its secret needs a missing encryption key)", name);
+    json_auto_t *words = catalog_words("%s (its secret needs a missing encryption key)", name);
     if (!words || damage_note(s, "keys", json_string_value(words)) < 0) return -ENOMEM;
     count++;
   }

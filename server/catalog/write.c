@@ -2,7 +2,6 @@
 #include "server/catalog/write.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <yaml.h>

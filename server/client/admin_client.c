@@ -37,7 +37,7 @@ struct bearer {
   char header[sizeof BEARER + LOCAL_TOKEN_LEN];
 };
 
-static const char *env_text(const char *name) {
+const char *cmd_env(const char *name) {
   const char *text = getenv(name);
   return text && text[0] ? text : nullptr;
 }
@@ -73,7 +73,7 @@ const char *cmd_address_default(void) {
 int cmd_address_choose(const char *command, const char *typed, const char *ca_file,
                        const char **host, const char **ret_address) {
   struct url t;
-  if (!*host && !typed) *host = env_text("KOFN_ADMIN_HOST");
+  if (!*host && !typed) *host = cmd_env("KOFN_ADMIN_HOST");
   options.host = *host;
   options.ca_file = ca_file;
   const char *address = *host ? *host : typed ? typed : cmd_address_default();
@@ -111,7 +111,7 @@ static int sign(const struct fetch_request *request, struct byte_writer *headers
   static const char *const names[][2] = {{"KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY"},
                                          {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}};
   for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-    const char *access_key = env_text(names[i][0]), *secret = env_text(names[i][1]);
+    const char *access_key = cmd_env(names[i][0]), *secret = cmd_env(names[i][1]);
     if (!access_key && !secret) continue;
     const struct slice key = trim(slice_str(access_key));
     if (!access_key || !secret)
@@ -243,7 +243,7 @@ int cmd_fetch(const char *address, const char *method, const char *path, const c
       .target = path,
       .method = method,
       .content_type = body ? "application/json" : nullptr,
-      .ca_file = options.ca_file ? options.ca_file : env_text("AWS_CA_BUNDLE"),
+      .ca_file = options.ca_file ? options.ca_file : cmd_env("AWS_CA_BUNDLE"),
       .body = slice_str(body),
       .timeout_ms = options.timeout_ms,
       .answer_bytes_max = ADMIN_REPLY_BYTES_MAX};

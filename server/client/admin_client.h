@@ -17,6 +17,8 @@
 
 /* Returns the address that a command asks if it is given none. */
 const char *cmd_address_default(void);
+/* Returns a variable of the environment, or NULL if it is unset or empty. */
+const char *cmd_env(const char *name);
 /* Chooses `typed`, *host or this machine's address, and keeps --host and --cacert for cmd_ask. If
  * both are NULL, *host may come from the environment. Returns CMD_OK, or CMD_REFUSED after a
  * printed usage error. */

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "config/util/file.h"
-#include "server/client/advice.h"
 
 int cmd_file_write(const char *path, const char *text) {
   struct stat is;

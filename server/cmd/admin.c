@@ -4,8 +4,6 @@
 #include <netdb.h>
 #include <stdio.h>
 
-#include "config/base/err.h"
-#include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 

@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "server/client/advice.h"

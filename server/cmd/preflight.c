@@ -3,32 +3,23 @@
 
 #include <errno.h>
 #include <libgen.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "config/config.h"
 #include "config/trim.h"
 #include "server/fetch/fetch.h"
 #include "server/s3/request/params.h"
+#include "server/volumes/notes.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
 #include "storage/drive/index/reserve.h"
 #include "storage/loop/listen.h"
 #include "storage/rescue/denied.h"
 #include "storage/rescue/index_link.h"
-
-_printf_(2, 3) static int say(struct config_error *e, const char *fmt, ...) {
-  va_list args;
-  va_start(args, fmt);
-  vsnprintf(e->text, sizeof e->text, fmt, args);
-  va_end(args);
-  return ERR_CONFIG;
-}
 
 /* ---- listeners ---- */
 
@@ -97,8 +88,8 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
   for (const struct port *a = l.ports; a < l.ports + l.count; a++)
     for (const struct port *b = l.ports; b < a; b++)
       if (ports_clash(a, b))
-        return say(ret_error, "server.%s: the port of %s is taken by server.%s (%s)", a->field,
-                   a->address, b->field, b->address);
+        return start_refuse(ret_error, "server.%s: the port of %s is taken by server.%s (%s)",
+                            a->field, a->address, b->field, b->address);
   return preflight_lists(s, ret_error);
 }
 
@@ -106,33 +97,35 @@ int preflight_lists(const struct config *s, struct config_error *ret_error) {
   for (unsigned i = 0; i < s->webhook_count; i++) {
     const char *fault = fetch_check_ca(s->webhooks[i].ca_file);
     if (fault)
-      return say(ret_error, "webhook %s: cannot read a certificate from its ca_file %s: %s",
-                 s->webhooks[i].name, s->webhooks[i].ca_file,
-                 ca_fault(s->webhooks[i].ca_file, fault).text);
+      return start_refuse(ret_error,
+                          "webhook %s: cannot read a certificate from its ca_file %s: %s",
+                          s->webhooks[i].name, s->webhooks[i].ca_file,
+                          ca_fault(s->webhooks[i].ca_file, fault).text);
   }
   for (const struct config_remote *r = s->remotes; r < s->remotes + s->remote_count; r++) {
     const char *fault = fetch_check_ca(r->ca_file);
     if (fault)
-      return say(ret_error, "remote %s: cannot read a certificate from its ca_file %s: %s", r->name,
-                 r->ca_file, ca_fault(r->ca_file, fault).text);
+      return start_refuse(ret_error, "remote %s: cannot read a certificate from its ca_file %s: %s",
+                          r->name, r->ca_file, ca_fault(r->ca_file, fault).text);
     if (r->catalog_bucket && !s3_bucket_name_valid(slice_str(r->catalog_bucket)))
-      return say(ret_error, "remote %s: catalog_bucket: no bucket can be called \"%s\"", r->name,
-                 r->catalog_bucket);
+      return start_refuse(ret_error, "remote %s: catalog_bucket: no bucket can be called \"%s\"",
+                          r->name, r->catalog_bucket);
   }
   for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++)
     if (!s3_bucket_name_valid(slice_str(b->name)))
-      return say(ret_error,
-                 "buckets: no bucket can be called \"%s\": a name has " S3_BUCKET_NAME_RULE,
-                 b->name);
+      return start_refuse(
+          ret_error, "buckets: no bucket can be called \"%s\": a name has " S3_BUCKET_NAME_RULE,
+          b->name);
   for (unsigned i = 0; i < s->provider_count; i++) {
     const struct config_provider *p = &s->providers[i];
     const char *fault = fetch_check_ca(p->ca_file);
     if (fault)
-      return say(ret_error, "provider %s: cannot read a certificate from its ca_file %s: %s",
-                 p->name, p->ca_file, ca_fault(p->ca_file, fault).text);
+      return start_refuse(ret_error,
+                          "provider %s: cannot read a certificate from its ca_file %s: %s", p->name,
+                          p->ca_file, ca_fault(p->ca_file, fault).text);
     if (p->token_file && access(p->token_file, R_OK) < 0)
-      return say(ret_error, "provider %s: cannot read its token_file %s: %s", p->name,
-                 p->token_file, next_file_error(-errno, p->token_file).text);
+      return start_refuse(ret_error, "provider %s: cannot read its token_file %s: %s", p->name,
+                          p->token_file, next_file_error(-errno, p->token_file).text);
   }
   return 0;
 }
@@ -146,8 +139,8 @@ static int check_addresses(const struct config *s, struct config_error *e) {
              p->address);
     int err = listen_probe(any_port);
     if (err < 0)
-      return say(e, "server.%s: cannot listen on %s: %s", p->field, p->address,
-                 next_listen_error(err).text);
+      return start_refuse(e, "server.%s: cannot listen on %s: %s", p->field, p->address,
+                          next_listen_error(err).text);
   }
   return 0;
 }
@@ -159,7 +152,8 @@ static bool is_padded(struct slice secret, const char *what, const char *whose,
   bool at_end;
   const char *found = trim_finds(secret, &at_end);
   if (found)
-    say(e,
+    start_refuse(
+        e,
         "%s%s %s with %s, which counts as part of it; remove that unless the other side has it too",
         what, whose, at_end ? "ends" : "begins", found);
   return found != nullptr;
@@ -174,7 +168,8 @@ int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn war
       const char *key = k ? u->keys[k - 1].access_key : u->access_key;
       if (!is_padded(slice_str(secret), "the secret_key of access key ", key, &e)) continue;
       if (strict)
-        return say(ret_error, "%s%s", e.text, next_step_words(NEXT_BYTES_OF_FILE, nullptr).text);
+        return start_refuse(ret_error, "%s%s", e.text,
+                            next_step_words(NEXT_BYTES_OF_FILE, nullptr).text);
       warn(e.text);
     }
   }
@@ -204,18 +199,18 @@ static int check_writable(const char *field, const char *path, int mode, unsigne
   snprintf(copy, sizeof copy, "%s", path);
   for (; access(at, mode) < 0; at = dirname(at), mode = W_OK | X_OK) {
     if (errno != ENOENT || levels-- == 0)
-      return say(e, "%s: %s: %s", field, path, next_file_error(-errno, path).text);
+      return start_refuse(e, "%s: %s: %s", field, path, next_file_error(-errno, path).text);
   }
   const bool wants_dir = mode & X_OK;
   if (stat(at, &st) < 0 || wants_dir == S_ISDIR(st.st_mode)) return 0;
-  return say(e, "%s: %s: %s", field, path,
-             next_file_error(wants_dir ? -ENOTDIR : -EISDIR, path).text);
+  return start_refuse(e, "%s: %s: %s", field, path,
+                      next_file_error(wants_dir ? -ENOTDIR : -EISDIR, path).text);
 }
 
 static int say_denied(struct config_error *e, const char *dir, const char *name) {
-  return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s", dir, name,
-             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
-             next_chown_paths(dir).text, next_chown_in_container().text);
+  return start_refuse(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s",
+                      dir, name, (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
+                      next_chown_paths(dir).text, next_chown_in_container().text);
 }
 
 static int check_state_files(const char *dir, struct config_error *e) {
@@ -238,22 +233,22 @@ static int check_drive(const struct config *s, const char *path, bool *ret_forei
   struct drive_identity id;
   struct drive_error why;
   *ret_foreign = false;
-  if (drive_probe(path, &state, &id, &why) < 0) return say(e, "%s", why.text);
+  if (drive_probe(path, &state, &id, &why) < 0) return start_refuse(e, "%s", why.text);
   if (state == DRIVE_FOREIGN)
-    return say(e, "drive directory %s is not empty and is not a kofn drive%s", path,
-               next_step_words(NEXT_CONTENTS, path).text);
+    return start_refuse(e, "drive directory %s is not empty and is not a kofn drive%s", path,
+                        next_step_words(NEXT_CONTENTS, path).text);
   *ret_foreign = state == DRIVE_FORMATTED && strcmp(id.cluster_name, s->cluster.name) != 0;
   if (*ret_foreign)
-    return say(e, "drive directory %s belongs to another cluster: %s%s", path, id.cluster_name,
-               next_step_words(NEXT_DISKS, nullptr).text);
+    return start_refuse(e, "drive directory %s belongs to another cluster: %s%s", path,
+                        id.cluster_name, next_step_words(NEXT_DISKS, nullptr).text);
   char denied[DENIED_NAME_BYTES_MAX];
   if (state == DRIVE_FORMATTED && denied_file_find(path, denied))
     return say_denied(e, path, denied);
   const struct file_system_risk *risk = state == DRIVE_EMPTY ? file_system_risk_at(path) : nullptr;
   if (!risk || !risk->refused || s->drive.allow_any_filesystem) return 0;
-  return say(e,
-             "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem%s",
-             path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, nullptr).text);
+  return start_refuse(
+      e, "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem%s", path,
+      risk->words, next_step_words(NEXT_FILE_SYSTEMS, nullptr).text);
 }
 
 static void check_reserve(const struct config *s, const char *path, preflight_warn_fn warn) {
@@ -264,7 +259,8 @@ static void check_reserve(const struct config *s, const char *path, preflight_wa
   if (statvfs(path, &fs) != 0 || fs.f_blocks == 0) return;
   const uint64_t size = (uint64_t)fs.f_blocks * fs.f_frsize;
   if (reserve < size) return;
-  say(&e,
+  start_refuse(
+      &e,
       "drive.reserve_bytes keeps %llu MiB free, but the file system of %s has only %llu MiB, so "
       "the drive would always be full: lower the reserve",
       (unsigned long long)(reserve >> 20), path, (unsigned long long)(size >> 20));
@@ -276,7 +272,8 @@ static void check_index_link(const char *path, preflight_warn_fn warn) {
   char target[PATH_MAX];
   struct config_error e;
   if (!index_link_is_broken(path, target)) return;
-  say(&e,
+  start_refuse(
+      &e,
       "%s: its index in %s is not there, so the drive stays out of service unless its index_path "
       "has it: mount that disk; if it is lost, start the host and follow `kofn status`",
       path, target);

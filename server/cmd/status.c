@@ -5,13 +5,11 @@
  * The host judges (server/admin/health/summary.h); this file only lays out its answer. */
 #include <ctype.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "config/base/next_step.h"
 #include "server/admin/health/headline.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
-#include "server/host/fingerprint.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
 #define FIGURES_COLUMNS 44 /* of the table, after the name */

@@ -5,7 +5,6 @@
 #include "server/admin/admin.h"
 #include "server/admin/handlers.h"
 #include "server/console/op.h"
-#include "server/identity/operator.h"
 #include "server/minio/health.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/authenticate.h"

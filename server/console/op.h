@@ -5,7 +5,6 @@
 #include "server/admin/request/gate.h"
 #include "server/console/console.h"
 #include "server/console/sessions.h"
-#include "server/identity/users.h"
 
 struct console {
   struct host_console port;

@@ -5,7 +5,6 @@
 #include "config/url.h"
 #include "server/console/op.h"
 #include "server/identity/sts/token.h"
-#include "server/xml/write.h"
 
 struct share_request {
   uint8_t host[URL_AUTHORITY_BYTES_MAX + 1], seconds[8], version[VERSION_ID_BYTES_MAX + 1];

@@ -16,7 +16,6 @@
 #include "server/http/query.h"
 #include "server/s3/dispatch.h"
 #include "server/xml/read.h"
-#include "server/xml/write.h"
 
 #define FORM_BYTES_MAX (1u << 20)
 #define PAGE_ELEMENTS_MAX 20000 /* of a list of 1,000 keys */

@@ -33,7 +33,7 @@ _waits_ enum outcome check_count(struct transfer *t) {
 /* ---- copies that no list has shown ---- */
 
 static bool has_etag_of(const struct remote_call *call, const struct copy_version *v) {
-  return slice_eq(etag_bare(remote_call_answer(call, "etag")), v->etag);
+  return slice_eq(http_unquote(remote_call_answer(call, "etag")), v->etag);
 }
 
 /* Without a list, nothing tells which versions the target has. Only an overwrite can go on. */

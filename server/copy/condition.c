@@ -74,7 +74,7 @@ static struct expectation expect_written(const struct transfer *t, const struct 
   if (t->rules->target.exact) return condition_expect(t->source.listed);
   if (!etag.len && xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0)
     etag = xml_child_text(doc.root, "ETag");
-  return expect_object(etag_bare(etag), 0);
+  return expect_object(http_unquote(etag), 0);
 }
 
 void condition_advance(struct transfer *t, const struct remote_call *call) {

@@ -178,14 +178,10 @@ _waits_ enum outcome deletions_record(struct transfer *key, bool of_deletion) {
         tombstone_of(key->target.store, r->key, (struct original){.id = r->changed_id}));
   if (!needs_visit(key->plan, of_deletion)) return outcome;
   _cleanup_(lister_free) struct lister lister = {key->target.store, r->key, .one_key = true};
-  while (!outcome && !lister.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&lister, has_one_copy(r) ? 2 : PLAN_WINDOW, &page, key->why);
-    for (const struct list *it = page.next; !outcome && it != &page; it = it->next)
-      outcome = copy_visit(key, version_of(it), of_deletion, &unrecorded);
-  }
-  if (outcome || !unrecorded) return outcome;
+  const unsigned page_max = has_one_copy(r) ? 2 : PLAN_WINDOW;
+  for (struct copy_version *v; !outcome && (v = lister_next(&lister, page_max, key->why));)
+    outcome = copy_visit(key, v, of_deletion, &unrecorded);
+  if (outcome || lister.outcome || !unrecorded) return outcome ?: lister.outcome;
   return explain(OUTCOME_NOTE, key->why,
                  "a restore would bring back a version that the source no longer has");
 }

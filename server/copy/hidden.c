@@ -4,8 +4,6 @@
  * write, so of two keys that are copied at the same time, at least one notices the other. */
 #include "server/copy/transfer.h"
 
-#define PAGE_VERSIONS 1000
-
 /* A list whose prefix begins inside the hidden folder may show the key, so each parent is asked
  * for instead. A HEAD tells a delete marker from a missing key only by a header. */
 static _waits_ enum outcome parents_check(struct transfer *t) {
@@ -29,21 +27,14 @@ static _waits_ enum outcome children_report(struct transfer *t) {
   _cleanup_free_ char *folder = xmemdup(key.data, key.len);
   folder[key.len] = '/';
   _cleanup_(lister_free) struct lister lister = {t->source.store, slice_of(folder, key.len + 1)};
-  enum outcome outcome = OUTCOME_OK;
-  while (!outcome && !lister.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&lister, PAGE_VERSIONS, &page, t->why);
-    list_foreach(it, &page) {
-      const struct copy_version *v = version_of(it);
-      struct key_report report = {0};
-      struct transfer child = {t->copy, t->plan, t->rules, &report,
-                               .source = {t->source.store, v->key, v->id, v->size, v}};
-      if (!v->marker && v->key.data[v->key.len - 1] != '/')
-        transfer_report(&child, OUTCOME_UNLISTED, WHY_HIDDEN);
-    }
+  for (const struct copy_version *v; (v = lister_next(&lister, LIST_PAGE_MAX, t->why));) {
+    struct key_report report = {0};
+    struct transfer child = {t->copy, t->plan, t->rules, &report,
+                             .source = {t->source.store, v->key, v->id, v->size, v}};
+    if (!v->marker && v->key.data[v->key.len - 1] != '/')
+      transfer_report(&child, OUTCOME_UNLISTED, WHY_HIDDEN);
   }
-  return outcome;
+  return lister.outcome;
 }
 
 _waits_ enum outcome hidden_check(struct transfer *t) {

@@ -70,12 +70,30 @@ static _waits_ enum outcome lister_fill(struct lister *l, uint64_t count, struct
   return outcome;
 }
 
+_waits_ struct copy_version *lister_next(struct lister *l, unsigned page_max, char *why) {
+  if (!l->at) list_init(l->at = &l->page);
+  for (l->at = l->at->next; l->at == &l->page; l->at = l->page.next) {
+    versions_free(&l->page);
+    if (l->ended || l->outcome) return nullptr;
+    l->outcome = lister_fetch(l, page_max, &l->page, why);
+  }
+  return version_of(l->at);
+}
+
 void lister_free(struct lister *l) {
+  if (l->at) versions_free(&l->page);
   place_free(&l->place);
   place_free(&l->last);
 }
 
 /* ---- one key ---- */
+
+_waits_ enum outcome key_list_all(const struct copy_object *o, struct list *versions, char *why) {
+  _cleanup_(lister_free) struct lister l = {o->store, o->key, .one_key = true};
+  enum outcome outcome = OUTCOME_OK;
+  while (!outcome && !l.ended) outcome = lister_fetch(&l, LIST_PAGE_MAX, versions, why);
+  return outcome;
+}
 
 void history_init(struct key_history *h, struct copy_store *store, struct slice key) {
   *h = (struct key_history){.lister = {store, key, .one_key = true}};

@@ -7,6 +7,8 @@
 
 #include "server/copy/store/store.h"
 
+constexpr unsigned LIST_PAGE_MAX = 1000; /* versions; S3 gives no more in one answer */
+
 /* The caller sets the first three members, and zeroes the rest. */
 struct lister {
   struct copy_store *store;
@@ -16,12 +18,20 @@ struct lister {
   struct place last;  /* the last version that has been listed */
   uint64_t count;     /* of the versions listed so far */
   bool ended;
+  enum outcome outcome; /* of lister_next, whose page and position follow */
+  struct list page, *at;
 };
 
 /* Appends one page, which may be empty, to `versions`. */
 _waits_ enum outcome lister_fetch(struct lister *l, unsigned count_max, struct list *versions,
                                   char *why);
+/* Returns the next version, which is valid until the next call, or NULL at the end and after a
+ * failure. The caller then reads `outcome`. */
+_waits_ struct copy_version *lister_next(struct lister *l, unsigned page_max, char *why);
 void lister_free(struct lister *l);
+
+/* Appends all versions of the object's key. */
+_waits_ enum outcome key_list_all(const struct copy_object *o, struct list *versions, char *why);
 
 struct key_history {
   struct key_versions versions;

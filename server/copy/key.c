@@ -45,12 +45,6 @@ struct key {
   struct amount done, compared;
 };
 
-static void transfer_free(struct transfer *t) {
-  copy_object_clear(&t->source);
-  copy_object_clear(&t->target);
-}
-#define TRANSFER _cleanup_(transfer_free) struct transfer
-
 static bool writes_replica(const struct key *k) {
   return k->copy->replica && k->copy->mode == COPY_WRITE;
 }
@@ -241,23 +235,18 @@ static _waits_ enum step gaps_fill(struct key *k) {
   _cleanup_(lister_free) struct lister lister = {&k->copy->state->source, k->name, .one_key = true};
   char above[PLAN_ID_BYTES] = "", room[PLAN_ID_BYTES], why[WHY_BYTES];
   k->filled_gaps = true;
-  for (bool done = false; !done && !lister.ended;) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    enum outcome outcome = lister_fetch(&lister, PLAN_WINDOW, &page, why);
-    if (outcome) return list_outcome_handle(k, outcome, why);
-    for (const struct list *it = page.next; !done && it != &page; it = it->next) {
-      TRANSFER t = transfer_of(k, version_of(it), nullptr);
-      struct slice id = t.source.id;
-      t.beneath = slice_str(above);
-      outcome = gap_fill(k, &t, room, &id);
-      if (!outcome) snprintf(above, sizeof above, "%.*s", (int)id.len, (const char *)id.data);
-      const enum step step = outcome_handle(k, &t, outcome);
-      if (step == STEP_RESTART || k->report.unreachable) return step;
-      /* A version that cannot go beneath others holds up no newer one. */
-      done = step == STEP_STOP || slice_eq(t.source.id, k->changed_id);
-    }
+  for (const struct copy_version *v; (v = lister_next(&lister, PLAN_WINDOW, why));) {
+    TRANSFER t = transfer_of(k, v, nullptr);
+    struct slice id = t.source.id;
+    t.beneath = slice_str(above);
+    const enum outcome outcome = gap_fill(k, &t, room, &id);
+    if (!outcome) snprintf(above, sizeof above, "%.*s", (int)id.len, (const char *)id.data);
+    const enum step step = outcome_handle(k, &t, outcome);
+    if (step == STEP_RESTART || k->report.unreachable) return step;
+    /* A version that cannot go beneath others holds up no newer one. */
+    if (step == STEP_STOP || slice_eq(t.source.id, k->changed_id)) break;
   }
+  if (lister.outcome) return list_outcome_handle(k, lister.outcome, why);
   if (above[0]) return STEP_NEXT;
   return list_outcome_handle(k, OUTCOME_STALE, "its versions keep changing at the source");
 }

@@ -132,18 +132,11 @@ static _waits_ enum outcome record(struct transfer *key, struct slice id, bool l
 
 static _waits_ enum outcome null_find(struct pass *p) {
   LISTER lister = {p->key->source.store, p->key->source.key, .one_key = true};
-  enum outcome outcome = OUTCOME_OK;
   p->knows_null = true;
-  while (!outcome && !lister.ended && !p->null) {
-    VERSIONS page;
-    list_init(&page);
-    outcome = lister_fetch(&lister, PLAN_WINDOW, &page, p->key->why);
-    list_foreach(it, &page) {
-      if (!p->null && version_is_null(version_of(it)))
-        p->null = alloc_checked(version_clone(*version_of(it)));
-    }
-  }
-  return outcome;
+  for (const struct copy_version *v;
+       !p->null && (v = lister_next(&lister, PLAN_WINDOW, p->key->why));)
+    if (version_is_null(v)) p->null = alloc_checked(version_clone(*v));
+  return lister.outcome;
 }
 
 static void spared_note(struct pass *p, const struct copy_version *v) {

@@ -354,7 +354,7 @@ static _waits_ enum outcome part_put(struct multipart *u, struct part *part, cha
   if (outcome) return outcome;
   u->interrupted |= remote_call_may_pass(&call);
   const struct slice etag = remote_call_answer(&call, "etag");
-  if (!remote_call_ok(&call) || !etag.len || (exact && !etag_digest(etag_bare(etag), part->md5)))
+  if (!remote_call_ok(&call) || !etag.len || (exact && !etag_digest(http_unquote(etag), part->md5)))
     return send_refusal(u->t, &call, why);
   part->etag = xmemdup(etag.data, etag.len);
   u->has_parts = true;

@@ -116,15 +116,13 @@ _waits_ enum outcome proofs_read(const struct transfer *key, struct key_history 
 
 _waits_ bool proof_current_is_copied(const struct transfer *key) {
   _cleanup_(lister_free) struct lister l = {key->source.store, key->source.key, .one_key = true};
-  _cleanup_(versions_free) struct list newest;
   REQUEST call = {.key = key->target.key};
   char why[WHY_BYTES];
-  list_init(&newest);
-  if (lister_fetch(&l, 1, &newest, why) || !l.count || version_of(newest.next)->marker)
-    return false;
+  const struct copy_version *newest = lister_next(&l, 1, why);
+  if (!newest || newest->marker) return false;
   return request_send(key->target.store, REMOTE_HEAD, &call) &&
          slice_eq(stamp_bare(remote_call_answer(&call, FACT_STAMP)),
-                  slice_str(align_stamp(version_of(newest.next)).text));
+                  slice_str(align_stamp(newest).text));
 }
 
 /* Where a copy could have no stamp, only its date is known, and that is by the target's clock. */
@@ -162,7 +160,7 @@ static _waits_ enum outcome etag_correct(const struct transfer *key, struct copy
   REQUEST call = request_for(&o);
   if (!request_send(o.store, REMOTE_HEAD, &call))
     return remote_call_may_pass(&call) ? request_outcome(o.store, &call, why) : OUTCOME_OK;
-  read.etag = etag_bare(remote_call_answer(&call, "etag"));
+  read.etag = http_unquote(remote_call_answer(&call, "etag"));
   if (http_date_parse(remote_call_answer(&call, "last-modified"), &date_ms) < 0 ||
       date_ms / 1000 != v->time_ms / 1000 || etag_is_weak(read.etag))
     return OUTCOME_OK;

@@ -165,7 +165,7 @@ static _waits_ enum outcome probe_end(struct probe *p, const struct copy_object 
   const struct slice id = remote_call_answer(&head, "x-amz-version-id");
   if (id.len) remote_call_param(&delete, "versionId", id);
   request_send(&p->store, REMOTE_DELETE, &delete);
-  if (slice_eq(etag_bare(remote_call_answer(&head, "etag")), fact(o, "etag"))) return OUTCOME_OK;
+  if (slice_eq(http_unquote(remote_call_answer(&head, "etag")), fact(o, "etag"))) return OUTCOME_OK;
   return explain(OUTCOME_STALE, p->why, WHY_CHANGED);
 }
 
@@ -244,12 +244,7 @@ static _waits_ enum outcome twin_check(struct transfer *t) {
 /* Refuses the transfer's key if the target lists that key, or any key with that prefix. */
 static _waits_ enum outcome path_clash_check(struct transfer *t, struct slice name, bool one_key) {
   _cleanup_(lister_free) struct lister lister = {t->target.store, name, .one_key = one_key};
-  _cleanup_(versions_free) struct list page;
-  enum outcome outcome = OUTCOME_OK;
-  list_init(&page);
-  while (!outcome && !lister.count && !lister.ended)
-    outcome = lister_fetch(&lister, 1, &page, t->why);
-  if (outcome || !lister.count) return outcome;
+  if (!lister_next(&lister, 1, t->why)) return lister.outcome;
   return explain(OUTCOME_UNLISTED, t->why,
                  "the target cannot hold it; SeaweedFS needs versioning to keep an object and a "
                  "folder of the same name");

@@ -72,19 +72,14 @@ static _waits_ enum outcome record_read(struct transfer *t, struct record *r, bo
   _cleanup_(lister_free) struct lister l = {&store, slice_str(r->name.key), .one_key = true};
   _cleanup_free_ struct copy_version *found = nullptr;
   l.ended = trusts_filter && tombstones_lack(&t->copy->state->records, &r->name);
-  for (bool reached = false; !reached && !l.ended;) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    const enum outcome outcome = lister_fetch(&l, PAGE_RECORDS, &page, t->why);
-    if (outcome) return outcome;
-    for (const struct list *it = page.next; !reached && it != &page; it = it->next) {
-      reached = version_of(it)->time_ms <= at_ms;
-      if (reached == r->is_undo) continue;
-      free(found);
-      found = alloc_checked(version_clone(*version_of(it)));
-    }
+  bool reached = false;
+  for (const struct copy_version *v; !reached && (v = lister_next(&l, PAGE_RECORDS, t->why));) {
+    reached = v->time_ms <= at_ms;
+    if (reached == r->is_undo) continue;
+    free(found);
+    found = alloc_checked(version_clone(*v));
   }
-  if (!found || found->marker) return OUTCOME_OK;
+  if (l.outcome || !found || found->marker) return l.outcome;
   r->time_ms = found->time_ms;
   if (!found->size) return OUTCOME_OK;
   REQUEST call = request_for(&(struct copy_object){&store, l.prefix, found->id});
@@ -173,7 +168,7 @@ _waits_ enum outcome records_add_rights(struct transfer *t) {
     return request_failure(t->target.store, &head, t->why);
   const struct original name =
       stored_name(&t->target, remote_call_answer(&head, "x-amz-version-id"),
-                  etag_bare(remote_call_answer(&head, "etag")));
+                  http_unquote(remote_call_answer(&head, "etag")));
   return record_write(t, rights_record(&t->target, name));
 }
 

@@ -8,7 +8,6 @@
  * take the version. Both histories of the key are in memory. */
 #include "server/copy/transfer.h"
 
-#define PAGE_VERSIONS 1000
 #define KEPT_BYTES_MAX (256u << 10)
 #define KEPT_ID "version-id" /* of the copy, which may be one that kofn has chosen */
 
@@ -27,14 +26,6 @@ static _waits_ void redo_free(struct redo *r) {
   copy_object_clear(&r->t.target);
   versions_free(&r->source.newest);
   versions_free(&r->target.newest);
-}
-
-static _waits_ enum outcome side_list(struct copy_object *side, struct key_versions *versions,
-                                      char *why) {
-  _cleanup_(lister_free) struct lister l = {side->store, side->key, .one_key = true};
-  enum outcome outcome = OUTCOME_OK;
-  while (!outcome && !l.ended) outcome = lister_fetch(&l, PAGE_VERSIONS, &versions->newest, why);
-  return outcome;
 }
 
 /* Damage at the source and a refusal by the target stay, unlike an offline drive. */
@@ -272,7 +263,8 @@ static _waits_ enum copy_redo_result redo_run(struct redo *r) {
                                       .target = s->target.traits, .key = r->job->key};
   /* If versioning was enabled later, the object has become the version "null". */
   r->plan.rules.source.versioned = s->target.traits.versioned;
-  if (side_list(&t->source, &r->source, t->why) || side_list(&t->target, &r->target, t->why))
+  if (key_list_all(&t->source, &r->source.newest, t->why) ||
+      key_list_all(&t->target, &r->target.newest, t->why))
     return REDO_FAILED;
   t->source.listed = r->original = versions_find(&r->source, r->job->id);
   if (!r->original) {

@@ -9,7 +9,6 @@
 
 #include "server/copy/transfer.h"
 
-#define PAGE_VERSIONS 1000
 #define ATTEMPTS_MAX 3
 
 struct repair {
@@ -21,12 +20,6 @@ struct repair {
   const struct copy_version *current; /* at the target, after the changes so far; may be NULL */
   bool stays;                         /* `current` is protected. */
 };
-
-static void transfer_free(struct transfer *t) {
-  copy_object_clear(&t->source);
-  copy_object_clear(&t->target);
-}
-#define TRANSFER _cleanup_(transfer_free) struct transfer
 
 static struct copy_object object_of(struct copy_store *store, struct slice key,
                                     const struct copy_version *v) {
@@ -198,15 +191,6 @@ static _waits_ void current_repair(struct repair *r) {
 
 /* ---- the whole key ---- */
 
-static _waits_ enum outcome history_list(struct copy_object side, struct key_versions *versions,
-                                         char *why) {
-  _cleanup_(lister_free) struct lister l = {side.store, side.key, .one_key = true};
-  enum outcome outcome = OUTCOME_OK;
-  while (versions->has_older && !outcome && !l.ended)
-    outcome = lister_fetch(&l, PAGE_VERSIONS, &versions->newest, why);
-  return outcome;
-}
-
 static void versions_take(struct key_versions *to, struct key_versions *from) {
   *to = *from;
   list_init(&to->newest);
@@ -223,8 +207,10 @@ _waits_ int key_repair_listed(struct copy *copy, struct slice key, struct key_ve
   r.plan.rules = (struct plan_rules){PLAN_WRITE, .source = s->source.traits,
                                      .target = s->target.traits, .key = key};
   struct transfer whole_key = transfer_of(&r, nullptr, nullptr);
-  enum outcome outcome = history_list(whole_key.source, &ours, whole_key.why);
-  if (!outcome) outcome = history_list(whole_key.target, &theirs, whole_key.why);
+  enum outcome outcome = OUTCOME_OK;
+  if (ours.has_older) outcome = key_list_all(&whole_key.source, &ours.newest, whole_key.why);
+  if (!outcome && theirs.has_older)
+    outcome = key_list_all(&whole_key.target, &theirs.newest, whole_key.why);
   if (outcome) transfer_report(&whole_key, outcome, whole_key.why);
   r.current = versions_newest(&theirs);
   if (!outcome && s->source.traits.kofn && keeps_ids(&r.plan.rules)) versions_put_back(&r);

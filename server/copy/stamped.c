@@ -136,14 +136,9 @@ static _waits_ enum outcome stamped_list(struct copy_store *s, struct slice pref
 
 static _waits_ enum outcome stamped_exists(const struct copy_object *o, char *why) {
   _cleanup_(lister_free) struct lister l = {o->store, o->key, .one_key = true};
-  while (!l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    const enum outcome outcome = lister_fetch(&l, PLAN_WINDOW, &page, why);
-    if (outcome || (l.count && !o->store->traits.versioned)) return outcome;
-    list_foreach(it, &page) if (slice_eq(version_of(it)->id, o->id)) return OUTCOME_OK;
-  }
-  return explain(OUTCOME_GONE, why, "the backup does not have it");
+  for (const struct copy_version *v; (v = lister_next(&l, PLAN_WINDOW, why));)
+    if (!o->store->traits.versioned || slice_eq(v->id, o->id)) return OUTCOME_OK;
+  return l.outcome ?: explain(OUTCOME_GONE, why, "the backup does not have it");
 }
 
 struct copy_store_ops copy_stamped_ops(void) {

@@ -76,20 +76,15 @@ _waits_ enum outcome tombstones_load(struct tombstones *all, const struct copy_s
   struct copy_store store = store_of(all, s);
   const struct tombstone folder = name_of(all->folder ? all->folder : TOMBSTONE_FOLDER, s, "");
   _cleanup_(lister_free) struct lister l = {&store, slice_str(folder.key)};
-  enum outcome outcome = OUTCOME_OK;
-  while (all->bucket.len && !outcome && !l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&l, PAGE_TOMBSTONES, &page, why);
-    list_foreach(it, &page) {
-      const uint32_t bit = bit_of(version_of(it)->key);
-      if (!all->filter) all->filter = xcalloc(FILTER_BITS / 8, 1);
-      all->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
-      all->later += version_of(it)->time_ms > all->cut_ms;
-    }
+  for (const struct copy_version *v;
+       all->bucket.len && (v = lister_next(&l, PAGE_TOMBSTONES, why));) {
+    const uint32_t bit = bit_of(v->key);
+    if (!all->filter) all->filter = xcalloc(FILTER_BITS / 8, 1);
+    all->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+    all->later += v->time_ms > all->cut_ms;
   }
-  all->loaded = !outcome;
-  return outcome;
+  all->loaded = !l.outcome;
+  return l.outcome;
 }
 
 void tombstones_unload(struct tombstones *all) {
@@ -102,13 +97,9 @@ static _waits_ enum outcome time_read(const struct tombstones *all, const struct
                                       const struct tombstone *t, uint64_t *ret_ms, char *why) {
   struct copy_store store = store_of(all, s);
   _cleanup_(lister_free) struct lister l = {&store, slice_str(t->key), .one_key = true};
-  _cleanup_(versions_free) struct list page;
-  enum outcome outcome = OUTCOME_OK;
-  list_init(&page);
-  l.ended = tombstones_lack(all, t);
-  while (!outcome && !l.ended && !l.count) outcome = lister_fetch(&l, 1, &page, why);
-  *ret_ms = l.count ? version_of(page.next)->time_ms : 0;
-  return outcome;
+  const struct copy_version *v = tombstones_lack(all, t) ? nullptr : lister_next(&l, 1, why);
+  *ret_ms = v ? v->time_ms : 0;
+  return l.outcome;
 }
 
 /* A version that was restored with its copy's id is also deleted by that id. */

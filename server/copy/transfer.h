@@ -98,6 +98,12 @@ struct transfer {
   char why[WHY_BYTES];
 };
 
+static inline void transfer_free(struct transfer *t) {
+  copy_object_clear(&t->source);
+  copy_object_clear(&t->target);
+}
+#define TRANSFER _cleanup_(transfer_free) struct transfer
+
 /* ---- copy.c ---- */
 
 /* Makes sure that the traits of both stores are known. It reports a failure. */

@@ -6,8 +6,6 @@
 #include "server/copy/store/fences.h"
 #include "server/copy/transfer.h"
 
-#define PAGE_VERSIONS 1000
-
 struct walk_side {
   struct lister lister;
   struct list page, next_page;
@@ -39,7 +37,7 @@ static _waits_ void walk_stop(struct walk *w, enum outcome outcome, const char *
 
 static _waits_ void side_fetch(void *arg) {
   struct walk_side *s = arg;
-  s->outcome = lister_fetch(&s->lister, PAGE_VERSIONS, &s->next_page, s->why);
+  s->outcome = lister_fetch(&s->lister, LIST_PAGE_MAX, &s->next_page, s->why);
 }
 
 static _waits_ void side_open(struct walk_side *s, struct lister lister, struct slice after) {

@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "config/base/err.h"
 #include "config/url.h"

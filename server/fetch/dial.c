@@ -2,7 +2,6 @@
 #include "server/fetch/dial.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "config/base/alloc.h"

@@ -8,13 +8,11 @@
 #include "server/host/host.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "config/base/alloc.h"
-#include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/config.h"
 #include "config/util/clock.h"

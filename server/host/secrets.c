@@ -5,7 +5,6 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "server/host/fingerprint.h"
-#include "server/host/host.h"
 #include "server/host/reload.h"
 #include "server/host/root_file.h"
 #include "server/identity/cipher_keys.h"

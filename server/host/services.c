@@ -3,7 +3,6 @@
 
 #include "config/config.h"
 #include "server/host/fingerprint.h"
-#include "server/host/host.h"
 #include "server/host/reload.h"
 #include "server/identity/openid/openid.h"
 #include "server/identity/sts/tokens.h"

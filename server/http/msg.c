@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "config/base/hex.h"
+#include "config/util/decimal.h"
 #include "server/http/conn.h"
 #include "server/http/token.h"
 
@@ -301,18 +302,6 @@ static int read_host(const struct http_exchange *ex, struct http_refusal *ret_wh
   return 0;
 }
 
-static int read_length(struct slice text, uint64_t *ret_length) {
-  uint64_t n = 0;
-  if (text.len == 0) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (!http_is_digit(text.data[i])) return ERR_INVALID;
-    if (ckd_mul(&n, n, 10) || ckd_add(&n, n, (uint64_t)(text.data[i] - '0')) || n > BODY_BYTES_MAX)
-      return ERR_INVALID;
-  }
-  *ret_length = n;
-  return 0;
-}
-
 /* Later versions of llhttp refuse a transfer coding that a tab follows. */
 static bool ends_with_tab(const struct http_request *req, const char *name) {
   struct slice value = http_header_find(req, name);
@@ -340,12 +329,13 @@ static int read_framing(struct http_exchange *ex, struct http_refusal *ret_why) 
     req->chunked = req->has_body = true;
     req->body.length = BODY_LENGTH_UNKNOWN;
   } else if (lengths) {
-    if (read_length(http_header_find(req, "content-length"), &ex->left) < 0)
+    uint64_t length;
+    if (!parse_decimal(http_header_find(req, "content-length"), &length) || length > BODY_BYTES_MAX)
       return refuse_bad(ret_why, "The Content-Length header is malformed.");
     req->has_length = true;
-    req->has_body = ex->left > 0;
-    req->body.length = ex->left;
-    if (ex->left) ex->framing = HTTP_FRAMING_LENGTH;
+    req->has_body = length > 0;
+    req->body.length = ex->left = length;
+    if (length) ex->framing = HTTP_FRAMING_LENGTH;
   }
   return 0;
 }
@@ -371,12 +361,9 @@ static void read_connection(struct http_exchange *ex) {
     if (!slice_eq(ex->req.headers[i].name, SLICE_LIT("connection"))) continue;
     struct slice left = ex->req.headers[i].value;
     while (left.len) {
-      const uint8_t *comma = memchr(left.data, ',', left.len);
-      size_t n = comma ? (size_t)(comma - left.data) : left.len;
-      struct slice token = http_trim(slice_of(left.data, n));
+      struct slice token = http_trim(http_cut(&left, ','));
       if (http_slice_is(token, "close")) close = true;
       if (http_slice_is(token, "keep-alive")) keep = true;
-      left = slice_of(left.data + MIN(n + 1, left.len), left.len - MIN(n + 1, left.len));
     }
   }
   ex->keep_alive = !close && (keep || !ex->http_1_0);

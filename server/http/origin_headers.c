@@ -50,11 +50,6 @@ static bool items_previous(struct items *it, struct slice *ret_item) {
   }
 }
 
-static struct slice unquote(struct slice s) {
-  bool quoted = s.len >= 2 && s.data[0] == '"' && s.data[s.len - 1] == '"';
-  return quoted ? slice_of(s.data + 1, s.len - 2) : s;
-}
-
 /* Reads "10.0.0.1", "10.0.0.1:80", "fd00::1" or "[fd00::1]:80". Proxies also write "unknown",
  * "_alias" and "unix:", which give an address that is not known. */
 static struct ip node_ip(struct slice node) {
@@ -81,7 +76,7 @@ static struct claim read_forwarded(const struct http_request *req, const struct 
   while (items_previous(&elements, &element)) {
     struct slice node = {nullptr, 0};
     while (element.len > 0) {
-      struct slice name = cut_last(&element, ';'), value = unquote(cut_last(&name, '='));
+      struct slice name = cut_last(&element, ';'), value = http_unquote(cut_last(&name, '='));
       if (http_slice_is(name, "for")) node = value;
       if (http_slice_is(name, "proto")) c.proto = value;
     }

@@ -5,6 +5,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/util/decimal.h"
 #include "server/http/origin.h"
 #include "server/http/token.h"
 
@@ -19,25 +20,13 @@ enum { SOCKET_TYPES = 3 };
 enum { TLV_CRC32C = 0x03, TLV_SSL = 0x20, TLV_SSL_VERSION = 0x21 };
 enum { SSL_CLIENT_USES_TLS = 0x01 };
 
-static struct slice v1_word(struct slice *line) {
-  const uint8_t *space = memchr(line->data, ' ', line->len);
-  struct slice word = slice_of(line->data, space ? (size_t)(space - line->data) : line->len);
-  size_t used = word.len + (space != nullptr);
-  *line = slice_of(line->data + used, line->len - used);
-  return word;
-}
-
 static bool v1_address(struct slice word, bool v6, struct ip *ret_ip) {
   return (memchr(word.data, ':', word.len) != nullptr) == v6 && ip_parse(word, ret_ip) == 0;
 }
 
 static bool v1_port(struct slice word) {
-  unsigned port = 0;
-  for (size_t i = 0; i < word.len; i++) {
-    port = port * 10 + (unsigned)(word.data[i] - '0');
-    if (!http_is_digit(word.data[i]) || port > UINT16_MAX) return false;
-  }
-  return word.len > 0;
+  uint64_t port;
+  return parse_decimal(word, &port) && port <= UINT16_MAX;
 }
 
 static int v1_parse(struct slice in, struct http_origin *said) {
@@ -46,14 +35,14 @@ static int v1_parse(struct slice in, struct http_origin *said) {
   if (end[-1] != '\r') return ERR_INVALID;
   int len = (int)(end + 1 - in.data);
   struct slice line = slice_of(in.data + strlen(V1_MAGIC), (size_t)len - strlen(V1_MAGIC) - 2);
-  struct slice family = v1_word(&line);
+  struct slice family = http_cut(&line, ' ');
   if (slice_eq(family, SLICE_LIT("UNKNOWN"))) return len;
   bool v6 = slice_eq(family, SLICE_LIT("TCP6"));
   struct ip destination;
   if (!v6 && !slice_eq(family, SLICE_LIT("TCP4"))) return ERR_INVALID;
-  if (!v1_address(v1_word(&line), v6, &said->ip)) return ERR_INVALID;
-  if (!v1_address(v1_word(&line), v6, &destination)) return ERR_INVALID;
-  return v1_port(v1_word(&line)) && v1_port(line) ? len : ERR_INVALID;
+  if (!v1_address(http_cut(&line, ' '), v6, &said->ip)) return ERR_INVALID;
+  if (!v1_address(http_cut(&line, ' '), v6, &destination)) return ERR_INVALID;
+  return v1_port(http_cut(&line, ' ')) && v1_port(line) ? len : ERR_INVALID;
 }
 
 /* The checksum covers the whole preface with zeros in its own place. */

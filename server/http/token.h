@@ -30,6 +30,27 @@ static inline bool http_slice_is(struct slice s, const char *text) {
   return true;
 }
 
+/* Is slice_starts_with without regard to case. `start` must be in lower case. */
+static inline bool http_slice_starts(struct slice s, const char *start) {
+  return http_slice_is(slice_of(s.data, MIN(s.len, strlen(start))), start);
+}
+
+/* Returns the text before the first `end`, or else all, and moves `rest` behind that. */
+static inline struct slice http_cut(struct slice *rest, char end) {
+  if (!rest->len) return SLICE_LIT("");
+  const uint8_t *at = memchr(rest->data, end, rest->len);
+  const struct slice head = slice_of(rest->data, at ? (size_t)(at - rest->data) : rest->len);
+  const size_t used = head.len + (at != nullptr);
+  *rest = slice_of(rest->data + used, rest->len - used);
+  return head;
+}
+
+/* Removes a pair of quotes around the text. */
+static inline struct slice http_unquote(struct slice s) {
+  const bool quoted = s.len >= 2 && s.data[0] == '"' && s.data[s.len - 1] == '"';
+  return quoted ? slice_of(s.data + 1, s.len - 2) : s;
+}
+
 /* Without the blanks and tabs around it. */
 static inline struct slice http_trim(struct slice s) {
   while (s.len && (s.data[0] == ' ' || s.data[0] == '\t')) s.data++, s.len--;

@@ -155,11 +155,15 @@ int http_date_parse(struct slice text, uint64_t *ret_wall_ms) {
 
 /* ---- headers of a request ---- */
 
-struct slice http_header_find(const struct http_request *req, const char *name) {
+struct slice http_headers_find(const struct http_header *all, unsigned count, const char *name) {
   struct slice wanted = slice_str(name);
-  for (unsigned i = 0; i < req->header_count; i++)
-    if (slice_eq(req->headers[i].name, wanted)) return req->headers[i].value;
+  for (unsigned i = 0; i < count; i++)
+    if (slice_eq(all[i].name, wanted)) return all[i].value;
   return (struct slice){nullptr, 0};
+}
+
+struct slice http_header_find(const struct http_request *req, const char *name) {
+  return http_headers_find(req->headers, req->header_count, name);
 }
 
 unsigned http_header_count(const struct http_request *req, const char *name) {

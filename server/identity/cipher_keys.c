@@ -7,7 +7,6 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
-#include "config/base/bytes.h"
 #include "config/config.h"
 
 /* Blob keys are hashes of 16 bytes, so this label has another length. */

@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/config.h"
 
 struct s3_identity *s3_identity_new(struct principal *principal) {

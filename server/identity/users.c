@@ -269,10 +269,8 @@ static _waits_ int principal_read(struct users *u, const char *name, bool *disab
                                   struct principal **ret) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const uint64_t began_ms = env_now_ms(u->o->env);
-  char key[USERS_KEY_BYTES_MAX];
   struct user_record user;
-  users_key(USER_KEY_PREFIX, name, key);
-  int err = await_doc_read(u->o, &users_set, slice_str(key), &doc);
+  int err = await_users_doc(u->o, USER_KEY_PREFIX, name, &doc);
   if (err == 0) err = user_record_parse(doc.text, &user);
   if (err != 0) return err == ERR_NO_SUCH_KEY ? ERR_NOT_FOUND : err;
   if (disabled) *disabled = !user.enabled;
@@ -289,6 +287,13 @@ static _waits_ int principal_read(struct users *u, const char *name, bool *disab
   p->times_disabled = user.times_disabled;
   p->read_ms = began_ms;
   return principal_complete(u, p, &user.policies, &user.groups, ret);
+}
+
+_waits_ int await_users_doc(struct object_layer *o, const char *prefix, const char *name,
+                            struct doc_copy *ret_doc) {
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(prefix, name, key);
+  return await_doc_read(o, &users_set, slice_str(key), ret_doc);
 }
 
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret) {

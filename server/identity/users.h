@@ -11,7 +11,7 @@
 #define KOFN_SERVER_IDENTITY_USERS_H
 
 #include "server/identity/identity.h"
-#include "storage/fiber/fiber.h"
+#include "storage/await/await.h"
 #include "storage/object/doc/doc.h"
 
 /* At most this many keys that are in no cache are read at once. */
@@ -52,6 +52,10 @@ _waits_ int await_users_find(struct users *u, struct slice access_key, bool stal
 /* Finds a user by name, with the errors of users_wait. The caller owns a reference. Nothing caches
  * the principal: a caller that keeps it drops it USERS_CACHE_FRESH_MS after its `read_ms`. */
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret);
+
+/* Reads the stored document of that name, with a prefix of users_record.h. */
+_waits_ int await_users_doc(struct object_layer *o, const char *prefix, const char *name,
+                            struct doc_copy *ret_doc);
 
 /* A person or workload for which an identity provider vouches. */
 struct users_external {

@@ -6,7 +6,6 @@
 #include "config/config.h"
 #include "config/util/backoff.h"
 #include "server/identity/cipher_keys.h"
-#include "server/identity/identity.h"
 #include "server/identity/policy/policy_grantee.h"
 #include "server/identity/users.h"
 #include "storage/await/iter.h"

@@ -49,7 +49,7 @@ static json_t *sample_parse(const struct page *page) {
 static _waits_ const json_t *sample_of(struct comparison *c, const char *bucket,
                                        const char *prefix) {
   if (json_object_get(c->samples, prefix)) return json_object_get(c->samples, prefix);
-  CALL call = {.bucket = slice_str(bucket)};
+  REQUEST call = {.bucket = slice_str(bucket)};
   struct page page;
   json_t *sample = nullptr;
   remote_call_param(&call, "versions", SLICE_LIT(""));
@@ -103,8 +103,7 @@ static _waits_ void object_compare(struct comparison *c, struct probe probe, con
 
 static _waits_ void paths_compare(struct comparison *c, struct probe probe) {
   struct import_run *r = c->r;
-  _cleanup_(catalog_unrefp) json_t *paths = json_object(), *prefixes = json_object(),
-                                   *keys = json_object();
+  json_auto_t *paths = json_object(), *prefixes = json_object(), *keys = json_object();
   const char *key;
   json_t *value;
   unsigned count = 0;
@@ -182,7 +181,7 @@ static void sum_report(const struct comparison *c, size_t buckets) {
 }
 
 _waits_ int import_access_compare(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *secrets = json_object(), *samples = json_object();
+  json_auto_t *secrets = json_object(), *samples = json_object();
   struct comparison c = {r, {r}, secrets, samples};
   json_t *buckets = catalog_entries(r->found.catalog, CATALOG_BUCKETS), *unused;
   const char *name;

@@ -14,7 +14,8 @@
 #define OLD_KEEP "MaxNoncurrentVersions" /* MinIO's name of 2021 for NewerNoncurrentVersions */
 #define KMS_ARN "arn:aws:kms:"
 #define LEAVE(b, ...) import_leave((b)->found, CATALOG_BUCKETS, (b)->name, __VA_ARGS__)
-#define LEAVE_MINOR(b, ...) import_leave_minor((b)->found, CATALOG_BUCKETS, (b)->name, __VA_ARGS__)
+#define LEAVE_MINOR(b, ...) \
+  import_leave_as((b)->found, true, CATALOG_BUCKETS, (b)->name, __VA_ARGS__)
 #define TEXT(s) (int)(s).len, (const char *)(s).data
 
 static const struct catalog_shape *shape_of(const char *field) {
@@ -68,8 +69,8 @@ static unsigned unknown_name(struct import_bucket *b, const struct catalog_shape
     if (shape_knows(shape, n->name)) {
       count += unknown_name(b, shape, what, n);
     } else if (!says_nothing(n) && !xml_is(n, "ObjectLockEnabled") && !xml_is(n, OLD_KEEP)) {
-      (is_spare_action(n) ? import_leave_minor : import_leave)(
-          b->found, CATALOG_BUCKETS, b->name, "%s has %.*s, which kofn lacks", what, TEXT(n->name));
+      import_leave_as(b->found, is_spare_action(n), CATALOG_BUCKETS, b->name,
+                      "%s has %.*s, which kofn lacks", what, TEXT(n->name));
       count++;
     }
   }
@@ -85,9 +86,8 @@ static void field_read(struct import_bucket *b, const char *field, const struct 
 /* Takes a rule, and adds it to a list of the entry if kofn accepts it there. */
 static void rule_add(struct import_bucket *b, const char *field, const char *what, json_t *rule) {
   struct import_fault fault;
-  _cleanup_(catalog_unrefp) json_t *alone = json_pack("{s:[o]}", field, rule);
-  _cleanup_(catalog_unrefp) json_t *settled =
-      import_entry_settle(CATALOG_BUCKETS, "bucket", alone, &fault);
+  json_auto_t *alone = json_pack("{s:[o]}", field, rule);
+  json_auto_t *settled = import_entry_settle(CATALOG_BUCKETS, "bucket", alone, &fault);
   if (!settled) {
     LEAVE_MINOR(b, "%s is left out: %s", what, fault.words);
     return;
@@ -194,7 +194,7 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
   const struct slice id = xml_child_text(node, "Id");
   char what[300];
   snprintf(what, sizeof what, "the notification to %.*s", TEXT(target));
-  _cleanup_(catalog_unrefp) json_t *rule =
+  json_auto_t *rule =
       json_pack("{s:o, s:o, s:s, s:o}", "id", string_of(id), "webhook", string_of(target), "kind",
                 kind, "events", events_read(b, node, what));
   for (const struct xml_node *n = keys ? keys->child : nullptr; n; n = n->next) {
@@ -259,7 +259,7 @@ static void acl_read(struct import_bucket *b, const char *field, const struct xm
                                           {"authenticated-read", "AuthenticatedUsers READ "}};
   const struct xml_node *owner = xml_child(root, "Owner");
   const struct xml_node *list = xml_child(root, "AccessControlList");
-  _cleanup_(catalog_unrefp) json_t *grants = json_array();
+  json_auto_t *grants = json_array();
   char others[128] = "";
   for (const struct xml_node *n = list && owner ? list->child : nullptr; n; n = n->next) {
     json_t *grant = grant_read(b, n, xml_child_text(owner, "ID"));
@@ -285,9 +285,8 @@ static void replication_read(struct import_bucket *b, const char *field,
   for (const struct xml_node *n = xml_child(root, "Rule"); n; n = xml_next(n, "Rule"))
     protects |= !child_is(n, "Status", "Disabled");
   if (xml_child(root, "Rule"))
-    (protects ? import_leave : import_leave_minor)(
-        b->found, CATALOG_BUCKETS, b->name,
-        "its replication rules name the source's targets, so they are not taken over");
+    import_leave_as(b->found, !protects, CATALOG_BUCKETS, b->name,
+                    "its replication rules name the source's targets, so they are not taken over");
 }
 
 static void website_read(struct import_bucket *b, const char *field, const struct xml_node *root) {
@@ -343,8 +342,7 @@ bool import_document_read(struct import_bucket *b, const struct import_document 
                           struct slice text) {
   if (text.len == 0 || is_bucket_list(text)) return true;
   if (d->read_json) {
-    _cleanup_(catalog_unrefp) json_t *json =
-        json_loadb((const char *)text.data, text.len, 0, nullptr);
+    json_auto_t *json = json_loadb((const char *)text.data, text.len, 0, nullptr);
     if (json_is_object(json)) d->read_json(b, json, text);
     return json_is_object(json);
   }

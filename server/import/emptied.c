@@ -12,7 +12,7 @@ constexpr unsigned PAGE_VERSIONS = 1000;
 struct side {
   struct copy_store store;
   struct lister lister;
-  struct list page;
+  const struct copy_version *at; /* NULL: the lister has the next one */
   bool has_markers;
 };
 
@@ -34,20 +34,14 @@ struct search {
 /* Returns the first object at or after the key `from`, or NULL. */
 static _waits_ const struct copy_version *side_seek(struct search *s, struct side *side,
                                                     struct slice from, bool skips_equal) {
-  while (!s->failure && !import_stopped) {
-    while (!list_empty(&side->page)) {
-      struct copy_version *v = version_of(side->page.next);
-      const bool counts = !v->marker && (v->imported || !side->store.is_target);
-      const int order = slice_cmp(v->key, from);
-      if (counts && (order > 0 || (order == 0 && !skips_equal))) return v;
-      side->has_markers |= v->marker;
-      struct list passed;
-      list_init(&passed);
-      list_push_back(&passed, list_pop_front(&side->page));
-      versions_free(&passed);
-    }
-    if (side->lister.ended) break;
-    s->failure = lister_fetch(&side->lister, PAGE_VERSIONS, &side->page, s->why);
+  for (; !s->failure && !import_stopped; side->at = nullptr) {
+    const struct copy_version *v = side->at ?: lister_next(&side->lister, PAGE_VERSIONS, s->why);
+    s->failure = side->lister.outcome;
+    if (!v) break;
+    const bool counts = !v->marker && (v->imported || !side->store.is_target);
+    const int order = slice_cmp(v->key, from);
+    if (counts && (order > 0 || (order == 0 && !skips_equal))) return side->at = v;
+    side->has_markers |= v->marker;
   }
   return nullptr;
 }
@@ -110,15 +104,9 @@ static _waits_ int bucket_check(struct import_run *r, const char *bucket, bool *
   struct search s = {r, bucket, .source.store = {from.ops, from.arg, .bucket = slice_str(bucket)},
                      .target.store = import_target_store(r, bucket)};
   struct side *sides[] = {&s.source, &s.target};
-  for (size_t i = 0; i < ARRAY_LEN(sides); i++) {
-    sides[i]->lister.store = &sides[i]->store;
-    list_init(&sides[i]->page);
-  }
+  for (size_t i = 0; i < ARRAY_LEN(sides); i++) sides[i]->lister.store = &sides[i]->store;
   bucket_search(&s);
-  for (size_t i = 0; i < ARRAY_LEN(sides); i++) {
-    versions_free(&sides[i]->page);
-    lister_free(&sides[i]->lister);
-  }
+  for (size_t i = 0; i < ARRAY_LEN(sides); i++) lister_free(&sides[i]->lister);
   free(s.key);
   *asks |= s.is_asking;
   if (!s.failure && !import_stopped) return CMD_OK;

@@ -39,12 +39,14 @@ void import_use(struct import_found *f, json_t *names, struct slice name) {
 
 /* ---- remarks ---- */
 
-static _printf_(5, 0) void remark(struct import_found *f, json_t *into,
-                                  enum catalog_section section, const char *name, const char *fmt,
-                                  va_list args) {
+void import_remark(struct import_found *f, json_t *into, enum catalog_section section,
+                   const char *name, const char *fmt, ...) {
   char why[2 * CATALOG_WORDS_BYTES];
+  va_list args;
+  va_start(args, fmt);
   vsnprintf(why, sizeof why, fmt, args);
-  _cleanup_(catalog_unrefp) json_t *id = catalog_words("%d %s %s", (int)section, name, why);
+  va_end(args);
+  json_auto_t *id = catalog_words("%d %s %s", (int)section, name, why);
   if (!id)
     f->err = -ENOMEM;
   else
@@ -53,46 +55,22 @@ static _printf_(5, 0) void remark(struct import_found *f, json_t *into,
                          catalog_words("%s", name), "why", catalog_words("%s", why)));
 }
 
-void import_leave(struct import_found *f, enum catalog_section section, const char *name,
-                  const char *fmt, ...) {
+void import_leave_as(struct import_found *f, bool minor, enum catalog_section section,
+                     const char *name, const char *fmt, ...) {
+  char why[2 * CATALOG_WORDS_BYTES];
   va_list args;
   va_start(args, fmt);
-  remark(f, f->left, section, name, fmt, args);
+  vsnprintf(why, sizeof why, fmt, args);
   va_end(args);
-}
-
-void import_leave_minor(struct import_found *f, enum catalog_section section, const char *name,
-                        const char *fmt, ...) {
-  json_t *const sets[] = {f->left, f->minor};
-  for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
-    va_list args;
-    va_start(args, fmt);
-    remark(f, sets[i], section, name, fmt, args);
-    va_end(args);
-  }
-}
-
-void import_note(struct import_found *f, enum catalog_section section, const char *name,
-                 const char *fmt, ...) {
-  va_list args;
-  va_start(args, fmt);
-  remark(f, f->notes, section, name, fmt, args);
-  va_end(args);
-}
-
-void import_warn(struct import_found *f, enum catalog_section section, const char *name,
-                 const char *fmt, ...) {
-  va_list args;
-  va_start(args, fmt);
-  remark(f, f->warnings, section, name, fmt, args);
-  va_end(args);
+  import_remark(f, f->left, section, name, "%s", why);
+  if (minor) import_remark(f, f->minor, section, name, "%s", why);
 }
 
 /* ---- entries ---- */
 
 json_t *import_entry_settle(enum catalog_section section, const char *name, const json_t *entry,
                             struct import_fault *ret_fault) {
-  _cleanup_(catalog_unrefp) json_t *alone = catalog_new();
+  json_auto_t *alone = catalog_new();
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   *ret_fault = (struct import_fault){"", "out of memory"};
@@ -163,8 +141,7 @@ static void field_leave(struct import_found *f, enum catalog_section section, co
                         const char *field, const char *why) {
   const bool minor = section == CATALOG_BUCKETS &&
                      (strcmp(field, "lifecycle") == 0 || strcmp(field, "notifications") == 0);
-  (minor ? import_leave_minor : import_leave)(f, section, name, "%s%s%s", field,
-                                              field[0] ? ": " : "", why);
+  import_leave_as(f, minor, section, name, "%s%s%s", field, field[0] ? ": " : "", why);
 }
 
 /* Returns false if the bucket lacks the field. Without a policy's Deny, public ACLs could open more

@@ -21,7 +21,7 @@ struct import_found {
   json_t *left, *notes, *warnings;
   /* the sets of names that the source uses; the key "" stands for any key */
   json_t *kms_keys, *webhooks;
-  json_t *minor; /* those of `left` that import_leave_minor has named */
+  json_t *minor; /* those of `left` that are minor; see import_leave_as */
   int err;       /* the first -ENOMEM; the caller checks it at the end */
 };
 
@@ -29,15 +29,14 @@ struct import_found {
 _must_check_ int import_found_open(struct import_found *f);
 void import_found_close(struct import_found *f);
 
-void import_leave(struct import_found *f, enum catalog_section section, const char *name,
-                  const char *fmt, ...) _printf_(4, 5);
-/* Leaves out a convenience, whose loss costs neither data nor a protection. */
-void import_leave_minor(struct import_found *f, enum catalog_section section, const char *name,
-                        const char *fmt, ...) _printf_(4, 5);
-void import_note(struct import_found *f, enum catalog_section section, const char *name,
-                 const char *fmt, ...) _printf_(4, 5);
-void import_warn(struct import_found *f, enum catalog_section section, const char *name,
-                 const char *fmt, ...) _printf_(4, 5);
+void import_remark(struct import_found *f, json_t *into, enum catalog_section section,
+                   const char *name, const char *fmt, ...) _printf_(5, 6);
+#define import_leave(f, ...) import_remark(f, (f)->left, __VA_ARGS__)
+#define import_note(f, ...) import_remark(f, (f)->notes, __VA_ARGS__)
+#define import_warn(f, ...) import_remark(f, (f)->warnings, __VA_ARGS__)
+/* Is import_leave. What is `minor` is a convenience, whose loss costs no data and no protection. */
+void import_leave_as(struct import_found *f, bool minor, enum catalog_section section,
+                     const char *name, const char *fmt, ...) _printf_(5, 6);
 /* Takes `value`, and sets a member of `into`, or appends to it if `name` is NULL. */
 void import_put(struct import_found *f, json_t *into, const char *name, json_t *value);
 /* Adds a name to f->kms_keys or f->webhooks. */

@@ -23,7 +23,6 @@
 #define FOUND_KEYS_MAX 10000
 #define ARCHIVE_BYTES_MAX (16u << 20)
 #define PATTERN_BYTES_MAX 8192
-#define PAGE_VERSIONS 1000
 #define SEARCH_WIDTH 8
 #define ZIP_ENTRY_BYTES 46
 #define META_FILE "/xl.meta"
@@ -124,7 +123,7 @@ static void path_note(struct search *s, struct slice path) {
  * that MinIO lacks the call or denies it. */
 static _waits_ int inspect(struct search *s, const char *bucket, struct slice pattern) {
   _cleanup_(byte_writer_free) struct byte_writer plain = {.max = ARCHIVE_BYTES_MAX};
-  CALL call = {.answer_bytes_max = ARCHIVE_BYTES_MAX};
+  REQUEST call = {.answer_bytes_max = ARCHIVE_BYTES_MAX};
   struct zip zip = {0};
   bool matches = false;
   remote_call_param(&call, "file", pattern);
@@ -316,7 +315,7 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
     import_report_progress(s->r, &(struct import_progress){IMPORT_SEARCHING, s->bucket, versions});
     _cleanup_(versions_free) struct list page;
     list_init(&page);
-    outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
+    outcome = lister_fetch(&l, LIST_PAGE_MAX, &page, why);
     list_foreach(it, &page) {
       versions++;
       key_visit(s, pass, version_of(it)->key);
@@ -330,8 +329,8 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
 
 /* The operator may have copied the key in another way. */
 static _waits_ bool is_in_kofn(const struct search *s, const char *key) {
-  CALL original = {slice_str(s->bucket), slice_str(key), .head_only = true};
-  CALL copy = {slice_str(s->bucket), slice_str(key), .head_only = true};
+  REQUEST original = {slice_str(s->bucket), slice_str(key), .head_only = true};
+  REQUEST copy = {slice_str(s->bucket), slice_str(key), .head_only = true};
   if (!s->r->target || !await_remote_read(remote_of(s->r->target), &copy) ||
       !await_remote_read(s->r->source, &original))
     return false;

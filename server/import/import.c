@@ -79,7 +79,7 @@ static void total_keep(struct import_run *r, enum copy_mode mode, const struct c
 
 /* Returns what kofn holds already in the source's buckets. */
 static long long bytes_held(const struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *use = cmd_ask_ok(r->o->address, "GET", "/admin/v1/quota");
+  json_auto_t *use = cmd_ask_ok(r->o->address, "GET", "/admin/v1/quota");
   const json_t *bucket;
   long long bytes = 0;
   size_t i;
@@ -231,7 +231,7 @@ _waits_ int import_confirm(struct import_run *r) {
 
 static _waits_ void run_steps(void *arg) {
   struct import_run *r = arg;
-  _cleanup_(catalog_unrefp) json_t *changes = nullptr;
+  json_auto_t *changes = nullptr;
   r->began_ms = env_now_ms(fiber_env());
   int status = import_target_ask(r);
   if (status == CMD_OK) status = import_settings_read(r);

@@ -61,16 +61,16 @@ static json_t *hash_of(const struct sides *s, const json_t *value) {
 static json_t *field_hash_of(const struct sides *s, const char *field, const json_t *value) {
   if (!value) return nullptr;
   if (!s->m->base_key || strcmp(field, "secret_key") != 0) return hash_of(s, value);
-  _cleanup_(catalog_unrefp) json_t *keyed = json_pack("[s, o]", s->m->base_key, hash_of(s, value));
+  json_auto_t *keyed = json_pack("[s, o]", s->m->base_key, hash_of(s, value));
   return hash_of(s, keyed);
 }
 
 /* The base may be from a run that had no key. */
 static bool equals_base(const struct sides *s, json_t *entry, const char *field) {
   const json_t *value = value_of(entry, field);
-  _cleanup_(catalog_unrefp) json_t *hash = value ? hash_of(s, value) : nullptr;
+  json_auto_t *hash = value ? hash_of(s, value) : nullptr;
   if (same(hash, json_object_get(s->base, field))) return true;
-  _cleanup_(catalog_unrefp) json_t *keyed = field_hash_of(s, field, value);
+  json_auto_t *keyed = field_hash_of(s, field, value);
   return same(keyed, json_object_get(s->base, field));
 }
 
@@ -82,7 +82,7 @@ static const json_t *record_of(const struct sides *s) {
 static bool has_base(const struct sides *s, const char *field) {
   if (!equals_base(s, s->cluster, field)) return false;
   if (!record_of(s) || strcmp(field, "secret_key") == 0) return true;
-  _cleanup_(catalog_unrefp) json_t *hash = field_hash_of(s, field, value_of(s->cluster, field));
+  json_auto_t *hash = field_hash_of(s, field, value_of(s->cluster, field));
   return same(hash, json_object_get(record_of(s), field));
 }
 
@@ -206,7 +206,7 @@ static void entry_merge(const struct sides *s) {
       if (!is_old_news(s, field)) held_name(s, field, by);
       continue;
     }
-    _cleanup_(catalog_unrefp) json_t *value = source_value(s, field);
+    json_auto_t *value = source_value(s, field);
     changes = changes || !same(value, value_of(s->cluster, field));
     field_remember(s, next, field, value);
     if (s->section != CATALOG_POLICIES) {

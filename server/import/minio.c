@@ -23,7 +23,7 @@ _waits_ int import_minio_ask(struct import_run *r, const char *key, struct remot
 }
 
 _waits_ bool import_minio_lacks_kms(struct import_run *r) {
-  CALL call = {0};
+  REQUEST call = {0};
   if (r->volume) return !r->has_master_key;
   return r->of_minio && import_minio_ask(r, "admin/v3/kms/key/status", &call) == 501 &&
          call.answer.len && memmem(call.answer.data, call.answer.len, "KMS", strlen("KMS"));
@@ -32,21 +32,21 @@ _waits_ bool import_minio_lacks_kms(struct import_run *r) {
 static _waits_ bool encrypted_read(struct import_run *r, const char *path,
                                    struct byte_writer *text) {
   struct envelope_key key;
-  CALL call = {0};
+  REQUEST call = {0};
   return import_minio_ask(r, path, &call) == 200 && envelope_head(answer_of(&call), &key) >= 0 &&
          envelope_derive(&key, slice_str(text_of(r->profile, "secret_key"))) >= 0 &&
          envelope_open(&key, answer_of(&call), text) >= 0;
 }
 
 static _waits_ json_t *json_read(struct import_run *r, const char *path) {
-  CALL call = {0};
+  REQUEST call = {0};
   if (import_minio_ask(r, path, &call) != 200) return nullptr;
   return json_loadb((const char *)call.answer.data, call.answer.len, 0, nullptr);
 }
 
 /* Two sites may share root's key pair. Every release names its cluster in MinIO's admin API. */
 _waits_ int import_minio_cluster_check(struct import_run *r, const char *url) {
-  CALL call = {.bucket = SLICE_LIT("minio"), .key = SLICE_LIT("admin/v3/info")};
+  REQUEST call = {.bucket = SLICE_LIT("minio"), .key = SLICE_LIT("admin/v3/info")};
   if (!await_remote_read(remote_of(r->target), &call) &&
       (call.err < 0 || remote_call_may_pass(&call)))
     return import_report_error(r, CMD_FAILED, "cannot ask %s for its cluster: %s", url, call.words);
@@ -112,8 +112,9 @@ static bool service_is_used(const struct service *s, json_t *variables, bool exp
   return false;
 }
 
-#define NAME_SETTING(r, counts, ...) \
-  ((counts) ? import_leave : import_note)(&(r)->found, CATALOG_BUCKETS, "*", __VA_ARGS__)
+#define NAME_SETTING(r, counts, ...)                                                              \
+  import_remark(&(r)->found, (counts) ? (r)->found.left : (r)->found.notes, CATALOG_BUCKETS, "*", \
+                __VA_ARGS__)
 
 static bool console_has_hsts(const json_t *variables) {
   bool on;
@@ -154,7 +155,7 @@ void import_minio_settings_name(struct import_run *r) {
 /* Only the servers' information has the variables that belong to no subsystem. */
 _waits_ void import_minio_config_read(struct import_run *r) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = ANSWER_BYTES_MAX};
-  _cleanup_(catalog_unrefp) json_t *info = json_read(r, "admin/v3/info");
+  json_auto_t *info = json_read(r, "admin/v3/info");
   json_t *server, *variables = r->needs.variables = json_object();
   bool known = false;
   size_t i;
@@ -200,11 +201,11 @@ static _waits_ json_t *attachments_read(struct import_run *r) {
 
 /* Its list of policies fails for the same reason, so only those that are attached can be named. */
 _waits_ void import_minio_policies_name(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *attachments = attachments_read(r);
+  json_auto_t *attachments = attachments_read(r);
   const json_t *one;
   size_t i;
   json_array_foreach(json_object_get(attachments, "policyMappings"), i, one) {
-    CALL call = {0};
+    REQUEST call = {0};
     remote_call_param(&call, "name", slice_str(text_of(one, "policy")));
     if (import_minio_ask(r, "admin/v3/info-canned-policy", &call) == 500)
       import_leave(&r->found, CATALOG_POLICIES, text_of(one, "policy"),

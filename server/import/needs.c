@@ -11,6 +11,7 @@
 #include "config/trim.h"
 #include "config/url.h"
 #include "server/catalog/document.h"
+#include "server/http/token.h"
 
 #define NAME_BYTES 256
 #define FOLDER "/etc/kofn/"
@@ -27,14 +28,6 @@ struct check {
 
 /* ---- MinIO's configuration ---- */
 
-/* Returns the text before the first `end`, and moves `rest` behind that. */
-static struct slice cut(struct slice *rest, char end) {
-  const uint8_t *at = rest->len ? memchr(rest->data, end, rest->len) : nullptr;
-  const struct slice head = slice_of(rest->data, at ? (size_t)(at - rest->data) : rest->len);
-  *rest = at ? slice_of(at + 1, rest->len - head.len - 1) : SLICE_LIT("");
-  return head;
-}
-
 static void variable_add(struct import_found *f, json_t *variables, const char *name,
                          struct slice value) {
   if (value.len && !text_of(variables, name)[0] &&
@@ -44,31 +37,31 @@ static void variable_add(struct import_found *f, json_t *variables, const char *
 
 /* The line is `subsystem[:target] key=value key="two words"`. */
 static void subsystem_parse(struct import_found *f, struct slice line, json_t *variables) {
-  struct slice target = cut(&line, ' ');
-  const struct slice subsystem = cut(&target, ':');
+  struct slice target = http_cut(&line, ' ');
+  const struct slice subsystem = http_cut(&target, ':');
   while (line.len) {
-    const struct slice key = trim(cut(&line, '='));
+    const struct slice key = trim(http_cut(&line, '='));
     const bool quoted = slice_starts_with(line, SLICE_LIT("\""));
     char head[NAME_BYTES], name[2 * NAME_BYTES];
-    if (quoted) cut(&line, '"');
+    if (quoted) http_cut(&line, '"');
     snprintf(head, sizeof head, "MINIO_%.*s_%.*s", TEXT(subsystem), TEXT(key));
     for (char *c = head; *c; c++) *c = (char)toupper((unsigned char)*c);
     snprintf(name, sizeof name, "%s%s%.*s", head, target.len ? "_" : "", TEXT(target));
-    variable_add(f, variables, name, cut(&line, quoted ? '"' : ' '));
+    variable_add(f, variables, name, http_cut(&line, quoted ? '"' : ' '));
   }
 }
 
 /* A variable stands as a comment before the line whose value it overrides. */
 void import_variables_parse(struct import_found *f, struct slice text, json_t *variables) {
   while (text.len) {
-    struct slice line = cut(&text, '\n');
+    struct slice line = http_cut(&text, '\n');
     char name[NAME_BYTES];
-    if (slice_starts_with(line, SLICE_LIT("# "))) cut(&line, ' ');
+    if (slice_starts_with(line, SLICE_LIT("# "))) http_cut(&line, ' ');
     if (!slice_starts_with(line, SLICE_LIT("MINIO_"))) {
       subsystem_parse(f, line, variables);
       continue;
     }
-    const struct slice word = cut(&line, '=');
+    const struct slice word = http_cut(&line, '=');
     snprintf(name, sizeof name, "%.*s", TEXT(word));
     variable_add(f, variables, name, line);
   }
@@ -102,7 +95,7 @@ static _printf_(3, 4) void line_put(struct check *c, const char *section, const 
 
 /* A string of JSON is one of YAML too. */
 static void text_put(struct check *c, const char *section, const char *field, const char *text) {
-  _cleanup_(catalog_unrefp) json_t *value = json_string(text);
+  json_auto_t *value = json_string(text);
   char *quoted = json_dumps(value, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
   if (quoted)
     line_put(c, section, "%s: %s", field, quoted);
@@ -198,13 +191,13 @@ static void webhooks_check(struct check *c) {
 
 static bool origins_have(const char *origins, struct slice origin) {
   for (struct slice rest = slice_str(origins); rest.len;)
-    if (slice_eq(trim(cut(&rest, ',')), origin)) return true;
+    if (slice_eq(trim(http_cut(&rest, ',')), origin)) return true;
   return false;
 }
 
 static bool origins_within(const char *some, const char *all) {
   for (struct slice rest = slice_str(some); rest.len;)
-    if (!origins_have(all, trim(cut(&rest, ',')))) return false;
+    if (!origins_have(all, trim(http_cut(&rest, ',')))) return false;
   return true;
 }
 

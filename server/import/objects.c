@@ -8,7 +8,6 @@
 
 #define TICK_MS 250
 #define RATE_SPAN_MS 10000 /* The rates forget what is older. */
-#define PAGE_VERSIONS 1000
 
 static const struct copy_candidate whole_bucket; /* for the ledger */
 
@@ -216,17 +215,11 @@ static _waits_ uint64_t new_after_find(const struct walk *w) {
   uint64_t newest_ms = w->late.gap.created_ms;
   char why[WHY_BYTES];
   if (!newest_ms) return UINT64_MAX;
-  while (!l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    if (import_stopped || lister_fetch(&l, PAGE_VERSIONS, &page, why)) return UINT64_MAX;
-    list_foreach(it, &page) {
-      const struct copy_version *v = version_of(it);
-      if (!v->imported || v->replica) return UINT64_MAX;
-      newest_ms = MAX(newest_ms, v->time_ms);
-    }
+  for (const struct copy_version *v; (v = lister_next(&l, LIST_PAGE_MAX, why));) {
+    if (import_stopped || !v->imported || v->replica) return UINT64_MAX;
+    newest_ms = MAX(newest_ms, v->time_ms);
   }
-  return newest_ms;
+  return l.outcome ? UINT64_MAX : newest_ms;
 }
 
 /* Finds out whether the ledger knows all that earlier runs have copied. */

@@ -22,9 +22,9 @@ json_t *import_policy_sorted(const json_t *document) {
 
 static void entry_warn(struct import_found *f, enum catalog_section section, const char *name,
                        const json_t *entry) {
-  _cleanup_(catalog_unrefp) json_t *document = section == CATALOG_POLICIES
-                                                   ? catalog_policy_document(entry)
-                                                   : json_incref(json_object_get(entry, "policy"));
+  json_auto_t *document = section == CATALOG_POLICIES
+                              ? catalog_policy_document(entry)
+                              : json_incref(json_object_get(entry, "policy"));
   char words[POLICY_FLAW_BYTES];
   struct policy *policy = nullptr;
   const char *why = nullptr;

@@ -52,7 +52,7 @@ static void lane_report(const struct probe_lane *lane, enum import_finding_kind 
 
 /* Such an answer is usually the same for all callers, so it is named once. */
 static void unknown_note(const struct probe_lane *lane, unsigned side) {
-  _cleanup_(catalog_unrefp) json_t *request = request_words(lane);
+  json_auto_t *request = request_words(lane);
   import_note(&lane->probes->r->found, CATALOG_BUCKETS, lane->bucket[0] ? lane->bucket : "*",
               "access is not compared for %s, because %s answers %d %s",
               request ? json_string_value(request) : "", side_names[side], lane->calls[side].status,
@@ -62,7 +62,7 @@ static void unknown_note(const struct probe_lane *lane, unsigned side) {
 /* Compares two answers to ListBuckets, in the buckets that both stores have. */
 static void names_judge(const struct probe_lane *lane) {
   struct probes *p = lane->probes;
-  _cleanup_(catalog_unrefp) json_t *theirs = json_object(), *ours = json_object();
+  json_auto_t *theirs = json_object(), *ours = json_object();
   _cleanup_(byte_writer_free) struct byte_writer token = {.max = TARGET_BYTES_MAX};
   bool of_minio = false, differs = false;
   char words[REMOTE_WORDS_BYTES];

@@ -16,8 +16,8 @@ static void profile_set(json_t *profile, const char *member, struct slice value)
 }
 
 static const char *path_of(const char *variable, const char *in_home, char out[PATH_MAX]) {
-  if (variable && import_env(variable)) return import_env(variable);
-  snprintf(out, PATH_MAX, "%s/%s", import_env("HOME") ? import_env("HOME") : "", in_home);
+  if (variable && cmd_env(variable)) return cmd_env(variable);
+  snprintf(out, PATH_MAX, "%s/%s", cmd_env("HOME") ? cmd_env("HOME") : "", in_home);
   return out;
 }
 
@@ -76,7 +76,7 @@ static bool mc_read(const char *name, json_t *profile) {
                                            {"sessionToken", "token"}};
   char dir[PATH_MAX], path[PATH_MAX + 16];
   snprintf(path, sizeof path, "%s/config.json", path_of("MC_CONFIG_DIR", ".mc", dir));
-  _cleanup_(catalog_unrefp) json_t *config = json_load_file(path, 0, nullptr);
+  json_auto_t *config = json_load_file(path, 0, nullptr);
   const json_t *aliases = json_object_get(config, "aliases");
   const json_t *alias = json_object_getn(aliases, name, strcspn(name, "/"));
   for (size_t i = 0; i < ARRAY_LEN(members); i++)

@@ -2,7 +2,6 @@
 #include "server/import/rules.h"
 
 #include "server/catalog/plan.h"
-#include "server/client/answer.h"
 
 #define ONLY_COMPARES "--verify only compares, and cannot be used with "
 

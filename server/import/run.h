@@ -6,16 +6,13 @@
 
 #include <limits.h>
 #include <signal.h>
-#include <stdlib.h>
 
-#include "config/base/alloc.h"
 #include "server/client/answer.h"
 #include "server/copy/copy.h"
 #include "server/import/merge.h"
 #include "server/import/needs.h"
 #include "server/import/rules.h"
 
-#define CALL _cleanup_(remote_call_reset) struct remote_call
 #define IMPORT_SOURCE_ID_BYTES 17
 #define IMPORT_STAMP_BYTES 40
 
@@ -74,7 +71,6 @@ _must_check_ int import_profile_read(struct import_run *r);
 _must_check_ _waits_ int import_source_read(struct import_run *r);
 /* Only opens r->source, and fails soon if nothing answers there. */
 _must_check_ _waits_ int import_source_connect(struct import_run *r);
-struct remote_config import_source_config(const struct import_run *r);
 _must_check_ _waits_ int import_buckets_list(struct import_run *r, json_t *names);
 /* Reduces the set to the buckets that --bucket names. */
 _must_check_ _waits_ int import_buckets_choose(struct import_run *r, json_t *names);
@@ -227,11 +223,6 @@ int import_report_error(struct import_run *r, int status, const char *fmt, ...) 
 void import_report_found(struct import_run *r);
 /* Takes the bar off the terminal, so that a line can be printed. */
 void import_bar_clear(struct import_run *r);
-
-static inline const char *import_env(const char *name) {
-  const char *text = getenv(name);
-  return text && text[0] ? text : nullptr;
-}
 
 static inline bool import_only_reads(const struct import_run *r) {
   return r->o->plan || r->o->verify || r->o->verify_bytes;

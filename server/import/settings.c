@@ -26,7 +26,6 @@
 #include "server/import/run.h"
 #include "server/minio/drives/source.h"
 
-#define PAGE_VERSIONS 1000
 #define OTHER_SOURCES_MAX 64
 
 /* ---- the base ---- */
@@ -40,7 +39,7 @@ void import_source_id(const struct import_run *r, char out[IMPORT_SOURCE_ID_BYTE
 }
 
 static bool state_path(const struct import_run *r, const char *end, char out[PATH_MAX]) {
-  const char *state = import_env("XDG_STATE_HOME"), *home = import_env("HOME");
+  const char *state = cmd_env("XDG_STATE_HOME"), *home = cmd_env("HOME");
   char hex[IMPORT_SOURCE_ID_BYTES];
   import_source_id(r, hex);
   return (state || home) && snprintf(out, PATH_MAX, "%s%s/kofn/import-%s%s", state ? state : home,
@@ -93,7 +92,7 @@ static int base_keep(struct import_run *r, json_t *next) {
 /* Returns what the admin port says of kofn's bucket, or NULL. */
 static json_t *bucket_ask(const struct import_run *r, const char *bucket) {
   char path[PATH_MAX] = "/admin/v1/buckets?bucket=";
-  _cleanup_(catalog_unrefp) json_t *report = nullptr;
+  json_auto_t *report = nullptr;
   if (!cmd_path_append(path, sizeof path, bucket) ||
       cmd_ask(r->o->address, "GET", path, nullptr, &report) != 200)
     return nullptr;
@@ -129,7 +128,7 @@ void import_ledger_open(const struct import_run *r, const char *bucket, struct l
 
 int import_cluster_read(struct import_run *r) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
-  _cleanup_(catalog_unrefp) json_t *report =
+  json_auto_t *report =
       cmd_catalog_job(r->o->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
   if (!report) return CMD_FAILED;
   if (strcmp(text_of(report, "state"), "done") != 0)
@@ -232,7 +231,7 @@ static void refusal_keep(struct import_run *r, const json_t *problem) {
 
 /* Returns false if another plan would get no further. */
 static _waits_ bool problems_drop(struct import_run *r, const json_t *problems) {
-  _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
+  json_auto_t *before = json_deep_copy(r->found.catalog);
   const json_t *one;
   size_t i;
   json_array_foreach(problems, i, one) {
@@ -264,11 +263,11 @@ _waits_ int import_settings_plan(struct import_run *r, json_t **ret_changes) {
   if (!r->o->in_place && import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {
-    _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
+    json_auto_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
     const json_t *problems = json_object_get(report, "problems");
     if (strcmp(text_of(report, "state"), "done") == 0) {
       *ret_changes = json_incref(json_object_get(report, "changes"));
-      _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
+      json_auto_t *deletions = deletions_of(m.gone);
       json_array_extend(*ret_changes, deletions);
       if (m.lacks_base && !r->o->in_place) lost_base_note(r);
       r->result.has_undeleted = m.has_undeleted;
@@ -330,17 +329,12 @@ static int others_have(struct others *o, const struct copy_version *v) {
 static _waits_ bool others_explain(struct others *o, struct copy_store *store, bool is_kofn) {
   _cleanup_(lister_free) struct lister l = {store};
   char why[WHY_BYTES];
-  while (!l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    if (import_stopped || lister_fetch(&l, PAGE_VERSIONS, &page, why)) return false;
-    list_foreach(it, &page) {
-      const struct copy_version *v = version_of(it);
-      if (is_kofn && (!v->imported || v->replica)) continue;
-      if (others_have(o, v) != (is_kofn ? 1 : 0)) return false;
-    }
+  for (const struct copy_version *v;
+       !import_stopped && (v = lister_next(&l, LIST_PAGE_MAX, why));) {
+    if (is_kofn && (!v->imported || v->replica)) continue;
+    if (others_have(o, v) != (is_kofn ? 1 : 0)) return false;
   }
-  return true;
+  return !import_stopped && !l.outcome;
 }
 
 static bool others_have_stamps(struct others *o, json_t *stamps) {
@@ -373,17 +367,11 @@ static _waits_ int bucket_has_imports(struct import_run *r, const char *bucket, 
   struct copy_store store = import_target_store(r, bucket);
   _cleanup_(lister_free) struct lister l = {&store};
   char why[WHY_BYTES];
-  while (!l.ended && !*found) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
+  for (const struct copy_version *v; !*found && (v = lister_next(&l, LIST_PAGE_MAX, why));) {
     if (import_stopped) return import_report_error(r, CMD_FAILED, "interrupted");
-    if (lister_fetch(&l, PAGE_VERSIONS, &page, why))
-      return import_report_error(r, CMD_FAILED, "cannot list %s: %s", bucket, why);
-    list_foreach(it, &page) {
-      *found |= version_of(it)->imported && !version_of(it)->replica;
-    }
+    *found = v->imported && !v->replica;
   }
-  return CMD_OK;
+  return l.outcome ? import_report_error(r, CMD_FAILED, "cannot list %s: %s", bucket, why) : CMD_OK;
 }
 
 /* Finds out whether a restored cluster has, or has removed, one of the source's users. */
@@ -518,7 +506,7 @@ _waits_ int import_base_check(struct import_run *r, const json_t *changes) {
 static int deletion_make(struct import_run *r, struct import_merge *m, const json_t *change) {
   const enum catalog_section section = catalog_change_section(change);
   const char *name = text_of(change, "name");
-  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
+  json_auto_t *answer = nullptr;
   char path[ADMIN_PATH_BYTES_MAX];
   /* A built-in policy stays attached when its override is removed. */
   const bool is_override = section == CATALOG_POLICIES && builtin_policy_find(name) >= 0;
@@ -543,14 +531,14 @@ int import_settings_apply(struct import_run *r, enum import_stage stage) {
   if (r->o->objects_only) return CMD_OK;
   if (import_cluster_read(r) != CMD_OK || import_recorded_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
-  _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
+  json_auto_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
   const json_t *change;
   size_t i;
   json_array_foreach(json_object_get(report, "changes"), i, change) {
     import_report_change(r, change, true);
   }
   if (strcmp(text_of(report, "state"), "done") != 0) return report_failed(r, report);
-  _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
+  json_auto_t *deletions = deletions_of(m.gone);
   json_array_foreach(deletions, i, change) {
     if (deletion_make(r, &m, change) != CMD_OK) return CMD_FAILED;
   }

@@ -22,7 +22,7 @@
 /* MinIO names this owner in every list, also through a proxy that hides its Server header. */
 #define MINIO_OWNER "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
-struct remote_config import_source_config(const struct import_run *r) {
+static struct remote_config import_source_config(const struct import_run *r) {
   return (struct remote_config){.url = text_of(r->profile, "url"),
                                 .region = text_if_set(r->profile, "region"),
                                 .access_key = text_of(r->profile, "access_key"),
@@ -71,7 +71,7 @@ bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_write
 _waits_ int import_buckets_list(struct import_run *r, json_t *names) {
   _cleanup_(byte_writer_free) struct byte_writer token = {.max = 4096};
   for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
-    CALL call = {.answer_bytes_max = EXPORT_BYTES_MAX};
+    REQUEST call = {.answer_bytes_max = EXPORT_BYTES_MAX};
     if (token.len) remote_call_param(&call, "continuation-token", slice_of(token.data, token.len));
     const bool ok = await_remote_read(r->source, &call);
     if (slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("MinIO")))
@@ -96,7 +96,7 @@ _waits_ int import_buckets_choose(struct import_run *r, json_t *names) {
   json_auto_t *listed = json_copy(names);
   json_object_clear(names);
   for (const char **typed = r->o->buckets; *typed; typed++) {
-    CALL call = {.bucket = import_bucket_name(*typed), .head_only = true};
+    REQUEST call = {.bucket = import_bucket_name(*typed), .head_only = true};
     const char *name = (const char *)call.bucket.data;
     const size_t len = call.bucket.len;
     if (!s3_bucket_name_valid(call.bucket))
@@ -116,7 +116,7 @@ static _waits_ void buckets_elsewhere_leave(struct import_run *r, json_t *names)
   json_t *unused;
   void *next;
   json_object_foreach_safe(names, next, name, unused) {
-    CALL call = {.bucket = slice_str(name)};
+    REQUEST call = {.bucket = slice_str(name)};
     remote_call_param(&call, "versioning", SLICE_LIT(""));
     if (await_remote_read(r->source, &call) || call.status / 100 != 3) continue;
     import_leave(&r->found, CATALOG_BUCKETS, name,
@@ -153,7 +153,7 @@ static int document_load(struct import_run *r, struct import_bucket *b,
 
 static _waits_ int document_ask(struct import_run *r, struct import_bucket *b,
                                 const struct import_document *d) {
-  CALL call = {.bucket = slice_str(b->name), .answer_bytes_max = EXPORT_BYTES_MAX};
+  REQUEST call = {.bucket = slice_str(b->name), .answer_bytes_max = EXPORT_BYTES_MAX};
   char what[128];
   remote_call_param(&call, d->param, SLICE_LIT(""));
   if (await_remote_read(r->source, &call)) return document_take(r, b, d, answer_of(&call));
@@ -198,7 +198,7 @@ static bool may_be_kofn(const struct remote_call *call) {
 
 /* Another kofn names the dialect in its answer to HeadBucket. */
 static _waits_ int dialect_read(struct import_run *r, struct import_bucket *b) {
-  CALL call = {.bucket = slice_str(b->name), .head_only = true};
+  REQUEST call = {.bucket = slice_str(b->name), .head_only = true};
   char what[128];
   snprintf(what, sizeof what, "the bucket %.63s", b->name);
   if (!r->of_minio && !await_remote_read(r->source, &call) && may_be_kofn(&call))
@@ -213,7 +213,7 @@ static _waits_ int cors_probe(struct import_run *r, const struct import_bucket *
   if (!json_object_get(b->entry, "dialect") || json_object_get(b->entry, "cors") ||
       r->needs.cors_open || r->needs.cors_restricted)
     return CMD_OK;
-  CALL call = {.bucket = slice_str(b->name), .head_only = true};
+  REQUEST call = {.bucket = slice_str(b->name), .head_only = true};
   remote_call_header(&call, "origin", SLICE_LIT("https://kofn-import.invalid"));
   if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, nullptr, &call);
   r->needs.cors_open = remote_call_answer(&call, "access-control-allow-origin").len > 0;
@@ -225,7 +225,7 @@ static _waits_ int cors_probe(struct import_run *r, const struct import_bucket *
  * would also expire the versions that the source has kept. */
 static _waits_ int backup_lifecycle_drop(struct import_run *r, struct import_bucket *b) {
   if (!json_object_get(b->entry, "lifecycle")) return CMD_OK;
-  CALL call = {.bucket = slice_str(b->name)};
+  REQUEST call = {.bucket = slice_str(b->name)};
   char what[128];
   snprintf(what, sizeof what, "?versions of the bucket %.63s", b->name);
   remote_call_param(&call, "max-keys", SLICE_LIT("1"));
@@ -249,7 +249,7 @@ static _waits_ int backup_lifecycle_drop(struct import_run *r, struct import_buc
 static _waits_ int bucket_read(struct import_run *r, const char *name, const struct zip *export,
                                const json_t *users) {
   const json_t *there = catalog_entry(r->cluster, CATALOG_BUCKETS, name);
-  _cleanup_(catalog_unrefp) json_t *entry = json_object();
+  json_auto_t *entry = json_object();
   struct import_bucket b = {&r->found,
                             name,
                             r->of_minio,
@@ -315,7 +315,7 @@ static _waits_ void users_leave(struct import_run *r, const struct remote_call *
 
 /* If the export fails half way, MinIO still answers 200. The buckets do not wait for the users. */
 static _waits_ int users_read(struct import_run *r) {
-  CALL call = {0};
+  REQUEST call = {0};
   if (export_ask(r, "admin/v3/export-iam", &call) != CMD_OK) return CMD_FAILED;
   if (call.answer.len == 0) {
     users_leave(r, &call);
@@ -336,8 +336,8 @@ static _waits_ int users_read(struct import_run *r) {
 }
 
 static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
-  _cleanup_(catalog_unrefp) json_t *users = names_by_id(r->cluster);
-  CALL call = {0};
+  json_auto_t *users = names_by_id(r->cluster);
+  REQUEST call = {0};
   struct zip export;
   int status =
       r->of_minio && r->source ? export_ask(r, "admin/v3/export-bucket-metadata", &call) : CMD_OK;
@@ -380,7 +380,7 @@ static _waits_ int drives_read(struct import_run *r, json_t *names) {
 _waits_ int import_source_connect(struct import_run *r) {
   const int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
-    CALL call = {.head_only = true};
+    REQUEST call = {.head_only = true};
     if (!await_remote_read(r->source, &call) && call.err < 0)
       return source_failed(r, nullptr, &call);
   }
@@ -399,7 +399,7 @@ static _waits_ int server_read(struct import_run *r, json_t *names) {
 }
 
 _waits_ int import_source_read(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *names = json_object();
+  json_auto_t *names = json_object();
   int status = r->volume ? drives_read(r, names) : server_read(r, names);
   if (status == CMD_OK)
     status = r->o->objects_only ? buckets_name(r, names) : buckets_read(r, names);

@@ -49,7 +49,7 @@ static bool is_tls_on_this_machine(const char *text) {
 }
 
 int import_target_ask(struct import_run *r) {
-  _cleanup_(catalog_unrefp) json_t *cluster = cmd_ask_ok(r->o->address, "GET", "/admin/v1/cluster");
+  json_auto_t *cluster = cmd_ask_ok(r->o->address, "GET", "/admin/v1/cluster");
   r->status = cluster ? cmd_ask_ok(r->o->address, "GET", "/admin/v1/status") : nullptr;
   r->s3 = json_incref(json_object_get(cluster, "s3"));
   r->trusts_target =
@@ -68,7 +68,7 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
       .region = text_if_set(r->s3, "region"),
       .access_key = text_of(pair, "access_key"),
       .secret_key = text_of(pair, "secret_key"),
-      .ca_file = r->o->ca_file ? r->o->ca_file : import_env("AWS_CA_BUNDLE"),
+      .ca_file = r->o->ca_file ? r->o->ca_file : cmd_env("AWS_CA_BUNDLE"),
       .insecure = r->trusts_target,
       .patience_ms = patience_ms};
   return remote_open_writable(fiber_env(), &config, words, ret_remote);
@@ -76,7 +76,7 @@ static int s3_open(struct import_run *r, const json_t *pair, uint64_t patience_m
 
 static _waits_ bool s3_accepts(struct import_run *r, const json_t *pair,
                                char words[REMOTE_WORDS_BYTES]) {
-  CALL call = {0};
+  REQUEST call = {0};
   struct remote_writable *s3;
   if (s3_open(r, pair, PATIENCE_PROBE_MS, words, &s3) < 0) return false;
   remote_call_param(&call, "max-buckets", SLICE_LIT("1"));
@@ -99,7 +99,7 @@ bool import_key_is_temporary(const json_t *key) {
 
 static void key_remove(const struct import_run *r, const char *access_key) {
   char path[ADMIN_PATH_BYTES_MAX] = KEYS "?access_key=";
-  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
+  json_auto_t *answer = nullptr;
   if (cmd_path_append(path, sizeof path, access_key) &&
       cmd_ask(r->o->address, "DELETE", path, nullptr, &answer) < 0)
     fprintf(stderr, "kofn: the key %s of root stays until the next import from this machine\n",
@@ -120,12 +120,12 @@ static void stale_keys_remove(const struct import_run *r, const char *prefix) {
 
 static int key_make(struct import_run *r) {
   char machine[256] = "", prefix[128];
-  _cleanup_(catalog_unrefp) json_t *answer = nullptr;
+  json_auto_t *answer = nullptr;
   gethostname(machine, sizeof machine - 1);
   snprintf(prefix, sizeof prefix, KEY_NAME, machine);
   stale_keys_remove(r, prefix);
-  _cleanup_(catalog_unrefp) json_t *order = json_pack("{s:s, s:o}", "user", S3_ROOT_NAME, "name",
-                                                      catalog_words("%s%d", prefix, (int)getpid()));
+  json_auto_t *order = json_pack("{s:s, s:o}", "user", S3_ROOT_NAME, "name",
+                                 catalog_words("%s%d", prefix, (int)getpid()));
   char *body = json_dumps(order, JSON_COMPACT);
   const int status = body ? cmd_ask(r->o->address, "POST", KEYS, body, &answer) : -ENOMEM;
   free(body);
@@ -143,11 +143,11 @@ static json_t *string_of(struct slice text) {
 }
 
 _waits_ int import_target_open(struct import_run *r) {
-  const char *access_key = import_env("KOFN_ROOT_ACCESS_KEY");
-  const char *secret_key = import_env("KOFN_ROOT_SECRET_KEY");
+  const char *access_key = cmd_env("KOFN_ROOT_ACCESS_KEY");
+  const char *secret_key = cmd_env("KOFN_ROOT_SECRET_KEY");
   char words[REMOTE_WORDS_BYTES];
   if (!(access_key && secret_key) && key_make(r) != CMD_OK) return CMD_FAILED;
-  _cleanup_(catalog_unrefp) json_t *pair =
+  json_auto_t *pair =
       r->own_key ? json_incref(r->own_key)
                  : json_pack("{s:o, s:o}", "access_key", string_of(trim(slice_str(access_key))),
                              "secret_key", string_of(trim_line_end(slice_str(secret_key))));

@@ -58,9 +58,8 @@ static void entry_add(struct export *e, enum catalog_section section, const char
 static void policy_add(struct export *e, const char *name, json_t *policy) {
   const int builtin = builtin_policy_find(name);
   if (builtin >= 0) {
-    _cleanup_(catalog_unrefp) json_t *ours =
-        json_loads(builtin_policies[builtin].document, 0, nullptr);
-    _cleanup_(catalog_unrefp) json_t *sorted = import_policy_sorted(ours);
+    json_auto_t *ours = json_loads(builtin_policies[builtin].document, 0, nullptr);
+    json_auto_t *sorted = import_policy_sorted(ours);
     if (json_equal(sorted, policy)) {
       json_decref(policy);
       return;
@@ -76,7 +75,7 @@ static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) 
   for (const char *at = text_of(mapping, "policy"); *at; at += *at == ',') {
     const size_t len = strcspn(at, ",");
     const struct slice word = trim(slice_of(at, len));
-    _cleanup_(catalog_unrefp) json_t *name = json_stringn((const char *)word.data, word.len);
+    json_auto_t *name = json_stringn((const char *)word.data, word.len);
     if (json_object_get(e->files[POLICIES], json_string_value(name)))
       import_put(e->f, links, nullptr, TAKE(name));
     at += len;
@@ -148,9 +147,9 @@ static void account_add(struct export *e, const char *name, const json_t *record
   uint64_t expires_ms = 0;
   if (!of_root && !catalog_entry(e->f->named, CATALOG_USERS, parent)) {
     import_put(e->f, catalog_entries(e->f->named, CATALOG_KEYS), name, json_true());
-    (account_is_orphan(e, record) ? import_leave_minor : import_leave)(
-        e->f, CATALOG_KEYS, name, "its user %s cannot be imported%s", parent,
-        e->root ? "" : "; if it is MinIO's root, import with root's key pair");
+    import_leave_as(e->f, account_is_orphan(e, record), CATALOG_KEYS, name,
+                    "its user %s cannot be imported%s", parent,
+                    e->root ? "" : "; if it is MinIO's root, import with root's key pair");
     return;
   }
   json_t *key = json_pack("{s:s, s:s, s:b}", "user", of_root ? S3_ROOT_NAME : parent, "secret_key",
@@ -182,11 +181,12 @@ static void outsiders_name(struct export *e) {
     if (is_of_temporary_key(e, name))
       import_note(e->f, CATALOG_USERS, "*", "the policies of temporary keys are not imported");
     else
-      import_leave_minor(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
+      import_leave_as(e->f, true, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
   }
   json_object_foreach(e->files[OF_GROUPS], name, value) {
     if (!json_object_get(e->files[GROUPS], name) && text_of(value, "policy")[0])
-      import_leave_minor(e->f, CATALOG_GROUPS, name, "it is a group of LDAP, or has been deleted");
+      import_leave_as(e->f, true, CATALOG_GROUPS, name,
+                      "it is a group of LDAP, or has been deleted");
   }
 }
 

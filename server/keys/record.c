@@ -5,7 +5,6 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
-#include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/config.h"
 

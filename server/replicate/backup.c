@@ -193,7 +193,7 @@ static _waits_ int rule_remove(struct job *j) {
 /* Some stores answer BucketAlreadyExists to the owner too. */
 static _waits_ bool was_made_before(struct site *site, const struct remote_call *creation,
                                     const char *bucket) {
-  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = BACKUP_REQUEST_MS};
+  REQUEST call = {.timeout_ms = BACKUP_REQUEST_MS};
   bool versioned;
   return strcmp(creation->code, "BucketAlreadyOwnedByYou") == 0 ||
          (strcmp(creation->code, "BucketAlreadyExists") == 0 &&
@@ -243,7 +243,7 @@ static int call_failed(struct job *j, const struct remote_call *call) {
 
 /* Sets j->to to a bucket that it has created at the remote, now or in an earlier attempt. */
 static _waits_ int target_create(struct job *j, bool lock) {
-  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = BACKUP_REQUEST_MS};
+  REQUEST call = {.timeout_ms = BACKUP_REQUEST_MS};
   const struct pass *p = j->pass;
   const struct s3_replication_target unique = backup_target(p->remote, p->prefix, &j->bucket, true);
   if (!writer_confirm(p->site, true, &call)) return call_failed(j, &call);

@@ -92,8 +92,7 @@ static void kind_headers(enum write_kind kind, struct remote_call *call) {
 /* Leaves the answer to the part, or the failure, in c->call. */
 static _waits_ bool write_try(struct check *c, const char *bucket, enum write_kind kind) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  _cleanup_(remote_call_reset) struct remote_call end = {slice_str(bucket),
-                                                         .timeout_ms = BACKUP_REQUEST_MS};
+  REQUEST end = {slice_str(bucket), .timeout_ms = BACKUP_REQUEST_MS};
   call_begin(c, bucket);
   upload_request(c, &c->call, "uploads", SLICE_LIT(""));
   kind_headers(kind, &c->call);

@@ -58,8 +58,7 @@ static int content_encrypt(void *arg) {
 static _waits_ bool last_copy_is_gone(struct site *site, uint64_t copied_ms) {
   char name[CATALOG_COPY_NAME_BYTES];
   catalog_copy_name(site->o, copied_ms, name);
-  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(site->config->catalog_bucket),
-                                                          slice_str(name), .head_only = true};
+  REQUEST call = {slice_str(site->config->catalog_bucket), slice_str(name), .head_only = true};
   await_remote_read(remote_of(site->remote), &call);
   return call.status == 404;
 }
@@ -112,8 +111,8 @@ static _waits_ bool has_content(struct site *site) {
 /* Uploads the catalog unless the remote has it, and notes the copy or the error in `record`. */
 static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record *record) {
   _cleanup_(byte_writer_free) struct byte_writer encrypted = {.max = CATALOG_BYTES_MAX};
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
-  _cleanup_(remote_call_reset) struct remote_call metadata = {0};
+  REQUEST call = {0};
+  REQUEST metadata = {0};
   if (!record->copied_ms && !has_content(c->site)) return;
   json_auto_t *report = content_export(c, record);
   if (!report) return;

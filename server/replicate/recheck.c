@@ -290,10 +290,8 @@ void recheck_tick(struct site *site) {
 
 _waits_ void recheck_stop(struct site *site) {
   struct rechecks *r = &site->rechecks;
-  fiber_group_cancel(&r->round);
-  fiber_join(&r->round);
-  fiber_group_cancel(&r->storer);
-  fiber_join(&r->storer);
+  group_stop(&r->round);
+  group_stop(&r->storer);
   for (int err = 0; r->unstored; r->unstored_count--) {
     struct doubt *d = r->unstored;
     r->unstored = d->next;

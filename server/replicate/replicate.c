@@ -123,11 +123,6 @@ int replicator_start(struct replicator *r) {
   return err;
 }
 
-static _waits_ void group_stop(struct fiber_group *group) {
-  fiber_group_cancel(group);
-  fiber_join(group);
-}
-
 /* Each step ends fibers that only those of the earlier steps start. */
 _waits_ void replicator_stop(struct replicator *r) {
   watch_stop(&r->watch);

@@ -1,11 +1,9 @@
 /* resume.c: see resume.h. */
 #include "server/replicate/resume.h"
 
-#include "config/base/hex.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
 #include "server/json/member.h"
 #include "server/replicate/report.h"
 #include "server/replicate/rules.h"
@@ -99,11 +97,9 @@ static _waits_ uint64_t last_point_arrival(struct site *site, const char *cluste
                              .bucket = slice_str(site->config->catalog_bucket),
                              .traits = {LIST_OBJECTS}};
   _cleanup_(lister_free) struct lister l = {&store, slice_str(json_string_value(prefix))};
-  _cleanup_(versions_free) struct list listed;
   char why[WHY_BYTES];
-  list_init(&listed);
-  lister_fetch(&l, 1, &listed, why);
-  return list_empty(&listed) ? 0 : version_of(listed.next)->time_ms;
+  const struct copy_version *last = lister_next(&l, 1, why);
+  return last ? last->time_ms : 0;
 }
 
 /* The store has just accepted this cluster's secret, so another one of the same id is dead. */

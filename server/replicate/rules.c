@@ -143,7 +143,7 @@ static int call_refuse(struct site *site, struct rule_change *c, const struct re
 }
 
 static _waits_ int target_create(struct site *site, struct rule_change *c, bool lock) {
-  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = REQUEST_MS};
+  REQUEST call = {.timeout_ms = REQUEST_MS};
   c->made = site_make_bucket(site, &call, c->to.bucket, lock);
   if (strcmp(call.code, "AccessDenied") == 0)
     return refuse(
@@ -159,7 +159,7 @@ static _waits_ int target_create(struct site *site, struct rule_change *c, bool 
 }
 
 static _waits_ int target_prepare(struct site *site, struct rule_change *c) {
-  _cleanup_(remote_call_reset) struct remote_call call = {.timeout_ms = REQUEST_MS};
+  REQUEST call = {.timeout_ms = REQUEST_MS};
   struct s3_settings *settings;
   const int err = await_settings(site->s3, &c->bucket, &settings);
   if (err < 0) return err;

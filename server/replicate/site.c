@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "codec/sum/digest.h"
 #include "config/config.h"
 #include "server/copy/format/facts.h"
+#include "server/copy/store/request.h"
 #include "server/s3/meta/import.h"
 #include "server/xml/write.h"
 #include "storage/protocol/instance.h"
@@ -49,8 +49,7 @@ bool call_is_silent(const struct remote_call *call) {
 
 _waits_ int site_point_put(struct site *site, struct point_key key, const struct byte_writer *body,
                            uint64_t *ret_etag_hash, char *why) {
-  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(site->config->catalog_bucket),
-                                                          slice_str(key.text)};
+  REQUEST call = {slice_str(site->config->catalog_bucket), slice_str(key.text)};
   if (body->failed) return -ENOMEM;
   if (!remote_put_checked(site->remote, &call, written(body))) {
     explain(OUTCOME_FAILED, why, "%s", call.words);
@@ -94,16 +93,7 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
 /* Buckets with object lock demand Content-MD5. */
 _waits_ bool remote_put_checked(struct remote_writable *remote, struct remote_call *call,
                                 struct slice body) {
-  struct digest md5;
-  uint8_t sum[MD5_LEN];
-  char text[2 * MD5_LEN];
-  if (body.len && digest_begin(&md5, DIGEST_MD5) == 0) {
-    digest_update(&md5, body.data, body.len);
-    digest_end(&md5, sum);
-    base64_encode(sum, sizeof sum, text);
-    remote_call_header(call, "content-md5", slice_str(text));
-  }
-  call->body = body;
+  if (body.len) request_set_body(call, body);
   return await_remote_write(remote, REMOTE_PUT, call);
 }
 
@@ -159,8 +149,7 @@ bool site_lacks_feature(const struct remote_call *call) {
 }
 
 _waits_ bool site_lacks_lock(struct site *site, const char *bucket) {
-  _cleanup_(remote_call_reset) struct remote_call call = {slice_str(bucket),
-                                                          .timeout_ms = LOCK_QUERY_MS};
+  REQUEST call = {slice_str(bucket), .timeout_ms = LOCK_QUERY_MS};
   remote_call_param(&call, "object-lock", SLICE_LIT(""));
   await_remote_read(remote_of(site->remote), &call);
   return call.status == 404 || site_lacks_feature(&call);

@@ -5,7 +5,6 @@
 #include "server/copy/copy.h"
 #include "server/replicate/cut.h"
 #include "server/replicate/journal.h"
-#include "server/replicate/state/record.h"
 #include "server/s3/replication/board.h"
 #include "server/s3/request/front.h"
 #include "storage/object/feed/feed.h"
@@ -46,6 +45,11 @@ struct site {
     uint64_t versions, bytes, failures;
   } stats; /* of this host */
 };
+
+static inline _waits_ void group_stop(struct fiber_group *group) {
+  fiber_group_cancel(group);
+  fiber_join(group);
+}
 
 /* Returns whether a version goes to a target. Those before `since_ms` are existing objects. */
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,

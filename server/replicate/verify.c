@@ -61,7 +61,7 @@ static void verify_found(struct copy *copy, const struct copy_finding *f) {
 
 /* A bucket that is its own target would pass the comparison, but fails the probe. */
 static _waits_ void verify_compare(void *arg) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  REQUEST call = {0};
   struct verify *v = arg;
   const struct s3_replication_target *to = &v->of.settings->replication->targets[v->index];
   struct site *site = replicator_site(v->replicator, to->remote);
@@ -93,8 +93,7 @@ static _waits_ void verify_keep(void *arg) {
     v.err = ERR_SLOW_DOWN;
   while (list_linked(&v.link) && fiber_cond_wait(&v.polled, FORGET_MS) == 0) continue;
   list_remove(&v.link);
-  fiber_group_cancel(&v.comparison);
-  fiber_join(&v.comparison);
+  group_stop(&v.comparison);
   s3_settings_unref(v.of.settings);
   json_decref(v.findings);
 }

@@ -414,10 +414,8 @@ int watch_start(struct watch *w) {
 }
 
 _waits_ void watch_stop(struct watch *w) {
-  fiber_group_cancel(&w->reader);
-  fiber_join(&w->reader);
-  fiber_group_cancel(&w->publisher);
-  fiber_join(&w->publisher);
+  group_stop(&w->reader);
+  group_stop(&w->publisher);
   board_replace(w, w->feeds, (struct watched_records){0});
 }
 

@@ -6,8 +6,6 @@
  * lost one unless that may never have been acknowledged. */
 #include "server/rescue/records.h"
 
-#include <errno.h>
-
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/catalog/retired.h"

@@ -15,7 +15,6 @@
 #include "server/restore/choice.h"
 #include "server/restore/run.h"
 
-#define PAGE_VERSIONS 1000
 #define HEADS_MAX 32
 #define NAME_TIME "2026-03-01T13-30-00.012Z"
 #define NAME_END ".catalog"
@@ -84,18 +83,13 @@ static void version_add(struct search *s, const struct copy_store *store,
 static _waits_ enum outcome prefix_list(struct search *s, struct copy_store *store,
                                         const char *prefix, char *why) {
   _cleanup_(lister_free) struct lister l = {store, slice_str(prefix)};
-  enum outcome outcome = OUTCOME_OK;
-  while (!outcome && !l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&l, PAGE_VERSIONS, &page, why);
-    list_foreach(it, &page)
-        version_add(s, store, version_of(it), name_time_ms(l.prefix) ? 0 : s->r->at_ms);
-    if (!prefix[0] && l.count >= PAGE_VERSIONS && store->traits.form != LIST_OBJECTS &&
+  for (const struct copy_version *v; (v = lister_next(&l, LIST_PAGE_MAX, why));) {
+    version_add(s, store, v, name_time_ms(l.prefix) ? 0 : s->r->at_ms);
+    if (!prefix[0] && l.count >= LIST_PAGE_MAX && store->traits.form != LIST_OBJECTS &&
         slice_starts_with(slice_str(l.place.key), SLICE_LIT(POINTS_FOLDER)))
       place_set(&l.place, SLICE_LIT(POINTS_FOLDER_END), SLICE_LIT(""));
   }
-  return outcome;
+  return l.outcome;
 }
 
 /* `place` is BUCKET, BUCKET/CLUSTER, or the name of one copy, for which --at does not count. Only
@@ -167,7 +161,7 @@ static _waits_ void copy_describe(void *arg) {
                                            {"encrypts", CATALOG_COPY_ENCRYPTS}};
   struct search *s = arg;
   json_t *copy = s->next;
-  CALL call = {.head_only = true};
+  REQUEST call = {.head_only = true};
   if (!copy_read(s, copy, &call)) return;
   for (size_t i = 0; i < ARRAY_LEN(members); i++) {
     const struct slice value = remote_call_answer(&call, members[i][1]);
@@ -179,7 +173,7 @@ static _waits_ void copy_describe(void *arg) {
  * failure. */
 static _waits_ json_t *copy_decrypt(struct search *s, json_t *copy) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
-  CALL call = {.answer_bytes_max = CATALOG_BYTES_MAX};
+  REQUEST call = {.answer_bytes_max = CATALOG_BYTES_MAX};
   struct slice text;
   if (!s->r->key.len || !copy_read(s, copy, &call) ||
       catalog_unseal(call.answer.data, call.answer.len, s->r->key, &text) < 0)

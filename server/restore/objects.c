@@ -282,14 +282,10 @@ _waits_ int restore_filled_find(struct restore *r, const char **ret_bucket) {
     struct copy_store store = {&copy_store_s3, remote_of(r->run.target), .bucket = slice_str(name),
                                .is_target = true, .traits = {LIST_VERSIONS, .kofn = true}};
     _cleanup_(lister_free) struct lister l = {&store};
-    _cleanup_(versions_free) struct list page;
     char why[WHY_BYTES];
-    list_init(&page);
-    while (!l.count && !l.ended)
-      if (lister_fetch(&l, 1, &page, why)) return FAIL(r, "cannot list %s: %s", name, why);
-    if (!l.count) continue;
-    *ret_bucket = name;
-    break;
+    if (lister_next(&l, 1, why)) *ret_bucket = name;
+    if (l.outcome) return FAIL(r, "cannot list %s: %s", name, why);
+    if (l.count) break;
   }
   return CMD_OK;
 }
@@ -410,13 +406,9 @@ static _waits_ const char *unreplicated_protect(struct copy *copy, const struct 
                              .traits = *copy_source_traits(copy)};
   _cleanup_(lister_free) struct lister l = {&store, own->key, .one_key = true};
   char why[WHY_BYTES];
-  while (!l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    if (lister_fetch(&l, PLAN_WINDOW, &page, why))
-      return "it stays, because its versions in the backup cannot be listed";
-    list_foreach(it, &page) if (is_copy_of(&store, version_of(it), own)) return nullptr;
-  }
+  for (const struct copy_version *v; (v = lister_next(&l, PLAN_WINDOW, why));)
+    if (is_copy_of(&store, v, own)) return nullptr;
+  if (l.outcome) return "it stays, because its versions in the backup cannot be listed";
   return "it stays, because the backup has no copy of it; --force discards it if nothing fails";
 }
 

@@ -3,8 +3,6 @@
 
 #include "config/config.h"
 #include "config/util/clock.h"
-#include "server/copy/history.h"
-#include "server/copy/store/request.h"
 #include "server/restore/choice.h"
 #include "server/restore/run.h"
 #include "server/s3/replication/rules.h"

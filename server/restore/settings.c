@@ -10,10 +10,10 @@
 #include "server/catalog/retired.h"
 #include "server/catalog/write.h"
 #include "server/identity/policy/policy_parsed.h"
+#include "server/identity/users_record.h"
 #include "server/identity/users_root.h"
 #include "server/restore/run.h"
 #include "server/s3/format/sse.h"
-#include "server/s3/replication/rules.h"
 
 /* A cluster that has written recovery points has also kept tombstones. */
 static bool has_tombstones(const struct restore *r) {
@@ -270,11 +270,6 @@ void restore_rules_drop(struct restore *r) {
   }
 }
 
-static void text_wipe(struct byte_writer *text) {
-  if (text->data) explicit_bzero(text->data, text->len);
-  byte_writer_free(text);
-}
-
 static int text_write(const json_t *catalog, struct byte_writer *text) {
   text->max = CATALOG_BYTES_MAX;
   const int err = catalog_write(catalog, true, text);
@@ -284,7 +279,7 @@ static int text_write(const json_t *catalog, struct byte_writer *text) {
 
 /* A secret that an earlier run has replaced stays, because it may have been handed out. */
 int restore_secrets_replace(struct restore *r) {
-  _cleanup_(text_wipe) struct byte_writer text = {0};
+  _cleanup_(record_text_free) struct byte_writer text = {0};
   json_auto_t *file = catalog_new();
   json_t *keys = catalog_entries(r->wanted, CATALOG_KEYS), *key;
   const char *name, *path = r->o->new_secrets;
@@ -337,7 +332,7 @@ static void catalog_reduce(const struct restore *r, json_t *catalog) {
 }
 
 int restore_settings_send(struct restore *r, enum restore_stage stage) {
-  _cleanup_(text_wipe) struct byte_writer text = {0};
+  _cleanup_(record_text_free) struct byte_writer text = {0};
   json_auto_t *catalog = alloc_checked(json_deep_copy(r->wanted));
   const char *path = stage == RESTORE_PLAN ? "/admin/v1/catalog/plan" : "/admin/v1/catalog/apply";
   const json_t *item;

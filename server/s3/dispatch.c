@@ -1,10 +1,10 @@
 /* dispatch.c: from an HTTP request to its handler (the table is routes.c). */
 #include "server/s3/dispatch.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "config/config.h"
+#include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/dialect/behaviour.h"
@@ -40,8 +40,7 @@ static enum s3_error route_path(struct s3_op *op) {
   if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
   struct slice rest = slice_of(path.data + 1, path.len - 1);
   if (op->host_bucket.data) return rest.len ? route_key(op, rest) : S3E_NONE;
-  const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : nullptr;
-  struct slice bucket = slice_of(rest.data, slash ? (size_t)(slash - rest.data) : rest.len);
+  const struct slice bucket = http_cut(&rest, '/');
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   int len = http_percent_decode(bucket, name, S3_BUCKET_NAME_MAX);
   if (len == ERR_TOO_LARGE) return S3E_INVALID_BUCKET_NAME;
@@ -49,11 +48,9 @@ static enum s3_error route_path(struct s3_op *op) {
   if (len > 0 && !s3_bucket_name_valid(slice_of(name, (size_t)len))) return S3E_INVALID_BUCKET_NAME;
   memcpy(op->bucket_name, name, (size_t)len);
   op->bucket_name[len] = 0;
-  if (!slash) return S3E_NONE;
-  struct slice raw = slice_of(slash + 1, rest.len - bucket.len - 1);
-  if (raw.len == 0) return S3E_NONE;
+  if (rest.len == 0) return S3E_NONE;
   if (len == 0) return S3E_INVALID_BUCKET_NAME;
-  return route_key(op, raw);
+  return route_key(op, rest);
 }
 
 /* A copy or a restore leaves out the versions and locks that its target seems unable to hold. */

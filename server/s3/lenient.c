@@ -32,13 +32,9 @@ static const char *const *const headers_in_query =
 static const struct http_header removable[] = {{SLICE_LIT("expect"), SLICE_LIT("100-continue")},
                                                {SLICE_LIT("content-length"), SLICE_LIT("0")}};
 
-static bool starts_like(struct slice text, const char *start) {
-  return http_slice_is(slice_of(text.data, MIN(text.len, strlen(start))), start);
-}
-
 static bool is_among(struct slice name, const char *const *names) {
   for (; *names; names++)
-    if ((*names)[strlen(*names) - 1] == '-' ? starts_like(name, *names)
+    if ((*names)[strlen(*names) - 1] == '-' ? http_slice_starts(name, *names)
                                             : http_slice_is(name, *names))
       return true;
   return false;
@@ -73,7 +69,7 @@ static struct slice signed_names(const struct http_request *req,
   static const char field[] = "SignedHeaders=";
   const struct slice value = http_header_find(req, "authorization");
   size_t used = 0;
-  if (!starts_like(value, "aws4"))
+  if (!http_slice_starts(value, "aws4"))
     return http_query_sole(req->query, "X-Amz-SignedHeaders", buf, SIGV4_TEXT_BYTES_MAX, &used);
   const uint8_t *at = memmem(value.data, value.len, field, strlen(field));
   if (!at) return (struct slice){nullptr, 0};
@@ -99,17 +95,17 @@ enum treatment { KEEP, DISCARD, SET_ASIDE, HIDE_ACL };
 static enum treatment treatment_of(const struct http_request *req, struct slice names,
                                    const struct http_header *h) {
   if (slice_eq(h->name, SLICE_LIT("authorization")))
-    return starts_like(h->value, "aws") || starts_like(h->value, "basic ") ||
+    return http_slice_starts(h->value, "aws") || http_slice_starts(h->value, "basic ") ||
                    s3_header_is_signed(names, h->name)
                ? KEEP
                : DISCARD;
-  if (!names.data || !starts_like(h->name, "x-amz-") || s3_header_is_signed(names, h->name))
+  if (!names.data || !http_slice_starts(h->name, "x-amz-") || s3_header_is_signed(names, h->name))
     return KEEP;
   if (is_among(h->name, without_effect)) return DISCARD;
   for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (http_slice_is(h->name, checksum_header(kind))) return SET_ASIDE;
   /* The authenticator turns a presigned URL's own value into the header again. */
-  const bool presigned = !starts_like(http_header_find(req, "authorization"), "aws");
+  const bool presigned = !http_slice_starts(http_header_find(req, "authorization"), "aws");
   if (presigned && !http_slice_is(h->name, "x-amz-content-sha256") && query_repeats(req, h))
     return DISCARD;
   return is_among(h->name, acl_headers) ? HIDE_ACL : KEEP;
@@ -195,7 +191,7 @@ static int param_add(struct s3_op *op, struct s3_param raw, uint8_t *at) {
   if (param_is_huge(p)) p.value = SLICE_LIT("2147483647");
   /* Version 2 signs only the parameters that S3 knows, in S3's spelling. */
   if (op->auth.scheme != S3_SCHEME_V2 &&
-      (param_is_header(op, p) || starts_like(p.name, "response-"))) {
+      (param_is_header(op, p) || http_slice_starts(p.name, "response-"))) {
     for (int i = 0; i < len; i++) at[i] = http_lower(at[i]);
     const int err = param_is_header(op, p) && op->key.len > 0 ? param_to_header(op, p) : 0;
     if (err < 0) return err;
@@ -250,7 +246,7 @@ static bool param_matters(const struct s3_op *op, struct s3_param raw) {
   if (value_len < 0) return value_len == ERR_INVALID;
   const struct s3_param p = {slice_of(buf, (size_t)len), slice_of(buf + len, (size_t)value_len)};
   return param_says_nothing(op, p) || param_is_huge(p) || param_is_header(op, p) ||
-         starts_like(p.name, "response-");
+         http_slice_starts(p.name, "response-");
 }
 
 bool s3_lenient_matters(const struct s3_op *op) {

@@ -3,7 +3,6 @@
 #include "server/s3/understood.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 #include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
@@ -64,11 +63,6 @@ static bool is_among(struct slice name, const char *const *names, size_t count) 
   return false;
 }
 
-static bool starts_like(struct slice name, const char *start) {
-  size_t len = strlen(start);
-  return name.len >= len && strncasecmp((const char *)name.data, start, len) == 0;
-}
-
 /* ---- the query ---- */
 
 static bool asks_for_list(const struct s3_op *op) {
@@ -87,12 +81,12 @@ static bool param_is_foreign(const struct s3_op *op, const struct s3_route *rout
         slice_eq(p->name, slice_str(foreign_params[i].name)))
       return true;
   /* Presigned URLs carry headers in their query. */
-  if (starts_like(p->name, "x-amz-") || starts_like(p->name, "content-")) return false;
+  if (http_slice_starts(p->name, "x-amz-") || http_slice_starts(p->name, "content-")) return false;
   /* A name without a value may be a new sub-resource. An empty versionId has its own error. */
   if (writes) return p->value.len == 0 && !slice_eq(p->name, SLICE_LIT("versionId"));
   if (object || route->method == HTTP_M_HEAD) return false;
   /* S3 leaves the names that begin with "x-" to its clients. */
-  return !starts_like(p->name, "x-") && !asks_for_list(op) &&
+  return !http_slice_starts(p->name, "x-") && !asks_for_list(op) &&
          !is_among(p->name, harmless_params, ARRAY_LEN(harmless_params));
 }
 

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "config/base/alloc.h"
-#include "config/base/err.h"
 #include "config/base/next_step.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/settings/minio_env.h"

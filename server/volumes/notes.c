@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "config/base/err.h"
 #include "config/base/log.h"
 
 void start_names_add(struct start_names *names, const char *name) {
@@ -22,12 +21,4 @@ void start_note(struct start_notes *notes, const char *fmt, ...) {
 
 void start_notes_log(const struct start_notes *notes) {
   for (unsigned i = 0; i < notes->count; i++) log_warn("server", "%s", notes->lines[i]);
-}
-
-int start_refuse(struct config_error *e, const char *fmt, ...) {
-  va_list args;
-  va_start(args, fmt);
-  vsnprintf(e->text, sizeof e->text, fmt, args);
-  va_end(args);
-  return ERR_CONFIG;
 }

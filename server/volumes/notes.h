@@ -3,6 +3,8 @@
 #define KOFN_SERVER_VOLUMES_NOTES_H
 
 #include "config/base/config_types.h"
+#include "config/base/err.h"
+#include "config/util/format.h"
 
 #define START_NOTES_MAX 16
 #define START_NOTE_BYTES 1536
@@ -22,6 +24,6 @@ void start_names_add(struct start_names *names, const char *name);
 void start_note(struct start_notes *notes, const char *fmt, ...) _printf_(2, 3);
 void start_notes_log(const struct start_notes *notes);
 /* Writes the reason for a refusal, and returns ERR_CONFIG. */
-int start_refuse(struct config_error *e, const char *fmt, ...) _printf_(2, 3);
+#define start_refuse(e, ...) reason_write(ERR_CONFIG, (e)->text, sizeof(e)->text, __VA_ARGS__)
 
 #endif

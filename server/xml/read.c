@@ -4,7 +4,6 @@
  * texts together are no longer than it is, so both are allocated once and never move. */
 #include "server/xml/read.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <expat.h>
 #include <limits.h>

@@ -30,8 +30,8 @@ static void check_settings(const json_t *bucket) {
   static const char *const apart[] = {"owner", "pool",   "location", "versioning",
                                       "quota", "grants", "dialect"};
   _cleanup_(byte_writer_free) struct byte_writer document = {.max = CATALOG_BYTES_MAX};
-  _cleanup_(catalog_unrefp) json_t *stored = json_copy((json_t *)bucket);
-  _cleanup_(catalog_unrefp) json_t *loaded = json_object();
+  json_auto_t *stored = json_copy((json_t *)bucket);
+  json_auto_t *loaded = json_object();
   for (size_t i = 0; i < ARRAY_LEN(apart); i++) json_object_del(stored, apart[i]);
   if (json_is_false(json_object_get(stored, "object_lock"))) json_object_del(stored, "object_lock");
   FUZZ_CHECK(catalog_settings_store(stored, SLICE_LIT(""), &document) == 0);

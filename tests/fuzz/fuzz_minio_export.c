@@ -17,7 +17,7 @@
 
 #define BYTES_MAX (1u << 20)
 #define WRITER _cleanup_(byte_writer_free) struct byte_writer
-#define JSON _cleanup_(catalog_unrefp) json_t
+#define JSON json_auto_t
 
 static void put_le(struct byte_writer *w, uint64_t value, unsigned len) {
   for (; len > 0; len--, value >>= 8) put_u8(w, (uint8_t)value);

@@ -36,9 +36,7 @@ static _waits_ int owner_find(struct worker *w, const char *name, struct user_re
   }
   if (!user_name_valid(name)) return ERR_NO_SUCH_KEY;
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(USER_KEY_PREFIX, name, key);
-  const int err = await_doc_read(&w->objects, &users_set, slice_str(key), &doc);
+  const int err = await_users_doc(&w->objects, USER_KEY_PREFIX, name, &doc);
   return err < 0 ? err : user_record_parse(doc.text, ret_user);
 }
 

@@ -21,8 +21,9 @@ static const struct work_stall *stall_of_kind(const struct health *health, enum 
   return &health->reports->hosts[slowest_host(health, kind)].work.stalls[kind];
 }
 
-json_t *admin_stall_words(const struct worker *w, const struct health *health,
-                          enum work_kind kind) {
+/* Says since when and why such work stands still, or returns NULL if it does not. */
+static json_t *admin_stall_words(const struct worker *w, const struct health *health,
+                                 enum work_kind kind) {
   const struct work_stall *s = stall_of_kind(health, kind);
   if (s->ms < w->stalled_after_ms) return nullptr;
   return admin_words("the %s task has not advanced for %llu min%s%s%s", work_kind_name(kind),

@@ -5,8 +5,6 @@
 
 #include "server/admin/health/space.h"
 
-/* Says since when and why such work stands still, or returns NULL if it does not. */
-json_t *admin_stall_words(const struct worker *w, const struct health *health, enum work_kind kind);
 /* Returns the status's list `stalled`. */
 json_t *admin_stalls(const struct worker *w, const struct health *health);
 /* Returns a host whose repairs are paused, or NULL. It may have missed the command to resume. */

@@ -1,8 +1,6 @@
 /* metrics.c: the page of counters and gauges. Every figure is counted, none is assumed. */
 #include "server/admin/metrics/metrics.h"
 
-#include <stdio.h>
-
 #include "codec/xor/blocks.h"
 #include "config/base/fd_limit.h"
 

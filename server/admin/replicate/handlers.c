@@ -3,7 +3,6 @@
 
 #include "config/base/hex.h"
 #include "config/config.h"
-#include "server/catalog/model.h"
 #include "server/host/fingerprint.h"
 #include "server/host/reload.h"
 #include "server/replicate/resume.h"

@@ -5,7 +5,6 @@
  * for callers that ask whether the local data is safe. Readiness depends on neither. */
 #include "config/config.h"
 #include "server/admin/replicate/handlers.h"
-#include "server/catalog/model.h"
 #include "server/notify/message.h"
 #include "server/replicate/report.h"
 #include "server/replicate/state/restore_record.h"

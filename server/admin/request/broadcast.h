@@ -2,7 +2,6 @@
 #ifndef KOFN_SERVER_ADMIN_REQUEST_BROADCAST_H
 #define KOFN_SERVER_ADMIN_REQUEST_BROADCAST_H
 
-#include "server/admin/request/request.h"
 #include "server/host/observe.h"
 
 struct broadcast {

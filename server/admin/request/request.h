@@ -4,10 +4,8 @@
 
 #include <jansson.h>
 
-#include "config/base/err.h"
 #include "server/host/host.h"
 #include "server/http/http.h"
-#include "storage/await/await.h"
 
 #define ADMIN_BODY_BYTES_MAX 16384
 #define ADMIN_ANSWER_BYTES_MAX (32u << 20)

@@ -86,7 +86,7 @@ static void put(json_t **in, const char *field, json_t *value) {
 }
 
 static json_t *policy_body_of(const json_t *entry) {
-  _cleanup_(catalog_unrefp) json_t *document = catalog_policy_document(entry);
+  json_auto_t *document = catalog_policy_document(entry);
   return json_is_string(document) ? json_loads(json_string_value(document), 0, nullptr)
                                   : TAKE(document);
 }

@@ -88,7 +88,7 @@ static int export_write(void *arg) {
 /* A mistake elsewhere in the file must not keep a leaked key working. */
 static int disabling_make(struct attempt *a) {
   static const enum catalog_section sections[] = {CATALOG_GROUPS, CATALOG_USERS, CATALOG_KEYS};
-  _cleanup_(catalog_unrefp) json_t *wanted = alloc_checked(catalog_new());
+  json_auto_t *wanted = alloc_checked(catalog_new());
   const char *name;
   json_t *entry;
   for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
@@ -147,7 +147,7 @@ static void file_report(const struct job *job, const json_t *report) {
   const json_t *item;
   size_t i, created = 0;
   json_array_foreach(json_object_get(report, "problems"), i, item) {
-    _cleanup_(catalog_unrefp) json_t *words = catalog_problem_words(item, file);
+    json_auto_t *words = catalog_problem_words(item, file);
     log_error("catalog", "%s", words ? json_string_value(words) : file);
   }
   json_array_foreach(json_object_get(report, "notes"), i, item) {

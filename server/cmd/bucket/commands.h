@@ -2,7 +2,6 @@
 #ifndef KOFN_SERVER_CMD_BUCKET_COMMANDS_H
 #define KOFN_SERVER_CMD_BUCKET_COMMANDS_H
 
-#include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 
 cmd_fn cmd_bucket_list, cmd_bucket_info, cmd_bucket_create, cmd_bucket_remove; /* manage.c */

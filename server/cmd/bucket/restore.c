@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "config/util/clock.h"
-#include "server/client/advice.h"
 #include "server/client/moment.h"
 #include "server/cmd/bucket/commands.h"
 #include "storage/protocol/row.h"

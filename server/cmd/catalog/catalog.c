@@ -4,7 +4,6 @@
  * catalog anew. The host names a problem by its path, and the command finds the line. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "config/base/err.h"
 #include "server/catalog/cluster/file.h"
@@ -23,7 +22,7 @@ static bool report_is(const json_t *report, const char *state) {
 /* ---- export ---- */
 
 int cmd_catalog_export(const struct cmd_args *a) {
-  _cleanup_(catalog_unrefp) json_t *report =
+  json_auto_t *report =
       cmd_catalog_job(a->address, "GET",
                       a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", nullptr);
   const bool to_file = a->output && strcmp(a->output, "-") != 0;
@@ -91,7 +90,7 @@ static void problems_print(const json_t *problems, const char *file) {
   const json_t *problem;
   size_t i;
   json_array_foreach(problems, i, problem) {
-    _cleanup_(catalog_unrefp) json_t *words = catalog_problem_words(problem, file);
+    json_auto_t *words = catalog_problem_words(problem, file);
     const char *text = words ? json_string_value(words) : file;
     for (size_t at = 0; text[at]; at++) fputc(is_control_byte(text, at) ? '?' : text[at], stderr);
     fputc('\n', stderr);
@@ -101,8 +100,7 @@ static void problems_print(const json_t *problems, const char *file) {
 static int problems_refuse(const struct cmd_args *a, json_t *problems) {
   const char *file = strcmp(a->words[0], "-") == 0 ? "(standard input)" : a->words[0];
   if (a->json) {
-    _cleanup_(catalog_unrefp) json_t *report =
-        json_pack("{s:s, s:O}", "state", "refused", "problems", problems);
+    json_auto_t *report = json_pack("{s:s, s:O}", "state", "refused", "problems", problems);
     print_json(report);
   }
   problems_print(problems, file);
@@ -116,7 +114,7 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
                         const char *text) {
   char path[64];
   snprintf(path, sizeof path, "/admin/v1/catalog/%s%s", a->verb, a->prune ? "?prune=true" : "");
-  _cleanup_(catalog_unrefp) json_t *report = cmd_catalog_job(a->address, "POST", path, text);
+  json_auto_t *report = cmd_catalog_job(a->address, "POST", path, text);
   json_t *problems = json_object_get(report, "problems");
   if (!report) return CMD_FAILED;
   if (!a->json) report_print(report, strcmp(a->verb, "apply") == 0);

@@ -1,6 +1,5 @@
 /* help.c: `kofn help` and `kofn version`. The help of a command is first made as a JSON document,
  * so that the text, the man pages and the completion cannot differ. */
-#include <stdlib.h>
 
 #include "config/base/alloc.h"
 #include "server/client/advice.h"

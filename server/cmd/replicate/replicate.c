@@ -311,12 +311,11 @@ int cmd_replicate_status(const struct cmd_args *a) {
   size_t i;
   if (result == CMD_OK && a->json) print_json(doc);
   if (result != CMD_OK || a->json) return result;
+  json_array_foreach(targets, i, item) replicate_target_print(item);
   if (json_array_size(json_object_get(doc, "remotes")) == 0) {
-    json_array_foreach(targets, i, item) replicate_target_print(item);
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");
     return CMD_OK;
   }
-  json_array_foreach(targets, i, item) replicate_target_print(item);
   if (i == 0)
     printf("No bucket has a replication target. `kofn help replicate` shows how to add one.\n");
   json_array_foreach(json_object_get(doc, "remotes"), i, item)

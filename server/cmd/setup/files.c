@@ -14,6 +14,7 @@
 #include "config/base/random.h"
 #include "config/schema.h"
 #include "config/util/file.h"
+#include "config/util/format.h"
 #include "storage/cluster/state_dir.h"
 
 #define SERVICE_USER "kofn"
@@ -39,10 +40,9 @@ bool files_name(struct files *f, const char *dir) {
     snprintf(whole, sizeof whole, "%s/%s", real, dir);
   else
     return files_fail(f, dir, -errno);
-  if (value_clean_path(whole, f->dir) < 0) {
-    snprintf(f->error.text, sizeof f->error.text, "--dir `%.300s` is too long, or has `..`", dir);
-    return false;
-  }
+  if (value_clean_path(whole, f->dir) < 0)
+    return reason_write(false, f->error.text, sizeof f->error.text,
+                        "--dir `%.300s` is too long, or has `..`", dir);
   snprintf(f->config, sizeof f->config, "%s/kofn.yaml", f->dir);
   snprintf(f->secret, sizeof f->secret, "%s/secret", f->dir);
   snprintf(f->root_key, sizeof f->root_key, "%s/root.key", f->dir);

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/machine.h"
+#include "config/util/format.h"
 #include "server/client/answer.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/index/reserve.h"
@@ -105,10 +106,8 @@ int offer_make(struct sketch *s, struct shape shape, struct offer *ret_offer) {
   err = offer_weigh(config, map, &o);
   cluster_map_free(map);
   config_free(config);
-  if (err < 0) {
-    snprintf(s->error.text, sizeof s->error.text, "%s", err_words(err));
-    return ERR_CONFIG;
-  }
+  if (err < 0)
+    return reason_write(ERR_CONFIG, s->error.text, sizeof s->error.text, "%s", err_words(err));
   *ret_offer = o;
   return 0;
 }

@@ -2,13 +2,13 @@
 #include "server/cmd/setup/sketch.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/cluster_spread.h"
 #include "config/schema.h"
 #include "config/topology.h"
+#include "config/util/format.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 
@@ -18,13 +18,7 @@
 #define HOST_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define FILE_NAME "init"
 
-_printf_(2, 3) static bool refuse(struct sketch *s, const char *fmt, ...) {
-  va_list args;
-  va_start(args, fmt);
-  vsnprintf(s->error.text, sizeof s->error.text, fmt, args);
-  va_end(args);
-  return false;
-}
+#define refuse(s, ...) reason_write(false, (s)->error.text, sizeof(s)->error.text, __VA_ARGS__)
 
 /* ---- reading ---- */
 

@@ -13,7 +13,6 @@
 #include "server/catalog/parse.h"
 #include "server/catalog/write.h"
 #include "server/client/advice.h"
-#include "server/client/answer.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
 #include "server/s3/meta/import.h"

@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include "config/base/alloc.h"
 #include "config/util/clock.h"
 #include "server/client/advice.h"
 #include "server/client/moment.h"

@@ -7,7 +7,6 @@
 #include "config/util/format.h"
 #include "server/copy/format/lineage.h"
 #include "server/http/query.h"
-#include "server/http/token.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -66,10 +65,7 @@ static unsigned group_of(struct slice name) {
 static void encoding_add(struct byte_writer *facts, struct slice name, struct slice value) {
   struct byte_writer kept = {.max = LINE_BYTES_MAX};
   for (struct slice left = value; left.len > 0;) {
-    const uint8_t *comma = memchr(left.data, ',', left.len);
-    const size_t len = comma ? (size_t)(comma - left.data) : left.len;
-    const struct slice one = http_trim(slice_of(left.data, len));
-    left = slice_of(left.data + len + (comma != nullptr), left.len - len - (comma != nullptr));
+    const struct slice one = http_trim(http_cut(&left, ','));
     if (!one.len || http_slice_is(one, "aws-chunked")) continue;
     if (kept.len) put_u8(&kept, ',');
     put_bytes(&kept, one);
@@ -107,7 +103,7 @@ void facts_add(struct byte_writer *facts, struct slice name, struct slice value)
     until = time_iso_ms(ms);
     value = slice_str(until.text);
   }
-  if (http_slice_is(name, "etag")) value = etag_bare(value);
+  if (http_slice_is(name, "etag")) value = http_unquote(value);
   if (http_slice_is(name, FACT_STAMP) && stamp_bare(value).len < value.len) {
     const size_t len = stamp_bare(value).len;
     remote_headers_add(facts, SLICE_LIT(FACT_ORIGINAL_SSE),
@@ -356,11 +352,6 @@ struct stated_checksum facts_checksum(struct slice facts) {
 struct slice stamp_bare(struct slice header) {
   const uint8_t *space = header.len ? memchr(header.data, ' ', header.len) : nullptr;
   return space ? slice_of(header.data, (size_t)(space - header.data)) : header;
-}
-
-struct slice etag_bare(struct slice etag) {
-  const bool quoted = etag.len >= 2 && etag.data[0] == '"' && etag.data[etag.len - 1] == '"';
-  return quoted ? slice_of(etag.data + 1, etag.len - 2) : etag;
 }
 
 unsigned etag_parts(struct slice etag) {

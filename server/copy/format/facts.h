@@ -8,6 +8,7 @@
 
 #include "codec/sum/checksum.h"
 #include "server/copy/remote/transport.h"
+#include "server/http/token.h"
 
 #define FACT_SSE "x-amz-server-side-encryption"
 #define FACT_KMS_KEY FACT_SSE "-aws-kms-key-id"
@@ -85,7 +86,6 @@ struct stated_checksum facts_checksum(struct slice facts);
 
 /* Returns the part of a FACT_STAMP header that names the original. */
 struct slice stamp_bare(struct slice header);
-struct slice etag_bare(struct slice etag);
 static inline bool etag_is_weak(struct slice etag) {
   return slice_starts_with(etag, SLICE_LIT("W/"));
 }

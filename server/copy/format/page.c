@@ -107,7 +107,7 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
   uint8_t key[PAGE_TEXT_BYTES_MAX];
   const int key_len = key_decode(r, xml_child(node, "Key"), key);
   struct copy_version v = {.id = xml_child_text(node, "VersionId"),
-                           .etag = etag_bare(xml_child_text(node, "ETag")),
+                           .etag = http_unquote(xml_child_text(node, "ETag")),
                            .class = xml_child_text(node, "StorageClass"),
                            .marker = xml_is(node, "DeleteMarker"),
                            .latest = says_true(node, "IsLatest"),

@@ -4,7 +4,6 @@
 #ifndef KOFN_SERVER_COPY_PAGE_H
 #define KOFN_SERVER_COPY_PAGE_H
 
-#include "config/base/bytes.h"
 #include "config/base/list.h"
 #include "config/util/copy_id.h"
 

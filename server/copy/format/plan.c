@@ -5,7 +5,6 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/alloc.h"
-#include "config/base/bytes.h"
 #include "config/base/hex.h"
 #include "config/base/invariant.h"
 #include "config/util/site_mutant.h"

@@ -18,10 +18,6 @@ static bool status_is_good(const struct remote_call *call) {
   return call->status >= 200 && call->status < 300;
 }
 
-static bool code_is(const struct remote_call *call, const char *code) {
-  return strcmp(call->code, code) == 0;
-}
-
 /* Returns true if the store wants another region than it was given. */
 static bool call_learn_region(struct remote_call *call, struct slice region) {
   struct remote *remote = call->remote;

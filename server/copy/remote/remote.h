@@ -9,7 +9,6 @@
 
 #include "config/base/bytes.h"
 #include "storage/fiber/fiber.h"
-#include "storage/loop/env_uv.h"
 
 #define REMOTE_WORDS_BYTES 320
 #define REMOTE_CODE_BYTES 64
@@ -109,8 +108,12 @@ const char *remote_method_name(enum remote_method method);
 bool remote_call_ok(const struct remote_call *call);
 /* Returns true if the call has failed in a way that may pass: no answer, a 5xx, or throttling. */
 bool remote_call_may_pass(const struct remote_call *call);
+static inline bool code_is(const struct remote_call *call, const char *code) {
+  return strcmp(call->code, code) == 0;
+}
 /* Frees what a call that is not running holds, and zeroes it. */
 void remote_call_reset(struct remote_call *call);
+#define REQUEST _cleanup_(remote_call_reset) struct remote_call
 
 /* These make a call with its retries, and return remote_call_ok. If the fiber is cancelled, the
  * call ends with ERR_CANCELLED. */

@@ -4,8 +4,6 @@
 
 #include "server/copy/store/store.h"
 
-#define REQUEST _cleanup_(remote_call_reset) struct remote_call
-
 /* Returns a call that names the object's key and, in a bucket with versioning, its version. */
 struct remote_call request_for(const struct copy_object *o);
 /* Asks a bucket that keeps history for the state of its source. */
@@ -24,9 +22,6 @@ _waits_ bool request_send(const struct copy_store *s, enum remote_method method,
 enum outcome request_outcome(const struct copy_store *s, const struct remote_call *call, char *why);
 enum outcome request_failure(const struct copy_store *s, const struct remote_call *call, char *why);
 
-static inline bool code_is(const struct remote_call *call, const char *code) {
-  return strcmp(call->code, code) == 0;
-}
 static inline bool request_is_invalid(const struct remote_call *call) {
   return code_is(call, "InvalidRequest") || code_is(call, "InvalidArgument");
 }

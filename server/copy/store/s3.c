@@ -160,7 +160,7 @@ static _waits_ enum outcome s3_exists(const struct copy_object *o, char *why) {
 static bool subresource_is_unknown(const struct copy_object *o, const struct remote_call *call) {
   return call->status == 501 ||
          (call->status == 200 && remote_call_answer(call, "last-modified").len &&
-          slice_eq(etag_bare(remote_call_answer(call, "etag")), fact(o, "etag")) &&
+          slice_eq(http_unquote(remote_call_answer(call, "etag")), fact(o, "etag")) &&
           slice_eq(remote_call_answer(call, "content-length"), fact(o, "content-length")));
 }
 
@@ -326,7 +326,7 @@ static bool range_is_right(const struct range_get *g) {
   const bool whole = g->at == 0 && g->end == g->object->size;
   return (whole ||
           slice_starts_with(remote_call_answer(&g->call, "content-range"), slice_str(range))) &&
-         slice_eq(etag_bare(remote_call_answer(&g->call, "etag")), fact(g->object, "etag"));
+         slice_eq(http_unquote(remote_call_answer(&g->call, "etag")), fact(g->object, "etag"));
 }
 
 static size_t range_take(struct remote_call *call, const uint8_t *bytes, size_t len) {

@@ -52,9 +52,7 @@ static void candidate_free(struct candidate *c) {
 /* A missing document stays empty. */
 static _waits_ int document_read(struct users *users, const char *prefix, const char *name,
                                  struct doc_copy *doc) {
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(prefix, name, key);
-  const int err = await_doc_read(users_layer(users), &users_set, slice_str(key), doc);
+  const int err = await_users_doc(users_layer(users), prefix, name, doc);
   return err == ERR_NO_SUCH_KEY ? 0 : err;
 }
 

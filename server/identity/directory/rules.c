@@ -6,7 +6,6 @@
 #include "server/identity/operator.h"
 #include "server/identity/rights.h"
 #include "server/xml/read.h"
-#include "storage/object/layer.h"
 
 const char *const directory_actions[] = {"admin:AddUserToGroup",
                                          "admin:AttachUserOrGroupPolicy",

@@ -25,9 +25,7 @@ static_assert(sizeof REVOCATION_PREFIX + PAIR_NAME_BYTES <= USERS_KEY_BYTES_MAX,
 
 static _waits_ int tombstone_exists(struct users *users, const char *prefix, const char *name) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(prefix, name, key);
-  const int err = await_doc_read(users_layer(users), &users_set, slice_str(key), &doc);
+  const int err = await_users_doc(users_layer(users), prefix, name, &doc);
   return err == 0 ? 1 : err == ERR_NO_SUCH_KEY ? 0 : err;
 }
 

@@ -2,7 +2,6 @@
 #ifndef KOFN_SERVER_IDENTITY_DIRECTORY_TOMBSTONES_H
 #define KOFN_SERVER_IDENTITY_DIRECTORY_TOMBSTONES_H
 
-#include "server/identity/users.h"
 #include "server/identity/users_root.h"
 
 struct bucket_info;

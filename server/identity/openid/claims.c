@@ -8,6 +8,7 @@
 #include "config/words.h"
 #include "server/identity/policy/policy.h"
 #include "server/identity/policy/policy_claims.h"
+#include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_record.h"
 
 /* Follows a path with dots. Names may hold dots themselves, as "kubernetes.io" does, so each step
@@ -25,10 +26,6 @@ static const json_t *claim_find(const json_t *at, const char *path) {
   }
 }
 
-static size_t item_count(const json_t *claim) {
-  return json_is_array(claim) ? json_array_size(claim) : claim != nullptr;
-}
-
 /* Returns an item as text, or NULL for one that has no such form. */
 static const char *item_text(const json_t *claim, size_t i, char number[32]) {
   const json_t *item = json_is_array(claim) ? json_array_get(claim, i) : claim;
@@ -40,7 +37,7 @@ static const char *item_text(const json_t *claim, size_t i, char number[32]) {
 
 static bool rule_holds(const struct config_claim_rule *rule, const json_t *claims) {
   const json_t *claim = claim_find(claims, rule->claim);
-  for (size_t i = 0; i < item_count(claim); i++) {
+  for (size_t i = 0; one_or_many(claim, i); i++) {
     char number[32];
     const char *text = item_text(claim, i, number);
     if (text && policy_like(slice_str(rule->value), slice_str(text))) return true;
@@ -128,7 +125,7 @@ static json_t *variables_groups(const struct claims_caller *c, enum dialect dial
   json_t *names = json_copy(c->groups), *list = json_array(), *unused;
   bool whole = names && json_object_size(names) == json_object_size(c->groups);
   const char *name;
-  for (size_t i = 0; i < item_count(claim); i++) {
+  for (size_t i = 0; one_or_many(claim, i); i++) {
     name = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
     if (name) whole &= list_add(names, slice_str(name));
   }

@@ -6,6 +6,7 @@
 #include "config/config.h"
 #include "config/util/base64.h"
 #include "config/words.h"
+#include "server/identity/users_record.h"
 #include "server/xml/write.h"
 
 #define FLOW_TEXT_BYTES_MAX (32u << 10)
@@ -23,11 +24,6 @@ static void derive(const char *verifier, const char *purpose, char out[FLOW_TOKE
   uint8_t hash[SHA256_LEN];
   hmac_sha256(slice_str(verifier), slice_str(purpose), hash);
   base64url_encode(slice_of(hash, sizeof hash), out);
-}
-
-static void secret_free(struct byte_writer *w) {
-  if (w->data) explicit_bzero(w->data, w->len);
-  byte_writer_free(w);
 }
 
 /* Returns NULL once the provider's endpoints are known, or why they are not. */
@@ -88,7 +84,7 @@ static bool client_authenticate(const struct provider *p, struct byte_writer *fo
     if (config->client_secret) put_pair(form, "&client_secret=", config->client_secret);
     return false;
   }
-  _cleanup_(secret_free) struct byte_writer pair = {.max = FLOW_BASIC_BYTES_MAX};
+  _cleanup_(record_text_free) struct byte_writer pair = {.max = FLOW_BASIC_BYTES_MAX};
   put_url(&pair, slice_str(config->client_id), false);
   put_pair(&pair, ":", config->client_secret);
   base64_encode(pair.data, pair.len, mempcpy(header, "Basic ", strlen("Basic ")));
@@ -101,7 +97,7 @@ static _waits_ int code_exchange(const struct code_flow *flow, struct fetch_answ
   if (p->exchanges >= CODE_FLOW_EXCHANGES_MAX) return ERR_SLOW_DOWN;
   char url[URL_BYTES_MAX + 1], basic[sizeof "Basic " + 2 * (size_t)FLOW_BASIC_BYTES_MAX];
   memcpy(url, p->endpoints.token_url, sizeof url); /* A round may change the provider's. */
-  _cleanup_(secret_free) struct byte_writer form = {.max = FLOW_TEXT_BYTES_MAX};
+  _cleanup_(record_text_free) struct byte_writer form = {.max = FLOW_TEXT_BYTES_MAX};
   put_pair(&form, "redirect_uri=", flow->redirect_url);
   put_pair(&form, "&grant_type=authorization_code&code=", flow->code);
   put_pair(&form, "&code_verifier=", flow->verifier);

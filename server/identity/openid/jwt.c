@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/util/base64.h"
+#include "server/http/token.h"
 #include "server/json/member.h"
 
 #define JWKS_TRIES_MAX 8 /* keys for one token, which a stranger may send */
@@ -50,10 +51,8 @@ static size_t decoded_len(struct slice text) {
 
 /* Takes a part and its dot off the front of `left`. */
 static json_t *jwt_part(struct slice *left) {
-  const uint8_t *dot = left->len ? memchr(left->data, '.', left->len) : nullptr;
-  if (!dot) return nullptr;
-  const struct slice part = slice_of(left->data, (size_t)(dot - left->data));
-  *left = slice_of(dot + 1, left->len - part.len - 1);
+  if (!left->len || !memchr(left->data, '.', left->len)) return nullptr;
+  const struct slice part = http_cut(left, '.');
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = part.len};
   if (!base64url_decode(part, &text) || text.len == 0) return nullptr;
   return json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, nullptr);

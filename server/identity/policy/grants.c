@@ -1,6 +1,8 @@
 /* grants.c: see grants.h. */
 #include "server/identity/policy/grants.h"
 
+#include "server/http/token.h"
+
 static const struct {
   const char *name, *grants;
 } canned[] = {{"private", ""},
@@ -47,15 +49,12 @@ struct slice s3_grants_begin(struct slice stored) {
 
 bool s3_grants_next(struct slice *left, struct s3_grant *ret) {
   while (left->len > 0) {
-    const uint8_t *comma = memchr(left->data, ',', left->len);
-    struct slice one = slice_of(left->data, comma ? (size_t)(comma - left->data) : left->len);
-    size_t used = one.len + (comma ? 1 : 0);
-    *left = slice_of(left->data + used, left->len - used);
-    const uint8_t *space = one.len ? memchr(one.data, ' ', one.len) : nullptr;
-    size_t word = space ? (size_t)(space - one.data) : 0;
-    ret->permission = s3_grant_permission(slice_of(one.data, word));
+    struct slice to = http_cut(left, ',');
+    const size_t len = to.len;
+    const struct slice word = http_cut(&to, ' ');
+    ret->permission = word.len < len ? s3_grant_permission(word) : 0;
     if (!ret->permission) continue; /* "-", or another version's word: it grants nothing */
-    ret->to = slice_of(space + 1, one.len - word - 1);
+    ret->to = to;
     return true;
   }
   return false;

@@ -182,13 +182,6 @@ static const char *document_check(const json_t *json, bool identity) {
   return nullptr;
 }
 
-static bool some_fits(const json_t *patterns, struct slice action) {
-  const json_t *one;
-  for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
-    if (policy_fits(json_slice(one), action, nullptr, true)) return true;
-  return false;
-}
-
 /* Prepares what lets a request pass over most statements at a glance. Returns false without
  * memory. */
 static bool policy_index(struct policy *p) {
@@ -199,7 +192,7 @@ static bool policy_index(struct policy *p) {
     struct statement *s = &p->statements[i];
     const json_t *one;
     for (unsigned row = 1; policy_actions[row - 1].name; row++)
-      if (some_fits(s->action, slice_str(policy_actions[row - 1].name)) != s->not_action)
+      if (actions_match(s->action, slice_str(policy_actions[row - 1].name)) != s->not_action)
         rows_add(s->action_rows, row);
     s->resources = next;
     for (; (one = one_or_many(s->resource, s->resource_count)); s->resource_count++)
@@ -351,7 +344,8 @@ static bool covers_outside_s3(const struct statement *s, const struct policy_req
     if (policy_action_is_outside_s3(json_slice(one)) &&
         policy_fits(json_slice(one), r->action, nullptr, true))
       return true;
-  if ((s->allow && r->by_service) || some_fits(s->action, r->action) == s->not_action) return false;
+  if ((s->allow && r->by_service) || actions_match(s->action, r->action) == s->not_action)
+    return false;
   return resource_fits(s, SLICE_LIT(ANY_RESOURCE), nullptr) != s->not_resource;
 }
 
@@ -375,7 +369,7 @@ static bool statement_covers(const struct policy *p, const struct statement *s,
     return covers_outside_s3(s, r);
   } else if (s->allow && is_of_service(r->action, "kofn:")) {
     if (!names_own_action(s, r->action)) return false;
-  } else if (some_fits(s->action, r->action) == s->not_action) {
+  } else if (actions_match(s->action, r->action) == s->not_action) {
     return false;
   }
   if (r->bound.side && policy_bound_varies(s, r->resource, r))
@@ -505,9 +499,7 @@ bool policy_within(const struct policy *p, struct slice bucket) {
       struct slice s = json_slice(one);
       if (slice_eq(s, SLICE_LIT("*"))) continue;
       s = slice_of(s.data + strlen(ARN_S3), s.len - strlen(ARN_S3));
-      const uint8_t *slash = s.data ? memchr(s.data, '/', s.len) : nullptr;
-      if (slash) s.len = (size_t)(slash - s.data);
-      if (!policy_like(s, bucket)) return false;
+      if (!policy_like(http_cut(&s, '/'), bucket)) return false;
     }
   }
   return true;

@@ -2,10 +2,8 @@
 #include "server/identity/policy/policy_cond.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/ip.h"
 #include "server/http/token.h"
 #include "server/identity/policy/policy_bound.h"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "codec/sum/digest.h"
-#include "config/base/bytes.h"
 #include "config/base/log.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_actions.h"
@@ -141,16 +140,9 @@ static const char *key_lacking(const struct statement *s, unsigned traits, bool 
   return nullptr;
 }
 
-static bool action_matches(const json_t *patterns, const struct policy_action *a) {
-  const json_t *one;
-  for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
-    if (policy_fits(json_slice(one), slice_str(a->name), nullptr, true)) return true;
-  return false;
-}
-
 static struct flaw action_exists(const json_t *pattern) {
   for (const struct policy_action *a = policy_actions; a->name; a++)
-    if (action_matches(pattern, a)) return no_flaw;
+    if (actions_match(pattern, slice_str(a->name))) return no_flaw;
   if (policy_action_is_lacked(json_slice(pattern))) return no_flaw;
   if (policy_action_is_elsewhere(json_slice(pattern))) return no_flaw;
   bool admin = strncasecmp(json_string_value(pattern), "admin:", strlen("admin:")) == 0;
@@ -165,7 +157,7 @@ static struct flaw action_can_hold(const struct statement *s, const json_t *patt
   struct flaw f = no_flaw;
   unsigned kinds = resource_kinds(s);
   for (const struct policy_action *a = policy_actions; a->name; a++) {
-    if (action_matches(patterns, a) == s->not_action) continue;
+    if (actions_match(patterns, slice_str(a->name)) == s->not_action) continue;
     const char *why = nullptr;
     if (s->principal && a->traits & POLICY_KEY_ONLY)
       why =
@@ -190,7 +182,8 @@ static struct flaw conditions_can_fail(const struct statement *s) {
   unsigned traits = 0, kinds = resource_kinds(s);
   if (!s->condition) return no_flaw;
   for (const struct policy_action *a = policy_actions; a->name; a++)
-    if (a->traits & kinds && action_matches(s->action, a) != s->not_action) traits |= a->traits;
+    if (a->traits & kinds && actions_match(s->action, slice_str(a->name)) != s->not_action)
+      traits |= a->traits;
   const char *key = traits ? key_lacking(s, traits, true) : nullptr;
   if (!key) return no_flaw;
   return (struct flaw){slice_str(key), "is a condition key of none of the statement's actions"};

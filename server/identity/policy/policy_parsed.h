@@ -75,4 +75,11 @@ bool policy_action_is_outside_s3(struct slice action);
 /* Puts the number and the Sid of the statement `json` before a message. */
 const char *policy_statement_blame(const json_t *json, unsigned number, const char *why);
 
+static inline bool actions_match(const json_t *patterns, struct slice action) {
+  const json_t *one;
+  for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
+    if (policy_fits(json_slice(one), action, nullptr, true)) return true;
+  return false;
+}
+
 #endif

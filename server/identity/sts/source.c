@@ -99,10 +99,9 @@ struct candidates {
 static _waits_ int candidate_check(void *arg, size_t i) {
   struct candidates *c = arg;
   if (!c->are_groups && builtin_policy_find(c->names[i]) >= 0) return 0;
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(c->are_groups ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX, c->names[i], key);
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const int err = await_doc_read(c->o, &users_set, slice_str(key), &doc);
+  const int err = await_users_doc(c->o, c->are_groups ? GROUP_KEY_PREFIX : POLICY_KEY_PREFIX,
+                                  c->names[i], &doc);
   if (err != ERR_NO_SUCH_KEY) return err;
   c->names[i] = nullptr;
   return 0;

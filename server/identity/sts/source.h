@@ -6,7 +6,6 @@
 
 #include "server/identity/sts/token.h"
 #include "server/identity/users.h"
-#include "storage/await/await.h"
 
 /* These hash what must stay as it is for a token to hold; see token_pledge. */
 void source_of_parent(const struct s3_identity *parent, uint8_t ret_hash[SHA256_LEN]);

@@ -251,7 +251,7 @@ static void takes_has_bucket(void *arg, int err, const struct bucket_info *info)
     s3_handle(&w->s3, req);
 }
 
-static bool takes_unless_object(struct worker *w, struct http_request *req) {
+bool madmin_takes_unoffered(struct worker *w, struct http_request *req) {
   if (is_from_admin_client(req)) {
     route_start(w, req);
     return true;
@@ -266,9 +266,5 @@ bool madmin_takes(struct worker *w, struct http_request *req) {
   if (req->path.len < NAME_AT || path[VERSION_AT] < '0' || path[VERSION_AT] > '9' ||
       path[VERSION_AT + 1] != '/')
     return false;
-  return takes_unless_object(w, req);
-}
-
-bool madmin_takes_unoffered(struct worker *w, struct http_request *req) {
-  return takes_unless_object(w, req);
+  return madmin_takes_unoffered(w, req);
 }

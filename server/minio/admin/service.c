@@ -4,7 +4,6 @@
  * effect once it is answered, so the request succeeds and no host restarts. */
 #include "config/base/log.h"
 #include "config/util/format.h"
-#include "server/admin/handlers.h"
 #include "server/minio/admin/handlers.h"
 
 bool madmin_service(struct madmin_call *call) {

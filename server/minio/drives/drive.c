@@ -11,14 +11,6 @@
 /* Of one advice, Linux reads only as much as the device takes in a request. */
 #define PREFETCH_STEP_BYTES (256u << 10)
 
-int minio_fail(struct config_error *e, int err, const char *format, ...) {
-  va_list args;
-  va_start(args, format);
-  vsnprintf(e->text, sizeof e->text, format, args);
-  va_end(args);
-  return err;
-}
-
 void minio_notice(struct minio_volume *v, enum minio_notice_kind kind, const char *format, ...) {
   if (v->flags & MINIO_PARTLY_REMOVED && kind != MINIO_NOTICE_SKIPPED) return;
   char text[PATH_MAX];

@@ -12,6 +12,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/minio/drives/volume.h"
 
 #define MINIO_SETS_MAX 256
@@ -43,7 +44,7 @@ struct minio_volume {
 };
 
 /* Writes the message, and returns `err`. */
-int minio_fail(struct config_error *e, int err, const char *format, ...) _printf_(3, 4);
+#define minio_fail(e, err, ...) reason_write(err, (e)->text, sizeof(e)->text, __VA_ARGS__)
 void minio_notice(struct minio_volume *v, enum minio_notice_kind kind, const char *format, ...)
     _printf_(3, 4);
 /* A path that is too long becomes empty, and so names no file. */

@@ -10,7 +10,6 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
-#include "config/base/bytes.h"
 #include "config/base/invariant.h"
 #include "config/util/clock.h"
 #include "server/json/member.h"

@@ -1,6 +1,5 @@
 /* admin.c: `mc admin user add` and `mc admin policy`, through MinIO's admin API. */
 #include "config/base/random.h"
-#include "server/client/answer.h"
 #include "server/identity/policy/policy.h"
 #include "server/minio/admin/call.h"
 #include "server/minio/mc/run.h"

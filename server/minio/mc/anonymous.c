@@ -4,7 +4,6 @@
  * prefix had. Other prefixes, named principals, Deny statements and other conditions are kept. */
 #include <fnmatch.h>
 
-#include "server/client/answer.h"
 #include "server/identity/policy/policy.h"
 #include "server/minio/admin/ask.h"
 #include "server/minio/mc/run.h"

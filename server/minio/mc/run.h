@@ -6,7 +6,6 @@
 
 #include <jansson.h>
 
-#include "config/base/alloc.h"
 #include "server/copy/store/request.h"
 #include "server/xml/read.h"
 

@@ -7,7 +7,6 @@
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/config.h"
-#include "config/util/format.h"
 #include "server/host/supervisor.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/move/space.h"

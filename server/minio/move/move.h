@@ -13,7 +13,6 @@
 #include <sys/types.h>
 
 #include "config/cluster_map.h"
-#include "server/client/admin_client.h"
 #include "server/http/http.h"
 #include "server/minio/move/decide.h"
 #include "server/tls/tls.h"

@@ -5,7 +5,6 @@
 
 #include "codec/sum/digest.h"
 #include "server/catalog/model.h"
-#include "server/client/answer.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/move/space.h"
 #include "server/minio/move/steps.h"

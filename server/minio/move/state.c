@@ -8,7 +8,6 @@
 #include "config/base/hex.h"
 #include "config/base/text.h"
 #include "config/util/file.h"
-#include "server/minio/files/minio_files.h"
 
 #define WORK "kofn" /* the import's folder in a state directory */
 #define COPIES VOLUME_BESIDE_MINIO "/move"

@@ -2,6 +2,7 @@
 #include "server/replicate/state/generation.h"
 
 #include "config/base/alloc.h"
+#include "config/util/format.h"
 #include "server/copy/store/request.h"
 #include "server/json/member.h"
 #include "server/xml/read.h"
@@ -39,10 +40,9 @@ _waits_ bool generation_list(const struct point_place *place, uint64_t wanted,
     if (token) remote_call_param(call, "continuation-token", slice_str(token));
     if (!await_remote_read(place->remote, call)) return false;
     call->err = xml_read(written(&call->answer), LIST_ELEMENTS_MAX, &doc);
-    if (call->err < 0) {
-      snprintf(call->words, sizeof call->words, "its list of generations cannot be understood");
-      return false;
-    }
+    if (call->err < 0)
+      return reason_write(false, call->words, sizeof call->words,
+                          "its list of generations cannot be understood");
     for (const struct xml_node *item = doc.root->child; item; item = item->next) {
       const uint64_t number = generation_number(xml_child_text(item, "Key"));
       *ret_last = MAX(*ret_last, number);

@@ -88,9 +88,7 @@ static void may_found(void *arg, struct object_get *get, int err, const struct r
   s3_version_now(m->op->s3, &m->bucket, m->key, get, err, row, may_known, m);
 }
 
-static void may_done(void *arg, int err, bool sent_any) {}
-
-static const struct object_get_ops may_get_ops = {may_found, may_done};
+static const struct object_get_ops may_get_ops = {may_found, s3_version_unread};
 
 static void may_configured(void *arg, int err, struct s3_settings *settings) {
   struct s3_may *m = arg;
@@ -426,10 +424,7 @@ static void preflight_found_bucket(void *arg, int err, const struct bucket_info 
   struct s3_op *op = arg;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
   if (err == ERR_NO_SUCH_BUCKET && preflight_open(op)) return;
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, true));
-    return;
-  }
+  if (s3_answer_failed(op, err, true)) return;
   op->bucket = *info;
   s3_settings_need(op, preflight_configured);
 }

@@ -4,7 +4,6 @@
 
 #include "server/identity/values.h"
 #include "server/s3/request/op.h"
-#include "storage/await/await.h"
 
 /* Conditions see the caller, the time, the bucket's owner, the object's tags, and `given`, which
  * outweighs those. */

@@ -3,6 +3,7 @@
 
 #include "config/base/log.h"
 #include "config/config.h"
+#include "config/util/format.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/users.h"
@@ -167,12 +168,11 @@ _waits_ int s3_authorize_copy(struct s3_rule_reader *r, struct s3_settings *rule
     err = version_judge(&m, version);
     if (err == ERR_REFUSED) reason_words(&m.why, m.action, words);
   }
-  if (err == ERR_REFUSED || err == ERR_NOT_FOUND) {
-    snprintf(why, why_bytes, "the rule's author %.*s may not read it: %.300s",
-             (int)MIN(author->user.len, CONFIG_NAME_BYTES_MAX),
-             author->user.len ? (const char *)author->user.data : "", words);
-    return ERR_REFUSED;
-  }
+  if (err == ERR_REFUSED || err == ERR_NOT_FOUND)
+    return reason_write(ERR_REFUSED, why, why_bytes,
+                        "the rule's author %.*s may not read it: %.300s",
+                        (int)MIN(author->user.len, CONFIG_NAME_BYTES_MAX),
+                        author->user.len ? (const char *)author->user.data : "", words);
   if (err < 0)
     snprintf(why, why_bytes, "cannot read the rights of the rule's author: %s", err_words(err));
   return err;

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/base/log.h"
 #include "config/config.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
@@ -75,9 +74,7 @@ static void bucket_put_done(void *arg, int err, const struct bucket_info *info) 
   if (info) op->bucket = *info;
   if (err == ERR_BUCKET_EXISTS && info)
     bucket_put_exists(op);
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     bucket_put_answer(op);
 }
 
@@ -269,9 +266,7 @@ static void bucket_delete_done(void *arg, int err, const struct bucket_info *inf
     s3_answer_error_words(op, S3E_OPERATION_ABORTED,
                           "The bucket cannot be deleted until its move to another pool has ended; "
                           "see `kofn bucket status`.");
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     s3_answer(op, 204, (struct slice){nullptr, 0});
 }
 

@@ -132,12 +132,8 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
     s3_list_metadata_mark(a->metadata, w, item->key, nullptr);
     xml_close(w, "Contents");
   }
-  for (unsigned i = 0; i < r->count; i++) {
-    if (!r->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", nullptr);
-    s3_list_text(w, a->q.url, "Prefix", r->items[i].key);
-    xml_close(w, "CommonPrefixes");
-  }
+  for (unsigned i = 0; i < r->count; i++)
+    if (r->items[i].is_prefix) s3_list_prefix(w, a->q.url, r->items[i].key);
 }
 
 static void list_head_v1(struct byte_writer *w, const struct list_answer *a,

@@ -1,5 +1,4 @@
 /* list_buckets.c: ListBuckets. */
-#include <stdlib.h>
 
 #include "config/util/decimal.h"
 #include "server/s3/authorize/authorize.h"
@@ -104,11 +103,8 @@ void s3_service_list(struct s3_op *op) {
     s3_answer_error(op, S3E_INVALID_ARGUMENT);
     return;
   }
-  struct service_list *l = op->state = calloc(1, sizeof *l);
-  if (!l) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct service_list *l = s3_op_state_new(op, sizeof *l);
+  if (!l) return;
   *l = (struct service_list){.limit = limit, .prefix = prefix, .region = region};
   l->tells_region = max.len > 0 || token.len > 0 || prefix.len > 0 || region.len > 0;
   l->out.max = S3_ANSWER_BYTES_MAX;

@@ -163,9 +163,7 @@ static void metadata_finish(struct s3_list_metadata *m, int err) {
   free(m);
   if (err == ERR_TOO_LARGE)
     list_fewer(op, count);
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     s3_answer_xml(op, &w);
 }
 

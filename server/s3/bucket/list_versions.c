@@ -3,7 +3,6 @@
  * A bucket that never had versioning holds one version of each key, the "null" version. The marker
  * that a page ends with names the version by its place, also a "null" one: so the next page goes on
  * there even where that was deleted meanwhile. Source: S3 API reference, ListObjectVersions. */
-#include <stdlib.h>
 
 #include "server/http/token.h"
 #include "server/s3/bucket/handlers.h"
@@ -115,12 +114,8 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   }
   for (unsigned i = 0; i < r->count; i++)
     if (!r->items[i].is_prefix) versions_item(w, a, &r->items[i]);
-  for (unsigned i = 0; i < r->count; i++) {
-    if (!r->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", nullptr);
-    s3_list_text(w, q->url, "Prefix", r->items[i].key);
-    xml_close(w, "CommonPrefixes");
-  }
+  for (unsigned i = 0; i < r->count; i++)
+    if (r->items[i].is_prefix) s3_list_prefix(w, q->url, r->items[i].key);
   xml_close(w, "ListVersionsResult");
 }
 
@@ -170,10 +165,7 @@ static _waits_ void history_answer(void *arg) {
   a->page.items = items;
   a->entries = entries;
   const int err = fiber_for_each(count, HISTORY_READS_MAX, entry_read, a);
-  if (err < 0)
-    s3_answer_error(a->op, s3_op_error(a->op, err, true));
-  else
-    versions_answer(a, &a->page);
+  if (!s3_answer_failed(a->op, err, true)) versions_answer(a, &a->page);
 }
 
 static void versions_done(void *arg, const struct object_versions_result *r) {
@@ -201,12 +193,9 @@ static void versions_gone(struct s3_op *op) {
 }
 
 void s3_bucket_versions(struct s3_op *op) {
-  struct versions_answer *a = op->state = calloc(1, sizeof *a);
+  struct versions_answer *a = s3_op_state_new(op, sizeof *a);
   const char *words = "";
-  if (!a) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  if (!a) return;
   a->op = op;
   enum s3_error refused = versions_query_parse(op, &a->q, &words);
   if (refused) {

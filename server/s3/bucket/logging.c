@@ -21,10 +21,7 @@ struct target_check {
 
 static void check_settings(void *arg, int err, struct s3_settings *settings) {
   struct s3_op *op = arg;
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, true));
-    return;
-  }
+  if (s3_answer_failed(op, err, true)) return;
   bool retains = settings->lock.days > 0;
   s3_settings_unref(settings);
   free(TAKE(op->state));
@@ -39,9 +36,7 @@ static void check_allowed(void *arg, int err) {
   const struct target_check *c = op->state;
   if (err == ERR_REFUSED)
     s3_answer_error_words(op, S3E_ACCESS_DENIED, "You need s3:PutObject under the target prefix.");
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     s3_settings_get(op->s3, &c->target, check_settings, op);
 }
 

@@ -25,9 +25,7 @@ static void check_end(struct s3_op *op, int err) {
   free(c);
   if (refused)
     s3_answer_refusal(op, refused);
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     s3_bucket_setting_put(op);
 }
 
@@ -46,12 +44,9 @@ static _waits_ void check_reserve(void *arg) {
 }
 
 static void check_body(struct s3_op *op, struct slice body) {
-  struct user_check *c = op->state = calloc(1, sizeof *c);
+  struct user_check *c = s3_op_state_new(op, sizeof *c);
   const char *why;
-  if (!c) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  if (!c) return;
   int err = policy_parse(body, op->bucket.dialect, &c->policy, &why);
   if (err == -ENOMEM)
     check_end(op, ERR_SLOW_DOWN);

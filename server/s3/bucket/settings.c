@@ -2,9 +2,6 @@
  * (meta/settings_table.h), which holds all that differs between settings. */
 #include "storage/object/bucket/settings.h"
 
-#include <stdlib.h>
-
-#include "config/base/log.h"
 #include "server/s3/authorize/replication.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/replication.h"
@@ -57,11 +54,8 @@ static void setting_stored(void *arg, int err, const struct bucket_info *info) {
 
 /* Stores a copy of `text`, or removes the section if it is empty, and answers. */
 static void setting_store(struct s3_op *op, struct slice text, int status) {
-  struct setting_change *change = op->state = calloc(1, sizeof *change + text.len);
-  if (!change) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct setting_change *change = s3_op_state_new(op, sizeof *change + text.len);
+  if (!change) return;
   change->status = status;
   if (text.len > 0) {
     memcpy(change->bytes, text.data, text.len);

@@ -66,9 +66,7 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
   (void)info;
   if (err == ERR_CONFLICT && !op->gone && ++v->rounds < VERSIONING_ROUNDS_MAX)
     bucket_lookup(op->s3->objects, slice_str(op->bucket_name), true, versioning_anew, op);
-  else if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
+  else if (!s3_answer_failed(op, err, true))
     s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 

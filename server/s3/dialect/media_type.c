@@ -85,8 +85,7 @@ const char *s3_media_type_of(struct slice key) {
 bool s3_media_type_is_passive(struct slice type) {
   /* A browser takes the last type of a list. */
   if (type.len == 0 || memchr(type.data, ',', type.len)) return false;
-  const uint8_t *end = memchr(type.data, ';', type.len);
-  if (end) type.len = (size_t)(end - type.data);
+  type = http_cut(&type, ';');
   for (size_t i = 0; i < ARRAY_LEN(types); i++)
     if (http_slice_is(type, types[i].type)) return !types[i].active;
   return false;

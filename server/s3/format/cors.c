@@ -109,12 +109,9 @@ static const struct xml_node *allowed(const struct xml_node *rule, const char *n
 static bool headers_allowed(const struct xml_node *rule, struct slice asked) {
   unsigned count = 0;
   while (asked.len > 0) {
-    const uint8_t *comma = memchr(asked.data, ',', asked.len);
-    size_t len = comma ? (size_t)(comma - asked.data) : asked.len;
-    struct slice name = http_trim(slice_of(asked.data, len));
+    struct slice name = http_trim(http_cut(&asked, ','));
     if (++count > CORS_HEADERS_ASKED_MAX) return false;
     if (name.len > 0 && !allowed(rule, "AllowedHeader", name, true)) return false;
-    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){nullptr, 0};
   }
   return true;
 }
@@ -136,12 +133,9 @@ static void add_joined(struct http_request *req, const char *header, const struc
 static void add_asked(struct http_request *req, struct slice asked) {
   struct byte_writer w = {.max = HTTP_HEAD_BYTES_MAX};
   while (asked.len > 0) {
-    const uint8_t *comma = memchr(asked.data, ',', asked.len);
-    size_t len = comma ? (size_t)(comma - asked.data) : asked.len;
-    struct slice name = http_trim(slice_of(asked.data, len));
+    struct slice name = http_trim(http_cut(&asked, ','));
     if (name.len > 0 && w.len > 0) put_bytes(&w, SLICE_LIT(", "));
     for (size_t i = 0; i < name.len; i++) put_u8(&w, http_lower(name.data[i]));
-    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){nullptr, 0};
   }
   if (w.len > 0 && !w.failed)
     http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Headers"), slice_of(w.data, w.len));

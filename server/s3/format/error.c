@@ -76,16 +76,11 @@ static const struct {
     [S3E_INVALID_BUCKET_NAME] = {"InvalidBucketName", 400, "The specified bucket is not valid."},
     [S3E_INVALID_BUCKET_STATE] = {"InvalidBucketState", 409,
                                   "The request is not valid for the current state of the bucket."},
-    [S3E_INVALID_COPY_SOURCE] =
-        {"InvalidArgument", 400,
-         "Copy Source must mention the source bucket and key: sourcebucket/sourcekey."},
     [S3E_INVALID_DIGEST] = {"InvalidDigest", 400, "The Content-MD5 you specified was invalid."},
     [S3E_INVALID_ENCRYPTION] = {"InvalidEncryptionAlgorithmError", 400,
                                 "The encryption request you specified is not valid."},
     [S3E_INVALID_LOCATION] = {"InvalidLocationConstraint", 400,
                               "The specified location-constraint is not valid"},
-    [S3E_INVALID_OBJECT_STATE] = {"InvalidObjectState", 403,
-                                  "The operation is not valid for the object's storage class."},
     [S3E_INVALID_PART] =
         {"InvalidPart", 400,
          "One or more of the specified parts could not be found.  The part may not have been "
@@ -138,7 +133,6 @@ static const struct {
                                 "Your metadata headers exceed the maximum allowed metadata size"},
     [S3E_METHOD_NOT_ALLOWED] = {"MethodNotAllowed", 405,
                                 "The specified method is not allowed against this resource."},
-    [S3E_MISSING_BODY] = {"MissingRequestBodyError", 400, "Request body is empty."},
     [S3E_MISSING_LENGTH] = {"MissingContentLength", 411,
                             "You must provide the Content-Length HTTP header."},
     [S3E_MISSING_SECURITY_HEADER] = {"MissingSecurityHeader", 400,
@@ -196,8 +190,6 @@ static const struct {
     [S3E_TIME_TOO_SKEWED] =
         {"RequestTimeTooSkewed", 403,
          "The difference between the request time and the current time is too large."},
-    [S3E_TOO_MANY_BUCKETS] = {"TooManyBuckets", 400,
-                              "You have attempted to create more buckets than allowed."},
     [S3E_UNAVAILABLE] = {"ServiceUnavailable", 503,
                          "Too few drives are in reach to answer; try again."},
     [S3E_CLOCKS_IN_DOUBT] = {"ServiceUnavailable", 503,

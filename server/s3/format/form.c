@@ -4,16 +4,13 @@
 #include <strings.h>
 
 #include "config/base/err.h"
+#include "server/http/token.h"
 
 /* ---- parameters of a header: ; name=value, ; name="value" ---- */
 
 static struct slice skip_blanks(struct slice s) {
   while (s.len && (s.data[0] == ' ' || s.data[0] == '\t')) s = slice_of(s.data + 1, s.len - 1);
   return s;
-}
-
-static bool same_word(struct slice s, const char *word) {
-  return s.len == strlen(word) && strncasecmp((const char *)s.data, word, s.len) == 0;
 }
 
 static size_t token_len(struct slice s) {
@@ -70,14 +67,14 @@ int form_begin(struct form *f, struct slice content_type) {
   memset(f, 0, sizeof *f);
   size_t n = 0;
   while (n < content_type.len && content_type.data[n] != ';' && content_type.data[n] > ' ') n++;
-  if (!same_word(slice_of(content_type.data, n), type)) return ERR_INVALID;
+  if (!http_slice_is(slice_of(content_type.data, n), type)) return ERR_INVALID;
   struct slice left = slice_of(content_type.data + n, content_type.len - n), name;
   uint8_t value[FORM_PART_HEAD_BYTES_MAX];
   size_t len = 0;
   bool bad = false;
   if (left.len > sizeof value) return ERR_INVALID;
   while (next_param(&left, &name, value, &len, &bad)) {
-    if (!same_word(name, "boundary")) continue;
+    if (!http_slice_is(name, "boundary")) continue;
     if (!boundary_ok(value, len)) return ERR_INVALID;
     memcpy(f->mark, "\r\n--", 4);
     memcpy(f->mark + 4, value, len);
@@ -121,17 +118,17 @@ static int part_line(struct slice line, struct form_part *p) {
   if (line.len < n || strncasecmp((const char *)line.data, header, n) != 0) return 0;
   struct slice s = skip_blanks(slice_of(line.data + n, line.len - n)), name;
   n = token_len(s);
-  if (!same_word(slice_of(s.data, n), "form-data")) return ERR_BODY_INVALID;
+  if (!http_slice_is(slice_of(s.data, n), "form-data")) return ERR_BODY_INVALID;
   s = slice_of(s.data + n, s.len - n);
   uint8_t value[FORM_PART_HEAD_BYTES_MAX];
   size_t len = 0;
   bool bad = false;
   while (next_param(&s, &name, value, &len, &bad)) {
-    if (same_word(name, "name")) {
+    if (http_slice_is(name, "name")) {
       memcpy(p->name, value, len);
       p->name_len = len;
       p->has_name = true;
-    } else if (same_word(name, "filename")) {
+    } else if (http_slice_is(name, "filename")) {
       memcpy(p->file, value, len);
       p->file_len = len;
       p->has_file = true;
@@ -152,7 +149,7 @@ static int part_begin(struct form *f) {
     left = slice_of(left.data + used, left.len - used);
   }
   if (!p.has_name) return ERR_BODY_INVALID;
-  bool is_file = same_word(slice_of(p.name, p.name_len), "file");
+  bool is_file = http_slice_is(slice_of(p.name, p.name_len), "file");
   if (p.name_len + p.file_len > sizeof f->bytes - f->used) return ERR_TOO_LARGE;
   f->state = is_file ? FORM_FILE : FORM_FIELD;
   if (is_file) {
@@ -276,7 +273,5 @@ int form_feed(struct form *f, struct slice *in, uint8_t *dst, size_t cap, size_t
 }
 
 struct slice form_field(const struct form *f, const char *name) {
-  for (unsigned i = 0; i < f->field_count; i++)
-    if (slice_eq(f->fields[i].name, slice_str(name))) return f->fields[i].value;
-  return (struct slice){nullptr, 0};
+  return http_headers_find(f->fields, f->field_count, name);
 }

@@ -5,10 +5,9 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "config/base/err.h"
 #include "config/util/decimal.h"
+#include "config/util/format.h"
 #include "server/http/token.h"
-#include "server/s3/format/error.h"
 #include "server/xml/read.h"
 
 struct policy_run {
@@ -140,11 +139,10 @@ static bool policy_exempt(struct slice name) {
 /* Refuses fields that the signed policy does not name. */
 static enum s3_error policy_extra(struct policy_run *r) {
   const struct form_policy_args *a = r->args;
-  if (!r->bucket_covered || !r->key_covered) {
-    snprintf(r->ret->words, sizeof r->ret->words, "The policy has no condition on the %s.",
-             r->bucket_covered ? "key" : "bucket");
-    return S3E_ACCESS_DENIED;
-  }
+  if (!r->bucket_covered || !r->key_covered)
+    return reason_write(S3E_ACCESS_DENIED, r->ret->words, sizeof r->ret->words,
+                        "The policy has no condition on the %s.",
+                        r->bucket_covered ? "key" : "bucket");
   for (unsigned i = 0; i < a->field_count; i++) {
     struct slice name = a->fields[i].name;
     if (r->covered[i] || policy_exempt(name)) continue;
@@ -166,10 +164,9 @@ static enum s3_error policy_run(struct policy_run *r, json_t *doc) {
   if (!json_is_array(conditions)) return policy_invalid(r, "it has no list of conditions");
   if (json_array_size(conditions) > FORM_POLICY_CONDITIONS_MAX)
     return policy_invalid(r, "it has more than 200 conditions");
-  if (until_ms <= r->args->now_wall_ms) {
-    snprintf(r->ret->words, sizeof r->ret->words, "The policy has expired.");
-    return S3E_ACCESS_DENIED;
-  }
+  if (until_ms <= r->args->now_wall_ms)
+    return reason_write(S3E_ACCESS_DENIED, r->ret->words, sizeof r->ret->words,
+                        "The policy has expired.");
   json_array_foreach(conditions, i, condition) {
     enum s3_error refused = policy_condition(r, condition);
     if (refused) return refused;

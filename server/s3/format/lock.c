@@ -5,7 +5,7 @@
 
 #include "config/base/err.h"
 #include "config/util/format.h"
-#include "server/s3/format/error.h"
+#include "server/http/token.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -52,19 +52,12 @@ int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {
 
 /* ---- as it is stored ---- */
 
-static struct slice next_word(struct slice *text) {
-  const uint8_t *space = text->len ? memchr(text->data, ' ', text->len) : nullptr;
-  struct slice word = slice_of(text->data, space ? (size_t)(space - text->data) : text->len);
-  size_t used = MIN(word.len + 1, text->len);
-  *text = slice_of(text->data + used, text->len - used);
-  return word;
-}
-
 int s3_lock_decode(struct slice text, struct s3_lock *ret) {
   struct s3_lock lock = {S3_LOCK_NONE};
   int err = 0;
   if (text.len > 0) {
-    struct slice mode = next_word(&text), until = next_word(&text), hold = next_word(&text);
+    struct slice mode = http_cut(&text, ' '), until = http_cut(&text, ' '),
+                 hold = http_cut(&text, ' ');
     bool has_mode = !slice_eq(mode, SLICE_LIT("-"));
     if (has_mode) err = s3_lock_mode_parse(mode, &lock.mode);
     if (err == 0 && has_mode) err = xml_number(until, UINT64_MAX, &lock.until_ms);

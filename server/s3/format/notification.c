@@ -4,10 +4,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "config/base/err.h"
 #include "config/base/text.h"
+#include "config/util/format.h"
+#include "server/http/token.h"
 #include "server/xml/write.h"
 
 #define RULE_EVENTS_MAX 32
@@ -34,10 +35,6 @@ static const struct kind *kind_of(const struct xml_node *node) {
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
     if (xml_is(node, kinds[i].rule)) return &kinds[i];
   return nullptr;
-}
-
-static bool is_word(struct slice s, const char *word) {
-  return s.len == strlen(word) && strncasecmp((const char *)s.data, word, s.len) == 0;
 }
 
 static int refuse(struct parse *p, int err, struct slice what, const char *fault) {
@@ -78,9 +75,9 @@ static int parse_filter(struct parse *p, const struct xml_node *filter) {
     struct slice name = xml_child_text(n, "Name");
     if (!xml_is(n, "FilterRule")) return refuse_element(p, n);
     if (!name.data || !value) return refuse(p, ERR_CORRUPT, n->name, "needs a Name and a Value");
-    if (!is_word(name, "prefix") && !is_word(name, "suffix"))
+    if (!http_slice_is(name, "prefix") && !http_slice_is(name, "suffix"))
       return refuse(p, ERR_INVALID, name, "is neither prefix nor suffix");
-    struct slice *to = is_word(name, "prefix") ? &p->rule->prefix : &p->rule->suffix;
+    struct slice *to = http_slice_is(name, "prefix") ? &p->rule->prefix : &p->rule->suffix;
     if (to->data) return refuse(p, ERR_INVALID, name, "is given twice");
     if (value->text.len > OBJECT_KEY_BYTES_MAX)
       return refuse(p, ERR_INVALID, name, "is longer than 1024 bytes");
@@ -169,16 +166,13 @@ int s3_notification_parse(struct slice xml, char words[S3_NOTIFICATION_WORDS_BYT
   unsigned count = 0;
   int err = xml_read(xml, ELEMENTS_MAX, &doc);
   if (err == -ENOMEM) return err;
-  if (err < 0 || !xml_is(doc.root, "NotificationConfiguration")) {
-    snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
-             "The body is not a well-formed NotificationConfiguration.");
-    return ERR_CORRUPT;
-  }
+  if (err < 0 || !xml_is(doc.root, "NotificationConfiguration"))
+    return reason_write(ERR_CORRUPT, words, S3_NOTIFICATION_WORDS_BYTES,
+                        "The body is not a well-formed NotificationConfiguration.");
   for (const struct xml_node *node = doc.root->child; node; node = node->next) count++;
-  if (count > S3_NOTIFICATION_RULES_MAX) {
-    snprintf(words, S3_NOTIFICATION_WORDS_BYTES, "A bucket has at most 100 notification rules.");
-    return ERR_INVALID;
-  }
+  if (count > S3_NOTIFICATION_RULES_MAX)
+    return reason_write(ERR_INVALID, words, S3_NOTIFICATION_WORDS_BYTES,
+                        "A bucket has at most 100 notification rules.");
   struct s3_notification *n = calloc(1, sizeof *n + count * sizeof *n->rules);
   if (!n) return -ENOMEM;
   n->rule_count = count;

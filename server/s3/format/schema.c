@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "config/util/format.h"
+
 #define NAME_SHOWN(node) (int)MIN((node)->name.len, (size_t)64), (const char *)(node)->name.data
 
 /* An element that holds others. Those without a row hold only text. */
@@ -114,16 +116,13 @@ static bool document_fits(const struct container *document, const struct xml_nod
   while (node) {
     struct allowance a = {.known = true};
     if (node->parent) a = allowance_of(children_of(document, node->parent), node->name);
-    if (node->parent && (!a.known || (!a.repeats && is_repeated(node)))) {
-      snprintf(words, S3_SCHEMA_WORDS_BYTES, "The element %.*s %s %.*s.", NAME_SHOWN(node),
-               a.known ? "may stand only once in" : "is not expected in", NAME_SHOWN(node->parent));
-      return false;
-    }
-    if (xml_trimmed(node).len > 0 && children_of(document, node)) {
-      snprintf(words, S3_SCHEMA_WORDS_BYTES, "The element %.*s holds other elements, not text.",
-               NAME_SHOWN(node));
-      return false;
-    }
+    if (node->parent && (!a.known || (!a.repeats && is_repeated(node))))
+      return reason_write(
+          false, words, S3_SCHEMA_WORDS_BYTES, "The element %.*s %s %.*s.", NAME_SHOWN(node),
+          a.known ? "may stand only once in" : "is not expected in", NAME_SHOWN(node->parent));
+    if (xml_trimmed(node).len > 0 && children_of(document, node))
+      return reason_write(false, words, S3_SCHEMA_WORDS_BYTES,
+                          "The element %.*s holds other elements, not text.", NAME_SHOWN(node));
     node = node->child && !a.unchecked ? node->child : node_after(node);
   }
   return true;

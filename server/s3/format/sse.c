@@ -7,8 +7,8 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/http/http.h"
+#include "server/http/token.h"
 #include "server/identity/cipher_keys.h"
-#include "server/s3/format/error.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -228,15 +228,6 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
   return slice_of(out, (size_t)len);
 }
 
-static struct slice next_word(struct slice *text) {
-  if (text->len == 0) return SLICE_LIT("");
-  const uint8_t *space = memchr(text->data, ' ', text->len);
-  struct slice word = slice_of(text->data, space ? (size_t)(space - text->data) : text->len);
-  size_t used = MIN(word.len + 1, text->len);
-  *text = slice_of(text->data + used, text->len - used);
-  return word;
-}
-
 bool s3_sse_is_sealed(struct slice text) {
   return text.len > S3_SSE_SEAL_LEN && text.len < S3_SSE_TEXT_BYTES &&
          slice_starts_with(text, SLICE_LIT(S3_SSE_SEALED));
@@ -249,7 +240,7 @@ static struct slice behind_seal(struct slice text) {
 
 bool s3_sse_is_by_default(struct slice text) {
   text = behind_seal(text);
-  for (unsigned i = 0; i < 3; i++) next_word(&text);
+  for (unsigned i = 0; i < 3; i++) http_cut(&text, ' ');
   return text.len > 0;
 }
 
@@ -260,15 +251,15 @@ bool s3_sse_hides_digests(struct slice text) {
 
 bool s3_sse_is_client(struct slice text) {
   text = behind_seal(text);
-  return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
+  return slice_eq(http_cut(&text, ' '), slice_str(kinds[S3_SSE_CLIENT]));
 }
 
 bool s3_sse_names_key(struct slice text, struct slice *ret_fingerprint, struct slice *ret_name) {
   if (text.len == 0 || s3_sse_is_client(text)) return false;
   text = behind_seal(text);
-  next_word(&text);
-  *ret_fingerprint = next_word(&text);
-  *ret_name = next_word(&text);
+  http_cut(&text, ' ');
+  *ret_fingerprint = http_cut(&text, ' ');
+  *ret_name = http_cut(&text, ' ');
   return true;
 }
 
@@ -295,7 +286,7 @@ static enum s3_error open_client(const struct s3_sse *client, struct slice salt_
 enum s3_error s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
                           struct s3_sse *ret, const char **ret_words) {
   text = behind_seal(text);
-  struct slice kind = next_word(&text), first = next_word(&text);
+  struct slice kind = http_cut(&text, ' '), first = http_cut(&text, ' ');
   *ret = (struct s3_sse){S3_SSE_NONE};
   if (slice_eq(kind, slice_str(kinds[S3_SSE_CLIENT])))
     return open_client(client, first, text, ret, ret_words);
@@ -305,7 +296,7 @@ enum s3_error s3_sse_open(const struct config *s, struct slice text, const struc
   if (kind.len == 0) return S3E_NONE;
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL;
-  const struct slice name = next_word(&text);
+  const struct slice name = http_cut(&text, ' ');
   const struct config_cipher_key *key = server_key_of(s, name, first);
   ret->by_default = text.len > 0;
   if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "config/base/err.h"
-#include "server/http/http.h"
 #include "server/http/query.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"

@@ -2,6 +2,7 @@
 #include "server/s3/meta/acl.h"
 
 #include "config/config.h"
+#include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/stored_headers.h"
@@ -106,18 +107,11 @@ static enum s3_error grants_keep(struct s3_op *op, struct byte_writer *w, struct
 static enum s3_error header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
   static const char *const kinds[] = {
       [GRANTEE_ID] = "id=", [GRANTEE_EMAIL] = "emailAddress=", [GRANTEE_GROUP] = "uri="};
-  const uint8_t *comma = memchr(left->data, ',', left->len);
-  struct slice one = slice_of(left->data, comma ? (size_t)(comma - left->data) : left->len);
-  size_t used = one.len + (comma ? 1 : 0);
-  *left = slice_of(left->data + used, left->len - used);
-  while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
-  while (one.len && one.data[one.len - 1] == ' ') one.len--;
+  const struct slice one = http_trim(http_cut(left, ','));
   for (unsigned kind = 0; kind < ARRAY_LEN(kinds); kind++) {
     size_t name = strlen(kinds[kind]);
     if (!slice_starts_with(one, slice_str(kinds[kind]))) continue;
-    struct slice value = slice_of(one.data + name, one.len - name);
-    if (value.len >= 2 && value.data[0] == '"' && value.data[value.len - 1] == '"')
-      value = slice_of(value.data + 1, value.len - 2);
+    const struct slice value = http_unquote(slice_of(one.data + name, one.len - name));
     return grantee_find(op, (enum grantee)kind, value, ret_to);
   }
   op->refusal = "Argument format not recognized";
@@ -234,8 +228,10 @@ static bool is_minio_private(const struct xml_node *list) {
          s3_grant_permission(xml_child_text(grant, "Permission")) == S3_GRANT_FULL;
 }
 
-enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
-                              struct slice owner, struct slice *ret_acl) {
+/* Reads the ACL from an AccessControlPolicy document. `owner` is the resource owner's canonical
+ * id. */
+static enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
+                                     struct slice owner, struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN;
@@ -281,7 +277,9 @@ enum s3_error s3_acl_allowed(const struct s3_settings *settings, struct slice ac
 
 /* ---- objects ---- */
 
-bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
+/* Returns whether an object written with this ACL belongs to its writer instead of the bucket's
+ * owner. */
+static bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
   struct slice ownership = op->settings->text[S3_SECTION_OWNERSHIP];
   bool given = slice_eq(ownership, SLICE_LIT(S3_OWNER_PREFERRED)) &&
                slice_eq(acl, SLICE_LIT("bucket-owner-full-control"));

@@ -9,7 +9,6 @@
 #define KOFN_SERVER_S3_META_ACL_H
 
 #include "server/http/http.h"
-#include "server/identity/identity.h"
 #include "server/identity/policy/grants.h"
 #include "server/s3/format/error.h"
 #include "server/s3/request/settings.h"
@@ -36,19 +35,12 @@ enum s3_error s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *
 /* Reads the ACL from x-amz-acl and x-amz-grant-*. */
 enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
                              unsigned count, struct slice *ret_acl);
-/* Reads the ACL from an AccessControlPolicy document. `owner` is the resource owner's canonical
- * id. */
-enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
-                              struct slice owner, struct slice *ret_acl);
 /* Reads the ACL of a PUT ?acl from headers or body, and checks that the bucket allows it. */
 enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner,
                           struct slice *ret_acl);
 /* Checks that the public access block allows this ACL. */
 enum s3_error s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
 
-/* Returns whether an object written with this ACL belongs to its writer instead of the bucket's
- * owner. */
-bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
 /* Adds the ACL, and the writer where it is the owner, to op->write.attrs. */
 enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl);
 /* Returns the owner of an object, which may be copied into `room`. */

@@ -6,7 +6,6 @@
 #include "server/http/token.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
-#include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
 #include "storage/loop/wall_clock.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "server/s3/format/lifecycle.h"
-#include "server/s3/request/op.h"
 
 void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, struct slice stored) {
   const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : nullptr;

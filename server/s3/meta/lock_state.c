@@ -15,6 +15,7 @@
 
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/s3/meta/versions.h"
 #include "storage/loop/wall_clock.h"
 #include "storage/object/digests.h"
 #include "storage/object/quorum/latch.h"
@@ -201,10 +202,8 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
   if (err < 0) kill_fail(k, err);
 }
 
-static void kill_read(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static void kill_look(struct version_kill *k) {
-  static const struct object_get_ops ops = {kill_found, kill_read};
+  static const struct object_get_ops ops = {kill_found, s3_version_unread};
   struct object_get *get;
   int err = object_get_version_start(k->s3->objects, &k->bucket, k->key, &k->version, false, &ops,
                                      k, &get);

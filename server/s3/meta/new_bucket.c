@@ -6,7 +6,6 @@
 
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/settings_document.h"
-#include "server/s3/request/answer.h"
 #include "storage/object/bucket/settings.h"
 
 #define BUCKET_LOCKED                                                           \

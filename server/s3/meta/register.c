@@ -12,7 +12,6 @@
 #include "storage/object/doc/doc.h"
 #include "storage/object/quorum/latch.h"
 #include "storage/object/quorum/stamp.h"
-#include "storage/protocol/instance.h"
 #include "storage/protocol/upload_key.h"
 
 bool s3_register_raced(int err) {

@@ -8,7 +8,6 @@
 #include "server/identity/policy/policy_flaw.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"
-#include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/bucket_cache.h"
 

@@ -1,11 +1,11 @@
 /* stored_headers.c: see stored_headers.h. */
 #include "server/s3/meta/stored_headers.h"
 
-#include <stdio.h>
 #include <strings.h>
 
 #include "codec/sum/checksum.h"
 #include "server/http/encoded_word.h"
+#include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/dialect/media_type.h"
 #include "server/s3/format/long_name.h"
@@ -46,13 +46,6 @@ static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
   return true;
 }
 
-static struct slice find(const struct http_header *headers, unsigned count, const char *name) {
-  struct slice wanted = slice_str(name);
-  for (unsigned i = 0; i < count; i++)
-    if (slice_eq(headers[i].name, wanted)) return headers[i].value;
-  return (struct slice){nullptr, 0};
-}
-
 /* op->body does not move: room for all of it is taken first. */
 static uint8_t *attrs_room(struct s3_op *op, size_t len) {
   if (op->body.cap == 0) {
@@ -87,15 +80,8 @@ static bool encoding_strip(struct s3_op *op, struct slice *value) {
   size_t len = 0;
   if (!out) return true;
   while (left.len > 0) {
-    const uint8_t *comma = memchr(left.data, ',', left.len);
-    struct slice one = slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len);
-    size_t used = one.len + (comma ? 1 : 0);
-    left = slice_of(left.data + used, left.len - used);
-    while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
-    while (one.len && one.data[one.len - 1] == ' ') one.len--;
-    if (one.len == 0) continue;
-    if (one.len == strlen(word) && strncasecmp((const char *)one.data, word, one.len) == 0)
-      continue;
+    const struct slice one = http_trim(http_cut(&left, ','));
+    if (one.len == 0 || http_slice_is(one, word)) continue;
     if (len) out[len++] = ',';
     memcpy(out + len, one.data, one.len);
     len += one.len;
@@ -126,7 +112,7 @@ static struct slice default_type(const struct s3_op *op, struct slice sent) {
 static enum s3_error collect_stored(struct s3_op *op, const struct http_header *headers,
                                     unsigned count) {
   for (size_t i = 0; i < ARRAY_LEN(stored_headers); i++) {
-    struct slice value = find(headers, count, stored_headers[i]);
+    struct slice value = http_headers_find(headers, count, stored_headers[i]);
     if (value.len == 0 && i == 0) value = default_type(op, value);
     if (!value.data) continue;
     if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
@@ -184,7 +170,7 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
 
 static enum s3_error collect_tags(struct s3_op *op, const struct http_header *headers,
                                   unsigned count) {
-  struct slice text = find(headers, count, "x-amz-tagging");
+  struct slice text = http_headers_find(headers, count, "x-amz-tagging");
   _uninitialized_ struct s3_tags tags;
   struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   if (!text.data) return S3E_NONE;
@@ -203,7 +189,7 @@ static enum s3_error collect_tags(struct s3_op *op, const struct http_header *he
 
 static enum s3_error collect_class(struct s3_op *op, const struct http_header *headers,
                                    unsigned count) {
-  struct slice class = find(headers, count, "x-amz-storage-class");
+  struct slice class = http_headers_find(headers, count, "x-amz-storage-class");
   bool known = !class.data;
   for (size_t i = 0; i < ARRAY_LEN(storage_classes) && !known; i++)
     known = slice_eq(class, slice_str(storage_classes[i]));
@@ -229,9 +215,9 @@ static enum s3_error collect_acl(struct s3_op *op, const struct http_header *hea
 /* Reads the three x-amz-object-lock-* headers. */
 static enum s3_error read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
                                unsigned parts, struct s3_lock *lock) {
-  struct slice mode = find(headers, count, "x-amz-object-lock-mode");
-  struct slice until = find(headers, count, "x-amz-object-lock-retain-until-date");
-  struct slice hold = find(headers, count, "x-amz-object-lock-legal-hold");
+  struct slice mode = http_headers_find(headers, count, "x-amz-object-lock-mode");
+  struct slice until = http_headers_find(headers, count, "x-amz-object-lock-retain-until-date");
+  struct slice hold = http_headers_find(headers, count, "x-amz-object-lock-legal-hold");
   bool any = mode.data || until.data || hold.data;
   op->refusal = nullptr;
   if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED;
@@ -271,7 +257,7 @@ enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *heade
                                unsigned parts) {
   enum s3_error refused = S3E_NONE;
   for (size_t i = 0; i < ARRAY_LEN(refused_headers); i++)
-    if (find(headers, count, refused_headers[i]).data &&
+    if (http_headers_find(headers, count, refused_headers[i]).data &&
         !(s3_behaviour(op->bucket.dialect)->ignores_redirects &&
           strcmp(refused_headers[i], REDIRECT) == 0))
       return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%s is not offered by this server.",

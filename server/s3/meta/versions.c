@@ -1,6 +1,8 @@
 /* versions.c: see versions.h. */
 #include "server/s3/meta/versions.h"
 
+#include "server/s3/request/answer.h"
+
 int s3_version_parse(struct slice id, struct object_version *ret_version) {
   struct object_version version = {.is_null = slice_eq(id, SLICE_LIT("null"))};
   if (!version.is_null) {
@@ -35,14 +37,17 @@ enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_vers
   return S3E_NONE;
 }
 
-enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops) {
+void s3_version_unread(void *arg, int err, bool sent_any) {}
+
+void s3_version_look(struct s3_op *op, const struct object_get_ops *ops) {
   struct object_version version;
   bool named;
   enum s3_error refused = s3_version_asked(op, &version, &named);
-  if (refused) return refused;
-  int err = object_get_version_start(op->s3->objects, &op->bucket, op->key,
-                                     named ? &version : nullptr, false, ops, op, &op->running.get);
-  return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
+  if (!refused &&
+      object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,
+                               false, ops, op, &op->running.get) < 0)
+    refused = S3E_SLOW_DOWN;
+  if (refused) s3_answer_refusal(op, refused);
 }
 
 struct object_version s3_version_of_row(const struct row *row) {

@@ -15,9 +15,11 @@
  * op->refusal. */
 _must_check_ enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_version,
                                             bool *ret_named);
-/* Starts a HEAD of the version that the request names, or of the newest. The callbacks get the op,
- * and op->running.get is the operation. After an error nothing has started. */
-_must_check_ enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
+/* Starts a HEAD of the version that the request names, or of the newest, or answers with a refusal.
+ * `ops` get the op, and op->running.get is the operation. */
+void s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
+/* Is the second of such `ops`, for a get that is closed and never read. */
+void s3_version_unread(void *arg, int err, bool sent_any);
 /* Parses a version id, or returns ERR_INVALID. */
 _must_check_ int s3_version_parse(struct slice id, struct object_version *ret_version);
 /* Also refuses an id that no version of this bucket can have. */

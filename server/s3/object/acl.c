@@ -1,8 +1,6 @@
 /* acl.c: GetObjectAcl and PutObjectAcl: an attribute of the version, as its tags are. */
 #include "server/s3/meta/acl.h"
 
-#include <stdlib.h>
-
 #include "server/s3/meta/amend.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
@@ -29,10 +27,7 @@ static void acl_show(struct s3_op *op, const struct row *row) {
 static void acl_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   op->running.get = nullptr;
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, false));
-    return;
-  }
+  if (s3_answer_failed(op, err, false)) return;
   acl_show(op, row);
   object_get_close(get);
 }
@@ -68,20 +63,14 @@ static void acl_found(void *arg, struct object_get *get, int err, const struct r
   object_get_close(get);
 }
 
-static void acl_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static void acl_begin(struct s3_op *op) {
-  static const struct object_get_ops ops = {acl_found, acl_get_done};
-  enum s3_error refused = s3_version_look(op, &ops);
-  if (refused) s3_answer_refusal(op, refused);
+  static const struct object_get_ops ops = {acl_found, s3_version_unread};
+  s3_version_look(op, &ops);
 }
 
 static void acl_read(struct s3_op *op, struct slice body) {
-  struct acl_op *a = op->state = calloc(1, sizeof *a);
-  if (!a) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct acl_op *a = s3_op_state_new(op, sizeof *a);
+  if (!a) return;
   a->body = body;
   a->amend = (struct s3_amend){
       .name = s3_rights_sent(op).data ? (const char *)s3_rights_attr(op).name.data : S3_ACL_ATTR,

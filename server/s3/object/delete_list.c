@@ -8,7 +8,6 @@
 #include "config/base/hex.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/request/conditions.h"
-#include "server/s3/request/op.h"
 #include "server/xml/read.h"
 
 /* U+10FF00 + c stands for the control character c: four bytes, the last 0x80 + c. */

@@ -5,7 +5,6 @@
 #ifndef KOFN_SERVER_S3_OBJECT_DELETE_LIST_H
 #define KOFN_SERVER_S3_OBJECT_DELETE_LIST_H
 
-#include "config/base/bytes.h"
 #include "server/s3/format/error.h"
 #include "storage/object/object.h"
 

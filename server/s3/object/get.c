@@ -7,7 +7,6 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/dialect/media_type.h"
-#include "server/s3/format/lifecycle.h"
 #include "server/s3/format/long_name.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/history/history.h"
@@ -25,7 +24,6 @@
 #include "server/s3/request/error_details.h"
 #include "server/xml/read.h"
 #include "storage/object/digests.h"
-#include "storage/object/upload/upload.h"
 
 /* Attributes are stored in lower case; some scripts match the usual spelling. x-amz-* stay lower,
  * as S3 sends them. */

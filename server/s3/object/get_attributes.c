@@ -2,6 +2,7 @@
  * Source: Amazon S3 API reference, GetObjectAttributes. */
 #include <stdlib.h>
 
+#include "server/http/token.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
@@ -10,7 +11,6 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/list.h"
 #include "server/xml/read.h"
-#include "storage/object/upload/upload.h"
 #include "storage/protocol/upload_key.h"
 
 enum { ASK_ETAG = 1, ASK_CHECKSUM = 2, ASK_PARTS = 4, ASK_CLASS = 8, ASK_SIZE = 16 };
@@ -33,13 +33,7 @@ static unsigned ask_of(struct slice one) {
 /* Adds the listed attributes. Returns false for an unknown name. */
 static bool asks_add(struct slice list, unsigned *asked) {
   while (list.len > 0) {
-    const uint8_t *comma = memchr(list.data, ',', list.len);
-    struct slice one = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.len);
-    size_t used = one.len + (comma ? 1 : 0);
-    list = slice_of(list.data + used, list.len - used);
-    while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
-    while (one.len && one.data[one.len - 1] == ' ') one.len--;
-    unsigned bit = ask_of(one);
+    unsigned bit = ask_of(http_trim(http_cut(&list, ',')));
     if (!bit) return false;
     *asked |= bit;
   }
@@ -130,20 +124,14 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
     http_header_add(op->req, "Last-Modified", date);
   }
   object_get_close(a->get);
-  if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, false));
-  else
-    s3_answer_xml(op, &w);
+  if (!s3_answer_failed(op, err, false)) s3_answer_xml(op, &w);
 }
 
 static void attributes_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   struct attributes_op *a = op->state;
   op->running.get = nullptr;
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, false));
-    return;
-  }
+  if (s3_answer_failed(op, err, false)) return;
   enum s3_error refused = s3_sse_object(op, get, row);
   if (refused) {
     object_get_close(get);
@@ -159,8 +147,6 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
     attributes_answer(op, 0, nullptr, 0);
 }
 
-static void attributes_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static enum s3_error attributes_page(struct s3_op *op, struct attributes_op *a) {
   struct slice after = http_header_find(op->req, "x-amz-part-number-marker");
   uint64_t marker = 0;
@@ -174,7 +160,7 @@ static enum s3_error attributes_page(struct s3_op *op, struct attributes_op *a) 
 }
 
 void s3_object_attributes(struct s3_op *op) {
-  static const struct object_get_ops ops = {attributes_found, attributes_done};
+  static const struct object_get_ops ops = {attributes_found, s3_version_unread};
   struct object_version version;
   bool named;
   unsigned asked = attributes_asked(op);

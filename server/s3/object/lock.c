@@ -4,8 +4,6 @@
  *        -> its register -> (another was first: again)
  *
  * Source: Amazon S3 API reference. */
-#include <errno.h>
-#include <stdlib.h>
 
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
@@ -196,12 +194,9 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
     s3_answer_error(op, refused);
 }
 
-static void lock_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static void lock_begin(struct s3_op *op) {
-  static const struct object_get_ops ops = {lock_found, lock_get_done};
-  enum s3_error refused = s3_version_look(op, &ops);
-  if (refused) s3_answer_refusal(op, refused);
+  static const struct object_get_ops ops = {lock_found, s3_version_unread};
+  s3_version_look(op, &ops);
 }
 
 static void lock_may_bypass(void *arg, int err) {
@@ -231,11 +226,8 @@ static void lock_read(struct s3_op *op, struct slice body) {
 }
 
 static void lock_start(struct s3_op *op, bool hold, bool put) {
-  struct lock_op *l = op->state = calloc(1, sizeof *l);
-  if (!l) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct lock_op *l = s3_op_state_new(op, sizeof *l);
+  if (!l) return;
   l->hold = hold;
   l->put = put;
   if (!op->settings->lock.on)

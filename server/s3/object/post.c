@@ -5,7 +5,6 @@
  * Nothing of the request but its form says who sent it: the form's policy is signed, or the form is
  * anonymous. The file is the put's body (post_body_ops): its length is unknown until it has ended.
  * Source: Amazon S3 API reference, "POST Object". */
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 

@@ -49,10 +49,7 @@ static void annotations_show(struct s3_op *op) {
 static void tags_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   op->running.get = nullptr;
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, false));
-    return;
-  }
+  if (s3_answer_failed(op, err, false)) return;
   s3_version_show(op, row);
   if (s3_param(op, "annotation").data)
     annotations_show(op);
@@ -78,12 +75,9 @@ static void tags_found(void *arg, struct object_get *get, int err, const struct 
   object_get_close(get);
 }
 
-static void tags_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static void tags_begin(struct s3_op *op) {
-  static const struct object_get_ops ops = {tags_found, tags_get_done};
-  enum s3_error refused = s3_version_look(op, &ops);
-  if (refused) s3_answer_refusal(op, refused);
+  static const struct object_get_ops ops = {tags_found, s3_version_unread};
+  s3_version_look(op, &ops);
 }
 
 static void tags_read(struct s3_op *op, struct slice body) {
@@ -120,11 +114,8 @@ void s3_object_annotations(struct s3_op *op) {
 }
 
 static bool tags_state(struct s3_op *op, int status) {
-  struct tags_op *t = op->state = calloc(1, sizeof *t);
-  if (!t) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return false;
-  }
+  struct tags_op *t = s3_op_state_new(op, sizeof *t);
+  if (!t) return false;
   t->tags.max = S3_OBJECT_TAGS_MAX;
   t->amend = (struct s3_amend){
       .name = S3_TAGS_ATTR,

@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/schema.h"
+#include "config/util/format.h"
 #include "server/xml/write.h"
 #include "storage/object/object.h"
 
@@ -314,11 +315,9 @@ int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES
     count += xml_is(n, "Rule");
     shaped &= xml_is(n, "Rule") || (xml_is(n, "Role") && !n->child);
   }
-  if (!shaped || count == 0 || count > S3_REPLICATION_RULES_MAX) {
-    snprintf(words, S3_REPLICATION_WORDS_BYTES,
-             "The body is not a well-formed " ROOT " with 1 to 100 rules.");
-    return ERR_CORRUPT;
-  }
+  if (!shaped || count == 0 || count > S3_REPLICATION_RULES_MAX)
+    return reason_write(ERR_CORRUPT, words, S3_REPLICATION_WORDS_BYTES,
+                        "The body is not a well-formed " ROOT " with 1 to 100 rules.");
   struct s3_replication *r = calloc(1, sizeof *r + count * sizeof *r->rules);
   if (!r) return -ENOMEM;
   r->rule_count = count;

@@ -10,7 +10,6 @@
 #define KOFN_SERVER_S3_REPORT_BUCKET_LOG_H
 
 #include "server/s3/request/op.h"
-#include "storage/await/await.h"
 
 #define S3_BUCKET_LOG_BATCH_BYTES (1u << 20)
 #define S3_BUCKET_LOG_BYTES_MAX (8u << 20) /* of all batches of one loop */

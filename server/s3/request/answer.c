@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "server/s3/request/error_details.h"
-#include "server/s3/request/op.h"
 #include "server/s3/request/outcome.h"
 #include "storage/object/quorum/latch.h"
 
@@ -118,6 +117,17 @@ void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words)
 
 void s3_answer_error(struct s3_op *op, enum s3_error e) {
   s3_answer_error_words(op, e, s3_error_message(e));
+}
+
+bool s3_answer_failed(struct s3_op *op, int err, bool for_bucket) {
+  if (err < 0) s3_answer_error(op, s3_op_error(op, err, for_bucket));
+  return err < 0;
+}
+
+void *s3_op_state_new(struct s3_op *op, size_t size) {
+  void *state = op->state = calloc(1, size);
+  if (!state) s3_answer_error(op, S3E_SLOW_DOWN);
+  return state;
 }
 
 void s3_answer_unread(struct s3_op *op, enum s3_error e, struct slice undecided) {

@@ -10,6 +10,10 @@ void s3_answer(struct s3_op *op, int status, struct slice body);
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
 void s3_op_note_reason(struct s3_op *op, const char *reason); /* of the coming 403, for the log */
 void s3_answer_error(struct s3_op *op, enum s3_error e);
+/* Answers if `err` is an error, as s3_op_error names it, and returns whether it has. */
+bool s3_answer_failed(struct s3_op *op, int err, bool for_bucket);
+/* Returns a zeroed op->state. Without memory it answers SlowDown, and returns NULL. */
+void *s3_op_state_new(struct s3_op *op, size_t size);
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
 /* Answers with an error. The message is op->refusal, or else the error's standard one. */
 void s3_answer_refusal(struct s3_op *op, enum s3_error refused);

@@ -82,15 +82,21 @@ static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   return S3E_NONE;
 }
 
-static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) {
+/* Without `credentials`, the signature is in the query. */
+static enum s3_error auth_v4(struct s3_op *op, const struct slice *credentials) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv4 *a = &op->auth.v4;
   op->auth.scheme = S3_SCHEME_V4;
   r.for_sts = op->auth.for_sts;
-  enum sigv4_fault f = sigv4_parse_header(&r, credentials, a);
+  enum sigv4_fault f =
+      credentials ? sigv4_parse_header(&r, *credentials, a) : sigv4_parse_query(&r, a);
   if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
-  return auth_fault(op, f, a->words, false);
+  return auth_fault(op, f, a->words, !credentials);
+}
+
+static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) {
+  return auth_v4(op, &credentials);
 }
 
 static const char v2_refusal[] =
@@ -150,17 +156,6 @@ static bool query_has(const struct s3_op *op, const char *name) {
   return count > 0;
 }
 
-static enum s3_error auth_v4_query(struct s3_op *op) {
-  struct sigv4_request r = sigv4_request_of(op->req);
-  struct sigv4 *a = &op->auth.v4;
-  op->auth.scheme = S3_SCHEME_V4;
-  r.for_sts = op->auth.for_sts;
-  enum sigv4_fault f = sigv4_parse_query(&r, a);
-  if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
-  op->auth.access_key = a->access_key;
-  return auth_fault(op, f, a->words, true);
-}
-
 static enum s3_error auth_v2_query(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
@@ -191,7 +186,7 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
                        "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "
                        "Signature query string parameter or the Authorization header should be "
                        "specified");
-  if (v4) return auth_v4_query(op);
+  if (v4) return auth_v4(op, nullptr);
   if (v2) return auth_v2_query(op);
   if (headers) return auth_header(op, http_header_find(op->req, "authorization"));
   return S3E_NONE;

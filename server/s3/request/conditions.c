@@ -2,13 +2,7 @@
  * Source: RFC 9110, 13 and 14; S3 GetObject. */
 #include "server/s3/request/conditions.h"
 
-#include "server/s3/request/op.h"
-
-static struct slice trim(struct slice s) {
-  while (s.len > 0 && (s.data[0] == ' ' || s.data[0] == '\t')) s = slice_of(s.data + 1, s.len - 1);
-  while (s.len > 0 && (s.data[s.len - 1] == ' ' || s.data[s.len - 1] == '\t')) s.len--;
-  return s;
-}
+#include "server/http/token.h"
 
 static bool strip_around(struct slice *s, const char *mark) {
   size_t n = strlen(mark);
@@ -20,7 +14,7 @@ static bool strip_around(struct slice *s, const char *mark) {
 }
 
 struct slice s3_etag_bare(struct slice header) {
-  struct slice s = trim(header);
+  struct slice s = http_trim(header);
   if (slice_starts_with(s, SLICE_LIT("W/"))) s = slice_of(s.data + 2, s.len - 2);
   if (!strip_around(&s, "\"") && !strip_around(&s, "&quot;")) (void)strip_around(&s, "&#34;");
   return s;
@@ -28,12 +22,8 @@ struct slice s3_etag_bare(struct slice header) {
 
 bool s3_etag_matches(struct slice header, struct slice etag) {
   while (header.len > 0) {
-    const uint8_t *comma = memchr(header.data, ',', header.len);
-    size_t len = comma ? (size_t)(comma - header.data) : header.len;
-    struct slice one = s3_etag_bare(slice_of(header.data, len));
+    struct slice one = s3_etag_bare(http_cut(&header, ','));
     if (slice_eq(one, etag) || slice_eq(one, SLICE_LIT("*"))) return true;
-    if (!comma) return false;
-    header = slice_of(header.data + len + 1, header.len - len - 1);
   }
   return false;
 }
@@ -109,13 +99,13 @@ enum s3_error s3_write_conditions(struct s3_op *op, struct write_conditions *ret
 
 int s3_range_parse(struct slice header, uint64_t size, struct s3_range *ret) {
   *ret = (struct s3_range){.partial = false, .offset = 0, .len = size};
-  struct slice s = trim(header);
+  struct slice s = http_trim(header);
   if (!slice_starts_with(s, SLICE_LIT("bytes="))) return 0;
-  s = trim(slice_of(s.data + 6, s.len - 6));
+  s = http_trim(slice_of(s.data + 6, s.len - 6));
   const uint8_t *dash = s.len ? memchr(s.data, '-', s.len) : nullptr;
   if (!dash || memchr(s.data, ',', s.len)) return 0;
-  struct slice from = trim(slice_of(s.data, (size_t)(dash - s.data)));
-  struct slice to = trim(slice_of(dash + 1, (size_t)(s.data + s.len - dash - 1)));
+  struct slice from = http_trim(slice_of(s.data, (size_t)(dash - s.data)));
+  struct slice to = http_trim(slice_of(dash + 1, (size_t)(s.data + s.len - dash - 1)));
   uint64_t first, last;
   if (from.len == 0) { /* the last n bytes */
     if (!parse_position(to, &last)) return 0;

@@ -4,9 +4,7 @@
 
 #include "server/access/sigv2.h"
 #include "server/access/sigv4.h"
-#include "server/http/http.h"
 #include "server/s3/request/settings.h"
-#include "storage/object/object.h"
 
 struct s3_board;
 struct s3_outcome;

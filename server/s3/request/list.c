@@ -81,6 +81,12 @@ void s3_list_marker_write(struct byte_writer *w, bool url, const char *name, str
   xml_text_exact(w, name, slice_of(text, len));
 }
 
+void s3_list_prefix(struct byte_writer *w, bool url, struct slice prefix) {
+  xml_open(w, "CommonPrefixes", nullptr);
+  s3_list_text(w, url, "Prefix", prefix);
+  xml_close(w, "CommonPrefixes");
+}
+
 void s3_list_class(struct byte_writer *w, struct slice class) {
   xml_text(w, "StorageClass", class.len ? class : SLICE_LIT("STANDARD"));
 }

@@ -16,6 +16,7 @@ _must_check_ int s3_list_encoding(const struct s3_op *op, bool *ret_url);
 struct slice s3_list_marker(struct slice marker, struct slice prefix, struct slice delimiter);
 /* A key, prefix or delimiter, percent-encoded where the client asked for that. */
 void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slice text);
+void s3_list_prefix(struct byte_writer *w, bool url, struct slice prefix); /* <CommonPrefixes> */
 /* <StorageClass>, which is always there. */
 void s3_list_class(struct byte_writer *w, struct slice class);
 /* <ChecksumAlgorithm> and <ChecksumType>, if the object has a checksum. */

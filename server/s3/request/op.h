@@ -8,13 +8,9 @@
 
 #include <time.h>
 
-#include "codec/sum/digest.h"
-#include "config/base/err.h"
 #include "config/util/clock.h"
 #include "server/identity/cipher_keys.h"
-#include "server/identity/users.h"
 #include "server/s3/format/error.h"
-#include "server/s3/format/lock.h"
 #include "server/s3/format/sse.h"
 #include "server/s3/request/authenticate.h"
 #include "server/s3/request/body.h"
@@ -23,7 +19,6 @@
 #include "server/s3/request/payload.h"
 #include "server/s3/request/route.h"
 #include "server/xml/write.h"
-#include "storage/object/memory_io.h"
 
 #define S3_META_BYTES_MAX 2048 /* x-amz-meta-*, names and decoded values */
 #define S3_ANSWER_BYTES_MAX (16u << 20)

@@ -1,8 +1,6 @@
 /* owner.c: see owner.h. */
 #include "server/s3/request/owner.h"
 
-#include "server/s3/request/op.h"
-
 static const struct principal *owner_known(const struct s3_op *op, const char *owner) {
   const struct principal *i = op->identity ? op->identity->principal : nullptr;
   if (i && strcmp(i->canonical_id, owner) == 0) return i;

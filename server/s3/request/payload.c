@@ -1,12 +1,11 @@
 /* payload.c: see payload.h. */
 #include "server/s3/request/payload.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "config/config.h"
+#include "config/util/decimal.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"
@@ -37,15 +36,9 @@ static enum s3_error payload_length(struct s3_op *op, uint64_t *ret_length) {
   if (!text.data)
     return payload_refuse(op, S3E_MISSING_LENGTH,
                           "You must provide the x-amz-decoded-content-length HTTP header.");
-  if (text.len == 0 || text.len > 18)
+  if (text.len > 18 || !parse_decimal(text, &value))
     return payload_refuse(op, S3E_INVALID_ARGUMENT,
                           "x-amz-decoded-content-length is not a valid length.");
-  for (size_t i = 0; i < text.len; i++) {
-    if (!http_is_digit(text.data[i]))
-      return payload_refuse(op, S3E_INVALID_ARGUMENT,
-                            "x-amz-decoded-content-length is not a valid length.");
-    value = value * 10 + (text.data[i] - '0');
-  }
   if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, nullptr);
   *ret_length = value;
   return S3E_NONE;
@@ -219,7 +212,7 @@ static int payload_trailer(struct s3_op *op) {
       "published schema.";
   struct slice value = {nullptr, 0};
   for (unsigned i = 0; i < p->chunked->chunked.trailer_count; i++) {
-    const struct aws_trailer *t = &p->chunked->chunked.trailers[i];
+    const struct http_header *t = &p->chunked->chunked.trailers[i];
     enum checksum_kind kind;
     if (!payload_kind(t->name, &kind)) continue;
     if (!p->sum_in_trailer || kind != p->sum_kind)

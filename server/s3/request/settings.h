@@ -7,7 +7,6 @@
 #ifndef KOFN_SERVER_S3_REQUEST_SETTINGS_H
 #define KOFN_SERVER_S3_REQUEST_SETTINGS_H
 
-#include "config/base/bytes.h"
 #include "config/dialect.h"
 #include "server/s3/format/lock.h"
 #include "server/s3/format/sse.h"

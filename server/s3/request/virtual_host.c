@@ -29,11 +29,7 @@ static struct slice subdomain(struct slice host, const char *domains) {
                found = {nullptr, 0};
   size_t longest = 0;
   while (left.len > 0) {
-    const uint8_t *comma = memchr(left.data, ',', left.len);
-    struct slice domain = slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len);
-    left = slice_of(left.data + MIN(domain.len + 1, left.len),
-                    left.len - MIN(domain.len + 1, left.len));
-    domain = without_final_dot(http_trim(domain));
+    const struct slice domain = without_final_dot(http_trim(http_cut(&left, ',')));
     /* A domain that is the host itself beats a shorter one that it ends with. */
     if (domain.len > longest && same_name(name, domain)) {
       found = (struct slice){nullptr, 0};

@@ -2,12 +2,12 @@
 #include "server/s3/sts/params.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/trim.h"
+#include "config/util/format.h"
 #include "server/http/query.h"
 
 struct field {
@@ -17,13 +17,7 @@ struct field {
   bool seen;
 };
 
-_printf_(3, 4) static enum s3_error refuse(char *words, enum s3_error e, const char *format, ...) {
-  va_list args;
-  va_start(args, format);
-  vsnprintf(words, STS_WORDS_BYTES, format, args);
-  va_end(args);
-  return e;
-}
+#define refuse(words, e, ...) reason_write(e, words, STS_WORDS_BYTES, __VA_ARGS__)
 
 /* A file with a token often ends in a line break. */
 static enum s3_error field_take(struct field *f, struct slice raw, char *words) {

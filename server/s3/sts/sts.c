@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "config/config.h"
 #include "server/http/query.h"
@@ -79,10 +78,7 @@ static void answer_issued(struct s3_op *op, int err, const struct openid_result 
                           "bytes of a session token.");
     return;
   }
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, false));
-    return;
-  }
+  if (s3_answer_failed(op, err, false)) return;
   struct byte_writer w = answer_begin(op);
   xml_open(&w, "Credentials", nullptr);
   xml_text(&w, "AccessKeyId", slice_str(issued->pair.access_key));
@@ -220,11 +216,8 @@ static void sts_authenticated(struct s3_op *op) {
 }
 
 static void sts_form_read(struct s3_op *op, struct slice form) {
-  struct sts_op *s = op->state = calloc(1, sizeof *s);
-  if (!s) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct sts_op *s = s3_op_state_new(op, sizeof *s);
+  if (!s) return;
   const enum s3_error refused =
       sts_params_parse(op->req->query, form, &s->params, op->refusal_text);
   for (size_t i = 0; i < ARRAY_LEN(actions); i++)

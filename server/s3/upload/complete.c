@@ -5,13 +5,12 @@
  * It may take long; see request/slow_answer.h. A repeated complete gets the same answer, made from
  * the stored object. Source: Amazon S3 API reference. */
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/util/format.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/import.h"
-#include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
@@ -117,10 +116,9 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   _cleanup_free_ struct upload_part *opened =
       c->refused ? nullptr : s3_upload_open_parts(op, &upload, parts, count);
   if (!c->refused && !opened) c->refused = S3E_UNAVAILABLE;
-  if (c->refused) {
-    snprintf(c->words, sizeof c->words, "%s", op->refusal ? op->refusal : "");
-    return ERR_INVALID;
-  }
+  if (c->refused)
+    return reason_write(ERR_INVALID, c->words, sizeof c->words, "%s",
+                        op->refusal ? op->refusal : "");
   c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, opened, count, choice, c->words);
   if (c->refused) return ERR_INVALID;
   c->sum_element = nullptr;
@@ -156,10 +154,8 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
   complete_answer(op); /* which is right without it, too */
 }
 
-static void complete_read(void *arg, int err, bool sent_any) {} /* it is closed, never read */
-
 static void complete_recall(struct s3_op *op) {
-  static const struct object_get_ops ops = {complete_found, complete_read};
+  static const struct object_get_ops ops = {complete_found, s3_version_unread};
   const struct complete_op *c = op->state;
   struct object_version version = {.op_id = c->result.op_id};
   struct object_get *get;
@@ -249,11 +245,8 @@ static enum s3_error complete_claim(struct s3_op *op, struct s3_parts_claim *cla
 }
 
 void s3_upload_complete(struct s3_op *op) {
-  struct complete_op *c = op->state = calloc(1, sizeof *c);
-  if (!c) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct complete_op *c = s3_op_state_new(op, sizeof *c);
+  if (!c) return;
   enum s3_error refused = complete_claim(op, &c->claim);
   if (!refused) refused = s3_write_conditions(op, &c->conditions);
   if (!refused && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)

@@ -1,7 +1,6 @@
 /* list.c: ListParts and ListMultipartUploads. Source: Amazon S3 API reference. */
 #include "server/s3/request/list.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/s3/dialect/behaviour.h"
@@ -177,12 +176,8 @@ static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
   xml_bool(w, "IsTruncated", l->truncated);
   for (unsigned i = 0; i < l->count; i++)
     if (!l->items[i].is_prefix && !l->items[i].over) uploads_item(w, l, &l->items[i]);
-  for (unsigned i = 0; i < l->count; i++) {
-    if (!l->items[i].is_prefix) continue;
-    xml_open(w, "CommonPrefixes", nullptr);
-    s3_list_text(w, l->url, "Prefix", l->items[i].key);
-    xml_close(w, "CommonPrefixes");
-  }
+  for (unsigned i = 0; i < l->count; i++)
+    if (l->items[i].is_prefix) s3_list_prefix(w, l->url, l->items[i].key);
   xml_close(w, "ListMultipartUploadsResult");
 }
 
@@ -192,10 +187,7 @@ static void uploads_end(struct uploads_op *l) {
   int err = op->gone ? ERR_CLIENT_GONE : l->err;
   if (err == 0) uploads_write(&w, l);
   uploads_free(l);
-  if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
-    s3_answer_xml(op, &w);
+  if (!s3_answer_failed(op, err, true)) s3_answer_xml(op, &w);
 }
 
 static void uploads_advance(struct uploads_op *l);
@@ -277,11 +269,8 @@ static enum s3_error uploads_query(struct uploads_op *l) {
 }
 
 void s3_bucket_uploads(struct s3_op *op) {
-  struct uploads_op *l = op->state = calloc(1, sizeof *l);
-  if (!l) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct uploads_op *l = s3_op_state_new(op, sizeof *l);
+  if (!l) return;
   l->op = op;
   enum s3_error refused = uploads_query(l);
   if (refused) {

@@ -5,7 +5,6 @@
  * The gateway computes a checksum of each part, with the upload's algorithm or the default one, and
  * verifies the one that the client sent. Source: Amazon S3 API reference. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "server/s3/meta/encryption.h"
 #include "server/s3/object/copy.h"
@@ -28,12 +27,9 @@ struct part_op {
 };
 
 static struct part_op *part_begin(struct s3_op *op) {
-  struct part_op *p = op->state = calloc(1, sizeof *p);
+  struct part_op *p = s3_op_state_new(op, sizeof *p);
   uint64_t number;
-  if (!p) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return nullptr;
-  }
+  if (!p) return nullptr;
   if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) == 0 && number > 0) {
     p->number = (unsigned)number;
     return p;

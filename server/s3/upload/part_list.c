@@ -6,9 +6,9 @@
 #include <strings.h>
 
 #include "config/base/err.h"
+#include "config/util/format.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/request/conditions.h"
-#include "server/s3/request/op.h"
 
 #define PART_ELEMENTS_MAX (3 + CHECKSUM_KINDS) /* <Part>, number, ETag, every checksum */
 #define PARTS_ELEMENTS_MAX (1 + PART_ELEMENTS_MAX * (PART_NUMBER_MAX + 1))
@@ -95,11 +95,10 @@ enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
 /* Whether the list says the same of the part as was uploaded. */
 static enum s3_error part_check(const struct s3_part_listed *listed, const struct upload_part *part,
                                 const struct s3_upload_sum *sum, char *words) {
-  if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5))) {
-    snprintf(words, WORDS_BYTES, "The ETag of part %u does not match the part that was uploaded.",
-             listed->number);
-    return S3E_INVALID_PART;
-  }
+  if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5)))
+    return reason_write(S3E_INVALID_PART, words, WORDS_BYTES,
+                        "The ETag of part %u does not match the part that was uploaded.",
+                        listed->number);
   for (unsigned kind = 0; sum->on && kind < CHECKSUM_KINDS; kind++) {
     struct slice said = xml_child_text(listed->node, checksum_element((enum checksum_kind)kind));
     if (!said.data) continue;
@@ -123,10 +122,9 @@ static enum s3_error parts_pick(const struct s3_parts *list, const struct s3_upl
   for (unsigned i = 0; i < list->count; i++) {
     const struct s3_part_listed *listed = &list->listed[i];
     while (at < count && parts[at].number < listed->number) at++;
-    if (at == count || parts[at].number != listed->number) {
-      snprintf(words, WORDS_BYTES, "Part %u was not uploaded.", listed->number);
-      return S3E_INVALID_PART;
-    }
+    if (at == count || parts[at].number != listed->number)
+      return reason_write(S3E_INVALID_PART, words, WORDS_BYTES, "Part %u was not uploaded.",
+                          listed->number);
     enum s3_error refused = part_check(listed, &parts[at], sum, words);
     if (refused) return refused;
     chosen[i] = at;
@@ -216,11 +214,10 @@ static enum s3_error sum_choose(const struct s3_parts *list, const struct upload
                       : snprintf(choice->room, sizeof choice->room, "%s-%u", text, choice->count);
   struct slice value = slice_of(choice->room, (size_t)len);
   if (claim->value.data && !slice_eq(claim->value, value) &&
-      !slice_eq(claim->value, slice_str(text))) {
-    snprintf(words, WORDS_BYTES, "The %s you specified did not match the calculated checksum.",
-             checksum_name(sum->kind));
-    return S3E_BAD_DIGEST;
-  }
+      !slice_eq(claim->value, slice_str(text)))
+    return reason_write(S3E_BAD_DIGEST, words, WORDS_BYTES,
+                        "The %s you specified did not match the calculated checksum.",
+                        checksum_name(sum->kind));
   if (!stored) return S3E_NONE;
   choice_attr(choice, checksum_header(sum->kind), value);
   choice_attr(choice, S3_CHECKSUM_TYPE, slice_str(s3_upload_sum_type(sum)));
@@ -253,11 +250,9 @@ static enum s3_error claim_check(const struct s3_parts_claim *claim,
              sum->on ? checksum_name(sum->kind) : "null", checksum_name(claim->kind));
     return sum->on && sum->full ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST;
   }
-  if (claim->type.data && sum->on && !type_is(claim->type, s3_upload_sum_type(sum))) {
-    snprintf(words, WORDS_BYTES, "The upload was begun with the checksum type %s.",
-             s3_upload_sum_type(sum));
-    return S3E_INVALID_REQUEST;
-  }
+  if (claim->type.data && sum->on && !type_is(claim->type, s3_upload_sum_type(sum)))
+    return reason_write(S3E_INVALID_REQUEST, words, WORDS_BYTES,
+                        "The upload was begun with the checksum type %s.", s3_upload_sum_type(sum));
   return S3E_NONE;
 }
 
@@ -265,10 +260,9 @@ static enum s3_error size_check(const struct upload_part *parts, const struct up
                                 const struct s3_parts_claim *claim, char *words) {
   uint64_t size = 0, said;
   for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
-  if (size > S3_OBJECT_BYTES_MAX) {
-    snprintf(words, WORDS_BYTES, "An object has at most 48.8 TiB.");
-    return S3E_ENTITY_TOO_LARGE;
-  }
+  if (size > S3_OBJECT_BYTES_MAX)
+    return reason_write(S3E_ENTITY_TOO_LARGE, words, WORDS_BYTES,
+                        "An object has at most 48.8 TiB.");
   if (!claim->size.data) return S3E_NONE;
   if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return S3E_NONE;
   snprintf(words, WORDS_BYTES,

@@ -7,7 +7,6 @@
 
 #include "config/base/alloc.h"
 #include "server/s3/dialect/behaviour.h"
-#include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
@@ -131,10 +130,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
   struct s3_op *op = arg;
   const struct s3_upload *u = op->state;
   char id[ID128_HEX_LEN + 1];
-  if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, false));
-    return;
-  }
+  if (s3_answer_failed(op, err, false)) return;
   if (u->sum.on) {
     http_header_add(op->req, "x-amz-checksum-algorithm", checksum_algorithm(u->sum.kind));
     http_header_add(op->req, S3_CHECKSUM_TYPE, s3_upload_sum_type(&u->sum));
@@ -185,11 +181,8 @@ static enum s3_error create_check_size(struct s3_op *op) {
 void s3_upload_create(struct s3_op *op) {
   const struct http_request *req = op->req;
   const char *words;
-  struct s3_upload *u = op->state = calloc(1, sizeof *u);
-  if (!u) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct s3_upload *u = s3_op_state_new(op, sizeof *u);
+  if (!u) return;
   enum s3_error refused =
       s3_attrs_collect(op, req->headers, req->header_count, S3_ATTRS_ALL | S3_ATTRS_LOCK);
   if (!refused &&

@@ -11,6 +11,7 @@
 #include "config/base/hex.h"
 #include "config/util/base64.h"
 #include "server/copy/format/facts.h"
+#include "server/identity/users_record.h"
 #include "server/minio/admin/envelope.h"
 
 #define TAG_LEN 16
@@ -20,11 +21,7 @@
 #define CONTEXT_BYTES_MAX (256u << 10)
 #define SEAL_ALGORITHM "DAREv2-HMAC-SHA256"
 
-static void secret_free(struct byte_writer *w) {
-  if (w->data) explicit_bzero(w->data, w->len);
-  byte_writer_free(w);
-}
-#define SECRET _cleanup_(secret_free) struct byte_writer
+#define SECRET _cleanup_(record_text_free) struct byte_writer
 
 static bool base64_exact(struct slice text, uint8_t *out, size_t len) {
   return text.len && base64_decode(text, out, len) == (int)len;

@@ -34,21 +34,17 @@ static uint64_t content_hash(const struct minio_record *r) {
   return key_hash(slice_of(r->distribution, sizeof r->distribution), hash);
 }
 
-static bool name_begins(struct slice name, const char *prefix) {
-  return http_slice_is(slice_of(name.data, MIN(name.len, strlen(prefix))), prefix);
-}
-
 /* Each drive has the attributes in another order, so their hashes are added. MinIO's notes on
  * healing, inlining and replication may differ between sound drives. */
 static struct ballot ballot_of(const struct minio_record *r, unsigned drive) {
   struct ballot b = {r, drive, content_hash(r)};
   for (const struct minio_attr *a = r->attrs; a && a < r->attrs + r->attr_count; a++) {
-    if (r->type != MINIO_OBJECT || name_begins(a->name, "x-minio-") ||
-        name_begins(a->name, "x-amz-replication-"))
+    if (r->type != MINIO_OBJECT || http_slice_starts(a->name, "x-minio-") ||
+        http_slice_starts(a->name, "x-amz-replication-"))
       continue;
     const uint64_t hash = key_hash(a->value, key_hash(a->name, 0));
     b.metadata += hash;
-    if (name_begins(a->name, "x-amz-object-lock-")) b.lock += hash;
+    if (http_slice_starts(a->name, "x-amz-object-lock-")) b.lock += hash;
   }
   return b;
 }

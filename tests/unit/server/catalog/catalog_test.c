@@ -25,7 +25,7 @@ static json_t *catalog_of(const char *text) {
 
 static void problem_is(const json_t *problems, const char *text, const char *words) {
   cr_assert(json_array_size(problems) > 0, "%s passes", text);
-  _cleanup_(catalog_unrefp) json_t *said = catalog_problem_words(json_array_get(problems, 0), "f");
+  json_auto_t *said = catalog_problem_words(json_array_get(problems, 0), "f");
   cr_expect(strstr(json_string_value(said), words), "%s: %s", text, json_string_value(said));
   cr_expect(!strstr(json_string_value(said), "hunter"), "%s", json_string_value(said));
 }
@@ -57,8 +57,8 @@ Test(catalog, one_meaning_has_one_form) {
        "buckets: {abc: {<<: *a, lifecycle: {expire_days: 2, prefix: ''}, acl: private}}"},
   };
   for (size_t i = 0; i < ARRAY_LEN(same); i++) {
-    _cleanup_(catalog_unrefp) json_t *a = catalog_of(same[i][0]);
-    _cleanup_(catalog_unrefp) json_t *b = catalog_of(same[i][1]);
+    json_auto_t *a = catalog_of(same[i][0]);
+    json_auto_t *b = catalog_of(same[i][1]);
     cr_expect(json_equal(a, b), "%s", same[i][1]);
   }
 }
@@ -136,7 +136,7 @@ Test(catalog, a_change_leaves_other_sections_alone) {
   static const char before[] =
       "{\"later\":\"x\",\"ownershipControls\":\"ObjectWriter\",\"policy\":\"{ \\\"Id\\\": "
       "\\\"a\\\" }\",\"versionRegisters\":\"on\"}";
-  _cleanup_(catalog_unrefp) json_t *bucket = json_pack("{s:{s:s}}", "policy", "Id", "a");
+  json_auto_t *bucket = json_pack("{s:{s:s}}", "policy", "Id", "a");
   _cleanup_(byte_writer_free) struct byte_writer after = {.max = 1000};
   cr_assert_eq(catalog_settings_store(bucket, slice_str(before), &after), 0);
   cr_expect(slice_eq(slice_of(after.data, after.len),
@@ -165,8 +165,8 @@ Test(catalog, what_has_no_effect_is_left_out_and_damage_is_named) {
   cr_assert_eq(catalog_stored_finish(&s), 0);
   cr_assert_eq(catalog_stored_write(&s, true, &w), 0);
   put_u8(&w, 0);
-  _cleanup_(catalog_unrefp) json_t *is = catalog_of((const char *)w.data);
-  _cleanup_(catalog_unrefp) json_t *wanted = catalog_of(
+  json_auto_t *is = catalog_of((const char *)w.data);
+  json_auto_t *wanted = catalog_of(
       "{groups: {g: }, x-kofn-revoked-keys: {abc/f81437: secret, abc/75d40f: id}, "
       "users: {a: {canonical_id: " ID("a") "}}}");
   cr_expect(json_equal(is, wanted), "%s", w.data);
@@ -187,8 +187,7 @@ static void plan_make(const char *stored, const struct catalog_parsed *file, boo
                       struct catalog_plan *plan) {
   static const struct config config;
   _cleanup_(catalog_stored_close) struct catalog_stored s = {0};
-  _cleanup_(catalog_unrefp) json_t *pools =
-      json_pack("{s:b, s:b, s:b}", "one", 1, "two", 1, "joining", 0);
+  json_auto_t *pools = json_pack("{s:b, s:b, s:b}", "one", 1, "two", 1, "joining", 0);
   cr_assert_eq(catalog_stored_open(&s), 0);
   cr_assert_eq(catalog_stored_add_configured(&s, "root", ID("0")), 0);
   json_decref(s.catalog);

@@ -8,7 +8,7 @@
 #include "server/import/bucket.h"
 #include "server/import/merge.h"
 
-#define JSON _cleanup_(catalog_unrefp) json_t
+#define JSON json_auto_t
 #define FOUND _cleanup_(import_found_close) struct import_found
 #define RULE(inside)                                                        \
   "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>" inside \
