@@ -44,10 +44,10 @@ static int check_xor_kernel(const struct config *s, struct config_error *err) {
   }
   if (s->codec.xor_kernel_line > 0)
     snprintf(place, sizeof place, "%d: codec.xor_kernel", s->codec.xor_kernel_line);
-  snprintf(err->text, sizeof err->text, "%s%s%s: \"%s\" is not an XOR kernel of this CPU (%s)",
-           s->codec.xor_kernel_line > 0 ? s->file : "", s->codec.xor_kernel_line > 0 ? ":" : "",
-           place, name, known);
-  return ERR_CONFIG;
+  return reason_write(ERR_CONFIG, err->text, sizeof err->text,
+                      "%s%s%s: \"%s\" is not an XOR kernel of this CPU (%s)",
+                      s->codec.xor_kernel_line > 0 ? s->file : "",
+                      s->codec.xor_kernel_line > 0 ? ":" : "", place, name, known);
 }
 
 int cmd_check_pools(const struct config *s, struct config_error *err) {
@@ -61,9 +61,8 @@ int cmd_check_pools(const struct config *s, struct config_error *err) {
     char why[256];
     if (technique >= 0 && codec_check(&profile, why, sizeof why) == 0) continue;
     if (technique < 0) snprintf(why, sizeof why, "there is no technique `%s`", p->technique);
-    snprintf(err->text, sizeof err->text, "%s:%d: pools[%u].technique: %s",
-             s->file ? s->file : "(no file)", p->line, i, why);
-    return ERR_CONFIG;
+    return reason_write(ERR_CONFIG, err->text, sizeof err->text, "%s:%d: pools[%u].technique: %s",
+                        s->file ? s->file : "(no file)", p->line, i, why);
   }
   return check_xor_kernel(s, err);
 }

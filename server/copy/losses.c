@@ -17,7 +17,6 @@
 #include "server/copy/transfer.h"
 #include "server/s3/history/history.h"
 
-#define VERSIONS _cleanup_(versions_free) struct list
 #define LISTER _cleanup_(lister_free) struct lister
 
 /* What a pass has seen of the target's versions, from the newest down. */
@@ -223,15 +222,6 @@ static _waits_ enum outcome version_visit(struct pass *p, const struct copy_vers
   return v->lost || needs_adoption(p->key->copy, v) ? record(p->key, v->id, false) : OUTCOME_OK;
 }
 
-static _waits_ enum outcome newest_list(struct transfer *key, struct copy_store *s,
-                                        struct list *ret) {
-  LISTER lister = {s, key->source.key, .one_key = true};
-  enum outcome outcome = OUTCOME_OK;
-  while (!outcome && !lister.ended && list_empty(ret))
-    outcome = lister_fetch(&lister, 1, ret, key->why);
-  return outcome;
-}
-
 static _waits_ enum outcome pass_run(struct pass start, struct copy_store *target,
                                      struct copy_version **ret_hidden) {
   _cleanup_(pass_free) struct pass p = start;
@@ -239,14 +229,11 @@ static _waits_ enum outcome pass_run(struct pass start, struct copy_store *targe
   LISTER lister = {target, key->source.key, .one_key = true};
   enum outcome outcome = OUTCOME_OK;
   /* A page also has the keys that begin with this one, and each version costs the target a read. */
-  for (unsigned count = 8; !outcome && !lister.ended; count = MIN(4 * count, PLAN_WINDOW)) {
-    VERSIONS page;
-    list_init(&page);
-    outcome = lister_fetch(&lister, count, &page, key->why);
-    list_foreach(it, &page) {
-      if (!outcome) outcome = version_visit(&p, version_of(it));
-    }
-  }
+  for (struct copy_version *v;
+       !outcome &&
+       (v = lister_next(&lister, (unsigned)MIN(8 + 3 * lister.count, PLAN_WINDOW), key->why));)
+    outcome = version_visit(&p, v);
+  if (!outcome) outcome = lister.outcome;
   if (ret_hidden) *ret_hidden = TAKE(p.hidden);
   return outcome || !p.postponed ? outcome : record(key, p.postponed->id, true);
 }
@@ -296,18 +283,16 @@ static _waits_ enum outcome stand_in_send(struct transfer *key, const struct cop
 }
 
 static _waits_ enum outcome current_follow(struct transfer *key, struct copy_store *target) {
-  VERSIONS theirs, ours;
-  list_init(&theirs);
-  list_init(&ours);
-  enum outcome outcome = newest_list(key, target, &theirs);
-  if (outcome || list_empty(&theirs)) return outcome;
-  const struct copy_version *top = version_of(theirs.next);
-  if (!top->lost && !version_is_stand_in(top)) return OUTCOME_OK;
-  outcome = newest_list(key, key->source.store, &ours);
+  LISTER theirs = {target, key->source.key, .one_key = true};
+  LISTER ours = {key->source.store, key->source.key, .one_key = true};
+  const struct copy_version *top = lister_next(&theirs, 1, key->why);
+  if (!top || (!top->lost && !version_is_stand_in(top))) return theirs.outcome;
+  const struct copy_version *newest = lister_next(&ours, 1, key->why);
   const struct copy_version none = {
       .id = top->id, .time_ms = env_wall_ms(fiber_env()), .marker = true};
-  const struct copy_version *current = list_empty(&ours) ? &none : version_of(ours.next);
-  if (outcome || !needs_stand_in(top, current) || SITE_MUTANT(no_stand_in)) return outcome;
+  const struct copy_version *current = newest ?: &none;
+  if (ours.outcome || !needs_stand_in(top, current) || SITE_MUTANT(no_stand_in))
+    return ours.outcome;
   return current->marker && !follows_losses(key) ? OUTCOME_OK : stand_in_send(key, current, top);
 }
 
@@ -332,19 +317,17 @@ _waits_ enum outcome losses_record(struct transfer *key, bool of_deletion) {
 /* ---- a backup at a kofn without history ---- */
 
 _waits_ enum outcome losses_check_undelete(struct transfer *key) {
-  VERSIONS theirs, ours;
-  list_init(&theirs);
-  list_init(&ours);
-  enum outcome outcome = newest_list(key, key->source.store, &ours);
-  if (outcome || list_empty(&ours) || version_of(ours.next)->marker) return outcome;
-  outcome = newest_list(key, key->target.store, &theirs);
-  if (outcome || list_empty(&theirs)) return outcome;
-  const struct copy_version *top = version_of(theirs.next), *current = version_of(ours.next);
-  if (!top->marker || !top->replica) return OUTCOME_OK;
+  LISTER theirs = {key->target.store, key->source.key, .one_key = true};
+  LISTER ours = {key->source.store, key->source.key, .one_key = true};
+  const struct copy_version *current = lister_next(&ours, 1, key->why);
+  if (!current || current->marker) return ours.outcome;
+  const struct copy_version *top = lister_next(&theirs, 1, key->why);
+  if (!top || !top->marker || !top->replica) return theirs.outcome;
   /* A version that has no copy yet will arrive above the marker. */
   if (version_is_null(current) && current->time_ms > top->time_ms) return OUTCOME_OK;
   const struct copy_object copy = {key->target.store, key->target.key, current->id};
-  if (!version_is_null(current)) outcome = copy.store->ops->exists(&copy, key->why);
+  const enum outcome outcome =
+      version_is_null(current) ? OUTCOME_OK : copy.store->ops->exists(&copy, key->why);
   if (outcome) return outcome == OUTCOME_GONE || outcome == OUTCOME_NO_COPY ? OUTCOME_OK : outcome;
   return explain(OUTCOME_DIFFERS, key->why,
                  "a removed delete marker still hides it at the target, which keeps no history; "

@@ -25,19 +25,12 @@
 #include "server/host/worker_run.h"
 #include "storage/cluster/report.h"
 
-static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
+static void counters_add(void *to, const void *from, size_t bytes) {
   static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
-  uint64_t *t = (uint64_t *)to;
-  const uint64_t *f = (const uint64_t *)from;
-  for (size_t i = 0; i < sizeof *to / sizeof *t; i++)
-    t[i] += __atomic_load_n(&f[i], __ATOMIC_RELAXED);
-}
-
-static void sum_http(struct http_stats *to, const struct http_stats *from) {
   static_assert(sizeof(struct http_stats) % sizeof(uint64_t) == 0, "counters only");
-  uint64_t *t = (uint64_t *)to;
-  const uint64_t *f = (const uint64_t *)from;
-  for (size_t i = 0; i < sizeof *to / sizeof *t; i++) t[i] += f[i];
+  uint64_t *t = to;
+  const uint64_t *f = from;
+  for (size_t i = 0; i < bytes / sizeof *t; i++) t[i] += __atomic_load_n(&f[i], __ATOMIC_RELAXED);
 }
 
 bool host_look_begin(struct host *h) {
@@ -68,9 +61,9 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
     const struct worker *w = &h->workers[i];
     struct http_stats http_one;
     struct env_uv_stats env_one;
-    sum_objects(objects, &w->objects.stats);
+    counters_add(objects, &w->objects.stats, sizeof *objects);
     http_stats_get(w->s3_server, &http_one);
-    sum_http(http, &http_one);
+    counters_add(http, &http_one, sizeof *http);
     s3->requests += __atomic_load_n(&w->s3.stats.requests, __ATOMIC_RELAXED);
     s3->errors_4xx += __atomic_load_n(&w->s3.stats.errors_4xx, __ATOMIC_RELAXED);
     s3->errors_5xx += __atomic_load_n(&w->s3.stats.errors_5xx, __ATOMIC_RELAXED);

@@ -310,18 +310,14 @@ static _waits_ void bucket_list(struct search *s, enum pass pass) {
   char why[WHY_BYTES];
   enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &traits, why);
   store.traits = traits;
-  uint64_t versions = 0;
-  while (!outcome && !l.ended && !import_stopped && !(pass == PASS_SEARCH && s->why[0])) {
-    import_report_progress(s->r, &(struct import_progress){IMPORT_SEARCHING, s->bucket, versions});
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    outcome = lister_fetch(&l, LIST_PAGE_MAX, &page, why);
-    list_foreach(it, &page) {
-      versions++;
-      key_visit(s, pass, version_of(it)->key);
-    }
+  for (uint64_t n = 0; !outcome && !import_stopped && !(pass == PASS_SEARCH && s->why[0]); n++) {
+    if (n % LIST_PAGE_MAX == 0)
+      import_report_progress(s->r, &(struct import_progress){IMPORT_SEARCHING, s->bucket, n});
+    const struct copy_version *v = lister_next(&l, LIST_PAGE_MAX, why);
+    if (!v) break;
+    key_visit(s, pass, v->key);
   }
-  if (outcome) search_fail(s, why);
+  if (outcome || l.outcome) search_fail(s, why);
   while (s->top && s->top->before) groups_join(s);
   for (; s->top; group_pop(s)) group_send(s, s->top);
   json_decref(TAKE(s->last));

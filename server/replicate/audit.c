@@ -3,7 +3,6 @@
 #include "config/config.h"
 #include "config/util/site_mutant.h"
 #include "server/catalog/cluster/job.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/manifest/compare.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/state/damage.h"
@@ -27,8 +26,7 @@ struct audit {
 };
 
 static struct target *target_find(struct shipper *s, const char *bucket) {
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (!t->tracker.closed && strcmp(t->to.bucket, bucket) == 0) return t;
   }
   return nullptr;
@@ -48,8 +46,7 @@ _waits_ bool audit_refill(struct shipper *s) {
   const uint64_t refills = ++s->recorder.refills;
   size_t count = 0;
   if (watch_refresh(s->recorder.watch) < 0) return false;
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (!target_refill(t)) return false;
     t->refills = refills;
     t->refill_store = t->tracker.stores_begun + t->tracker.dirty;
@@ -57,8 +54,7 @@ _waits_ bool audit_refill(struct shipper *s) {
   }
   while (fiber_sleep(STORE_POLL_MS) == 0) {
     size_t open = 0, stored = 0;
-    list_foreach(it, &s->targets) {
-      const struct target *t = container_of(it, struct target, link);
+    targets_foreach(t, &s->targets) {
       if (t->tracker.closed || t->refills != refills) continue;
       open++;
       stored += t->tracker.stores_ended >= t->refill_store;
@@ -106,8 +102,7 @@ static _waits_ int witness_check(struct shipper *s, const char *target, json_t *
   const json_t *key = json_object_get(witness, "key");
   REQUEST call = {slice_str(target), slice_of(json_string_value(key), json_string_length(key)),
                   .head_only = true, .timeout_ms = POINT_REQUEST_MS};
-  if (!await_remote_read(remote_of(s->site.remote), &call) &&
-      (call.err < 0 || remote_call_may_pass(&call)))
+  if (!await_remote_read(remote_of(s->site.remote), &call) && call_is_silent(&call))
     return ERR_PEER_DOWN;
   const bool marker = slice_eq(remote_call_answer(&call, "x-amz-delete-marker"), SLICE_LIT("true"));
   if (call.status == 404 && !marker) return ERR_NO_SUCH_KEY;
@@ -121,11 +116,8 @@ static _waits_ int witness_check(struct shipper *s, const char *target, json_t *
 /* An imported object has an old date before it is sent. */
 static _waits_ bool may_be_unsent(struct shipper *s, const struct bucket_info *bucket) {
   _cleanup_(cut_view_free) struct cut_view since = {0};
-  const struct id128 identity = bucket_identity(&bucket->uuid);
-  char hex[ID128_HEX_LEN + 1];
-  id128_hex(&identity, hex);
   return cut_changes_since(&s->site, &since) < 0 ||
-         point_get(json_object_get(since.buckets, hex), "backdated");
+         point_get(json_object_get(since.buckets, identity_of(bucket).hex), "backdated");
 }
 
 /* The target may be freed during each wait. */
@@ -411,8 +403,7 @@ static _waits_ void recheck_run(void *arg) {
 
 void audit_start(struct shipper *s, json_t *point) {
   struct recorder *r = &s->recorder;
-  list_foreach(it, &s->targets) {
-    const struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (r->recheck.count || (t->loss != LOSS_REFILLED && !loss_lasts(s, t, t->bucket.name)))
       continue;
     json_t *entry = target_entry(t, point);

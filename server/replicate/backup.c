@@ -238,7 +238,7 @@ static bool target_reuse(struct job *j, const struct s3_replication *rules) {
 static int call_failed(struct job *j, const struct remote_call *call) {
   snprintf(j->why, sizeof j->why, "%s",
            call->err == ERR_CANCELLED ? "it does not answer" : call->words);
-  return call->err < 0 || remote_call_may_pass(call) ? ERR_PEER_DOWN : ERR_REFUSED;
+  return call_is_silent(call) ? ERR_PEER_DOWN : ERR_REFUSED;
 }
 
 /* Sets j->to to a bucket that it has created at the remote, now or in an earlier attempt. */
@@ -255,8 +255,7 @@ static _waits_ int target_create(struct job *j, bool lock) {
   const bool exists = site_probe(p->site, &call, j->to.bucket, &j->bucket, &versioned);
   const bool bad_key = strcmp(call.code, "InvalidAccessKeyId") == 0 ||
                        strcmp(call.code, "SignatureDoesNotMatch") == 0;
-  if (!exists && (call.err < 0 || remote_call_may_pass(&call) || bad_key))
-    return call_failed(j, &call);
+  if (!exists && (call_is_silent(&call) || bad_key)) return call_failed(j, &call);
   if ((!ours && call.status != 404) || is_target_of_another(j, j->to.name) ||
       slice_eq(slice_str(j->to.bucket), slice_str(p->site->config->catalog_bucket))) {
     j->to = unique;

@@ -53,7 +53,7 @@ json_t *base_manifest_new(const struct recorder *r, const struct target *t, cons
                       (point_get(point, "time_ms") + CLOCK_SLACK_MS / 2 >= base_ended_date(t) ||
                        SITE_MUTANT(base_taken_early));
   json_t *base = is_new ? t->base.made : base_last(r, t);
-  json_t *link = json_object_get(json_object_get(point, "deltas"), target_identity(t).hex);
+  json_t *link = json_object_get(json_object_get(point, "deltas"), identity_of(&t->bucket).hex);
   if (!base_is_valid(base, t, lines_from)) return nullptr;
   json_t *manifest = alloc_checked(json_copy(base));
   if (section_link_of(link).until > point_get(base, "from"))
@@ -197,8 +197,7 @@ static bool *slots_new(const struct shipper *s) {
     const json_t *base = json_object_get(entry, "manifest");
     used[base ? MIN(point_get(base, "slot"), count) : count] = true;
   }
-  list_foreach(it, &s->targets) {
-    const struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (t->base.made || t->base.list.running) used[MIN(t->base.slot, count)] = true;
   }
   return used;
@@ -211,7 +210,8 @@ static void base_start(struct shipper *s, struct target *t, uint64_t slot) {
   const bool whole = point_get(old, "scan") != target_scan_hash(t) ||
                      json_is_true(json_object_get(json_object_get(old, "manifest"), "whole"));
   json_auto_t *base = alloc_checked(json_pack("{s:[], s:b}", "parts", "whole", whole));
-  const json_t *link = json_object_get(json_object_get(r->last, "deltas"), target_identity(t).hex);
+  const json_t *link =
+      json_object_get(json_object_get(r->last, "deltas"), identity_of(&t->bucket).hex);
   point_set(base, "slot", t->base.slot = slot);
   point_set(base, "scan", target_scan_hash(t));
   point_set(base, "number", r->record.drafts);
@@ -227,8 +227,7 @@ static bool bases_start(struct shipper *s, uint64_t began_ms) {
   _cleanup_free_ bool *used = nullptr;
   uint64_t slot = 0;
   bool awaits = false;
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     t->base.is_due = t->base.is_due && target_is_ready(t);
     if (t->base.is_due && s->recorder.lists < LISTS_AT_ONCE) {
       if (!used) used = slots_new(s);
@@ -245,8 +244,7 @@ static bool bases_start(struct shipper *s, uint64_t began_ms) {
 _waits_ void bases_make(struct shipper *s) {
   struct recorder *r = &s->recorder;
   const uint64_t began_ms = env_now_ms(fiber_env());
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     t->base.list.at_once |= r->asked;
     t->base.is_due = base_follow(r, t);
   }
@@ -254,8 +252,7 @@ _waits_ void bases_make(struct shipper *s) {
     if (fiber_sleep(POLL_MS) < 0) return;
   if (SITE_MUTANT(base_taken_early)) return;
   /* The next cut must follow all changes that such a base may have seen. */
-  list_foreach(it, &s->targets) {
-    const struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (t->base.made && !base_is_valid(base_last(r, t), t, lines_from_of(r, r->last)))
       s->site.cut.newest_ms = MAX(s->site.cut.newest_ms, base_ended_date(t));
   }

@@ -64,9 +64,7 @@ static _waits_ bool last_copy_is_gone(struct site *site, uint64_t copied_ms) {
 }
 
 static void metadata_add(const struct site *site, struct remote_call *call) {
-  char id[ID128_HEX_LEN + 1];
-  id128_hex(&site->s3->cluster_id, id);
-  remote_call_header(call, CATALOG_COPY_CLUSTER, slice_str(id));
+  remote_call_header(call, CATALOG_COPY_CLUSTER, slice_str(site_point_place(site).cluster));
   remote_call_header(call, CATALOG_COPY_REMOTE, slice_str(site->config->name));
   remote_call_header(call, CATALOG_COPY_POINTS, SLICE_LIT("true"));
 }

@@ -3,7 +3,6 @@
 #include "config/util/site_mutant.h"
 #include "server/catalog/cluster/job.h"
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/task.h"
 #include "storage/protocol/instance.h"
@@ -21,7 +20,7 @@ struct draft {
   char *why;
 };
 
-static struct identity identity_of(const struct bucket_info *bucket) {
+struct identity identity_of(const struct bucket_info *bucket) {
   const struct id128 id = bucket_identity(&bucket->uuid);
   struct identity result;
   id128_hex(&id, result.hex);
@@ -29,10 +28,6 @@ static struct identity identity_of(const struct bucket_info *bucket) {
 }
 
 /* ---- the buckets ---- */
-
-struct identity target_identity(const struct target *t) {
-  return identity_of(&t->bucket);
-}
 
 static json_t *entry_find(const json_t *point, const char *hex, const char *target) {
   json_t *entry = json_object_get(json_object_get(point, "buckets"), hex);
@@ -81,8 +76,7 @@ json_t *draft_buckets_ready(struct shipper *s) {
   json_t *all = entries_new(s);
   for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it))
     json_object_iter_set(all, it, json_false());
-  list_foreach(it, &s->targets) {
-    const struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (!t->copy.backup || !target_is_ready(t) || !base_is_ready(&s->recorder, t)) continue;
     json_object_set_new(all, identity_of(&t->bucket).hex,
                         json_pack("{s:I, s:I, s:I, s:b}", "scan", (json_int_t)target_scan_hash(t),
@@ -103,19 +97,13 @@ static _waits_ int remote_clock_read(struct draft *d) {
   struct copy_store store = {&copy_store_s3, place.remote, .bucket = place.bucket,
                              .traits = {LIST_OBJECTS}};
   _cleanup_(lister_free) struct lister l = {&store, slice_str(key.text), .one_key = true};
-  _cleanup_(versions_free) struct list listed;
-  REQUEST call = {place.bucket, l.prefix, .timeout_ms = POINT_REQUEST_MS};
-  list_init(&listed);
-  if (!remote_put_checked(site->remote, &call, SLICE_LIT("-"))) {
-    explain(OUTCOME_FAILED, d->why, "%s", call.words);
-    return call.err < 0 || remote_call_may_pass(&call) ? ERR_PEER_DOWN : ERR_REFUSED;
-  }
-  while (list_empty(&listed) && !l.ended) {
-    const enum outcome outcome = lister_fetch(&l, 1, &listed, d->why);
-    if (outcome) return outcome == OUTCOME_UNREACHABLE ? ERR_PEER_DOWN : ERR_REFUSED;
-  }
-  if (list_empty(&listed)) return ERR_UNAVAILABLE;
-  const uint64_t listed_ms = version_of(listed.next)->time_ms;
+  REQUEST call = {.key = l.prefix, .timeout_ms = POINT_REQUEST_MS};
+  if (!site_send(site, &call, site->config->catalog_bucket, SLICE_LIT("-")))
+    return call_error(&call, d->why);
+  const struct copy_version *listed = lister_next(&l, 1, d->why);
+  if (l.outcome) return l.outcome == OUTCOME_UNREACHABLE ? ERR_PEER_DOWN : ERR_REFUSED;
+  if (!listed) return ERR_UNAVAILABLE;
+  const uint64_t listed_ms = listed->time_ms;
   const uint64_t tick_ms = listed_ms % 1000 ? CLOCK_MARGIN_MS : 999;
   point_set(d->point, "cut_ms", listed_ms + tick_ms);
   return SITE_MUTANT(clock_not_awaited) ? 0 : fiber_sleep(tick_ms + CLOCK_MARGIN_MS);
@@ -181,7 +169,7 @@ static _waits_ int bucket_prepare(struct draft *d) {
   if (err < 0) return err;
   if (site_probe(site, &call, site->config->catalog_bucket, nullptr, &versioned) && !versioned)
     site_enable_versioning(site, &call, site->config->catalog_bucket);
-  return call.err < 0 || remote_call_may_pass(&call) ? ERR_PEER_DOWN : 0;
+  return call_is_silent(&call) ? ERR_PEER_DOWN : 0;
 }
 
 /* ---- the point ---- */
@@ -194,8 +182,7 @@ static void again_schedule(struct draft *d, uint64_t after_ms) {
 /* Gives the entries in `ready` their manifests. A base that has ended after the cut needs another
  * point. */
 static void manifests_add(struct draft *d, json_t *ready) {
-  list_foreach(it, &d->s->targets) {
-    const struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &d->s->targets) {
     json_t *entry = json_object_get(ready, identity_of(&t->bucket).hex);
     if (!t->copy.backup || !target_is_ready(t)) continue;
     json_auto_t *manifest = point_get(entry, "scan") == target_scan_hash(t)

@@ -7,7 +7,6 @@
 #include "config/util/site_mutant.h"
 #include "server/catalog/cluster/job.h"
 #include "server/catalog/cluster/sealed.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/shipper.h"
 #include "server/replicate/target.h"
 #include "server/replicate/writer.h"
@@ -112,11 +111,6 @@ _waits_ int recorder_mark_outdated(struct shipper *s, uint64_t since_ms) {
 }
 
 /* ---- the remote ---- */
-
-static int call_error(const struct remote_call *call, char *why) {
-  explain(OUTCOME_FAILED, why, "%s", call->words);
-  return call->err < 0 || remote_call_may_pass(call) ? ERR_PEER_DOWN : ERR_REFUSED;
-}
 
 static void last_set(struct recorder *r, json_t *point) {
   json_decref(r->last);

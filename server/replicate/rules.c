@@ -134,7 +134,7 @@ _waits_ int replicate_resync_remote(struct replicator *r, const char *remote) {
 static int call_refuse(struct site *site, struct rule_change *c, const struct remote_call *call,
                        const char *doing) {
   const bool foreign = call->err == 0 && call->status < 500 && !call->code[0];
-  return refuse(c, call->err < 0 || remote_call_may_pass(call) ? ERR_PEER_DOWN : ERR_REFUSED,
+  return refuse(c, call_is_silent(call) ? ERR_PEER_DOWN : ERR_REFUSED,
                 "cannot %s the bucket %s at %s: %s%s; `kofn config print` shows the url and key of "
                 "the remote %s",
                 doing, c->to.bucket, site->config->url,

@@ -31,8 +31,7 @@ static struct target *target_get(struct shipper *s, const struct bucket_info *bu
       s3_target_key_of(bucket, settings->replication->targets[index].name);
   if (!s->serves || writer_refusal(&s->site, settings->replication->targets[index].backup))
     return nullptr;
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (strcmp(t->key.text, key.text) == 0) return t->tracker.closed ? nullptr : t;
   }
   struct target *t = target_new(&s->site, bucket, settings, index);
@@ -137,11 +136,11 @@ static _waits_ void job_run(void *arg) {
 /* ---- the targets ---- */
 
 static _waits_ void standby_probe(void *arg) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  REQUEST call = {0};
   struct shipper *s = arg;
   bool versioned;
   const bool answers = site_probe(&s->site, &call, s->probe.to.bucket, nullptr, &versioned) ||
-                       (call.err == 0 && !remote_call_may_pass(&call));
+                       !call_is_silent(&call);
   if (answers && !SITE_MUTANT(cut_off_for_ever)) s->cut_off = false;
   s->probe.due_ms = env_now_ms(fiber_env()) + PROBE_EVERY_MS;
 }
@@ -178,8 +177,7 @@ void shipper_follow(struct shipper *s, const struct watch *w) {
       if (t && t->adopted_ms < w->began_ms) target_adopt(t, &b->bucket, b->settings, index);
     }
   }
-  list_foreach(it, &s->targets) {
-    struct target *t = container_of(it, struct target, link);
+  targets_foreach(t, &s->targets) {
     if (t->adopted_ms >= w->began_ms || watch_has_target(w, &t->key)) continue;
     if (t->copy.backup) draft_note_closed(s, &t->bucket, t->to.bucket);
     target_stop(t);
@@ -262,12 +260,9 @@ static _waits_ void shipper_run(void *arg) {
   }
   s->serves = s->cut_off = false;
   recorder_tick(s);
-  fiber_group_cancel(&s->probe.fiber);
-  fiber_join(&s->probe.fiber);
-  fiber_group_cancel(&s->site.writer.poller);
-  fiber_join(&s->site.writer.poller);
-  fiber_group_cancel(&s->enroller.pass);
-  fiber_join(&s->enroller.pass);
+  group_stop(&s->probe.fiber);
+  group_stop(&s->site.writer.poller);
+  group_stop(&s->enroller.pass);
   /* A change waits for a fiber of its target. */
   list_foreach(it, &s->targets) target_stop(container_of(it, struct target, link));
   fiber_join(&s->changes);

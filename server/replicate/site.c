@@ -47,14 +47,17 @@ bool call_is_silent(const struct remote_call *call) {
   return call->err < 0 || remote_call_may_pass(call);
 }
 
+int call_error(const struct remote_call *call, char *why) {
+  explain(OUTCOME_FAILED, why, "%s", call->words);
+  return call_is_silent(call) ? ERR_PEER_DOWN : ERR_REFUSED;
+}
+
 _waits_ int site_point_put(struct site *site, struct point_key key, const struct byte_writer *body,
                            uint64_t *ret_etag_hash, char *why) {
-  REQUEST call = {slice_str(site->config->catalog_bucket), slice_str(key.text)};
+  REQUEST call = {.key = slice_str(key.text)};
   if (body->failed) return -ENOMEM;
-  if (!remote_put_checked(site->remote, &call, written(body))) {
-    explain(OUTCOME_FAILED, why, "%s", call.words);
-    return call_is_silent(&call) ? ERR_PEER_DOWN : ERR_REFUSED;
-  }
+  if (!site_send(site, &call, site->config->catalog_bucket, written(body)))
+    return call_error(&call, why);
   if (ret_etag_hash) *ret_etag_hash = s3_key_hash(remote_call_answer(&call, "etag"));
   return 0;
 }
@@ -90,17 +93,11 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
   return true;
 }
 
-/* Buckets with object lock demand Content-MD5. */
-_waits_ bool remote_put_checked(struct remote_writable *remote, struct remote_call *call,
-                                struct slice body) {
-  if (body.len) request_set_body(call, body);
-  return await_remote_write(remote, REMOTE_PUT, call);
-}
-
 _waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
                        struct slice body) {
   call->bucket = slice_str(bucket);
-  return remote_put_checked(site->remote, call, body);
+  if (body.len) request_set_body(call, body); /* Buckets with object lock demand Content-MD5. */
+  return await_remote_write(site->remote, REMOTE_PUT, call);
 }
 
 _waits_ bool site_put(struct site *site, struct remote_call *call, const char *bucket,

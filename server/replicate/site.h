@@ -66,15 +66,15 @@ _waits_ int site_point_put(struct site *site, struct point_key key, const struct
 
 /* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
 bool call_is_silent(const struct remote_call *call);
+/* Explains a failed call in `why`, and returns ERR_PEER_DOWN if it is silent, or ERR_REFUSED. */
+int call_error(const struct remote_call *call, char *why);
 /* Makes `call` describe a local result, and returns whether that is a success. */
 bool call_set_result(struct remote_call *call, int err);
 /* Returns whether a failed call has asked for something that the store does not offer. */
 bool site_lacks_feature(const struct remote_call *call);
 /* Returns false in doubt. */
 _waits_ bool site_lacks_lock(struct site *site, const char *bucket);
-/* These send `call` as a PUT with this body and its MD5. */
-_waits_ bool remote_put_checked(struct remote_writable *remote, struct remote_call *call,
-                                struct slice body);
+/* Sends `call` as a PUT with this body and its MD5. */
 _waits_ bool site_send(struct site *site, struct remote_call *call, const char *bucket,
                        struct slice body);
 

@@ -301,7 +301,7 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
   }
   if (ok) t->missing = false;
   if (!ok || !backup_needs_lock(t)) return ok;
-  _cleanup_(remote_call_reset) struct remote_call put = {0};
+  REQUEST put = {0};
   t->lock_passed_on = true;
   if (site_lacks_lock(t->site, t->to.bucket) && !site_enable_lock(t->site, &put, t->to.bucket))
     log_warn("replicate", "bucket %s: its replicas at %s get no object locks: %s", t->bucket.name,
@@ -311,7 +311,7 @@ static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
 
 /* Finds out whether the bucket works. Callers share one request. */
 _waits_ void target_probe(void *arg) {
-  _cleanup_(remote_call_reset) struct remote_call call = {0};
+  REQUEST call = {0};
   struct target *t = arg;
   if (t->probe.running) {
     fiber_cond_wait(&t->probed, FIBER_FOREVER);
@@ -319,7 +319,7 @@ _waits_ void target_probe(void *arg) {
   }
   schedule_begin(&t->probe);
   const bool ok = bucket_probe(t, &call);
-  const bool silent = call.err < 0 || remote_call_may_pass(&call);
+  const bool silent = call_is_silent(&call);
   schedule_end(&t->probe);
   fiber_cond_broadcast(&t->probed);
   if (fiber_cancelled() || t->tracker.closed) return;

@@ -84,6 +84,10 @@ struct target {
   } scan;
 };
 
+/* Walks a list of targets, whose `link` is their first member. */
+#define targets_foreach(t, all) \
+  for (struct target *t = (void *)(all)->next; (void *)t != (all); t = (void *)t->link.next)
+
 /* It takes a reference to `settings`, in whose rules the target has this index. */
 struct target *target_new(struct site *site, const struct bucket_info *bucket,
                           struct s3_settings *settings, unsigned index);

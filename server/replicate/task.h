@@ -62,7 +62,7 @@ _waits_ void target_probe(void *arg);
 struct identity {
   char hex[ID128_HEX_LEN + 1];
 };
-struct identity target_identity(const struct target *t);
+struct identity identity_of(const struct bucket_info *bucket);
 /* Returns its entry in a point, or NULL. */
 json_t *target_entry(const struct target *t, const json_t *point);
 uint64_t target_scan_hash(const struct target *t);

@@ -114,7 +114,7 @@ const struct watched_record *watch_record(const struct watch *w, struct s3_targe
 /* A row changes before its record, and is read after it. So a complete page is the newer count. */
 uint64_t watched_failure_count(const struct watched_record *r) {
   const struct watched_failures *f = r->failures;
-  return f->legacy || f->first.more ? r->record.failed.count : f->first.count;
+  return f->first.more ? r->record.failed.count : f->first.count;
 }
 
 /* The stored record names an unfinished restore until the catalog's next round. */
@@ -132,7 +132,7 @@ static _waits_ void catalog_load(struct object_layer *o, struct watched_record *
 static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
                                const struct watched_record *old) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  struct legacy_failures legacy = {0};
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   const struct slice key = slice_str(r->key.text);
   const int err = await_doc_read(o, &record_docs, key, &doc);
   memcpy(r->etag, doc.etag, sizeof r->etag);
@@ -143,9 +143,8 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
   else if (err == 0 && slice_starts_with(key, SLICE_LIT(GATE_RECORD_PREFIX)))
     r->gate = site_gate_decode(doc.text);
   else if (err == 0)
-    record_from_doc(&doc, &r->record, &legacy);
-  if (err == 0 && !legacy.present && old &&
-      id128_eq(&old->record.failed.rows, &r->record.failed.rows) &&
+    record_from_doc(&doc, &r->record, &named);
+  if (err == 0 && old && id128_eq(&old->record.failed.rows, &r->record.failed.rows) &&
       old->record.failed.count == r->record.failed.count &&
       old->record.failed.generation == r->record.failed.generation) {
     r->failures = old->failures;
@@ -153,10 +152,8 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
     return 0;
   }
   struct watched_failures *f = r->failures = xcalloc(1, sizeof *f);
-  *f = (struct watched_failures){
-      1, legacy.present, legacy.named, {.max = SIZE_MAX / 2}, .unknown_ms = legacy.unknown_ms};
-  if (legacy.hashes.len) put_bytes(&f->hashes, legacy.hashes);
-  if (r->record.failed.count && !f->legacy)
+  *f = (struct watched_failures){1, .hashes = {.max = SIZE_MAX / 2}};
+  if (r->record.failed.count)
     return rows_read_page(o, &r->record.failed.rows, SLICE_LIT(""), RECORD_NAMES_MAX, &f->first);
   return err == ERR_NO_SUCH_KEY || err == ERR_CORRUPT ? 0 : err;
 }
@@ -287,7 +284,7 @@ static _waits_ int buckets_read(struct watch *w, uint64_t generation) {
 static _waits_ void hashes_load(struct object_layer *o, const struct watched_record *r) {
   _cleanup_(rows_iter_free) struct rows_iter it = {o, r->record.failed.rows};
   struct watched_failures *f = r->failures;
-  if (f->legacy || !f->first.more) {
+  if (!f->first.more) {
     for (unsigned i = 0; i < f->first.count; i++)
       put_u64(&f->hashes, s3_key_hash(f->first.items[i].key));
   } else {
@@ -316,7 +313,7 @@ static void board_replace(struct watch *w, const struct s3_board_remote *feeds,
     const struct watched_failures *f = records.items[i]->failures;
     all[i] = (struct s3_board_record){records.items[i]->key, r->rules_ms, r->since_ms, r->scan};
     if (f->complete) all[i].failed = slice_of(f->hashes.data, f->hashes.len);
-    all[i].unknown_ms = f->complete ? f->unknown_ms : UINT64_MAX;
+    all[i].lacks_failed = !f->complete;
   }
   pthread_mutex_lock(&b->lock);
   free(b->records);
@@ -441,11 +438,9 @@ _waits_ int watch_refresh(struct watch *w) {
 bool watch_has_target(const struct watch *w, const struct s3_target_key *key) {
   for (size_t i = 0; i < w->buckets.count; i++) {
     const struct watched *b = &w->buckets.items[i];
-    const struct id128 identity = bucket_identity(&b->bucket.uuid);
-    char hex[ID128_HEX_LEN + 1];
-    id128_hex(&identity, hex);
-    if (strncmp(hex, key->text, ID128_HEX_LEN) != 0) continue;
-    const int at = s3_replication_target_find(b->settings->replication, key->text + sizeof hex);
+    if (strncmp(s3_target_key_of(&b->bucket, "").text, key->text, ID128_HEX_LEN) != 0) continue;
+    const int at =
+        s3_replication_target_find(b->settings->replication, key->text + ID128_HEX_LEN + 1);
     return at >= 0 && b->settings->replication->targets[at].enabled;
   }
   return false;

@@ -38,11 +38,9 @@ struct watched_buckets {
 /* A target's failed keys at one generation. */
 struct watched_failures {
   unsigned refs;
-  bool legacy; /* There are no rows, because the record is from 0.3.0. */
   struct failure_page first;
   struct byte_writer hashes; /* for the board, which reads them only once they are complete */
   bool complete;
-  uint64_t unknown_ms;
 };
 
 struct watched_record {

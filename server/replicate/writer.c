@@ -5,7 +5,6 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
-#include "server/copy/store/request.h"
 #include "server/json/member.h"
 #include "server/replicate/report.h"
 #include "server/replicate/state/restore_record.h"

@@ -10,7 +10,6 @@
 #include "server/catalog/parse.h"
 #include "server/catalog/stored.h"
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/state/generation.h"
 #include "server/restore/choice.h"
 #include "server/restore/run.h"

@@ -9,7 +9,6 @@
 #include "server/copy/history.h"
 #include "server/copy/stamped.h"
 #include "server/copy/store/history.h"
-#include "server/copy/store/request.h"
 #include "server/replicate/state/point.h"
 #include "server/restore/run.h"
 #include "server/s3/format/lifecycle.h"

@@ -180,14 +180,10 @@ int xml_boolean(struct slice text, bool *ret) {
 
 /* `n` digits at the front of `s`; -1 where there are fewer. */
 static int digits(struct slice *s, unsigned n) {
-  int v = 0;
-  if (s->len < n) return -1;
-  for (unsigned i = 0; i < n; i++) {
-    if (s->data[i] < '0' || s->data[i] > '9') return -1;
-    v = v * 10 + (s->data[i] - '0');
-  }
+  uint64_t v;
+  if (s->len < n || !parse_decimal(slice_of(s->data, n), &v)) return -1;
   *s = slice_of(s->data + n, s->len - n);
-  return v;
+  return (int)v;
 }
 
 static bool skip_char(struct slice *s, char c) {

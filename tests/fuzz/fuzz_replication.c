@@ -35,10 +35,10 @@ static void check_rules(struct slice xml) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct record record;
-  struct legacy_failures legacy;
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   if (size == 0) return 0;
   check_rules(slice_of(data, size));
-  if (record_decode(slice_of(data, size), &record, &legacy) == 0) failure_page_free(&legacy.named);
+  record_decode(slice_of(data, size), &record, &named);
   failure_decode(slice_of(data, size));
   catalog_record_decode(slice_of(data, size));
   return 0;

@@ -398,12 +398,6 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
     return admin_message(400,
                          "the parameter after must be the `next` value of an earlier response");
   err = w->replicator ? report_find(w->replicator, bucket, to.name, &t) : ERR_NOT_FOUND;
-  if (err == 0 && t.failures->legacy && t.failures->first.more)
-    return admin_message(409,
-                         "this target's record is from release 0.3.0, and names only 20 "
-                         "failed keys; `kofn replicate verify` finds the others");
-  if (err == 0 && t.failures->legacy)
-    return admin_json(200, json_pack("{s:o}", "keys", page_json(&t.failures->first)));
   if (err == 0)
     err = rows_read_page(&w->objects, &t.record->failed.rows, slice_of(after, len / 2), PAGE_KEYS,
                          &page);

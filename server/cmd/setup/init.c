@@ -76,10 +76,9 @@ static bool take_pool(struct init *in, const char *answer) {
   if (end && end > plus + 1 && !end[strspn(end, " \t\r\n")] && k >= 1 && k <= MAP_SLOTS_MAX &&
       m <= MAP_SLOTS_MAX)
     return offer_make(&in->sketch, (struct shape){(unsigned)k, (unsigned)m}, &in->pool) == 0;
-  snprintf(in->sketch.error.text, sizeof in->sketch.error.text,
-           "a pool is K+M, such as 4+2: K chunks of data and M of parity, %d at most",
-           MAP_SLOTS_MAX);
-  return false;
+  return reason_write(false, in->sketch.error.text, sizeof in->sketch.error.text,
+                      "a pool is K+M, such as 4+2: K chunks of data and M of parity, %d at most",
+                      MAP_SLOTS_MAX);
 }
 
 /* ---- hosts, drives and the pool ---- */

@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "server/identity/policy/policy.h"
+#include "server/identity/policy/policy_cond.h"
 
 #define ARN_S3 "arn:aws:s3:::"
 #define ARN_KMS "arn:minio:kms:::"

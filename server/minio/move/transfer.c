@@ -40,11 +40,9 @@ bool volumes_match_stamps(const struct dirs *volumes, const struct move_record *
 /* ---- the import's output ---- */
 
 static ssize_t stream_log(void *level, const char *data, size_t len) {
-  for (size_t at = 0; at < len;) {
-    const char *end = memchr(data + at, '\n', len - at);
-    const size_t line_len = end ? (size_t)(end - data) - at : len - at;
-    if (line_len) log_line(*(enum log_level *)level, "move", "%.*s", (int)line_len, data + at);
-    at += line_len + 1;
+  for (struct slice left = slice_of(data, len); left.len;) {
+    const struct slice line = http_cut(&left, '\n');
+    if (line.len) log_line(*(enum log_level *)level, "move", "%.*s", (int)line.len, line.data);
   }
   return (ssize_t)len;
 }

@@ -5,7 +5,6 @@
 
 #include "config/util/site_mutant.h"
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
 #include "server/s3/replication/board.h"
 
 constexpr size_t BLOCK_BYTES_MAX = 16u << 20;
@@ -108,16 +107,10 @@ static _waits_ enum outcome block_read(struct manifest_reader *r, struct block *
   enum outcome outcome = block_try(r, b, SLICE_LIT(""), why);
   if (outcome != OUTCOME_GONE || SITE_MUTANT(only_newest_manifest)) return outcome;
   if (store.ops->survey(&store, l.prefix, &store.traits, why)) return OUTCOME_FAILED;
-  while (outcome == OUTCOME_GONE && store.traits.versioned && !l.ended) {
-    _cleanup_(versions_free) struct list page;
-    list_init(&page);
-    if (lister_fetch(&l, PAGE_VERSIONS, &page, why)) return OUTCOME_FAILED;
-    list_foreach(it, &page) {
-      if (outcome == OUTCOME_GONE && !version_of(it)->marker)
-        outcome = block_try(r, b, version_of(it)->id, why);
-    }
-  }
-  return outcome;
+  for (const struct copy_version *v; outcome == OUTCOME_GONE && store.traits.versioned &&
+                                     (v = lister_next(&l, PAGE_VERSIONS, why));)
+    if (!v->marker) outcome = block_try(r, b, v->id, why);
+  return l.outcome ? OUTCOME_FAILED : outcome;
 }
 
 /* ---- reading the lines ---- */

@@ -2,11 +2,9 @@
 #include "server/replicate/state/point.h"
 
 #include "server/copy/history.h"
-#include "server/copy/store/request.h"
 
 #define POINTS_PER_KEY 100 /* MinIO limits the versions of a key. */
 #define KEYS_MAX 9999999999ULL
-#define PAGE_VERSIONS 1000
 #define VERSIONS _cleanup_(versions_free) struct list
 
 struct point_key point_key(const struct point_place *place, const char *folder, uint64_t number) {
@@ -90,7 +88,7 @@ _waits_ bool point_find(const struct point_place *place, struct point_query quer
     while (last->next != &listed && slice_eq(version_of(last)->key, version_of(last->next)->key))
       last = last->next;
     if (last->next == &listed && !l.ended) {
-      ok = !lister_fetch(&l, PAGE_VERSIONS, &listed, why);
+      ok = !lister_fetch(&l, LIST_PAGE_MAX, &listed, why);
       continue;
     }
     VERSIONS of_key;

@@ -7,7 +7,7 @@
 #define FORMAT 1
 #define HAS_STRIPPED 0x80u
 #define PASS_BITS 0x06u
-#define CATALOG_UNUSED_BYTES (6 * 8 + 1) /* 0.3.0 reads a catalog's record like a target's. */
+#define CATALOG_UNUSED_BYTES (6 * 8 + 1) /* Release 0.5.0 expects them. */
 
 /* Returns the length. `out` gets no NUL. */
 static size_t text_get(struct byte_reader *r, void *out, size_t max) {
@@ -135,13 +135,11 @@ void failure_page_free(struct failure_page *page) {
 
 /* ---- a target's record ---- */
 
-/* Reads the part that 0.3.0 knows. It may end after the names, or after the hashes. */
-static bool legacy_get(struct byte_reader *in, struct record *r, struct legacy_failures *legacy) {
-  struct failure_page *named = &legacy->named;
-  uint64_t unnamed;
+/* Reads the part that 0.3.0 has written. It may end after the names, or after the hashes. */
+static bool legacy_get(struct byte_reader *in, struct record *r, struct failure_page *named) {
   uint64_t *const numbers[] = {&r->rules_ms,     &r->since_ms,      &r->scan.due_ms,
                                &r->scan.from_ms, &r->scan.until_ms, &r->compared,
-                               &unnamed,         &r->repeat_ms,     &r->refused_ms};
+                               &r->failed.count, &r->repeat_ms,     &r->refused_ms};
   if (get_u8(in) != FORMAT) return false;
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(in);
   r->scan_deletes = get_u8(in);
@@ -152,55 +150,45 @@ static bool legacy_get(struct byte_reader *in, struct record *r, struct legacy_f
     cause_get(in, failure_page_add(named, key));
   }
   if (!in->failed && byte_reader_left(in) > 0) {
-    legacy->unknown_ms = get_u64(in);
-    legacy->hashes = get_bytes(in, (size_t)get_u16(in) * S3_KEY_HASH_BYTES);
+    get_u64(in);
+    get_bytes(in, (size_t)get_u16(in) * S3_KEY_HASH_BYTES);
   }
   if (in->failed) return false;
   r->spared.prefix_len = get_u16(in);
   r->spared.prefix_crc = get_u32(in);
   r->spared.known =
       text_get(in, &r->spared.filter, sizeof r->spared.filter) == sizeof r->spared.filter;
-  for (unsigned i = 0; i < named->count; i++) {
-    named->items[i].failure.hides = hides_get(in);
-    failure_totals_add(&r->failed.totals, &named->items[i].failure);
-  }
-  named->more = unnamed > 0;
-  r->failed.count = named->count + unnamed;
-  if (r->scan.due_ms && r->failed.totals.denied == RECORD_NAMES_MAX)
-    r->failed.totals.denied += unnamed;
+  for (unsigned i = 0; i < named->count; i++) named->items[i].failure.hides = hides_get(in);
+  r->failed.count += named->count;
   return true;
 }
 
-/* Writes the first part, which names no failed key. */
+/* Writes the first part. The second has the failed keys, and all later releases read that. */
 static void legacy_put(struct byte_writer *w, const struct record *r) {
-  const uint64_t unnamed = r->failed.count;
-  const uint64_t repeat_ms = unnamed ? 1 : r->repeat_ms;
   const uint64_t numbers[] = {r->rules_ms,     r->since_ms,      r->scan.due_ms,
                               r->scan.from_ms, r->scan.until_ms, r->compared,
-                              unnamed,         repeat_ms,        r->refused_ms};
+                              r->failed.count, r->repeat_ms,     r->refused_ms};
   put_u8(w, FORMAT);
   for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
-  put_u8(w, r->scan_deletes || (unnamed && r->failed.has_deletes));
+  put_u8(w, r->scan_deletes);
   put_str16(w, slice_str(r->error));
-  put_u8(w, 0);                         /* no names */
-  put_u64(w, unnamed ? UINT64_MAX : 0); /* unknown_ms */
-  put_u16(w, 0);                        /* no hashes */
+  put_u8(w, 0);  /* no names */
+  put_u64(w, 0); /* no time of a key without a hash */
+  put_u16(w, 0); /* no hashes */
   put_u16(w, r->spared.prefix_len);
   put_u32(w, r->spared.prefix_crc);
   put_str16(w, slice_of(&r->spared.filter, r->spared.known ? sizeof r->spared.filter : 0));
 }
 
-int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy) {
+int record_decode(struct slice bytes, struct record *ret, struct failure_page *named) {
   struct byte_reader in = byte_reader_of(bytes);
   struct record r = {0};
-  struct legacy_failures legacy = {.present = true};
-  const bool valid = legacy_get(&in, &r, &legacy);
+  const bool valid = legacy_get(&in, &r, named);
   if (valid && (in.failed || byte_reader_left(&in) == 0)) {
     *ret = r;
-    *ret_legacy = legacy;
     return 0;
   }
-  failure_page_free(&legacy.named);
+  failure_page_free(named);
   r.repeat_ms = get_u64(&in);
   r.scan_deletes = get_u8(&in);
   r.scan_id = get_id(&in);
@@ -208,8 +196,8 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   r.failed.rows = get_id(&in);
   r.failed.count = get_u64(&in);
   r.failed.generation = get_u64(&in);
-  r.failed.has_deletes = get_u8(&in);
-  r.failed.totals = (struct failure_totals){.transient_ms = get_u64(&in)};
+  get_u8(&in);
+  r.failed.totals.transient_ms = get_u64(&in);
   r.failed.totals.denied = get_u64(&in);
   text_get(&in, r.failed.totals.denial, RECORD_ERROR_BYTES - 1);
   if (!in.failed && byte_reader_left(&in)) {
@@ -222,7 +210,6 @@ int record_decode(struct slice bytes, struct record *ret, struct legacy_failures
   /* Release 0.5.0 may have written more, about other writers of the target. */
   if (!valid || in.failed) return ERR_CORRUPT;
   *ret = r;
-  *ret_legacy = (struct legacy_failures){0};
   return 0;
 }
 
@@ -235,7 +222,7 @@ void record_encode(const struct record *r, struct byte_writer *w) {
   put_id(w, &r->failed.rows);
   put_u64(w, r->failed.count);
   put_u64(w, r->failed.generation);
-  put_u8(w, r->failed.has_deletes);
+  put_u8(w, r->failed.count > 0); /* For release 0.5.0: some row may stand for a DELETE. */
   put_u64(w, r->failed.totals.transient_ms);
   put_u64(w, r->failed.totals.denied);
   put_str16(w, slice_str(r->failed.totals.denial));
@@ -291,7 +278,6 @@ void catalog_record_encode(const struct catalog_record *c, struct byte_writer *w
   put_u64(w, c->failing_since_ms);
   for (unsigned i = 0; i < CATALOG_UNUSED_BYTES; i++) put_u8(w, 0);
   put_str16(w, slice_str(c->error));
-  put_u8(w, 0); /* no names */
 }
 
 /* ---- a recovery point's record ---- */

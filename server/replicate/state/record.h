@@ -104,17 +104,8 @@ struct record {
     struct id128 rows;
     uint64_t count;
     uint64_t generation; /* It grows with every write of a row. */
-    bool has_deletes;    /* Some row may stand for a DELETE. */
     struct failure_totals totals;
   } failed;
-};
-
-/* The failed keys inside a record that 0.3.0 has written. */
-struct legacy_failures {
-  bool present;
-  struct failure_page named;
-  struct slice hashes; /* of unnamed keys; it borrows from the record's bytes */
-  uint64_t unknown_ms; /* when a key last found no room for its hash, or 0 */
 };
 
 /* How far a remote's copy of the catalog is. */
@@ -151,8 +142,8 @@ bool date_set_has(const struct date_set *s, uint64_t time_ms);
 void date_set_add(struct date_set *s, uint64_t time_ms);
 void date_set_merge(struct date_set *s, const struct date_set *other);
 
-/* The error is ERR_CORRUPT. The caller frees ret_legacy->named. */
-int record_decode(struct slice bytes, struct record *ret, struct legacy_failures *ret_legacy);
+/* The error is ERR_CORRUPT. A record of 0.3.0 has no `failed.rows`, and fills `named`. */
+int record_decode(struct slice bytes, struct record *ret, struct failure_page *named);
 void record_encode(const struct record *r, struct byte_writer *w);
 /* Widens the span of the pending scan. Returns whether the record has changed. */
 bool record_add_scan(struct record *r, struct s3_pending_scan span);

@@ -16,11 +16,12 @@ const struct id128 record_docs = {
 static const struct id128 row_docs = {
     {'k', 'o', 'f', 'n', ' ', 't', 'a', 'r', 'g', 'e', 't', ' ', 'k', 'e', 'y', 's'}};
 
-int record_from_doc(const struct doc_copy *doc, struct record *ret,
-                    struct legacy_failures *ret_legacy) {
+int record_from_doc(const struct doc_copy *doc, struct record *ret, struct failure_page *named) {
   uint8_t sum[SHA256_LEN];
-  const int err = record_decode(doc->text, ret, ret_legacy);
-  if (err < 0 || !ret_legacy->present) return err;
+  const int err = record_decode(doc->text, ret, named);
+  if (err < 0 || !id128_is_zero(&ret->failed.rows)) return err;
+  if (ret->failed.count)
+    record_add_scan(ret, (struct s3_pending_scan){doc->written_ms, 0, UINT64_MAX});
   sha256(doc->etag, strlen(doc->etag), sum);
   memcpy(&ret->failed.rows, sum, sizeof ret->failed.rows);
   return 0;

@@ -14,9 +14,9 @@
 /* The documents that are the records of targets and of catalogs. */
 extern const struct id128 record_docs;
 
-/* Decodes a stored record. One of 0.3.0 names the set into which its keys will be migrated. */
-int record_from_doc(const struct doc_copy *doc, struct record *ret,
-                    struct legacy_failures *ret_legacy);
+/* Decodes a stored record. One of 0.3.0 gets the set into which its `named` keys will be migrated,
+ * and a pending scan, which finds the keys that it has only hashed or counted. */
+int record_from_doc(const struct doc_copy *doc, struct record *ret, struct failure_page *named);
 
 /* These are await_doc_read and await_doc_write for a row. */
 _waits_ int rows_read(struct object_layer *o, const struct id128 *set, struct slice key,

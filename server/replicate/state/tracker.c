@@ -185,7 +185,8 @@ static _waits_ void spare(struct tracker *tr, struct spared_keys *s, struct slic
   if (err != ERR_PRECONDITION) close_on_error(tr, err);
 }
 
-_waits_ void tracker_spare(struct tracker *tr, struct slice key, bool has_failed) {
+/* Remembers that the bucket did not have the key, so that no later scan hides its old copy. */
+static _waits_ void tracker_spare(struct tracker *tr, struct slice key, bool has_failed) {
   if (tr->scan.running) spare(tr, &tr->scan_spared, key);
   if (has_failed) { /* The scan in which the key failed may be over. */
     spare(tr, &tr->record.spared, key);
@@ -206,18 +207,16 @@ _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides n
 }
 
 /* The pending scan can end although this key has failed, so its row takes over the scan's DELETE.
- * The scan has learnt nothing about the key, which stays spared if it was. Returns whether the
- * key is gone from a bucket without versions. */
-static _waits_ bool delete_inherit(struct tracker *tr, struct slice key, struct failure *f) {
+ * The scan has learnt nothing about the key, which stays spared if it was. */
+static _waits_ void delete_inherit(struct tracker *tr, struct slice key, struct failure *f) {
   _cleanup_(object_head_free) struct object_head head = {0};
   if (tr->bucket->versioning != VERSIONING_OFF ||
       await_head(tr->o, tr->bucket, key, nullptr, &head) == 0)
-    return false;
+    return;
   const bool had = bucket_had(tr, key);
   if (!had && tr->scan.running) spare(tr, &tr->scan_spared, key);
   if (tr->record.scan_deletes && f->hides < HIDES_OLD_COPY)
     f->hides = had ? HIDES_OLD_COPY : HIDES_NEW_COPY;
-  return true;
 }
 
 /* ---- failed keys ---- */
@@ -267,7 +266,7 @@ static bool failure_merge(struct failure *f, const struct failure *old) {
 _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct failure failure) {
   struct failure_row old = {0};
   int err = ERR_CONFLICT;
-  const bool gone = delete_inherit(tr, key, &failure);
+  delete_inherit(tr, key, &failure);
   for (unsigned i = 0; i < ROW_TRIES && lost_race(err); i++) {
     old = tracker_find(tr, key);
     const bool changed = !old.found || failure_merge(&failure, &old.failure);
@@ -280,7 +279,6 @@ _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct fa
              (int)key.len, (const char *)key.data, tr->target, failure.why);
   if (tr->record.failed.count == 0) tr->retry.ended_ms = env_now_ms(tr->o->env);
   tr->record.failed.count += !old.found || tr->record.failed.count == 0;
-  tr->record.failed.has_deletes |= gone && failure.hides != HIDES_NOTHING;
   failure_totals_add(&tr->retried, &failure);
   if (old.found && old.failure.kind == failure.kind) return;
   failure_totals_add(&tr->record.failed.totals, &failure);
@@ -320,35 +318,25 @@ _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
 
 /* ---- opening ---- */
 
-/* The names of 0.3.0 become rows, and a scan finds the keys that it has only hashed or counted. Its
- * filter of spared keys serves until a scan replaces it. After a crash this can be repeated. */
-static _waits_ void legacy_migrate(struct tracker *tr, const struct failure_page *named) {
-  const uint64_t now_ms = env_date_ms(tr->o->env);
-  for (unsigned i = 0; i < named->count; i++) {
-    const int err = row_replace(tr, named->items[i].key, &named->items[i].failure, nullptr);
-    if (err != ERR_PRECONDITION) close_on_error(tr, err);
-  }
-  if (named->more)
-    record_add_scan(&tr->record, (struct s3_pending_scan){now_ms, 0, now_ms + SPAN_AHEAD_MS});
-}
-
 _waits_ void tracker_open(struct tracker *tr) {
   const struct s3_target_key key = s3_target_key_of(tr->bucket, tr->target);
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  struct legacy_failures legacy = {0};
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   struct record *r = &tr->record;
   const int err = await_doc_read(tr->o, &record_docs, slice_str(key.text), &doc);
   if (err != ERR_NO_SUCH_KEY) close_on_error(tr, err);
   memcpy(tr->etag, doc.etag, sizeof tr->etag);
   /* A damaged record stands for other rules, of unknown age. */
-  if (err == 0 && record_from_doc(&doc, r, &legacy) < 0) r->rules_ms = 1;
+  if (err == 0 && record_from_doc(&doc, r, &named) < 0) r->rules_ms = 1;
   if (id128_is_zero(&r->failed.rows))
     env_random(tr->o->env, &r->failed.rows, sizeof r->failed.rows);
   if (id128_is_zero(&r->scan_id)) env_random(tr->o->env, &r->scan_id, sizeof r->scan_id);
-  legacy_migrate(tr, &legacy.named);
-  failure_page_free(&legacy.named);
+  /* The names in a record of 0.3.0 become rows, which keep their pending DELETEs. */
+  for (unsigned i = 0; i < named.count; i++) {
+    const int result = row_replace(tr, named.items[i].key, &named.items[i].failure, nullptr);
+    if (result != ERR_PRECONDITION) close_on_error(tr, result);
+  }
   /* The last host may have died between a row and the record. */
   if (!tr->closed) tracker_recount(tr);
-  if (r->failed.count == 0) r->failed.has_deletes = false;
   r->failed.generation++;
 }

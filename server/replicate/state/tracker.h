@@ -74,8 +74,6 @@ _waits_ void tracker_recount(struct tracker *tr);
  * undelivered gap, a key that the bucket lacks may be one whose DELETE was dropped. */
 _waits_ bool tracker_may_hide(struct tracker *tr, struct slice key, enum hides needed,
                               bool has_gap);
-/* Remembers that the bucket did not have the key, so that no later scan hides its old copy. */
-_waits_ void tracker_spare(struct tracker *tr, struct slice key, bool has_failed);
 
 /* A scan that does not delete learns nothing about the keys that only the target has. */
 void tracker_begin_scan(struct tracker *tr, struct slice prefix, bool deletes);

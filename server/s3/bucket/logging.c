@@ -45,9 +45,7 @@ static void check_found(void *arg, int err, const struct bucket_info *target) {
   struct target_check *c = op->state;
   if (err == ERR_NO_SUCH_BUCKET || (err == 0 && strcmp(target->owner, op->bucket.owner) != 0)) {
     s3_answer_error(op, S3E_INVALID_LOG_TARGET);
-  } else if (err < 0) {
-    s3_answer_error(op, s3_op_error(op, err, true));
-  } else {
+  } else if (!s3_answer_failed(op, err, true)) {
     uint64_t now_ms = env_wall_ms(op->s3->objects->env);
     c->target = *target;
     s3_logging_key(&c->logging, &op->bucket, op->s3->config->server.region, now_ms, now_ms, 0,

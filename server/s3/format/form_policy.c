@@ -18,14 +18,13 @@ struct policy_run {
 };
 
 static enum s3_error policy_invalid(struct policy_run *r, const char *words) {
-  snprintf(r->ret->words, sizeof r->ret->words, "Invalid policy: %s.", words);
-  return S3E_INVALID_POLICY_DOCUMENT;
+  return reason_write(S3E_INVALID_POLICY_DOCUMENT, r->ret->words, sizeof r->ret->words,
+                      "Invalid policy: %s.", words);
 }
 
 static enum s3_error policy_denied(struct policy_run *r, const char *op, const char *name) {
-  snprintf(r->ret->words, sizeof r->ret->words,
-           "The policy's condition [\"%.20s\", \"$%.80s\"] fails.", op, name);
-  return S3E_ACCESS_DENIED;
+  return reason_write(S3E_ACCESS_DENIED, r->ret->words, sizeof r->ret->words,
+                      "The policy's condition [\"%.20s\", \"$%.80s\"] fails.", op, name);
 }
 
 static bool same_name(struct slice field, const char *name) {
@@ -146,9 +145,9 @@ static enum s3_error policy_extra(struct policy_run *r) {
   for (unsigned i = 0; i < a->field_count; i++) {
     struct slice name = a->fields[i].name;
     if (r->covered[i] || policy_exempt(name)) continue;
-    snprintf(r->ret->words, sizeof r->ret->words, "Extra input fields: %.*s.",
-             (int)MIN(name.len, 100u), (const char *)name.data);
-    return S3E_ACCESS_DENIED;
+    return reason_write(S3E_ACCESS_DENIED, r->ret->words, sizeof r->ret->words,
+                        "Extra input fields: %.*s.", (int)MIN(name.len, 100u),
+                        (const char *)name.data);
   }
   return S3E_NONE;
 }

@@ -140,6 +140,6 @@ enum s3_error s3_schema_check(struct slice body, char words[S3_SCHEMA_WORDS_BYTE
   int err = xml_read(body, S3_SCHEMA_ELEMENTS_MAX, &doc);
   if (err == 0) return s3_schema_check_tree(doc.root, words);
   if (err != -ENOMEM) return S3E_NONE;
-  snprintf(words, S3_SCHEMA_WORDS_BYTES, "%s", s3_error_message(S3E_SLOW_DOWN));
-  return S3E_SLOW_DOWN;
+  return reason_write(S3E_SLOW_DOWN, words, S3_SCHEMA_WORDS_BYTES, "%s",
+                      s3_error_message(S3E_SLOW_DOWN));
 }

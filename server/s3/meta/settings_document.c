@@ -148,10 +148,8 @@ static void settings_needed(void *arg, int err, struct s3_settings *settings) {
   struct s3_op *op = arg;
   op->settings = settings;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
-  if (err < 0) /* Without the settings we do not know what the owner forbids. */
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
-    op->after_settings(op);
+  /* Without the settings we do not know what the owner forbids. */
+  if (!s3_answer_failed(op, err, true)) op->after_settings(op);
 }
 
 void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op)) {

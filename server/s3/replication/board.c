@@ -57,13 +57,12 @@ static enum s3_copy_status target_status(const struct s3_board *b,
   object.existing = q->written_ms < (p ? p->since_ms : q->rules->written_ms);
   if (!s3_replication_selects(q->rules, index, &object)) return S3_COPY_NONE;
   if (q->uncopyable || (p && key_has_failed(p->failed, object.key))) return S3_COPY_FAILED;
-  if (p && q->written_ms < p->unknown_ms) return S3_COPY_PENDING;
+  if (p && p->lacks_failed) return S3_COPY_PENDING;
   if (!remote || !p || p->rules_ms != q->rules->written_ms) return S3_COPY_PENDING;
   if (p->scan.due_ms && q->changed_ms >= p->scan.from_ms && q->written_ms <= p->scan.until_ms)
     return S3_COPY_PENDING;
   const struct s3_board_remote *feed = &b->remotes[remote - q->config->remotes];
-  if (q->dated_ahead && (!feed->none_ahead || p->scan.due_ms || p->unknown_ms))
-    return S3_COPY_PENDING;
+  if (q->dated_ahead && (!feed->none_ahead || p->scan.due_ms)) return S3_COPY_PENDING;
   if (s3_date_is_ahead(feed->through_ms, q->now_ms)) return S3_COPY_PENDING;
   return q->changed_ms + ACCEPT_MS < feed->through_ms ? S3_COPY_COMPLETED : S3_COPY_PENDING;
 }

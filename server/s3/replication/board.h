@@ -40,7 +40,7 @@ struct s3_board_record {
   uint64_t rules_ms, since_ms;
   struct s3_pending_scan scan;
   struct slice failed; /* the hashes of the failed keys, big-endian and sorted */
-  uint64_t unknown_ms; /* Versions before this time may have failed although `failed` lacks them. */
+  bool lacks_failed;   /* The failed keys have not been read yet. */
 };
 
 /* What the feed holds for a remote. */

@@ -104,13 +104,13 @@ static enum s3_error part_check(const struct s3_part_listed *listed, const struc
     if (!said.data) continue;
     if (kind == sum->kind) {
       if (!s3_part_has_sum(part, sum) || slice_eq(said, slice_str(part->note))) continue;
-      snprintf(words, WORDS_BYTES, "The checksum of part %u does not match the uploaded part.",
-               listed->number);
-      return S3E_INVALID_PART;
+      return reason_write(S3E_INVALID_PART, words, WORDS_BYTES,
+                          "The checksum of part %u does not match the uploaded part.",
+                          listed->number);
     }
-    snprintf(words, WORDS_BYTES, "Part %u was not uploaded with a %s checksum.", listed->number,
-             checksum_name((enum checksum_kind)kind));
-    return S3E_BAD_DIGEST;
+    return reason_write(S3E_BAD_DIGEST, words, WORDS_BYTES,
+                        "Part %u was not uploaded with a %s checksum.", listed->number,
+                        checksum_name((enum checksum_kind)kind));
   }
   return S3E_NONE;
 }
@@ -265,10 +265,10 @@ static enum s3_error size_check(const struct upload_part *parts, const struct up
                         "An object has at most 48.8 TiB.");
   if (!claim->size.data) return S3E_NONE;
   if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return S3E_NONE;
-  snprintf(words, WORDS_BYTES,
-           "The provided 'x-amz-mp-object-size' header does not match what was computed: %llu.",
-           (unsigned long long)size);
-  return S3E_INVALID_REQUEST;
+  return reason_write(
+      S3E_INVALID_REQUEST, words, WORDS_BYTES,
+      "The provided 'x-amz-mp-object-size' header does not match what was computed: %llu.",
+      (unsigned long long)size);
 }
 
 enum s3_error s3_parts_match(const struct s3_parts *list, const char *etag) {

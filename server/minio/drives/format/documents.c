@@ -60,10 +60,6 @@ bool minio_bucket_setting(struct slice metadata, const char *file, struct slice 
 
 /* ---- users ---- */
 
-static json_t *as_it_is(json_t *doc) {
-  return json_incref(doc);
-}
-
 static json_t *policy_convert(json_t *doc) {
   json_t *inner = json_object_get(doc, "Policy");
   return json_incref(inner ? inner : doc);
@@ -99,11 +95,11 @@ static json_t *account_convert(json_t *doc) {
 const struct minio_iam_kind minio_iam_kinds[] = {
     {"config/iam/policies/", "/policy.json", "policies", policy_convert},
     {"config/iam/users/", "/identity.json", "users", user_convert},
-    {"config/iam/groups/", "/members.json", "groups", as_it_is},
+    {"config/iam/groups/", "/members.json", "groups", json_incref},
     {"config/iam/service-accounts/", "/identity.json", "svcaccts", account_convert},
-    {"config/iam/policydb/users/", ".json", "user_mappings", as_it_is},
-    {"config/iam/policydb/groups/", ".json", "group_mappings", as_it_is},
-    {"config/iam/policydb/sts-users/", ".json", "stsuser_mappings", as_it_is},
+    {"config/iam/policydb/users/", ".json", "user_mappings", json_incref},
+    {"config/iam/policydb/groups/", ".json", "group_mappings", json_incref},
+    {"config/iam/policydb/sts-users/", ".json", "stsuser_mappings", json_incref},
     {0},
 };
 

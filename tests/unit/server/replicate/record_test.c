@@ -10,26 +10,25 @@
 
 Test(record, the_first_part_counts_the_failed_keys) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  const struct record r = {.repeat_ms = 99, .failed = {{{7}}, 5000, 3, true, {11, 4}}};
-  struct legacy_failures legacy;
+  const struct record r = {.repeat_ms = 99, .failed = {{{7}}, 5000, 3, {11, 4}}};
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   struct record read;
   record_encode(&r, &w);
-  cr_assert(!w.failed && record_decode(slice_of(w.data, w.len), &read, &legacy) == 0);
-  cr_assert(!legacy.present && read.repeat_ms == 99 && !read.scan_deletes);
+  cr_assert(!w.failed && record_decode(slice_of(w.data, w.len), &read, &named) == 0);
+  cr_assert(read.repeat_ms == 99 && !read.scan_deletes);
   cr_assert(read.failed.count == 5000 && read.failed.rows.bytes[0] == 7 &&
             read.failed.totals.denied == 4);
-  cr_assert_eq(record_decode(slice_of(w.data, w.len - 1), &read, &legacy), ERR_CORRUPT);
+  cr_assert_eq(record_decode(slice_of(w.data, w.len - 1), &read, &named), ERR_CORRUPT);
 
-  cr_assert_eq(record_decode(slice_of(w.data, w.len - NEW_PART_BYTES), &read, &legacy), 0);
-  cr_assert(legacy.present && legacy.unknown_ms == UINT64_MAX && read.failed.count == 5000);
-  cr_assert(read.repeat_ms == 1 && read.scan_deletes);
+  cr_assert_eq(record_decode(slice_of(w.data, w.len - NEW_PART_BYTES), &read, &named), 0);
+  cr_assert(id128_is_zero(&read.failed.rows) && read.failed.count == 5000);
 }
 
 Test(record, an_old_record_names_failed_keys) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   static const uint8_t head[1 + 9 * 8 + 1 + 2 + 1] = {1, [1 + 9 * 8 + 1 + 2] = 1};
   static const uint8_t tail[8 + 2 + 2 + 4 + 2 + 1] = {[8 + 2 + 2 + 4 + 2] = HIDES_OLD_COPY};
-  struct legacy_failures legacy;
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   struct record r;
   put_bytes(&w, slice_of(head, sizeof head));
   put_str16(&w, SLICE_LIT("key"));
@@ -37,22 +36,20 @@ Test(record, an_old_record_names_failed_keys) {
   put_u8(&w, FAILURE_DENIED);
   put_str16(&w, SLICE_LIT("why"));
   put_bytes(&w, slice_of(tail, sizeof tail));
-  cr_assert_eq(record_decode(slice_of(w.data, w.len), &r, &legacy), 0);
-  cr_assert(legacy.present && !legacy.named.more && r.failed.count == 1 &&
-            r.failed.totals.denied == 1);
-  const struct failed_key *k = legacy.named.items;
+  cr_assert_eq(record_decode(slice_of(w.data, w.len), &r, &named), 0);
+  cr_assert(id128_is_zero(&r.failed.rows) && r.failed.count == 1 && named.count == 1);
+  const struct failed_key *k = named.items;
   cr_assert(slice_eq(k->key, SLICE_LIT("key")) && k->failure.time_ms == 7 &&
             k->failure.hides == HIDES_OLD_COPY);
-  failure_page_free(&legacy.named);
 }
 
 Test(record, an_old_record_may_end_before_the_hashes) {
   const uint8_t bytes[1 + 9 * 8 + 1 + 2 + 1] = {1, [1 + 7 * 8 - 1] = 25};
-  struct legacy_failures legacy;
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   struct record r;
-  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes), &r, &legacy), 0);
-  cr_assert(r.failed.count == 25 && legacy.named.more && !legacy.hashes.len && !r.spared.known);
-  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes - 1), &r, &legacy), ERR_CORRUPT);
+  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes), &r, &named), 0);
+  cr_assert(r.failed.count == 25 && !named.count && !r.spared.known);
+  cr_assert_eq(record_decode(slice_of(bytes, sizeof bytes - 1), &r, &named), ERR_CORRUPT);
 }
 
 Test(record, a_row_keeps_its_unsent_versions_and_may_lack_them) {
@@ -68,16 +65,12 @@ Test(record, a_row_keeps_its_unsent_versions_and_may_lack_them) {
   cr_assert(f.time_ms == 5 && f.kind == FAILURE_PERMANENT && !date_set_has(&f.unsent, 10));
 }
 
-Test(record, a_catalogs_record_has_the_old_layout) {
+Test(record, a_catalogs_record_is_read_back) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
-  struct legacy_failures legacy;
-  struct record r;
   catalog_record_encode(&(struct catalog_record){1, 2, 3, "no"}, &w);
   const struct catalog_record c = catalog_record_decode(slice_of(w.data, w.len));
   cr_assert(c.content_hash == 1 && c.copied_ms == 2 && c.failing_since_ms == 3 &&
             c.error[1] == 'o');
-  cr_assert_eq(record_decode(slice_of(w.data, w.len), &r, &legacy), 0);
-  cr_assert(r.rules_ms == 1 && r.since_ms == 2 && r.scan.due_ms == 3 && r.error[1] == 'o');
 }
 
 Test(record, dates_that_are_ahead_come_back) {
@@ -103,11 +96,11 @@ Test(record, an_error_repeats_however_long_the_request_took) {
 Test(record, what_0_5_0_has_stored_about_other_writers_is_skipped) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   struct record r = {.stripped = 5, .resume.pass = PASS_HAS_HELD}, read;
-  struct legacy_failures legacy;
+  _cleanup_(failure_page_free) struct failure_page named = {0};
   record_encode(&r, &w);
   w.data[w.len - 9] |= 0x40; /* the flag of its fence, which is followed by two dates */
   for (unsigned i = 0; i < 34 + 16; i++) put_u8(&w, 7);
-  cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
+  cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &named), 0);
   cr_assert(read.stripped == 5 && read.resume.pass == PASS_HAS_HELD);
 }
 
@@ -115,9 +108,9 @@ Test(record, a_scans_pass_lasts_until_more_becomes_pending) {
   for (enum scan_pass pass = PASS_HAS_HELD; pass <= PASS_DELETES; pass++) {
     _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
     struct record r = {.scan = {1, 1, 1}, .resume.pass = pass}, read;
-    struct legacy_failures legacy;
+    _cleanup_(failure_page_free) struct failure_page named = {0};
     record_encode(&r, &w);
-    cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &legacy), 0);
+    cr_assert_eq(record_decode(slice_of(w.data, w.len), &read, &named), 0);
     cr_assert(read.resume.pass == pass && !read.resume.deletes);
     cr_assert(record_add_scan(&read, r.scan) && read.resume.pass == PASS_COPIES);
   }

@@ -107,7 +107,7 @@ Test(replication_board, a_version_is_complete_only_if_nothing_may_hold_it) {
   record.scan.from_ms = 15000;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING);
   record.scan.due_ms = 0;
-  record.unknown_ms = UINT64_MAX;
+  record.lacks_failed = true;
   cr_assert_eq(s3_board_status(&board, &q), S3_COPY_PENDING, "not all failed keys are known");
   uint8_t hashes[2 * S3_KEY_HASH_BYTES] = {0};
   store_be64(hashes + S3_KEY_HASH_BYTES, s3_key_hash(SLICE_LIT("k")));
