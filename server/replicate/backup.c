@@ -126,7 +126,7 @@ _waits_ int backup_note_origin(struct object_layer *o, const struct bucket_info 
   return reservation_set(o, bucket, "", target);
 }
 
-/* Only `kofn site resume` gives a generation an origin, and so a right to another cluster's copy. */
+/* Only `kofn site resume` gives a generation an origin, and so a right to another's copy. */
 static _waits_ int reservation_read(struct site *site, const struct bucket_info *bucket,
                                     struct s3_replication_target *ret) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};

@@ -9,7 +9,7 @@
  *   copy, at, at_ms, new_secrets   what was chosen
  *   point, latest                  the number of the recovery point or 0, and --latest
  *   began_ms                       when the first run began
- *   cluster, remote, point_ms      the restored cluster, its name for the store, and the point's time
+ *   cluster, remote, point_ms      the restored cluster, its name for the store, the point's time
  *   unfinished, done, findings     the progress; `done` is the set that --bucket has finished
  *   done_findings                  what those runs could not restore
  *   filled                         see filled.c
