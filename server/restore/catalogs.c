@@ -218,6 +218,8 @@ static _waits_ void cluster_learn(struct search *s, json_t *cluster, json_t *cop
                   "has_backup", restore_has_backup(catalog, text_of(copy, "remote"))));
   else if (has_buckets && flag_of(cluster, "locked"))
     json_object_set(cluster, "earlier", copy);
+  else if (has_buckets && !text_of(copy, "cluster")[0]) /* The later ones may be a spare's. */
+    json_object_update(cluster, copy);
   json_object_set(cluster, "has_buckets", json_boolean(has_buckets));
   json_object_set(cluster, "is_known", json_boolean(catalog ? has_buckets : copy != cluster));
 }

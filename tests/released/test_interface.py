@@ -163,6 +163,8 @@ def admin_routes(c):
     """Without their arguments, many routes answer 400 or 409; a route that is gone answers 404 or 405."""
     found = set()
     for method, path in listed(r'\{HTTP_M_(\w+), "([^"]+)"', release.source(SOURCES["admin"]), 15):
+        if REMOVED.search(path):
+            continue
         status, body = c.hosts[0].request_admin(method, path + "?for=read&bucket=bucket&key=key")
         lacks_setting = status == 404 and (b" has no " in body or b"nothing was counted" in body)
         assert status in (200, 400, 409) or lacks_setting, (c.binary, method, path, status, body)
