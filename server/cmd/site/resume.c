@@ -17,7 +17,7 @@ static void plan_print(const json_t *plan) {
   time_print("The backup's last recovery point arrived at", number_of(plan, "last_point_ms"));
   time_print("This cluster goes on from the recovery point of", number_of(plan, "origin_ms"));
   if (!flag_of(plan, "backup"))
-    sentence_add(&s, "This cluster's objects will replace their replicas at %s where they differ.",
+    sentence_add(&s, "Replicas at %s that this cluster lacks may be overwritten or deleted.",
                  text_of(plan, "remote"));
   else if (flag_of(plan, "versioned"))
     sentence_add(&s,

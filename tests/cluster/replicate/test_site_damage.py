@@ -316,7 +316,8 @@ def test_writes_at_the_second_site_are_no_loss(work, store):
         for bucket in "repo", "photos":
             far.put_object(Bucket=bucket, Key=f"{when}-new", Body="theirs")
             far.put_object(Bucket=bucket, Key=f"{when}-replaced", Body="theirs")
-        far.delete_object(Bucket="deleted", Key=f"{when}-replaced")
+        if when == "late" or store != "minio":  # Before a point, MinIO's marker may be that of an expiry.
+            far.delete_object(Bucket="deleted", Key=f"{when}-replaced")
 
     with Drill(work) as d:
         far, c = second_site(d, work, store), d.backed_up(keys=[])
