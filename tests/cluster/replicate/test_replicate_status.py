@@ -85,8 +85,8 @@ def test_a_lost_catalog_is_copied_again(work):
         assert f"catalogs/{far.list_keys('catalogs')[-1]}" in kofn(c, "replicate", "status")
 
 
-def minio_as_remote(c, minio, pair=real_minio.ROOT):
-    sites.add_remotes(c, {"name": "far", "url": minio.url, "access_key": pair[0], "secret_key": pair[1]})
+def minio_as_remote(c, minio, pair=real_minio.ROOT, **fields):
+    sites.add_remotes(c, {"name": "far", "url": minio.url, "access_key": pair[0], "secret_key": pair[1]} | fields)
     c.start()
 
 
@@ -115,10 +115,9 @@ def test_a_key_that_minio_hides(work):
 @pytest.mark.unshare("--net")
 def test_a_backup_names_hidden_keys_without_a_scan(work):
     with real_minio.started(work) as minio, Cluster(work / "near", **CLUSTERS["1 host"]) as c:
-        minio_as_remote(c, minio)
-        rule = {"id": "kofn-all:far:", "to": f"far/{B}", "delete_markers": True, "existing_objects": True}
-        bucket = {"versioning": "enabled", "replication": [rule]}
-        kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {B: bucket}}))
+        minio_as_remote(c, minio, catalog_bucket="catalogs", catalog_key="the key of the catalog")
+        kofn(c, "bucket", "create", B, "--versioning")
+        kofn(c, "replicate", "add", "--all", "far", "--force")
         for key in ("file", "folder/a", "folder/deep/a", "empty/", "shown/a"):
             expect(c.put(B, key, ""), 200)
         for key in ("file", "empty/"):
