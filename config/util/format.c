@@ -34,10 +34,9 @@ struct words time_iso_ms(uint64_t wall_ms) {
   return w;
 }
 
-int reason_write(int result, char *out, size_t cap, const char *format, ...) {
+void reason_print(char *out, size_t cap, const char *format, ...) {
   va_list args;
   va_start(args, format);
   vsnprintf(out, cap, format, args);
   va_end(args);
-  return result;
 }

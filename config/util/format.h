@@ -19,7 +19,14 @@ struct words time_words(uint64_t wall_ms, const char *format)
 struct words time_iso(uint64_t wall_ms);    /* 2027-01-31T12:00:00Z */
 struct words time_iso_ms(uint64_t wall_ms); /* 2027-01-31T12:00:00.000Z */
 
-/* Writes the reason for a failure as snprintf does, and returns `result`. */
-int reason_write(int result, char *out, size_t cap, const char *format, ...) _printf_(4, 5);
+/* Writes the reason for a failure as snprintf does. The macro then gives `result`, so that the
+ * compiler knows which paths fail. */
+void reason_print(char *out, size_t cap, const char *format, ...) _printf_(3, 4);
+#define reason_write(result, ...) \
+  ({                              \
+    const int reason_ = (result); \
+    reason_print(__VA_ARGS__);    \
+    reason_;                      \
+  })
 
 #endif
