@@ -113,7 +113,8 @@ static _waits_ int absence_judge(struct restore *r, const char *cluster) {
   return status;
 }
 
-/* If the origin's point has expired, the writer's own is the best that there is. */
+/* If the origin's point has expired, or a store without versions has replaced it by a later one,
+ * the point that was found already is the best that there is. */
 static _waits_ int origin_follow(struct restore *r, const json_t *generation) {
   const bool is_writer = choice_is_writer(r->copy, generation);
   json_auto_t *point = nullptr;
@@ -121,11 +122,7 @@ static _waits_ int origin_follow(struct restore *r, const json_t *generation) {
   const int status =
       point_read(r, text_of(generation, "origin"),
                  (struct point_query){point_get(generation, "origin_point")}, &point);
-  if (status != CMD_OK) return status;
-  if (!point && is_writer) return CMD_OK;
-  if (!point)
-    return FAIL(r, "the recovery point that %s names is gone; --catalog %s takes the last one",
-                text_of(generation, "name"), text_of(r->copy, "name"));
+  if (status != CMD_OK || !point) return status;
   json_decref(r->point);
   r->point = TAKE(point);
   r->young_generation = number_of(generation, "number");
