@@ -125,6 +125,7 @@ void http_server_free(struct http_server *s);
 
 /* First header of that (lower-case) name; data == NULL when absent. */
 struct slice http_header_find(const struct http_request *req, const char *name);
+/* The same in any array of headers. */
 struct slice http_headers_find(const struct http_header *all, unsigned count, const char *name);
 /* Returns how often a header was sent. */
 unsigned http_header_count(const struct http_request *req, const char *name);

@@ -180,6 +180,7 @@ static _waits_ struct admin_reply serve_admitted(struct admin_call *call) {
     admin_audit(w, req, "asked",
                 &(struct admin_change){.operation = method, .subject = req->target});
   }
+  /* A reload must not free the replicator while such a route waits. */
   const bool replicates =
       slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/replication")) ||
       slice_starts_with(slice_str(route->path), SLICE_LIT("/admin/v1/site/"));
