@@ -24,7 +24,7 @@ struct words time_iso_ms(uint64_t wall_ms); /* 2027-01-31T12:00:00.000Z */
 void reason_print(char *out, size_t cap, const char *format, ...) _printf_(3, 4);
 #define reason_write(result, ...) \
   ({                              \
-    const int reason_ = (result); \
+    int reason_ = (result);       \
     reason_print(__VA_ARGS__);    \
     reason_;                      \
   })
