@@ -53,7 +53,7 @@ def an_upgrade_copies_nothing_again():
             expect(c.delete("repo", "deleted"), 204)
             upgrade_all(c, keep_config=True)
         copied(c)
-        kofn(c, "status", "--check")
+        sites.status_check(c)
         assert remote(c)["generation"] == 1 and len(version_ids(d) - sent) == 1
         restores_whole(d, c)
         d.restore(spare := d.cluster(connected=False), "--at", then)

@@ -10,12 +10,22 @@ import xml.sax.saxutils
 
 from cluster import Cluster, free_ports
 from program import kofn
-from wire import CLUSTERS, running
+from wire import CLUSTERS, eventually, running
 
 
 def remote(name, c, **fields):
     """The entry of `remotes` for the root of a cluster."""
     return {"name": name, "url": c.hosts[0].s3, "access_key": c.access_key, "secret_key": c.secret_key} | fields
+
+
+def status_check(c, ends=0):
+    """Returns the line of `kofn status --check`, which has only the most pressing problem. Replication writes in the
+    background, and a write that its last drive is still syncing comes first, so such a line is passed over."""
+    def line():
+        return "lacks some of its data" not in (said := kofn(c, "status", "--check", ends=None)) and said
+
+    assert (said := eventually("every drive has every write", line)).returncode == ends, said
+    return said
 
 
 def add_remotes(c, *remotes):

@@ -28,7 +28,7 @@ def test_set_up(pair):
     kofn(c, "bucket", "create", "vault", "--lock")
     expect(c.put("vault", "secret", "x", headers=SSE), 200)
     assert "no copy: vault\n" in kofn(c, "status")
-    kofn(c, "status", "--check")
+    sites.status_check(c)
     assert "--encryption" in kofn(c, "replicate", "add", "--all", "far", ends=2)
     kofn(c, "replicate", "add", "--all", "far", "--force", "--dry-run")
     assert not backups(c)

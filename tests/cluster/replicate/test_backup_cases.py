@@ -143,7 +143,7 @@ def test_offline_refusing_and_killed():
             eventually("the verdict", lambda: all(summary(h)["code"] == "copy_failing" for h in c.hosts))
             shown = kofn(c, "status")
             assert "DEGRADED" in shown and "no copy: new" in shown
-            kofn(c, "status", "--check", ends=1)
+            sites.status_check(c, ends=1)
             assert all(h.ready() and summary(h)["storage_verdict"] == "healthy" for h in c.hosts)
             link.denied = b"PUT /new "
         assert "refuses a bucket" in wait(c, ends=1)
@@ -345,7 +345,7 @@ def test_backlog_and_lag(work):
         eventually("a young backlog is no problem", lambda: summary(host)["verdict"] == "healthy")
         clock.set(400_000)
         eventually("the backlog", lambda: summary(host)["code"] == "webhook_backlog")
-        assert "degraded; webhook app" in kofn(c, "status", "--check", ends=1)
+        assert "degraded; webhook app" in sites.status_check(c, ends=1)
         eventually("the metric", lambda: b"\nkofn_status 1\n" in host.request_admin("GET", "/metrics")[1])
         clock.set(1000_000)
         eventually("the lag", lambda: summary(host)["code"] == "copy_lagging")

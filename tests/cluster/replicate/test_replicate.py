@@ -585,7 +585,7 @@ def test_refused_objects_hold_up_no_other(two, c):
     assert two.far.list_keys("small") == ["fine"]
     assert status(c, "small", "large") == status(c, "small", "own key", headers=CLIENT_KEY) == "FAILED"
     assert b'kofn_replication_refused_objects{remote="far"} 3' in c.hosts[0].request_admin("GET", "/metrics")[1]
-    assert "bucket homeless is not replicated" in kofn(c, "status", "--check", ends=1)
+    assert "bucket homeless is not replicated" in sites.status_check(c, ends=1)
     kofn(two.far, "quota", "clear", "--bucket", "small")
     two.far.make_bucket("homeless")
 

@@ -140,7 +140,7 @@ def test_the_drill(d):
 
     half = d.cluster(more=more)
     kill_at(d, half, b"/of-main-photos/parts", lambda: half.get("photos", "secret").status == 200)
-    assert "a restore has not finished" in kofn(half, "status", "--check", ends=1)
+    assert "a restore has not finished" in sites.status_check(half, ends=1)
     assert not re.search("lifecycle|quota|ALICEKEY", catalog(half))
     half.stop(signal.SIGKILL)
 

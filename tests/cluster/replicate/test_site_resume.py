@@ -62,7 +62,7 @@ def test_a_restored_cluster_goes_on(d, versioned):
     d.restore(new, "--at", then)
     expect(new.put("repo", "own", "third"), 200)
     wanted["own"] = current(new, "repo")["own"]
-    assert "kofn site resume backup" in kofn(new, "status", "--check", ends=1)
+    assert "kofn site resume backup" in sites.status_check(new, ends=1)
     assert "kofn site resume backup" in kofn(new, "replicate", "wait", ends=1)
     assert "kofn site resume backup" in kofn(new, "replicate", "add", "--all", "backup", ends=2)
     assert "is also this cluster's" in resume(new, "--yes", ends=2)
@@ -73,7 +73,7 @@ def test_a_restored_cluster_goes_on(d, versioned):
 
     assert "generation 2" in resume(new, text="yes\n")
     copied(new)
-    kofn(new, "status", "--check")
+    sites.status_check(new)
     kofn(new, "replicate", "verify")
     assert current(d.far, "repo") == wanted and stored(d) >= before
     assert "generation 2" in resume(new), "the writer is not asked again"
@@ -84,7 +84,7 @@ def test_a_restored_cluster_goes_on(d, versioned):
     assert "403" in kofn(old, "replicate", "wait", "--timeout", "30s", ends=1)
     reconnect(d, old)
     eventually("it pauses", lambda: remote(old)["paused"])
-    assert "new writer" in kofn(old, "status", "--check", ends=1)
+    assert "new writer" in sites.status_check(old, ends=1)
     assert stored(d) == before
 
     new.stop()
