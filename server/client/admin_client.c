@@ -21,6 +21,7 @@
 #include "server/copy/remote/transport.h"
 #include "server/fetch/connect.h"
 #include "server/fetch/fetch.h"
+#include "server/json/member.h"
 
 #define ADMIN_REPLY_BYTES_MAX (64u << 20)
 #define BEARER "Bearer "
@@ -102,7 +103,7 @@ static int sign_with(struct slice access_key, struct slice secret,
   if (sign_request(&signer, request->method, slice_str(request->target),
                    (uint64_t)time(nullptr) * 1000, headers))
     return 0;
-  fprintf(stderr, "kofn: cannot sign the request: %s\n", err_words(-ENOMEM));
+  fprintf(cmd_errors(), "kofn: cannot sign the request: %s\n", err_words(-ENOMEM));
   return -ENOMEM;
 }
 
@@ -121,6 +122,7 @@ static int sign(const struct fetch_request *request, struct byte_writer *headers
       advice_print(ADVICE_ADMIN, "kofn: %s does not hold an access key", names[i][0]);
     else
       return sign_with(key, trim_line_end(slice_str(secret)), request, headers);
+    cmd_cause(CAUSE_DENIED);
     return ERR_INVALID;
   }
   return 0;
@@ -134,12 +136,13 @@ static void failure_print(const struct url *t, const char *ca_file, int err,
       t->address[0] == '[' || inet_pton(AF_INET, t->hostname, &(struct in_addr){0}) > 0;
   const char *mismatch = numeric ? "IP address mismatch" : "hostname mismatch";
   const char *tls_reason = strstr(answer->words, OPENSSL_PREFIX);
+  cmd_cause(CAUSE_UNREACHABLE);
   if (ca_file && answer->ca_fault)
     advice_print(
         ADVICE_ADMIN, "kofn: %s: %s", ca_file,
         access(ca_file, R_OK) < 0 ? next_file_error(-errno, ca_file).text : answer->ca_fault);
   else if (err == FETCH_NO_LIBCURL)
-    fprintf(stderr, "kofn: %s\n", answer->words);
+    fprintf(cmd_errors(), "kofn: %s\n", answer->words);
   else if (err == FETCH_UNTRUSTED || err == FETCH_WRONG_NAME)
     advice_print(ADVICE_ADMIN, "kofn: the certificate of %s is not trusted: %s (see --cacert)",
                  t->address, err == FETCH_WRONG_NAME ? mismatch : answer->words);
@@ -204,13 +207,14 @@ static int request_repeat(const struct url *t, struct fetch_request request,
   explicit_bzero(&bearer, sizeof bearer);
   if (status != 401) return status;
   if (file)
-    fprintf(stderr,
+    fprintf(cmd_errors(),
             "kofn: cannot use the token file %s: %s; run this as root or as kofn's user, on the "
             "host or in its container\n",
             file, err < 0 && err != ERR_INVALID ? err_words(err) : "it is not this host's");
-  fprintf(stderr, "kofn: to use an access key, set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY");
-  if (may_sign && !options.host) fprintf(stderr, ", and add `--host http://%s`", t->address);
-  fputc('\n', stderr);
+  fprintf(cmd_errors(),
+          "kofn: to use an access key, set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY");
+  if (may_sign && !options.host) fprintf(cmd_errors(), ", and add `--host http://%s`", t->address);
+  fputc('\n', cmd_errors());
   return status;
 }
 
@@ -258,21 +262,54 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
   if (status < 0) return status;
   if (slice_starts_with(slice_of(answer.body.data, answer.body.len), SLICE_LIT("<?xml"))) {
     advice_print(ADVICE_ADMIN, "kofn: %s is an S3 port, not an admin port such as 9002", address);
+    cmd_cause(CAUSE_UNREACHABLE);
     return ERR_INVALID;
   }
   *ret_doc = json_loadb((const char *)answer.body.data, answer.body.len, 0, nullptr);
   return status;
 }
 
+/* Whatever answers without JSON is no admin port. */
+static enum cmd_cause cause_of(int status, const json_t *doc) {
+  if (status >= 500 || flag_of(doc, "moving") ||
+      strcmp(text_of(doc, "code"), "ConcurrentChange") == 0)
+    return CAUSE_UNAVAILABLE;
+  if (!doc) return CAUSE_UNREACHABLE;
+  if (status == 401 || status == 403) return CAUSE_DENIED;
+  if (status == 404) return CAUSE_NOT_FOUND;
+  if (status == 409) return CAUSE_CONFLICT;
+  return status == 400 || status == 413 ? CAUSE_REFUSED : CAUSE_FAILED;
+}
+
+static const char *error_of(const json_t *doc) {
+  return text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood";
+}
+
+int cmd_answer_fail(int status, const json_t *doc, const char *advice) {
+  if (status < 0) return CMD_FAILED;
+  const enum cmd_cause cause = cause_of(status, doc);
+  const int result = cmd_cause(cause);
+  if (cause == CAUSE_DENIED || cause == CAUSE_UNREACHABLE)
+    advice = ADVICE_ADMIN;
+  else if (result != CMD_REFUSED && status != 502) /* With 502, a remote has refused. */
+    advice = ADVICE_STATUS;
+  advice_print(advice, "kofn: %s", error_of(doc));
+  return result;
+}
+
+int cmd_answer_fail_at(const char *address, int status, const json_t *doc) {
+  if (status < 0) return CMD_FAILED;
+  advice_print(flag_of(doc, "moving")           ? "try again later"
+               : status == 404 || status >= 500 ? ADVICE_STATUS
+                                                : ADVICE_ADMIN,
+               "kofn: %s answers %d: %s", address, status, error_of(doc));
+  return cmd_cause(cause_of(status, doc));
+}
+
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
   json_auto_t *doc = nullptr;
   int status = cmd_ask(address, method, path, nullptr, &doc);
-  if (status < 0) return nullptr;
   if (doc && status == 200) return TAKE(doc);
-  const char *words = json_string_value(json_object_get(doc, "error"));
-  advice_print(json_is_true(json_object_get(doc, "moving")) ? "try again later"
-               : status == 404 || status >= 500             ? ADVICE_STATUS
-                                                            : ADVICE_ADMIN,
-               "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
+  cmd_answer_fail_at(address, status, doc);
   return nullptr;
 }

@@ -4,12 +4,7 @@
 
 #include <jansson.h>
 
-#include "config/base/base.h"
-
-/* Exit statuses: done, failed, and refused or misused. */
-#define CMD_OK 0
-#define CMD_FAILED 1
-#define CMD_REFUSED 2
+#include "server/client/outcome.h"
 
 #define CMD_CONFIG_PATH "/etc/kofn/kofn.yaml"
 #define CMD_ADMIN_PORT "9002"
@@ -34,6 +29,11 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
 struct fetch_answer;
 int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
               struct fetch_answer *ret_answer);
+/* Prints why an answer of cmd_ask is of no use, unless its status is negative, and returns the exit
+ * status of the cause. `advice` ends a refusal that names no next step. */
+int cmd_answer_fail(int status, const json_t *doc, const char *advice);
+/* The same, but it names the address and the status. */
+int cmd_answer_fail_at(const char *address, int status, const json_t *doc);
 /* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
 /* catalog_job.c: has a host export, plan or apply a catalog, and waits for the job's end. Returns

@@ -23,15 +23,16 @@ void advice_print(const char *otherwise, const char *fmt, ...) {
   va_start(ap, fmt);
   vsnprintf(last_text, sizeof last_text, fmt, ap);
   va_end(ap);
+  fflush(stdout);
   if (has_next_step(last_text))
-    fprintf(stderr, "%s\n", last_text);
+    fprintf(cmd_errors(), "%s\n", last_text);
   else
-    fprintf(stderr, "%s; %s\n", last_text, otherwise);
+    fprintf(cmd_errors(), "%s; %s\n", last_text, otherwise);
 }
 
 int advice_help(const char *command) {
-  fprintf(stderr, "Run `kofn help %s` for usage.\n", command);
-  return CMD_REFUSED;
+  fprintf(cmd_errors(), "Run `kofn help %s` for usage.\n", command);
+  return cmd_cause(CAUSE_USAGE);
 }
 
 int cmd_misused(const char *name, const char *fmt, ...) {
@@ -39,7 +40,7 @@ int cmd_misused(const char *name, const char *fmt, ...) {
   va_start(ap, fmt);
   vsnprintf(last_text, sizeof last_text, fmt, ap);
   va_end(ap);
-  fprintf(stderr, "kofn %s: %s\n", name, last_text);
+  fprintf(cmd_errors(), "kofn %s: %s\n", name, last_text);
   return advice_help(name);
 }
 

@@ -11,7 +11,7 @@
 #define ADVICE_ADMIN "`kofn help status` explains how to connect to a host"
 #define ADVICE_STATUS "`kofn status` shows the cluster's health"
 
-/* Prints a line on standard error. Unless it names a step already, it ends with `otherwise`. */
+/* Prints a line to cmd_errors(). Unless it names a step already, it ends with `otherwise`. */
 void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
 /* Returns the last text of advice_print or cmd_misused, or "". */
 const char *advice_last(void);

@@ -26,12 +26,16 @@ void print_json(json_t *doc) {
 
 bool cmd_confirmed(const char *command) {
   char line[16] = "";
+  if (cmd_text_is_held()) {
+    cmd_misused(command, "nothing was changed; --json needs --yes");
+    return false;
+  }
   printf("Type yes to go on: ");
   fflush(stdout);
   if (!fgets(line, sizeof line, stdin)) line[0] = 0;
   const char *word = line + strspn(line, " ");
   if (strncasecmp(word, "yes", 3) == 0 && !word[3 + strspn(word + 3, " \r\n")]) return true;
-  fprintf(stderr, "\nkofn %s: nothing was changed; --yes skips the confirmation\n", command);
+  cmd_fail(CAUSE_REFUSED, "\nkofn %s: nothing was changed; --yes skips the confirmation", command);
   return false;
 }
 

@@ -1,7 +1,6 @@
 /* catalog_job.c: asks a host for a job on its catalog, and polls until that has ended. */
 #include <unistd.h>
 
-#include "server/client/advice.h"
 #include "server/client/answer.h"
 
 json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
@@ -17,8 +16,6 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
     status = cmd_ask(address, "GET", again, nullptr, &report);
   }
   if (status < 0 || text_of(report, "state")[0]) return TAKE(report);
-  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
-               "kofn: %s answers %d: %s", address, status,
-               text_of(report, "error")[0] ? text_of(report, "error") : "not understood");
+  cmd_answer_fail_at(address, status, report);
   return nullptr;
 }

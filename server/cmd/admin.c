@@ -189,6 +189,10 @@ int cmd_ready(const struct cmd_args *a) {
   snprintf(path, sizeof path, "/health/ready?for=%s", a->verb);
   int status = cmd_ask(a->address, "GET", path, nullptr, &doc);
   if (status < 0) return CMD_FAILED;
+  cmd_cause(CAUSE_UNAVAILABLE); /* It counts only if the host is not ready. */
+  cmd_report(doc);
+  cmd_report_new(
+      json_pack("{s:b}", "ready", status == 200 && !(a->strict && text_of(doc, "warning")[0])));
   if (a->strict && text_of(doc, "warning")[0]) {
     puts(text_of(doc, "warning"));
     return READY_ALWAYS_NEEDED;

@@ -73,15 +73,6 @@ static int ask(const struct order *o, const char *method, const char *path, unsi
   return status;
 }
 
-/* Prints why an answer is of no use. Returns the exit status. */
-static int ask_failed(int status, const json_t *doc) {
-  const bool refused = status == 404 || status == 409;
-  if (status >= 0)
-    advice_print(refused || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN, "kofn: %s",
-                 text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood");
-  return refused ? CMD_REFUSED : CMD_FAILED;
-}
-
 /* Makes the path that reads a bucket, and orders it into `pool` unless that is NULL. */
 static bool bucket_path(char path[ADMIN_PATH_BYTES_MAX], const char *bucket, const char *pool,
                         bool force) {
@@ -105,7 +96,7 @@ static int bucket_ask(const struct order *o, const char *pool, unsigned tries, j
   if (!bucket_path(path, o->bucket, pool, o->force))
     return cmd_misused("bucket", "a name is too long");
   const int status = ask(o, pool ? "POST" : "GET", path, tries, &doc);
-  if (status != 200 || !first_of(doc)) return ask_failed(status, doc);
+  if (status != 200 || !first_of(doc)) return cmd_answer_fail(status, doc, ADVICE_STATUS);
   *ret_doc = TAKE(doc);
   return CMD_OK;
 }
@@ -138,8 +129,8 @@ static void bucket_wait(const struct order *o, json_t **doc) {
     json_decref(TAKE(*doc));
     usleep(ANSWER_POLL_US);
     if (bucket_ask(o, nullptr, WAIT_TRIES, doc) == CMD_FAILED)
-      fprintf(stderr, "kofn: the move continues; `kofn bucket status %s --wait` waits again\n",
-              o->bucket);
+      fprintf(cmd_errors(),
+              "kofn: the move continues; `kofn bucket status %s --wait` waits again\n", o->bucket);
   }
 }
 
@@ -163,12 +154,10 @@ static int bucket_one(const struct order *o) {
   if (o->pool && !o->json && has_phase(first_of(doc), "copying"))
     printf("Buckets are copied one at a time. `kofn bucket move %s %s` cancels this move.\n",
            o->bucket, text_of(first_of(doc), "pool"));
-  if (strcmp(target, text_of(first_of(doc), "target")) != 0) {
-    fprintf(stderr, "kofn: the move was cancelled; `kofn bucket move %s %s` begins it again\n",
-            o->bucket, target);
-    result = CMD_FAILED;
-  }
-  return result;
+  if (strcmp(target, text_of(first_of(doc), "target")) == 0) return CMD_OK;
+  return cmd_fail(CAUSE_FAILED,
+                  "kofn: the move was cancelled; `kofn bucket move %s %s` begins it again",
+                  o->bucket, target);
 }
 
 /* ---- all buckets ---- */
@@ -183,7 +172,8 @@ static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
     json_decref(TAKE(page));
     const int status = fits ? ask(o, "GET", path, tries, &page) : -1;
     if (status != 200 || !page)
-      return fits ? ask_failed(status, page) : cmd_misused("bucket", "a name is too long");
+      return fits ? cmd_answer_fail(status, page, ADVICE_STATUS)
+                  : cmd_misused("bucket", "a name is too long");
     json_array_extend(list, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
   json_object_del(page, "next");
@@ -220,7 +210,8 @@ static int buckets_order(const struct order *o, const char *name, json_t *refusa
   if (!bucket_path(path, name, o->pool, o->force))
     return cmd_misused("bucket", "a name is too long");
   const int status = ask(o, "POST", path, WAIT_TRIES, &doc);
-  if (status != 200 && status != 404 && status != 409) return ask_failed(status, doc);
+  if (status != 200 && status != 404 && status != 409)
+    return cmd_answer_fail(status, doc, ADVICE_STATUS);
   if (status == 409) json_object_set(refusals, name, json_object_get(doc, "error"));
   json_array_foreach(json_object_get(doc, "warnings"), i, warning) {
     const char *words = json_string_value(warning);
@@ -287,7 +278,8 @@ static int buckets_report(const struct order *o, json_t *all, json_t *refusals) 
     if (!why[0])
       why = "meanwhile it was created, or scheduled to move elsewhere; run this command again";
     json_object_set_new(b, "error", json_string(why));
-    fprintf(stderr, "kofn: bucket %s does not move to %s: %s\n", text_of(b, "name"), o->pool, why);
+    cmd_fail(CAUSE_FAILED, "kofn: bucket %s does not move to %s: %s", text_of(b, "name"), o->pool,
+             why);
   }
   if (o->json) print_json(all);
   if (usual[0] && strcmp(usual, o->pool) != 0)
@@ -311,7 +303,8 @@ static int buckets_move(const struct order *o) {
   if (result == CMD_OK) result = buckets_read(o, WAIT_TRIES, &all);
   if (result == CMD_OK && o->wait) result = buckets_wait(o, &all);
   if (result == CMD_OK) return buckets_report(o, all, refusals);
-  fprintf(stderr, "kofn: the scheduled moves continue; run this command again for the rest\n");
+  fprintf(cmd_errors(),
+          "kofn: the scheduled moves continue; run this command again for the rest\n");
   return result;
 }
 

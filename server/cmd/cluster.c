@@ -196,15 +196,11 @@ static int ask_plan(const char *address, const char *method, const char *path, c
                     json_t **ret_plan) {
   json_auto_t *doc = nullptr;
   int status = cmd_ask(address, method, path, body, &doc);
-  if (status < 0) return CMD_FAILED;
-  if (status == 200 && doc) {
-    *ret_plan = TAKE(doc);
-    return CMD_OK;
-  }
-  const bool refused = status == 400 || status == 409;
-  advice_print(refused ? "`kofn help cluster` says what can change" : ADVICE_STATUS, "kofn: %s",
-               text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood");
-  return refused ? CMD_REFUSED : CMD_FAILED;
+  if (status != 200 || !doc)
+    return cmd_answer_fail(status, doc, "`kofn help cluster` says what can change");
+  cmd_report(doc);
+  *ret_plan = TAKE(doc);
+  return CMD_OK;
 }
 
 /* ---- progress ---- */
@@ -237,7 +233,7 @@ void print_moves(const json_t *moves) {
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
   json_auto_t *shown = nullptr;
   for (unsigned polls = 1;; polls++) {
-    const bool shows = !quiet && polls % WAIT_LINE_POLLS == 0;
+    const bool shows = !quiet && !cmd_text_is_held() && polls % WAIT_LINE_POLLS == 0;
     json_auto_t *doc = cmd_ask_ok(address, "GET", shows ? ESTIMATE_PATH : MOVES_PATH);
     if (!doc) break;
     if (!number_of(doc, "slots_left") && number_of(doc, "layout") >= layout) return CMD_OK;
@@ -249,7 +245,8 @@ static int wait_for_moves(const char *address, long long layout, bool quiet) {
     fflush(stdout);
     usleep(ANSWER_POLL_US);
   }
-  fprintf(stderr, "kofn: rebalancing continues; `kofn cluster status --wait` waits for it again\n");
+  fprintf(cmd_errors(),
+          "kofn: rebalancing continues; `kofn cluster status --wait` waits for it again\n");
   return CMD_FAILED;
 }
 
@@ -306,12 +303,9 @@ int cmd_cluster_change(const struct cmd_args *a) {
   else
     print_plan(plan);
   if (number_of(plan, "layout")) return follow(a, number_of(plan, "layout"));
-  if (text_of(plan, "refusal")[0]) {
-    fflush(stdout);
-    fprintf(stderr, "kofn: `kofn cluster apply` would refuse this: %s\n", text_of(plan, "refusal"));
-    result = CMD_REFUSED;
-  }
-  return result;
+  if (!text_of(plan, "refusal")[0]) return CMD_OK;
+  return cmd_fail(CAUSE_CONFLICT, "kofn: `kofn cluster apply` would refuse this: %s",
+                  text_of(plan, "refusal"));
 }
 
 int cmd_apply_and_wait(const char *address, const char *topology) {

@@ -1,5 +1,5 @@
 /* cmd.h: the commands of the kofn program. Each gets a command line that has been checked against
- * its row in line/rows_*.c, and returns the exit status: 0 done, 1 failed, 2 refused or misused. */
+ * its row in line/rows_*.c, and returns an exit status; see server/client/outcome.h. */
 #ifndef KOFN_SERVER_CMD_CMD_H
 #define KOFN_SERVER_CMD_CMD_H
 

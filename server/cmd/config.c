@@ -67,7 +67,15 @@ int cmd_check_pools(const struct config *s, struct config_error *err) {
   return check_xor_kernel(s, err);
 }
 
+static void print_warning(const char *words) {
+  printf("warning: %s\n", words);
+  cmd_report_item("warnings", json_string(words));
+}
+
 static void describe_pool(const struct map_pool *p, const char *words) {
+  cmd_report_item("pools",
+                  json_pack("{s:s, s:i, s:i, s:i, s:s}", "name", p->name, "k", p->profile.k, "m",
+                            p->profile.m, "drives", p->drive_count, "survives", words));
   printf("pool `%s`: %u+%u %s on %u drives, W %u, R %u: %s\n", p->name, p->profile.k, p->profile.m,
          technique_name(p->profile.technique), p->drive_count, p->w, p->r, words);
 }
@@ -109,7 +117,9 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
   }
   printf("These figures apply to the layout that this host has stored.\n");
   if (cluster_map_merge(map, s, &wanted, &why) < 0) {
-    printf("warning: `kofn cluster apply` would refuse the file: %s\n", why.text);
+    struct sentence warning = {"`kofn cluster apply` would refuse the file: "};
+    sentence_add(&warning, "%s", why.text);
+    print_warning(warning.text);
     return;
   }
   char *file = cluster_map_canonical(wanted), *runs = cluster_map_canonical(map);
@@ -118,10 +128,6 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
   free(file);
   free(runs);
   cluster_map_free(wanted);
-}
-
-static void print_warning(const char *words) {
-  printf("warning: %s\n", words);
 }
 
 static void warn_of_capacity(const struct config *s, const struct cluster_map *map) {
@@ -159,7 +165,7 @@ static void config_describe_tls(const struct config *s, struct tls *tls) {
     struct tls_cert_state state;
     tls_certs_state(tls->certs, i, time(nullptr), &state);
     printf("certificate %s: valid until %s\n", s->server.tls[i].cert_file, state.not_after);
-    if (state.warning[0]) printf("warning: %s\n", state.warning);
+    if (state.warning[0]) print_warning(state.warning);
   }
 }
 
@@ -198,8 +204,8 @@ int cmd_config_fields(const struct cmd_args *a) {
   const bool any = json_array_size(found) > 0;
   if (any && a->json) print_json(found);
   if (any) return CMD_OK;
-  fprintf(stderr, "kofn config: no field is named `%s`; `kofn config fields` lists all\n", word);
-  return CMD_REFUSED;
+  return cmd_fail(CAUSE_NOT_FOUND,
+                  "kofn config: no field is named `%s`; `kofn config fields` lists all", word);
 }
 
 /* Root can read every file, so it checks as the user that the host will run as: the named one, or
@@ -232,7 +238,9 @@ static int check_readable(const char *path, const char *real_path, struct config
   if (access(real_path, R_OK) == 0) return 0;
   snprintf(e->text, sizeof e->text, "%s: %.700s", path, next_file_error(-errno, path).text);
   if (strncmp(real_path, SERVICE_DIR, strlen(SERVICE_DIR)) == 0) return ERR_CONFIG;
-  printf("warning: the host's user cannot read %s\n", e->text);
+  struct sentence warning = {"the host's user cannot read "};
+  sentence_add(&warning, "%s", e->text);
+  print_warning(warning.text);
   return 0;
 }
 
@@ -276,6 +284,10 @@ int cmd_config(const struct cmd_args *a) {
       goto out;
     config_describe_tls(s, tls);
     warn_of_capacity(s, map);
+    cmd_report_item("warnings", nullptr);
+    cmd_report_new(json_pack("{s:s, s:s, s:i, s:i}", "cluster", map->name, "host",
+                             map->hosts[map->self].id, "hosts", map->host_count, "drives",
+                             map->drive_count));
     if (who[0]) printf("The files were %s.\n", who);
   } else {
     print_all(s, map);

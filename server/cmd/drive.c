@@ -126,6 +126,7 @@ int cmd_drive_job(const struct cmd_args *a) {
     job = asks && !cmd_confirmed("drive") ? nullptr : trust_run(a, encoded);
   }
   if (!job) return CMD_FAILED;
+  cmd_report(job);
   bool failed = text_of(job, "failure")[0];
   if (!failed && a->trust)
     printf(
@@ -220,14 +221,15 @@ static int replace_run(const char *command, const char *address, const char *pat
     waiting = replace_print(doc, before);
   }
   if (!doc) return CMD_FAILED;
+  cmd_report(doc);
   if (!waits && ordered) printf("`kofn heal watch` waits until the cluster is fully healed\n");
   if (!waits) return CMD_OK;
   if (waiting == 0) return heal_watch(address, UINT64_MAX);
-  fprintf(stderr,
-          "kofn %s: the pending replacement was cancelled or has expired; run `kofn %s replace` "
-          "again\n",
-          command, command);
-  return CMD_FAILED;
+  return cmd_fail(
+      CAUSE_FAILED,
+      "kofn %s: the pending replacement was cancelled or has expired; run `kofn %s replace` "
+      "again",
+      command, command);
 }
 
 int cmd_replace(const struct cmd_args *a) {

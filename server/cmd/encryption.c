@@ -47,9 +47,8 @@ int cmd_encryption_list(const struct cmd_args *a) {
   else
     count_print(doc);
   if (flag_of(doc, "complete")) return CMD_OK;
-  fprintf(stderr, "kofn encryption: the count is incomplete: %s; see `kofn status`\n",
-          text_of(doc, "obstacle"));
-  return CMD_FAILED;
+  return cmd_fail(CAUSE_FAILED, "kofn encryption: the count is incomplete: %s; see `kofn status`",
+                  text_of(doc, "obstacle"));
 }
 
 int cmd_encryption_move(const struct cmd_args *a) {

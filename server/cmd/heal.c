@@ -196,11 +196,11 @@ static void print_bar(long long queued, long long most, bool whole) {
 int heal_watch(const char *address, uint64_t timeout_ms) {
   const uint64_t began_ns = uv_hrtime();
   const bool terminal = isatty(STDOUT_FILENO);
-  uint64_t next_line_ms = 0;
+  uint64_t next_line_ms = cmd_text_is_held() ? UINT64_MAX : 0;
   long long most = 0;
   for (json_t *status; (status = cmd_ask_ok(address, "GET", "/admin/v1/status"));
        usleep(ANSWER_POLL_US)) {
-    const json_t *heal = json_object_get(status, "heal");
+    json_t *heal = json_object_get(status, "heal");
     uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
     bool whole = flag_of(heal, "whole"), over = whole || ms >= timeout_ms;
     most = MAX(most, number_of(heal, "queued"));
@@ -211,12 +211,13 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
       fflush(stdout);
       next_line_ms = ms + WATCH_LINE_MS;
     }
+    if (over) cmd_report(heal);
     json_decref(status);
     if (whole) return CMD_OK;
-    if (!over) continue;
-    fprintf(stderr,
-            "kofn heal: the cluster is not fully healed yet; `kofn heal list` says what is left\n");
-    break;
+    if (over)
+      return cmd_fail(
+          CAUSE_TIMEOUT,
+          "kofn heal: the cluster is not fully healed yet; `kofn heal list` says what is left");
   }
   return CMD_FAILED;
 }
@@ -237,6 +238,7 @@ int cmd_heal_bandwidth(const struct cmd_args *a) {
     return cmd_misused("heal", "that is not a size");
   json_auto_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
+  cmd_report(doc);
   printf("the bandwidth of heal and scrub is now %s\n", size);
   json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
     printf("not heard: %s\n", json_string_value(drive));

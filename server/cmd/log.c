@@ -35,6 +35,7 @@ int cmd_log(const struct cmd_args *a) {
   }
   json_auto_t *doc = cmd_ask_ok(a->address, changes ? "PUT" : "GET", path);
   if (!doc) return CMD_FAILED;
+  cmd_report(doc);
   for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
     const char *value = json_string_value(json_object_get(doc, switches[i].param));
     printf("%s: %s\n", switches[i].option + 2, value ? value : "unknown");

@@ -128,6 +128,9 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
     snprintf(path, sizeof path, "/admin/v1/lost?from=%s", text_of(page, "next"));
     json_decref(page);
   }
+  cmd_report_new(json_pack("{s:I, s:I, s:I, s:I, s:I}", "lost", t->lost, "waiting", t->waiting,
+                           "forgotten", t->forgotten, "outdated", t->outdated, "mended",
+                           t->mended));
   if (strcmp(method, "POST") == 0) return true;
   tally_print(t, json);
   return true;
@@ -183,6 +186,7 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
 
 int cmd_lost_accept(const struct cmd_args *a) {
   json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/lost/accept");
+  cmd_report(doc);
   return doc ? accept_all(a->address, doc, a->yes) : CMD_FAILED;
 }
 

@@ -75,5 +75,7 @@ int cmd_rescue(const struct cmd_args *a) {
   (void)signal(SIGXFSZ, SIG_IGN); /* one file beyond `ulimit -f` must not end the rescue */
   int err = rescue_run(&opt);
   if (err == ERR_REFUSED) return advice_help("rescue");
+  cmd_report_new(json_pack("{s:I, s:I, s:I}", "rescued", (json_int_t)opt.rescued, "bytes",
+                           (json_int_t)opt.bytes, "lost", (json_int_t)opt.lost));
   return err < 0 ? CMD_FAILED : CMD_OK;
 }

@@ -60,6 +60,7 @@ static bool scrub_wait(const char *address, const char *name) {
     const json_t *scrub = json_object_get(scrubs, name);
     bool over = !json_is_false(scrub) && !flag_of(scrub, "runs"), heard = json_is_object(scrub);
     if (over) scrub_print(name, scrub);
+    if (over) cmd_report_new(json_pack("{s:O}", "scrubs", scrubs));
     json_decref(scrubs);
     if (over) return heard;
   }
@@ -75,6 +76,7 @@ int cmd_scrub_start(const struct cmd_args *a) {
   json_auto_t *doc = cmd_ask_ok(a->address, "POST", a->drive ? path : "/admin/v1/scrub");
   const json_t *silent = json_object_get(doc, "drives_not_heard"),
                *told = json_object_get(doc, "drives");
+  cmd_report(doc);
   bool good = doc && json_array_size(silent) == 0;
   json_array_foreach(silent, i, drive) scrub_print(json_string_value(drive), nullptr);
   json_array_foreach(a->wait ? told : nullptr, i, drive) {

@@ -84,10 +84,13 @@ static int support_write(const char *path, const json_t *status, const json_t *t
     return CMD_FAILED;
   }
   if (to_file) printf("%s\n", path);
+  cmd_report_new(json_pack("{s:s}", "file", path));
   return CMD_OK;
 }
 
 int cmd_support(const struct cmd_args *a) {
+  if (a->json && a->output && strcmp(a->output, "-") == 0)
+    return cmd_misused("support", "--json and `--output -` both need standard output");
   json_auto_t *texts = cmd_ask_ok(a->address, "GET", "/admin/v1/support");
   json_auto_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : nullptr;
   return status ? support_write(a->output, status, texts) : CMD_FAILED;

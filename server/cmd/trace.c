@@ -10,7 +10,6 @@
 #include "config/base/random.h"
 #include "config/config.h"
 #include "config/util/clock.h"
-#include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 
@@ -129,10 +128,7 @@ static bool host_account(struct trace *t, const json_t *now) {
 
 static int refusal_print(const struct trace *t, int status, const json_t *doc) {
   if (status == 400) return cmd_misused("trace", "%s", text_of(doc, "error"));
-  if (status >= 0)
-    advice_print(status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN, "kofn trace: %s answers %d: %s",
-                 t->a->address, status, doc ? text_of(doc, "error") : "not understood");
-  return CMD_FAILED;
+  return cmd_answer_fail_at(t->a->address, status, doc);
 }
 
 /* A misspelled filter would look like an idle cluster. */
@@ -211,10 +207,8 @@ int cmd_trace(const struct cmd_args *a) {
     if (result != CMD_OK) return result;
     if (!last && t.shown - before < BUSY_RECORDS) usleep(ANSWER_POLL_US);
   }
-  if (ferror(stdout)) {
-    fprintf(stderr, "kofn trace: stopped, because its output is closed or full\n");
-    return CMD_FAILED;
-  }
+  if (ferror(stdout))
+    return cmd_fail(CAUSE_FAILED, "kofn trace: stopped, because its output is closed or full");
   fprintf(stderr, "kofn trace: %lld shown, %lld dropped%s\n", t.shown, t.dropped,
           t.has_gaps ? "; not every host was traced all the time" : "");
   return t.dropped || t.has_gaps ? CMD_FAILED : CMD_OK;

@@ -238,6 +238,9 @@ static int rescue_start(struct rescue *r) {
 int rescue_run(struct rescue_options *opt) {
   struct rescue r = {.opt = opt};
   int err = rescue_start(&r);
+  opt->rescued = r.report.rescued;
+  opt->bytes = r.report.bytes;
+  opt->lost = r.report.lost;
   free(r.buckets.all);
   free(r.former_buckets.all);
   rescue_drives_close(&r.drives);

@@ -15,6 +15,7 @@ struct rescue_options {
   bool versions, leftovers, secrets, catalog_only;
   struct config_cipher_key keys[2 * CONFIG_CIPHER_KEYS_MAX]; /* the server's and clients' alike */
   unsigned key_count;
+  uint64_t rescued, bytes, lost; /* rescue_run sets these. */
 };
 
 /* Prints its summary and its errors. Returns 0 if it lost nothing, ERR_REFUSED if it did not start,

@@ -128,7 +128,8 @@ def commands(c):
         args = shlex.split(line.format(secret=c.dir / "secret_key", config=host.config, dir=c.dir))
         done = kofn(*args, *[host.admin[7:]] * (line in LATER_COMMANDS), binary=c.binary, ends=None)
         assert "usage:" not in done.stderr and (done.returncode == 0 or "none" in line), (c.binary, line, done)
-        found.add(f"{line}: exit {done.returncode}")
+        # Release 0.5.0 exits with 1 if a drive or host does not exist, and today's build with 2.
+        found.add(f"{line}: exit {bool(done.returncode) if line.startswith(('drive', 'host')) else done.returncode}")
         if "--json" in args and done.stdout:
             found |= shape(json.loads(done.stdout), line)
     return found

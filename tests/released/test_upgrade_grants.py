@@ -46,10 +46,10 @@ def bucket_policies():
         admin(c, "DELETE", "users?name=app")
         leave_folder(c)
         upgrade_all(c)
-        assert "the bucket box grants access" in kofn(c, "user", "add", "app", ends=1)
+        assert "the bucket box grants access" in kofn(c, "user", "add", "app", ends=2)
         wait_for_survey(c)
-        assert "the bucket box grants access" in kofn(c, "user", "add", "app", ends=1)
-        assert "`kofn user add max --adopt-files`" in kofn(c, "user", "add", "max", ends=1)
+        assert "the bucket box grants access" in kofn(c, "user", "add", "app", ends=2)
+        assert "`kofn user add max --adopt-files`" in kofn(c, "user", "add", "max", ends=2)
         kofn(c, "user", "add", "max", "--adopt-files")
         expect(Key(c, "max").ask("GET", "/home/u/max/k"), 200)
 
@@ -79,11 +79,11 @@ def restored_backup():
         c.stop()
         new = d.cluster()
         d.restore(new)
-        assert "the bucket box grants access" in kofn(new, "user", "add", "app", ends=1)
+        assert "the bucket box grants access" in kofn(new, "user", "add", "app", ends=2)
         expect(Key(new, "ann").ask("GET", "/home/u/ann/k"), 200)
         rescued = d.cluster()
         kofn(rescued, "catalog", "apply", "-", text=Rescue(c.hosts[0].drives, "--catalog-only").catalog)
-        assert "the bucket box grants access" in kofn(rescued, "user", "add", "app", ends=1)
+        assert "the bucket box grants access" in kofn(rescued, "user", "add", "app", ends=2)
 
 
 def main():

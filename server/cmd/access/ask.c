@@ -6,7 +6,6 @@
 
 #include "config/key_policy.h"
 #include "config/trim.h"
-#include "server/client/advice.h"
 
 #define BUCKET_ARN "arn:aws:s3:::"
 
@@ -22,7 +21,6 @@ static const char *next_step(const struct cmd_args *a, int status, const char *c
       {"policy", "policies", "NoSuchPolicy", "`kofn policy list` shows the policies",
        "see `kofn help policy`"},
       {"bucket", "buckets", "NoSuchBucket", "`kofn bucket list` shows the buckets", nullptr}};
-  if (status >= 500) return ADVICE_STATUS;
   if (strcmp(code, "NameStillGranted") == 0)
     return strcmp(a->command, "user") == 0 || strcmp(a->command, "key") == 0
                ? "`kofn bucket info` shows the policy"
@@ -65,9 +63,7 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
   if (status < 0) return nullptr;
   access_print_warnings(doc, nullptr);
   if (doc && status == 200) return TAKE(doc);
-  const char *words = json_string_value(json_object_get(doc, "error"));
-  if (!words) words = "the answer is not understood";
-  advice_print(next_step(a, status, text_of(doc, "code"), route), "kofn: %s", words);
+  cmd_answer_fail(status, doc, next_step(a, status, text_of(doc, "code"), route));
   return nullptr;
 }
 

@@ -11,7 +11,7 @@ static int change_members(const struct cmd_args *a, bool joins) {
   json_array_foreach(users, i, user) {
     json_t *body = json_pack("{s:[s]}", joins ? "add_groups" : "remove_groups", group);
     json_auto_t *doc = access_ask(a, "PUT", "users?name=", json_string_value(user), body);
-    if (!doc) fprintf(stderr, "kofn: the user %s is unchanged\n", json_string_value(user));
+    if (!doc) fprintf(cmd_errors(), "kofn: the user %s is unchanged\n", json_string_value(user));
     if (doc) json_array_append(done, user);
     if (doc && !a->json)
       printf("user %s: %s the group %s\n", json_string_value(user), joins ? "in" : "not in", group);

@@ -79,7 +79,7 @@ int cmd_policy_show(const struct cmd_args *a) {
   if (shown)
     print_json(a->json ? doc : document);
   else if (doc)
-    fprintf(stderr, "kofn: the policy cannot be read; remove it and create it again\n");
+    cmd_fail(CAUSE_FAILED, "kofn: the policy cannot be read; remove it and create it again");
   if (shown && !a->json) { /* stdout stays a document that `policy create` takes. */
     const bool is_stored = !flag_of(entry, "builtin") || flag_of(entry, "overridden");
     if (is_stored && strcmp(text_of(entry, "dialect"), "minio") == 0)

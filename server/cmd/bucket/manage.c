@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "config/dialect.h"
-#include "server/client/advice.h"
 #include "server/client/moment.h"
 #include "server/cmd/bucket/anonymous.h"
 #include "server/cmd/bucket/commands.h"
@@ -17,19 +16,10 @@ static int ask(const struct cmd_args *a, const char *method, const char *path, c
                json_t **ret_doc) {
   json_auto_t *doc = nullptr;
   const int status = cmd_ask(a->address, method, path, body, &doc);
-  const char *error = text_of(doc, "error");
-  if (status == 200 && doc && !error[0]) {
-    *ret_doc = TAKE(doc);
-    return CMD_OK;
-  }
-  const bool refused = status == 400 || status == 404 || status == 409;
-  fflush(stdout);
-  if (status >= 0)
-    advice_print(refused                          ? "see `kofn help bucket`"
-                 : status == 401 || status == 403 ? ADVICE_ADMIN
-                                                  : ADVICE_STATUS,
-                 "kofn: %s", error[0] ? error : "the answer is not understood");
-  return refused ? CMD_REFUSED : CMD_FAILED;
+  if (status != 200 || !doc || text_of(doc, "error")[0])
+    return cmd_answer_fail(status, doc, "see `kofn help bucket`");
+  *ret_doc = TAKE(doc);
+  return CMD_OK;
 }
 
 int bucket_request(const struct cmd_args *a, const char *method, const char *route,

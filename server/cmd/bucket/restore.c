@@ -85,23 +85,22 @@ static int print_summary(const struct restore *r, int result) {
   if (changed && !a->dry_run) print_undo(r);
   fflush(stdout);
   if (result == CMD_FAILED || (result != CMD_OK && r->began_ms)) {
-    fprintf(stderr, "kofn: the restore has not finished; run it again with --at %s\n",
+    if (result == CMD_REFUSED) cmd_cause(CAUSE_FAILED);
+    fprintf(cmd_errors(), "kofn: the restore has not finished; run it again with --at %s\n",
             moment_utc(r->at_ms).text);
     return CMD_FAILED;
   }
   if (result != CMD_OK) return result;
   if (left)
-    fprintf(stderr, "kofn: %lld key%s %s restored; the lines above name %s\n", left,
-            left == 1 ? "" : "s",
-            a->dry_run  ? "cannot be"
-            : left == 1 ? "was not"
-                        : "were not",
-            left == 1 ? "it" : "them");
-  const bool mistyped = a->prefix && a->prefix[0] && !changed && !left && !r->unchanged;
-  if (mistyped)
-    fprintf(stderr, "kofn: no key begins with that --prefix%s\n",
-            a->prefix[0] == '/' ? "; try it without the first slash" : "");
-  return left || mistyped ? CMD_FAILED : CMD_OK;
+    return cmd_fail(CAUSE_FAILED, "kofn: %lld key%s %s restored; the lines above name %s", left,
+                    left == 1 ? "" : "s",
+                    a->dry_run  ? "cannot be"
+                    : left == 1 ? "was not"
+                                : "were not",
+                    left == 1 ? "it" : "them");
+  if (!a->prefix || !a->prefix[0] || changed || r->unchanged) return CMD_OK;
+  return cmd_fail(CAUSE_NOT_FOUND, "kofn: no key begins with that --prefix%s",
+                  a->prefix[0] == '/' ? "; try it without the first slash" : "");
 }
 
 int cmd_bucket_restore(const struct cmd_args *a) {

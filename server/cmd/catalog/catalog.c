@@ -92,8 +92,9 @@ static void problems_print(const json_t *problems, const char *file) {
   json_array_foreach(problems, i, problem) {
     json_auto_t *words = catalog_problem_words(problem, file);
     const char *text = words ? json_string_value(words) : file;
-    for (size_t at = 0; text[at]; at++) fputc(is_control_byte(text, at) ? '?' : text[at], stderr);
-    fputc('\n', stderr);
+    for (size_t at = 0; text[at]; at++)
+      fputc(is_control_byte(text, at) ? '?' : text[at], cmd_errors());
+    fputc('\n', cmd_errors());
   }
 }
 

@@ -188,11 +188,13 @@ int cmd_help(const struct cmd_args *a) {
   if (a->word_count > 0) {
     const struct cmd *c = cmd_find(a->words[0]);
     if (!c) {
-      fprintf(stderr, "kofn help: there is no command `%s`\n", a->words[0]);
+      fprintf(cmd_errors(), "kofn help: there is no command `%s`\n", a->words[0]);
       cmd_suggest_command(a->words[0]);
       return advice_help("help");
     }
-    cmd_help_print(c, cmd_verb_find(c, a->words[1]));
+    json_auto_t *doc = a->json ? describe(c) : nullptr;
+    if (doc) print_json(doc);
+    if (!doc) cmd_help_print(c, cmd_verb_find(c, a->words[1]));
   } else if (a->json) {
     json_auto_t *all = json_array();
     for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c))
@@ -210,5 +212,6 @@ int cmd_help(const struct cmd_args *a) {
 
 int cmd_version(const struct cmd_args *a) {
   printf("kofn %s\n", KOFN_VERSION);
+  cmd_report_new(json_pack("{s:s}", "version", KOFN_VERSION));
   return CMD_OK;
 }

@@ -23,10 +23,5 @@ int main(int argc, char **argv) {
   if (strcmp(name, "mc") == 0) return mc_main(argc - 2, argv + 2);
   if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
   if (strcmp(name, "--version") == 0) name = "version";
-  const struct cmd *c = cmd_find(name);
-  if (c) return cmd_run(c, argc - 2, argv + 2);
-  fprintf(stderr, "kofn: there is no command `%s`\n", name);
-  cmd_suggest_command(name);
-  fprintf(stderr, "`kofn help` lists them.\n");
-  return CMD_REFUSED;
+  return cmd_run(name, argc - 2, argv + 2);
 }

@@ -1,8 +1,7 @@
 /* parse.c: checks a command line against its row of the table, and runs it.
  *
  *   take the options out -> choose the form -> --help? -> its options -> its words, ADMIN -> run */
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "server/client/advice.h"
 #include "server/cmd/line/table.h"
 
@@ -115,27 +114,27 @@ static void print_verbs(const struct cmd *c, size_t option) {
   bool first = true;
   for (const struct cmd_form *f = c->forms; f->verb; f++) {
     if ((option && !cmd_form_lists(f, option)) || (held && same_verb(f, held))) continue;
-    if (held) fprintf(stderr, "%s`%s`", first ? "" : ", ", held->verb);
+    if (held) fprintf(cmd_errors(), "%s`%s`", first ? "" : ", ", held->verb);
     first = !held;
     held = f;
   }
-  if (held) fprintf(stderr, "%s`%s`", first ? "" : " or ", held->verb);
+  if (held) fprintf(cmd_errors(), "%s`%s`", first ? "" : " or ", held->verb);
 }
 
 /* Names the forms of `like`'s verb, or all verbs without one. `unknown_verb` may be NULL. */
 static int refuse_form(const struct cmd *c, const struct cmd_form *like, const char *unknown_verb) {
   const char *before = "`";
-  fprintf(stderr, "kofn %s: needs ", c->name);
+  fprintf(cmd_errors(), "kofn %s: needs ", c->name);
   if (!like) print_verbs(c, 0);
   for (const struct cmd_form *f = c->forms; like && f->verb; f++) {
     if (!same_verb(f, like)) continue;
-    fputs(before, stderr);
-    cmd_form_print(stderr, c, f, false);
-    fputc('`', stderr);
+    fputs(before, cmd_errors());
+    cmd_form_print(cmd_errors(), c, f, false);
+    fputc('`', cmd_errors());
     before = " or `";
   }
-  fputc('\n', stderr);
-  if (like && like->missing) fprintf(stderr, "%s\n", like->missing);
+  fputc('\n', cmd_errors());
+  if (like && like->missing) fprintf(cmd_errors(), "%s\n", like->missing);
   if (unknown_verb) cmd_suggest_verb(c, unknown_verb);
   return advice_help(c->name);
 }
@@ -150,14 +149,14 @@ static int refuse_option(const struct cmd *c, const struct cmd_form *f,
     return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name,
                        f->options[0] ? o->name : "other option");
   }
-  fprintf(stderr, "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
+  fprintf(cmd_errors(), "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
   print_verbs(c, o->at);
-  fputs(" does\n", stderr);
+  fputs(" does\n", cmd_errors());
   return advice_help(c->name);
 }
 
 static int refuse_unknown_option(const struct cmd *c, const struct cmd_form *f, const char *typed) {
-  fprintf(stderr, "kofn %s: there is no option `%s`\n", c->name, typed);
+  fprintf(cmd_errors(), "kofn %s: there is no option `%s`\n", c->name, typed);
   cmd_suggest_option(c, f, typed);
   return advice_help(c->name);
 }
@@ -205,9 +204,9 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
     return cmd_misused(c->name, "`%s` is one argument too many for `%s`; %s", a->words[taken],
                        f->verb, f->surplus);
   if (a->word_count > taken + (c->admin != nullptr)) {
-    fprintf(stderr, "kofn %s: too many arguments for `%s ", c->name, c->name);
-    cmd_form_print(stderr, c, f, true);
-    fputs("`\n", stderr);
+    fprintf(cmd_errors(), "kofn %s: too many arguments for `%s ", c->name, c->name);
+    cmd_form_print(cmd_errors(), c, f, true);
+    fputs("`\n", cmd_errors());
     return advice_help(c->name);
   }
   const char *address = TAKE(a->words[taken]);
@@ -215,7 +214,8 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
   return c->admin ? cmd_address_choose(c->name, address, a->cacert, &a->host, &a->address) : CMD_OK;
 }
 
-static int check_and_run(const struct cmd *c, struct cmd_args *a) {
+static int check_and_run(const struct cmd *c, struct cmd_args *a, bool *ret_own_status) {
+  if (take_options(c, a) != CMD_OK) return CMD_REFUSED;
   const struct cmd_form *f = choose_form(c, a);
   if (asks_for_help(f, a)) {
     cmd_help_print(c, a->verb);
@@ -223,18 +223,28 @@ static int check_and_run(const struct cmd *c, struct cmd_args *a) {
   }
   if (!f) return refuse_form(c, nullptr, a->words[0]);
   if (check_options(c, f, a) != CMD_OK || check_words(c, f, a) != CMD_OK) return CMD_REFUSED;
+  /* The errors of a host belong to its log. */
+  if (cmd_outcome_begin(a->json && f->run != cmd_server, f->text_member) != CMD_OK)
+    return CMD_FAILED;
+  *ret_own_status = f->own_status;
   return f->run(a);
 }
 
-int cmd_run(const struct cmd *c, int argc, char **argv) {
-  struct cmd_args a = {.command = c->name, .words = argv, .word_count = (unsigned)argc};
-  a.given = calloc((size_t)argc + 1, sizeof *a.given);
-  if (!a.given) {
-    fprintf(stderr, "kofn: out of memory\n");
-    return CMD_FAILED;
-  }
-  int result = take_options(c, &a);
-  if (result == CMD_OK) result = check_and_run(c, &a);
-  free(a.given);
-  return result;
+static int refuse_command(const char *name) {
+  fprintf(cmd_errors(), "kofn: there is no command `%s`\n", name);
+  cmd_suggest_command(name);
+  return cmd_fail(CAUSE_USAGE, "`kofn help` lists them.");
+}
+
+int cmd_run(const char *name, int argc, char **argv) {
+  const struct cmd *c = cmd_find(name);
+  _cleanup_free_ struct cmd_given *given = xcalloc((size_t)argc + 1, sizeof *given);
+  struct cmd_args a = {
+      .command = name, .words = argv, .word_count = (unsigned)argc, .given = given};
+  /* In a line that cannot be parsed, any word --json counts. */
+  bool json = strcmp(name, "--json") == 0, own_status = false;
+  for (int i = 0; i < argc; i++) json |= strcmp(argv[i], "--json") == 0;
+  int status = cmd_outcome_begin(json, nullptr);
+  if (status == CMD_OK) status = c ? check_and_run(c, &a, &own_status) : refuse_command(name);
+  return cmd_outcome_end(status, own_status);
 }

@@ -9,6 +9,9 @@
 #define OPTIONS(...) ((const struct cmd_option[]){__VA_ARGS__, {0}})
 #define NEEDS(...) .either = {__VA_ARGS__}, .needed = true
 #define JSON {AT(json), "--json", nullptr, "prints JSON"}
+#define AS_TEXT .text_member = "text"
+#define AS_YAML .text_member = "yaml"
+#define OWN_STATUS .own_status = true
 #define ANY_HOST "any host"
 #define OWN_HOST "a host on this machine; run the command as kofn's user or as root"
 

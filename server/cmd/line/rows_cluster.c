@@ -48,7 +48,8 @@ const struct cmd cmd_rows_cluster[] = {
           "A HOST is the name or address at which the other hosts reach it, as [ID=]NAME[:PORT]. A "
           "DRIVE is an absolute path that is used on every host. HOST:/PATH gives a host drives of "
           "its own instead, as in n1=10.0.0.1:/srv/d1. Both may have a range such as {1..4}."}},
-          {AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force), AT(dry_run)}}),
+          {AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force), AT(dry_run),
+           AT(json)}, AS_TEXT}),
    OPTIONS({AT(hosts), "--hosts", "LIST", "hosts, separated by commas; this machine unless given",
             true},
            {AT(drives), "--drives", "LIST", "drives, separated by commas", true},
@@ -58,18 +59,18 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(force), "--force", nullptr,
             "replaces an existing configuration, and keeps it as kofn.yaml.old."},
            {AT(dry_run), "--dry-run", nullptr,
-            "prints the pools and the file, and writes nothing."}),
+            "prints the pools and the file, and writes nothing."}, JSON),
    "Recommends a pool, and writes kofn.yaml, secret and root.key, which are the same for all "
    "hosts. On a terminal it asks for what is missing. Existing secrets are kept.",
    .example = "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
 
   {"config", "check or print a configuration",
-   FORMS({"check", cmd_config, {CONFIG_FILE}, {AT(user)},
+   FORMS({"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, .help =
           "validates FILE as `kofn server` would. It prints a summary with the failures that each "
           "pool survives, or the first error with file, line, field and allowed range (exit status "
           "2). The figures apply to the layout that this host has stored, or else to a new "
           "cluster. On the host's machine it also checks directories, logs and addresses."},
-         {"print", cmd_config, {CONFIG_FILE}, .help =
+         {"print", cmd_config, {CONFIG_FILE}, {AT(json)}, AS_YAML, .help =
           "writes the whole configuration with defaults filled in; secrets are shown as "
           "\"(set)\"."},
          {"fields", cmd_config_fields, {{"WORD", WORD_OPTIONAL}}, {AT(json)},
@@ -80,7 +81,7 @@ const struct cmd cmd_rows_cluster[] = {
             "server.state_dir)."}, JSON)},
 
   {"reload", "apply a changed configuration without a restart",
-   FORMS({"", cmd_reload, .options = {AT(drop_key), AT(force), AT(pid), AT(json)}}),
+   FORMS({"", cmd_reload, .options = {AT(drop_key), AT(force), AT(pid), AT(json)}, OWN_STATUS}),
    OPTIONS({AT(drop_key), "--drop-key", "NAME",
             "confirms the removal of this encryption key, which must be moved or unused. Without "
             "a move, the reload first reads the metadata of every version. It may be repeated.",
@@ -109,7 +110,7 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"status", "show the health of the cluster",
-   FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}}),
+   FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}, OWN_STATUS}),
    OPTIONS({AT(check), "--check", nullptr,
             "prints one line for a monitoring system. It exits 0 if the cluster is healthy, 1 if "
             "it is degraded or has a warning, and 2 if reads or writes fail or the host does not "
@@ -123,19 +124,20 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"ready", "check whether a host can serve requests",
-   FORMS({"read", cmd_ready, .help =
+   FORMS({"read", cmd_ready, .options = {AT(json)}, AS_TEXT, OWN_STATUS, .help =
           "exits 0 if the host reaches enough drives to read every object."},
-         {"write", cmd_ready, .help = "exits 0 if it reaches enough drives to write every object."},
-         {"stop", cmd_ready, .options = {AT(strict)}, .help =
+         {"write", cmd_ready, .options = {AT(json)}, AS_TEXT, OWN_STATUS, .help =
+          "exits 0 if it reaches enough drives to write every object."},
+         {"stop", cmd_ready, .options = {AT(strict), AT(json)}, AS_TEXT, OWN_STATUS, .help =
           "exits 1 if reads or writes need this host because another drive is offline, 3 if a "
           "heal or rebalance must finish first, 4 if another drive is full, and 5 if the other "
           "hosts can never read a pool without it. For a single host, or one that only writes "
           "always need, it warns and exits 0. It also exits 1 if only this host has a needed "
           "encryption key, or if its change of the cluster secret is unfinished."},
-         {"uninstall", cmd_ready_uninstall, {{"NAME"}}, .help =
+         {"uninstall", cmd_ready_uninstall, {{"NAME"}}, {AT(json)}, AS_TEXT, .help =
           "exits 0 if DNS answers that NAME does not exist, and 1 if it exists or DNS fails. The "
           "Helm chart uses it to detect that its Services were deleted. It contacts no host."}),
-   OPTIONS({AT(strict), "--strict", nullptr, "exits 5 instead of warning."}),
+   OPTIONS({AT(strict), "--strict", nullptr, "exits 5 instead of warning."}, JSON),
    .about = "For health checks and scripts that wait. Unless it exits 0, it says what is lacking.",
    .admin = "the host"},
 
@@ -144,9 +146,10 @@ const struct cmd cmd_rows_cluster[] = {
           "lists every key that is missing on a drive. For a key that was set aside, it shows why "
           "healing failed."},
          {"status", cmd_heal_status, .options = {AT(json)}, "says how much is left to repair."},
-         {"watch", cmd_heal_watch, .options = {AT(timeout)},
+         {"watch", cmd_heal_watch, .options = {AT(timeout), AT(json)}, AS_TEXT, .help =
           "shows the progress, and exits 0 when every drive has all its metadata and chunks."},
-         {"bandwidth", cmd_heal_bandwidth, {{"SIZE|auto|0", WORD_DASHED}}, .help =
+         {"bandwidth", cmd_heal_bandwidth, {{"SIZE|auto|0", WORD_DASHED}}, {AT(json)}, AS_TEXT,
+          .help =
           "limits heal and scrub on each host to SIZE per second, also after a restart. `auto` "
           "uses the bandwidth that clients leave unused, and 0 pauses both."}),
    OPTIONS({AT(timeout), "--timeout", "TIME", "exits 1 after this time, such as 90s or 2h."}, JSON),
@@ -154,7 +157,7 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"scrub", "check all data for corruption (bit rot)",
-   FORMS({"start", cmd_scrub_start, .options = {AT(drive), AT(wait)},
+   FORMS({"start", cmd_scrub_start, .options = {AT(drive), AT(wait), AT(json)}, AS_TEXT, .help =
           "scrubs all drives now. It exits 1 if a drive does not answer."},
          {"status", cmd_scrub_status, .options = {AT(json)},
           "shows each drive's progress, and the result of its latest scrub."}),
@@ -166,21 +169,22 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"drive", "list, check, replace or compact drives, or declare one destroyed",
-   FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes), AT(force)},
+   FORMS({"check", cmd_drive_job, {DRIVE}, {AT(yes), AT(force), AT(json)}, AS_TEXT,
           .either = {AT(rebuild), AT(trust)}, .help =
           "reads the drive's index from its disk, returns the drive to service and scrubs it. A "
           "drive that has lost anything first copies its metadata from its peers. If its log is "
           "damaged, the check lists what is lost."},
-         {"compact", cmd_drive_job, {DRIVE}, .help =
+         {"compact", cmd_drive_job, {DRIVE}, {AT(json)}, AS_TEXT, .help =
           "returns the free pages of the drive's index to the file system. It needs space for a "
           "copy of the pages that are in use."},
-         {"replace", cmd_replace, {{"DRIVE"}}, {AT(wait), AT(force)},
+         {"replace", cmd_replace, {{"DRIVE"}}, {AT(wait), AT(force), AT(json)}, AS_TEXT, .help =
           "schedules the drive's replacement. If its host finds an empty directory at the drive's "
           "path within a day, it formats the directory and rebuilds the data from the other "
           "drives. The host may be offline now. The old disk stays in use until then, and is "
           "rejected afterwards."},
-         {"replace", cmd_replace, {{"DRIVE"}}, NEEDS(AT(cancel))},
-         {"destroyed", cmd_drive_destroyed, {DRIVE}, {AT(wait), AT(yes)},
+         {"replace", cmd_replace, {{"DRIVE"}}, {AT(json)}, NEEDS(AT(cancel)), AS_TEXT},
+         {"destroyed", cmd_drive_destroyed, {DRIVE}, {AT(wait), AT(yes), AT(json)}, AS_TEXT,
+          .help =
           "declares the drive permanently lost. Its data is then rebuilt on other drives, even "
           "where too few drives are online for kofn to do that safely on its own. It lists the "
           "risks and asks for confirmation, unless --yes is given."},
@@ -208,15 +212,16 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"host", "replace a lost machine with a new one",
-   FORMS({"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force)}},
-         {"replace", cmd_replace, {{"HOST"}}, NEEDS(AT(cancel))}),
+   FORMS({"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force), AT(json)},
+          AS_TEXT},
+         {"replace", cmd_replace, {{"HOST"}}, {AT(json)}, NEEDS(AT(cancel)), AS_TEXT}),
    OPTIONS({AT(wait), "--wait", nullptr,
             "returns when every drive has all its metadata and chunks."},
            {AT(peer_address), "--address", "NAME:PORT",
             "tells the running hosts the new machine's peer address, if it has changed."},
            {AT(force), "--force", nullptr,
             "uses the directories even if no disks are mounted where the old ones were."},
-           {AT(cancel), "--cancel", nullptr, "cancels the pending replacement."}),
+           {AT(cancel), "--cancel", nullptr, "cancels the pending replacement."}, JSON),
    "Replaces HOST, which must be out of service, with a new machine. Start the new machine before "
    "this command or within a day, with HOST's configuration, empty drives and an empty state "
    "directory. Its data is rebuilt from the other hosts, and the old machine's drives are rejected "
@@ -233,11 +238,12 @@ const struct cmd cmd_rows_cluster[] = {
           "starts the change and the rebalancing, which resumes after a restart. To revert it, "
           "apply the old file."},
          {"apply", cmd_cluster_change, .options = {AT(wait), AT(force), AT(json)}, NEEDS(AT(own))},
-         {"grow", cmd_cluster_grow, {{"DIR", WORD_MANY | WORD_NO_COLON}}, {AT(force)},
+         {"grow", cmd_cluster_grow, {{"DIR", WORD_MANY | WORD_NO_COLON}}, {AT(force), AT(json)},
+          AS_TEXT, .help =
           "adds empty directories to a single host, on its machine. A host without redundancy gets "
           "the pool that `kofn server` chooses for so many directories, and all buckets move "
           "there. Repeat the command if it is interrupted."},
-         {"show", cmd_cluster_show, .help =
+         {"show", cmd_cluster_show, .options = {AT(json)}, AS_YAML, .help =
           "prints the current hosts and pools, as a FILE to edit and apply."},
          {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
           "shows how much data remains to be rebalanced, and what blocks it."}),
@@ -261,18 +267,18 @@ const struct cmd cmd_rows_cluster[] = {
           "offline drive that is not declared destroyed. It is `damaged` if some bytes of a part "
           "cannot be read; replace or delete the object. It also lists keys whose last write has "
           "an unknown outcome, and buckets and users whose records are lost."},
-         {"forget", cmd_lost_forget, .options = {AT(yes)},
+         {"forget", cmd_lost_forget, .options = {AT(yes), AT(json)}, AS_TEXT, .help =
           "deletes the `lost` entries, but not the `waiting` ones. It lists them and asks for "
           "confirmation."},
-         {"accept", cmd_lost_accept, .options = {AT(yes)},
+         {"accept", cmd_lost_accept, .options = {AT(yes), AT(json)}, AS_TEXT, .help =
           "puts new disks into service although too few drives are left to rebuild all their data. "
           "Replace all destroyed drives beforehand. A drive with a new index then erases the "
           "chunks that no index refers to, so run `kofn rescue` first. The command shows how much "
           "would be erased, and asks for confirmation."},
-         {"mend", cmd_lost_mend, .help =
+         {"mend", cmd_lost_mend, .options = {AT(json)}, AS_TEXT, .help =
           "repairs the bucket records that are listed as `outdated`, because they missed the "
           "bucket's move to another pool. It deletes no object."}),
-   OPTIONS({AT(json), "--json", nullptr, "prints each entry as one line of JSON."},
+   OPTIONS({AT(json), "--json", nullptr, "prints JSON; `list` prints one line for each entry."},
            {AT(yes), "--yes", nullptr, "skips the confirmation."}),
    .admin = ANY_HOST},
 
@@ -283,10 +289,11 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = ANY_HOST},
 
   {"log", "change the level and format of a running host's log",
-   FORMS({"", cmd_log, .options = {AT(level), AT(format), AT(access_format)}}),
+   FORMS({"", cmd_log, .options = {AT(level), AT(format), AT(access_format), AT(json)}, AS_TEXT}),
    OPTIONS({AT(level), "--level", "LEVEL", "debug, info, warn or error"},
            {AT(format), "--format", "FORMAT", "text or json, for the log on standard error"},
-           {AT(access_format), "--access-format", "FORMAT", "text or json, for server.access_log"}),
+           {AT(access_format), "--access-format", "FORMAT", "text or json, for server.access_log"},
+           JSON),
    "Changes how one host logs until it stops, and prints the current settings.",
    .admin = "the host"},
 
@@ -307,9 +314,9 @@ const struct cmd cmd_rows_cluster[] = {
    .admin = OWN_HOST},
 
   {"support", "pack status, settings, log and metrics into one file",
-   FORMS({"", cmd_support, .options = {AT(output)}}),
+   FORMS({"", cmd_support, .options = {AT(output), AT(json)}, AS_TEXT}),
    OPTIONS({AT(output), "--output", "FILE",
-            "a new file, or - for standard output; kofn-support-HOST-TIME.tar unless given"}),
+            "a new file, or - for standard output; kofn-support-HOST-TIME.tar unless given"}, JSON),
    "Packs one host's status, settings, recent log and metrics into a tar file. It holds no "
    "secrets, but it does name users, access keys, addresses, buckets and objects.",
    .admin = "the host"},
@@ -317,8 +324,8 @@ const struct cmd cmd_rows_cluster[] = {
   {"rescue", "rebuild objects from drives, without a cluster",
    FORMS({"", cmd_rescue, {{"DIR", WORD_MANY}},
           {AT(bucket), AT(prefix), AT(versions), AT(leftovers), AT(config), AT(key_file),
-           AT(secrets), AT(catalog_only)},
-          NEEDS(AT(to))}),
+           AT(secrets), AT(catalog_only), AT(json)},
+          NEEDS(AT(to)), AS_TEXT, OWN_STATUS}),
    OPTIONS({AT(to), "--to", "DIR",
             "a new or empty directory; it gets BUCKET/KEY, _report.jsonl and _catalog.yaml"},
            {AT(bucket), "--bucket", "NAME", "only this bucket"},
@@ -332,7 +339,8 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(config), "--config", "FILE",
             "decrypts objects and secrets with the encryption.keys of a configuration", true},
            {AT(key_file), "--key-file", "FILE",
-            "a key of the server or of a client (SSE-C), in hex or base64; repeatable", true}),
+            "a key of the server or of a client (SSE-C), in hex or base64; repeatable", true},
+           JSON),
    "Rebuilds objects from the directories of drives, with no cluster running. An object needs any "
    "k of its drives. The drives are only read.",
    {"Exit status: 0 nothing was lost, 1 something was or may be lost, 2 refused to start."},

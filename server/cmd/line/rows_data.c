@@ -83,7 +83,8 @@ const struct cmd cmd_rows_data[] = {
    .admin = ANY_HOST},
 
   {"catalog", "export and apply users, access keys, policies and bucket settings",
-   FORMS({"export", cmd_catalog_export, .options = {AT(secrets), AT(output)},
+   FORMS({"export", cmd_catalog_export, .options = {AT(secrets), AT(output), AT(json)}, AS_YAML,
+          .help =
           "writes policies, groups, users, keys, and buckets with all their settings as YAML.",
           .surplus = "--output FILE names the file to write"},
          {"plan", cmd_catalog_change, {{"FILE"}},
@@ -119,19 +120,19 @@ const struct cmd cmd_rows_data[] = {
    .admin = OWN_HOST},
 
   {"minio", "prepare an in-place migration, or remove MinIO's files after it",
-   FORMS({"check", cmd_minio_check, {{"DIR", WORD_MANY, "a directory of MinIO"}},
-          .help =
+   FORMS({"check", cmd_minio_check, {{"DIR", WORD_MANY, "a directory of MinIO"}}, {AT(json)},
+          AS_TEXT, OWN_STATUS, .help =
           "says whether `kofn server DIR...` would start without a question, how much space it "
           "needs, and about how long S3 would be down. It only reads, and MinIO may be running."},
-         {"remove", cmd_minio_remove, .options = {AT(force), AT(endpoint)},
-          .help =
+         {"remove", cmd_minio_remove, .options = {AT(force), AT(endpoint), AT(json)}, AS_TEXT,
+          OWN_STATUS, .help =
           "removes the files of every object that was migrated and verified, and names all that "
           "it keeps. MinIO cannot start on the volume again. If it is interrupted, run it again."}),
    OPTIONS({AT(force), "--force", nullptr,
             "also removes leftovers that MinIO would not serve, and users, settings and locks "
             "that were not migrated. It never removes an object that kofn did not get."},
            {AT(endpoint), "--endpoint", "URL",
-            "kofn's S3 address (default: that of the host at ADMIN)"}),
+            "kofn's S3 address (default: that of the host at ADMIN)"}, JSON),
    .notes = {"Run both with the MINIO_* variables of the server, and `remove` where the host runs. "
              "Exit status of `check`: 0 ready, 1 the start would stop, 2 nothing could be checked. "
              "Of `remove`: 0 all is removed, 1 something is kept or has failed, 2 refused before "
@@ -141,11 +142,11 @@ const struct cmd cmd_rows_data[] = {
   {"import", "migrate from MinIO or another S3 store",
    FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
           AT(verify_bytes), AT(deletes), AT(yes), AT(force), AT(objects_only), AT(bandwidth),
-          AT(listed_only), AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))},
+          AT(listed_only), AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from)), OWN_STATUS},
          {"", cmd_import, {{"DIR", WORD_MANY | WORD_NO_COLON}},
           {AT(bucket), AT(plan), AT(verify), AT(verify_bytes), AT(deletes), AT(yes), AT(force),
            AT(repair), AT(objects_only), AT(bandwidth), AT(endpoint), AT(json)},
-          NEEDS(AT(from_drives))}),
+          NEEDS(AT(from_drives)), OWN_STATUS}),
    OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
            {AT(from_drives), "--from-drives", nullptr,
             "reads the drives DIR... of a stopped MinIO. Set MinIO's own variables, such as "
@@ -208,7 +209,8 @@ const struct cmd cmd_rows_data[] = {
           "shows the targets and their replication lag, and lists what cannot be replicated."},
          {"failed", cmd_replicate_failed, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
           "lists every key that failed to replicate, with the reason."},
-         {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(timeout)},
+         {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
+          {AT(timeout), AT(json)}, AS_TEXT, .help =
           "waits until all earlier writes are replicated, and without BUCKET the catalog too. It "
           "exits 1 if something cannot be replicated, or if a backup gets no recovery point."},
          {"verify", cmd_replicate_verify, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
@@ -220,9 +222,9 @@ const struct cmd cmd_rows_data[] = {
           "are unchanged."},
          {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
           {AT(json)}, "stops replication to this target. Existing replicas are kept."},
-         {"rm", cmd_replicate_remove_all, {{"REMOTE", WORD_NO_COLON}}, {0},
+         {"rm", cmd_replicate_remove_all, {{"REMOTE", WORD_NO_COLON}}, {AT(json)},
           "with --all, stops the backup that `add --all` started. Existing replicas are "
-          "kept.", NEEDS(AT(all))}),
+          "kept.", NEEDS(AT(all)), AS_TEXT}),
    OPTIONS({AT(all), "--all", nullptr, "the whole site in place of one bucket"},
            {AT(bucket_prefix), "--bucket-prefix", "TEXT",
             "a prefix for the name of each bucket at the remote, such as acme-"},
@@ -241,13 +243,14 @@ const struct cmd cmd_rows_data[] = {
 
   {"site", "back up the whole cluster to a second site, and restore it",
    FORMS({"prepare", cmd_site_prepare, {{"NAME", WORD_NO_COLON}},
-          {AT(keep), AT(encryption), AT(key_file), AT(output), AT(config)},
+          {AT(keep), AT(encryption), AT(key_file), AT(output), AT(config), AT(json)},
           "prepares this cluster to store the backup of the site NAME. It writes NAME.site, with "
-          "an access key that can add buckets and versions but delete none.", NEEDS(AT(url))},
+          "an access key that can add buckets and versions but delete none.", NEEDS(AT(url)),
+          AS_TEXT},
          {"connect", cmd_site_connect, {{"REMOTE", WORD_NO_COLON}, {"FILE"}},
-          {AT(key_file), AT(ca_file), AT(config)},
+          {AT(key_file), AT(ca_file), AT(config), AT(json)},
           "adds the FILE that `prepare` wrote, or - for standard input, to this host's "
-          "configuration as REMOTE."},
+          "configuration as REMOTE.", AS_TEXT},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),
           AT(bandwidth), AT(from_cacert), AT(endpoint), AT(config), AT(latest), AT(json)},
@@ -255,7 +258,7 @@ const struct cmd cmd_rows_data[] = {
           "it repairs a bucket of a cluster that is in use. It only reads the backup. It uses the "
           "keys of the configured remote with that URL, unless KOFN_IMPORT_ACCESS_KEY, "
           "KOFN_IMPORT_SECRET_KEY and --key-file give others. If it is interrupted, run it again.",
-          NEEDS(AT(from))},
+          NEEDS(AT(from)), OWN_STATUS},
          {"resume", cmd_site_resume, {{"REMOTE", WORD_NO_COLON}}, {AT(yes), AT(force), AT(json)},
           "makes a restored cluster the writer of the backup at REMOTE. The previous writer's "
           "access key must have been replaced there."}),

@@ -93,7 +93,7 @@ static bool suggest_elsewhere(const char *command, const char *typed) {
     const bool same = strcmp(typed, elsewhere[i].word) == 0 ||
                       (synonyms_of(typed) && synonyms_of(typed) == synonyms_of(elsewhere[i].word));
     if (!same || strcmp(command, elsewhere[i].command) != 0) continue;
-    fprintf(stderr, "Did you mean `kofn %s`?\n", elsewhere[i].meant);
+    fprintf(cmd_errors(), "Did you mean `kofn %s`?\n", elsewhere[i].meant);
     return true;
   }
   return false;
@@ -103,7 +103,7 @@ void cmd_suggest_command(const char *typed) {
   struct nearest n = {without_dashes(typed)};
   if (suggest_elsewhere("", typed)) return;
   for (const struct cmd *c = cmd_next(nullptr); c; c = cmd_next(c)) consider(&n, c->name);
-  if (n.word) fprintf(stderr, "Did you mean `kofn %s`?\n", n.word);
+  if (n.word) fprintf(cmd_errors(), "Did you mean `kofn %s`?\n", n.word);
 }
 
 void cmd_suggest_verb(const struct cmd *c, const char *typed) {
@@ -113,7 +113,7 @@ void cmd_suggest_verb(const struct cmd *c, const char *typed) {
     consider(&n, f->verb);
     for (const char *const *one = synonyms_of(f->verb); one && *one; one++) consider(&n, *one);
   }
-  if (n.word) fprintf(stderr, "Did you mean `kofn %s %s`?\n", c->name, n.word);
+  if (n.word) fprintf(cmd_errors(), "Did you mean `kofn %s %s`?\n", c->name, n.word);
 }
 
 void cmd_suggest_option(const struct cmd *c, const struct cmd_form *f, const char *typed) {
@@ -123,5 +123,5 @@ void cmd_suggest_option(const struct cmd *c, const struct cmd_form *f, const cha
   for (const struct cmd_option *o = cmd_admin_options; c->admin && o->name; o++)
     consider(&n, o->name);
   consider(&n, "--help");
-  if (n.word) fprintf(stderr, "Did you mean `%s`?\n", n.word);
+  if (n.word) fprintf(cmd_errors(), "Did you mean `%s`?\n", n.word);
 }

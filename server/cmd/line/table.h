@@ -55,6 +55,9 @@ struct cmd_form {
   const struct bench_option *bench; /* A benchmark reads its words as options of this table. */
   const char *surplus;              /* is the advice for a word too many */
   const char *missing;              /* is the advice for a word too few */
+  /* The form prints only text. With --json, that becomes this member beside those of cmd_report. */
+  const char *text_member;
+  bool own_status; /* Its help defines its exit statuses, so no cause changes them. */
 };
 
 struct cmd {
@@ -99,6 +102,6 @@ int cmd_minio_options_take(struct cmd_args *a);
 
 /* Checks the arguments after the command's name, which it reorders, and runs the form that they
  * select. argv[argc] is NULL. Returns the exit status. */
-int cmd_run(const struct cmd *c, int argc, char **argv);
+int cmd_run(const char *name, int argc, char **argv);
 
 #endif

@@ -22,17 +22,9 @@ int replicate_ask(const struct cmd_args *a, const char *method, const struct pat
                   json_t **ret_doc) {
   json_decref(TAKE(*ret_doc));
   const int status = cmd_ask(a->address, method, p->text, nullptr, ret_doc);
-  const char *error = text_of(*ret_doc, "error");
-  const bool refused = status == 400 || status == 404 || status == 409;
   if (status == 200 && *ret_doc) return CMD_OK;
   if (json_object_get(*ret_doc, "problems")) return CMD_REFUSED; /* The caller prints them. */
-  fflush(stdout);
-  if (status >= 0)
-    advice_print(refused || status == 502         ? "see `kofn help replicate`"
-                 : status == 401 || status == 403 ? ADVICE_ADMIN
-                                                  : ADVICE_STATUS,
-                 "kofn: %s", error[0] ? error : "the answer is not understood");
-  return refused ? CMD_REFUSED : CMD_FAILED;
+  return cmd_answer_fail(status, *ret_doc, "see `kofn help replicate`");
 }
 
 /* Prints one line for each rule. */
@@ -181,7 +173,7 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
   if (result == CMD_OK && !flag_of(doc, "found")) {
     advice_print("`kofn replicate status` lists the targets", "kofn: no backup goes to %s",
                  a->words[0]);
-    return CMD_REFUSED;
+    return cmd_cause(CAUSE_NOT_FOUND);
   }
   while (result == CMD_OK && number_of(doc, "removed"))
     result = replicate_ask(a, "DELETE", &p, &doc);
@@ -221,7 +213,7 @@ int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t *
   else
     advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
                  a->word_count ? a->words[0] : "no bucket", a->word_count ? "no" : "a");
-  return CMD_REFUSED;
+  return cmd_cause(CAUSE_NOT_FOUND);
 }
 
 static void key_print(const json_t *key) {
@@ -377,8 +369,7 @@ static void causes_advise(const struct causes *c, const json_t *target) {
                  "them if this cluster has lost them");
   else
     sentence_add(&s, "copying again will not change that, for the reasons above");
-  fflush(stdout);
-  fprintf(stderr, "kofn: %s is not known to be complete; %s\n", text_of(target, "to"), s.text);
+  cmd_fail(CAUSE_FAILED, "kofn: %s is not known to be complete; %s", text_of(target, "to"), s.text);
 }
 
 static int target_verify(const struct cmd_args *a, const json_t *target) {

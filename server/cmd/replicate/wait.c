@@ -75,7 +75,7 @@ static int standing_tell(const struct state *s) {
   advice_print(next.text, "kofn: %s%s%.*s",
                s->behind ? "not everything is replicated yet" : s->hopeless, s->cause ? ": " : "",
                len, cause);
-  return CMD_FAILED;
+  return cmd_cause(s->behind ? CAUSE_TIMEOUT : CAUSE_FAILED);
 }
 
 /* Has the keys compared again whose writes may have reached a target late. Returns the exit status,
@@ -150,7 +150,7 @@ static int point_tell(const json_t *point) {
   advice_print("run `kofn replicate wait` again; until it succeeds, a restore needs --latest",
                "kofn: no recovery point at %s confirms the writes%s%s", text_of(point, "remote"),
                error[0] ? ": " : " yet", error);
-  return CMD_FAILED;
+  return cmd_cause(error[0] ? CAUSE_FAILED : CAUSE_TIMEOUT);
 }
 
 /* Each answer reads the state of all buckets, which can take a busy host minutes. */
@@ -206,7 +206,8 @@ int cmd_replicate_wait(const struct cmd_args *a) {
     answer_timeout_set(ms, timeout_ms);
     if (points_follow(a, doc, ms, &points, &s) != CMD_OK) return CMD_FAILED;
     const bool over = wait_is_over(&s, &points, ms, timeout_ms);
-    if (!over && ms < line_ms) continue;
+    if (!over && (a->json || ms < line_ms)) continue;
+    cmd_report(doc);
     json_array_foreach(targets, i, item) replicate_target_print(item);
     json_array_foreach(remotes, i, item) replicate_remote_print(item, targets);
     print_uncopied(json_object_get(doc, "uncopied"));

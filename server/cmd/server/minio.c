@@ -38,6 +38,9 @@ static int forecast_print(const struct move_forecast *f, const struct map_pool *
     sentence_add_estimate(&s, (long long)f->hard_disk_downtime_s);
   }
   printf("downtime: %s\n", s.text);
+  cmd_report_new(json_pack("{s:I, s:I, s:b, s:I, s:I}", "versions", (json_int_t)f->versions,
+                           "bytes", (json_int_t)f->bytes, "fits", f->fits, "findings",
+                           (json_int_t)f->findings, "downtime_seconds", (json_int_t)downtime_s));
   if (downtime_s > LONG_DOWNTIME_S || !f->fits) import_recommend();
   if (!f->fits)
     puts("`kofn server` would refuse these directories, because the data does not fit twice.");
@@ -102,6 +105,7 @@ static void finding_print(const struct removal_finding *f) {
 
 static void result_print(const struct removal_result *r, bool force) {
   const json_int_t before = r->bytes_before, left = r->bytes_left;
+  cmd_report_new(json_pack("{s:I, s:I}", "bytes_before", before, "bytes_left", left));
   if (left == 0)
     printf("MinIO's files are removed; they took %s.\n", bytes_words(before).text);
   else

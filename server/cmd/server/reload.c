@@ -12,7 +12,7 @@
 
 /* A service manager knows the process, but a bad file may hide the admin port. The signal is
  * repeated, because the kernel drops it while another SIGHUP is pending. */
-static int reload_by_signal(const char *typed) {
+static int reload_by_signal(const char *typed, bool json) {
   uint64_t pid;
   sigset_t set;
   siginfo_t answer;
@@ -22,21 +22,21 @@ static int reload_by_signal(const char *typed) {
   sigaddset(&set, RELOAD_SIGNAL);
   sigprocmask(SIG_BLOCK, &set, nullptr);
   for (unsigned i = 0; i < ATTEMPTS; i++) {
-    if (sigqueue((pid_t)pid, SIGHUP, (union sigval){.sival_int = RELOAD_ASKED}) < 0) {
-      fprintf(stderr, "kofn reload: process %s: %s; see `kofn help reload`\n", typed,
-              err_words(-errno));
-      return CMD_FAILED;
-    }
+    if (sigqueue((pid_t)pid, SIGHUP, (union sigval){.sival_int = RELOAD_ASKED}) < 0)
+      return cmd_fail(CAUSE_UNREACHABLE, "kofn reload: process %s: %s; see `kofn help reload`",
+                      typed, err_words(-errno));
     if (sigtimedwait(&set, &answer, &(struct timespec){ATTEMPT_S}) < 0) continue;
     if (answer.si_code != SI_QUEUE) continue;
-    if (answer.si_value.sival_int == RELOAD_DONE) return CMD_OK;
-    fputs("kofn reload: the old configuration stays, or its catalog has failed; the log says why\n",
-          stderr);
-    return CMD_FAILED;
+    if (answer.si_value.sival_int != RELOAD_DONE)
+      return cmd_fail(
+          CAUSE_FAILED,
+          "kofn reload: the old configuration stays, or its catalog has failed; the log says why");
+    if (json) puts("{}"); /* The signal carries no report. */
+    return CMD_OK;
   }
-  fputs("kofn reload: no answer yet; a host that is starting reloads as soon as it serves\n",
-        stderr);
-  return CMD_FAILED;
+  return cmd_fail(
+      CAUSE_TIMEOUT,
+      "kofn reload: no answer yet; a host that is starting reloads as soon as it serves");
 }
 
 static bool print_labels(const json_t *doc, const char *member, const char *title) {
@@ -49,9 +49,8 @@ int cmd_reload(const struct cmd_args *a) {
   char path[8192];
   snprintf(path, sizeof path, "/admin/v1/reload?%sdrop_keys=", a->force ? "force=true&" : "");
   if (a->force && !a->drop_key) return cmd_misused("reload", "--force needs --drop-key");
-  if (a->pid && (a->drop_key || a->json))
-    return cmd_misused("reload", "--pid cannot be used with other options");
-  if (a->pid) return reload_by_signal(a->pid);
+  if (a->pid && a->drop_key) return cmd_misused("reload", "--pid cannot be used with --drop-key");
+  if (a->pid) return reload_by_signal(a->pid, a->json);
   for (const struct cmd_given *g = a->given; g < a->given + a->given_count; g++)
     if (g->option == CMD_AT(drop_key) &&
         !(cmd_path_append(path, sizeof path, g->value) && cmd_path_append(path, sizeof path, ",")))

@@ -324,7 +324,7 @@ static int init_run(struct init *in) {
 }
 
 int cmd_init(const struct cmd_args *a) {
-  struct init in = {a, isatty(STDIN_FILENO)};
+  struct init in = {a, !a->json && isatty(STDIN_FILENO)};
   in.sketch =
       (struct sketch){a->cluster_name ? a->cluster_name : "kofn", json_array(), json_array()};
   if (gethostname(in.machine, sizeof in.machine - 1) < 0) in.machine[0] = 0;

@@ -58,8 +58,8 @@ def test_commands(c, work):
     shown = kofn(c, "policy", "show", "read").stdout
     assert "policy read: changed" in kofn(c, "policy", "create", "read", "-", text=shown)
     assert "line 2, column" in kofn(c, "policy", "create", "bad", "-", text='{\n"Statement": }', ends=2)
-    assert "is built in" in kofn(c, "policy", "create", "readonly", file, ends=1)
-    assert "is not an admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=1)
+    assert "is built in" in kofn(c, "policy", "create", "readonly", file, ends=2)
+    assert "is not an admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=2)
     for action, resource, warning in (("s3:ListBucket", "box/*", "needs a Resource"),
                                       ("s3:GetObjet", "*", "not an S3 action"),
                                       ("s3:GetObject", "box/${aws:user}", "not a variable"), ("s3:*", "box/*", None)):
@@ -68,7 +68,7 @@ def test_commands(c, work):
         assert warning in said if warning else not said, (action, said)
     kofn(c, "policy", "rm", "idle")
     bare = policy(allow("s3:*", Resource="box/*"))
-    assert "begins with arn:aws:s3:::" in kofn(c, "policy", "create", "bad", "-", text=bare, ends=1)
+    assert "begins with arn:aws:s3:::" in kofn(c, "policy", "create", "bad", "-", text=bare, ends=2)
     assert kofn(c, "policy", "list").splitlines()[-2:] == ["writeonly (built in)", "read"]
     kofn(c, "group", "add", "staff", anna, "ben")
     kofn(c, "policy", "attach", "read", "writeonly", "--group", "staff")
@@ -89,7 +89,7 @@ def test_commands(c, work):
                          (("detach", "raed", "--user", anna), "no such policy"),
                          (("attach", "read", "--group", "stuff"), "no such group"),
                          (("attach", "read", "--user", "bob"), "it is defined in the configuration")):
-        assert fault in kofn(c, "policy", *words, ends=1), words
+        assert fault in kofn(c, "policy", *words, ends=2), words
     made = json.loads(kofn(c, "key", "create", anna, "--name", "backup", "--expires", "30d", "--json").stdout)
     left = datetime.datetime.fromisoformat(made["expires"]) - datetime.datetime.now(datetime.UTC)
     assert round(left / datetime.timedelta(days=1)) == 30
@@ -104,7 +104,7 @@ def test_commands(c, work):
 def test_an_attached_policy_stays(c):
     user(c, "held", deny("s3:DeleteObject"))
     admin(c, "PUT", "groups?name=holders", {"policies": ["held"]})
-    assert "attached to user held, group holders" in kofn(c, "policy", "rm", "held", ends=1)
+    assert "attached to user held, group holders" in kofn(c, "policy", "rm", "held", ends=2)
     kofn(c, "policy", "rm", "held", "--force")
     store(c, "held", READ)  # The links to the old one do not hold the new one.
     kofn(c, "policy", "rm", "held")

@@ -53,7 +53,7 @@ def test_an_override_applies_to_the_dialect_minio(c):
     kofn(c, "group", "rm", "warned")
 
     assert root.ask("DELETE", "remove-canned-policy", name="readwrite") == "XMinioIAMPolicyInUse"
-    assert "--force to restore the built-in policy" in kofn(c, "policy", "rm", "readwrite", ends=1)
+    assert "--force to restore the built-in policy" in kofn(c, "policy", "rm", "readwrite", ends=2)
     assert "applies again" in kofn(c, "policy", "rm", "readwrite", "--force").stderr
     eventually("the built-in policy is back", lambda: who_lists(c, keys, "other") == set(USERS))
 
@@ -62,7 +62,7 @@ def test_an_override_is_shown_and_removed(c):
     root = Admin(c)
     default = root.ask("GET", "info-canned-policy", name="readonly")
     assert "for no others" in kofn(c, "policy", "create", "readonly", "-", "--dialect", "minio", text=NARROW).stderr
-    assert "is built in" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=1)
+    assert "is built in" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=2)
     listed = kofn(c, "policy", "list").stdout
     assert listed.count("readonly") == 1 and "readonly (built in, overridden" in listed
     shown = kofn(c, "policy", "show", "readonly")

@@ -155,7 +155,7 @@ def test_flaws(c, ann, bob):
                "MalformedPolicy")
     assert b"Statement 2 (&lt;x&gt;) cannot work as written: s3:GetObject needs" in a.body, a.body
     expect(ann("GET", "/box?policy"), 404)
-    refused = kofn(c, "key", "create", "ann", "--policy", policy(allow(), wrong), ends=1)
+    refused = kofn(c, "key", "create", "ann", "--policy", policy(allow(), wrong), ends=2)
     assert "Statement 2 (<x>) cannot" in refused.stderr
     judged = set(re.findall(r'\{"(s3:\w+)"', (SOURCE / "server/identity/policy/policy_actions.c").read_text()))
     text = "".join(p.read_text() for p in (SOURCE / "server/s3").rglob("*.c") if "format" not in p.parts[-2:])

@@ -92,14 +92,14 @@ def test_waits_until_every_host_has_the_key():
         c.stop()
         c.start()
         last = Key(c, "root")
-        assert "host n1 has one" in kofn(n2, "key", "create", "root", ends=1)
+        assert "host n1 has one" in kofn(n2, "key", "create", "root", ends=2)
         eventually("the refusal", lambda: "has the encryption key first" in stop_answer(n1))
         reload([n3], encryption=keys(c, "first"))
         eventually("another host has the key", lambda: stop_answer(n1) == "ready")
         reload([n3, n1], "--drop-key", "first", "--force")
         assert "stored unencrypted" in kofn(n2, "key", "create", "root").stderr
         n1.kill()
-        assert "host n1 may have one" in kofn(n2, "key", "create", "root", ends=1)
+        assert "host n1 may have one" in kofn(n2, "key", "create", "root", ends=2)
         c.stop()
         assert holds(n1.dir, last.key) and not holds(n1.dir, late.secret) and not holds(n1.dir, last.secret)
 

@@ -169,7 +169,7 @@ def test_revoke_one(c):
     for t in first, second:
         eventually("it is refused", lambda t=t: t.ask("GET", "/box/a/k", host=2).status == 403)
     expect(kept.ask("GET", "/box/a/k", host=2), 200)
-    assert "no such key" in kofn(c, "key", "rm", kept.key[:-1], ends=1)
+    assert "no such key" in kofn(c, "key", "rm", kept.key[:-1], ends=2)
 
 
 def test_ends(c):

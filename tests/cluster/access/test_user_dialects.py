@@ -104,7 +104,7 @@ def test_commands(c):
     assert "dialect: minio" in kofn(c, "key", "list", "--user", "anna")
     for noun, kind, name in ("policy", "policies", "objects"), ("user", "users", "anna"), ("key", "keys", key):
         assert "aws or minio" in kofn(c, noun, "set", name, "--dialect", "ceph", ends=2)
-        assert "no such" in kofn(c, noun, "set", "absent", "--dialect", "aws", ends=1)
+        assert "no such" in kofn(c, noun, "set", "absent", "--dialect", "aws", ends=2)
         assert "its dialect is aws" in kofn(c, noun, "set", name, "--dialect", "aws")
         assert dialect(c, kind, name) == "aws"
         line = [line for line in c.hosts[0].log_text().splitlines() if f"Change{noun.title()}" in line][-1]
@@ -113,7 +113,7 @@ def test_commands(c):
 
 
 def test_refusals(c, work):
-    assert "kofn user set" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=1)
+    assert "kofn user set" in kofn(c, "policy", "set", "readonly", "--dialect", "aws", ends=2)
     root, wide = Admin(c), OBJECTS.encode("utf-16")
     (work / "wide").write_bytes(wide)
     said = kofn(c, "policy", "create", "wide", work / "wide", ends=2)

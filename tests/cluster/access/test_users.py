@@ -59,8 +59,8 @@ def test_life(c):
     seconds"""
     anna = kofn_json(c, "user", "add", "anna", "--display-name", "Anna A.", "--email", "anna@example.com")
     assert re.fullmatch(r"[0-9a-f]{64}", anna["canonical_id"])
-    assert "already" in kofn(c, "user", "add", "anna", host=1, ends=1).stderr
-    assert "configuration" in kofn(c, "user", "add", "root", ends=1).stderr
+    assert "already" in kofn(c, "user", "add", "anna", host=1, ends=2).stderr
+    assert "configuration" in kofn(c, "user", "add", "root", ends=2).stderr
     key = Key(c, "anna", host=1)
     expect(key.ask("PUT", "/annas", host=2), 200)
     expect(key.ask("PUT", "/annas/k", b"hers", host=0), 200)
@@ -92,7 +92,7 @@ def test_life(c):
     expect(c.get("annas", "k"), 200)  # root's to deal with
     for words in (("key", "disable", "NOSUCHKEY"), ("user", "disable", "unknown"), ("key", "create", "unknown"),
                   ("user", "rm", "root"), ("key", "rm", c.access_key), ("key", "create", "anna", "--policy", "all")):
-        kofn(c, *words, ends=1)
+        kofn(c, *words, ends=2)
     for words in (("user",), ("key", "make", "x"), ("user", "add", "a", "b", "c"), ("key", "list", "--user")):
         assert subprocess.run([str(c.binary), *words], capture_output=True, timeout=60).returncode == 2, words
 
@@ -157,7 +157,7 @@ def in_json(c, carl):
             {"Effect": e, "Action": a, "Resource": r, **({"Condition": k} if k else {})} for e, a, r, k in statements]})
 
     one, everything = ["arn:aws:s3:::carls", "arn:aws:s3:::carls/*"], ("Allow", "s3:*", "*", None)
-    kofn_fails = functools.partial(kofn, c, "key", "create", "carl", ends=1)
+    kofn_fails = functools.partial(kofn, c, "key", "create", "carl", ends=2)
     reads = Key(c, "carl", policy(("Allow", ["s3:GetObject", "s3:ListBucket"], one, None),
                                   ("Allow", "s3:PutObject", one[1][:-1] + "in/*", None)))
     not_here = Key(c, "carl", policy(everything, ("Deny", "s3:*", "*", {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})))
@@ -299,7 +299,7 @@ def test_first_start(work):
         assert len(found) == 1, "a second start prints nothing"
         assert buckets_of(c.request("GET", "/", headers=basic(key, secret), host=1, auth=False))[0] == \
             ["by-root-0", "by-root-1", "by-root-2"]
-        kofn(c, "user", "rm", "root", ends=1)
+        kofn(c, "user", "rm", "root", ends=2)
 
 
 def test_policies_secrets_crashes_and_floods(c):

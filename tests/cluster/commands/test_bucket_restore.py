@@ -124,7 +124,7 @@ def test_refusals_and_failures(c):
     assert c.list_keys(b) == ["dir/plain"]
     headers = c.head(b, "dir/plain").headers
     assert headers["x-amz-object-lock-mode"] == "GOVERNANCE" and "x-amz-object-lock-legal-hold" not in headers
-    assert "without the first slash" in restore(c, b, then, "--prefix", "/dir/", ends=1)
+    assert "without the first slash" in restore(c, b, then, "--prefix", "/dir/", ends=2)
     c.make_bucket("unversioned")
     for words, bucket, at in (("no versioning", "unversioned", "now"), ("no such bucket", "none", "now"),
                               ("did not exist", b, "2h ago"), ("in the future", b, "2999-01-01"),

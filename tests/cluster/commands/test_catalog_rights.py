@@ -179,7 +179,7 @@ def test_a_new_user_inherits_no_grant(c):
     for name in statements:
         admin(c, "DELETE", f"users?name={name}")
     for name in "named", "spared", "tested", "cased":
-        assert "bucket granted grants access to a removed user" in kofn(c, "user", "add", name, ends=1)
+        assert "bucket granted grants access to a removed user" in kofn(c, "user", "add", name, ends=2)
     assert "to a removed user" in apply(c, {"users": {"named": {}}}, ends=1)
     kofn(c, "user", "add", "barred")
     kofn(c, "user", "add", "spared", "--canonical-id", ids["spared"])
@@ -208,7 +208,7 @@ def test_a_folder_with_data_reserves_its_name(c):
         old = admin(c, "POST", "users", {"name": name})  # A folder may come before its first user.
         admin(c, "DELETE", f"users?name={name}")
         expect(c.request("DELETE", path), 204)
-        said = kofn(c, "user", "add", name, ends=1)
+        said = kofn(c, "user", "add", name, ends=2)
         assert f"bucket {name} may open the files" in said and old["canonical_id"] in said
         admin(c, "POST", "users", old)
         admin(c, "DELETE", f"users?name={name}")
@@ -283,7 +283,7 @@ def test_no_grant_outlives_an_access_key_of_root(work):
         c.users = [keys[2]]
         rotate("current")
         for key in keys[:2]:
-            assert "bucket granted grants access" in kofn(c, "user", "add", key, ends=1)
+            assert "bucket granted grants access" in kofn(c, "user", "add", key, ends=2)
             for user, status in ("ben", 409), ("root", 200):
                 admin(c, "POST", "keys", {"user": user, "access_key": key, "secret_key": "some-secret"}, status=status)
         expect(c.request("GET", "/", user=keys[2]), 403)
@@ -302,7 +302,7 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         create_key("reused", "anna", 200)
         kofn(c, "key", "rm", "reused")
         create_key("reused", "ben", 409)
-        kofn(c, "user", "add", "reused", ends=1)
+        kofn(c, "user", "add", "reused", ends=2)
         create_key("reused", "anna", 200)
         kofn(c, "user", "rm", "moved")
         eventually("it is recorded", lambda: "names of the configured user filed" in c.hosts[0].log_text())
@@ -310,7 +310,7 @@ def test_no_grant_outlives_a_key_or_a_configured_user(work):
         c.users = ["moved"]
         c.write_config(c.hosts[0])
         c.start()
-        assert "bucket granted grants access to this name" in kofn(c, "user", "add", "filed", ends=1)
+        assert "bucket granted grants access to this name" in kofn(c, "user", "add", "filed", ends=2)
         apply(c, {"users": {"filed": {}}}, ends=1)
         create_key(filed_key, "ben", 409)
         create_key("filed", "ben", 200)  # An ARN never means an access key.

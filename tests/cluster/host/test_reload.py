@@ -287,8 +287,8 @@ def test_key_retires():
         own = Upload(c, "box", "own", client_key("a"))  # Its digests need one.
         assert counted(c) == {"a": ["current", 3, 2, 1, 1]}
         expect(own.ask("DELETE"), 204)
-        assert "is the current key" in kofn(c, "encryption", "move", "a", ends=1)
-        assert "no encryption key z" in kofn(c, "encryption", "move", "z", ends=1)
+        assert "is the current key" in kofn(c, "encryption", "move", "a", ends=2)
+        assert "no encryption key z" in kofn(c, "encryption", "move", "z", ends=2)
 
         for old, new in ("ab", "bc"):
             reload(c.hosts, encryption=keys(c, new, old))
@@ -307,7 +307,7 @@ def test_key_retires():
         assert expect(c.get("box", "k"), 200).headers[KEY_ID] == "c"
         assert "retired (opened by c)" in kofn(c, "encryption", "list")
         reload(c.hosts, encryption=keys(c, "a", "c"))
-        assert "a has been moved itself" in kofn(c, "encryption", "move", "c", ends=1)
+        assert "a has been moved itself" in kofn(c, "encryption", "move", "c", ends=2)
 
         restart_with(c, keys(c, "d"))
         eventually("the problem", lambda: "key c, needed by at least 4 versions" in problem(c.hosts[0]))
@@ -328,7 +328,7 @@ def test_key_changes_at_start():
         restart_with(c, {"keys": [{"name": "k", "file": c.cipher_key("other")}]})
         assert b"differs" in expect(c.put("box", "new", b"x", headers=S3), 503).body
         expect(c.put("box", "by-default", b"x"), 503)
-        kofn(c, "key", "create", "root", ends=1)
+        kofn(c, "key", "create", "root", ends=2)
         expect(c.request("POST", "/box/own?uploads", headers=client_key("a")), 503)
         assert "changed encryption key k" in kofn(c, "status", "--check", ends=1)
         expect(c.delete("box", "k"), 204)
@@ -393,7 +393,7 @@ def test_incomplete_count():
         reload(c.hosts, encryption=keys(c, "a"))
         c.make_bucket("box")
         reload(c.hosts[:1], encryption=keys(c, "b", "a"))
-        assert "n2 does not report the key b" in kofn(c, "encryption", "move", "a", ends=1)
+        assert "n2 does not report the key b" in kofn(c, "encryption", "move", "a", ends=2)
         for host in c.hosts[1:]:
             host.kill()
         assert counted(c, ends=1)["a"][1:] == [None] * 4

@@ -82,4 +82,4 @@ def test_old_disk_returns(c):
 
 def test_no_redundancy():
     with running("1 host", drives_per_host=1, pool="1+0") as c:
-        assert "cannot rebuild" in kofn(c.hosts[0], "drive", "replace", "n1/d1", ends=1)
+        assert "cannot rebuild" in kofn(c.hosts[0], "drive", "replace", "n1/d1", ends=2)

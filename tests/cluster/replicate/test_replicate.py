@@ -214,7 +214,7 @@ def test_a_new_user_inherits_no_rule(c):
     bucket = to("far/orphaned", author="gone") | {"dialect": "minio"}
     kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {"orphaned": bucket}}))
     kofn(c, "user", "rm", "gone")
-    assert "a replication rule of the bucket orphaned" in kofn(c, "user", "add", "gone", ends=1)
+    assert "a replication rule of the bucket orphaned" in kofn(c, "user", "add", "gone", ends=2)
     kofn(c, "user", "add", "gone", "--canonical-id", made["canonical_id"])
     kofn(c, "user", "rm", "gone")
     expect(c.request("DELETE", "/orphaned?replication"), 204)

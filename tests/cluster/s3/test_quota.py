@@ -97,10 +97,10 @@ def test_of_user(c, store):
 def test_bad_input(c):
     """a wrong name, size or option says what is wanted"""
     for size in ("-1", "1.5", "1,5GB", "GB", "9999PiB", "1e9", "5 XB", "9" * 30):
-        assert "a size such as" in kofn(c, "quota", "set", "--bucket", B, f"--bytes={size}", ends=1), size
-    for words, ends, *args in (("whole number", 1, "set", "--bucket", B, "--objects", "1kB"),
-                               ("no such bucket", 1, "list", "--bucket", "a&b"),
-                               ("no such user", 1, "clear", "--user", "bob"),
+        assert "a size such as" in kofn(c, "quota", "set", "--bucket", B, f"--bytes={size}", ends=2), size
+    for words, ends, *args in (("whole number", 2, "set", "--bucket", B, "--objects", "1kB"),
+                               ("no such bucket", 2, "list", "--bucket", "a&b"),
+                               ("no such user", 2, "clear", "--user", "bob"),
                                ("either --bucket", 2, "set", B, "1GB"),
                                ("needs --bytes", 2, "set", "--bucket", B)):
         assert words in kofn(c, "quota", *args, ends=ends), args
