@@ -89,6 +89,7 @@ static json_t *held_take(FILE *held) {
 }
 
 int cmd_outcome_begin(bool json, const char *text_member) {
+  outcome.cause = 0;
   if (!json && outcome.errors) fclose(TAKE(outcome.errors));
   if (json && !outcome.errors) outcome.errors = held_open();
   if (!json || (outcome.errors && !text_member)) return CMD_OK;

@@ -23,5 +23,6 @@ int main(int argc, char **argv) {
   if (strcmp(name, "mc") == 0) return mc_main(argc - 2, argv + 2);
   if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
   if (strcmp(name, "--version") == 0) name = "version";
-  return cmd_run(name, argc - 2, argv + 2);
+  const struct cmd *c = cmd_find(name);
+  return c ? cmd_run(c, argc - 2, argv + 2) : cmd_refuse_unknown(argv + 1);
 }

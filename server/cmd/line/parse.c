@@ -146,8 +146,7 @@ static int refuse_option(const struct cmd *c, const struct cmd_form *f,
     if (!f->either[0])
       return cmd_misused(c->name, "`%s` takes %s only with %s", f->verb, o->name,
                          cmd_option_of(c, other->either[0])->name);
-    return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name,
-                       f->options[0] ? o->name : "other option");
+    return cmd_misused(c->name, "%s takes no %s", cmd_option_of(c, f->either[0])->name, o->name);
   }
   fprintf(cmd_errors(), "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
   print_verbs(c, o->at);
@@ -230,21 +229,25 @@ static int check_and_run(const struct cmd *c, struct cmd_args *a, bool *ret_own_
   return f->run(a);
 }
 
-static int refuse_command(const char *name) {
-  fprintf(cmd_errors(), "kofn: there is no command `%s`\n", name);
-  cmd_suggest_command(name);
-  return cmd_fail(CAUSE_USAGE, "`kofn help` lists them.");
+/* In a line that cannot be parsed, any word --json counts. */
+static int outcome_begin(char **argv) {
+  while (*argv && strcmp(*argv, "--json") != 0) argv++;
+  return cmd_outcome_begin(*argv != nullptr, nullptr);
 }
 
-int cmd_run(const char *name, int argc, char **argv) {
-  const struct cmd *c = cmd_find(name);
+int cmd_refuse_unknown(char **argv) {
+  if (outcome_begin(argv) != CMD_OK) return CMD_FAILED;
+  fprintf(cmd_errors(), "kofn: there is no command `%s`\n", argv[0]);
+  cmd_suggest_command(argv[0]);
+  return cmd_outcome_end(cmd_fail(CAUSE_USAGE, "`kofn help` lists them."), false);
+}
+
+int cmd_run(const struct cmd *c, int argc, char **argv) {
   _cleanup_free_ struct cmd_given *given = xcalloc((size_t)argc + 1, sizeof *given);
   struct cmd_args a = {
-      .command = name, .words = argv, .word_count = (unsigned)argc, .given = given};
-  /* In a line that cannot be parsed, any word --json counts. */
-  bool json = strcmp(name, "--json") == 0, own_status = false;
-  for (int i = 0; i < argc; i++) json |= strcmp(argv[i], "--json") == 0;
-  int status = cmd_outcome_begin(json, nullptr);
-  if (status == CMD_OK) status = c ? check_and_run(c, &a, &own_status) : refuse_command(name);
+      .command = c->name, .words = argv, .word_count = (unsigned)argc, .given = given};
+  bool own_status = false;
+  if (outcome_begin(argv) != CMD_OK) return CMD_FAILED;
+  const int status = check_and_run(c, &a, &own_status);
   return cmd_outcome_end(status, own_status);
 }

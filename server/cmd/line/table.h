@@ -102,6 +102,8 @@ int cmd_minio_options_take(struct cmd_args *a);
 
 /* Checks the arguments after the command's name, which it reorders, and runs the form that they
  * select. argv[argc] is NULL. Returns the exit status. */
-int cmd_run(const char *name, int argc, char **argv);
+int cmd_run(const struct cmd *c, int argc, char **argv);
+/* Says that argv[0] is no command, and returns the exit status. */
+int cmd_refuse_unknown(char **argv);
 
 #endif

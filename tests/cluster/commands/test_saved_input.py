@@ -89,7 +89,7 @@ def test_keys(work):
             assert json.loads(says(done, 0))["policy"] == stored
             assert done.stderr.count("`fotos`, which does not exist") == done.stderr.count("\n") == warnings, done
         for typed, status, words in (("", 2, "empty"), (b"\xff\xfe{".decode(errors="surrogateescape"), 2, "UTF-8"),
-                                     (" \n", 1, "policy")):
+                                     (" \n", 2, "policy")):
             says(create("--policy", typed), status, words)
         (work / "pasted").write_text(f"{BOM}open-sesame \r\n")
         says(create("--access-key", "PASTED", "--secret-file", work / "pasted"), 0)

@@ -142,10 +142,10 @@ def test_refusals():
     with stored("1 host") as (c, store):
         for line, ends, words in (
                 ("heal mend", 2, "needs `list`"), ("heal watch --timeout soon", 2, "`soon`"),
-                ("heal list --timeout 1s", 2, "only `watch`"), ("heal bandwidth fast", 1, "such as 50MiB"),
-                ("heal bandwidth 2TiB", 1, "up to 1TiB"), (f"heal bandwidth {'9' * 400}", 2, "not a size"),
+                ("heal list --timeout 1s", 2, "only `watch`"), ("heal bandwidth fast", 2, "such as 50MiB"),
+                ("heal bandwidth 2TiB", 2, "up to 1TiB"), (f"heal bandwidth {'9' * 400}", 2, "not a size"),
                 ("scrub stop", 2, "needs `start`"), ("scrub status --wait", 2, "only `start`"),
-                ("scrub start --drive n9/d1", 1, "no drive"), ("drive check n1", 1, "no drive"),
+                ("scrub start --drive n9/d1", 2, "no drive"), ("drive check n1", 2, "no drive"),
                 ("drive eject n1/d1", 2, "needs `check`"), ("drive compact n1/d1 --trust", 2, "only `check`"),
                 ("drive check n1/d1 --trust --rebuild", 2, "not both"), (f"drive check {'x' * 9000}", 2, "too long")):
             assert words in kofn(c, *line.split(), ends=ends), line

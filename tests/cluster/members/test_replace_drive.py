@@ -19,12 +19,12 @@ def c():
 def test_bad_orders(c):
     n1 = c.hosts[0]
     for args, status, words in [
-        ("drive replace n9/d1", 1, "no drive of that name"),
-        ("host replace n9", 1, "no host of that name"),
-        ("host replace n2", 1, "has drives in service"),
-        ("host replace n2 --address n2:99999", 1, "NAME:PORT"),
+        ("drive replace n9/d1", 2, "no drive of that name"),
+        ("host replace n9", 2, "no host of that name"),
+        ("host replace n2", 2, "has drives in service"),
+        ("host replace n2 --address n2:99999", 2, "NAME:PORT"),
         ("drive replace n2/d1 --address n2:1", 2, "no option"),
-        ("drive replace n2/d1 --cancel --wait", 2, "no other option"),
+        ("drive replace n2/d1 --cancel --wait", 2, "takes no --wait"),
     ]:
         assert words in kofn(n1, *args.split(), ends=status), args
     for query in ("action=replace", "drive=n2/d1", "drive=n2/d1&host=n2&action=replace"):

@@ -138,7 +138,7 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"cluster status --own", "`status` does not take --own; only `plan` or `apply` does"},
       {"user list --policy p", "there is no option `--policy`"},
       {"key rm k --policy p", "`rm` does not take --policy; only `create` or `set` does"},
-      {"host replace h --cancel --wait", "--cancel takes no other option"},
+      {"host replace h --cancel --wait", "--cancel takes no --wait"},
       {"replicate add b r/b --force", "`add` takes --force only with --all"},
       {"drive check d --trust --rebuild", "needs either --rebuild or --trust, not both"},
       {"quota clear", "needs either --bucket or --user\n"},
