@@ -193,6 +193,7 @@ struct config {
     bool anonymous;           /* no authentication at all */
     char *access_log;         /* a path or "stderr"; NULL: none */
     char *access_log_format;  /* "text" or "json" */
+    uint64_t history_bytes;
     enum config_switch allow_plain_sse_c;
     bool allow_plain_basic;    /* HTTP Basic without TLS from private addresses */
     uint64_t lifecycle_day_ms; /* how long a day of a lifecycle rule is */

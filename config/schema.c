@@ -212,6 +212,8 @@ const struct field schema_fields[] = {
      nullptr, 0, "where each S3 request is logged: an absolute path, stderr or off"},
     {SECTION_SERVER, "access_log_format", FIELD_NAME, IN_CONFIG(server.access_log_format), false, 1,
      NAME_MAX_, "text", 0, "text (the S3 server access log format) or json"},
+    {SECTION_SERVER, "history_bytes", FIELD_SIZE, IN_CONFIG(server.history_bytes), false, 0, TIB,
+     "1GiB", 0, "most space for the history of requests in state_dir; 0 erases it and keeps none"},
     {SECTION_SERVER, "workers", FIELD_UINT, IN_CONFIG(server.workers), false, 0, THREADS_MAX, "0",
      0, "event loops; 0: one per available CPU, limited by buffer_bytes"},
     {SECTION_SERVER, "cpu_threads", FIELD_UINT, IN_CONFIG(server.cpu_threads), false, 0,

@@ -21,15 +21,19 @@
 struct log_file {
   pthread_t thread;
   uint64_t lost; /* atomic */
+  _Atomic uint64_t written_count;
 
   pthread_mutex_t lock; /* guards this group */
   pthread_cond_t wake;
   unsigned filling; /* the buffer that takes lines */
   size_t len;
+  uint64_t filled_count; /* of buffers */
   bool closing;
 
   /* These belong to the thread. */
   char path[PATH_MAX]; /* "": standard error */
+  log_sink_fn *sink;
+  void *sink_arg;
   int fd;
   bool torn; /* the file ends in the middle of a line */
   uint64_t lost_told;
@@ -86,8 +90,9 @@ static int file_write(struct log_file *f, struct slice lines) {
   return err;
 }
 
-static void file_flush(struct log_file *f, struct slice lines) {
-  int not_followed = file_follow(f), err = file_write(f, lines);
+static void file_flush(struct log_file *f, uint8_t *lines, size_t len) {
+  int not_followed = f->sink ? 0 : file_follow(f);
+  int err = f->sink ? f->sink(f->sink_arg, lines, len) : file_write(f, slice_of(lines, len));
   uint64_t lost = log_file_lost(f);
   time_t now = time(nullptr);
   if (err == 0) err = not_followed;
@@ -100,34 +105,39 @@ static void file_flush(struct log_file *f, struct slice lines) {
 
 static void *file_thread(void *arg) {
   struct log_file *f = arg;
+  const long pause_ms = f->sink ? LOG_FILE_SINK_PAUSE_MS : LOG_FILE_PAUSE_MS;
   for (;;) {
     pthread_mutex_lock(&f->lock);
     while (f->len == 0 && !f->closing) pthread_cond_wait(&f->wake, &f->lock);
-    struct slice lines = slice_of(f->buffers[f->filling], f->len);
+    uint8_t *lines = f->buffers[f->filling];
+    const size_t len = f->len;
     f->filling ^= 1;
     f->len = 0;
     pthread_mutex_unlock(&f->lock);
-    if (lines.len == 0) return nullptr;
-    file_flush(f, lines);
-    nanosleep(&(struct timespec){.tv_nsec = LOG_FILE_PAUSE_MS * 1000000L}, nullptr);
+    if (len == 0) return nullptr;
+    file_flush(f, lines, len);
+    f->written_count++;
+    nanosleep(&(struct timespec){.tv_nsec = pause_ms * 1000000L}, nullptr);
   }
 }
 
 static void file_free(struct log_file *f) {
-  if (f->path[0] && f->fd >= 0) close(f->fd);
+  if (f->path[0] && !f->sink && f->fd >= 0) close(f->fd);
   pthread_cond_destroy(&f->wake);
   pthread_mutex_destroy(&f->lock);
   free(f);
 }
 
-int log_file_open(const char *path, struct log_file **ret_file) {
+int log_file_open_sink(const char *path, log_sink_fn *sink, void *arg, struct log_file **ret_file) {
   sigset_t all, before;
   struct log_file *f = calloc(1, sizeof *f);
   if (!f) return -ENOMEM;
   pthread_mutex_init(&f->lock, nullptr);
   pthread_cond_init(&f->wake, nullptr);
   snprintf(f->path, sizeof f->path, "%s", path ? path : "");
-  f->fd = path ? path_open(path) : STDERR_FILENO;
+  f->sink = sink;
+  f->sink_arg = arg;
+  f->fd = path && !sink ? path_open(path) : STDERR_FILENO;
   sigfillset(&all); /* The thread takes no signal. */
   pthread_sigmask(SIG_BLOCK, &all, &before);
   int err = f->fd < 0 ? f->fd : -pthread_create(&f->thread, nullptr, file_thread, f);
@@ -140,10 +150,24 @@ int log_file_open(const char *path, struct log_file **ret_file) {
   return 0;
 }
 
+int log_file_open(const char *path, struct log_file **ret_file) {
+  return log_file_open_sink(path, nullptr, nullptr, ret_file);
+}
+
+bool log_file_drain(struct log_file *f) {
+  pthread_mutex_lock(&f->lock);
+  const uint64_t count = f->filled_count;
+  pthread_mutex_unlock(&f->lock);
+  for (int ms = 0; f->written_count < count && ms < LOG_FILE_CLOSE_WAIT_S * 1000; ms++)
+    usleep(1000);
+  return f->written_count >= count;
+}
+
 void log_file_add(struct log_file *f, struct slice line) {
   pthread_mutex_lock(&f->lock);
   if (line.len > 0 && line.len <= LOG_FILE_BUFFER_BYTES - f->len) {
     if (f->len == 0) pthread_cond_signal(&f->wake);
+    f->filled_count += f->len == 0;
     memcpy(f->buffers[f->filling] + f->len, line.data, line.len);
     f->len += line.len;
   } else {
@@ -156,17 +180,19 @@ uint64_t log_file_lost(const struct log_file *f) {
   return f ? __atomic_load_n(&f->lost, __ATOMIC_RELAXED) : 0;
 }
 
-void log_file_close(struct log_file *f) {
+bool log_file_close(struct log_file *f) {
   struct timespec deadline;
-  if (!f) return;
+  if (!f) return true;
   pthread_mutex_lock(&f->lock);
   f->closing = true;
   pthread_cond_signal(&f->wake);
   pthread_mutex_unlock(&f->lock);
   clock_gettime(CLOCK_REALTIME, &deadline);
   deadline.tv_sec += LOG_FILE_CLOSE_WAIT_S;
-  if (pthread_timedjoin_np(f->thread, nullptr, &deadline) == 0)
+  const bool ended = pthread_timedjoin_np(f->thread, nullptr, &deadline) == 0;
+  if (ended)
     file_free(f);
   else
     pthread_detach(f->thread);
+  return ended;
 }

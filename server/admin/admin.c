@@ -69,6 +69,7 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_POST, "/admin/v1/encryption/move", admin_encryption_move,
      .action = "admin:ConfigUpdate"},
     {HTTP_M_GET, "/admin/v1/trace", admin_trace, .action = "admin:ServerTrace"},
+    {HTTP_M_GET, "/admin/v1/history", admin_history, .action = "admin:ServerTrace"},
     {HTTP_M_GET, "/admin/v1/traffic", admin_traffic, ADMIN_INSPECT, .action = "admin:Prometheus"},
     {HTTP_M_GET, "/admin/v1/warnings", admin_warnings, .action = "admin:ConsoleLog"},
     {HTTP_M_GET, "/admin/v1/support", admin_support, .action = "admin:OBDInfo"},

@@ -17,7 +17,7 @@ admin_handler_fn admin_cluster;                                                 
 admin_handler_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed;   /* plan.c */
 admin_handler_fn admin_kernel;                                                     /* kernel.c */
 admin_handler_fn admin_log, admin_log_change, admin_support;                       /* logs.c */
-admin_handler_fn admin_trace;                                                      /* trace.c */
+admin_handler_fn admin_trace, admin_history;                                       /* trace.c */
 admin_handler_fn admin_traffic, admin_warnings;                                    /* recent.c */
 admin_handler_fn admin_reload;                                                     /* reload.c */
 admin_handler_fn admin_encryption_count, admin_encryption_move; /* encryption.c */

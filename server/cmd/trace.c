@@ -1,4 +1,5 @@
 /* trace.c: `kofn trace` polls GET /admin/v1/trace and prints the records of all hosts.
+ * With --since it merges the pages of GET /admin/v1/history instead.
  *
  * Standard output has only records. Standard error says what the trace has missed. */
 #include <signal.h>
@@ -11,14 +12,17 @@
 #include "config/config.h"
 #include "config/util/clock.h"
 #include "server/client/answer.h"
+#include "server/client/moment.h"
 #include "server/cmd/cmd.h"
 
 #define BUSY_RECORDS 100 /* After an answer with this many, the next poll follows at once. */
+#define INCOMPLETE "kofn trace: the answer is incomplete, because host %s "
+#define HELD_RECORDS 1000 /* A host of which more wait to be printed is not asked for a page. */
 
 struct trace {
   const struct cmd_args *a;
-  char path[ADMIN_PATH_BYTES_MAX];
-  json_t *hosts; /* by id: the last "state", "started_ms" and "matched" */
+  char path[ADMIN_PATH_BYTES_MAX - 512]; /* It leaves room for a cursor. */
+  json_t *hosts;                         /* by id: the last "state", "started_ms" and "matched" */
   long long shown, dropped;
   bool has_gaps; /* Some host was not traced all the time. */
 };
@@ -36,12 +40,18 @@ static void on_signal(int number) {
 
 /* ---- records; their values are printable ASCII ---- */
 
-static void record_print(const json_t *r) {
+static void record_print(struct trace *t, const json_t *r) {
+  t->shown++;
+  if (t->a->json) {
+    json_dumpf(r, stdout, JSON_COMPACT);
+    putchar('\n');
+    return;
+  }
   const char *user = text_of(r, "requester"), *request = text_of(r, "request_uri");
   const char *protocol = strrchr(request, ' ');
   printf("%s %s %lld %5lld ms %s %s ", text_of(r, "time"), text_of(r, "host_id"),
-         number_of(r, "http_status"), number_of(r, "total_time"), text_of(r, "remote_ip"),
-         user[0] ? user : "-");
+         number_of(r, "http_status"), number_of(r, "total_time"),
+         text_or_null(r, "remote_ip") ?: "-", user[0] ? user : "-");
   if (protocol)
     printf("%.*s", (int)(protocol - request), request);
   else if (text_of(r, "operation")[0])
@@ -52,9 +62,12 @@ static void record_print(const json_t *r) {
   if (protocol && bucket[0] && slice_starts_with(slice_str(host), slice_str(bucket)) &&
       host[strlen(bucket)] == '.')
     printf(" (bucket %s)", bucket);
+  if (!protocol && text_of(r, "version_id")[0]) printf("?versionId=%s", text_of(r, "version_id"));
   if (text_of(r, "error_code")[0]) printf("  %s", text_of(r, "error_code"));
   if (text_of(r, "reason")[0]) printf(": %s", text_of(r, "reason"));
-  if (text_of(r, "access_key")[0]) printf("  (access key %s)", text_of(r, "access_key"));
+  if (text_of(r, "access_key")[0])
+    printf("  (access key %s%s%s)", text_of(r, "access_key"),
+           text_of(r, "parent_key")[0] ? ", issued by " : "", text_of(r, "parent_key"));
   putchar('\n');
 }
 
@@ -69,16 +82,8 @@ static void records_print(struct trace *t, const json_t *all) {
   _cleanup_free_ struct record *sorted = xcalloc(count + 1, sizeof *sorted);
   for (size_t i = 0; i < count; i++) sorted[i] = (struct record){json_array_get(all, i), i};
   qsort(sorted, count, sizeof *sorted, record_compare);
-  for (size_t i = 0; i < count; i++) {
-    if (t->a->json) {
-      json_dumpf(sorted[i].fields, stdout, JSON_COMPACT);
-      putchar('\n');
-    } else {
-      record_print(sorted[i].fields);
-    }
-  }
+  for (size_t i = 0; i < count; i++) record_print(t, sorted[i].fields);
   fflush(stdout);
-  t->shown += (long long)count;
 }
 
 /* ---- what is missing ---- */
@@ -124,7 +129,12 @@ static bool host_account(struct trace *t, const json_t *now) {
   return true;
 }
 
-/* ---- the command ---- */
+/* ---- asking ---- */
+
+static int output_check(void) {
+  if (fflush(stdout) == 0 && !ferror(stdout)) return CMD_OK;
+  return cmd_fail(CAUSE_FAILED, "kofn trace: stopped, because its output is closed or full");
+}
 
 static int refusal_print(const struct trace *t, int status, const json_t *doc) {
   if (status == 400) return cmd_misused("trace", "%s", text_of(doc, "error"));
@@ -142,6 +152,12 @@ static void note_if_unknown(const struct trace *t, const char *route, const char
     fprintf(stderr, "kofn trace: note: `kofn %s list` has no %s `%s`\n", what, what, name);
 }
 
+static void note_unknown_names(const struct trace *t) {
+  note_if_unknown(t, "buckets?bucket=", "bucket", t->a->bucket);
+  if (!t->a->user || !strchr(t->a->user, ':')) /* as in kofn:lifecycle, or a provider's user */
+    note_if_unknown(t, "users?name=", "user", t->a->user);
+}
+
 static int trace_poll(struct trace *t, bool last) {
   char path[sizeof t->path + 16];
   json_auto_t *doc = nullptr;
@@ -156,19 +172,114 @@ static int trace_poll(struct trace *t, bool last) {
   records_print(t, records);
   json_array_foreach(hosts, i, host) traced += host_account(t, host);
   if (!first) return CMD_OK;
-  note_if_unknown(t, "buckets?bucket=", "bucket", t->a->bucket);
-  note_if_unknown(t, "users?name=", "user", t->a->user);
+  note_unknown_names(t);
   fprintf(stderr, "kofn trace: tracing %zu of %zu hosts; press Ctrl-C to stop\n", traced,
           json_array_size(hosts));
   return CMD_OK;
 }
+
+/* ---- the past; t->hosts has each host's first page, with the latest "next" and "state" ---- */
+
+static void page_take(struct trace *t, json_t *page) {
+  json_t *host = json_object_get(t->hosts, text_of(page, "host"));
+  if (!host) {
+    json_object_set(t->hosts, text_of(page, "host"), page);
+    return;
+  }
+  json_array_extend(json_object_get(host, "records"), json_object_get(page, "records"));
+  json_object_set(host, "next", json_object_get(page, "next") ?: json_null());
+  json_object_set(host, "state", json_object_get(page, "state"));
+  if (number_of(page, "lost_ms"))
+    json_object_set(host, "lost_ms", json_object_get(page, "lost_ms"));
+}
+
+/* Prints in order of time, until a host with further pages has no record left to compare. */
+static void pages_print(struct trace *t) {
+  for (;;) {
+    json_t *first = nullptr, *host;
+    const char *id, *first_time = nullptr;
+    json_object_foreach(t->hosts, id, host) {
+      json_t *records = json_object_get(host, "records");
+      const char *time = text_or_null(json_array_get(records, 0), "time");
+      if (!time && text_or_null(host, "next")) return;
+      if (!time || (first && strcmp(time, first_time) >= 0)) continue;
+      first = records;
+      first_time = time;
+    }
+    if (!first) return;
+    record_print(t, json_array_get(first, 0));
+    json_array_remove(first, 0);
+  }
+}
+
+/* Writes the request for the next pages. Returns false if no host has any. */
+static bool pages_path(const struct trace *t, char path[ADMIN_PATH_BYTES_MAX]) {
+  size_t len = (size_t)snprintf(path, ADMIN_PATH_BYTES_MAX, "%s", t->path);
+  const char *id;
+  json_t *host;
+  json_object_foreach(t->hosts, id, host) {
+    const char *next = text_or_null(host, "next");
+    if (next && json_array_size(json_object_get(host, "records")) < HELD_RECORDS &&
+        len + strlen(id) + strlen(next) + sizeof "&at.=" < ADMIN_PATH_BYTES_MAX)
+      len += (size_t)snprintf(path + len, ADMIN_PATH_BYTES_MAX - len, "&at.%s=%s", id, next);
+  }
+  return len > strlen(t->path);
+}
+
+/* Says what the answer covers. With --json, that is one object. */
+static int search_conclude(struct trace *t) {
+  long long writes_ms = 0, reads_ms = 0;
+  int result = CMD_OK;
+  const char *id;
+  json_t *host;
+  json_object_foreach(t->hosts, id, host) {
+    const long long writes = number_of(host, "writes_since_ms"),
+                    reads = number_of(host, "reads_since_ms");
+    const char *state = text_of(host, "state");
+    writes_ms = MAX(writes_ms, writes);
+    reads_ms = MAX(reads_ms, reads);
+    if (strcmp(state, "ok") != 0)
+      result = cmd_fail(CAUSE_UNAVAILABLE, INCOMPLETE "is missing: %s", id, state_words(state));
+    else if (!writes || !reads)
+      result = cmd_fail(CAUSE_FAILED,
+                        INCOMPLETE "keeps no history; see server.history_bytes and its log", id);
+    else if (number_of(host, "lost_ms"))
+      result = cmd_fail(CAUSE_FAILED, INCOMPLETE "has lost records before %s", id,
+                        time_iso(number_of(host, "lost_ms") + 1000).text);
+  }
+  if (writes_ms && reads_ms)
+    fprintf(stderr,
+            t->a->json ? "{\"shown\": %lld, \"writes_since\": \"%s\", \"reads_since\": \"%s\"}\n"
+                       : "kofn trace: %lld shown; the history reaches back to %s for writes, and "
+                         "to %s for reads\n",
+            t->shown, time_iso(writes_ms).text, time_iso(reads_ms).text);
+  return result;
+}
+
+static int search_run(struct trace *t) {
+  char path[ADMIN_PATH_BYTES_MAX];
+  for (bool first = true; (pages_path(t, path) || first) && !ferror(stdout); first = false) {
+    json_auto_t *doc = nullptr;
+    const int status = cmd_ask(t->a->address, "GET", path, nullptr, &doc);
+    json_t *pages = json_object_get(doc, "hosts"), *page;
+    size_t i;
+    if (status != 200 || !json_array_size(pages)) return refusal_print(t, status, doc);
+    if (first && !t->a->json) note_unknown_names(t);
+    json_array_foreach(pages, i, page) page_take(t, page);
+    pages_print(t);
+  }
+  return output_check() ?: search_conclude(t);
+}
+
+/* ---- the command line ---- */
 
 static bool filter_append(struct trace *t, const char *name, const char *value) {
   const size_t len = strlen(t->path);
   if (!value) return true;
   snprintf(t->path + len, sizeof t->path - len, "&%s=", name);
   if (value[0] && cmd_path_append(t->path, sizeof t->path, value)) return true;
-  cmd_misused("trace", "--%s is %s", name, value[0] ? "too long" : "empty");
+  cmd_misused("trace", "--%s is %s", strcmp(name, "access_key") ? name : "access-key",
+              value[0] ? "too long" : "empty");
   return false;
 }
 
@@ -186,13 +297,26 @@ int cmd_trace(const struct cmd_args *a) {
   if (!time_parse("--min-duration", a->min_duration, &min_ms) ||
       !time_parse("--timeout", a->timeout, &timeout_ms))
     return CMD_REFUSED;
+  const int64_t now_ms = (int64_t)realtime_ms();
+  int64_t since_ms = 0;
+  const char *fault = a->since ? moment_parse(a->since, now_ms, &since_ms) : nullptr;
+  if (fault || since_ms > now_ms)
+    return cmd_misused("trace", "--since `%s` %s", a->since, fault ?: "is in the future");
+  if (a->since && a->timeout)
+    return cmd_misused("trace", "--timeout is for a trace without --since");
   if (!random_is_available()) return CMD_FAILED;
   random_fill(&session, sizeof session);
-  snprintf(t.path, sizeof t.path, "/admin/v1/trace?session=%llx&min_ms=%llu", session,
-           (unsigned long long)min_ms);
-  if (!filter_append(&t, "bucket", a->bucket) || !filter_append(&t, "user", a->user) ||
-      !filter_append(&t, "status", a->status))
+  snprintf(t.path, sizeof t.path, "/admin/v1/%s?session=%llx&min_ms=%llu",
+           a->since ? "history" : "trace", session, (unsigned long long)min_ms);
+  char since[24];
+  snprintf(since, sizeof since, "%lld", (long long)since_ms);
+  const bool is_url = slice_starts_with(slice_str(a->object), SLICE_LIT("s3://"));
+  if (!filter_append(&t, "since_ms", a->since ? since : nullptr) ||
+      !filter_append(&t, "bucket", a->bucket) || !filter_append(&t, "user", a->user) ||
+      !filter_append(&t, "object", is_url ? a->object + strlen("s3://") : a->object) ||
+      !filter_append(&t, "access_key", a->access_key) || !filter_append(&t, "status", a->status))
     return CMD_REFUSED;
+  if (a->since) return search_run(&t);
 
   /* The first signal lets a last poll fetch the remaining records and close the sessions. */
   const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
@@ -207,8 +331,7 @@ int cmd_trace(const struct cmd_args *a) {
     if (result != CMD_OK) return result;
     if (!last && t.shown - before < BUSY_RECORDS) usleep(ANSWER_POLL_US);
   }
-  if (ferror(stdout))
-    return cmd_fail(CAUSE_FAILED, "kofn trace: stopped, because its output is closed or full");
+  if (output_check() != CMD_OK) return CMD_FAILED;
   fprintf(stderr, "kofn trace: %lld shown, %lld dropped%s\n", t.shown, t.dropped,
           t.has_gaps ? "; not every host was traced all the time" : "");
   return t.dropped || t.has_gaps ? CMD_FAILED : CMD_OK;

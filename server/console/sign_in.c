@@ -9,6 +9,7 @@
 #include "server/access/exposure.h"
 #include "server/console/op.h"
 #include "server/identity/sts/tokens.h"
+#include "server/s3/report/last_use.h"
 
 #define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */
 #define WRONG_KEY "The access key or its secret is wrong."
@@ -91,6 +92,7 @@ struct admin_reply console_session_open(struct console *c, struct http_request *
   random_token(c->worker->objects.env, s->pass);
   set_cookie(c, req, s->cookie, c->config->server.console_session_ms);
   snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
+  s3_last_use_note(c->worker->host->logs.last_use, key, env_wall_ms(c->worker->objects.env));
   admin_audit(c->worker, req, "signed in",
               &(struct admin_change){.operation = "ConsoleSignIn",
                                      .subject = slice_str(key->principal->name)});

@@ -174,11 +174,10 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
     free(runs);
     return err;
   }
+  observe_open(&host);
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);
   if (fronts->reload) reload_attach(fronts->reload, &host);
-  host.traffic = traffic_new(monotonic_ms(), realtime_ms());
-  cluster_set_observe_answer(cluster, observe_answer, &host);
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
     host.workers[started].host = &host;
@@ -205,8 +204,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
     worker_run_stop(&runs[i], err < 0 ? 0 : s->server.shutdown_grace_ms);
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
   clock_watch_close(&clocks);
-  cluster_set_observe_answer(cluster, nullptr, nullptr);
-  traffic_free(host.traffic);
+  observe_close(&host);
   free(host.workers);
   free(runs);
   s3_logs_close(&host.logs);

@@ -2,12 +2,39 @@
 #include "server/host/observe.h"
 
 #include "config/base/err.h"
+#include "config/config.h"
 #include "config/util/clock.h"
 #include "server/host/traffic.h"
 #include "server/replicate/state/damage.h"
+#include "server/s3/report/last_use.h"
+#include "server/s3/report/past.h"
 #include "server/s3/report/trace.h"
+#include "storage/cluster/report.h"
 
 #define LOAD(counter) __atomic_load_n(&(counter), __ATOMIC_RELAXED)
+
+static unsigned hosts_gone(const struct host *h) {
+  const struct cluster_map *map = cluster_members(h->cluster);
+  unsigned count = 0;
+  for (unsigned i = 0; i < map->host_count; i++) count += map->hosts[i].gone;
+  return count;
+}
+
+void observe_open(struct host *h) {
+  const char *dir = h->config->server.state_dir;
+  const struct cluster_map *map = cluster_members(h->cluster);
+  h->traffic = traffic_new(monotonic_ms(), realtime_ms());
+  h->logs.history = s3_past_open(dir, h->config->server.history_bytes, map->hosts[map->self].id);
+  h->logs.last_use = s3_last_use_open(dir, hosts_gone(h));
+  cluster_set_observe_answer(h->cluster, observe_answer, h);
+}
+
+void observe_close(struct host *h) {
+  cluster_set_observe_answer(h->cluster, nullptr, nullptr);
+  traffic_free(h->traffic);
+  s3_past_close(TAKE(h->logs.history));
+  s3_last_use_close(TAKE(h->logs.last_use));
+}
 
 void observe_tick(struct host *h) {
   struct traffic_counts sum = {0};
@@ -45,6 +72,10 @@ int observe_answer(void *host, struct byte_reader *request, struct byte_writer *
     case OBSERVE_DAMAGE:
       if (get_u16(request) != cluster_members(h->cluster)->self) damage_hear(h->config);
       return 0;
+    case OBSERVE_HISTORY:
+      return s3_past_poll(h->logs.history, request, reply);
+    case OBSERVE_LAST_USE:
+      return s3_last_use_answer(h->logs.last_use, hosts_gone(h), reply);
     default:
       return ERR_PROTOCOL;
   }

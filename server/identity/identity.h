@@ -27,6 +27,7 @@ struct s3_identity {
   char secret_key[CONFIG_SECRET_BYTES_MAX + 1];
   struct s3_key_life life; /* zero for what the configuration defines */
   uint64_t expires_ms;     /* by the wall clock; 0: never */
+  uint64_t used_s;         /* when its loop last noted a use (server/s3/report/last_use.h) */
   bool is_temporary;       /* It is a token. */
   enum dialect key_dialect;
   struct key_policy policy;

@@ -95,8 +95,9 @@ static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
     if (s3_history_write(s->s3->objects, &s->bucket, k->key, stored, &attrs) < 0) return false;
   }
   struct fiber_wait wait = FIBER_WAIT(nullptr);
-  scan_note_deletion(s, fiber_await(&wait, s3_version_kill(expiry_of(s, k->key), &v->id, nullptr,
-                                                           false, await_kill_done, &wait)));
+  scan_note_deletion(s, "S3.EXPIRE.OBJECT", k->key, &v->id,
+                     fiber_await(&wait, s3_version_kill(expiry_of(s, k->key), &v->id, nullptr,
+                                                        false, await_kill_done, &wait)));
   return true;
 }
 

@@ -94,8 +94,10 @@ static _waits_ void object_expire(struct scan *s, void *arg) {
   if (SITE_MUTANT(expiry_unconditional)) args.conditions = (struct write_conditions){0};
   struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct object_put *put;
-  scan_note_deletion(s, fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args,
-                                                         await_put_done, &wait, &put)));
+  const bool marks = s->bucket.versioning != VERSIONING_OFF;
+  scan_note_deletion(s, marks ? "S3.CREATE.DELETEMARKER" : "S3.EXPIRE.OBJECT", item->key, nullptr,
+                     fiber_await(&wait, s3_change_put(expiry_of(s, item->key), &args,
+                                                      await_put_done, &wait, &put)));
 }
 
 static _waits_ void objects_expire(struct scan *s, struct slice prefix) {
@@ -145,10 +147,10 @@ static _waits_ void version_expire(struct scan *s, struct listed_version v) {
   if (!v.marker && rules_need_tags(s) && !tags_read(s, &v.id, &v.object, &tags)) return;
   if (!version_is_due(s, &v)) return;
   struct fiber_wait wait = FIBER_WAIT(nullptr);
-  scan_note_deletion(
-      s, fiber_await(&wait,
-                     s3_version_kill(expiry_of(s, v.object.key), &v.id, nullptr,
-                                     SITE_MUTANT(governance_bypassed), await_kill_done, &wait)));
+  scan_note_deletion(s, "S3.EXPIRE.OBJECT", v.object.key, &v.id,
+                     fiber_await(&wait, s3_version_kill(expiry_of(s, v.object.key), &v.id, nullptr,
+                                                        SITE_MUTANT(governance_bypassed),
+                                                        await_kill_done, &wait)));
 }
 
 static _waits_ void due_expire(struct scan *s, void *arg) {
@@ -227,8 +229,9 @@ static _waits_ void uploads_abort(struct scan *s, struct slice prefix) {
   for (const struct upload_item *item; clocks_await() && (item = iter_next_upload(&it));) {
     if (!scan_refresh(s) || !upload_is_due(s, item) || SITE_MUTANT(uploads_skipped)) continue;
     struct fiber_wait wait = FIBER_WAIT(nullptr);
-    scan_note_deletion(s, fiber_await(&wait, upload_abort_start(it.o, &s->bucket, item->key,
-                                                                &item->upload, fiber_done, &wait)));
+    scan_note_deletion(s, "S3.DELETE.UPLOAD", item->key, nullptr,
+                       fiber_await(&wait, upload_abort_start(it.o, &s->bucket, item->key,
+                                                             &item->upload, fiber_done, &wait)));
   }
   scan_note_read(s, it.err);
 }

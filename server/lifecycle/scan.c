@@ -3,6 +3,7 @@
 
 #include "config/util/site_mutant.h"
 #include "server/s3/meta/settings_document.h"
+#include "server/s3/report/report.h"
 #include "storage/await/await.h"
 #include "storage/protocol/instance.h"
 
@@ -60,7 +61,11 @@ int scan_note_read(const struct scan *s, int err) {
   return err;
 }
 
-int scan_note_deletion(const struct scan *s, int err) {
+int scan_note_deletion(const struct scan *s, const char *operation, struct slice key,
+                       const struct object_version *version, int err) {
+  struct s3_change change = expiry_of(s, key);
+  change.version = version;
+  if (err == 0) s3_report_deletion(&change, operation);
   s->outcome->deleted |= err == 0;
   return scan_note_read(s, err);
 }

@@ -34,7 +34,8 @@ _waits_ void scan_spawn(struct scan *s, void (*run)(struct scan *s, void *arg), 
                         size_t arg_bytes);
 /* These note the result of a read and of a deletion, and return it. */
 int scan_note_read(const struct scan *s, int err);
-int scan_note_deletion(const struct scan *s, int err);
+int scan_note_deletion(const struct scan *s, const char *operation, struct slice key,
+                       const struct object_version *version, int err);
 struct s3_change expiry_of(const struct scan *s, struct slice key);
 
 #endif

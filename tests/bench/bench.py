@@ -71,6 +71,7 @@ MODULES = {
     "quota": quota.measure,
     "sealed": options.sealed,
     "access-log": options.access_log,
+    "history": options.history,
     "rights": rights.measure,
     "heal": repair.heal,
     "purge": repair.purge,

@@ -1,4 +1,4 @@
-"""options.py: what encryption at rest and the access log cost: the CPU time of three hosts for one request."""
+"""options.py: what encryption at rest, the access log and the history cost: the CPU time of three hosts for one request."""
 import shutil
 from typing import TYPE_CHECKING
 
@@ -19,6 +19,7 @@ def start(bench: "Bench", option: str) -> subjects.Kofn:
     c.cipher_keys = ("k",)
     for host in c.hosts:
         c.server = f"access_log: {host.dir}/access.log" if option == "access-log" else ""
+        c.server += "history_bytes: 0" * (option == "no-history")
         c.write_config(host)
     bench.start(subject)
     if option == "SSE-S3":
@@ -47,3 +48,7 @@ def sealed(bench: "Bench") -> Table:
 
 def access_log(bench: "Bench") -> Table:
     return measure(bench, "access-log", [4 << 10])
+
+
+def history(bench: "Bench") -> Table:
+    return measure(bench, "history", [4 << 10])

@@ -160,6 +160,7 @@ export async function users(person, page) {
   await person.press('Create');
   const [key, secret] = [await person.field('Access key').inputValue(), await person.field('Secret key').inputValue()];
   await person.confirm('Close');
+  await person.role('columnheader', 'Last used', person.region('anna')).waitFor();
   await person.audit('users');
 
   const anna = await Person.arrive(page.context().browser());

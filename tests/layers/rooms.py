@@ -91,7 +91,7 @@ USES = {
     "server/s3": ["server/s3/sts", "server/s3/report", "server/s3/bucket", "server/s3/upload"],
     "server/copy/store": ["server/copy/format", "server/s3/meta"],
     "server/copy": ["server/copy/store"],
-    "server/lifecycle": ["server/s3/meta", "storage/protocol/wire"],
+    "server/lifecycle": ["server/s3/report", "storage/protocol/wire"],
     "server/keys": ["server/s3/meta"],
     "server/catalog": ["server/s3/meta", "storage/object/quota"],
     "server/catalog/cluster": ["server/catalog", "server/identity/directory", "server/s3/report"],

@@ -2,7 +2,9 @@
  *
  *   GET lists, POST creates, PUT changes and DELETE removes. ?name= says which, or ?access_key=. */
 #include "server/admin/access/handlers.h"
+#include "server/admin/request/broadcast.h"
 #include "server/identity/policy/minio_json.h"
+#include "server/s3/report/last_use.h"
 
 /* Returns NULL if the parameter is absent. One that is malformed becomes a text that is no name. */
 static const char *param(const struct http_request *req, const char *name, char *out, size_t cap) {
@@ -78,6 +80,22 @@ static _waits_ struct admin_reply serve(struct worker *w, struct http_request *r
   return admin_message(403, "no policy lets this key manage users, keys, groups or policies");
 }
 
+/* Asks all hosts when each of the listed keys was last used. */
+static _waits_ void last_use_add(struct worker *w, json_t *doc) {
+  _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_LAST_USE);
+  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request);
+  json_auto_t *times = json_object();
+  json_t *missing = json_array(), *key;
+  uint64_t since_ms = 0;
+  size_t i;
+  for (const struct host_answer *a = b->hosts; a < b->hosts + b->count; a++)
+    if (!s3_last_use_merge(a->bytes, times, &since_ms))
+      json_array_append_new(missing, json_string(a->id));
+  json_array_foreach(json_object_get(doc, "keys"), i, key)
+      s3_last_use_describe(key, times, json_array_size(missing) ? 0 : since_ms);
+  json_object_set_new(doc, "hosts_not_answering", missing);
+}
+
 _waits_ struct admin_reply admin_users(struct worker *w, struct http_request *req,
                                        const struct s3_identity *key) {
   return serve(w, req, key, DIRECTORY_USERS);
@@ -85,7 +103,10 @@ _waits_ struct admin_reply admin_users(struct worker *w, struct http_request *re
 
 _waits_ struct admin_reply admin_keys(struct worker *w, struct http_request *req,
                                       const struct s3_identity *key) {
-  return serve(w, req, key, DIRECTORY_KEYS);
+  const struct admin_reply reply = serve(w, req, key, DIRECTORY_KEYS);
+  if (reply.status == 200 && req->method == HTTP_M_GET && param_is_true(req, "last_use"))
+    last_use_add(w, reply.doc);
+  return reply;
 }
 
 _waits_ struct admin_reply admin_groups(struct worker *w, struct http_request *req,

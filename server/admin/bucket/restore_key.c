@@ -16,6 +16,7 @@
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/object/copy.h"
+#include "server/s3/report/report.h"
 #include "storage/await/open.h"
 #include "storage/loop/wall_clock.h"
 #include "storage/object/digests.h"
@@ -367,8 +368,10 @@ static _waits_ int marker_write(const struct restore_key *k) {
   struct fiber_wait wait = FIBER_WAIT(nullptr);
   struct object_put *put;
   INVARIANT(!k->scope->dry_run);
-  return fiber_await(
-      &wait, s3_change_put(change_of(k, S3_EVENT_DELETE), &args, await_put_done, &wait, &put));
+  const struct s3_change change = change_of(k, S3_EVENT_DELETE);
+  const int err = fiber_await(&wait, s3_change_put(change, &args, await_put_done, &wait, &put));
+  if (err == 0) s3_report_deletion(&change, "S3.CREATE.DELETEMARKER");
+  return err;
 }
 
 static struct restore_result result_of_error(int err) {

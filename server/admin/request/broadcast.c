@@ -21,6 +21,7 @@ static void host_ask(struct worker *w, unsigned host, const struct byte_writer *
   struct byte_reader own = byte_reader_of(bytes);
   get_u8(&own); /* the byte of observe_request_begin */
   snprintf(a->id, sizeof a->id, "%s", map->hosts[host].id);
+  a->index = host;
   a->reply.max = FRAME_CONTROL_BYTES_MAX;
   a->wait = FIBER_WAIT(&a->reply);
   if (request->failed)
@@ -33,17 +34,23 @@ static void host_ask(struct worker *w, unsigned host, const struct byte_writer *
     fiber_done(&a->wait, ERR_PEER_DOWN);
 }
 
-_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request) {
+_waits_ struct broadcast *broadcast_send_to(struct worker *w, const struct byte_writer *request,
+                                            const bool wanted[MAP_HOSTS_MAX]) {
   const struct cluster_map *map = w->objects.map;
   struct broadcast *b = xcalloc(1, sizeof *b + map->host_count * sizeof *b->hosts);
   for (unsigned h = 0; h < map->host_count; h++)
-    if (!map->hosts[h].gone) host_ask(w, h, request, &b->hosts[b->count++]);
+    if (!map->hosts[h].gone && (!wanted || wanted[h]))
+      host_ask(w, h, request, &b->hosts[b->count++]);
   for (struct host_answer *a = b->hosts; a < b->hosts + b->count; a++) {
     a->err = fiber_await(&a->wait, 0);
     if (a->err == 0 && a->reply.failed) a->err = -ENOMEM;
     a->bytes = a->err == 0 && a->reply.len ? slice_of(a->reply.data, a->reply.len) : SLICE_LIT("");
   }
   return b;
+}
+
+_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request) {
+  return broadcast_send_to(w, request, nullptr);
 }
 
 void broadcast_freep(struct broadcast **b) {

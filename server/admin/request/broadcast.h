@@ -8,6 +8,7 @@ struct broadcast {
   unsigned count;
   struct host_answer {
     char id[CONFIG_NAME_BYTES_MAX + 1];
+    unsigned index; /* in the map */
     int err;
     struct slice bytes; /* empty after an error */
 
@@ -21,6 +22,9 @@ struct broadcast {
 struct byte_writer broadcast_request(enum observe_topic topic);
 /* Waits until every host has answered or timed out. */
 _waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request);
+/* Does the same for the hosts whose index in the map is set in `wanted`; NULL means all. */
+_waits_ struct broadcast *broadcast_send_to(struct worker *w, const struct byte_writer *request,
+                                            const bool wanted[MAP_HOSTS_MAX]);
 void broadcast_freep(struct broadcast **b);
 /* Returns the `state` that the admin API shows for a host's error. */
 const char *broadcast_failure(int err);

@@ -12,6 +12,7 @@
 #include "server/host/services.h"
 #include "server/http/token.h"
 #include "server/identity/users.h"
+#include "server/s3/report/last_use.h"
 #include "server/throttle/throttle.h"
 
 #define WEAK_KEY "this needs an access key of the user root with the policy readwrite"
@@ -69,6 +70,7 @@ static struct admin_reply authorize(struct worker *w, struct http_request *req,
   struct reason why = {REASON_NO_POLICY};
   char words[REASON_BYTES];
   snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
+  s3_last_use_note(w->host->logs.last_use, key, env_wall_ms(w->objects.env));
   if (admin_route_takes_key(route, &asks, &why)) return ADMIN_CONTINUE;
   http_close_after(req);
   if (!route->action) return admin_message(403, WEAK_KEY);

@@ -195,6 +195,29 @@ int cmd_key_create(const struct cmd_args *a) {
   return CMD_OK;
 }
 
+/* A host of release 0.5.0 does not report the last use. */
+static void last_use_print(const json_t *k) {
+  const uint64_t used_ms = number_of(k, "last_used"), since_ms = number_of(k, "use_recorded_since");
+  if (!json_object_get(k, "last_used")) return;
+  if (flag_of(k, "last_used_certain"))
+    printf("  %s%s", used_ms ? "last used " : "never used", used_ms ? time_iso(used_ms).text : "");
+  else if (used_ms)
+    printf("  last used %s or later", time_iso(used_ms).text);
+  else
+    printf("  %s%s", since_ms ? "not used since " : "last use unknown",
+           since_ms ? time_iso(since_ms).text : "");
+}
+
+static json_t *keys_fetch(const struct cmd_args *a, const char *user) {
+  json_t *doc =
+      access_ask(a, "GET", user ? "keys?last_use=true&user=" : "keys?last_use=true", user, nullptr);
+  const json_t *missing = json_object_get(doc, "hosts_not_answering");
+  for (size_t i = 0; i < json_array_size(missing); i++)
+    fprintf(stderr, "warning: host %s does not answer, and may know of a later use\n",
+            json_string_value(json_array_get(missing, i)));
+  return doc;
+}
+
 /* The inline policy readwrite only passes on the user's permissions. With `says_inherited`, the
  * line calls it so. */
 static void key_print(const json_t *k, bool says_inherited) {
@@ -212,6 +235,7 @@ static void key_print(const json_t *k, bool says_inherited) {
   if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
   if (text_of(k, "policy")[0] == '{' || strcmp(text_of(k, "dialect"), "minio") == 0)
     printf("  dialect: %s", text_of(k, "dialect"));
+  last_use_print(k);
   putchar('\n');
   access_print_warnings(k, text_of(k, "access_key"));
 }
@@ -234,7 +258,7 @@ static json_t *users_restricted(const struct cmd_args *a) {
 int cmd_key_list(const struct cmd_args *a) {
   size_t i;
   const json_t *k;
-  json_auto_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, nullptr);
+  json_auto_t *doc = keys_fetch(a, a->user);
   if (!doc) return CMD_FAILED;
   if (a->json) {
     print_json(doc);
@@ -276,7 +300,7 @@ int cmd_user_info(const struct cmd_args *a) {
   json_auto_t *doc = access_ask(a, "GET", "users?name=", a->words[0], nullptr);
   if (!doc) return CMD_FAILED;
   json_t *u = json_array_get(json_object_get(doc, "users"), 0), *bucket;
-  json_auto_t *keys = access_ask(a, "GET", "keys?user=", a->words[0], nullptr);
+  json_auto_t *keys = keys_fetch(a, a->words[0]);
   json_auto_t *buckets = json_array(), *owned = json_array();
   const bool listed = buckets_fetch(a, buckets);
   size_t i;

@@ -297,11 +297,16 @@ const struct cmd cmd_rows_cluster[] = {
    "Changes how one host logs until it stops, and prints the current settings.",
    .admin = "the host"},
 
-  {"trace", "show the S3 requests of all hosts live",
-   FORMS({"", cmd_trace, .options = {AT(bucket), AT(user), AT(status), AT(min_duration),
-          AT(timeout), AT(json)}}),
-   OPTIONS({AT(bucket), "--bucket", "NAME", "only requests for this bucket"},
+  {"trace", "show the S3 requests of all hosts, live or from the past",
+   FORMS({"", cmd_trace, .options = {AT(since), AT(bucket), AT(object), AT(user), AT(access_key),
+          AT(status), AT(min_duration), AT(timeout), AT(json)}}),
+   OPTIONS({AT(since), "--since", "TIME",
+            "searches the hosts' histories from this time on, such as 7d or \"yesterday 18:00\"."},
+           {AT(bucket), "--bucket", "NAME", "only requests for this bucket"},
+           {AT(object), "--object", "KEY", "only requests for this object: KEY or BUCKET/KEY"},
            {AT(user), "--user", "NAME", "only requests with an access key of this user"},
+           {AT(access_key), "--access-key", "KEY",
+            "only requests with this access key, or with a temporary key that it has issued"},
            {AT(status), "--status", "LIST", "only these HTTP statuses, such as 403 or 4xx,5xx"},
            {AT(min_duration), "--min-duration", "TIME",
             "only requests that took at least this long, such as 500ms"},
@@ -309,8 +314,9 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(json), "--json", nullptr,
             "prints all fields of the access log, one object a line."}),
    "Prints each request when it ends, with the reason for each 403, until you press Ctrl-C. "
-   "Standard error names the hosts that are not traced and counts dropped records. The exit status "
-   "is 1 if anything may be missing.",
+   "Standard error names the hosts that are not traced and counts dropped records. With --since it "
+   "says how far back the history reaches. The exit status is 1 if a host does not answer or has "
+   "lost records.",
    .admin = OWN_HOST},
 
   {"support", "pack status, settings, log and metrics into one file",

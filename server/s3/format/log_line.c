@@ -55,6 +55,14 @@ static bool secret_follows(struct slice text, size_t at) {
   return false;
 }
 
+struct slice s3_log_public(struct slice text) {
+  if (!text.len || (!memchr(text.data, '=', text.len) && !memchr(text.data, '%', text.len)))
+    return text;
+  for (size_t at = 0; at < text.len; at++)
+    if (secret_follows(text, at)) return slice_of(text.data, at + (text.data[at] == '%' ? 3 : 1));
+  return text;
+}
+
 static bool is_encoded(uint8_t c, enum s3_log_style style) {
   if (c == ' ' || c == '%') return style == S3_LOG_WORD;
   return c < ' ' || c > '~' || c == '"' || c == '\\';
@@ -114,7 +122,7 @@ static bool param_is_shown(struct slice name) {
   return false;
 }
 
-static void put_query(struct byte_writer *w, struct slice query) {
+void s3_log_query(struct byte_writer *w, struct slice query) {
   struct slice name, value;
   size_t start = w->len;
   while (http_query_next(&query, &name, &value)) {
@@ -140,7 +148,7 @@ void s3_log_request(struct s3_log_line *l, const char *name, struct slice method
   put_value(&l->w, S3_LOG_WORD, method);
   put_u8(&l->w, ' ');
   put_value(&l->w, S3_LOG_QUOTED, path);
-  put_query(&l->w, query);
+  s3_log_query(&l->w, query);
   put_u8(&l->w, ' ');
   put_bytes(&l->w, slice_str(protocol));
   put_u8(&l->w, '"');

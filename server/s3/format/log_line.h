@@ -32,6 +32,10 @@ void s3_log_request(struct s3_log_line *l, const char *name, struct slice method
                     struct slice query, const char *protocol);
 /* Adds a URL without its query and fragment, and without all that stands before an '@'. */
 void s3_log_url(struct s3_log_line *l, const char *name, struct slice url);
+/* These are for values that are stored first. One returns the start of a text, up to where a secret
+ * seems to begin. The other writes a query as s3_log_request does, with its question mark. */
+struct slice s3_log_public(struct slice text);
+void s3_log_query(struct byte_writer *w, struct slice query);
 /* Ends the line and returns it; it is empty if memory ran out. The caller frees l->w. */
 struct slice s3_log_end(struct s3_log_line *l);
 

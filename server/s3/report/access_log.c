@@ -4,23 +4,15 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#define OPERATION_BYTES 96
 #define LINE_BYTES_USUAL 1024
 
-struct entry {
-  struct s3_log_line *line;
-  const struct s3 *s3;
-  const struct http_request *req;
-  const struct s3_op *op;
-  const struct s3_log_subject *subject; /* NULL: the line is about the request itself */
-  struct http_facts facts;
-  const char *error_code;
-  uint64_t total_ms;
+/* The fields that a record lacks. */
+struct details {
+  const char *owner, *signature, *cipher, *place;
+  struct slice referer;
+  uint64_t turn_around_ms;
+  char tls[16];
 };
-
-static void word(struct entry *e, const char *name, const char *value) {
-  s3_log_text(e->line, name, S3_LOG_WORD, slice_str(value ? value : ""));
-}
 
 static const char *resource_of(const struct s3_route *route) {
   static const char *const plain[] = {
@@ -44,114 +36,117 @@ static const char *resource_of(const struct s3_route *route) {
 }
 
 /* A request that was refused before it had a route has no operation. */
-static void entry_operation(struct entry *e) {
-  const struct s3_route *route = e->op->route;
-  char text[OPERATION_BYTES] = "";
-  if (route) {
-    struct slice method = strstr(route->name, "Copy") ? SLICE_LIT("COPY") : e->req->method_name;
-    snprintf(text, sizeof text, "REST.%.*s.%s", (int)method.len, (const char *)method.data,
-             resource_of(route));
-    for (char *c = text; *c; c++) *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
-  }
-  word(e, "operation", e->req->method == HTTP_M_OPTIONS ? "REST.OPTIONS.PREFLIGHT" : text);
+static struct slice operation_of(const struct s3_outcome *o, char *text, size_t cap) {
+  const struct s3_route *route = o->op->route;
+  if (o->subject) return slice_str(o->subject->operation);
+  if (o->req->method == HTTP_M_OPTIONS) return SLICE_LIT("REST.OPTIONS.PREFLIGHT");
+  if (!route) return SLICE_LIT("");
+  struct slice method = strstr(route->name, "Copy") ? SLICE_LIT("COPY") : o->req->method_name;
+  snprintf(text, cap, "REST.%.*s.%s", (int)method.len, (const char *)method.data,
+           resource_of(route));
+  for (char *c = text; *c; c++) *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+  return slice_str(text);
 }
 
-static void entry_request(struct entry *e) {
-  const struct s3_op *op = e->op;
-  const struct http_request *req = e->req;
-  char ip[IP_TEXT_BYTES];
-  word(e, "bucket_owner", e->subject ? e->subject->bucket->owner : op->bucket.owner);
-  word(e, "bucket", e->subject ? e->subject->bucket->name : op->bucket_name);
-  s3_log_time(e->line, "time", env_wall_ms(e->s3->objects->env) - e->total_ms);
-  word(e, "remote_ip", ip_format(&req->origin.ip, ip));
-  word(e, "requester", op->log.signed_in && op->identity ? op->identity->principal->name : nullptr);
-  word(e, "request_id", req->id);
-  if (e->subject) {
-    word(e, "operation", e->subject->operation);
-    s3_log_text(e->line, "key", S3_LOG_WORD, e->subject->key);
-    s3_log_text(e->line, "request_uri", S3_LOG_QUOTED, (struct slice){nullptr, 0});
-    return;
-  }
-  entry_operation(e);
-  s3_log_text(e->line, "key", S3_LOG_WORD, op->key);
-  s3_log_request(e->line, "request_uri", req->method_name, req->path, req->query,
-                 e->facts.protocol);
+void s3_record_fill(struct s3_record *r, const struct s3_outcome *o) {
+  const struct s3_op *op = o->op;
+  const struct http_request *req = o->req;
+  const struct s3_log_subject *s = o->subject;
+  const struct s3_identity *key = op->identity;
+  const struct object_layer *objects = o->s3->objects;
+  const bool has_body = !s && o->body_bytes > 0 && req->method != HTTP_M_HEAD && o->status != 304;
+  const struct slice version = s ? s->version : s3_param(op, "versionId");
+  const uint64_t total_ms = env_now_ms(objects->env) - req->started_ms;
+  *r = (struct s3_record){
+      .time_ms = env_wall_ms(objects->env) - total_ms,
+      .total_ms = total_ms,
+      .bytes_sent = has_body ? o->body_bytes : S3_LOG_NO_NUMBER,
+      .size = s ? s->size : op->log.size,
+      .status = o->status,
+      .ip = req->origin.ip,
+      .signed_in = op->log.signed_in,
+      .bucket = slice_str(s ? s->bucket->name : op->bucket_name),
+      .key = s ? s->key : op->key,
+      .version = s || version.data ? version : op->import.version.id,
+      .user = slice_str(key ? key->principal->name : nullptr),
+      .access_key = key ? slice_str(key->access_key) : op->log.refused_key,
+      .parent_key = slice_str(key ? key->parent_key : nullptr),
+      .request_id = slice_str(req->id),
+      .error_code = slice_str(o->error_code),
+      .reason = slice_str(o->status != 403 ? nullptr : op->log.reason ?: o->words ?: o->error_code),
+      .method = req->method_name,
+      .path = s ? SLICE_LIT("") : req->path,
+      .query = s ? SLICE_LIT("") : req->query,
+      .user_agent = http_header_find(req, "user-agent"),
+      .host_header = http_header_find(req, "host"),
+      .host_id = objects->map->hosts[objects->map->self].id,
+      .protocol = http_facts_of(req).protocol};
+  if (!(s ? s->has_size : op->log.has_size)) r->size = S3_LOG_NO_NUMBER;
+  r->operation = operation_of(o, r->operation_text, sizeof r->operation_text);
 }
 
-static void entry_answer(struct entry *e) {
-  const struct http_facts *f = &e->facts;
-  const struct s3_log_subject *s = e->subject;
-  bool has_size = s ? s->has_size : e->op->log.has_size;
-  uint64_t size = s ? s->size : e->op->log.size;
-  bool has_body = !s && f->body_bytes > 0 && e->req->method != HTTP_M_HEAD && f->status != 304;
-  s3_log_number(e->line, "http_status", (uint64_t)f->status);
-  word(e, "error_code", e->error_code);
-  s3_log_number(e->line, "bytes_sent", has_body ? f->body_bytes : S3_LOG_NO_NUMBER);
-  s3_log_number(e->line, "object_size", has_size ? size : S3_LOG_NO_NUMBER);
-  s3_log_number(e->line, "total_time", e->total_ms);
-  s3_log_number(e->line, "turn_around_time", s ? S3_LOG_NO_NUMBER : f->turn_around_ms);
-}
-
-static void entry_client(struct entry *e) {
+static void details_fill(struct details *d, const struct s3_outcome *o) {
   static const char *const signatures[] = {
       [S3_SCHEME_BASIC] = "Basic", [S3_SCHEME_V4] = "SigV4", [S3_SCHEME_V2] = "SigV2"};
-  const struct http_request *req = e->req;
-  enum s3_scheme form = e->op->log.form_scheme, scheme = form ? form : e->op->auth.scheme;
-  char tls[16] = "";
-  const struct slice version = s3_param(e->op, "versionId");
-  const char *place = scheme ? "QueryString" : nullptr;
-  const bool presigned = (scheme == S3_SCHEME_V4 && e->op->auth.v4.presigned) ||
-                         (scheme == S3_SCHEME_V2 && e->op->auth.v2.presigned);
-  if (!presigned && http_header_find(req, "authorization").data) place = "AuthHeader";
-  if (form) place = "HtmlForm";
-  if (req->origin.tls_version) snprintf(tls, sizeof tls, "TLSv1.%d", req->origin.tls_version % 10);
-  s3_log_url(e->line, "referer", http_header_find(req, "referer"));
-  s3_log_text(e->line, "user_agent", S3_LOG_QUOTED, http_header_find(req, "user-agent"));
-  s3_log_text(e->line, "version_id", S3_LOG_WORD,
-              e->subject     ? e->subject->version
-              : version.data ? version
-                             : e->op->import.version.id);
-  word(e, "host_id", e->s3->objects->map->hosts[e->s3->objects->map->self].id);
-  word(e, "signature_version", signatures[scheme]);
-  word(e, "cipher_suite", req->origin.proxied ? nullptr : e->facts.tls_cipher);
-  word(e, "authentication_type", place);
-  s3_log_text(e->line, "host_header", S3_LOG_WORD, http_header_find(req, "host"));
-  word(e, "tls_version", tls);
-  word(e, "access_point_arn", nullptr);
-  word(e, "acl_required", nullptr);
+  const struct s3_op *op = o->op;
+  const struct http_request *req = o->req;
+  const struct http_facts facts = http_facts_of(req);
+  enum s3_scheme form = op->log.form_scheme, scheme = form ? form : op->auth.scheme;
+  const bool presigned = (scheme == S3_SCHEME_V4 && op->auth.v4.presigned) ||
+                         (scheme == S3_SCHEME_V2 && op->auth.v2.presigned);
+  *d = (struct details){.owner = o->subject ? o->subject->bucket->owner : op->bucket.owner,
+                        .signature = signatures[scheme],
+                        .cipher = req->origin.proxied ? nullptr : facts.tls_cipher,
+                        .place = scheme ? "QueryString" : nullptr,
+                        .referer = http_header_find(req, "referer"),
+                        .turn_around_ms = o->subject ? S3_LOG_NO_NUMBER : facts.turn_around_ms};
+  if (!presigned && http_header_find(req, "authorization").data) d->place = "AuthHeader";
+  if (form) d->place = "HtmlForm";
+  if (req->origin.tls_version)
+    snprintf(d->tls, sizeof d->tls, "TLSv1.%d", req->origin.tls_version % 10);
 }
 
-static void line_fill(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
-  struct entry e = {.line = line,
-                    .s3 = o->s3,
-                    .req = o->req,
-                    .op = o->op,
-                    .subject = o->subject,
-                    .facts = http_facts_of(o->req),
-                    .error_code = o->error_code,
-                    .total_ms = env_now_ms(o->s3->objects->env) - o->req->started_ms};
-  e.facts.status = o->status;
-  e.facts.body_bytes = o->body_bytes;
-  line->w.max = S3_LOG_LINE_BYTES_MAX;
-  byte_writer_reserve(&line->w, LINE_BYTES_USUAL);
-  entry_request(&e);
-  entry_answer(&e);
-  entry_client(&e);
-  if (reason && o->status == 403) {
-    const char *words = o->words ? o->words : o->error_code;
-    s3_log_text(line, "reason", S3_LOG_QUOTED,
-                slice_str(o->op->log.reason ? o->op->log.reason : words));
-  }
+static void word(struct s3_log_line *l, const char *name, struct slice value) {
+  s3_log_text(l, name, S3_LOG_WORD, value);
 }
 
-struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
-  line_fill(o, reason, line);
-  return s3_log_end(line);
-}
-
-struct slice s3_trace_line(const struct s3_outcome *o, struct s3_log_line *line) {
-  const struct s3_identity *key = o->op->identity;
-  line_fill(o, true, line);
-  s3_log_text(line, "access_key", S3_LOG_WORD, slice_str(key ? key->access_key : ""));
-  return s3_log_end(line);
+struct slice s3_access_line(const struct s3_record *r, const struct s3_outcome *o, bool whole,
+                            struct s3_log_line *l) {
+  const struct slice none = {0};
+  struct details d = {.turn_around_ms = S3_LOG_NO_NUMBER};
+  char ip[IP_TEXT_BYTES];
+  if (o) details_fill(&d, o);
+  l->w.max = S3_LOG_LINE_BYTES_MAX;
+  byte_writer_reserve(&l->w, LINE_BYTES_USUAL);
+  word(l, "bucket_owner", slice_str(d.owner));
+  word(l, "bucket", r->bucket);
+  s3_log_time(l, "time", r->time_ms);
+  word(l, "remote_ip", slice_str(ip_format(&r->ip, ip)));
+  word(l, "requester", r->signed_in ? r->user : none);
+  word(l, "request_id", r->request_id);
+  word(l, "operation", r->operation);
+  word(l, "key", r->key);
+  s3_log_request(l, "request_uri", r->method, r->path, r->query, r->protocol);
+  s3_log_number(l, "http_status", (uint64_t)r->status);
+  word(l, "error_code", r->error_code);
+  s3_log_number(l, "bytes_sent", r->bytes_sent);
+  s3_log_number(l, "object_size", r->size);
+  s3_log_number(l, "total_time", r->total_ms);
+  s3_log_number(l, "turn_around_time", d.turn_around_ms);
+  s3_log_url(l, "referer", d.referer);
+  s3_log_text(l, "user_agent", S3_LOG_QUOTED, r->user_agent);
+  word(l, "version_id", r->version);
+  word(l, "host_id", slice_str(r->host_id));
+  word(l, "signature_version", slice_str(d.signature));
+  word(l, "cipher_suite", slice_str(d.cipher));
+  word(l, "authentication_type", slice_str(d.place));
+  word(l, "host_header", r->host_header);
+  word(l, "tls_version", slice_str(d.tls));
+  word(l, "access_point_arn", none);
+  word(l, "acl_required", none);
+  if (!whole) return s3_log_end(l);
+  s3_log_text(l, "reason", S3_LOG_QUOTED, r->reason);
+  word(l, "access_key", r->access_key);
+  word(l, "parent_key", r->parent_key);
+  return s3_log_end(l);
 }

@@ -12,6 +12,8 @@ struct s3_logs {
   struct log_file *access, *audit; /* NULL: not configured */
   _Atomic bool access_json;        /* changes while the host runs */
   struct s3_trace *trace;
+  struct s3_past *history; /* The host opens and closes these two. NULL: there is none. */
+  struct s3_last_use *last_use;
 };
 
 /* Opens the configured files, and logs its errors. The caller closes `logs` also after one. */

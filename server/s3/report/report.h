@@ -1,9 +1,11 @@
 /* report.h: counts and logs the answers of one loop.
  *
- *   struct s3_outcome -> counts -> failures and audit -> trace -> access log -> its bucket's log */
+ *   struct s3_outcome -> counts -> failures and audit -> trace -> history -> access log
+ *                     -> its bucket's log */
 #ifndef KOFN_SERVER_S3_REPORT_REPORT_H
 #define KOFN_SERVER_S3_REPORT_REPORT_H
 
+#include "server/s3/meta/changes.h"
 #include "server/s3/report/bucket_log.h"
 #include "server/s3/report/counts.h"
 #include "server/s3/report/events.h"
@@ -18,5 +20,7 @@ struct s3_report {
 
 /* Has `s3` tell the zeroed `r` of every answer from now on. */
 void s3_report_start(struct s3_report *r, struct s3 *s3, struct s3_logs *logs);
+/* Gives the trace and the history a deletion that kofn has made itself. */
+void s3_report_deletion(const struct s3_change *change, const char *operation);
 
 #endif

@@ -9,23 +9,13 @@
 #include "config/util/clock.h"
 #include "config/util/decimal.h"
 #include "server/http/query.h"
-#include "server/s3/report/access_log.h"
 #include "server/s3/request/params.h"
 
 #define SESSION_IDLE_MS 30000
-#define VALUE_BYTES 256
 #define STATUS_DIGITS 3
 
-/* An empty text matches every request. */
-struct trace_query {
-  char session[VALUE_BYTES], bucket[VALUE_BYTES], user[VALUE_BYTES];
-  char status[VALUE_BYTES]; /* such as "403,5xx" */
-  uint64_t min_ms;
-  bool stop;
-};
-
 struct trace_session {
-  struct trace_query query;
+  struct s3_trace_query query;
   uint64_t started_wall_ms, polled_ms, matched;
   size_t bytes_max;
   bool full;
@@ -48,41 +38,46 @@ static bool status_list_is_valid(const char *list) {
   }
 }
 
-static const char *query_set(struct trace_query *q, struct slice name,
-                             const char value[VALUE_BYTES]) {
+static const char *query_set(struct s3_trace_query *q, struct slice name,
+                             const char value[S3_TRACE_VALUE_BYTES]) {
   if (slice_eq(name, SLICE_LIT("session"))) {
-    memcpy(q->session, value, VALUE_BYTES);
+    memcpy(q->session, value, S3_TRACE_VALUE_BYTES);
   } else if (slice_eq(name, SLICE_LIT("user"))) {
-    memcpy(q->user, value, VALUE_BYTES);
+    memcpy(q->user, value, S3_TRACE_VALUE_BYTES);
+  } else if (slice_eq(name, SLICE_LIT("access_key"))) {
+    memcpy(q->access_key, value, S3_TRACE_VALUE_BYTES);
+  } else if (slice_eq(name, SLICE_LIT("object"))) {
+    memcpy(q->object, value, S3_TRACE_VALUE_BYTES);
+  } else if (slice_eq(name, SLICE_LIT("since_ms"))) {
+    if (!parse_decimal(slice_str(value), &q->since_ms)) return "since_ms is a number";
+  } else if (slice_starts_with(name, SLICE_LIT("at."))) {
+    q->continues = true;
   } else if (slice_eq(name, SLICE_LIT("bucket"))) {
     if (!s3_bucket_name_valid(slice_str(value))) return "the bucket's name is not valid";
-    memcpy(q->bucket, value, VALUE_BYTES);
+    memcpy(q->bucket, value, S3_TRACE_VALUE_BYTES);
   } else if (slice_eq(name, SLICE_LIT("status"))) {
     if (!status_list_is_valid(value)) return "the status is one or several such as 403 or 4xx,5xx";
-    memcpy(q->status, value, VALUE_BYTES);
+    memcpy(q->status, value, S3_TRACE_VALUE_BYTES);
   } else if (slice_eq(name, SLICE_LIT("min_ms"))) {
     if (!parse_decimal(slice_str(value), &q->min_ms)) return "min_ms is a number of milliseconds";
   } else if (slice_eq(name, SLICE_LIT("stop")) && strcmp(value, "true") == 0) {
     q->stop = true;
   } else {
-    return "the parameters are session, bucket, user, status, min_ms and stop=true";
+    return "the parameters are session, bucket, object, user, access_key, status, min_ms, "
+           "since_ms, at.HOST and stop=true";
   }
   return nullptr;
 }
 
-static const char *query_parse(struct slice query, struct trace_query *q) {
+const char *s3_trace_query_parse(struct slice query, struct s3_trace_query *q) {
   for (struct slice name, raw; http_query_next(&query, &name, &raw);) {
-    char value[VALUE_BYTES] = "";
+    char value[S3_TRACE_VALUE_BYTES] = "";
     const int len = http_query_decode(raw, (uint8_t *)value, sizeof value - 1);
     if (len <= 0 || strlen(value) != (size_t)len) return "a filter is empty, malformed or too long";
     const char *fault = query_set(q, name, value);
     if (fault) return fault;
   }
   return q->session[0] ? nullptr : "the parameter session is missing";
-}
-
-const char *s3_trace_query_check(struct slice query) {
-  return query_parse(query, &(struct trace_query){0});
 }
 
 /* ---- the filter ---- */
@@ -100,22 +95,41 @@ static bool status_matches(const char *list, int status) {
   }
 }
 
-static bool bucket_matches(const char *bucket, const struct s3_outcome *o) {
-  const char *known = o->subject ? o->subject->bucket->name : o->op->bucket_name;
-  if (known[0]) return strcmp(known, bucket) == 0;
+static bool bucket_matches(struct slice bucket, const struct s3_record *r) {
+  if (r->bucket.len) return slice_eq(r->bucket, bucket);
   /* A request that fails to authenticate ends before its path is parsed. */
-  const struct slice path = o->req->path;
-  const size_t end = 1 + strlen(bucket);
-  return path.len >= end && memcmp(path.data + 1, bucket, end - 1) == 0 &&
-         (path.len == end || path.data[end] == '/');
+  const size_t end = 1 + bucket.len;
+  return r->path.len >= end && memcmp(r->path.data + 1, bucket.data, bucket.len) == 0 &&
+         (r->path.len == end || r->path.data[end] == '/');
 }
 
-static bool query_matches(const struct trace_query *q, const struct s3_outcome *o) {
-  const struct s3_identity *key = o->op->identity;
-  return (!q->status[0] || status_matches(q->status, o->status)) &&
-         (!q->bucket[0] || bucket_matches(q->bucket, o)) &&
-         (!q->user[0] || (key && strcmp(q->user, key->principal->name) == 0)) &&
-         env_now_ms(o->s3->objects->env) - o->req->started_ms >= q->min_ms;
+static bool key_matches(struct slice wanted, struct slice key) {
+  return slice_eq(s3_log_public(wanted), s3_log_public(key));
+}
+
+static bool object_matches(struct slice object, const struct s3_record *r) {
+  uint8_t path[S3_TRACE_VALUE_BYTES];
+  if (!r->bucket.len) { /* as above */
+    const int len = http_percent_decode(r->path, path, sizeof path);
+    const uint8_t *slash = len > 1 ? memchr(path + 1, '/', (size_t)len - 1) : nullptr;
+    return slash && (key_matches(object, slice_of(path + 1, (size_t)len - 1)) ||
+                     key_matches(object, slice_of(slash + 1, (size_t)(path + len - slash - 1))));
+  }
+  const size_t skip = r->bucket.len + 1;
+  return key_matches(object, r->key) ||
+         (object.len > skip && object.data[skip - 1] == '/' &&
+          slice_starts_with(object, r->bucket) &&
+          key_matches(slice_of(object.data + skip, object.len - skip), r->key));
+}
+
+bool s3_trace_query_matches(const struct s3_trace_query *q, const struct s3_record *r) {
+  return r->total_ms >= q->min_ms && r->time_ms >= q->since_ms &&
+         (!q->status[0] || status_matches(q->status, r->status)) &&
+         (!q->bucket[0] || bucket_matches(slice_str(q->bucket), r)) &&
+         (!q->object[0] || object_matches(slice_str(q->object), r)) &&
+         (!q->user[0] || slice_eq(slice_str(q->user), r->user)) &&
+         (!q->access_key[0] || slice_eq(slice_str(q->access_key), r->access_key) ||
+          slice_eq(slice_str(q->access_key), r->parent_key));
 }
 
 /* ---- sessions; the caller holds the lock ---- */
@@ -138,7 +152,7 @@ static void session_append(struct trace_session *s, struct slice record) {
   put_bytes(&s->records, record);
 }
 
-static int session_poll(struct s3_trace *t, const struct trace_query *q, size_t bytes_max,
+static int session_poll(struct s3_trace *t, const struct s3_trace_query *q, size_t bytes_max,
                         struct byte_writer *reply) {
   unsigned i = 0;
   while (i < t->count && strcmp(t->sessions[i].query.session, q->session) != 0) i++;
@@ -173,17 +187,21 @@ void s3_trace_free(struct s3_trace *t) {
   free(t);
 }
 
-void s3_trace_add(struct s3_trace *t, const struct s3_outcome *o) {
-  if (!t || t->count == 0) return;
+bool s3_trace_is_on(const struct s3_trace *t) {
+  return t && t->count > 0;
+}
+
+void s3_trace_add(struct s3_trace *t, const struct s3_record *r, const struct s3_outcome *o) {
+  if (!s3_trace_is_on(t)) return;
   struct s3_log_line line = {.json = true};
   struct slice record = {0};
   pthread_mutex_lock(&t->lock);
   sessions_expire(t);
   for (struct trace_session *s = t->sessions; s < t->sessions + t->count; s++) {
-    if (!query_matches(&s->query, o)) continue;
+    if (!s3_trace_query_matches(&s->query, r)) continue;
     s->matched++;
     if (s->full) continue;
-    if (!record.data) record = s3_trace_line(o, &line);
+    if (!record.data) record = s3_access_line(r, o, true, &line);
     session_append(s, record);
   }
   pthread_mutex_unlock(&t->lock);
@@ -192,9 +210,9 @@ void s3_trace_add(struct s3_trace *t, const struct s3_outcome *o) {
 
 int s3_trace_poll(void *trace, struct byte_reader *poll, struct byte_writer *reply) {
   struct s3_trace *t = trace;
-  struct trace_query q = {0};
+  struct s3_trace_query q = {0};
   const size_t bytes_max = get_u32(poll);
-  if (query_parse(get_bytes(poll, byte_reader_left(poll)), &q)) return ERR_INVALID;
+  if (s3_trace_query_parse(get_bytes(poll, byte_reader_left(poll)), &q)) return ERR_INVALID;
   pthread_mutex_lock(&t->lock);
   sessions_expire(t);
   const int err = session_poll(t, &q, bytes_max, reply);

@@ -463,6 +463,7 @@ static void auth_note_unknown(struct s3_op *op) {
              key.len ? (const char *)key.data : "",
              temporary ? "is revoked, or lacks its session token" : "does not exist");
   s3_op_note_reason(op, reason);
+  if (refusal.cause) op->log.refused_key = key;
 }
 
 static void auth_unknown(struct s3_op *op) {

@@ -87,6 +87,7 @@ struct s3_op_log {
   bool signed_in;             /* `identity` is proven, and not only claimed */
   enum s3_scheme form_scheme; /* how a form's policy is signed */
   const char *error_code;
+  struct slice refused_key;           /* an access key that exists, but is disabled or expired */
   struct slice issued_key, issued_to; /* by STS */
   char *reason; /* why it was denied, if the error's message does not tell; the op frees it */
   bool has_size;

@@ -69,7 +69,7 @@ def test_kofn(work):
                 status, request_id, body = send(port, pair, action, resource)
                 assert status in ((200, 204) if allowed else (403,)), (row.name, row.source, action, resource, body)
                 assert said["allowed"] == allowed, (row.name, action, resource, said)
-                reasons[request_id] = None if allowed else said["reason"]
+                reasons[request_id] = "-" if allowed else said["reason"]
             if row.name in LISTED:
                 assert listed(port, pair) == LISTED[row.name], row.name
             if row.name == "variable":  # It may list a folder of the bucket.
@@ -77,7 +77,7 @@ def test_kofn(work):
         answer = c.request("GET", "/docs", headers=basic(c.access_key, "mistyped"), auth=False)
         reasons[answer.headers["x-amz-request-id"]] = "the secret key is wrong"
     lines = map(access_logs.parse, log.read_text().splitlines())
-    assert {line["request_id"]: line.get("reason") for line in lines if line["request_id"] in reasons} == reasons
+    assert {line["request_id"]: line["reason"] for line in lines if line["request_id"] in reasons} == reasons
     assert {"statement 2 of policy explicit-policies-0 denies s3:GetObject",
             "statement 1 of policy group-denies-groups-0, through group group-denies-0, denies s3:GetObject",
             "statement 2 of the bucket's policy denies s3:GetObject",

@@ -7,6 +7,7 @@ FIELDS = ["bucket_owner", "bucket", "time", "remote_ip", "requester", "request_i
           "http_status", "error_code", "bytes_sent", "object_size", "total_time", "turn_around_time", "referer",
           "user_agent", "version_id", "host_id", "signature_version", "cipher_suite", "authentication_type",
           "host_header", "tls_version", "access_point_arn", "acl_required"]
+HOST_FIELDS = ["reason", "access_key", "parent_key"]  # A bucket's log lacks them.
 
 
 def configure(c, server):
@@ -18,8 +19,7 @@ def configure(c, server):
 def parse(line):
     """Either format as the text has it."""
     if line.startswith("{"):
-        assert list(json.loads(line)) == FIELDS + ["reason"] * (json.loads(line)["http_status"] == 403), line
+        assert list(json.loads(line)) == FIELDS + HOST_FIELDS, line
         return {name: "-" if value is None else str(value) for name, value in json.loads(line).items()}
     words = [w.strip('"') for w in re.findall(r'"[^"]*"|\[[^]]*]|\S+', line)]
-    has_reason = words[FIELDS.index("http_status")] == "403" and len(words) > len(FIELDS)
-    return dict(zip(FIELDS + ["reason"] * has_reason, words, strict=True))
+    return dict(zip(FIELDS + HOST_FIELDS * (len(words) > len(FIELDS)), words, strict=True))

@@ -49,7 +49,7 @@ def test_fields(c, log):
     """Successes, errors, answers that break off and bytes that are no request each get their line"""
     got = logged(log, c.put(B, "a b%", b"x" * 100), bucket=B, key="a%20b%25", operation="REST.PUT.OBJECT", host_id="n1",
                  requester="root", remote_ip="127.0.0.1", http_status=200, error_code="-", bytes_sent="-",
-                 object_size=100, request_uri=f"PUT /{B}/a%20b%25 HTTP/1.1", tls_version="-")
+                 object_size=100, request_uri=f"PUT /{B}/a%20b%25 HTTP/1.1", tls_version="-", access_key=c.access_key)
     form = "[%d/%b/%Y:%H:%M:%S %z]" if got["time"][0] == "[" else "%Y-%m-%dT%H:%M:%S.%f%z"
     assert abs(datetime.datetime.strptime(got["time"], form).timestamp() - log.stat().st_mtime) < 600, got
     assert len(got["bucket_owner"]) == 64 and int(got["turn_around_time"]) <= int(got["total_time"]), got

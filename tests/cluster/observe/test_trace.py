@@ -53,7 +53,8 @@ class Trace:
 
 def test_filters(c):
     wanted = {"--json": "012345", "--bucket=photos": "01234", "--user=anna": "34", "--status=403": "34",
-              "--status=2xx,404": "0125", "--status=4xx --user=root": "5", "--min-duration=1h": ""}
+              "--status=2xx,404": "0125", "--status=4xx --user=root": "5", "--min-duration=1h": "",
+              f"--access-key={c.key_of('anna')[0]} --object=photos/key3": "3"}
     with contextlib.ExitStack() as stack:
         traces = {args: stack.enter_context(Trace(c, *args.split())) for args in wanted}
         for host in range(3):

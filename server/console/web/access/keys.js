@@ -99,24 +99,32 @@ function inlinePolicy({ policy }) {
   return h('details', h('summary', say.custom), h('pre.names', { tabindex: 0 }, indented(policy)));
 }
 
+// The time is uncertain while a host does not answer, or if the hosts' records began after it.
+function lastUse({ last_used: used, last_used_certain: certain, use_recorded_since: since }) {
+  if (used) return certain ? date(used) : say.usedOrLater(date(used));
+  if (certain) return say.never;
+  return since ? say.unusedSince(date(since)) : say.useUnknown;
+}
+
 export function keyTable(keys, userEnabled = true) {
   if (!keys.length) return h('p.muted', say.none);
-  const columns = [[say.column], [words.created, 'figure wide'], [say.ends, 'figure wide'],
+  const columns = [[say.column], [words.created, 'figure wide'], [say.used, 'figure wide'], [say.ends, 'figure wide'],
     [hidden(words.actions), 'actions']];
   const permissions = permissionCells(keys, userEnabled);
   return h('div.keys', table(columns, keys.map((key, i) => [
     [key.name && [h('strong', h('bdi', key.name)), ' '], h('code', key.access_key), stateOf(key),
       key.expired && badge(say.ended), isDocument(key.policy) && dialectBadge(key),
       permissions[i], key.expires && h('small.narrow', `${say.ends}: ${date(key.expires)}`),
-      inlinePolicy(key), warningsOf(key)],
+      h('small.narrow', `${say.used}: ${lastUse(key)}`), inlinePolicy(key), warningsOf(key)],
     key.created && day(key.created),
+    lastUse(key),
     key.expires ? date(key.expires) : say.never,
     h('div.row', keyControls(key)),
   ])));
 }
 
 async function ownKeys() {
-  const { keys } = await admin('GET', `keys?user=${encode(session.user)}`);
+  const { keys } = await admin('GET', `keys?last_use=true&user=${encode(session.user)}`);
   return [h('div.card', keyTable(keys)), h('small', words.permissions.hint)];
 }
 

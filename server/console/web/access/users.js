@@ -99,7 +99,7 @@ function userRow(user, keys, held) {
 
 async function accounts() {
   const answers = await Promise.all(
-    [admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys') : {}, allUse()]);
+    [admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys?last_use=true') : {}, allUse()]);
   const [{ users }, { keys }, held] = answers;
   // Only root is shown root's keys.
   const listed = keys ? users.filter(user => user.name !== 'root' || keys.some(key => key.user === 'root')) : [];
