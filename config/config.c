@@ -13,6 +13,7 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
+#include "config/managed.h"
 #include "config/schema.h"
 #include "config/topology.h"
 
@@ -25,7 +26,8 @@
 static int config_from_raw(struct raw *raw, struct config **ret_config) {
   struct config *s = xcalloc(1, sizeof *s);
   if (raw->file) s->file = alloc_checked(strdup(raw->file));
-  int err = raw_read_env(raw, environ);
+  int err = raw_is_managed(raw) ? raw_add_cluster_part(raw) : 0;
+  if (err == 0) err = raw_read_env(raw, environ);
   if (err == 0) err = raw_fill(raw, s);
   if (err == 0) err = raw_check(raw, s);
   if (err < 0) {
@@ -41,11 +43,12 @@ static int refuse_file(struct config_error *e, const char *path, const char *wor
   return ERR_CONFIG;
 }
 
-static int text_parse(const char *path, struct slice text, bool any_host,
+static int text_parse(const char *path, struct slice text, bool any_host, const char *proposal,
                       struct config **ret_config, struct config_error *ret_error) {
   _cleanup_free_ struct raw *raw = xcalloc(1, sizeof *raw);
   raw->file = path;
   raw->any_host = any_host;
+  raw->proposal = proposal;
   raw->error = ret_error;
   int err = raw_read_yaml(raw, (const char *)text.data, text.len);
   if (err == 0) err = config_from_raw(raw, ret_config);
@@ -56,12 +59,12 @@ static int text_parse(const char *path, struct slice text, bool any_host,
 
 int config_from_text(const char *path, struct slice text, struct config **ret_config,
                      struct config_error *ret_error) {
-  return text_parse(path, text, false, ret_config, ret_error);
+  return text_parse(path, text, false, nullptr, ret_config, ret_error);
 }
 
 int config_from_shared_text(const char *path, struct slice text, struct config **ret_config,
                             struct config_error *ret_error) {
-  return text_parse(path, text, true, ret_config, ret_error);
+  return text_parse(path, text, true, nullptr, ret_config, ret_error);
 }
 
 int config_read_text(const char *path, char **ret_text, size_t *ret_len,
@@ -71,15 +74,20 @@ int config_read_text(const char *path, char **ret_text, size_t *ret_len,
   return err < 0 ? refuse_file(ret_error, path, next_file_error(err, path).text) : 0;
 }
 
-int config_load(const char *path, struct config **ret_config, struct config_error *ret_error) {
+int config_load_proposal(const char *path, const char *proposal, struct config **ret_config,
+                         struct config_error *ret_error) {
   char *text;
   size_t len;
   int err = config_read_text(path, &text, &len, ret_error);
   if (err < 0) return err;
-  err = config_from_text(path, slice_of(text, len), ret_config, ret_error);
+  err = text_parse(path, slice_of(text, len), false, proposal, ret_config, ret_error);
   explicit_bzero(text, len);
   free(text);
   return err;
+}
+
+int config_load(const char *path, struct config **ret_config, struct config_error *ret_error) {
+  return config_load_proposal(path, nullptr, ret_config, ret_error);
 }
 
 int raw_put(struct raw_item *item, enum section section, const char *field, const char *text,

@@ -141,6 +141,7 @@ struct config {
     char *second_secret; /* accepted too, or NULL */
     enum config_switch encrypt;
     bool allow_unsafe_layout, auto_replace;
+    bool managed; /* see config/managed.h */
     uint64_t replace_after_ms;
     unsigned partitions; /* 0: automatic */
   } cluster;

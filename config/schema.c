@@ -78,6 +78,8 @@ const struct field schema_fields[] = {
 
     {SECTION_CLUSTER, "name", FIELD_NAME, IN_CONFIG(cluster.name), false, 1, NAME_MAX_, "kofn", 0,
      "name of the cluster; permanent"},
+    {SECTION_CLUSTER, "managed", FIELD_BOOL, IN_CONFIG(cluster.managed), false, 0, 1, "false", 0,
+     "the cluster keeps the configuration, and this file has only the host's own part"},
     {SECTION_CLUSTER, "secret", FIELD_SECRET, 0, false, SECRET_BYTES_MIN, SECRET_MAX_, nullptr, 0,
      "shared secret of all hosts; required with more than one host"},
     {SECTION_CLUSTER, "secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, nullptr, 0,

@@ -105,6 +105,9 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
 /* Returns a field's value without quotes, even a secret's. It is empty if the field is unset. The
  * caller wipes and frees it (print.c). */
 char *field_text(const struct field *f, const void *base, size_t *ret_len);
+/* Returns whether the field names a file that the host reads. A relative path there starts at the
+ * folder of the configuration file (yaml.c). */
+bool field_names_file(const struct field *f);
 /* Returns whether a field outside the lists belongs to the topology (topology.c). */
 bool topology_has_field(const struct field *f);
 
@@ -133,7 +136,8 @@ struct raw {
   struct raw_item singles[SECTION_COUNT]; /* the sections that are not lists */
   struct raw_list lists[SECTION_COUNT];
   struct config_error *error;
-  bool any_host; /* see config_from_shared_text */
+  bool any_host;        /* see config_from_shared_text */
+  const char *proposal; /* see config_load_proposal */
 };
 
 void raw_free(struct raw *raw);

@@ -9,6 +9,7 @@
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
+#include "config/managed.h"
 #include "config/schema.h"
 
 static const struct {
@@ -43,6 +44,8 @@ static int topology_read(struct raw *raw, struct slice text, char *const *enviro
   if (s) s->file = strdup(raw->file);
   int err = s && s->file ? raw_read_yaml(&whole, (const char *)text.data, text.len)
                          : schema_no_memory(raw);
+  if (err == 0 && environment && raw_is_managed(&whole))
+    err = schema_refuse(&whole, &(struct place){.index = -1}, MANAGED_TOPOLOGY_WORDS);
   if (err == 0 && environment) err = raw_read_env(&whole, environment);
   topology_take(&whole, raw);
   raw_free(&whole);

@@ -4,7 +4,10 @@
  * walked along the schema, at most four levels deep, so an alias that contains itself ends as a
  * value of the wrong type. */
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <yaml.h>
 
 #include "config/base/bytes.h"
@@ -51,6 +54,21 @@ static int refuse_no_mapping(struct walk *w, const struct place *p, const yaml_n
                        hint ? " (a blank must follow the colon)" : "");
 }
 
+bool field_names_file(const struct field *f) {
+  return f->type == FIELD_SECRET_FILE || (f->type == FIELD_PATH && strstr(f->name, "file"));
+}
+
+/* An absolute folder keeps its symbolic links, so that the path follows them when they change. */
+static int path_complete(const char *file, struct raw_value *value) {
+  char folder[PATH_MAX], whole[2 * PATH_MAX];
+  if (!file || !value->text[0] || value->text[0] == '/') return 0;
+  snprintf(whole, sizeof whole, "%s", file);
+  const char *given = dirname(whole);
+  if (value_clean_path(given, folder) < 0 && !realpath(given, folder)) return 0;
+  snprintf(whole, sizeof whole, "%s/%s", folder, value->text);
+  return raw_set(value, whole, strlen(whole), value->line, nullptr);
+}
+
 static int set_scalar(struct walk *w, const struct field *f, struct place p,
                       const yaml_node_t *node, struct raw_value *value) {
   char range[SCHEMA_RANGE_BYTES_MAX];
@@ -65,6 +83,7 @@ static int set_scalar(struct walk *w, const struct field *f, struct place p,
   if (strlen(text) != len) return schema_refuse(w->raw, &p, "holds a NUL byte (%s)", range);
   const struct slice meant = field_trim(f, slice_of(text, len));
   int err = raw_set(value, (const char *)meant.data, meant.len, p.line, nullptr);
+  if (err == 0 && field_names_file(f)) err = path_complete(w->raw->file, value);
   return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 

@@ -8,6 +8,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/lost/handlers.h"
 #include "server/admin/replicate/handlers.h"
+#include "server/managed/version.h"
 
 /* Tells the caller who it is and what it may do here, so that a client can offer just that. */
 static struct admin_reply admin_me(struct worker *w, struct http_request *req,
@@ -62,6 +63,11 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/admin/v1/log", admin_log, ADMIN_INSPECT, .action = "admin:ConsoleLog"},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change, .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/reload", admin_reload, .action = "admin:ConfigUpdate"},
+    {HTTP_M_GET, "/admin/v1/config", admin_config_get},
+    {HTTP_M_PUT, "/admin/v1/config", admin_config_put, .body_bytes_max = VERSION_BYTES_MAX},
+    {HTTP_M_POST, "/admin/v1/config/check", admin_config_check,
+     .body_bytes_max = VERSION_BYTES_MAX},
+    {HTTP_M_POST, "/admin/v1/config/follow", admin_config_follow},
     {HTTP_M_GET, "/admin/v1/encryption/count", admin_encryption_count,
      .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/encryption/count", admin_encryption_count,

@@ -23,6 +23,8 @@ admin_handler_fn admin_reload;                                                  
 admin_handler_fn admin_encryption_count, admin_encryption_move; /* encryption.c */
 admin_handler_fn admin_buckets;                                 /* buckets.c */
 admin_handler_fn admin_quota;                                   /* quota.c */
+admin_handler_fn admin_config_get, admin_config_put;            /* config.c */
+admin_handler_fn admin_config_check, admin_config_follow;       /* config.c */
 
 /* Returns the document of the status. Only POLL_PATIENT counts what the buckets hold. */
 _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind);

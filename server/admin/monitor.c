@@ -58,7 +58,8 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
 }
 
 bool admin_is_starting(const struct worker *w) {
-  return catalog_jobs_delay_ready(&w->host->workers[0].catalog_jobs, w->host->config);
+  return managed_is_behind(w) ||
+         catalog_jobs_delay_ready(&w->host->workers[0].catalog_jobs, w->host->config);
 }
 
 /* Without parameters this runs outside a fiber, and must not wait. */
@@ -71,7 +72,9 @@ _waits_ struct admin_reply admin_ready(struct worker *w, struct http_request *re
   if (for_stop) return ready_for_stop(w);
   json_t *obstacle = admin_quorum_obstacle(w, for_write);
   if (!obstacle && admin_is_starting(w))
-    obstacle = obstacle_of(admin_words("the host is applying server.catalog_file"));
+    obstacle = obstacle_of(
+        admin_text(managed_is_behind(w) ? "the host is catching up with the cluster's configuration"
+                                        : "the host is applying server.catalog_file"));
   if (!obstacle && !fd_admits_clients())
     obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
   if (obstacle) http_header_add(req, "Retry-After", "1");

@@ -8,6 +8,7 @@
 #include "config/base/invariant.h"
 #include "config/cluster_members.h"
 #include "config/config.h"
+#include "config/managed.h"
 #include "config/topology.h"
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
@@ -32,6 +33,7 @@ struct plan {
   bool stores, force;
   const struct config *wanted; /* NULL: the drive `destroyed` is meant */
   unsigned destroyed;
+  bool adds_only; /* for a join, which must not undo another one */
   uint64_t began_ms;
   struct weight weight;
   bool *timed_out; /* for each host: it did not answer when it was last asked for its layout */
@@ -154,6 +156,10 @@ static int draft_members(struct plan *p) {
     if (codec_check(&pool->profile, why, sizeof why) < 0)
       return map_refuse(&p->error, p->wanted, 0, "pools[%s].technique: %s", pool->name, why);
   }
+  for (unsigned i = 0; p->adds_only && i < d->map->drive_count; i++)
+    if (p->merged->drives[i].removed && !d->map->drives[i].removed)
+      return map_refuse(&p->error, p->wanted, 0,
+                        "the cluster has changed meanwhile; repeat the command");
   copies_aim(d->next, cluster_map_copies_due(p->merged));
   draft_quorums(p);
   draft_striping(p);
@@ -344,7 +350,10 @@ static _waits_ struct admin_reply topology_read(struct http_request *req,
 static _waits_ struct admin_reply plan_topology(struct worker *w, struct http_request *req,
                                                 bool stores) {
   struct plan plan = {w, stores, admin_param_is_true(req, "force"), w->host->config};
-  if (admin_param_is_true(req, "own")) return plan_run(&plan);
+  plan.adds_only = admin_param_is_true(req, "adds_only");
+  if (admin_param_is_true(req, "own"))
+    return plan.wanted->cluster.managed ? admin_message(409, MANAGED_TOPOLOGY_WORDS)
+                                        : plan_run(&plan);
   struct config *parsed = nullptr;
   struct admin_reply reply = topology_read(req, &parsed);
   if (parsed) moved_drives_match(parsed, w->objects.map);

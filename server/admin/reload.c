@@ -6,6 +6,7 @@
 #include "server/admin/handlers.h"
 #include "server/host/fingerprint.h"
 #include "server/identity/cipher_keys.h"
+#include "server/managed/version.h"
 
 static json_t *keys_by_name(const struct config *s) {
   json_t *keys = json_object();
@@ -96,6 +97,30 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
                               labels_join(unscanned).text));
 }
 
+/* Returns true if the host has another source or version of the configuration than this one. */
+static bool warn_of_version(json_t *warnings, const struct worker *w, const char *host,
+                            const json_t *summary) {
+  const char *version = text_or_null(summary, "version"), *own = w->host->managed.id;
+  const char *self = w->objects.map->hosts[w->objects.map->self].id;
+  json_t *words = nullptr;
+  if (flag_of(summary, "outdated"))
+    words = admin_words(
+        "host %s cannot take the cluster's configuration, and serves no client; its "
+        "log says why",
+        host);
+  else if (!version != !own[0])
+    words = admin_words(
+        "host %s takes its configuration from its file, but %s from the cluster; run "
+        "`kofn config adopt` on %s",
+        version ? self : host, version ? host : self, version ? self : host);
+  else if (version && strcmp(version, own) != 0)
+    words = admin_words(
+        "host %s has the configuration of %s, and %s that of %s; the older one is "
+        "catching up",
+        host, time_iso(version_time(version)).text, self, time_iso(version_time(own)).text);
+  return json_array_append_new(warnings, words) == 0;
+}
+
 /* Returns the labels in which another host differs from this one, or NULL if that is unknown.
  * `ours` keeps this host's fingerprints under each secret. */
 static json_t *differences(const struct worker *w, const json_t *summary, json_t *ours) {
@@ -104,7 +129,7 @@ static json_t *differences(const struct worker *w, const json_t *summary, json_t
     json_object_set_new(ours, secret, reload_expected_items(w->config, summary));
   json_t *expected = secret ? json_object_get(ours, secret) : nullptr;
   if (!expected) return secret ? json_pack("[s]", "cluster.secret") : nullptr;
-  json_auto_t *diff = fingerprints_diff(expected, json_object_get(summary, "items"));
+  json_auto_t *diff = members_diff(expected, json_object_get(summary, "items"));
   json_t *all = json_array(), *labels;
   const char *verb;
   json_object_foreach(diff, verb, labels) json_array_extend(all, labels);
@@ -147,10 +172,11 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     warn_of_state(warnings, map->hosts[h].id, summary);
     if (json_is_true(json_object_get(summary, "default_password")))
       json_array_append_new(defaults, json_string(map->hosts[h].id));
+    const bool warned = summary && warn_of_version(warnings, w, map->hosts[h].id, summary);
     if (h == map->self) continue;
     json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
-    const struct label_list list = labels_join(labels);
+    const struct label_list list = labels_join(warned ? nullptr : labels);
     if (list.text[0] && !json_object_get(hosts_by_labels, list.text))
       json_object_set_new(hosts_by_labels, list.text, json_array());
     hosts = json_object_get(hosts_by_labels, list.text);
@@ -163,6 +189,16 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
                               labels_join(hosts).text, map->hosts[map->self].id, text));
   }
   if (!w->config->file && health->whole) warn_of_unused_directories(warnings, w);
-  return json_pack("{s:o, s:o, s:o}", "differs", differs, "warnings", warnings, "notes",
-                   notes_of(defaults));
+  const bool managed = w->config->cluster.managed;
+  if (managed && w->config->cluster.second_secret)
+    json_array_append_new(warnings,
+                          admin_text("the old cluster secret stays valid until every host has the "
+                                     "new one; `kofn config unset cluster.second_secret` ends it "
+                                     "now, and a host that is offline then needs `kofn join`"));
+  return json_pack("{s:s, s:s*, s:o, s:o, s:o}", "source",
+                   managed           ? "cluster"
+                   : w->config->file ? "file"
+                                     : "variables",
+                   "version", managed ? w->host->managed.id : nullptr, "differs", differs,
+                   "warnings", warnings, "notes", notes_of(defaults));
 }

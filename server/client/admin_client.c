@@ -31,6 +31,8 @@
 static struct {
   const char *host, *ca_file; /* NULL: not given */
   uint64_t timeout_ms;        /* 0: the default */
+  cmd_relay_fn *relay;
+  void *relay_arg;
 } options;
 
 struct bearer {
@@ -232,6 +234,11 @@ void cmd_set_timeout(uint64_t timeout_ms) {
   options.timeout_ms = timeout_ms;
 }
 
+void cmd_set_relay(cmd_relay_fn *ask, void *arg) {
+  options.relay = ask;
+  options.relay_arg = arg;
+}
+
 int cmd_fetch(const char *address, const char *method, const char *path, const char *body,
               struct fetch_answer *ret_answer) {
   struct url t;
@@ -257,6 +264,7 @@ int cmd_fetch(const char *address, const char *method, const char *path, const c
 
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
             json_t **ret_doc) {
+  if (options.relay) return options.relay(options.relay_arg, method, path, body, ret_doc);
   _cleanup_(fetch_answer_free) struct fetch_answer answer = {0};
   const int status = cmd_fetch(address, method, path, body, &answer);
   if (status < 0) return status;

@@ -21,6 +21,10 @@ _must_check_ int cmd_address_choose(const char *command, const char *typed, cons
                                     const char **host, const char **ret_address);
 /* Sets how long cmd_ask waits for each later answer. */
 void cmd_set_timeout(uint64_t timeout_ms);
+/* Makes cmd_ask call `ask` in place of an admin port, until that is set to NULL. */
+typedef int cmd_relay_fn(void *arg, const char *method, const char *path, const char *body,
+                         json_t **ret_doc);
+void cmd_set_relay(cmd_relay_fn *ask, void *arg);
 /* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
  * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,

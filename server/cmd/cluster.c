@@ -318,6 +318,21 @@ int cmd_apply_and_wait(const char *address, const char *topology) {
   return wait_for_moves(address, number_of(plan, "layout"), false);
 }
 
+int cmd_plan_and_add(const struct cmd_args *a, const char *topology) {
+  json_auto_t *plan = nullptr, *stored = nullptr;
+  int result =
+      ask_plan(a->address, "POST", MOVES_PATH "/plan?adds_only=true&file=join", topology, &plan);
+  if (result != CMD_OK) return result;
+  putchar('\n');
+  print_plan(plan);
+  if (text_of(plan, "refusal")[0])
+    return cmd_fail(CAUSE_CONFLICT, "kofn: %s", text_of(plan, "refusal"));
+  if (!a->yes && !cmd_confirmed("join")) return CMD_REFUSED;
+  result =
+      ask_plan(a->address, "POST", MOVES_PATH "/apply?adds_only=true&file=join", topology, &stored);
+  return result == CMD_OK ? follow(a, number_of(stored, "layout")) : result;
+}
+
 int cmd_cluster_status(const struct cmd_args *a) {
   if (a->wait && wait_for_moves(a->address, 0, a->json) != CMD_OK) return CMD_FAILED;
   return cluster_status(a->address, a->json);

@@ -116,6 +116,7 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
     describe_pool(&map->pools[i], words);
   }
   printf("These figures apply to the layout that this host has stored.\n");
+  if (s->cluster.managed) return; /* Its file has the members of the day it joined. */
   if (cluster_map_merge(map, s, &wanted, &why) < 0) {
     struct sentence warning = {"`kofn cluster apply` would refuse the file: "};
     sentence_add(&warning, "%s", why.text);

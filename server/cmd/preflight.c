@@ -307,6 +307,26 @@ bool preflight_is_its_machine(const struct config *s) {
   return stat(s->server.state_dir, &st) == 0 && st.st_uid != 0;
 }
 
+static int check_outputs(const struct config *s, struct config_error *e) {
+  int err = check_writable("server.access_log", s->server.access_log, W_OK, 1, e);
+  if (err == 0) err = check_writable("server.audit_log", s->server.audit_log, W_OK, 1, e);
+  return err < 0 ? err : check_addresses(s, e);
+}
+
+int preflight_restart(const struct config *next, const struct config *running,
+                      struct config_error *ret_error) {
+  const struct listeners wanted = listeners_of(next), held = listeners_of(running);
+  for (const struct port *p = wanted.ports; p < wanted.ports + wanted.count; p++) {
+    bool is_held =
+        strcmp(strrchr(p->address, ':'), strrchr(running->server.console_listen, ':') ?: "") == 0;
+    for (unsigned i = 0; i < held.count; i++) is_held |= held.ports[i].number == p->number;
+    if (!is_held && listen_probe(p->address) == -EADDRINUSE)
+      return start_refuse(ret_error, "server.%s: the port of %s is in use by another process",
+                          p->field, p->address);
+  }
+  return check_outputs(next, ret_error);
+}
+
 int preflight_machine(const struct config *s, bool started, preflight_warn_fn warn,
                       struct config_error *ret_error) {
   if (!started && !preflight_is_its_machine(s)) {
@@ -317,7 +337,5 @@ int preflight_machine(const struct config *s, bool started, preflight_warn_fn wa
                            CONFIG_PATH_BYTES_MAX, ret_error);
   if (err == 0) err = check_state_files(s->server.state_dir, ret_error);
   if (err == 0) err = check_drives(s, started, warn, ret_error);
-  if (err == 0) err = check_writable("server.access_log", s->server.access_log, W_OK, 1, ret_error);
-  if (err == 0) err = check_writable("server.audit_log", s->server.audit_log, W_OK, 1, ret_error);
-  return err < 0 ? err : check_addresses(s, ret_error);
+  return err < 0 ? err : check_outputs(s, ret_error);
 }

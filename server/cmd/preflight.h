@@ -26,6 +26,10 @@ _must_check_ int preflight_secrets(const struct config *s, bool strict, prefligh
  * look like the host's machine. */
 _must_check_ int preflight_machine(const struct config *s, bool started, preflight_warn_fn warn,
                                    struct config_error *ret_error);
+/* Checks the logs and listeners of `next`, with which the host that runs with `running` would
+ * restart. It touches no drive. */
+_must_check_ int preflight_restart(const struct config *next, const struct config *running,
+                                   struct config_error *ret_error);
 /* Returns true if this machine seems to be the one that the host runs on. */
 bool preflight_is_its_machine(const struct config *s);
 

@@ -10,6 +10,7 @@
 #include "server/admin/health/headline.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
+#include "server/managed/version.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
 #define FIGURES_COLUMNS 44 /* of the table, after the name */
@@ -252,6 +253,15 @@ static void print_configuration_notes(const json_t *configuration) {
     print_plain("note", json_string_value(json_array_get(notes, i)));
 }
 
+static void print_source(const json_t *configuration) {
+  const char *source = text_of(configuration, "source");
+  if (strcmp(source, "cluster") == 0)
+    printf("configuration: kept by the cluster, last changed at %s\n",
+           time_iso(version_time(text_of(configuration, "version"))).text);
+  else if (source[0])
+    printf("configuration: from this host's %s\n", source);
+}
+
 static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = nullptr;
   bool shares = false, mixed = false;
@@ -483,6 +493,7 @@ int cmd_status(const struct cmd_args *a) {
     print_list("warning", json_object_get(json_object_get(doc, "configuration"), "warnings"));
     print_configuration_notes(json_object_get(doc, "configuration"));
     print_status_detail(doc);
+    print_source(json_object_get(doc, "configuration"));
   }
   return a->check ? (int)check_of(text_of(summary, "verdict"), warnings) : CMD_OK;
 }

@@ -39,7 +39,8 @@ static int adopt_peers(struct worker *w, const struct cluster_map *map) {
 static int adopt_listener(struct worker *w, const struct cluster_map *map) {
   const struct config *s = w->host->config;
   if (w->chunk_server) chunk_server_follow(w->chunk_server, map);
-  if (w->chunk_server || map->host_count == 1 || !s->cluster.secret_len) return 0;
+  const bool alone = map->host_count == 1 && !s->cluster.managed; /* No host could join it. */
+  if (w->chunk_server || alone || !s->cluster.secret_len) return 0;
   int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
                                s->server.peer_listen, &w->chunk_server);
   if (err < 0)

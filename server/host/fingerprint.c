@@ -6,6 +6,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
 #include "config/schema.h"
+#include "server/host/live.h"
 #include "server/identity/users.h"
 
 #define HASH_BYTES 16
@@ -99,8 +100,18 @@ static json_t *reloadable(const struct config *s, const struct hash seed) {
   return out;
 }
 
+static void field_store(struct hash h, json_t *out, const struct field *f, const struct config *s) {
+  char path[SCHEMA_PATH_BYTES_MAX];
+  place_path(&(struct place){.section = f->section, .index = -1, .field = f->name}, path);
+  hash_field(&h, f, s);
+  hash_store(h, out, path, "");
+}
+
 json_t *fingerprints_reloadable(const struct config *s) {
-  return reloadable(s, (struct hash){0});
+  json_t *out = reloadable(s, (struct hash){0});
+  for (const struct field *f = schema_fields; f < schema_fields + schema_field_count; f++)
+    if (s->file && live_has_field(f)) field_store((struct hash){0}, out, f, s);
+  return out;
 }
 
 json_t *fingerprints_shared(const struct config *s, struct slice secret) {
@@ -148,15 +159,12 @@ static void text_store(const char *text, json_t *out, const char *kind, const ch
 json_t *fingerprints_fixed(const struct config *s) {
   json_t *out = json_object();
   for (const struct field *f = schema_fields; f < schema_fields + schema_field_count; f++) {
-    char path[SCHEMA_PATH_BYTES_MAX];
     struct hash h = {.without_secrets = f->section == SECTION_CLUSTER};
     if (schema_sections[f->section].is_list || f->section == SECTION_ENCRYPTION ||
-        topology_has_field(f) || (!s->file && f->type != FIELD_SECRET))
+        topology_has_field(f) || live_has_field(f) || (!s->file && f->type != FIELD_SECRET))
       continue;
-    place_path(&(struct place){.section = f->section, .index = -1, .field = f->name}, path);
     if (field_is_cluster_secret(f) && s->cluster.secret_len) hash_add(&h, SLICE_LIT("set"));
-    hash_field(&h, f, s);
-    hash_store(h, out, path, "");
+    field_store(h, out, f, s);
   }
   struct hash users = {.without_secrets = true}, tls = {0}, buckets = {0};
   for (unsigned i = 0; i < s->user_count; i++) {
@@ -220,19 +228,6 @@ bool fingerprints_same_list(json_t *a, json_t *b, const char *kind) {
   json_auto_t *of_a = hashes_of(a, kind);
   json_auto_t *of_b = hashes_of(b, kind);
   return json_equal(of_a, of_b);
-}
-
-json_t *fingerprints_diff(json_t *before, json_t *after) {
-  json_t *added = json_array(), *changed = json_array(), *removed = json_array(), *hash;
-  const char *label;
-  json_object_foreach(after, label, hash) {
-    const json_t *old = json_object_get(before, label);
-    if (!json_equal(old, hash)) json_array_append_new(old ? changed : added, json_string(label));
-  }
-  json_object_foreach(before, label, hash) {
-    if (!json_object_get(after, label)) json_array_append_new(removed, json_string(label));
-  }
-  return json_pack("{s:o, s:o, s:o}", "added", added, "changed", changed, "removed", removed);
 }
 
 struct label_list labels_join(const json_t *labels) {

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "config/base/config_types.h"
+#include "server/json/member.h"
 
 struct users;
 
@@ -33,8 +34,6 @@ json_t *fingerprints_users(const struct config *s, const struct users *users, st
 bool fingerprints_same_item(const json_t *a, const json_t *b, const char *kind, const char *name);
 /* Compares all labels that begin with `kind`, and their order. */
 bool fingerprints_same_list(json_t *a, json_t *b, const char *kind);
-/* Returns {"added", "changed", "removed"}, each a list of labels. */
-json_t *fingerprints_diff(json_t *before, json_t *after);
 
 struct label_list {
   char text[512];

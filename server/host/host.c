@@ -177,6 +177,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   observe_open(&host);
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);
+  managed_open(&host.managed, s);
   if (fronts->reload) reload_attach(fronts->reload, &host);
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
@@ -205,6 +206,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
   clock_watch_close(&clocks);
   observe_close(&host);
+  json_decref(host.managed.version);
   free(host.workers);
   free(runs);
   s3_logs_close(&host.logs);

@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "server/host/capacity.h"
+#include "server/host/managed.h"
 #include "server/host/worker.h"
 #include "server/tls/tls.h"
 
@@ -47,6 +48,7 @@ struct host {
   struct traffic *traffic;
   struct s3_board board;
   struct host_fronts fronts;
+  struct managed managed;
   struct worker *workers;
   unsigned worker_count, connections_max;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */

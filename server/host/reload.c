@@ -4,10 +4,12 @@
 #include <stdatomic.h>
 
 #include "config/config.h"
+#include "config/util/format.h"
 #include "config/words.h"
 #include "server/access/exposure.h"
 #include "server/host/adopt.h"
 #include "server/host/fingerprint.h"
+#include "server/host/live.h"
 #include "server/host/restart.h"
 #include "server/host/root_file.h"
 #include "server/host/services.h"
@@ -53,7 +55,8 @@ struct reload {
   json_t *fixed;                 /* and as of the start */
   json_t *restart, *unscanned;   /* lists for the summary */
   bool refused;
-  bool urls_compared, urls_stored; /* restart.h */
+  char told_version[sizeof(struct managed){}.id]; /* "-" while the host is outdated */
+  bool urls_compared, urls_stored;                /* restart.h */
   uint64_t retry_ms;
   struct fiber_group task;
   const char *drop_keys; /* not NULL while a reload_request runs */
@@ -107,9 +110,22 @@ static void summary_publish(const struct reload *r) {
   json_object_update_new(summary, rotation_summary(&r->rotation, s, w->users));
   json_object_set_new(summary, "default_password", json_boolean(has_default_password(s, w->users)));
   json_object_set_new(summary, "catalog_unapplied", json_boolean(w->catalog_jobs.file_unapplied));
+  if (s->cluster.managed)
+    json_object_update_new(summary, json_pack("{s:s, s:b}", "version", r->host->managed.id,
+                                              "outdated", (bool)r->host->managed.outdated));
   json_object_set_new(summary, "keys",
                       key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
+}
+
+void reload_note_version(struct reload *r) {
+  const char *version = r->host->managed.outdated ? "-" : r->host->managed.id;
+  if (strcmp(version, r->told_version) != 0) summary_publish(r);
+  snprintf(r->told_version, sizeof r->told_version, "%s", version);
+}
+
+json_t *reload_restart_labels(const struct reload *r) {
+  return r->restart;
 }
 
 json_t *reload_expected_items(const struct config *s, const json_t *summary) {
@@ -199,10 +215,7 @@ static int key_place(const struct config *s, const struct config_cipher_key *key
   return -1;
 }
 
-/* Objects need a key's bytes, and the settings of buckets need its name. A host that keeps the key
- * may write with it later, so the operator has to confirm the loss too. */
-static _waits_ int keys_check(struct reload *r, const struct config *old, struct candidate *c,
-                              const char *drop_keys) {
+static int keys_check_limit(const struct reload *r, struct candidate *c) {
   for (unsigned i = 0; i < c->config->encryption.key_count; i++) {
     const struct config_cipher_key *key = &c->config->encryption.keys[i];
     if (known_keys_judge(&r->keeper.record, c->config, key) != KEY_SURPLUS ||
@@ -214,6 +227,39 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
              key->name, CIPHER_KEYS_KNOWN_MAX);
     return ERR_CONFIG;
   }
+  return 0;
+}
+
+_waits_ int reload_check_proposal(struct reload *r, struct config *proposal, bool force,
+                                  struct config_error *ret_error) {
+  const struct worker *w = &r->host->workers[0];
+  [[maybe_unused]] _cleanup_(config_unpin) struct config *pin = config_pin(w->config);
+  const struct config_cipher_key *keys = w->config->encryption.keys;
+  struct candidate c = {proposal};
+  int err = keys_check_limit(r, &c) ?: rotation_check(w, proposal, &c.error);
+  for (unsigned i = w->config->encryption.key_count; err == 0 && !force && i-- > 0;) {
+    const bool has_bytes = key_place(proposal, &keys[i]) >= 0;
+    const bool has_name = key_named(proposal, keys[i].name) != nullptr;
+    if (has_bytes != has_name)
+      err = reason_write(ERR_CONFIG, c.error.text, sizeof c.error.text,
+                         "encryption.keys: the key %s must keep its name and its content; give a "
+                         "new key a new name",
+                         keys[i].name);
+    else if (!has_name && !key_is_moved(&r->keeper, proposal, &keys[i]))
+      err = reason_write(ERR_CONFIG, c.error.text, sizeof c.error.text,
+                         "encryption.keys: objects may need the key %s; add a newer key, and run "
+                         "`kofn encryption move %s` first",
+                         keys[i].name, keys[i].name);
+  }
+  *ret_error = c.error;
+  return err;
+}
+
+/* Objects need a key's bytes, and the settings of buckets need its name. A host that keeps the key
+ * may write with it later, so the operator has to confirm the loss too. */
+static _waits_ int keys_check(struct reload *r, const struct config *old, struct candidate *c,
+                              const char *drop_keys) {
+  if (keys_check_limit(r, c) < 0) return ERR_CONFIG;
   bool drops = false;
   for (unsigned i = 0; i < old->encryption.key_count; i++) {
     const struct config_cipher_key *key = &old->encryption.keys[i];
@@ -388,8 +434,11 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   while (r->keeper.root_file_busy && err == 0) err = fiber_sleep(1);
   r->keeper.root_file_busy = true;
   if (err == 0 && new_keys) err = root_pair_keep(r, w->config, c);
+  struct live_logs logs = {r->loaded ? r->loaded : r->host->config, c->config, .error = &c->error};
+  if (err == 0) err = await_thread(live_open, &logs);
   if (err == 0) err = services_pause(w, r->reloadable, c->reloadable);
   if (err == 0) {
+    live_switch(r->host, &logs);
     config_unpin(&r->loaded);
     r->loaded = config_pin(c->config);
     r->default_key = default_key;
@@ -398,6 +447,8 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
     r->keeper.config_behind = false;
   }
   r->keeper.root_file_busy = false;
+  /* After a stop has cut the switch short, another worker may still use an old log. */
+  if (err == ERR_CONFIG) await_thread(live_close, &logs);
   if (err < 0) {
     replicator_free(replicator);
     return err;
@@ -410,6 +461,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   remotes_scan_moved(r, w);
   if (new_remotes) watch_refresh(&w->replicator->watch);
   services_resume(w);
+  await_thread(live_close, &logs);
   if (new_keys) key_keeper_reloaded(&r->keeper, KEYS_SETTLE_MS);
   return default_key_advance(r, w);
 }
@@ -421,8 +473,8 @@ static void json_replace(json_t **place, json_t *value) {
 
 /* Records and logs an applied candidate, and returns the answer. */
 static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
-  json_t *answer = fingerprints_diff(r->reloadable, c->reloadable), *labels;
-  json_auto_t *fixed = fingerprints_diff(r->fixed, c->fixed);
+  json_t *answer = members_diff(r->reloadable, c->reloadable), *labels;
+  json_auto_t *fixed = members_diff(r->fixed, c->fixed);
   const bool new_topology = !json_equal(r->topology, c->topology);
   const char *verb;
   json_array_extend(json_object_get(answer, "changed"), c->rotated);
@@ -451,9 +503,10 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
 
 static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
   const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
-  int err =
-      c->config ? keys_check(r, w->config, c, requested ? r->drop_keys : nullptr) : ERR_CONFIG;
-  if (err == 0) err = rotation_check(w, c->config, &c->error);
+  const bool decided = c->config && c->config->cluster.managed && w->config->cluster.managed;
+  int err = c->config ? 0 : ERR_CONFIG;
+  if (err == 0 && !decided) err = keys_check(r, w->config, c, requested ? r->drop_keys : nullptr);
+  if (err == 0 && !decided) err = rotation_check(w, c->config, &c->error);
   if (err == 0 && !fingerprints_same_list(r->reloadable, c->reloadable, ""))
     err = candidate_apply(r, w, c);
   cipher_keys_bar(nullptr);
@@ -562,7 +615,7 @@ void reload_begin(struct reload *r, const siginfo_t *cause) {
   c->request = r->requests;
   if (cause->si_code == SI_QUEUE && cause->si_value.sival_int == RELOAD_ASKED)
     c->asker = cause->si_pid;
-  if (r->read(r->read_arg, &s, &c->error) == 0) {
+  if (r->read(r->read_arg, nullptr, &s, &c->error) == 0) {
     c->config = config_share(s);
     c->reloadable = fingerprints_reloadable(s);
     c->fixed = fingerprints_fixed(s);
@@ -575,6 +628,11 @@ void reload_begin(struct reload *r, const siginfo_t *cause) {
   candidate_free(overtaken);
   r->candidate = c;
   host_wake_workers(r->host);
+}
+
+int reload_read_proposal(struct reload *r, const char *proposal, struct config **ret_config,
+                         struct config_error *ret_error) {
+  return r->read(r->read_arg, proposal, ret_config, ret_error);
 }
 
 struct reload *reload_new(const struct config *s, reload_read_fn *read, void *arg) {

@@ -1,5 +1,6 @@
 /* reload.h: a running host takes its remotes, webhooks, OpenID providers and encryption keys anew
- * from its configuration (docs/run/reload.md), and also its secrets (rotation.c).
+ * from its configuration (docs/run/configure.md), and also its secrets (rotation.c), logs and
+ * limits (live.h).
  *
  *   main thread: a signal -> read and check the files
  *   worker 0:    check the keys -> pause what changes -> the other workers switch -> switch, start
@@ -20,8 +21,10 @@ enum { RELOAD_ASKED = 0x6b6f666e, RELOAD_DONE, RELOAD_REFUSED };
 
 /* ---- on the main thread ---- */
 
-/* Reads the configuration again. The caller frees *ret_config, also after an error. */
-typedef int reload_read_fn(void *arg, struct config **ret_config, struct config_error *ret_error);
+/* Reads the configuration again. The caller frees *ret_config, also after an error. With a
+ * `proposal` (config/managed.h), it also checks what only a restart would find. */
+typedef int reload_read_fn(void *arg, const char *proposal, struct config **ret_config,
+                           struct config_error *ret_error);
 
 /* `s` is the configuration as the start has read it. */
 struct reload *reload_new(const struct config *s, reload_read_fn *read, void *arg);
@@ -31,7 +34,20 @@ void reload_attach(struct reload *r, struct host *h);
 /* Reads the files and hands the result to worker 0. */
 void reload_begin(struct reload *r, const siginfo_t *cause);
 
+/* Calls that function, on any thread that may block. */
+_must_check_ int reload_read_proposal(struct reload *r, const char *proposal,
+                                      struct config **ret_config, struct config_error *ret_error);
+
 /* ---- on a worker ---- */
+
+/* Refuses a proposal with a padded secret, or one that loses an encryption key which has not been
+ * moved, unless `force` is set. Once the cluster has decided on it, a reload checks neither. */
+_waits_ int reload_check_proposal(struct reload *r, struct config *proposal, bool force,
+                                  struct config_error *ret_error);
+/* Tells the other hosts if the state of managed.h has changed. */
+void reload_note_version(struct reload *r);
+/* Returns the changed fields that need a restart, as a list that stays the reload's, or NULL. */
+json_t *reload_restart_labels(const struct reload *r);
 
 /* Does the worker's part of a reload, if one is due. */
 void reload_follow(struct worker *w);
@@ -53,6 +69,7 @@ struct key_keeper *reload_key_keeper(const struct host *h);
  *   users           fingerprints_users
  *   waiting_secret  whether its rotation of the cluster secret waits for other hosts
  *   default_password  whether a configured user has the default password of an image
+ *   version, outdated  of managed.h, if the cluster keeps the host's configuration
  *   refused         whether its last reload was refused; the reason could quote a secret
  *   catalog_unapplied  whether its server.catalog_file has failed, or still waits
  *   restart         the changed fields that need a restart

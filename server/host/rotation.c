@@ -37,7 +37,7 @@ static bool summary_has(const json_t *summary, const char *member, struct slice 
 }
 
 static void append_changed(json_t *labels, json_t *before, json_t *after) {
-  json_auto_t *diff = fingerprints_diff(before, after);
+  json_auto_t *diff = members_diff(before, after);
   json_array_extend(labels, json_object_get(diff, "changed"));
 }
 

@@ -68,6 +68,9 @@ void services_switch(struct worker *w, struct config *loaded, unsigned default_k
   if (!has_same_keys(w->config, loaded)) tokens_reload_seed(w->s3.tokens);
   config_view_update(w->config, loaded);
   w->config->encryption.default_key = default_key;
+  if (loaded->file) w->config->server.trusted_proxies = loaded->server.trusted_proxies;
+  if (loaded->file)
+    w->config->server.bucket_log_interval_ms = loaded->server.bucket_log_interval_ms;
   w->s3.openid = openid_renew(w->s3.openid, w->objects.env, w->config);
 }
 

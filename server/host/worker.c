@@ -48,6 +48,12 @@ static void worker_switches(struct object_layer *o) {
 }
 #endif
 
+void managed_test_step(const char *step) {
+#ifdef KOFN_TEST_SWITCHES
+  if (strcmp(getenv("KOFN_TEST_DIE_AT") ?: "", step) == 0) raise(SIGKILL);
+#endif
+}
+
 static void worker_report_work(struct worker *w) {
   w->work = progress_report(w->maintenance);
   w->work.stalls[KIND_LIFECYCLE] = lifecycle_stall(&w->lifecycle);
@@ -64,7 +70,11 @@ static void worker_refresh(struct env_timer *t) {
 
 static void worker_s3_handle(void *arg, struct http_request *req) {
   struct worker *w = container_of((struct s3 *)arg, struct worker, s3);
-  if (!w->host->fronts.before_s3(w, req)) s3_handle(arg, req);
+  if (w->host->fronts.before_s3(w, req)) return;
+  if (managed_is_behind(w))
+    s3_handle_unready(arg, req, "This host is catching up with the cluster's configuration.");
+  else
+    s3_handle(arg, req);
 }
 
 static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
@@ -140,6 +150,8 @@ static int worker_open_servers(struct worker *w) {
   }
   err = fiber_start(w->objects.env, nullptr, "first buckets", first_buckets_make, w);
   if (err == 0) err = fiber_start(w->objects.env, nullptr, "secrets", secrets_watch, w);
+  if (err == 0 && s->cluster.managed)
+    err = fiber_start(w->objects.env, nullptr, "configuration", managed_watch, w);
   if (err == 0) err = fiber_start(w->objects.env, nullptr, "migrations", migrations_run, w);
   if (err == 0)
     err = fiber_start(w->objects.env, nullptr, "names", configured_users_record, w->users);
@@ -200,7 +212,8 @@ static int worker_open(struct worker *w) {
   if (err == 0) err = users_new(o, w->config, &w->users);
   if (err != 0) return err;
   *users_admission(w->users) =
-      (struct users_admission){configured_user_check, cluster_upgrade_is_pending(w->host->cluster)};
+      (struct users_admission){configured_user_check, cluster_upgrade_is_pending(w->host->cluster),
+                               &w->host->managed.outdated};
   return worker_open_servers(w);
 }
 
@@ -219,7 +232,7 @@ static bool worker_is_ready(struct worker *w) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
   if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
-  return met && all_workers_listen(w->host) &&
+  return met && all_workers_listen(w->host) && !managed_is_behind(w) &&
          (w->host->config->bucket_count == 0 ||
           __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE));
 }

@@ -289,7 +289,7 @@ static int admit(struct http_conn *conn, struct http_refusal *ret_why) {
     *ret_why = (struct http_refusal){503, "SlowDown", throttle_message(THROTTLE_CONNECTIONS)};
     return -1;
   }
-  if (conn->trusted &&
+  if (http_conn_is_trusted(conn) &&
       http_origin_read_headers(&conn->ex->req, conn->server->limits.trusted_proxies) < 0) {
     *ret_why = (struct http_refusal){400, "InvalidRequest",
                                      "Forwarded and X-Forwarded-* contradict each other. The proxy "

@@ -148,7 +148,7 @@ struct http_conn {
   int dead;                     /* 0, or why the connection is closed: every callback gets it */
   struct http_origin origin;    /* what is known before the transport and the headers speak */
   struct http_preface *preface; /* holds the socket until the transport is opened */
-  bool trusted;                 /* its headers may say who asks */
+  struct ip speaker;            /* While this is a trusted proxy, the headers may say who asks. */
   bool throttled;               /* its address opens connections too fast */
   bool relayed;                 /* it carries one request from another process (relay.h) */
   bool handle_closed, eof, reading, in_turn, overflow;
@@ -216,6 +216,9 @@ const char *http_server_date(struct http_server *s);
 void http_server_wake(struct http_server *s, struct http_conn *conn);
 /* Hands the socket to the transport and serves the connection, or refuses it. */
 void http_conn_open(struct http_conn *conn, int fd);
+static inline bool http_conn_is_trusted(const struct http_conn *conn) {
+  return !conn->relayed && ip_nets_contain(conn->server->limits.trusted_proxies, &conn->speaker);
+}
 /* Serves a relayed request. Takes ownership of `fd`, unless it fails. */
 _must_check_ int http_server_adopt(struct http_server *s, int fd, const struct http_origin *origin);
 

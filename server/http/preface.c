@@ -44,7 +44,7 @@ static void preface_refuse(struct http_conn *conn, const char *why) {
 
 /* The bytes behind a preface are the client's, so their headers count only if it is trusted too. */
 static void preface_believe(struct http_conn *conn, struct http_origin said) {
-  conn->trusted = ip_nets_contain(conn->server->limits.trusted_proxies, &said.ip);
+  conn->speaker = said.ip;
   said.local = conn->origin.local && ip_is_loopback(&said.ip);
   if (!ip_is_known(&said.ip)) said.ip = conn->origin.ip;
   conn->origin = said;

@@ -181,9 +181,9 @@ static int conn_accept(struct http_server *s, const struct transport_ops *transp
   conn->overflow = served > s->limits.connections_max;
   conn->relayed = relayed;
   conn->origin = relayed ? *relayed : origin_of_socket(fd);
-  conn->trusted = !relayed && ip_nets_contain(s->limits.trusted_proxies, &conn->origin.ip);
+  conn->speaker = conn->origin.ip;
   if (!s->sweep.armed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
-  if (!conn->trusted)
+  if (!http_conn_is_trusted(conn))
     http_conn_open(conn, fd);
   else if (http_preface_start(conn, fd) < 0)
     conn_reset(conn, fd);

@@ -480,8 +480,9 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
   bool configured = false;
   for (unsigned i = 0; i < u->configured_count && !configured; i++) {
     configured = slice_eq(access_key, slice_str(u->configured[i]->access_key));
-    if (!configured || !is_admitted(u, i)) continue;
-    wait_answer(u, w, 0, u->configured[i]);
+    const bool outdated = configured && u->admission.outdated && *u->admission.outdated;
+    if (!configured || (!outdated && !is_admitted(u, i))) continue;
+    wait_answer(u, w, outdated ? ERR_UNAVAILABLE : 0, outdated ? nullptr : u->configured[i]);
     return;
   }
   if (!u->o) {

@@ -12,7 +12,8 @@ struct config_user;
 struct users_admission {
   /* It waits, and returns 0, ERR_REFUSED, or another error if it cannot decide. */
   int (*check)(struct users *u, const struct config_user *user);
-  bool upgrading; /* The host has started before its migrations had ended. */
+  bool upgrading;               /* The host has started before its migrations had ended. */
+  const _Atomic bool *outdated; /* While it is true, no configured key is valid. It may be NULL. */
 };
 
 /* The owner fills it in before the first request. */

@@ -28,4 +28,18 @@ static inline bool flag_of(const json_t *object, const char *name) {
   return json_is_true(json_object_get(object, name));
 }
 
+/* Returns {"added", "changed", "removed"}, each a list of names. */
+static inline json_t *members_diff(json_t *before, json_t *after) {
+  json_t *added = json_array(), *changed = json_array(), *removed = json_array(), *value;
+  const char *name;
+  json_object_foreach(after, name, value) {
+    const json_t *old = json_object_get(before, name);
+    if (!json_equal(old, value)) json_array_append_new(old ? changed : added, json_string(name));
+  }
+  json_object_foreach(before, name, value) {
+    if (!json_object_get(after, name)) json_array_append_new(removed, json_string(name));
+  }
+  return json_pack("{s:o, s:o, s:o}", "added", added, "changed", changed, "removed", removed);
+}
+
 #endif

@@ -251,6 +251,11 @@ void s3_handle_route(struct s3 *s3, struct http_request *req, const struct s3_ro
   if (s3_limits_admit_address(op)) s3_authenticate(op, given_route_authenticated);
 }
 
+void s3_handle_unready(struct s3 *s3, struct http_request *req, const char *words) {
+  struct s3_op *op = s3_op_begin(s3, req);
+  if (op) s3_answer_error_words(op, S3E_UNAVAILABLE, words);
+}
+
 void s3_handle(void *arg, struct http_request *req) {
   struct s3 *s3 = arg;
   /* A page must be able to read errors too. A browser's cache needs the Vary on every answer. */

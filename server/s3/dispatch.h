@@ -22,5 +22,7 @@ void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *k
 void s3_handle_route(struct s3 *s3, struct http_request *req, const struct s3_route *route);
 /* Frees what `s3` has cached. */
 void s3_close(struct s3 *s3);
+/* Answers 503, because the host cannot serve yet. */
+void s3_handle_unready(struct s3 *s3, struct http_request *req, const char *words);
 
 #endif

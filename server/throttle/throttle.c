@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "config/base/alloc.h"
 #include "config/base/log_limit.h"
 #include "config/config.h"
 
@@ -22,7 +23,7 @@ struct entry {
 };
 
 struct table {
-  unsigned max; /* 0: the limit is not set */
+  _Atomic unsigned max; /* 0: the limit is not set */
   struct entry *entries;
   uint64_t refusals;
 };
@@ -93,9 +94,10 @@ static void note_refusal(struct throttle *t, enum throttle_limit limit,
 
 static bool rate_judge(struct throttle *t, enum throttle_limit limit, struct throttle_client client,
                        uint64_t now_ms, bool spend) {
-  if (!t || t->tables[limit].max == 0) return true;
+  const unsigned max = t ? t->tables[limit].max : 0;
+  if (max == 0) return true;
   uint64_t now_ns = now_ms * NS_PER_MS, period_ns = limits[limit].period_ms * NS_PER_MS;
-  uint64_t hash = client_hash(t, client), event_ns = period_ns / t->tables[limit].max;
+  uint64_t hash = client_hash(t, client), event_ns = period_ns / max;
   pthread_mutex_t *lock = set_lock(t, hash);
   struct entry *e = set_find(t, limit, hash);
   uint64_t paid_ns = (e->hash == hash ? MAX(e->load, now_ns) : now_ns) + event_ns;
@@ -104,6 +106,17 @@ static bool rate_judge(struct throttle *t, enum throttle_limit limit, struct thr
   pthread_mutex_unlock(lock);
   if (!allowed) note_refusal(t, limit, client);
   return allowed;
+}
+
+void throttle_configure(struct throttle *t, const struct config *config) {
+  for (size_t i = 0; i < THROTTLE_LIMITS; i++) {
+    struct table *table = &t->tables[i];
+    unsigned max;
+    memcpy(&max, (const char *)config + limits[i].offset, sizeof max);
+    if (max && !table->entries)
+      table->entries = xcalloc(t->set_count * WAYS, sizeof *table->entries);
+    table->max = max;
+  }
 }
 
 int throttle_new(const struct config *config, unsigned connections_max,
@@ -115,16 +128,7 @@ int throttle_new(const struct config *config, unsigned connections_max,
   t->seed = seed;
   t->set_count = MAX(SETS_MIN, connections_max);
   for (size_t i = 0; i < LOCKS; i++) pthread_mutex_init(&t->locks[i], nullptr);
-  for (size_t i = 0; i < THROTTLE_LIMITS; i++) {
-    struct table *table = &t->tables[i];
-    memcpy(&table->max, (const char *)config + limits[i].offset, sizeof table->max);
-    if (table->max == 0) continue;
-    table->entries = calloc(t->set_count * WAYS, sizeof *table->entries);
-    if (!table->entries) {
-      throttle_free(t);
-      return -ENOMEM;
-    }
-  }
+  throttle_configure(t, config);
   *ret_throttle = t;
   return 0;
 }
@@ -138,7 +142,8 @@ void throttle_free(struct throttle *t) {
 
 bool throttle_enter(struct throttle *t, enum throttle_limit limit, struct throttle_client client,
                     struct throttle_ticket *ticket) {
-  if (!t || t->tables[limit].max == 0) return true;
+  const unsigned max = t ? t->tables[limit].max : 0;
+  if (max == 0) return true;
   throttle_leave(ticket);
   uint64_t hash = client_hash(t, client);
   pthread_mutex_t *lock = set_lock(t, hash);
@@ -146,7 +151,7 @@ bool throttle_enter(struct throttle *t, enum throttle_limit limit, struct thrott
   /* There is a set for each connection, so one is hardly ever full. The client then shares the
    * count of another, because tickets point to that entry. */
   if (e->load == 0) e->hash = hash;
-  bool allowed = e->load < t->tables[limit].max;
+  bool allowed = e->load < max;
   if (allowed) {
     e->load++;
     *ticket = (struct throttle_ticket){lock, &e->load};

@@ -37,6 +37,8 @@ struct throttle_ticket {
 _must_check_ int throttle_new(const struct config *config, unsigned connections_max,
                               struct throttle **ret_throttle);
 void throttle_free(struct throttle *t);
+/* Takes the limits of a reload. Calls must not overlap. */
+void throttle_configure(struct throttle *t, const struct config *config);
 
 /* Gives the ticket a place in exchange for the one it holds, or returns false at the limit. */
 _must_check_ bool throttle_enter(struct throttle *t, enum throttle_limit limit,

@@ -95,14 +95,14 @@ void tls_certs_state(struct tls_certs *certs, unsigned index, int64_t now_s,
   const struct entry *e = &certs->entries[index];
   struct tls_cert_state s = {0};
   pthread_rwlock_rdlock(&certs->lock);
-  bool valid = dates_hold(&e->pair, e->files->cert_file, now_s, s.warning);
+  s.valid = dates_hold(&e->pair, e->files->cert_file, now_s, s.warning);
   s.not_after_s = e->pair.not_after_s;
   memcpy(s.refusal, e->refusal, sizeof s.refusal);
   pthread_rwlock_unlock(&certs->lock);
   int64_t left_s = s.not_after_s - now_s;
   s.days_left = left_s / TLS_DAY_S - (left_s % TLS_DAY_S < 0);
   date_format(s.not_after_s, s.not_after);
-  if (valid && s.days_left < TLS_EXPIRY_WARNING_DAYS)
+  if (s.valid && s.days_left < TLS_EXPIRY_WARNING_DAYS)
     snprintf(s.warning, sizeof s.warning, "%s: the certificate expires soon, at %s",
              e->files->cert_file, s.not_after);
   *ret_state = s;
@@ -166,7 +166,8 @@ int tls_certs_new(SSL_CTX *ctx, const struct config *config, struct tls_certs **
       snprintf(text, sizeof ret_error->text, "%s:%d: server.tls[%u]: %s", config->file,
                e->files->line, i, why);
     else
-      snprintf(text, sizeof ret_error->text, "environment: server.tls[%u]: %s", i, why);
+      snprintf(text, sizeof ret_error->text, "%sserver.tls[%u]: %s",
+               config->cluster.managed ? "" : "environment: ", i, why);
     tls_certs_free(certs);
     return ERR_CONFIG;
   }

@@ -31,6 +31,7 @@ _must_check_ bool tls_certs_choose(struct tls_certs *certs, SSL *ssl);
 struct tls_cert_state {
   int64_t not_after_s;
   int64_t days_left; /* rounded down, so it is negative after the expiry */
+  bool valid;        /* Clients accept its dates now. */
   char not_after[TLS_DATE_BYTES];
   char warning[TLS_WORDS_BYTES]; /* about the dates, or "" */
   char refusal[TLS_WORDS_BYTES]; /* why the present files are not served, or "" */

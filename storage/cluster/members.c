@@ -114,6 +114,7 @@ static void say_file_difference(const struct cluster *c) {
   struct cluster_map *wanted = nullptr;
   struct config_error why;
   char words[DIFFERENCE_BYTES_MAX];
+  if (c->config->cluster.managed) return; /* Its file has the members of the day it joined. */
   if (partitions_check(c->map, c->config, &why) < 0) return; /* The host will not start. */
   int err = cluster_map_merge(c->map, c->config, &wanted, &why);
   char *file = err < 0 ? nullptr : cluster_map_describe(wanted),

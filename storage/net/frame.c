@@ -30,6 +30,7 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
                              FRAME_BY_LISTENER},
     [FRAME_PING] = {"PING", 0, 0, FRAME_WHEN_OPEN, FRAME_BY_CONNECTOR},
     [FRAME_PONG] = {"PONG", HELLO_BYTES_MAX, 0, FRAME_WHEN_OPEN, FRAME_BY_LISTENER},
+    [FRAME_CALL] = {"CALL", SHA256_LEN, 0, FRAME_IN_HANDSHAKE, FRAME_BY_CONNECTOR},
 };
 
 #define REPLY_HEAD_BYTES 256

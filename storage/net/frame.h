@@ -39,6 +39,7 @@ enum frame_type {
   FRAME_CONTROL_REPLY,
   FRAME_PING, /* answered by PONG with the drives' present state and the clock (hello_put_pong) */
   FRAME_PONG,
+  FRAME_CALL, /* in place of a HELLO: the connection goes to hello_policy.take_call */
   FRAME_TYPE_END
 };
 

@@ -57,6 +57,8 @@ bool peer_host_absent(const struct peer_host *h);
 /* Returns the peer for one of the host's drives, by map index. The peer_host owns it. */
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive);
 bool peer_host_connected(const struct peer_host *h);
+/* Returns the address at which the host is reached, or was last tried. */
+const char *peer_host_address(const struct peer_host *h);
 /* Returns true if the host is connected under TLS. */
 bool peer_host_encrypted(const struct peer_host *h);
 /* Returns why the host is not connected, or "", for the status page. */

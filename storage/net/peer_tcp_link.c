@@ -24,7 +24,7 @@ static const char *host_id(const struct peer_host *h) {
   return h->map->hosts[h->host].id;
 }
 
-static const char *host_address(const struct peer_host *h) {
+const char *peer_host_address(const struct peer_host *h) {
   return h->move.address[0] ? h->move.address : h->map->hosts[h->host].address;
 }
 
@@ -67,21 +67,22 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
   if (end == STREAM_REFUSED_US && err != ERR_SHUTDOWN) {
     snprintf(h->trouble, sizeof h->trouble, "host %s refused us: %s", host_id(h), why);
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "host %s (%s) refused us: %s",
-                host_id(h), host_address(h), why);
+                host_id(h), peer_host_address(h), why);
   } else if (end == STREAM_WE_REFUSED) {
     snprintf(h->trouble, sizeof h->trouble, "we refused host %s: %s", host_id(h), why);
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer", "refused host %s (%s): %s",
-                host_id(h), host_address(h), why);
+                host_id(h), peer_host_address(h), why);
   } else if (end == STREAM_NONSENSE) {
     snprintf(h->trouble, sizeof h->trouble, "host %s sent %s", host_id(h), why);
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, nullptr, "peer",
-                "host %s (%s) sent %s; the connection is closed", host_id(h), host_address(h), why);
+                "host %s (%s) sent %s; the connection is closed", host_id(h), peer_host_address(h),
+                why);
   } else {
     snprintf(h->trouble, sizeof h->trouble, "%s", why);
     /* A host that shut down cleanly is not reported as lost, but reconnection continues. */
     if (!h->away_logged)
       log_limited(err == ERR_SHUTDOWN ? LOG_INFO : LOG_WARN, LOG_LIMIT_EVENT_MS, key, "peer",
-                  "host %s (%s) is offline: %s", host_id(h), host_address(h), why);
+                  "host %s (%s) is offline: %s", host_id(h), peer_host_address(h), why);
   }
   h->away_logged = true;
   h->unanswered = end == STREAM_GONE;
@@ -198,7 +199,7 @@ static void link_ready(struct stream *s) {
   char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "here %s", host_id(h));
   log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected%s", host_id(h),
-              host_address(h), s->hs.tls ? " under TLS" : "");
+              peer_host_address(h), s->hs.tls ? " under TLS" : "");
   h->away_logged = false;
   waiting_release(h);
 }
@@ -261,7 +262,7 @@ void link_connect(struct peer_host *h) {
   uint16_t port;
   struct sockaddr_storage address;
   if (host_is_gone(h) || h->need == NEED_NONE) return;
-  int err = config_parse_address(host_address(h), hostname, &port);
+  int err = config_parse_address(peer_host_address(h), hostname, &port);
   if (err < 0) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
     return;

@@ -73,7 +73,7 @@ void stream_fail(struct stream *s, enum stream_end end, int err, const char *why
   s->end = end;
   s->err = err;
   if (why != s->why) snprintf(s->why, sizeof s->why, "%s", why);
-  close_handles(s, end != STREAM_REFUSED_US);
+  close_handles(s, end != STREAM_REFUSED_US && end != STREAM_HANDED_OVER);
   s->ops->ended(s);
 }
 

@@ -29,10 +29,11 @@ struct span_bulk;
 struct stream;
 
 enum stream_end {
-  STREAM_GONE,       /* closed, reset, cannot be reached, or silent in the handshake */
-  STREAM_REFUSED_US, /* the other end said BYE */
-  STREAM_WE_REFUSED, /* this host refused the peer */
-  STREAM_NONSENSE,   /* it sent what the protocol does not allow */
+  STREAM_GONE,        /* closed, reset, cannot be reached, or silent in the handshake */
+  STREAM_REFUSED_US,  /* the other end said BYE */
+  STREAM_WE_REFUSED,  /* this host refused the peer */
+  STREAM_NONSENSE,    /* it sent what the protocol does not allow */
+  STREAM_HANDED_OVER, /* the socket stays open for a call */
 };
 
 /* `frame` returns this if it has no buffer for the bulk yet. Reading pauses until stream_resume. */

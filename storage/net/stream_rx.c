@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -177,7 +178,20 @@ static bool meta_complete(const struct stream *s) {
   return (s->meta ? s->meta_have : inbox_len(s)) >= s->head.meta_len;
 }
 
+static void take_call(struct stream *s, struct slice meta) {
+  const struct hello_policy *p = s->hs.policy;
+  uv_os_fd_t fd = -1;
+  if (p->take_call && uv_fileno((uv_handle_t *)&s->tcp, &fd) == 0)
+    fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+  if (fd >= 0) p->take_call(p->call_arg, fd, meta, s->from);
+  stream_fail(s, STREAM_HANDED_OVER, 0, "it is a call");
+}
+
 static void dispatch(struct stream *s, struct slice meta) {
+  if (s->head.type == FRAME_CALL) {
+    take_call(s, meta);
+    return;
+  }
   if (s->head.type == FRAME_BYE) {
     take_bye(s, meta);
     return;

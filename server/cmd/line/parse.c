@@ -176,7 +176,8 @@ static int check_options(const struct cmd *c, const struct cmd_form *f, struct c
 }
 
 static bool is_address(const char *word) {
-  return strchr(word, ':') && strncmp(word, "arn:", 4) != 0 && strncmp(word, "s3://", 5) != 0;
+  return strchr(word, ':') && !strchr(word, '=') && strncmp(word, "arn:", 4) != 0 &&
+         strncmp(word, "s3://", 5) != 0;
 }
 
 static bool is_host_and_port(const char *word) {

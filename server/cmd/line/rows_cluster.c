@@ -1,4 +1,5 @@
 /* rows_cluster.c: the commands that set up, run and repair a cluster. See table.h. */
+#include "server/cmd/change.h"
 #include "server/cmd/encryption.h"
 #include "server/cmd/grow.h"
 #include "server/cmd/line/rows.h"
@@ -43,14 +44,17 @@ const struct cmd cmd_rows_cluster[] = {
              "To add directories, and to give a single directory redundancy, run `kofn cluster "
              "grow DIR...` while the host runs."}},
 
-  {"init", "write the configuration and secrets of a new cluster",
+  {"init", "set up a new cluster",
    FORMS({"", cmd_init, {{"HOST|DRIVE", WORD_OPTIONAL | WORD_MANY,
           "A HOST is the name or address at which the other hosts reach it, as [ID=]NAME[:PORT]. A "
           "DRIVE is an absolute path that is used on every host. HOST:/PATH gives a host drives of "
           "its own instead, as in n1=10.0.0.1:/srv/d1. Both may have a range such as {1..4}."}},
-          {AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force), AT(dry_run),
-           AT(json)}, AS_TEXT}),
-   OPTIONS({AT(hosts), "--hosts", "LIST", "hosts, separated by commas; this machine unless given",
+          {AT(start), AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force),
+           AT(dry_run), AT(json)}, AS_TEXT}),
+   OPTIONS({AT(start), "--start", nullptr,
+            "sets up and starts this host, and prints a `kofn join` command for each other one. "
+            "The cluster then keeps its configuration, and `kofn config set` changes it."},
+           {AT(hosts), "--hosts", "LIST", "hosts, separated by commas; this machine unless given",
             true},
            {AT(drives), "--drives", "LIST", "drives, separated by commas", true},
            {AT(pool), "--pool", "K+M", "uses this pool instead of the recommended one."},
@@ -60,12 +64,49 @@ const struct cmd cmd_rows_cluster[] = {
             "replaces an existing configuration, and keeps it as kofn.yaml.old."},
            {AT(dry_run), "--dry-run", nullptr,
             "prints the pools and the file, and writes nothing."}, JSON),
-   "Recommends a pool, and writes kofn.yaml, secret and root.key, which are the same for all "
-   "hosts. On a terminal it asks for what is missing. Existing secrets are kept.",
-   .example = "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
+   "Recommends a pool. On a terminal it asks for what is missing. Without --start it only writes "
+   "kofn.yaml, secret and root.key, for you to copy to all hosts. Existing secrets are then kept.",
+   .example = "  kofn init --start n1 n2 n3 /srv/kofn/d1\n"},
 
-  {"config", "check or print a configuration",
-   FORMS({"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, .help =
+  {"join", "make this machine a host of a cluster",
+   FORMS({"", cmd_join, {{"TOKEN", 0, "from `kofn host invite` or `kofn init --start`"},
+          {"DRIVE", WORD_OPTIONAL | WORD_MANY,
+           "an empty directory on each disk, which is created if it is missing. A host that the "
+           "cluster knows has its former paths unless others are given."}},
+          {AT(zone), AT(yes), AT(wait), AT(dir), AT(force), AT(json)}, AS_TEXT}),
+   OPTIONS({AT(zone), "--zone", "NAME", "the failure domain of a new host, such as its rack"},
+           {AT(yes), "--yes", nullptr, "goes on without asking."},
+           {AT(wait), "--wait", nullptr, "returns when the host has all its data."},
+           {AT(dir), "--dir", "DIR",
+            "keeps the host's file and state in DIR, for a host that is not the service."},
+           {AT(force), "--force", nullptr, "goes on although this machine is a host already."},
+           JSON),
+   "Fetches the cluster's configuration and secrets over an encrypted connection, and starts the "
+   "service. For a new host, it shows the plan of the rebalance and asks before data moves. Under "
+   "the name of a lost host, it asks and replaces that host, or puts its surviving disks back into "
+   "service. If the command is interrupted, repeat it with the same token.",
+   .example = "  kofn join kofn-x3Jd...9w /srv/kofn/d1\n"},
+
+  {"config", "show, change and check the configuration",
+   FORMS({"get", cmd_config_get, {{"FIELD", WORD_OPTIONAL | WORD_NO_COLON,
+          "such as server.access_log, server.tls.cert_file or remotes.NAME.url"}}, {AT(json)},
+          AS_TEXT, .help =
+          "lists the fields that are set, without secrets. With FIELD it prints that value, even "
+          "a secret or the content of a file."},
+         {"set", cmd_config_set, {{"FIELD=VALUE", WORD_MANY}}, {AT(keep_paths), AT(force), AT(json)},
+          AS_TEXT, .help =
+          "changes these fields on all hosts, or on none if one host refuses. Where a field names "
+          "a file, the command reads it, and its content goes to all hosts."},
+         {"unset", cmd_config_set, {{"FIELD", WORD_MANY}}, {AT(force), AT(json)}, AS_TEXT, .help =
+          "removes fields, or items such as remotes.NAME, on all hosts."},
+         {"export", cmd_config_export, {{"DIR"}}, {AT(json)}, AS_TEXT, .help =
+          "writes the whole configuration with its secrets and files into the new folder DIR."},
+         {"import", cmd_config_import, {{"FILE"}}, {AT(yes), AT(force), AT(json)}, AS_TEXT, .help =
+          "replaces the configuration of all hosts with FILE and the files in its folder that it "
+          "names. Hosts, pools and the cluster secret stay."},
+         {"adopt", cmd_config_adopt, {CONFIG_FILE}, {AT(force), AT(json)}, AS_TEXT, .help =
+          "hands this host's FILE to the cluster. Run it once on each host, and restart that host."},
+         {"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, .help =
           "validates FILE as `kofn server` would. It prints a summary with the failures that each "
           "pool survives, or the first error with file, line, field and allowed range (exit status "
           "2). The figures apply to the layout that this host has stored, or else to a new "
@@ -78,9 +119,22 @@ const struct cmd cmd_rows_cluster[] = {
           "contains it."}),
    OPTIONS({AT(user), "--user", "NAME",
             "when run as root, checks as this user (default: the owner of "
-            "server.state_dir)."}, JSON)},
+            "server.state_dir)."},
+           {AT(keep_paths), "--keep-paths", nullptr,
+            "stores the paths of files, so that each host reads its own."},
+           {AT(yes), "--yes", nullptr, "removes fields without asking."},
+           {AT(force), "--force", nullptr,
+            "removes an encryption key even if that makes data unreadable, or builds on the "
+            "version of a host that cannot get the newest. With adopt, it goes on although a host "
+            "is offline or the cluster's configuration differs."}, JSON),
+   "A host takes its configuration either from the cluster or from its own file, and `kofn status "
+   "--verbose` says which. The verbs get, set, unset, export and import are for the first kind, and "
+   "need root's rights. For the second, edit the file and run `kofn reload`.",
+   .example = "  kofn config set server.access_log=/var/log/kofn/access.log\n"
+              "  kofn config set server.tls.cert_file=cert.pem server.tls.key_file=key.pem\n",
+   .admin = ANY_HOST},
 
-  {"reload", "apply a changed configuration without a restart",
+  {"reload", "apply a changed configuration file without a restart",
    FORMS({"", cmd_reload, .options = {AT(drop_key), AT(force), AT(pid), AT(json)}, OWN_STATUS}),
    OPTIONS({AT(drop_key), "--drop-key", "NAME",
             "confirms the removal of this encryption key, which must be moved or unused. Without "
@@ -90,9 +144,10 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(pid), "--pid", "PID",
             "sends SIGHUP to this process instead of using the admin port."},
            JSON),
-   "One host reads its secrets, remotes, webhooks, OpenID providers, encryption keys and "
-   "certificates again, and names the changed fields that need a restart. If it refuses the file, "
-   "the old configuration stays and the exit status is 1. `kofn status` says if the hosts differ.",
+   "One host reads its secrets, remotes, webhooks, OpenID providers, encryption keys, "
+   "certificates, logs, limits and trusted proxies again, and names the changed fields that need a "
+   "restart. If it refuses the file, the old configuration stays and the exit status is 1. `kofn "
+   "status` says if the hosts differ.",
    .admin = "the host"},
 
   {"encryption", "count what needs each encryption key, and retire keys",
@@ -105,8 +160,9 @@ const struct cmd cmd_rows_cluster[] = {
           "longer need it. No object is encrypted again, so this does not help if the old key has "
           "leaked."}),
    OPTIONS(JSON),
-   "To retire a key, put a new one first in encryption.keys and reload all hosts. Then move the "
-   "old key, remove it from the configuration, and run `kofn reload --drop-key NAME` on each host.",
+   "To retire a key, add a new one, move the old one, and run `kofn config unset "
+   "encryption.keys.NAME`. With configuration files, put the new key first in each, and after the "
+   "move remove the old one and run `kofn reload --drop-key NAME` on each host.",
    .admin = ANY_HOST},
 
   {"status", "show the health of the cluster",
@@ -211,9 +267,19 @@ const struct cmd cmd_rows_cluster[] = {
    "The drive is out of service during check and compact, and heals what it has missed afterwards.",
    .admin = ANY_HOST},
 
-  {"host", "replace a lost machine with a new one",
-   FORMS({"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force), AT(json)},
-          AS_TEXT},
+  {"host", "invite a new machine, or replace a lost one",
+   FORMS({"invite", cmd_host_invite, {{"NAME", 0,
+          "the name by which the hosts reach the machine, or ID=ADDRESS[:PORT]"}},
+          {AT(expires), AT(config), AT(json)}, AS_TEXT, .help =
+          "prints the `kofn join` command for a machine that is to be added, or to take the place "
+          "of the lost host of that name. Run it as root on any host. Its token works once, and "
+          "gives away all the cluster's secrets."},
+         {"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force), AT(json)},
+          AS_TEXT, .help =
+          "replaces HOST, which must be out of service, with a machine that you start yourself: "
+          "before this command or within a day, with HOST's configuration, empty drives and an "
+          "empty state directory. Its data is rebuilt from the other hosts, and the old machine's "
+          "drives are rejected from then on."},
          {"replace", cmd_replace, {{"HOST"}}, {AT(json)}, NEEDS(AT(cancel)), AS_TEXT}),
    OPTIONS({AT(wait), "--wait", nullptr,
             "returns when every drive has all its metadata and chunks."},
@@ -221,11 +287,10 @@ const struct cmd cmd_rows_cluster[] = {
             "tells the running hosts the new machine's peer address, if it has changed."},
            {AT(force), "--force", nullptr,
             "uses the directories even if no disks are mounted where the old ones were."},
-           {AT(cancel), "--cancel", nullptr, "cancels the pending replacement."}, JSON),
-   "Replaces HOST, which must be out of service, with a new machine. Start the new machine before "
-   "this command or within a day, with HOST's configuration, empty drives and an empty state "
-   "directory. Its data is rebuilt from the other hosts, and the old machine's drives are rejected "
-   "from then on.",
+           {AT(cancel), "--cancel", nullptr, "cancels the pending replacement."},
+           {AT(expires), "--expires", "TIME", "how long the token is valid (1h unless given)"},
+           {AT(config), "--config", "FILE", "this host's file (" CMD_CONFIG_PATH " unless given)"},
+           JSON),
    .admin = "a running host"},
 
   {"cluster", "add, drain and remove hosts and drives",

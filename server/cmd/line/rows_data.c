@@ -249,7 +249,7 @@ const struct cmd cmd_rows_data[] = {
           AS_TEXT},
          {"connect", cmd_site_connect, {{"REMOTE", WORD_NO_COLON}, {"FILE"}},
           {AT(key_file), AT(ca_file), AT(config), AT(json)},
-          "adds the FILE that `prepare` wrote, or - for standard input, to this host's "
+          "adds the FILE that `prepare` wrote, or - for standard input, to the "
           "configuration as REMOTE.", AS_TEXT},
          {"restore", cmd_site_restore, .options = {AT(key_file), AT(bucket), AT(at), AT(plan),
           AT(new_secrets), AT(catalog), AT(prefix), AT(deletes), AT(yes), AT(force), AT(profile),

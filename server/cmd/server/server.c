@@ -30,6 +30,7 @@
 #include "server/host/root_file.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
+#include "server/managed/serve.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/files/minio_watch.h"
 #include "server/minio/minio.h"
@@ -223,6 +224,8 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
     advice_log("%s", why.text);
     return CMD_REFUSED;
   }
+  struct call_server calls = {0};
+  call_server_start(&calls, s, cluster);
   moved_drives_remember(s);
   if (server_local_keys(s) < 0) goto out;
   const int unwritten = local_token_load(s);
@@ -259,6 +262,7 @@ static int server_run(struct server *server, _Atomic bool *private_ready) {
 out:
   if (private_ready) unlink(local_token_path(s).text);
   if (cpu) cpu_lanes_stop(cpu);
+  call_server_stop(&calls);
   cluster_close(cluster);
   return result;
 }
@@ -270,7 +274,8 @@ static int server_run_private(struct move *m, _Atomic bool *ready) {
 
 static int server_start(struct server *server) {
   struct move *m = &server->move;
-  if (server_claim_ports(m->config, m->map->host_count > 1) < 0) return CMD_REFUSED;
+  if (server_claim_ports(m->config, m->map->host_count > 1 || m->config->cluster.managed) < 0)
+    return CMD_REFUSED;
   if (console_new(m->config, m->map, &server->console) < 0) return CMD_FAILED;
   const struct host_console *console = server->console;
   if (console && console->optional && listen_claim(console->address, false) < 0)
@@ -369,12 +374,13 @@ static int server_config(struct source *source, struct start_notes *notes,
 }
 
 /* Checks the whole file, so that a mistake in any field shows now and not at the next start. */
-static int server_config_again(void *arg, struct config **ret_config, struct config_error *e) {
+static int server_config_again(void *arg, const char *proposal, struct config **ret_config,
+                               struct config_error *e) {
   const struct source *source = arg;
   const struct cmd_args *a = source->args;
   struct cluster_map *map = nullptr;
   value_refuse_pipes();
-  int err = a->config ? config_load(a->config, ret_config, e)
+  int err = a->config ? config_load_proposal(a->config, proposal, ret_config, e)
                       : start_config_again(source->running, a->certs_dir, source->minio_variables,
                                            &source->stored, ret_config, e);
   if (err == 0) moved_drives_recognise(*ret_config);
@@ -385,7 +391,18 @@ static int server_config_again(void *arg, struct config **ret_config, struct con
   if (err == 0) err = catalog_file_check((*ret_config)->server.catalog_file, e);
   if (err == 0)
     err = a->config ? preflight_config(*ret_config, e) : preflight_lists(*ret_config, e);
+  if (err == 0 && proposal) err = preflight_restart(*ret_config, source->running, e);
   return err < 0 ? err : preflight_secrets(*ret_config, false, server_warn, e);
+}
+
+/* A host that was offline may have missed a change. */
+static int server_catch_up(struct source *source, struct config **s, struct config_error *e) {
+  source->running = *s;
+  struct reload *reload = reload_new(*s, server_config_again, source);
+  const bool changed = managed_catch_up(*s, reload);
+  reload_free(reload);
+  if (changed) config_free(TAKE(*s));
+  return changed ? config_load(source->args->config, s, e) : 0;
 }
 
 int server_main(const struct cmd_args *a, const char *trial_dir) {
@@ -406,6 +423,7 @@ int server_main(const struct cmd_args *a, const char *trial_dir) {
     return CMD_REFUSED;
   }
   int result = CMD_REFUSED, ret = server_config(&source, &notes, &minio_volumes, &s, &err);
+  if (ret == 0 && s->cluster.managed) ret = server_catch_up(&source, &s, &err);
   if (ret == 0) moved_drives_recognise(s);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {

@@ -5,7 +5,9 @@
 
 #include "server/cmd/cmd.h"
 
-cmd_fn cmd_init;         /* init.c */
-cmd_fn cmd_cluster_show; /* show.c */
+cmd_fn cmd_init;                                               /* init.c */
+cmd_fn cmd_cluster_show;                                       /* show.c */
+cmd_fn cmd_host_invite, cmd_join;                              /* join.c */
+cmd_fn cmd_config_adopt, cmd_config_import, cmd_config_export; /* adopt.c */
 
 #endif

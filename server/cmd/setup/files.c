@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/base/random.h"
@@ -17,8 +18,6 @@
 #include "config/util/format.h"
 #include "storage/cluster/state_dir.h"
 
-#define SERVICE_USER "kofn"
-#define SERVICE_STATE_DIR "/var/lib/kofn"
 #define SECRET_BYTES 20
 #define FORMER_MAX 1000
 
@@ -47,7 +46,7 @@ bool files_name(struct files *f, const char *dir) {
   snprintf(f->secret, sizeof f->secret, "%s/secret", f->dir);
   snprintf(f->root_key, sizeof f->root_key, "%s/root.key", f->dir);
   if (geteuid() != 0) snprintf(f->state_dir, sizeof f->state_dir, "%s/state", f->dir);
-  const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : nullptr;
+  const struct passwd *service = geteuid() == 0 ? getpwnam(FILES_USER) : nullptr;
   f->for_service = service != nullptr;
   f->group = service ? service->pw_gid : getegid();
   return true;
@@ -70,13 +69,17 @@ static bool is_sample(const char *path) {
   return same;
 }
 
+bool files_have_run(const struct files *f) {
+  if (!f->state_dir[0] && strcmp(f->dir, FILES_DIR) != 0) return false;
+  _cleanup_free_ char *members =
+      state_dir_canonical(f->state_dir[0] ? f->state_dir : FILES_STATE_DIR);
+  return members != nullptr;
+}
+
 bool files_need_consent(struct files *f) {
-  const char *state_dir = f->state_dir[0] ? f->state_dir : SERVICE_STATE_DIR;
+  const char *state_dir = f->state_dir[0] ? f->state_dir : FILES_STATE_DIR;
   struct stat st;
-  char *members =
-      f->state_dir[0] || strcmp(f->dir, FILES_DIR) == 0 ? state_dir_canonical(state_dir) : nullptr;
-  const bool has_run = members != nullptr;
-  free(members);
+  const bool has_run = files_have_run(f);
   if (has_run)
     snprintf(f->error.text, sizeof f->error.text,
              "this machine has been a host already, as %.300s shows, and will not start as part of "

@@ -8,6 +8,8 @@
 #include "config/base/config_types.h"
 
 #define FILES_DIR "/etc/kofn"
+#define FILES_STATE_DIR "/var/lib/kofn"
+#define FILES_USER "kofn"
 #define FILES_ROOT_KEY "KOFNROOT"
 
 struct files {
@@ -26,6 +28,8 @@ _must_check_ bool files_name(struct files *f, const char *dir);
 /* Returns true, with the reason in f->error, if a person must agree before the configuration is
  * replaced. The package's own is replaced without, unless a host has run with it. */
 bool files_need_consent(struct files *f);
+/* Returns true if a host has had its first start with this state directory. */
+bool files_have_run(const struct files *f);
 /* Makes the directory and the secrets that are missing, and says what it does. */
 _must_check_ bool files_write_secrets(struct files *f);
 /* Writes the configuration, keeps a former one under another name, and says so. */

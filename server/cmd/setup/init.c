@@ -4,14 +4,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
+#include "config/base/hex.h"
+#include "config/base/random.h"
 #include "config/machine.h"
 #include "config/schema.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/preflight.h"
 #include "server/cmd/setup/commands.h"
-#include "server/cmd/setup/files.h"
+#include "server/cmd/setup/install.h"
 #include "server/cmd/setup/offer.h"
+#include "server/managed/invitation.h"
 
 #define LINE_BYTES 8192
 #define TRIAL_SECRET "stands-in-for-a-secret"
@@ -265,11 +269,71 @@ static void print_next(const struct init *in, const struct config *c) {
   printf("\nS3 is then on port 9000 of all addresses, with the access key " FILES_ROOT_KEY
          " and the secret in\n%s. `kofn status` shows the cluster's health.\n",
          f->root_key);
+  if (c->host_count > 1)
+    puts("\nTo have kofn do all this, repeat the command with --start --force.");
   if (!own)
     printf(
         "\nNo host has the address or the hostname of this machine, %s. A host that does not find\n"
         "itself by one of these needs a line `  host: ID` at the end of its kofn.yaml.\n",
         in->machine);
+}
+
+/* ---- --start ---- */
+
+static json_t *secret_new(void) {
+  uint8_t random[20];
+  char text[2 * sizeof random + 1];
+  random_fill(random, sizeof random);
+  hex_encode(random, sizeof random, text);
+  return json_string(text);
+}
+
+static bool start_install(struct init *in, const struct config_host *self) {
+  struct files *f = &in->files;
+  _cleanup_free_ char *text = alloc_checked(init_text(in, nullptr, TRIAL_SECRET));
+  json_auto_t *fields = tree_parse(f->config, slice_str(text), &f->error);
+  json_auto_t *own = fields ? install_split(fields, f->dir, &f->error) : nullptr;
+  unsigned formatted = 0;
+  tree_foreach(leaf, fields) {
+    if (leaf->field->type == FIELD_SECRET) tree_put(leaf, secret_new());
+  }
+  for (unsigned i = 0; own && i < self->drive_count; i++)
+    if (!install_drive(f, self->drives[i].path, &formatted)) return false;
+  /* A new secret would cut this host off from its cluster, and its encryption keys would be lost. */
+  if (formatted || files_have_run(f))
+    return reason_write(
+        false, f->error.text, sizeof f->error.text,
+        "this machine has the drives or the state (%.800s) of a cluster; empty them "
+        "to start a new one",
+        install_state_dir(f));
+  json_auto_t *version = own ? version_new(fields, 0) : nullptr;
+  return version && install_version(f, version) && install_file(f, own, self->id) &&
+         install_start(f);
+}
+
+static int init_start(struct init *in, const struct config *c) {
+  const bool one_machine = c->host_count == 1 || config_address_is_loopback(c->hosts[0].address);
+  const struct config_host *self = one_machine ? c->hosts : config_host_of_machine(c, nullptr);
+  if (!self)
+    return cmd_misused("init",
+                       "no host has the address or the hostname of this machine, %s; run this "
+                       "on one of them, or name this one as %s=ADDRESS",
+                       in->machine, in->machine);
+  if (!start_install(in, self)) return cmd_fail(CAUSE_REFUSED, "kofn: %s", in->files.error.text);
+  if (c->host_count > 1)
+    puts("\nRun each of these on its host within an hour. Each token works once.");
+  for (const struct config_host *h = c->hosts; h < c->hosts + c->host_count; h++) {
+    if (h == self) continue;
+    _cleanup_free_ char *token = install_invite(&in->files, self->address, h->id, INVITATION_MS);
+    if (!token) return cmd_fail(CAUSE_FAILED, "kofn: %s", in->files.error.text);
+    printf("  kofn join %s   # on %s\n", token, h->id);
+    cmd_report_item("tokens", json_pack("{s:s, s:s}", "host", h->id, "token", token));
+  }
+  puts("\nS3 is then on port 9000 of all addresses, with the access key " FILES_ROOT_KEY
+       ".\n"
+       "`kofn config get users.root.secret_key` shows its secret, and `kofn status` the cluster's "
+       "health.");
+  return CMD_OK;
 }
 
 /* ---- the command ---- */
@@ -299,6 +363,7 @@ static int init_finish(struct init *in, const struct config *c) {
     free(text);
     return CMD_OK;
   }
+  if (in->a->start) return init_start(in, c);
   if (init_write(in, c)) {
     print_next(in, c);
     return CMD_OK;
@@ -311,7 +376,9 @@ static int init_finish(struct init *in, const struct config *c) {
 static int init_run(struct init *in) {
   struct config *c = nullptr;
   struct cluster_map *map = nullptr;
-  if (!files_name(&in->files, in->a->dir ? in->a->dir : FILES_DIR)) return refuse(&in->files.error);
+  if (in->a->start ? !install_name(&in->files, in->a->dir)
+                   : !files_name(&in->files, in->a->dir ? in->a->dir : FILES_DIR))
+    return refuse(&in->files.error);
   int result = init_consent(in);
   if (result == CMD_OK) result = init_gather(in);
   if (result == CMD_OK) result = init_choose_pool(in);

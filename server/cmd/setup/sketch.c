@@ -205,7 +205,7 @@ void sketch_print_text(const char *text, FILE *out) {
 
 /* An id is the first label of the host's name if that tells it from the others, and else n1, n2 and
  * so on. */
-static struct words id_of(const struct sketch *s, size_t index) {
+struct words sketch_host_id(const struct sketch *s, size_t index) {
   const json_t *host = json_array_get(s->hosts, index);
   const char *name = text_of(host, "name");
   const size_t len = strcspn(name, ".");
@@ -232,7 +232,7 @@ void sketch_print(const struct sketch *s, struct shape pool, FILE *out) {
   json_array_foreach(s->hosts, i, host) {
     const char *name = text_of(host, "name");
     fputs("  - {id: ", out);
-    sketch_print_text(id_of(s, i).text, out);
+    sketch_print_text(sketch_host_id(s, i).text, out);
     fprintf(out, strchr(name, ':') ? ", address: \"[%s]:%lld\"" : ", address: \"%s:%lld\"", name,
             number_of(host, "port"));
     json_array_foreach(drives_of(s, host), d, drive) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "config/base/config_types.h"
+#include "config/util/format.h"
 
 struct sketch {
   const char *cluster_name;
@@ -27,6 +28,8 @@ _must_check_ bool sketch_add_drives(struct sketch *s, const char *text);
 
 /* Returns the name of a host that has no drive yet, or NULL. */
 const char *sketch_host_without_drives(const struct sketch *s);
+
+struct words sketch_host_id(const struct sketch *s, size_t index);
 
 /* Writes the sections `hosts` and `pools`. */
 void sketch_print(const struct sketch *s, struct shape pool, FILE *out);

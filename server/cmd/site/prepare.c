@@ -13,8 +13,10 @@
 #include "server/catalog/parse.h"
 #include "server/catalog/write.h"
 #include "server/client/advice.h"
+#include "server/cmd/change.h"
 #include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
+#include "server/managed/tree.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/replication/rules.h"
 
@@ -204,9 +206,28 @@ static void next_steps_print(const struct config_file *f, const struct cmd_args 
   printf("Run `systemctl reload kofn` or `kofn reload`%s.\n", several ? " on every host" : "");
 }
 
+/* Sets a field that names a key's file, to the content of --key-file or else to a new key. */
+static int key_set(struct change *c, const char *path) {
+  char drawn[SECRET_HEX_BYTES];
+  secret_draw(drawn);
+  return c->a->key_file ? change_set(c, path, c->a->key_file)
+                        : change_put(c, path, tree_file_of(slice_str(drawn)));
+}
+
+static bool encryption_add_for_all(const struct cmd_args *a) {
+  _cleanup_(change_free) struct change c = {a};
+  if (change_begin(&c) || key_set(&c, "encryption.keys.backups.file") || change_commit(&c))
+    return false;
+  puts(
+      "Keep the folder of `kofn config export DIR` elsewhere. Without its key, the objects here "
+      "cannot be decrypted.");
+  return true;
+}
+
 static bool encryption_prepare(const struct config_file *f, const struct cmd_args *a) {
   _cleanup_(byte_writer_free) struct byte_writer lines = {.max = CONFIG_FILE_BYTES_MAX};
   if (f->config->encryption.key_count) return true;
+  if (f->config->cluster.managed) return encryption_add_for_all(a);
   json_auto_t *path = shared_key(f, a, "encryption");
   field_put(&lines, "keys:\n  - name: backups\n    file", path);
   if (!path || !lines_add(f, "encryption", &lines)) return false;
@@ -277,6 +298,30 @@ static bool ca_file_add(const struct config_file *f, const char *remote, const j
   return config_file_add_to_remote(f, remote, alloc_checked(line.failed ? nullptr : line.data));
 }
 
+static int remote_add_for_all(const struct cmd_args *a, const json_t *site, bool known) {
+  static const char *const fields[] = {"url", "access_key", "secret_key", "catalog_bucket"};
+  _cleanup_(change_free) struct change c = {a};
+  char path[TREE_PATH_BYTES];
+  char *field = path + snprintf(path, sizeof path / 2, "remotes.%s.", a->words[0]);
+  int result = change_begin(&c);
+  for (size_t i = 0; result == CMD_OK && i < ARRAY_LEN(fields); i++) {
+    snprintf(field, sizeof path / 2, "%s", fields[i]);
+    result = change_set(&c, path, text_of(site, fields[i]));
+  }
+  snprintf(field, sizeof path / 2, "ca_file");
+  if (result == CMD_OK && a->ca_file) result = change_set(&c, path, a->ca_file);
+  snprintf(field, sizeof path / 2, "catalog_key_file");
+  if (result == CMD_OK && !known) result = key_set(&c, path);
+  if (result == CMD_OK) result = change_commit(&c);
+  if (result == CMD_OK && !known)
+    printf(
+        "`kofn replicate add --all %s` starts the backup.\n"
+        "Keep the folder of `kofn config export DIR` at a third place. Without its key, the backup "
+        "of users and settings cannot be decrypted.\n",
+        a->words[0]);
+  return result;
+}
+
 int cmd_site_connect(const struct cmd_args *a) {
   _cleanup_(config_file_free) struct config_file f = {""};
   const char *name = a->words[0], *file = a->words[1];
@@ -294,13 +339,19 @@ int cmd_site_connect(const struct cmd_args *a) {
   const struct config_remote *known = s3_remote_find(f.config, name);
   _cleanup_free_ char *ca_path = a->ca_file ? realpath(a->ca_file, nullptr) : nullptr;
   json_auto_t *ca = json_string(ca_path ? ca_path : a->ca_file);
-  if (known && ((ca && known->ca_file && strcmp(known->ca_file, json_string_value(ca)) != 0) ||
-                strcmp(known->url, text_of(site, "url")) != 0 ||
-                strcmp(known->access_key, text_of(site, "access_key")) != 0))
+  const bool managed = f.config->cluster.managed;
+  if (known &&
+      ((!managed && ca && known->ca_file && strcmp(known->ca_file, json_string_value(ca)) != 0) ||
+       strcmp(known->url, text_of(site, "url")) != 0 ||
+       strcmp(known->access_key, text_of(site, "access_key")) != 0))
     return cmd_misused(
         "site",
         "%s has a remote %s with another url, key or ca_file; edit it, or choose another name",
         f.path, name);
+  if (managed && known && known->catalog_key && a->key_file)
+    return cmd_misused("site", "the remote %s has a catalog key already; leave out --key-file",
+                       name);
+  if (managed) return remote_add_for_all(a, site, known && known->catalog_key);
   const bool needs_key = !known || a->key_file;
   json_auto_t *catalog_key = needs_key ? shared_key(&f, a, "catalog") : nullptr;
   if (needs_key && !catalog_key) return CMD_REFUSED;

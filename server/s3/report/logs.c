@@ -1,14 +1,17 @@
 /* logs.c: see logs.h. */
 #include "server/s3/report/logs.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/s3/report/trace.h"
 
-static int logs_open_one(const char *field, const char *to, struct log_file **ret_file) {
-  int err = to ? log_file_open(to[0] == '/' ? to : nullptr, ret_file) : 0;
+static int logs_open_one(const char *field, const char *to, struct log_file *_Atomic *ret_file) {
+  struct log_file *file = nullptr;
+  int err = to ? log_file_open(to[0] == '/' ? to : nullptr, &file) : 0;
+  *ret_file = file;
   if (err < 0)
     log_error("server", "%s: cannot open %s: %s; name another place (`kofn config fields %s`)",
               field, to, err_words(err), field);
@@ -23,15 +26,16 @@ int s3_logs_open(struct s3_logs *logs, const struct config *config) {
 }
 
 void s3_logs_close(struct s3_logs *logs) {
-  log_file_close(TAKE(logs->access));
-  log_file_close(TAKE(logs->audit));
+  log_file_close(atomic_exchange(&logs->access, nullptr));
+  log_file_close(atomic_exchange(&logs->audit, nullptr));
   s3_trace_free(TAKE(logs->trace));
 }
 
 void s3_logs_audit(struct s3_logs *logs, const struct log_event *e) {
-  if (!logs->audit) return;
+  struct log_file *audit = logs->audit;
+  if (!audit) return;
   char *line = malloc(S3_AUDIT_LINE_BYTES_MAX);
   size_t len = line ? log_format(e, true, line, S3_AUDIT_LINE_BYTES_MAX) : 0;
-  log_file_add(logs->audit, slice_of(line, len));
+  log_file_add(audit, slice_of(line, len));
   free(line);
 }

@@ -9,8 +9,8 @@
 #define S3_AUDIT_LINE_BYTES_MAX (128u << 10) /* The largest policy fits, however it is escaped. */
 
 struct s3_logs {
-  struct log_file *access, *audit; /* NULL: not configured */
-  _Atomic bool access_json;        /* changes while the host runs */
+  struct log_file *_Atomic access, *_Atomic audit; /* NULL: not configured. A reload swaps them. */
+  _Atomic bool access_json;                        /* changes while the host runs */
   struct s3_trace *trace;
   struct s3_past *history; /* The host opens and closes these two. NULL: there is none. */
   struct s3_last_use *last_use;

@@ -38,9 +38,10 @@ static void report_access(struct s3_report *r, const struct s3_outcome *o) {
   s3_record_fill(&record, o);
   s3_trace_add(r->logs->trace, &record, o);
   s3_past_add(r->logs->history, &record, is_write(o));
-  if (r->logs->access) {
+  struct log_file *access = r->logs->access;
+  if (access) {
     struct s3_log_line line = {.json = atomic_load(&r->logs->access_json)};
-    log_file_add(r->logs->access, s3_access_line(&record, o, true, &line));
+    log_file_add(access, s3_access_line(&record, o, true, &line));
     byte_writer_free(&line.w);
   }
   const struct bucket_info *bucket = o->subject ? o->subject->bucket : &o->op->bucket;
