@@ -102,7 +102,7 @@ def one_machine(m):
     assert "state: healthy" in m.sh(*take("start/install.md", "One machine"))
     assert "<Key>first</Key>" in m.sh(*take("start/first-bucket.md", "With curl"))
     pull, put_back = take("start/first-bucket.md", "Pull a disk")
-    assert re.search(r"state: DEGRADED.*\n.*/d3 is down.*\n.*\s+`kofn drive replace", m.sh(pull + "kofn status"))
+    assert re.search(r"(?s)state: DEGRADED.*/d3 is down.*`install -d.*`kofn drive replace", m.sh(pull + "kofn status"))
     m.sh(put_back)
     users(m)
 

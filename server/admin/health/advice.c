@@ -14,8 +14,8 @@
 
 #define OR "|" /* begins a step that is an alternative to all steps before it */
 #define CHECK "`{kofn} drive check {drive}`"
-#define REPLACE "`{kofn} drive replace {drive}`"
-#define MAKE_DIRECTORY "create the directory on the new disk{as_root} with `{make_directory}`"
+#define REPLACE "rebuild the drive on the new disk with `{kofn} drive replace {drive}`"
+#define MAKE_DIRECTORY "create the directory on it{as_root} with `{make_directory}`"
 #define WAIT "wait until the cluster has healed with `{kofn} heal watch`"
 #define RESCUE "unless you have done so, first save the objects: {rescue}", "{start_after_rescue}"
 
@@ -55,7 +55,7 @@ static const struct {
                                {"restore the server's access to the drive{as_root} with `{fix}`",
                                 "run " CHECK}},
     [PROBLEM_DISK_MISSING] = {"disk_missing",
-                              {"put it back, or mount a new disk and run " REPLACE, MAKE_DIRECTORY,
+                              {"put it back, or mount a new disk and " MAKE_DIRECTORY, REPLACE,
                                OR "if you have put it back, run " CHECK},
                               RISK_REPLACED},
     [PROBLEM_INDEX_OFFLINE] =
@@ -71,7 +71,7 @@ static const struct {
          RISK_INDEX},
     [PROBLEM_DRIVE_FAILED] = {"drive_failed",
                               {"once the cause is fixed, run " CHECK,
-                               OR "mount a new disk in its place and run " REPLACE, MAKE_DIRECTORY},
+                               OR "mount a new disk in its place and " MAKE_DIRECTORY, REPLACE},
                               RISK_REPLACED},
     [PROBLEM_LOG_DAMAGED] = {"log_damaged",
                              {"to list what is lost and then serve what is intact, run "

@@ -195,7 +195,8 @@ def mount_disks(t):
 def test_mounted_disks(t):
     drive = t.c.hosts[2].drives[0]
     t.unmount(drive.parent)
-    t.follow("disk_missing", by_hand={"mount a new disk": lambda: t.mount(drive.parent)})
+    said = t.follow("disk_missing", by_hand={"mount a new disk": lambda: t.mount(drive.parent)})
+    assert "cannot be replaced yet" not in said, "the directory must exist before `drive replace`"
     for way, by_hand in enumerate(({"mount an empty disk": lambda: t.mount(drive.parent)}, {})):
         t.is_healthy()
         t.unmount(drive.parent)
@@ -234,7 +235,8 @@ def test_failed_drives(t):
     t.follow("drive_failed", by_hand={"the cause is fixed": pull(second / "drive.id")})
     t.is_healthy()
     (third / "drive.id").unlink()
-    t.follow("drive_failed", 1, by_hand={"mount a new disk": lambda: swap(third)})
+    said = t.follow("drive_failed", 1, by_hand={"mount a new disk": lambda: swap(third)})
+    assert said.index("`install -d") < said.index("`kofn drive replace") and "cannot be replaced yet" not in said
 
 
 @case("rebuild_needed", ("rebuild_needed", 1), **ONE_HOST)
