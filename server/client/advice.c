@@ -18,16 +18,15 @@ static bool has_next_step(const char *text) {
   return strstr(text, NEXT_STEP_MARK) || strstr(text, "`kofn ");
 }
 
-void advice_print(const char *otherwise, const char *fmt, ...) {
+int advice_print(const char *otherwise, const char *fmt, ...) {
   va_list ap;
   va_start(ap, fmt);
   vsnprintf(last_text, sizeof last_text, fmt, ap);
   va_end(ap);
   fflush(stdout);
-  if (has_next_step(last_text))
-    fprintf(cmd_errors(), "%s\n", last_text);
-  else
-    fprintf(cmd_errors(), "%s; %s\n", last_text, otherwise);
+  if (has_next_step(last_text)) otherwise = "";
+  fprintf(cmd_errors(), "%s%s%s\n", last_text, otherwise[0] ? "; " : "", otherwise);
+  return CMD_FAILED;
 }
 
 int advice_help(const char *command) {

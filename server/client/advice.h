@@ -11,8 +11,9 @@
 #define ADVICE_ADMIN "`kofn help status` explains how to connect to a host"
 #define ADVICE_STATUS "`kofn status` shows the cluster's health"
 
-/* Prints a line to cmd_errors(). Unless it names a step already, it ends with `otherwise`. */
-void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
+/* Prints a line to cmd_errors(). Unless it names a step already, it ends with `otherwise`.
+ * Returns CMD_FAILED. */
+int advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
 /* Returns the last text of advice_print or cmd_misused, or "". */
 const char *advice_last(void);
 /* Acts like advice_print for a refused start, as an error in the log. */

@@ -11,16 +11,12 @@
 #include "server/client/answer.h"
 #include "server/xml/write.h"
 
-static const struct {
-  const char *code;
-  int status;
-} causes[] = {
-    [CAUSE_FAILED] = {"failed", CMD_FAILED},      [CAUSE_UNREACHABLE] = {"unreachable", CMD_FAILED},
-    [CAUSE_DENIED] = {"denied", CMD_FAILED},      [CAUSE_UNAVAILABLE] = {"unavailable", CMD_FAILED},
-    [CAUSE_TIMEOUT] = {"timeout", CMD_FAILED},    [CAUSE_REFUSED] = {"refused", CMD_REFUSED},
-    [CAUSE_USAGE] = {"usage", CMD_REFUSED},       [CAUSE_NOT_FOUND] = {"not_found", CMD_REFUSED},
-    [CAUSE_CONFLICT] = {"conflict", CMD_REFUSED},
-};
+static const char *const codes[] = {
+    [CAUSE_FAILED] = "failed",    [CAUSE_UNREACHABLE] = "unreachable",
+    [CAUSE_DENIED] = "denied",    [CAUSE_UNAVAILABLE] = "unavailable",
+    [CAUSE_TIMEOUT] = "timeout",  [CAUSE_REFUSED] = "refused",
+    [CAUSE_USAGE] = "usage",      [CAUSE_NOT_FOUND] = "not_found",
+    [CAUSE_CONFLICT] = "conflict"};
 
 static struct {
   enum cmd_cause cause; /* 0 until one is named */
@@ -39,7 +35,7 @@ FILE *cmd_errors(void) {
 
 int cmd_cause(enum cmd_cause cause) {
   outcome.cause = cause;
-  return causes[cause].status;
+  return cause < CAUSE_REFUSED ? CMD_FAILED : CMD_REFUSED;
 }
 
 int cmd_fail(enum cmd_cause cause, const char *fmt, ...) {
@@ -119,13 +115,13 @@ static json_t *report_print(int status) {
 }
 
 /* The message loses the "kofn: " or "kofn COMMAND: " before it, and its last line's end. */
-static void error_print(const char *message, enum cmd_cause cause, int status) {
+static void error_print(const char *message, int status) {
   const size_t lead = strspn(message, "abcdefghijklmnopqrstuvwxyz ");
   if (strncmp(message, "kofn", 4) == 0 && strncmp(message + lead, ": ", 2) == 0)
     message += lead + 2;
   if (!message[0]) message = "see the report on standard output";
   const size_t len = strlen(message) - (message[strlen(message) - 1] == '\n');
-  json_auto_t *error = json_pack("{s:s, s:s%, s:i}", "code", causes[cause].code, "error", message,
+  json_auto_t *error = json_pack("{s:s, s:s%, s:i}", "code", codes[outcome.cause], "error", message,
                                  len, "exit_status", status);
   json_dumpf(error, stderr, 0);
   fputc('\n', stderr);
@@ -136,13 +132,12 @@ int cmd_outcome_end(int status, bool own_status) {
   if (outcome.errors && (fflush(stdout) != 0 || ferror(stdout)) && status == CMD_OK)
     status = cmd_fail(CAUSE_FAILED, "kofn: cannot write to standard output");
   if (!outcome.cause) cmd_cause(status == CMD_REFUSED ? CAUSE_REFUSED : CAUSE_FAILED);
-  if (status == CMD_FAILED && !own_status) status = causes[outcome.cause].status;
+  if (status == CMD_FAILED && !own_status) status = cmd_cause(outcome.cause);
   if (!outcome.errors) return status;
   json_auto_t *errors = held_take(TAKE(outcome.errors));
   if (status == CMD_OK)
     fputs(json_string_value(errors), stderr);
   else
-    error_print(json_string_value(json_string_length(errors) || !text ? errors : text),
-                outcome.cause, status);
+    error_print(json_string_value(json_string_length(errors) || !text ? errors : text), status);
   return status;
 }

@@ -24,7 +24,7 @@ enum cmd_cause {
   CAUSE_DENIED,
   CAUSE_UNAVAILABLE,
   CAUSE_TIMEOUT,
-  CAUSE_REFUSED,
+  CAUSE_REFUSED, /* From here on, the exit status is CMD_REFUSED. */
   CAUSE_USAGE,
   CAUSE_NOT_FOUND,
   CAUSE_CONFLICT,

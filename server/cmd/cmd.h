@@ -32,8 +32,8 @@ struct cmd_args {
   const char *drop_key, *pid;
   const char *keep_paths, *start, *zone;
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
-  const char *latest;
   const char *min_duration, *object, *since, *status;
+  const char *key, *latest;
   const char *deletes, *from_drives, *listed_only, *objects_only, *plan, *repair, *verify,
       *verify_bytes; /* flags */
 

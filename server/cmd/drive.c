@@ -58,7 +58,7 @@ static bool losses_have_line(const json_t *job, const char *start) {
 static bool losses_need_consent(const json_t *job) {
   if (losses_have_line(job, SALVAGE_ENDS_EARLY)) return false;
   if (text_of(job, "failure")[0] && losses_have_line(job, SALVAGE_WARNING)) return true;
-  return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+  return cmd_text_is_held() || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO));
 }
 
 /* Like the host, this also takes the path of a local drive, and ignores slashes at the end. */

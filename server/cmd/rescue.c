@@ -67,10 +67,9 @@ int cmd_rescue(const struct cmd_args *a) {
     if (g->option == CMD_AT(key_file) && key_file_read(&opt, g->value) != CMD_OK)
       return CMD_REFUSED;
   }
-  if (codec_self_test() < 0) {
-    fprintf(stderr, "kofn rescue: the erasure code fails its self-test on this machine\n");
-    return CMD_REFUSED;
-  }
+  if (codec_self_test() < 0)
+    return cmd_fail(CAUSE_REFUSED,
+                    "kofn rescue: the erasure code fails its self-test on this machine");
   if (fd_limit_raise() < 0) fprintf(stderr, "kofn rescue: cannot raise the limit of open files\n");
   (void)signal(SIGXFSZ, SIG_IGN); /* one file beyond `ulimit -f` must not end the rescue */
   int err = rescue_run(&opt);

@@ -19,6 +19,11 @@ static inline long long number_of(const json_t *object, const char *name) {
   return json_integer_value(json_object_get(object, name));
 }
 
+/* The member must be an integer already. */
+static inline void number_add(json_t *object, const char *name, long long more) {
+  json_integer_set(json_object_get(object, name), number_of(object, name) + more);
+}
+
 /* Takes integers too. */
 static inline double real_of(const json_t *object, const char *name) {
   return json_number_value(json_object_get(object, name));

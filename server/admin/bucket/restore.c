@@ -29,6 +29,7 @@ struct restore {
   uint64_t undo_ms; /* `began` by this host's clock, on the first page */
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1], from_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice prefix, from;
+  bool one_key; /* The prefix is the whole key. */
 
   /* One fiber works on the page, while the route's own keeps the connection alive. */
   struct fiber_group page_fiber;
@@ -74,6 +75,7 @@ static _waits_ int page_list(struct restore *r, struct page *p) {
   struct restore_key *k = nullptr;
   p->keys = xcalloc(PAGE_VERSIONS, sizeof *p->keys);
   for (size_t listed = 0; (item = iter_next_version(&it)); listed++) {
+    if (r->one_key && !slice_eq(item->key, r->prefix)) break; /* That key comes first. */
     const bool same_key = k && slice_eq(k->key, item->key);
     const bool needed =
         same_key && (k->then.kind == VERSION_NONE || k->newest.kind == VERSION_NONE);
@@ -248,14 +250,17 @@ static bool params_read(struct restore *r, const struct http_request *req) {
   char hex[2 * OBJECT_KEY_BYTES_MAX + 1], dry[8] = "false";
   size_t hex_len = 0, len = 0;
   r->prefix.data = r->prefix_bytes;
+  /* That is a route of its own, because a host of 0.5.0 would ignore `key` and restore all keys. */
+  r->one_key = slice_eq(req->path, SLICE_LIT("/admin/v1/buckets/restore/key"));
   const bool fine = param_number(req, "at", &r->at_ms) == 0 &&
                     optional(param_number(req, "began", &r->scope.began_ms)) &&
-                    optional(admin_param(req, "prefix", r->prefix_bytes, sizeof r->prefix_bytes,
-                                         &r->prefix.len)) &&
+                    optional(admin_param(req, r->one_key ? "key" : "prefix", r->prefix_bytes,
+                                         sizeof r->prefix_bytes, &r->prefix.len)) &&
                     optional(admin_param(req, "from", (uint8_t *)hex, sizeof hex, &hex_len)) &&
                     optional(admin_param(req, "dry_run", (uint8_t *)dry, sizeof dry, &len));
   r->from = slice_of(r->from_bytes, hex_len / 2);
-  return fine && value_parse_bool(dry, &r->scope.dry_run) == 0 && r->scope.began_ms <= INT64_MAX &&
+  return fine && (r->prefix.len || !r->one_key) && value_parse_bool(dry, &r->scope.dry_run) == 0 &&
+         r->scope.began_ms <= INT64_MAX &&
          (!hex_len || hex_decode(slice_of(hex, hex_len), r->from_bytes, r->from.len) == 0);
 }
 
@@ -269,7 +274,8 @@ _waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_re
     return admin_message(
         400,
         "the parameters are bucket and at, in milliseconds since 1970, and optionally prefix, "
-        "dry_run, and from and began from the previous response");
+        "dry_run, and from and began from the previous response; restore/key needs key in place of "
+        "prefix");
   if (err < 0) return admin_bucket_failure(ERR_NO_SUCH_BUCKET);
   req->user = &r;
   req->gone = client_gone;

@@ -1,10 +1,12 @@
 /* space.c: GET /admin/v1/buckets/space adds up one page of a bucket's versions or uploads.
  *
  * The drives count only a bucket's total, so the parts of it have to be listed. The host keeps no
- * state between pages. */
+ * state between pages. A folder's versions are listed in one run, so each folder is one entry of a
+ * page, and only the last one can go on in the next. */
 #include "config/base/hex.h"
 #include "server/admin/bucket/deny.h"
 #include "server/admin/bucket/handlers.h"
+#include "server/json/member.h"
 #include "storage/await/iter.h"
 #include "storage/await/open.h"
 
@@ -29,6 +31,7 @@ struct space_scan {
   struct bucket_info bucket;
   struct space_cursor last;
   struct space_sum current, noncurrent, markers, uploads;
+  json_t *folders;
   int err;
 };
 
@@ -48,6 +51,23 @@ static bool cursor_parse(const struct http_request *req, struct space_cursor *c)
   return hex_decode(slice_of(text, len), (uint8_t *)&c->at, len / 2) == 0;
 }
 
+/* Adds a version to its folder, which is its key up to the first slash after the prefix. */
+static void folder_add(json_t *folders, size_t prefix_len, const struct object_version_item *item) {
+  const uint8_t *slash = memchr(item->key.data + prefix_len, '/', item->key.len - prefix_len);
+  if (!slash) return;
+  _cleanup_free_ char *text = xmemdup(item->key.data, (size_t)(slash - item->key.data) + 1);
+  json_auto_t *name = admin_text(text);
+  json_t *folder = json_array_get(folders, json_array_size(folders) - 1);
+  if (!json_equal(name, json_object_get(folder, "name"))) {
+    folder = alloc_checked(json_pack("{s:O, s:i, s:i, s:i}", "name", name, "count", 0, "bytes", 0,
+                                     "noncurrent_bytes", 0));
+    alloc_checked(json_array_append_new(folders, folder) < 0 ? nullptr : folder);
+  }
+  number_add(folder, "count", !item->marker);
+  number_add(folder, "bytes", (json_int_t)item->size);
+  if (!item->latest) number_add(folder, "noncurrent_bytes", (json_int_t)item->size);
+}
+
 static _waits_ void versions_add(struct space_scan *scan, struct iter *it) {
   const struct object_version_item *item;
   for (unsigned i = 0; i < PAGE_VERSIONS && (item = iter_next_version(it)); i++) {
@@ -56,6 +76,7 @@ static _waits_ void versions_add(struct space_scan *scan, struct iter *it) {
                                            : &scan->noncurrent;
     sum->count++;
     sum->bytes += (json_int_t)item->size;
+    folder_add(scan->folders, it->prefix.len, item);
     cursor_set(&scan->last, item->key, &item->op_id);
   }
 }
@@ -89,20 +110,26 @@ _waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_requ
                                               const struct s3_identity *key) {
   char name[S3_BUCKET_NAME_MAX + 1];
   struct space_cursor from = {0};
-  struct space_scan scan = {&w->objects};
+  json_auto_t *folders = alloc_checked(json_array());
+  struct space_scan scan = {&w->objects, .folders = folders};
+  uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1];
+  struct slice prefix = {prefix_bytes};
   const bool uploads = admin_param_is_true(req, "uploads");
-  if (admin_param_text(req, "bucket", name, sizeof name) < 0 || !cursor_parse(req, &from))
+  int err = admin_param(req, "prefix", prefix_bytes, sizeof prefix_bytes, &prefix.len);
+  if (admin_param_text(req, "bucket", name, sizeof name) < 0 || !cursor_parse(req, &from) ||
+      (err < 0 && err != ERR_NOT_FOUND))
     return admin_message(400,
-                         "the parameters are bucket, and optionally uploads=true and from (the "
-                         "last answer's `next`)");
-  int err = await_bucket_lookup_anew(scan.o, slice_str(name), &scan.bucket);
+                         "the parameters are bucket, and optionally prefix, uploads=true and from "
+                         "(the last answer's `next`)");
+  err = await_bucket_lookup_anew(scan.o, slice_str(name), &scan.bucket);
   if (err == 0)
-    err = deny_check_listing(&(struct deny_scope){&w->s3, key, req, &scan.bucket}, SLICE_LIT(""));
+    err = deny_check_listing(&(struct deny_scope){&w->s3, key, req, &scan.bucket}, prefix);
   if (err == ERR_REFUSED) return admin_message(403, DENY_LISTING_WORDS);
   if (err < 0) return admin_bucket_failure(err);
 
   _cleanup_(iter_free) struct iter it = {scan.o,
                                          &scan.bucket,
+                                         .prefix = prefix,
                                          .after = slice_of(from.at.key, from.key_len),
                                          .after_op_id = from.key_len ? &from.at.id : nullptr,
                                          .page_items = uploads ? PAGE_UPLOADS : PAGE_VERSIONS,
@@ -119,5 +146,6 @@ _waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_requ
       uploads ? json_pack("{s:o}", "uploads", sum_json(scan.uploads))
               : json_pack("{s:o, s:o, s:o}", "current", sum_json(scan.current), "noncurrent",
                           sum_json(scan.noncurrent), "delete_markers", sum_json(scan.markers));
-  return admin_json(200, json_pack("{s:o, s:s}", "space", sums, "next", next));
+  return admin_json(200,
+                    json_pack("{s:o, s:O, s:s}", "space", sums, "folders", folders, "next", next));
 }

@@ -251,13 +251,16 @@ static void print_info(const json_t *b) {
 
 int cmd_bucket_info(const struct cmd_args *a) {
   json_auto_t *doc = nullptr;
+  if (strchr(a->words[0], '/'))
+    return cmd_misused("bucket", "takes only the bucket's name; a folder goes after --prefix");
   const int result = bucket_request(a, "GET", "?", &doc);
   if (result != CMD_OK) return result;
   json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
+  if (a->prefix) return bucket_prefix_info(a, b);
   name_owners(a, buckets);
   add_quota(a, b);
   add_settings(a, b);
-  const bool counted = bucket_space_add(a, b);
+  const bool counted = bucket_space_add(a, b) == CMD_OK;
   const int checked = anonymous_check(a, buckets);
   if (a->json)
     print_json(b);

@@ -8,7 +8,8 @@
 
 struct restore {
   const struct cmd_args *a;
-  FILE *notes; /* With --json, standard output has the keys alone. */
+  FILE *notes;                 /* With --json, standard output has the keys alone. */
+  const char *option, *filter; /* "key" or "prefix", and its value, which may be empty */
   int64_t at_ms, began_ms, undo_ms;
   long long restored, deleted, unchanged, raced, failed, bytes;
 };
@@ -38,14 +39,14 @@ static int restore_pages(struct restore *r) {
   size_t i;
   do {
     char route[ADMIN_PATH_BYTES_MAX];
-    int len = snprintf(route, sizeof route, "/restore?at=%lld&dry_run=%s&", (long long)r->at_ms,
-                       a->dry_run ? "true" : "false");
+    int len = snprintf(route, sizeof route, "/restore%s?at=%lld&dry_run=%s&", a->key ? "/key" : "",
+                       (long long)r->at_ms, a->dry_run ? "true" : "false");
     if (page)
       len += snprintf(route + len, sizeof route - (size_t)len, "began=%lld&from=%.*s&",
                       (long long)r->began_ms, 2 * OBJECT_KEY_BYTES_MAX, text_of(page, "next"));
     json_decref(TAKE(page));
-    snprintf(route + len, sizeof route - (size_t)len, "prefix=");
-    if (!cmd_path_append(route, sizeof route - 1, a->prefix ? a->prefix : "")) return CMD_FAILED;
+    snprintf(route + len, sizeof route - (size_t)len, "%s=", r->option);
+    if (!cmd_path_append(route, sizeof route - 1, r->filter)) return CMD_FAILED;
     memcpy(route + strlen(route), "&", sizeof "&");
     const int result = bucket_request(a, "POST", route, &page);
     if (result != CMD_OK) return result;
@@ -62,8 +63,8 @@ static int restore_pages(struct restore *r) {
 static void print_undo(const struct restore *r) {
   fprintf(r->notes, "To undo it: kofn bucket restore %s --at %s", r->a->words[0],
           moment_utc(r->undo_ms).text);
-  if (r->a->prefix) fputs(" --prefix ", r->notes);
-  if (r->a->prefix) print_shell_word(r->notes, r->a->prefix);
+  if (r->filter[0]) fprintf(r->notes, " --%s ", r->option);
+  if (r->filter[0]) print_shell_word(r->notes, r->filter);
   if (strcmp(r->a->address, CMD_ADMIN_LOCAL) != 0) {
     fputs(r->a->host ? " --host " : " ", r->notes);
     print_shell_word(r->notes, r->a->address);
@@ -98,23 +99,29 @@ static int print_summary(const struct restore *r, int result) {
                     : left == 1 ? "was not"
                                 : "were not",
                     left == 1 ? "it" : "them");
-  if (!a->prefix || !a->prefix[0] || changed || r->unchanged) return CMD_OK;
-  return cmd_fail(CAUSE_NOT_FOUND, "kofn: no key begins with that --prefix%s",
-                  a->prefix[0] == '/' ? "; try it without the first slash" : "");
+  if (!r->filter[0] || changed || r->unchanged) return CMD_OK;
+  return cmd_fail(
+      CAUSE_NOT_FOUND, "kofn: %s%s",
+      a->key ? "the bucket has no version of that key" : "no key begins with that --prefix",
+      r->filter[0] == '/' ? "; try it without the first slash" : "");
 }
 
 int cmd_bucket_restore(const struct cmd_args *a) {
-  struct restore r = {a, a->json ? stderr : stdout};
+  struct restore r = {a, a->json ? stderr : stdout, a->key ? "key" : "prefix", a->key ?: a->prefix ?: ""};
   const int64_t now_ms = (int64_t)realtime_ms();
   if (a->word_count > 1 || moment_is_split(a->address))
     return cmd_misused("bucket",
                        "too many arguments; a TIME with spaces needs quotes: --at \"2h ago\"");
   if (strchr(a->words[0], '/'))
-    return cmd_misused("bucket", "takes only the bucket's name; a folder goes after --prefix");
+    return cmd_misused(
+        "bucket",
+        "takes only the bucket's name; a folder goes after --prefix, and a key after --key");
   const char *fault = moment_parse(a->at, now_ms, &r.at_ms);
   if (fault) return cmd_misused("bucket", "--at `%s` %s", a->at, fault);
-  if (a->prefix && strlen(a->prefix) > OBJECT_KEY_BYTES_MAX)
-    return cmd_misused("bucket", "--prefix is longer than any key");
+  if (a->key && a->prefix) return cmd_misused("bucket", "takes --key or --prefix, but not both");
+  if (a->key && !a->key[0]) return cmd_misused("bucket", "--key is empty");
+  if (strlen(r.filter) > OBJECT_KEY_BYTES_MAX)
+    return cmd_misused("bucket", "--%s is longer than any key", r.option);
   fprintf(r.notes, "Restoring to %s, which is %s, %s.\n", moment_local(r.at_ms).text,
           moment_utc(r.at_ms).text, moment_age(r.at_ms, now_ms).text);
   fflush(stdout);

@@ -27,10 +27,9 @@ int cmd_catalog_export(const struct cmd_args *a) {
                       a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", nullptr);
   const bool to_file = a->output && strcmp(a->output, "-") != 0;
   if (!report) return CMD_FAILED;
-  if (!report_is(report, "done")) {
-    advice_print(ADVICE_STATUS, "kofn: cannot read the catalog: %s", text_of(report, "error"));
-    return CMD_FAILED;
-  }
+  if (!report_is(report, "done"))
+    return advice_print(ADVICE_STATUS, "kofn: cannot read the catalog: %s",
+                        text_of(report, "error"));
   const char *text = text_of(report, "catalog");
   const int err = to_file                                         ? cmd_file_write(a->output, text)
                   : fputs(text, stdout) < 0 || fflush(stdout) < 0 ? -errno
@@ -126,9 +125,9 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
   }
   if (a->json) print_json(report);
   if (report_is(report, "done")) return CMD_OK;
-  advice_print("`kofn status` shows the cluster's health; repeat the command to apply the rest",
-               "kofn: %s", text_of(report, "error"));
-  return CMD_FAILED;
+  return advice_print(
+      "`kofn status` shows the cluster's health; repeat the command to apply the rest", "kofn: %s",
+      text_of(report, "error"));
 }
 
 /* Takes out what would expire, announce or refuse the versions while an import brings them.

@@ -12,9 +12,10 @@ const struct cmd cmd_rows_data[] = {
           "also shows which buckets anonymous callers can reach, by policy or by ACL."},
          {"create", cmd_bucket_create, {{"BUCKET", WORD_NO_COLON}},
           {AT(owner), AT(pool), AT(versioning), AT(lock), AT(dialect), AT(json)}},
-         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(scan), AT(json)},
-          "shows a bucket's size, quota, policy, encryption, lifecycle rules, object lock and "
-          "replication."},
+         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(scan), AT(prefix), AT(json)},
+          "shows a bucket's size, largest folders, quota, policy, encryption, lifecycle rules, "
+          "object lock and replication. With --prefix it counts every version there, and shows "
+          "only the size and the largest folders."},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           "changes the dialect. With minio, a Deny of the bucket's policy no longer applies to "
           "authenticated users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
@@ -25,7 +26,7 @@ const struct cmd cmd_rows_data[] = {
           "removes a bucket that is empty."},
          {"restore", cmd_bucket_restore,
           {{"BUCKET", WORD_NO_COLON}, {"", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
-          {AT(prefix), AT(dry_run), AT(json)},
+          {AT(prefix), AT(key), AT(dry_run), AT(json)},
           "restores a versioned bucket to its state at TIME. It only adds versions and delete "
           "markers, so another restore undoes it. It lists the keys that it cannot restore or that "
           "a client writes meanwhile, and then exits 1. It is safe to repeat.", NEEDS(AT(at))},
@@ -53,6 +54,7 @@ const struct cmd cmd_rows_data[] = {
             "such as \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" in local time, or "
             "2026-03-01T13:30:00Z"},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
+           {AT(key), "--key", "KEY", "only this key, and no other that begins with it"},
            {AT(dry_run), "--dry-run", nullptr, "says what it would do, and changes nothing."},
            {AT(all), "--all", nullptr,
             "moves every bucket, one after the other. It names those that it cannot move, and then "

@@ -48,15 +48,11 @@ static void standing_add(struct state *s, const json_t *copy, long long began_ms
 
 static int standing_tell(const struct state *s) {
   struct sentence next = {""};
-  if (s->paused) {
-    advice_print("see `kofn help site`", "kofn: %s", s->paused);
-    return CMD_FAILED;
-  }
+  if (s->paused) return advice_print("see `kofn help site`", "kofn: %s", s->paused);
   if (!s->behind && !s->hopeless && s->lacking) {
     const char *bucket = text_of(s->lacking, "bucket");
     sentence_add(&next, "once the cause is fixed, run `kofn replicate resync %s`", bucket);
-    advice_print(next.text, "kofn: a restore of %s would lack versions", bucket);
-    return CMD_FAILED;
+    return advice_print(next.text, "kofn: a restore of %s would lack versions", bucket);
   }
   if (!s->behind && !s->hopeless) {
     if (s->failing) puts("All earlier writes are replicated. Later changes may still be pending.");

@@ -74,11 +74,10 @@ static int entry_remove(const char *path, const struct stat *st, int type, struc
 int cmd_minio_check(const struct cmd_args *a) {
   const char *tmp = getenv("TMPDIR");
   struct path dir = path_in(tmp && tmp[0] ? tmp : "/var/tmp", "kofn-check-XXXXXX");
-  if (!mkdtemp(dir.text)) {
-    fprintf(stderr, "kofn minio: cannot create %s: %s; TMPDIR names another directory\n", dir.text,
-            err_words(-errno));
-    return CMD_REFUSED;
-  }
+  if (!mkdtemp(dir.text))
+    return cmd_fail(CAUSE_REFUSED,
+                    "kofn minio: cannot create %s: %s; TMPDIR names another directory", dir.text,
+                    err_words(-errno));
   const int status = server_main(a, dir.text);
   nftw(dir.text, entry_remove, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS);
   return status;

@@ -140,11 +140,9 @@ static int access_prepare(struct prepare *p) {
   json_auto_t *export =
       cmd_catalog_job(p->a->address, "GET", "/admin/v1/catalog?secrets=true", nullptr);
   if (report_check(export) != CMD_OK) return CMD_FAILED;
-  if (catalog_parse(slice_str(text_of(export, "catalog")), nullptr, &stored) < 0) {
-    advice_print("`kofn catalog export` shows it",
-                 "kofn: this cluster's catalog is not understood");
-    return CMD_FAILED;
-  }
+  if (catalog_parse(slice_str(text_of(export, "catalog")), nullptr, &stored) < 0)
+    return advice_print("`kofn catalog export` shows it",
+                        "kofn: this cluster's catalog is not understood");
   if (catalog_entry(stored.catalog, CATALOG_POLICIES, p->user) &&
       !catalog_entry(stored.catalog, CATALOG_USERS, p->user))
     return cmd_misused("site", "a policy %s exists already; remove it, or choose another name",

@@ -126,6 +126,7 @@ def test_restore_obeys_a_deny(c):
         put(c, f"/box/{key}")
     outsider = operator("outsider", deny("s3:*", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}))
     for method, path in (("POST", route), ("POST", route + "&dry_run=true"), ("GET", "buckets/space?bucket=box"),
+                         ("POST", route.replace("?", "/key?key=changed&")),
                          ("PUT", "buckets?bucket=box&owner=outsider"),
                          ("GET", "buckets/access?bucket=box&versions=1"), ("PUT", "buckets?bucket=box&dialect=minio")):
         expect(outsider.send(method, f"host/admin/v1/{path}"), 403)
@@ -155,6 +156,37 @@ def test_space(c):
         assert re.search(f"  {line}", said), said
     admin(c, "GET", "buckets/space?bucket=used&from=zz", status=400)
     admin(c, "GET", "buckets/space?bucket=absent", status=404)
+
+
+def test_largest_folders(c):
+    """The folder top/b/ spans two pages, and is the largest only with both, and with its noncurrent version."""
+    def folders(*words):
+        space = kofn_json(c, "bucket", "info", "tree", *words)["space"]
+        return space["bytes"], [(f["name"], f["count"], f["bytes"], f["noncurrent_bytes"]) for f in space["folders"]]
+
+    kofn(c, "bucket", "create", "tree", "--versioning")
+    markers = "".join(f"<Object><Key>top/b/gone{i}</Key></Object>" for i in range(1000))
+    body = f"<Delete>{markers}</Delete>".encode()
+    expect(c.request("POST", "/tree?delete", body, {"Content-MD5": base64.b64encode(md5(body).digest()).decode()}), 200)
+    sizes = [("top/b/a", 40), ("top/b/a", 1), ("top/b/z/deep", 50), ("top/c &\u00e4\x1b/k", 60), ("top/loose", 500),
+             ("top-2/k", 7), *((f"many/{n}/k", n) for n in range(1, 26))]
+    for key, size in sizes:
+        expect(c.put("tree", key, bytes(size)), 200)
+    for key in "top/big", "elsewhere":
+        Upload(c, "tree", key).put(1, bytes(200))
+
+    assert folders("--prefix", "top/") == (851, [("top/b/", 3, 91, 40), ("top/c &\u00e4\x1b/", 1, 60, 0)])
+    top = [("top/", 5, 651, 40), ("many/", 25, 325, 0), ("top-2/", 1, 7, 0)]
+    assert folders() == folders("--prefix", "") == (1383, top)
+    assert folders("--prefix", "top") == (858, [top[0], top[2]])
+    assert folders("--prefix", "many/")[1] == [(f"many/{n}/", 1, n, 0) for n in range(25, 5, -1)]
+    assert folders("--prefix", "top/loose") == (500, []) and folders("--prefix", "&" * 1024) == (0, [])
+    said = kofn(c, "bucket", "info", "tree", "--prefix", "top/")
+    assert re.search(r"size: +851 B\n(.*\n)+ +91 B  top/b/  .3 versions; 40 B noncurrent.\n.*\\x1b/", said), said
+    assert "without the first slash" in kofn(c, "bucket", "info", "tree", "--prefix", "/top")
+    assert "after --prefix" in kofn(c, "bucket", "info", "tree/top", ends=2)
+    assert "longer than" in kofn(c, "bucket", "info", "tree", "--prefix", "x" * 1025, ends=2)
+    admin(c, "GET", "buckets/space?bucket=tree&prefix=" + "x" * 1025, status=400)
 
 
 def test_new_owner(c):

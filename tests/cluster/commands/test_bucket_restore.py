@@ -4,6 +4,7 @@ import concurrent.futures
 import hashlib
 import json
 import re
+import shlex
 import time
 
 import pytest
@@ -135,6 +136,27 @@ def test_refusals_and_failures(c):
     assert "needs quotes" in kofn(c, "bucket", "restore", b, "--at", "2", "hours", "ago", ends=2)
     for query in ("", f"bucket={b}", f"bucket={b}&at=x", f"bucket={b}&at=1&from=zz", f"bucket={b}&at=1&dry_run=maybe"):
         assert c.hosts[0].request_admin("POST", f"/admin/v1/buckets/restore?{query}")[0] == 400
+
+
+def test_one_key(c):
+    b, key = "single", "q3 &.xlsx"
+    kofn(c, "bucket", "create", b, "--versioning")
+    for name in key[:-1], key, f"{key}.bak":
+        expect(c.put(b, name, b"old"), 200)
+    then, others = moment(), [key[:-1], f"{key}.bak", f"{key}.notes", f"{key}/in"]
+    for name in key, *others:
+        expect(c.put(b, name, b"new"), 200)
+    assert re.search(r"\n1 restored .*, 0 deleted, 0 unchanged", said := restore(c, b, then, "--key", key)), said
+    assert c.get(b, key).body == b"old"
+    kofn(*shlex.split(said.partition("To undo it: kofn")[2]))
+    assert f"--key '{key}'" in said and c.get(b, key).body == b"new"
+    for words, *flags in (("no version of that key", "--key", "q3"), ("--key is empty", "--key", ""),
+                          ("not both", "--key", key, "--prefix", "q")):
+        assert words in restore(c, b, then, *flags, ends=2)
+    for query in "", "&key=", "&prefix=q":
+        admin(c, "POST", f"buckets/restore/key?bucket={b}&at={then[1:].replace('.', '')}{query}", status=400)
+    assert all(c.get(b, name).body == b"new" for name in others)
+    assert "0 restored (0 B), 1 deleted" in restore(c, b, then, "--key", f"{key}.notes")
 
 
 def test_a_slow_clock_hides_no_race(work):

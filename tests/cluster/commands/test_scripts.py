@@ -145,6 +145,21 @@ def test_answers_of_a_host_in_trouble():
             server.shutdown()
 
 
+def test_a_host_that_ignores_the_prefix():
+    """A host of 0.5.0 would answer for the whole bucket."""
+    class Host(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response_only(200)
+            self.end_headers()
+            self.wfile.write(b'{"buckets": [{}], "space": {}, "next": ""}')
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Host) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        said = kofn("bucket", "info", "b", "--prefix", "p", "--json", f"127.0.0.1:{server.server_port}", ends=1)
+        server.shutdown()
+    assert "too old" in error_of(said)["error"] and not said.stdout
+
+
 def test_a_drive_that_stays_away(work):
     with Cluster(work) as c:
         c.start().hosts[2].kill()
@@ -153,6 +168,9 @@ def test_a_drive_that_stays_away(work):
         assert error_of(said)["code"] == "timeout" and json.loads(said.stdout)["whole"] is False
         said = kofn(c, "drive", "destroyed", "n3/d1", "--json", text="yes\n", ends=2)
         assert "--json needs --yes" in error_of(said)["error"] and "The risks" in json.loads(said.stdout)["text"]
+    drives = [host.drives[0] for host in c.hosts]
+    assert json.loads(kofn("rescue", *drives, "--to", work / "to", "--json").stdout)["lost"] == 0
+    assert "not empty" in error_of(kofn("rescue", *drives, "--to", work / "to", "--json", ends=2))["error"]
 
 
 def test_a_full_disk_is_no_success(c):

@@ -301,7 +301,7 @@ def test_shared_with_a_redundant_pool():
             third.rename(third.with_suffix(".away"))
 
         crash.restart(damage)
-        assert "undo acknowledged changes in this drive's redundant pools" in trust(c, ends=1)
+        assert "undo acknowledged changes in this drive's redundant pools" in trust(c, ends=2)
         assert "n1/d3 is not in service" in kofn(c, *command, ends=1)
         assert not list(crash.host.drives[0].glob("index/log.damaged.*"))
         third.with_suffix(".away").rename(third)

@@ -315,6 +315,8 @@ def test_check_beside_a_running_minio(work):
         said = host.run("minio", "check", work / FOUR)
         assert re.search(r"2 versions with 1\.0 MiB, for a pool of 2\+2", said) and "without a question" in said
         assert "the copy needs about" in said and "downtime: about" in said and "kofn import" not in said
+        report = json.loads(host.run("minio", "check", work / FOUR, "--json").stdout)
+        assert report["versions"] == 2 and "the copy needs about" in report["text"] and " audit " not in report["text"]
         minio.mc("version", "enable", "m/box", "--excluded-prefixes", "tmp/")
         for part in work.glob("data[123]/box/large/*/part.1"):
             os.truncate(part, 1000)

@@ -64,7 +64,7 @@ def test_hosts():
             host.kill()
         for host in c.hosts[1:]:
             says(c, f"kofn host replace {host.id}", "cluster", "status")
-            assert f"{host.id}/d1 is offline" in kofn(c, "lost", "accept", "--yes", ends=1)
+            assert f"{host.id}/d1 is offline" in kofn(c, "lost", "accept", "--yes", ends=2)
             shutil.rmtree(host.dir)
             host.drives[0].mkdir(parents=True)
             c.write_config(host)
@@ -178,7 +178,7 @@ def test_restored():
         (c.dir / "copy").rename(host.drives[0])
         destroy(c, ["n1/d2"])
         kofn(c, "drive", "replace", "n1/d2")
-        assert "kofn drive check n1/d1 --trust" in kofn(c, "lost", "accept", "--yes", ends=1)
+        assert "kofn drive check n1/d1 --trust" in kofn(c, "lost", "accept", "--yes", ends=2)
         kofn(c, "drive", "check", "n1/d1", "--trust")
         whole(c)
         assert recovers(c, store, upload) == 0

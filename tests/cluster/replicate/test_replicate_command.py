@@ -110,6 +110,8 @@ def test_a_key_without_room_for_its_name_is_not_completed(c):
     eventually("the good one", lambda: status(c, "odd", "fine") == "COMPLETED")
     assert {status(c, "odd", key) for key in keys} == {"FAILED"}
     assert targets(c.hosts[0], "odd")[0]["refused"] == 25
+    said = kofn(c, "replicate", "wait", "odd", "--json", ends=1)
+    assert json.loads(said.stdout)["targets"][0]["refused"] == 25 and json.loads(said.stderr)["code"] == "failed"
 
 
 def test_wait_ends_when_objects_are_refused(c):
