@@ -1,6 +1,7 @@
 /* outcome.c: see outcome.h. Text is held in memory files, which child processes can write too. */
 #include "server/client/outcome.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <sys/mman.h>

@@ -40,9 +40,9 @@ int cmd_fail(enum cmd_cause cause, const char *fmt, ...) _printf_(2, 3);
  * cmd_report_new also frees `doc`. */
 void cmd_report(json_t *doc);
 void cmd_report_new(json_t *doc);
-/* Appends `item` to a list of that JSON, and frees it. NULL only makes sure that the list exists. */
+/* Appends `item` to a list of that JSON, and frees it. NULL only creates the list. */
 void cmd_report_item(const char *list, json_t *item);
-/* Returns true if the command's text goes into its JSON, so that nobody would see a question. */
+/* Returns true if the command's text goes into its JSON, where a question would stay unseen. */
 bool cmd_text_is_held(void);
 
 /* The rest is for the parser. This call may be repeated until the command runs. With `json` and a

@@ -332,7 +332,7 @@ int cmd_trace(const struct cmd_args *a) {
     if (!last && t.shown - before < BUSY_RECORDS) usleep(ANSWER_POLL_US);
   }
   if (output_check() != CMD_OK) return CMD_FAILED;
-  fprintf(stderr, "kofn trace: %lld shown, %lld dropped%s\n", t.shown, t.dropped,
+  fprintf(cmd_errors(), "kofn trace: %lld shown, %lld dropped%s\n", t.shown, t.dropped,
           t.has_gaps ? "; not every host was traced all the time" : "");
   return t.dropped || t.has_gaps ? CMD_FAILED : CMD_OK;
 }

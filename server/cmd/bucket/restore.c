@@ -107,15 +107,15 @@ static int print_summary(const struct restore *r, int result) {
 }
 
 int cmd_bucket_restore(const struct cmd_args *a) {
-  struct restore r = {a, a->json ? stderr : stdout, a->key ? "key" : "prefix", a->key ?: a->prefix ?: ""};
+  const char *filter = a->key ? a->key : a->prefix;
+  struct restore r = {a, a->json ? stderr : stdout, a->key ? "key" : "prefix", filter ?: ""};
   const int64_t now_ms = (int64_t)realtime_ms();
   if (a->word_count > 1 || moment_is_split(a->address))
     return cmd_misused("bucket",
                        "too many arguments; a TIME with spaces needs quotes: --at \"2h ago\"");
   if (strchr(a->words[0], '/'))
-    return cmd_misused(
-        "bucket",
-        "takes only the bucket's name; a folder goes after --prefix, and a key after --key");
+    return cmd_misused("bucket",
+                       "takes only the bucket's name; the rest goes after --prefix or --key");
   const char *fault = moment_parse(a->at, now_ms, &r.at_ms);
   if (fault) return cmd_misused("bucket", "--at `%s` %s", a->at, fault);
   if (a->key && a->prefix) return cmd_misused("bucket", "takes --key or --prefix, but not both");

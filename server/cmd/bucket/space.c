@@ -22,7 +22,7 @@ static void page_add(json_t *space, const json_t *page) {
   }
 }
 
-/* Keeps the largest folders, in order. Of equal ones the first stays first. `folder` may be NULL. */
+/* Keeps the largest folders, in order of size and then of name. `folder` may be NULL. */
 static void folder_rank(json_t *largest, json_t *folder) {
   size_t at = json_array_size(largest);
   while (at && number_of(json_array_get(largest, at - 1), "bytes") < number_of(folder, "bytes"))

@@ -32,7 +32,7 @@ def test_a_forgotten_ca_file_is_added(host, work):
         assert host.config.read_text().count(f'    ca_file: "{ca}"\n') == 1
     assert "another url, key or ca_file" in connect(host, "--ca-file", work / "other.pem", ends=2)
     host.config.write_text(host.config.read_text().replace('name: "backup"', "name: backup").replace("ca_file", "#"))
-    assert "by hand" in connect(host, "--ca-file", ca, ends=1)
+    assert "by hand" in connect(host, "--ca-file", ca, ends=2)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="it needs root")

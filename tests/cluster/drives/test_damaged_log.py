@@ -233,7 +233,7 @@ def test_older_copy_at_a_terminal(crash):
             overwrite(at, bytes(log_file.BLOCK))(log)
 
     crash.restart(overwrite(crash.record("old0")[0], bytes(100)))
-    assert status_after_no() == 1 and not crash.host.ready("read")
+    assert status_after_no() == 2 and not crash.host.ready("read")
     crash.restart(older)
     assert status_after_no() == 0
     assert [path[-4:] for path in crash.undone()] == ["last"]
