@@ -65,6 +65,16 @@ _waits_ struct admin_reply admin_trace(struct worker *w, struct http_request *re
   return hosts_send(w, req, opened, &out);
 }
 
+static void page_put(struct byte_writer *out, const char *host, const char *state,
+                     struct slice members) {
+  char head[CONFIG_NAME_BYTES_MAX + 40];
+  snprintf(head, sizeof head, "%s{\"host\":\"%s\",\"state\":\"%s\"",
+           out->len && out->data[out->len - 1] == '}' ? "," : "", host, state);
+  put_bytes(out, slice_str(head));
+  put_bytes(out, members);
+  put_u8(out, '}');
+}
+
 _waits_ struct admin_reply admin_history(struct worker *w, struct http_request *req) {
   struct s3_trace_query q = {0};
   const char *fault = s3_trace_query_parse(req->query, &q);
@@ -73,22 +83,19 @@ _waits_ struct admin_reply admin_history(struct worker *w, struct http_request *
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
   const uint64_t deadline_ms = env_now_ms(fiber_env()) + PAGE_WAIT_MS;
   bool wanted[MAP_HOSTS_MAX] = {0};
-  for (unsigned h = 0; h < w->objects.map->host_count; h++)
-    wanted[h] = !q.continues || s3_past_cursor(req->query, w->objects.map->hosts[h].id).data;
   put_bytes(&out, SLICE_LIT("{\"hosts\":["));
+  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
+    const struct map_host *host = &w->objects.map->hosts[h];
+    wanted[h] = !q.continues || s3_past_cursor(req->query, host->id).data;
+    if (wanted[h] && host->gone) page_put(&out, host->id, "removed", SLICE_LIT(""));
+  }
   for (bool waits = true, is_late = false; waits;) {
     _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send_to(w, &request, wanted);
     waits = false;
     for (const struct host_answer *a = b->hosts; a < b->hosts + b->count; a++) {
       waits |= wanted[a->index] = a->err == 0 && !a->bytes.len && !is_late;
-      if (wanted[a->index]) continue;
-      char head[sizeof a->id + 40];
-      snprintf(head, sizeof head, "%s{\"host\":\"%s\",\"state\":\"%s\"",
-               out.len && out.data[out.len - 1] == '}' ? "," : "", a->id,
-               a->bytes.len ? "ok" : broadcast_failure(a->err));
-      put_bytes(&out, slice_str(head));
-      put_bytes(&out, a->bytes);
-      put_u8(&out, '}');
+      if (!wanted[a->index])
+        page_put(&out, a->id, a->bytes.len ? "ok" : broadcast_failure(a->err), a->bytes);
     }
     is_late = waits && (fiber_sleep(PAGE_POLL_MS) < 0 || env_now_ms(fiber_env()) > deadline_ms);
   }

@@ -238,7 +238,9 @@ static int search_conclude(struct trace *t) {
     const char *state = text_of(host, "state");
     writes_ms = MAX(writes_ms, writes);
     reads_ms = MAX(reads_ms, reads);
-    if (strcmp(state, "ok") != 0)
+    if (strcmp(state, "removed") == 0)
+      fprintf(stderr, "kofn trace: note: host %s was removed, and its history with it\n", id);
+    else if (strcmp(state, "ok") != 0)
       result = cmd_fail(CAUSE_UNAVAILABLE, INCOMPLETE "is missing: %s", id, state_words(state));
     else if (!writes || !reads)
       result = cmd_fail(CAUSE_FAILED,

@@ -3,7 +3,8 @@
  *   slot: u32 checksum, u16 its index, u64 time, the access key with zeros after it
  *
  * Slot 0 has the time since when the table is complete, and the number of removed hosts. A slot
- * lies within one sector, and is overwritten in place without a sync. */
+ * lies within one sector, and is overwritten in place. The file is synced only for the first use of
+ * a key in each hour, which the last byte of a slot says. */
 #include "server/s3/report/last_use.h"
 
 #include <fcntl.h>
@@ -20,6 +21,7 @@
 
 #define SLOT_BYTES 256
 #define SLOT_KEY_AT 14
+#define SYNC_MS 3600000
 #define INDEX_BITS 16
 #define CLOCK_SLACK_MS 10000 /* between the host that made a key and the host that saw its use */
 
@@ -37,8 +39,12 @@ static int slots_write(void *arg, uint8_t *slots, size_t len) {
   const struct s3_last_use *u = arg;
   const int fd = FD_OPEN(open(u->path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   int err = fd < 0 ? -errno : 0;
-  for (const uint8_t *slot = slots; err == 0 && slot < slots + len; slot += SLOT_BYTES)
+  bool syncs = false;
+  for (const uint8_t *slot = slots; err == 0 && slot < slots + len; slot += SLOT_BYTES) {
     if (pwrite(fd, slot, SLOT_BYTES, (off_t)load_be16(slot + 4) * SLOT_BYTES) < 0) err = -errno;
+    syncs |= slot[SLOT_BYTES - 1];
+  }
+  if (err == 0 && syncs && fdatasync(fd) < 0) err = -errno;
   if (err < 0 && fd >= 0 && pwrite(fd, "lost", 4, 0) < 0) err = -errno;
   if (fd >= 0) close(fd);
   return err;
@@ -49,6 +55,8 @@ static void slot_set(struct s3_last_use *u, unsigned index, uint64_t ms, const c
   store_be16(slot + 4, (uint16_t)index);
   store_be64(slot + 6, ms);
   snprintf((char *)slot + SLOT_KEY_AT, SLOT_BYTES - SLOT_KEY_AT, "%s", text);
+  slot[SLOT_BYTES - 1] =
+      ms / SYNC_MS != ((uint64_t)number_of(u->keys, text) >> INDEX_BITS) / SYNC_MS;
   store_be32(slot, crc32c(0, slot + 4, SLOT_BYTES - 4));
   log_file_add(u->queue, slice_of(slot, sizeof slot));
   if (index)

@@ -144,10 +144,10 @@ struct slice s3_past_cursor(struct slice query, const char *host_id) {
 
 static bool cursor_parse(struct slice text, struct trail_span spans[TRAILS]) {
   uint64_t *const numbers[] = {&spans[0].at, &spans[0].end, &spans[1].at, &spans[1].end};
-  for (size_t i = 0, at = 0; text.data && i < ARRAY_LEN(numbers); i++, at++) {
-    const size_t from = MIN(at, text.len);
+  for (size_t i = 0, at = 0; i < ARRAY_LEN(numbers); i++, at++) {
+    const size_t from = at;
     while (at < text.len && text.data[at] != '.') at++;
-    if (at > text.len || !parse_decimal(slice_of(text.data + from, at - from), numbers[i]))
+    if (from >= text.len || !parse_decimal(slice_of(text.data + from, at - from), numbers[i]))
       return false;
   }
   return true;
@@ -191,7 +191,7 @@ int s3_past_poll(struct s3_past *h, struct byte_reader *poll, struct byte_writer
   struct search wanted = {h, .bytes_max = MIN(bytes_max, S3_TRACE_BUFFER_BYTES_MAX),
                           .began_ms = monotonic_ms(), .page.max = 2 * S3_TRACE_BUFFER_BYTES_MAX};
   if (s3_trace_query_parse(query, &wanted.query) ||
-      !cursor_parse(s3_past_cursor(query, h->host_id), wanted.spans))
+      (wanted.query.continues && !cursor_parse(s3_past_cursor(query, h->host_id), wanted.spans)))
     return ERR_INVALID;
   pthread_mutex_lock(&h->lock);
   const int err = search_poll(h, &wanted, reply);

@@ -63,5 +63,7 @@ def test_dead_host_removed(c, store):
     apply(c, without(file_of(c), "n2").replace("users:", "  - {name: mirror, k: 1, m: 2}\nusers:"), "--wait")
     assert slots(c) == dict.fromkeys(("n1/d1", "n3/d1", "n4/d1"), 2048), slots(c)
     c.wait_whole()
+    assert "host n2 was removed, and its history with it" in kofn(c, "trace", "--since=1s")
+    assert " or later" in kofn(c, "key", "list", "--user=root"), "n2 may have known of a later use"
     c.hosts[2].kill()
     store.check()

@@ -3,12 +3,14 @@ import json
 import re
 import shutil
 import signal
+import subprocess
 import types
 import urllib.parse
 import urllib.request
 
 import pytest
 
+from cluster import Cluster
 from directory import admin, new_key
 from program import kofn
 from providers import Temporary, sts
@@ -214,3 +216,20 @@ def test_without_a_history():
         assert "keeps no history" in kofn(c, "trace", "--since=1h", ends=1).stderr
         assert not list(c.hosts[0].dir.glob("state/history-*/*"))
         assert listed(c, (c.access_key,))[0]["last_used"]
+
+
+@pytest.mark.unshare("--mount")
+def test_a_small_disk_stays_free(work):
+    c = Cluster(work, hosts=1, pool="1+0")
+    state = c.hosts[0].dir / "state"
+    state.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=6M,mode=700", "none", state], check=True)
+    try:
+        with c.start():
+            c.make_bucket("photos")
+            for method in "GET", "DELETE":
+                flood(c, method, 400, 0)
+            assert past(c)[0][-1]["key"].startswith("0399")
+            assert 400_000 < sum(file.stat().st_size for file in state.glob("history-*/*")) < (6 << 20) / 10
+    finally:
+        subprocess.run(["umount", "-l", state], check=True)
