@@ -41,6 +41,11 @@ static struct slice operation_of(const struct s3_outcome *o, char *text, size_t 
   if (o->subject) return slice_str(o->subject->operation);
   if (o->req->method == HTTP_M_OPTIONS) return SLICE_LIT("REST.OPTIONS.PREFLIGHT");
   if (!route) return SLICE_LIT("");
+  if (route->on == S3_ON_OBJECT && !route->param && !route->header) { /* the usual ones, quickly */
+    if (o->req->method == HTTP_M_GET) return SLICE_LIT("REST.GET.OBJECT");
+    if (o->req->method == HTTP_M_HEAD) return SLICE_LIT("REST.HEAD.OBJECT");
+    if (o->req->method == HTTP_M_PUT) return SLICE_LIT("REST.PUT.OBJECT");
+  }
   struct slice method = strstr(route->name, "Copy") ? SLICE_LIT("COPY") : o->req->method_name;
   snprintf(text, cap, "REST.%.*s.%s", (int)method.len, (const char *)method.data,
            resource_of(route));
