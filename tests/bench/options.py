@@ -1,4 +1,4 @@
-"""options.py: what encryption at rest, the access log and the history cost: the CPU time of three hosts for one request."""
+"""options.py: what encryption at rest, the access log and the history add to the CPU time of a request."""
 import shutil
 from typing import TYPE_CHECKING
 
