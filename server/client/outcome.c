@@ -77,10 +77,11 @@ static FILE *held_open(void) {
 /* Closes `held`, and returns its text as UTF-8. */
 static json_t *held_take(FILE *held) {
   _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = SIZE_MAX};
-  _cleanup_free_ char *text = nullptr;
+  char *text = nullptr;
   size_t cap = 0;
   if (fseek(held, 0, SEEK_SET) == 0 && getdelim(&text, &cap, 0, held) > 0)
     put_text_utf8(&utf8, text);
+  free(text);
   fclose(held);
   return alloc_checked(json_stringn(utf8.len ? (const char *)utf8.data : "", utf8.len));
 }
