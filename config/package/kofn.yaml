@@ -1,7 +1,8 @@
 # The configuration of the service kofn. As it stands, it runs one host that only this machine can reach.
 #
 #   man kofn.yaml                             lists every field
-#   kofn init                                 replaces this file with one for your hosts and disks
+#   kofn init --start                         replaces this file, and starts a cluster of your hosts and disks
+#   kofn join TOKEN                           replaces this file, and makes this machine a host of a cluster
 #   kofn config check /etc/kofn/kofn.yaml     checks this file, and says which losses the layout survives
 #   systemctl enable --now kofn               starts the host, now and at every boot
 #

@@ -15,7 +15,7 @@ import types
 OPTION = r"(?<![\w-])--[a-z][\w-]*"
 FILES = [("/etc/kofn/kofn.yaml", "the configuration of the service"), ("/var/lib/kofn", "the state of the host"),
          ("/usr/share/doc/kofn/docs", "the manual; README.md is its index")]
-CONFIGURATION = """One YAML file describes the cluster. It is the same on every host, and kofn init writes one.
+CONFIGURATION = """The cluster keeps these fields, and `kofn config set` changes them; or each host has them in a file.
 A variable KOFN_SECTION_FIELD overrides a field. Below, each field has its default, and [0] is an item of a list.
 `kofn config check FILE` checks a file."""
 

@@ -7,7 +7,8 @@ set -e
 [ "$1" = configure ] || exit 0
 if [ -z "$2" ]; then
   /usr/share/kofn/setup.sh
-  echo "kofn: look at /etc/kofn/kofn.yaml or run \`kofn init\`, then run \`systemctl enable --now kofn\`" >&2
+  echo "kofn: for a cluster, run \`kofn init --start\` on one host and \`kofn join\` on the others" >&2
+  echo "kofn: for a trial, look at /etc/kofn/kofn.yaml and run \`systemctl enable --now kofn\`" >&2
 fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true

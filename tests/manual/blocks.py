@@ -17,6 +17,13 @@ def examples(page, title=None):
     return found
 
 
+def with_token(example, host, printed):
+    """Replaces TOKEN with the last one that was printed for that host. An invitation's has no comment."""
+    if "kofn join TOKEN" not in example:
+        return example
+    return example.replace("TOKEN", re.findall(rf"kofn join (kofn-\S+) +(?:DRIVE|# on {host}$)", printed, re.M)[-1])
+
+
 def split(page, name):
     found = re.fullmatch(rf"(.*<!-- begin {name}:[^\n]*\n)(.*)(<!-- end {name} -->.*)", (DOCS / page).read_text(), re.S)
     assert found, f"docs/{page} has no block {name}"

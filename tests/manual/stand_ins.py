@@ -1,4 +1,4 @@
-"""stand_ins.py PROGRAM ARGUMENT...: apt, systemctl and scp for follow.py, as far as the manual uses them.
+"""stand_ins.py PROGRAM ARGUMENT...: apt and systemctl for follow.py, as far as the manual uses them.
 
 follow.py copies this file into its directory, beside the program and the package's setup.sh. Any other use of these
 programs is an error, so that a page cannot pass with a command that does nothing.
@@ -34,6 +34,15 @@ def start():
     sys.exit(f"the host has ended with status {host.returncode}")
 
 
+def is_running():
+    with PID.open("a") as pid:
+        try:
+            fcntl.flock(pid, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+    return False
+
+
 def stop(how):
     with PID.open() as pid:
         os.kill(int(pid.read()), how)
@@ -48,16 +57,16 @@ def main():
             start()
         case ["systemctl", "stop", "kofn"]:
             stop(signal.SIGTERM)
+        case ["systemctl", "enable", "kofn"]:
+            pass  # These machines never boot again.
         case ["systemctl", "restart", "kofn"]:
-            stop(signal.SIGTERM)
+            if is_running():
+                stop(signal.SIGTERM)
             start()
         case ["systemctl", "reload", "kofn"]:
             subprocess.run([WORK / "bin/kofn", "reload", "--pid", PID.read_text()], user="kofn", check=True)
         case ["systemctl", "poweroff"]:
             stop(signal.SIGKILL)
-        case ["scp", *files, target]:
-            name, path = target.split(":")
-            subprocess.run(["cp", *files, f"{WORK}/{name}.root{path}"], check=True)
         case other:
             sys.exit(f"there is no stand-in for {other}")
 

@@ -87,7 +87,7 @@ def sandbox(unit, binary):
         allowed = allowed - calls if forbids else allowed | calls
     allowed |= {"setuid", "setgroups"}  # Only root's `config check` calls these, to act as the service's user.
     allowed |= {"chown", "fchown"}  # Only root's `init` calls these, to give its files to the service's group.
-    allowed |= {"lchown"}  # Only root's `cluster grow` calls it.
+    allowed |= {"lchown"}  # Only root's `cluster grow`, `init` and `join` call it.
     used = set(re.findall(r" U (\w+)", run("nm", "-D", binary))) & system_calls(["@known"])
     assert "fdatasync" in used and used <= allowed, used - allowed
 

@@ -20,7 +20,7 @@ SOURCE = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(SOURCE / "tests/proof"))
 sys.path.append(str(SOURCE / "tests/manual"))
 import netns  # noqa: E402
-from blocks import examples  # noqa: E402
+from blocks import examples, with_token  # noqa: E402
 
 INSTALL, = examples("start/install.md", "One machine")
 FIRST_BUCKET, = examples("start/first-bucket.md", "With curl")
@@ -61,9 +61,7 @@ def with_download(work, release, deb, more=""):
     with Root(work, [minimal_system(release)]) as root:
         shutil.copy(deb, root.path / "root/kofn.deb")
         root.sh(f"""dpkg --add-architecture "$(dpkg-deb -f kofn.deb Architecture)"
-                    apt-get update; apt-get install -y --download-only ./kofn.deb curl {more}
-                    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519; cp .ssh/id_ed25519.pub .ssh/authorized_keys
-                    echo "n2,n3 $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >.ssh/known_hosts""")
+                    apt-get update; apt-get install -y --download-only ./kofn.deb curl {more}""")
     return root.layers
 
 
@@ -153,16 +151,19 @@ def one_machine(m):
 
 def three_machines(*machines):
     """three machines; the object is read with one off, which then boots and serves"""
+    printed = ""
     for block in examples("deploy/three-hosts.md"):
         named = [m for m in machines if m.name in block.splitlines()[0]]
         assert named, block
         for m in named:
-            said = m.sh(block)
+            said = m.sh(with_token(block, m.name, printed))
+            printed += said
             if "poweroff" in block:
                 m.wait_off()
     assert re.search(r"^n1 +DOWN$", said, re.M), said
     machines[0].boot()
-    machines[0].sh("until kofn ready write; do sleep 0.5; done; " + READ)
+    read = READ.replace("cat /etc/kofn/root.key", "kofn config get users.root.secret_key")
+    machines[0].sh("until kofn ready write; do sleep 0.5; done; " + read)
 
 
 def installed_from_git(m):

@@ -114,7 +114,7 @@ def proxy(c, program, section):
 
 
 def make_cluster(directory):
-    server = re.findall(r"# in the section `server`\n +(.*?)```", PAGE, re.S)[0]
+    server = "{}: [{}]\n".format(*re.search(r"kofn config set server\.(\w+)=(.*)", PAGE).groups())
     server += f"s3_tls_listen: {HOST}:9443\ntls: [{{cert_file: {directory}/cert.pem, key_file: {directory}/key.pem}}]"
     c = Cluster(directory, hosts=1, pool="1+0", addresses=[HOST], server=server)
     c.hosts[0].s3_port = 9000
