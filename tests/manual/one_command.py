@@ -74,8 +74,13 @@ def replacement(lab):
 
 def other_changes(lab):
     n1 = lab["n1"]
-    n1.sh("echo a-secret-for-the-example | tee thumbnails.secret")
-    for page in ("deploy/limits.md", "deploy/proxies.md", "run/logs.md", "use/notifications.md"):
+    n1.sh("echo a-secret-for-the-examples | tee thumbnails.secret backup.key sso-secret; kofn config export before")
+    for page in ("use/notifications.md", "use/replication.md", "use/temporary-keys.md"):
+        text, = take(page, begins="kofn config set")
+        text = re.sub(r"[\w.]+\.example\.\w+", "127.0.0.1:1", text).replace("remotes.backup", "remotes.another")
+        assert "restart" not in lab.follow(text, on=["n1"])
+    assert "removed openid" in n1.sh("kofn config import before/kofn.yaml --yes")
+    for page in ("deploy/limits.md", "deploy/proxies.md", "run/logs.md"):
         assert "restart" not in lab.follow(*take(page, begins="kofn config set"), on=["n1"])
     lab.follow(*take("run/names.md", "The cluster secret"))
     n1.wait("! kofn config get | grep second_secret")

@@ -62,8 +62,10 @@ def sources(lab):
     adopt, to_files = take("run/configure.md", "Switch the source")
     lab.follow(to_files)
     assert "from this host's file" in lab["n2"].sh("kofn status --verbose")
+    lab.follow("echo 'repair: {bandwidth: 9MiB}' >>/etc/kofn/kofn.yaml; kofn reload", on=list(lab))
     lab.follow(adopt)
-    assert "server.address_requests_max=256" in lab.follow(*take("run/configure.md", "Make a change"))
+    said = lab.follow(*take("run/configure.md", "Make a change"))
+    assert "server.address_requests_max=256" in said and "repair.bandwidth=9MiB" in said, said
     lab["n3"].sh(READ)
 
 
