@@ -39,7 +39,7 @@ def play(work, chosen):
     assert len(machines) >= len(chosen), "there is no such scene"
     net, indexes = netns.Net(sum(map(len, machines.values()))), itertools.count()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        scenes = [pool.submit(scene.play, Lab(work, net, dict(zip(names, indexes))))
+        scenes = [pool.submit(scene.play, Lab(work, net, {name: next(indexes) for name in names}))
                   for scene, names in machines.items()]
     if failures := [scene.exception() for scene in scenes if scene.exception()]:
         raise ExceptionGroup("scenes have failed", failures)

@@ -66,12 +66,14 @@ class Lab(dict):
     """The machines of one scene by their names, by which they also reach each other."""
 
     def __init__(self, work, net, indexes):
-        self.work, self.prefixes = work, {name: net.prefixes[i] for name, i in indexes.items()}
-        self.hosts = "127.0.0.1 localhost\n" + "\n".join(f"{net.addresses[i]} {name}" for name, i in indexes.items())
+        self.work, self.net, self.indexes = work, net, indexes
         self.followed, self.printed = [], ""
 
     def __missing__(self, name):
-        self[name] = Machine(self.work, self.prefixes[name], name, self.hosts).new_disk()
+        # Debian gives a machine's own name a loopback address.
+        addresses = {other: self.net.addresses[i] for other, i in self.indexes.items()} | {name: "127.0.1.1"}
+        hosts = "127.0.0.1 localhost\n" + "\n".join(f"{address} {other}" for other, address in addresses.items())
+        self[name] = Machine(self.work, self.net.prefixes[self.indexes[name]], name, hosts).new_disk()
         return self[name]
 
     def follow(self, *texts, typed="", on=None):

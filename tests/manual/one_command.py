@@ -56,7 +56,7 @@ def renewal(lab):
     hook, = take("deploy/tls.md", "Renew a certificate")
     n4.sh("systemctl poweroff")
     n1.wait("kofn status | grep 'n4 *DOWN'")
-    n1.sh("mkdir new; kofn cert self-signed --dir new localhost; cd new; ln cert.pem fullchain.pem; ln key.pem privkey.pem")
+    n1.sh("mkdir new; cd new; kofn cert self-signed localhost; ln cert.pem fullchain.pem; ln key.pem privkey.pem")
     said = lab.follow(f"RENEWED_LINEAGE=new\n{hook}", on=["n1"])
     assert "n1, n2, n3, n5." in said and "before they serve again: n4." in said and "restart" not in said, said
     n4.sh("systemctl start kofn")
