@@ -70,6 +70,11 @@ static int env_section(const char *name, const char **ret_rest) {
   return ERR_NOT_FOUND;
 }
 
+/* Only the cluster's part has neither a line nor a variable (managed.h). */
+static bool is_the_clusters(const struct raw_value *v) {
+  return v->text && !v->line && !v->env;
+}
+
 static int env_set(struct raw *raw, enum section section, struct raw_item *item,
                    const struct place *p, const char *field, const char *text) {
   int at = schema_field_find(section, field, strlen(field));
@@ -80,6 +85,11 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   if (at < 0) return schema_refuse(raw, p, "there is no such field");
   const struct field *f = schema_field_at(section, (unsigned)at);
   if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list can be set only in the file");
+  const struct raw_value *v = &item->values[at];
+  const struct raw_value *twin_given =
+      v + (f->type == FIELD_SECRET) - (f->type == FIELD_SECRET_FILE);
+  if (raw->proposal && (is_the_clusters(v) || is_the_clusters(twin_given)))
+    return schema_refuse(raw, p, "it would override the cluster's value; remove one of the two");
   const struct slice meant = field_trim(f, slice_str(text));
   if (raw_set(&item->values[at], (const char *)meant.data, meant.len, 0, p->env) < 0)
     return schema_no_memory(raw);

@@ -42,6 +42,12 @@ static const char *text_of_field(const struct raw *raw, enum section section, co
   return raw->singles[section].values[at].text ?: schema_field_at(section, at)->def;
 }
 
+const char *managed_state_dir(const char *in_file) {
+  const int at = schema_field_find(SECTION_SERVER, "state_dir", strlen("state_dir"));
+  const char *given = getenv("KOFN_SERVER_STATE_DIR") ?: in_file;
+  return given ? given : schema_field_at(SECTION_SERVER, (unsigned)at)->def;
+}
+
 bool raw_is_managed(const struct raw *raw) {
   bool on = false;
   return value_parse_bool(text_of_field(raw, SECTION_CLUSTER, "managed"), &on) == 0 && on;
@@ -53,7 +59,7 @@ static int refuse_shared(struct raw *raw, enum section section, const char *fiel
                        "`kofn config set`");
 }
 
-/* The lines of the cluster's part are forgotten, because nobody edits that file. */
+/* Messages name no line of the cluster's part, because an operator does not edit that file. */
 static void item_forget_lines(struct raw_item *item) {
   item->line = 0;
   for (size_t i = 0; i < ARRAY_LEN(item->values); i++) item->values[i].line = 0;
@@ -90,7 +96,7 @@ int raw_add_cluster_part(struct raw *raw) {
     snprintf(path, sizeof path, "%s/" MANAGED_FILE, raw->proposal);
   else
     snprintf(path, sizeof path, "%s/" MANAGED_CURRENT "/" MANAGED_FILE,
-             getenv("KOFN_SERVER_STATE_DIR") ?: text_of_field(raw, SECTION_SERVER, "state_dir"));
+             managed_state_dir(text_of_field(raw, SECTION_SERVER, "state_dir")));
   int err = value_read_file(path, CONFIG_FILE_BYTES_MAX, &text, &len);
   if (err < 0)
     return schema_refuse(raw, &(struct place){SECTION_CLUSTER, -1, -1, "managed"},

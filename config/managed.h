@@ -22,6 +22,8 @@ struct raw;
 enum field_home { HOME_CLUSTER, HOME_EITHER, HOME_HOST };
 enum field_home field_home(const struct field *f);
 
+/* Returns the state directory of a host whose file has this one, or NULL. */
+const char *managed_state_dir(const char *in_file);
 bool raw_is_managed(const struct raw *raw);
 /* Adds the cluster's part to the values of a host's file. */
 _must_check_ int raw_add_cluster_part(struct raw *raw);

@@ -54,7 +54,8 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
   fprintf(f, "cluster: {name: '%s'", m->map->name);
   if (partition_count != PARTITIONS_USUAL) fprintf(f, ", partitions: %u", partition_count);
   fprintf(f, "%s}\ndefault_pool: '%s'\npools:\n",
-          own->cluster.allow_unsafe_layout ? ", allow_unsafe_layout: true" : "",
+          own->cluster.allow_unsafe_layout && !own->cluster.managed ? ", allow_unsafe_layout: true"
+                                                                    : "",
           m->map->pools[m->map->pool_default].name);
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < m->map->pool_count; i++)
     if (!pool_is_removed(m->map, i)) print_pool(f, m->map, &m->map->pools[i]);

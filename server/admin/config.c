@@ -2,6 +2,7 @@
  *
  *   GET, PUT /admin/v1/config             for commands; the fields include the secrets
  *   POST /admin/v1/config/check, follow   for the host that makes a change */
+#include "config/util/clock.h"
 #include "server/admin/handlers.h"
 #include "server/host/reload.h"
 #include "server/managed/version.h"
@@ -21,7 +22,7 @@ static struct admin_reply source_refusal(const struct worker *w) {
 }
 
 static struct admin_reply failure(int err, const struct config_error *e) {
-  return admin_message(err == ERR_CONFIG || err == ERR_CONFLICT ? 409 : 503, "%s", e->text);
+  return admin_message(err == ERR_CONFIG ? 400 : err == ERR_CONFLICT ? 409 : 503, "%s", e->text);
 }
 
 /* Reads a body that has the member "fields". */
@@ -59,7 +60,7 @@ _waits_ struct admin_reply admin_config_put(struct worker *w, struct http_reques
   json_auto_t *diff = tree_diff(json_object_get(w->host->managed.version, "fields"), fields);
   _cleanup_free_ char *paths = json_dumps(diff, JSON_COMPACT);
   const int err = managed_change(w, fields, text_of(doc, "version"),
-                                 admin_param_is_true(req, "force"), &hosts, &e);
+                                 admin_param_is_true(req, "force"), realtime_ms(), &hosts, &e);
   if (err == 0 || err == ERR_UNKNOWN_OUTCOME)
     admin_audit(w, req, err == 0 ? "changed" : "perhaps changed",
                 &(struct admin_change){"PUT", req->target, .document = paths});

@@ -100,5 +100,6 @@ _waits_ struct admin_reply admin_encryption_move(struct worker *w, struct http_r
                          w->objects.map->hosts[host].id, current);
   const int err = key_move(k, name, &why);
   if (err < 0) return admin_message(err == ERR_REFUSED ? 409 : 503, "%s", why.text);
-  return admin_json(200, json_pack("{s:s, s:s}", "key", name, "moved_to", current));
+  return admin_json(200, json_pack("{s:s, s:s, s:b}", "key", name, "moved_to", current, "managed",
+                                   w->config->cluster.managed));
 }

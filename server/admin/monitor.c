@@ -3,6 +3,7 @@
 #include "config/base/fd_limit.h"
 #include "server/admin/handlers.h"
 #include "server/admin/metrics/metrics.h"
+#include "server/identity/users_admission.h"
 
 #define STATUS_REUSE_MS 5000
 #define STATUS_WAIT_MS 250
@@ -58,7 +59,7 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
 }
 
 bool admin_is_starting(const struct worker *w) {
-  return managed_is_behind(w) ||
+  return users_are_outdated(w->users) ||
          catalog_jobs_delay_ready(&w->host->workers[0].catalog_jobs, w->host->config);
 }
 
@@ -72,9 +73,9 @@ _waits_ struct admin_reply admin_ready(struct worker *w, struct http_request *re
   if (for_stop) return ready_for_stop(w);
   json_t *obstacle = admin_quorum_obstacle(w, for_write);
   if (!obstacle && admin_is_starting(w))
-    obstacle = obstacle_of(
-        admin_text(managed_is_behind(w) ? "the host is catching up with the cluster's configuration"
-                                        : "the host is applying server.catalog_file"));
+    obstacle = obstacle_of(admin_text(
+        users_are_outdated(w->users) ? "the host is catching up with the cluster's configuration"
+                                     : "the host is applying server.catalog_file"));
   if (!obstacle && !fd_admits_clients())
     obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
   if (obstacle) http_header_add(req, "Retry-After", "1");

@@ -51,6 +51,7 @@ _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *r
     return admin_message(409, "the old configuration stays: %s; after a fix, repeat `kofn reload`",
                          refusal);
   json_object_set_new(answer, "host", json_string(w->objects.map->hosts[w->objects.map->self].id));
+  json_object_set_new(answer, "managed", json_boolean(w->config->cluster.managed));
   warn_of_undropped(answer, drop_keys, keys_before, w->config);
   json_t *refused = json_array();
   for (unsigned i = 0; i < w->config->server.tls_count; i++) {

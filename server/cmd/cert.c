@@ -60,7 +60,9 @@ static void cert_explain(const struct cert_args *a, const struct config_tls *fil
   printf("Wrote a certificate for");
   for (unsigned i = 0; i < a->count; i++) printf(" %s,", a->names[i]);
   printf(" valid for %ld day%s.\n\n", a->days, a->days == 1 ? "" : "s");
-  print_path("In the configuration:\n  server:\n    tls: [{cert_file: ", files->cert_file, yaml);
+  print_path("For all hosts:\n  kofn config set server.tls.cert_file=", files->cert_file, shell);
+  print_path(" server.tls.key_file=", files->key_file, shell);
+  print_path("\nIn the configuration:\n  server:\n    tls: [{cert_file: ", files->cert_file, yaml);
   print_path(", key_file: ", files->key_file, yaml);
   printf("}]\nOr in the environment:\n");
   print_path("  export KOFN_SERVER_TLS_0_CERT_FILE=", files->cert_file, shell);

@@ -2,6 +2,8 @@
 #include "server/cmd/change.h"
 
 #include "config/base/alloc.h"
+#include "config/base/hex.h"
+#include "config/base/random.h"
 #include "config/trim.h"
 #include "server/client/answer.h"
 #include "server/host/fingerprint.h"
@@ -10,6 +12,12 @@
 #define CONFIG_ROUTE "/admin/v1/config"
 #define COMMIT_MS 120000
 #define HELP "see `kofn help config`"
+
+void secret_draw(char out[SECRET_HEX_BYTES]) {
+  uint8_t bytes[SECRET_HEX_BYTES / 2];
+  random_fill(bytes, sizeof bytes);
+  hex_encode(bytes, sizeof bytes, out);
+}
 
 void change_free(struct change *c) {
   json_decref(c->before);
@@ -59,7 +67,7 @@ int change_set(struct change *c, const char *path, const char *text) {
     return cmd_fail(CAUSE_REFUSED, "kofn: %s: each host reads this file, so give its absolute path",
                     path);
   json_t *value = carries ? tree_file_read(text, &e) : json_string(text);
-  if (!value && carries) return cmd_fail(CAUSE_REFUSED, "kofn: %s", e.text);
+  if (!value && carries) return cmd_refuse(&e);
   return change_put(c, path, value);
 }
 
@@ -154,7 +162,8 @@ static int all_print(const struct change *c) {
   printf("# The cluster keeps this configuration. It was last changed at %s.\n",
          time_iso(version_time(text_of(c->before, "version"))).text);
   tree_foreach(leaf, c->fields) {
-    const char *text = leaf->field->type == FIELD_SECRET ? "(secret)" : json_string_value(leaf->value) ?: "(file)";
+    const char *text = json_is_string(leaf->value) ? json_string_value(leaf->value) : "(file)";
+    if (leaf->field->type == FIELD_SECRET) text = "(secret)";
     json_object_set_new(shown, leaf->path, json_string(text));
     printf("%s=", leaf->path);
     print_text(text);

@@ -23,6 +23,12 @@ _must_check_ int change_commit(const struct change *c);
 /* Prints a result of tree_diff, and returns false if it is empty. */
 bool change_diff_print(FILE *out, json_t *diff);
 
+#define SECRET_HEX_BYTES 65
+void secret_draw(char out[SECRET_HEX_BYTES]);
+static inline int cmd_refuse(const struct config_error *e) {
+  return cmd_fail(CAUSE_REFUSED, "kofn: %s", e->text);
+}
+
 cmd_fn cmd_config_get, cmd_config_set;
 
 #endif

@@ -213,7 +213,9 @@ static int replace_run(const char *command, const char *address, const char *pat
   int waiting = replace_print(doc, nullptr);
   const bool ordered = waiting > 0;
   for (uint64_t us = 0; waiting > 0; us += ANSWER_POLL_US) {
-    replace_explain(address, doc, strcmp(command, "host") == 0, &said);
+    /* `kofn join` has just started the new machine. */
+    if (strcmp(command, "join") != 0 || us >= RETURN_US)
+      replace_explain(address, doc, strcmp(command, "drive") != 0, &said);
     if (!waits && (us >= REPLACE_CHECK_US || !replace_is_checking(doc))) break;
     usleep(ANSWER_POLL_US);
     json_auto_t *before = doc;
@@ -239,7 +241,7 @@ int cmd_replace(const struct cmd_args *a) {
     return cmd_misused(command, "the address is too long");
   const char *action = a->force ? "force" : "replace";
   snprintf(path, sizeof path, "/admin/v1/replace?action=%s%s&%s=", a->cancel ? "cancel" : action,
-           moved ? move : "", command);
+           moved ? move : "", strcmp(command, "drive") == 0 ? "drive" : "host");
   if (!cmd_path_append(path, sizeof path, a->words[0]))
     return cmd_misused(command, "the name is too long");
   return replace_run(command, a->address, path, a->wait);

@@ -64,7 +64,11 @@ int cmd_encryption_move(const struct cmd_args *a) {
     printf(
         "The key %s now opens everything that was encrypted with %s.\n"
         "No object was encrypted again, so %s still decrypts its objects: keep that key secret.\n"
-        "On each host, remove it from encryption.keys and run `kofn reload --drop-key %s`.\n",
-        text_of(doc, "moved_to"), name, name, name);
+        "%s%s`.\n",
+        text_of(doc, "moved_to"), name, name,
+        flag_of(doc, "managed")
+            ? "Remove it with `kofn config unset encryption.keys."
+            : "On each host, remove it from encryption.keys and run `kofn reload --drop-key ",
+        name);
   return CMD_OK;
 }

@@ -35,7 +35,7 @@ static uint64_t hash_of(struct slice key, struct slice text) {
 }
 
 /* One unreadable object must not end the list. Its own copy reports it. */
-static _waits_ void version_read(void *arg) {
+static _waits_ void version_load(void *arg) {
   struct reading *r = arg;
   const struct copy_stamped *view = container_of(r->store->ops, struct copy_stamped, ops);
   struct copy_version *v = version_of(r->next);
@@ -123,7 +123,7 @@ static _waits_ enum outcome stamped_list(struct copy_store *s, struct slice pref
     if (hash_of(version_of(it)->key, version_of(it)->id) == above.last) first = it->next;
   }
   for (r.next = first; r.next != &copies && !r.outcome; r.next = r.next->next)
-    fiber_spawn(&readers, READS_AT_ONCE, version_read, &r);
+    fiber_spawn(&readers, READS_AT_ONCE, version_load, &r);
   fiber_join(&readers);
   for (const struct list *it = first; it != &copies; it = it->next) {
     struct copy_version *v = version_show(*version_of(it), s->traits.versioned, &above);

@@ -9,7 +9,7 @@
 struct field;
 bool live_has_field(const struct field *f);
 
-/* The access log and the audit log. Before live_switch they are the new ones, afterwards the old. */
+/* The access log and the audit log: the new ones before live_switch, and then the old ones. */
 struct live_logs {
   const struct config *before, *next;
   struct log_file *files[2];

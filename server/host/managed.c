@@ -5,7 +5,6 @@
 #include "config/util/clock.h"
 #include "server/fetch/connect.h"
 #include "server/host/reload.h"
-#include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"
 #include "server/json/member.h"
 #include "server/managed/serve.h"
@@ -72,7 +71,7 @@ static void candidate_free(struct candidate *c) {
 static int candidate_fetch(void *arg) {
   struct candidate *c = arg;
   json_auto_t *answer = nullptr;
-  if (!c->source[0]) c->version = version_read(c->running->server.state_dir, c->id);
+  if (!c->source[0]) c->version = version_load(c->running->server.state_dir, c->id);
   if (c->source[0] && call_fetch(c->source, c->secrets, c->id, FETCH_MS, &answer, c->e) == 0 &&
       strcmp(version_id_of(json_object_get(answer, "version")).text, c->id) == 0)
     c->version = json_incref(json_object_get(answer, "version"));
@@ -132,12 +131,12 @@ _waits_ int managed_check(struct worker *w, json_t *version, bool force, struct 
 
 bool managed_catch_up(const struct config *s, struct reload *reload) {
   const uint64_t deadline_ms = monotonic_ms() + CATCH_UP_MS;
-  json_auto_t *own = version_read(s->server.state_dir, nullptr), *answer = nullptr;
+  json_auto_t *own = version_load(s->server.state_dir, nullptr), *answer = nullptr;
   struct config_error e;
   _cleanup_(candidate_free) struct candidate c = {s, reload, &e};
   for (unsigned i = 0; i < s->host_count && !c.version && monotonic_ms() < deadline_ms; i++) {
-    if (&s->hosts[i] != config_self(s) && call_fetch(s->hosts[i].address, call_secrets_of(s),
-                                                     nullptr, CATCH_UP_MS / 3, &answer, &e) == 0)
+    if (&s->hosts[i] != config_self(s) &&
+        call_fetch(s->hosts[i].address, secrets_of(s), nullptr, CATCH_UP_MS / 3, &answer, &e) == 0)
       c.version = json_incref(json_object_get(answer, "version"));
     json_decref(TAKE(answer));
   }
@@ -154,14 +153,7 @@ static void version_set(struct managed *m, json_t *version) {
 }
 
 void managed_open(struct managed *m, const struct config *s) {
-  if (s->cluster.managed) version_set(m, version_read(s->server.state_dir, nullptr));
-}
-
-/* A host that is cut off keeps its configuration for as long as it keeps a cached access key. */
-bool managed_is_behind(const struct worker *w) {
-  if (!w->host->config->cluster.managed) return false;
-  const uint64_t confirmed_ms = w->host->managed.confirmed_ms;
-  return !confirmed_ms || env_now_ms(w->objects.env) > confirmed_ms + USERS_CACHE_STALE_MS;
+  if (s->cluster.managed) version_set(m, version_load(s->server.state_dir, nullptr));
 }
 
 /* ---- following ---- */
@@ -180,7 +172,7 @@ static _waits_ int version_take(struct worker *w, const char *id, struct config_
   managed_test_step("told");
   if (!c.version || await_thread(candidate_activate, &c) < 0) return ERR_CONFIG;
   managed_test_step("activated");
-  json_auto_t *answer = reload_request(h->fronts.reload, "", true);
+  json_auto_t *answer = reload_request(h->fronts.reload, reload_decided, true);
   if (!answer) return config_refuse(e, "the host is stopping");
   if (text_or_null(answer, "refusal")) return config_refuse(e, "%s", text_of(answer, "refusal"));
   version_set(&h->managed, TAKE(c.version));

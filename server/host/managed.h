@@ -16,12 +16,12 @@
 struct reload;
 
 struct managed {
-  /* Any thread reads these two. */
   _Atomic uint64_t confirmed_ms; /* when this host last found its version to be the cluster's */
-  _Atomic bool outdated;         /* It knows of a newer version, and has failed to take it. */
   /* The rest belongs to worker 0. */
+  bool outdated;   /* It knows of a newer version, and has failed to take it. */
   json_t *version; /* in force, or NULL if the copy on disk is damaged */
   char id[64];
+  uint64_t retire_ms; /* managed_retire_secret waits until then */
   bool busy;
   struct fiber_cond idle;
 };
@@ -30,8 +30,6 @@ struct managed {
  * which need a restart are current. `reload` checks it. Returns true if there was one. */
 bool managed_catch_up(const struct config *s, struct reload *reload);
 void managed_open(struct managed *m, const struct config *s);
-/* Returns true while the host must not serve clients, because its configuration may be old. */
-bool managed_is_behind(const struct worker *w);
 /* The fiber of worker 0, which is its argument. */
 _waits_ void managed_watch(void *worker);
 
@@ -45,7 +43,7 @@ _waits_ int managed_check(struct worker *w, json_t *version, bool force, struct 
  * each host with its "state" and the fields for which it needs a "restart". ERR_CONFIG and
  * ERR_CONFLICT have changed nothing. */
 _waits_ int managed_change(struct worker *w, json_t *fields, const char *base, bool force,
-                           json_t **ret_hosts, struct config_error *e);
+                           uint64_t now_ms, json_t **ret_hosts, struct config_error *e);
 /* Ends a change of the cluster secret, once every host has the new one. */
 _waits_ void managed_retire_secret(struct worker *w);
 

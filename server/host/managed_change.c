@@ -8,6 +8,7 @@
 
 #define ASK_MS 20000
 #define SUMMARY_MS 1000
+#define RETIRE_AGAIN_MS 10000
 
 /* ---- one request to every host ---- */
 
@@ -109,8 +110,10 @@ static int old_secret_keep(const json_t *old, json_t *fields, struct config_erro
 
 /* All hosts are online by then, so the first one does it. */
 _waits_ void managed_retire_secret(struct worker *w) {
-  const struct managed *m = &w->host->managed;
-  if (!secret_of(json_object_get(m->version, "fields"), true)) return;
+  struct managed *m = &w->host->managed;
+  if (!secret_of(json_object_get(m->version, "fields"), true) ||
+      env_now_ms(fiber_env()) < m->retire_ms)
+    return;
   const struct version_id id = version_id_of(m->version);
   json_auto_t *fields = json_deep_copy(json_object_get(m->version, "fields")), *hosts = nullptr;
   bool is_first = false;
@@ -122,8 +125,12 @@ _waits_ void managed_retire_secret(struct worker *w) {
       return;
   }
   struct config_error e;
-  if (tree_remove(fields, "cluster.second_secret", &e) == 0)
-    managed_change(w, fields, id.text, false, &hosts, &e);
+  /* Without the time of day, each attempt proposes the same version, and none piles up. */
+  if (tree_remove(fields, "cluster.second_secret", &e) < 0 ||
+      managed_change(w, fields, id.text, false, 0, &hosts, &e) == 0)
+    return;
+  log_warn("reload", "cannot end the old cluster secret yet: %s", e.text);
+  m->retire_ms = env_now_ms(fiber_env()) + RETIRE_AGAIN_MS;
 }
 
 /* ---- a change ---- */
@@ -143,15 +150,14 @@ static _waits_ int hosts_check(struct worker *w, json_t *version, bool force,
 }
 
 _waits_ int managed_change(struct worker *w, json_t *fields, const char *base, bool force,
-                           json_t **ret_hosts, struct config_error *e) {
+                           uint64_t now_ms, json_t **ret_hosts, struct config_error *e) {
   const struct managed *m = &w->host->managed;
   _cleanup_(doc_copy_free) struct doc_copy record = {0};
   int err = managed_follow(w, &record, e);
-  if (err == ERR_UNAVAILABLE || (err < 0 && !(force && record.text.len))) return err;
-  _cleanup_free_ char *recorded = xmemdup(record.text.data, record.text.len);
+  if (err < 0) return ERR_UNAVAILABLE;
   err = strcmp(base, m->id) == 0 ? 0 : ERR_CONFLICT;
   if (err == 0) err = old_secret_keep(json_object_get(m->version, "fields"), fields, e);
-  json_auto_t *version = version_new(fields, version_time(recorded));
+  json_auto_t *version = version_new(fields, MAX(now_ms, version_time(m->id) + 1));
   if (err == 0) err = hosts_check(w, version, force, e);
   if (err == ERR_CONFIG) return err;
   const struct version_id id = version_id_of(version);

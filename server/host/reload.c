@@ -26,6 +26,8 @@
 #define KEYS_SETTLE_MS 3000
 #define SCANS_WAIT_MS 3000
 
+const char reload_decided[] = "";
+
 /* The result of reading the files once. */
 struct candidate {
   struct config *config; /* NULL: `error` says why */
@@ -112,7 +114,7 @@ static void summary_publish(const struct reload *r) {
   json_object_set_new(summary, "catalog_unapplied", json_boolean(w->catalog_jobs.file_unapplied));
   if (s->cluster.managed)
     json_object_update_new(summary, json_pack("{s:s, s:b}", "version", r->host->managed.id,
-                                              "outdated", (bool)r->host->managed.outdated));
+                                              "outdated", r->host->managed.outdated));
   json_object_set_new(summary, "keys",
                       key_keeper_summary(&r->keeper, r->loaded ? r->loaded : r->host->config));
   cluster_set_config_summary(r->host->cluster, json_dumps(summary, JSON_COMPACT));
@@ -503,7 +505,7 @@ static json_t *candidate_accept(struct reload *r, const struct candidate *c) {
 
 static _waits_ void candidate_run(struct reload *r, struct worker *w, struct candidate *c) {
   const bool requested = r->drop_keys && !r->answer && c->request == r->requests;
-  const bool decided = c->config && c->config->cluster.managed && w->config->cluster.managed;
+  const bool decided = requested && r->drop_keys == reload_decided;
   int err = c->config ? 0 : ERR_CONFIG;
   if (err == 0 && !decided) err = keys_check(r, w->config, c, requested ? r->drop_keys : nullptr);
   if (err == 0 && !decided) err = rotation_check(w, c->config, &c->error);

@@ -41,7 +41,7 @@ _must_check_ int reload_read_proposal(struct reload *r, const char *proposal,
 /* ---- on a worker ---- */
 
 /* Refuses a proposal with a padded secret, or one that loses an encryption key which has not been
- * moved, unless `force` is set. Once the cluster has decided on it, a reload checks neither. */
+ * moved, unless `force` is set. */
 _waits_ int reload_check_proposal(struct reload *r, struct config *proposal, bool force,
                                   struct config_error *ret_error);
 /* Tells the other hosts if the state of managed.h has changed. */
@@ -55,6 +55,8 @@ void reload_follow(struct worker *w);
  * names the encryption keys that may be lost (config/words.h), with `force` even if they are
  * needed. Only for worker 0. */
 _waits_ json_t *reload_request(struct reload *r, const char *drop_keys, bool force);
+/* As `drop_keys`, this skips the checks of keys and secrets, because the cluster has decided. */
+extern const char reload_decided[];
 /* Returns whether a remote may have a new URL whose full scans are not yet requested. */
 bool reload_scans_pending(const struct worker *w);
 /* Waits briefly until they are. */

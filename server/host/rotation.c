@@ -5,6 +5,7 @@
 #include "server/host/reload.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
+#include "server/managed/serve.h"
 
 #define LABEL_SECRET "cluster.secret"
 #define LABEL_SECOND "cluster.second_secret"
@@ -14,12 +15,6 @@ struct secret_pair {
   struct hello_secrets slices;
   char secret[CONFIG_SECRET_BYTES_MAX + 1], second[CONFIG_SECRET_BYTES_MAX + 1];
 };
-
-static struct hello_secrets secrets_of(const struct config *s) {
-  const char *second = s->cluster.second_secret;
-  return (struct hello_secrets){slice_of(s->cluster.secret, s->cluster.secret_len),
-                                slice_str(second ? second : "")};
-}
 
 static bool secrets_equal(struct hello_secrets a, struct hello_secrets b) {
   return slice_eq(a.secret, b.secret) && slice_eq(a.second_secret, b.second_secret);

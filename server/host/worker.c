@@ -12,6 +12,7 @@
 #include "server/identity/directory/tombstones.h"
 #include "server/identity/sts/tokens.h"
 #include "server/identity/users.h"
+#include "server/identity/users_admission.h"
 #include "server/identity/users_root.h"
 #include "server/replicate/replicate.h"
 #include "server/replicate/state/damage.h"
@@ -71,7 +72,7 @@ static void worker_refresh(struct env_timer *t) {
 static void worker_s3_handle(void *arg, struct http_request *req) {
   struct worker *w = container_of((struct s3 *)arg, struct worker, s3);
   if (w->host->fronts.before_s3(w, req)) return;
-  if (managed_is_behind(w))
+  if (users_are_outdated(w->users))
     s3_handle_unready(arg, req, "This host is catching up with the cluster's configuration.");
   else
     s3_handle(arg, req);
@@ -213,7 +214,7 @@ static int worker_open(struct worker *w) {
   if (err != 0) return err;
   *users_admission(w->users) =
       (struct users_admission){configured_user_check, cluster_upgrade_is_pending(w->host->cluster),
-                               &w->host->managed.outdated};
+                               s->cluster.managed ? &w->host->managed.confirmed_ms : nullptr};
   return worker_open_servers(w);
 }
 
@@ -232,7 +233,7 @@ static bool worker_is_ready(struct worker *w) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
   if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
-  return met && all_workers_listen(w->host) && !managed_is_behind(w) &&
+  return met && all_workers_listen(w->host) && !users_are_outdated(w->users) &&
          (w->host->config->bucket_count == 0 ||
           __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE));
 }

@@ -227,6 +227,12 @@ struct users_admission *users_admission(struct users *u) {
   return &u->admission;
 }
 
+bool users_are_outdated(const struct users *u) {
+  if (!u->admission.confirmed_ms) return false;
+  const uint64_t confirmed_ms = *u->admission.confirmed_ms;
+  return !confirmed_ms || env_now_ms(u->o->env) > confirmed_ms + USERS_CACHE_STALE_MS;
+}
+
 static bool is_admitted(const struct users *u, unsigned index) {
   return u->admitted[index] || u->configured[index]->principal->is_root || !u->admission.check;
 }
@@ -477,12 +483,15 @@ static int read_start(struct users *u, struct slice access_key, bool unseen, str
 }
 
 void users_find(struct users *u, struct slice access_key, struct users_wait *w) {
+  if (users_are_outdated(u)) {
+    wait_answer(u, w, ERR_UNAVAILABLE, nullptr);
+    return;
+  }
   bool configured = false;
   for (unsigned i = 0; i < u->configured_count && !configured; i++) {
     configured = slice_eq(access_key, slice_str(u->configured[i]->access_key));
-    const bool outdated = configured && u->admission.outdated && *u->admission.outdated;
-    if (!configured || (!outdated && !is_admitted(u, i))) continue;
-    wait_answer(u, w, outdated ? ERR_UNAVAILABLE : 0, outdated ? nullptr : u->configured[i]);
+    if (!configured || !is_admitted(u, i)) continue;
+    wait_answer(u, w, 0, u->configured[i]);
     return;
   }
   if (!u->o) {

@@ -12,11 +12,15 @@ struct config_user;
 struct users_admission {
   /* It waits, and returns 0, ERR_REFUSED, or another error if it cannot decide. */
   int (*check)(struct users *u, const struct config_user *user);
-  bool upgrading;               /* The host has started before its migrations had ended. */
-  const _Atomic bool *outdated; /* While it is true, no configured key is valid. It may be NULL. */
+  bool upgrading; /* The host has started before its migrations had ended. */
+  /* When the host last knew its configuration to be the cluster's, or NULL if it has its own. */
+  const _Atomic uint64_t *confirmed_ms;
 };
 
 /* The owner fills it in before the first request. */
 struct users_admission *users_admission(struct users *u);
+/* Returns true while the configuration may be old, which is no sooner than a cached access key is.
+ * No access key is valid then. */
+bool users_are_outdated(const struct users *u);
 
 #endif

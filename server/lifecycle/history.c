@@ -58,7 +58,7 @@ static struct listed listed_of(const struct object_version_item *item) {
   return v;
 }
 
-static _waits_ bool version_read(struct key_pass *k, const struct object_version *id,
+static _waits_ bool version_load(struct key_pass *k, const struct object_version *id,
                                  struct s3_history_version *ret) {
   const struct scan *s = k->scan;
   k->failed =
@@ -105,7 +105,7 @@ static _waits_ bool version_expire(struct key_pass *k, const struct listed *v,
 static _waits_ bool is_replaced(struct key_pass *k, const struct listed *v) {
   VERSION newer = {0};
   return v->null && k->replaced_ms && is_due(k, v, k->replaced_ms) &&
-         version_read(k, &k->replacer, &newer) && !newer.entry.lost;
+         version_load(k, &k->replacer, &newer) && !newer.entry.lost;
 }
 
 /* Recovery points overwrite each other in the catalog's bucket (docs/internals/points.md). */
@@ -119,7 +119,7 @@ static bool is_point(struct slice key, const struct listed *v) {
 /* The current version stays even if it is lost, because an older one would take its place. */
 static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bool current) {
   VERSION stored = {0};
-  if ((!v->may_expire && !v->null) || !version_read(k, &v->id, &stored)) return;
+  if ((!v->may_expire && !v->null) || !version_load(k, &v->id, &stored)) return;
   const struct s3_history_entry *e = &stored.entry;
   if (!current && is_point(k->key, v)) {
     version_expire(k, v, &stored, k->oldest.mtime_ms);
@@ -139,7 +139,7 @@ static _waits_ void version_visit(struct key_pass *k, const struct listed *v, bo
 /* Deletes a version without which the key looks the same, to clients and to a restore. */
 static _waits_ void needless_expire(struct key_pass *k, const struct listed *v) {
   VERSION stored = {0};
-  if (version_read(k, &v->id, &stored) && (stored.entry.lost || v->stand_in || v->unnamed))
+  if (version_load(k, &v->id, &stored) && (stored.entry.lost || v->stand_in || v->unnamed))
     version_expire(k, v, &stored, stored.entry.since_ms);
 }
 
@@ -150,7 +150,7 @@ static _waits_ void key_add(struct key_pass *k, const struct listed *v) {
   if (k->count == 1 && top->null) version_visit(k, top, true);
   if (k->count == 1 && top->stand_in && !top->marker && !v->stand_in &&
       top->mtime_ms == v->mtime_ms && strcmp(top->etag, v->etag) == 0 &&
-      version_read(k, &v->id, &stored) && !stored.entry.lost)
+      version_load(k, &v->id, &stored) && !stored.entry.lost)
     needless_expire(k, top);
   if (k->count > 0) version_visit(k, v, false);
   k->oldest = *v;

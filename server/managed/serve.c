@@ -34,10 +34,11 @@ static json_t *version_answer(const struct call_server *s, const char *id) {
   json_auto_t *file = s->config->file ? tree_load(s->config->file, &e) : json_object();
   if (!file) return refusal(e.text);
   if (!tree_is_managed(file)) return json_object();
-  json_t *version = version_read(s->config->server.state_dir, id);
+  json_t *version = version_load(s->config->server.state_dir, id);
   if (!version) return refusal("it does not have that version of the configuration");
-  return json_pack("{s:o, s:O, s:b}", "version", version, "file", file, "founded",
-                   cluster_ready(s->cluster));
+  char founded[ID128_HEX_LEN + 1] = "";
+  if (cluster_ready(s->cluster)) id128_hex(cluster_id(s->cluster), founded);
+  return json_pack("{s:o, s:O, s:s}", "version", version, "file", file, "cluster_id", founded);
 }
 
 static json_t *admin_answer(const struct config *s, const json_t *request) {

@@ -1,7 +1,7 @@
 /* serve.h: answers the calls (call.h) that arrive at a host, each on a thread of its own.
  *
  *   {"version": ID or null}     {"version": that one or the one in force, "file": the host's own
- *                               part, "founded": whether the cluster has had its first start}
+ *                               part, "cluster_id": empty before the cluster's first start}
  *   {"method", "path", "body"}  {"status", "body"} of that request to the host's own admin port
  *
  * An invitation is good for one request of the first kind. A host whose configuration comes from
@@ -33,9 +33,9 @@ _must_check_ int call_admin(const char *address, struct hello_secrets secrets, c
                             const char *path, const char *body, unsigned timeout_ms,
                             json_t **ret_body, struct config_error *e);
 
-static inline struct hello_secrets call_secrets_of(const struct config *s) {
+static inline struct hello_secrets secrets_of(const struct config *s) {
   return (struct hello_secrets){slice_of(s->cluster.secret, s->cluster.secret_len),
-                                slice_str(s->cluster.second_secret)};
+                                slice_str(s->cluster.second_secret ?: "")};
 }
 
 #endif

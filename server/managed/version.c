@@ -9,7 +9,6 @@
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
 #include "config/base/hex.h"
-#include "config/util/clock.h"
 #include "config/util/file.h"
 #include "server/json/member.h"
 
@@ -17,9 +16,8 @@
 #define FOLDER_PREFIX MANAGED_CURRENT "."
 #define HASH_BYTES 12
 
-json_t *version_new(json_t *fields, uint64_t after_ms) {
-  return json_pack("{s:I, s:O}", "time", (json_int_t)MAX(realtime_ms(), after_ms + 1), "fields",
-                   fields);
+json_t *version_new(json_t *fields, uint64_t time_ms) {
+  return json_pack("{s:I, s:O}", "time", (json_int_t)time_ms, "fields", fields);
 }
 
 struct version_id version_id_of(const json_t *version) {
@@ -42,7 +40,7 @@ struct version_folder version_folder(const char *state_dir, const char *id) {
   return folder;
 }
 
-json_t *version_read(const char *state_dir, const char *id) {
+json_t *version_load(const char *state_dir, const char *id) {
   char path[PATH_MAX], target[sizeof FOLDER_PREFIX + sizeof(struct version_id)] = "";
   snprintf(path, sizeof path, "%s/" MANAGED_CURRENT, state_dir);
   if (!id && readlink(path, target, sizeof target - 1) < 0) return nullptr;
@@ -60,6 +58,10 @@ static int file_put(const char *folder, const char *name, struct slice content,
                     struct config_error *e) {
   char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", folder, name);
+  _cleanup_free_ char *old = nullptr;
+  size_t len = 0;
+  if (value_read_file(path, content.len, &old, &len) == 0 && slice_eq(slice_of(old, len), content))
+    return 0;
   const int err = strchr(name, '/') ? -EINVAL : file_replace(path, content, 0600);
   return err < 0 ? write_failed(e, path, err) : 0;
 }
@@ -97,8 +99,8 @@ static int rename_durably(const char *from, const char *to, const char *folder,
 int version_store(const char *state_dir, json_t *version, struct config_error *e) {
   const struct version_id id = version_id_of(version);
   const struct version_folder folder = version_folder(state_dir, id.text);
-  json_auto_t *stored = version_read(state_dir, id.text);
-  if (stored) return 0;
+  json_auto_t *stored = version_load(state_dir, id.text);
+  if (stored) return version_unpack(json_object_get(version, "fields"), folder.path, e);
   _cleanup_free_ char *text = alloc_checked(json_dumps(version, JSON_COMPACT));
   char scratch[PATH_MAX];
   snprintf(scratch, sizeof scratch, "%s.XXXXXX", folder.path);
@@ -109,6 +111,18 @@ int version_store(const char *state_dir, json_t *version, struct config_error *e
   if (err == 0) err = rename_durably(scratch, folder.path, state_dir, e);
   if (err < 0) folder_remove(scratch);
   return err;
+}
+
+void version_repair(const char *config_path) {
+  struct config_error e;
+  struct stat st;
+  const bool is_file =
+      stat(config_path, &st) == 0 && S_ISREG(st.st_mode); /* A pipe is read once. */
+  json_auto_t *own = is_file ? tree_load(config_path, &e) : nullptr;
+  const char *state_dir =
+      managed_state_dir(text_or_null(json_object_get(own, "server"), "state_dir"));
+  json_auto_t *version = tree_is_managed(own) ? version_load(state_dir, nullptr) : nullptr;
+  if (version && version_store(state_dir, version, &e) < 0) log_warn("config", "%s", e.text);
 }
 
 /* A later version stays, because it may be a change that is under way. */

@@ -49,7 +49,9 @@ static const struct {
          {"bring {host} back; see why it is offline{there} with `{diagnose}`",
           "once the cause is fixed, start it{with_start}",
           OR "if it is lost with its disks, run `{kofn} host replace {replaceable_host}`",
-          "set up a new {replaceable_host} with empty disks, and start it{with_start}"},
+          "set up a new {replaceable_host} with empty disks, and start it{with_start}",
+          OR "if it is lost, run `kofn host invite {invitable_host}`",
+          "on the new {invitable_host}, run the join command that this prints"},
          RISK_REPLACED},
     [PROBLEM_ACCESS_DENIED] = {"access_denied",
                                {"restore the server's access to the drive{as_root} with `{fix}`",
@@ -236,7 +238,7 @@ static bool host_is_replaceable(const struct cluster_map *map, unsigned host) {
   return true;
 }
 
-static void set_drive(json_t *variables, const struct health *health, unsigned d) {
+static void set_drive(json_t *variables, const struct health *health, unsigned d, bool managed) {
   const struct cluster_map *map = health->poll->map;
   const struct drive_detail *detail = &health->reports->drives[d].detail;
   const char *id = map->hosts[map->drives[d].host].id;
@@ -244,7 +246,8 @@ static void set_drive(json_t *variables, const struct health *health, unsigned d
   const bool machine = !platform_is_container();
   set_text(variables, "drive", shell_word(map->drives[d].name).text);
   set_text(variables, "host", id);
-  if (host_is_replaceable(map, map->drives[d].host)) set_text(variables, "replaceable_host", id);
+  if (host_is_replaceable(map, map->drives[d].host))
+    set_text(variables, managed ? "invitable_host" : "replaceable_host", id);
   set_text(variables, "diagnose", platform_command(PLATFORM_DIAGNOSE, host).text);
   set_root_command(variables, "fix", detail->fix, host);
   /* Only the host itself can say which user it runs as. */
@@ -341,7 +344,7 @@ json_t *advice_json(const struct worker *w, const struct health *health, enum pr
   const bool at_risk = problem == PROBLEM_NO_REDUNDANCY || data_is_at_risk(health, problem);
   json_t *variables = json_object(), *steps = json_array();
   set_text(variables, "kofn", platform_command(PLATFORM_KOFN, nullptr).text);
-  set_drive(variables, health, drive);
+  set_drive(variables, health, drive, w->config->cluster.managed);
   set_clone(variables);
   set_at_stake(variables, advice_bytes_at_stake(health));
   if (problem == PROBLEM_DRIVE_FULL)

@@ -95,8 +95,9 @@ static struct admin_reply target_check(const struct s3 *s3,
   for (size_t i = 0, len = 0; i < s3->config->remote_count; i++)
     len += (size_t)snprintf(names + len, sizeof names - len, "%s%.*s", i ? ", " : "",
                             CONFIG_NAME_BYTES_MAX, s3->config->remotes[i].name);
-  return admin_message(409, "%s; its `remotes` has %s; a new one needs `kofn reload` on every host",
-                       words, names);
+  return admin_message(
+      409, "%s; its `remotes` has %s; a new one needs %s", words, names,
+      s3->config->cluster.managed ? "`kofn config set`" : "`kofn reload` on every host");
 }
 
 /* A new rule would create its bucket at a remote to which this cluster must not write. */

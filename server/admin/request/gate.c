@@ -11,7 +11,7 @@
 #include "server/admin/request/local_token.h"
 #include "server/host/services.h"
 #include "server/http/token.h"
-#include "server/identity/users.h"
+#include "server/identity/users_admission.h"
 #include "server/s3/report/last_use.h"
 #include "server/throttle/throttle.h"
 
@@ -147,9 +147,12 @@ static _waits_ struct admin_reply authenticate(struct admin_call *call) {
   int err =
       await_users_find(call->worker->users, c.access_key, only_reads(call->route), &call->key);
   if (err < 0 && err != ERR_NOT_FOUND)
-    return admin_turn_away(
-        req, 503,
-        "stored access keys cannot be read now; a key from the configuration file still works");
+    return admin_turn_away(req, 503,
+                           users_are_outdated(call->worker->users)
+                               ? "this host cannot confirm its configuration, so no access key "
+                                 "works; run the command on the host"
+                               : "stored access keys cannot be read now; a key from the "
+                                 "configuration file still works");
   const bool proven = call->key && secret_is_proven(call, &c, slice_str(call->key->secret_key));
   err = admin_sign_in_check(call->worker, req, "admin", c.access_key, call->key, proven);
   if (err == ERR_SLOW_DOWN) return admin_turn_away(req, 503, throttle_message(THROTTLE_SIGN_INS));

@@ -79,7 +79,9 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(wait), "--wait", nullptr, "returns when the host has all its data."},
            {AT(dir), "--dir", "DIR",
             "keeps the host's file and state in DIR, for a host that is not the service."},
-           {AT(force), "--force", nullptr, "goes on although this machine is a host already."},
+           {AT(force), "--force", nullptr,
+            "replaces a configuration file that is there, and accepts a pool that does not "
+            "survive the loss of a host."},
            JSON),
    "Fetches the cluster's configuration and secrets over an encrypted connection, and starts the "
    "service. For a new host, it shows the plan of the rebalance and asks before data moves. Under "
@@ -93,7 +95,7 @@ const struct cmd cmd_rows_cluster[] = {
           AS_TEXT, .help =
           "lists the fields that are set, without secrets. With FIELD it prints that value, even "
           "a secret or the content of a file."},
-         {"set", cmd_config_set, {{"FIELD=VALUE", WORD_MANY}}, {AT(keep_paths), AT(force), AT(json)},
+         {"set", cmd_config_set, {{"FIELD=VALUE", WORD_MANY}}, {AT(keep_paths), AT(json)},
           AS_TEXT, .help =
           "changes these fields on all hosts, or on none if one host refuses. Where a field names "
           "a file, the command reads it, and its content goes to all hosts."},
@@ -105,7 +107,8 @@ const struct cmd cmd_rows_cluster[] = {
           "replaces the configuration of all hosts with FILE and the files in its folder that it "
           "names. Hosts, pools and the cluster secret stay."},
          {"adopt", cmd_config_adopt, {CONFIG_FILE}, {AT(force), AT(json)}, AS_TEXT, .help =
-          "hands this host's FILE to the cluster. Run it once on each host, and restart that host."},
+          "hands this host's FILE to the cluster. Run it once on each host, and restart that "
+          "host."},
          {"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, .help =
           "validates FILE as `kofn server` would. It prints a summary with the failures that each "
           "pool survives, or the first error with file, line, field and allowed range (exit status "
@@ -124,12 +127,11 @@ const struct cmd cmd_rows_cluster[] = {
             "stores the paths of files, so that each host reads its own."},
            {AT(yes), "--yes", nullptr, "removes fields without asking."},
            {AT(force), "--force", nullptr,
-            "removes an encryption key even if that makes data unreadable, or builds on the "
-            "version of a host that cannot get the newest. With adopt, it goes on although a host "
-            "is offline or the cluster's configuration differs."}, JSON),
+            "removes an encryption key even if that makes data unreadable. With adopt, it takes "
+            "the cluster's configuration although FILE differs."}, JSON),
    "A host takes its configuration either from the cluster or from its own file, and `kofn status "
-   "--verbose` says which. The verbs get, set, unset, export and import are for the first kind, and "
-   "need root's rights. For the second, edit the file and run `kofn reload`.",
+   "--verbose` says which. The verbs get, set, unset, export and import are for the first kind, "
+   "and need root's rights. For the second, edit the file and run `kofn reload`.",
    .example = "  kofn config set server.access_log=/var/log/kofn/access.log\n"
               "  kofn config set server.tls.cert_file=cert.pem server.tls.key_file=key.pem\n",
    .admin = ANY_HOST},

@@ -68,6 +68,8 @@ int cmd_reload(const struct cmd_args *a) {
   any |= print_labels(doc, "changed", "changed");
   any |= print_labels(doc, "removed", "removed");
   if (!any) puts("No remote, webhook, OpenID provider, encryption key or secret has changed.");
+  if (!any && flag_of(doc, "managed"))
+    puts("The cluster keeps the configuration; `kofn config set` changes it on all hosts.");
   print_labels(doc, "restart", "warning: these changes need a restart");
   print_labels(doc, "certificate_refusals", "warning: the old certificate stays");
   if (json_is_true(json_object_get(doc, "topology")))

@@ -31,6 +31,7 @@
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
 #include "server/managed/serve.h"
+#include "server/managed/version.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/files/minio_watch.h"
 #include "server/minio/minio.h"
@@ -355,6 +356,7 @@ static int server_config(struct source *source, struct start_notes *notes,
   server_note_options(a, notes);
   if (a->config) {
     minio_variables_note("this host has a configuration file", notes);
+    version_repair(a->config);
     return config_load(a->config, ret_config, ret_error);
   }
   const struct start_options options = {.dirs = a->words,

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "config/base/alloc.h"
+#include "config/util/clock.h"
 #include "server/client/answer.h"
 #include "server/cmd/change.h"
 #include "server/cmd/setup/commands.h"
@@ -12,10 +13,6 @@
 #include "server/managed/serve.h"
 
 #define FETCH_MS 5000
-
-static int refuse(const struct config_error *e) {
-  return cmd_fail(CAUSE_REFUSED, "kofn: %s", e->text);
-}
 
 /* Reads a whole configuration, and returns the host's part. The cluster's stays in *ret_fields. */
 static json_t *file_split(const char *path, json_t **ret_fields, struct config_error *e) {
@@ -32,16 +29,16 @@ static json_t *file_split(const char *path, json_t **ret_fields, struct config_e
 /* ---- adopt ---- */
 
 /* Takes the version of the hosts that have gone first. A silent one might be among them. */
-static int version_find(const struct cmd_args *a, const struct config *s, json_t **ret_version) {
+static int version_find(const struct config *s, json_t **ret_version) {
   struct config_error e, silence = {""};
   for (const struct config_host *h = s->hosts; h < s->hosts + s->host_count && !*ret_version; h++) {
     json_auto_t *answer = nullptr;
     if (h != config_self(s) &&
-        call_fetch(h->address, call_secrets_of(s), nullptr, FETCH_MS, &answer, &e) < 0)
+        call_fetch(h->address, secrets_of(s), nullptr, FETCH_MS, &answer, &e) < 0)
       silence = e;
     *ret_version = json_incref(json_object_get(answer, "version"));
   }
-  if (*ret_version || !silence.text[0] || a->force) return CMD_OK;
+  if (*ret_version || !silence.text[0]) return CMD_OK;
   return cmd_fail(CAUSE_UNAVAILABLE, "kofn: %s; all hosts must be online, and run this release",
                   silence.text);
 }
@@ -49,22 +46,22 @@ static int version_find(const struct cmd_args *a, const struct config *s, json_t
 static int adopt_run(const struct cmd_args *a, struct files *f, const struct config *s) {
   json_auto_t *fields = nullptr, *version = nullptr;
   json_auto_t *own = file_split(f->config, &fields, &f->error);
-  if (!own) return refuse(&f->error);
+  if (!own) return cmd_refuse(&f->error);
   if (!json_object_size(json_object_get(fields, "cluster")) || !s->cluster.secret_len)
     return cmd_fail(CAUSE_REFUSED, "kofn: give %s a cluster.secret first", f->config);
   snprintf(f->state_dir, sizeof f->state_dir, "%s", s->server.state_dir);
   for (unsigned i = 0; i < config_self(s)->drive_count; i++)
-    if (!install_check_disk(f, config_self(s)->drives[i].path)) return refuse(&f->error);
-  const int result = version_find(a, s, &version);
+    if (!install_check_disk(f, config_self(s)->drives[i].path)) return cmd_refuse(&f->error);
+  const int result = version_find(s, &version);
   if (result != CMD_OK) return result;
-  if (!version) version = version_new(fields, 0);
+  if (!version) version = version_new(fields, realtime_ms());
   json_auto_t *diff = tree_diff(fields, json_object_get(version, "fields"));
   if (change_diff_print(a->force ? stdout : cmd_errors(), diff) && !a->force)
     return cmd_fail(CAUSE_CONFLICT,
                     "kofn: the cluster's configuration differs from this file in those "
                     "fields; --force takes the cluster's");
   if (!install_version(f, version) || !install_file(f, own, s->server.host))
-    return refuse(&f->error);
+    return cmd_refuse(&f->error);
   tree_foreach(leaf, json_object_get(version, "fields")) {
     if (field_names_file(leaf->field) && json_is_string(leaf->value))
       printf("Each host goes on reading its own %s.\n", json_string_value(leaf->value));
@@ -81,7 +78,7 @@ int cmd_config_adopt(const struct cmd_args *a) {
   struct files f = {0};
   struct config *s = nullptr;
   if (config_load(path ?: a->words[0] ?: CMD_CONFIG_PATH, &s, &f.error) < 0)
-    return refuse(&f.error);
+    return cmd_refuse(&f.error);
   int result =
       path && files_name(&f, dirname(path)) ? CMD_OK : cmd_misused("config", "FILE must be a file");
   snprintf(f.config, sizeof f.config, "%s", s->file);
@@ -100,7 +97,7 @@ int cmd_config_import(const struct cmd_args *a) {
   struct config_error e;
   int result = change_begin(&c);
   if (result != CMD_OK) return result;
-  if (!(own = file_split(a->words[0], &fields, &e))) return refuse(&e);
+  if (!(own = file_split(a->words[0], &fields, &e))) return cmd_refuse(&e);
   json_t *cluster = json_object_get(fields, "cluster");
   if (!cluster) json_object_set_new(fields, "cluster", cluster = json_object());
   for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
@@ -126,7 +123,7 @@ int cmd_config_export(const struct cmd_args *a) {
   json_auto_t *cluster = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
   if (!cluster) return CMD_FAILED;
   json_auto_t *whole = tree_parse("the cluster", slice_str(text_of(cluster, "topology")), &e);
-  if (!whole) return refuse(&e);
+  if (!whole) return cmd_refuse(&e);
   json_object_update_recursive(whole, c.fields);
   if (mkdir(a->words[0], 0700) < 0)
     return cmd_fail(errno == EEXIST ? CAUSE_CONFLICT : CAUSE_REFUSED,

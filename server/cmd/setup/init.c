@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 #include "config/base/alloc.h"
-#include "config/base/hex.h"
-#include "config/base/random.h"
 #include "config/machine.h"
 #include "config/schema.h"
+#include "config/util/clock.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/change.h"
 #include "server/cmd/preflight.h"
 #include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
@@ -18,6 +18,7 @@
 #include "server/managed/invitation.h"
 
 #define LINE_BYTES 8192
+#define SECRET_LEN 40
 #define TRIAL_SECRET "stands-in-for-a-secret"
 
 struct init {
@@ -280,14 +281,6 @@ static void print_next(const struct init *in, const struct config *c) {
 
 /* ---- --start ---- */
 
-static json_t *secret_new(void) {
-  uint8_t random[20];
-  char text[2 * sizeof random + 1];
-  random_fill(random, sizeof random);
-  hex_encode(random, sizeof random, text);
-  return json_string(text);
-}
-
 static bool start_install(struct init *in, const struct config_host *self) {
   struct files *f = &in->files;
   _cleanup_free_ char *text = alloc_checked(init_text(in, nullptr, TRIAL_SECRET));
@@ -295,7 +288,12 @@ static bool start_install(struct init *in, const struct config_host *self) {
   json_auto_t *own = fields ? install_split(fields, f->dir, &f->error) : nullptr;
   unsigned formatted = 0;
   tree_foreach(leaf, fields) {
-    if (leaf->field->type == FIELD_SECRET) tree_put(leaf, secret_new());
+    char drawn[SECRET_HEX_BYTES];
+    secret_draw(drawn);
+    if (leaf->field->type == FIELD_SECRET)
+      tree_put(leaf, json_stringn(drawn, SECRET_LEN));
+    else if (strcmp(json_string_value(leaf->value), leaf->field->def ?: "") == 0)
+      json_object_del(leaf->item, leaf->field->name);
   }
   for (unsigned i = 0; own && i < self->drive_count; i++)
     if (!install_drive(f, self->drives[i].path, &formatted)) return false;
@@ -306,9 +304,9 @@ static bool start_install(struct init *in, const struct config_host *self) {
         "this machine has the drives or the state (%.800s) of a cluster; empty them "
         "to start a new one",
         install_state_dir(f));
-  json_auto_t *version = own ? version_new(fields, 0) : nullptr;
-  return version && install_version(f, version) && install_file(f, own, self->id) &&
-         install_start(f);
+  json_auto_t *version = own ? version_new(fields, realtime_ms()) : nullptr;
+  if (!version || !install_version(f, version)) return false;
+  return install_file(f, own, self->id) && install_start(f);
 }
 
 static int init_start(struct init *in, const struct config *c) {
@@ -319,7 +317,7 @@ static int init_start(struct init *in, const struct config *c) {
                        "no host has the address or the hostname of this machine, %s; run this "
                        "on one of them, or name this one as %s=ADDRESS",
                        in->machine, in->machine);
-  if (!start_install(in, self)) return cmd_fail(CAUSE_REFUSED, "kofn: %s", in->files.error.text);
+  if (!start_install(in, self)) return cmd_refuse(&in->files.error);
   if (c->host_count > 1)
     puts("\nRun each of these on its host within an hour. Each token works once.");
   for (const struct config_host *h = c->hosts; h < c->hosts + c->host_count; h++) {

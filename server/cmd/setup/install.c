@@ -36,8 +36,8 @@ const char *install_state_dir(const struct files *f) {
 
 /* ---- the two parts ---- */
 
-/* A listener is the same on all hosts if it is on all addresses, or on the loopback of machines that
- * run one host each. */
+/* A listener is the same on all hosts if it is on all addresses, or on the loopback of machines
+ * that run one host each. */
 static bool is_own(const struct tree_leaf *leaf, bool shares_machine) {
   char hostname[256];
   uint16_t port;

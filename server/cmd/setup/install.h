@@ -18,7 +18,7 @@ const char *install_state_dir(const struct files *f);
  * cluster's part, which carries the files that lie in `folder`. Returns NULL with an error. */
 json_t *install_split(json_t *tree, const char *folder, struct config_error *e);
 
-/* Refuses a drive on the disk that would get the cluster's secrets, unless the file is there too. */
+/* Refuses a drive on the disk of the state directory, unless the host's file is there too. */
 _must_check_ bool install_check_disk(struct files *f, const char *drive);
 /* Also makes its directory, gives it to the service, and adds to *formatted if it has data. */
 _must_check_ bool install_drive(struct files *f, const char *drive, unsigned *formatted);

@@ -5,9 +5,11 @@
  *
  * Once it has the configuration, the machine needs no token, so the command can be repeated. */
 #include "config/base/alloc.h"
+#include "config/base/hex.h"
 #include "config/util/clock.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/change.h"
 #include "server/cmd/grow.h"
 #include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
@@ -15,6 +17,7 @@
 #include "server/host/fingerprint.h"
 #include "server/managed/invitation.h"
 #include "server/managed/serve.h"
+#include "storage/cluster/state_dir.h"
 
 #define FETCH_MS 10000
 #define START_MS 120000
@@ -39,10 +42,6 @@ static void join_free(struct join *j) {
   json_t *all[] = {j->sketch.hosts, j->sketch.drives, j->answer, j->cluster, j->topology};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   cmd_set_relay(nullptr, nullptr);
-}
-
-static int refuse(const struct config_error *e) {
-  return cmd_fail(CAUSE_REFUSED, "kofn: %s", e->text);
 }
 
 /* Returns the host that an operator has named, as an item of `hosts`, or NULL. */
@@ -74,7 +73,7 @@ int cmd_host_invite(const struct cmd_args *a) {
       (config_parse_time(a->expires, &valid_ms) < 0 || !valid_ms || valid_ms > VALID_MS_MAX))
     return cmd_misused("host", "--expires is a time of at most 24h, such as 10m");
   if (config_load(a->config ? a->config : CMD_CONFIG_PATH, &s, &j.files.error) < 0)
-    return refuse(&j.files.error);
+    return cmd_refuse(&j.files.error);
   snprintf(j.files.state_dir, sizeof j.files.state_dir, "%s", s->server.state_dir);
   snprintf(j.files.dir, sizeof j.files.dir, "%s", s->server.state_dir);
   config_refuse(&j.files.error,
@@ -84,7 +83,7 @@ int cmd_host_invite(const struct cmd_args *a) {
       s->cluster.managed ? install_invite(&j.files, config_self(s)->address, a->words[0], valid_ms)
                          : nullptr;
   config_free(s);
-  if (!token) return refuse(&j.files.error);
+  if (!token) return cmd_refuse(&j.files.error);
   const struct words expiry = time_iso(realtime_ms() + valid_ms);
   printf(
       "Run this on %s, with the directories of its drives. It works once, until %s.\n"
@@ -133,7 +132,15 @@ static int join_fetch(struct join *j) {
   if (err == 0 && !version)
     err = config_refuse(&e, "the cluster no longer keeps its configuration");
   if (err < 0) return cmd_fail(CAUSE_UNREACHABLE, "kofn: %s; is kofn running there?", e.text);
-  if (!install_version(&j->files, version) || !secrets_load(j)) return refuse(&j->files.error);
+  struct id128 cluster = {0};
+  if (files_have_run(&j->files) && (hex_decode(slice_str(text_of(j->answer, "cluster_id")),
+                                               cluster.bytes, sizeof cluster.bytes) < 0 ||
+                                    !state_dir_is_of(install_state_dir(&j->files), &cluster)))
+    return cmd_fail(
+        CAUSE_CONFLICT,
+        "kofn: this machine is a host of another cluster; to give that up, stop it, and empty %s",
+        install_state_dir(&j->files));
+  if (!install_version(&j->files, version) || !secrets_load(j)) return cmd_refuse(&j->files.error);
   printf("Fetched the configuration from %s.\n", j->a.address);
   return CMD_OK;
 }
@@ -151,7 +158,7 @@ static int relay_ask(void *arg, const char *method, const char *path, const char
 
 /* Before its first start, a cluster has only the hosts and pools of the member's file. */
 static int topology_ask(struct join *j) {
-  if (!flag_of(j->answer, "founded")) {
+  if (!text_of(j->answer, "cluster_id")[0]) {
     j->topology = json_copy(json_object_get(j->answer, "file"));
     for (const char *const *own = (const char *[]){"server", "drive", "codec", nullptr}; *own;
          own++)
@@ -163,7 +170,7 @@ static int topology_ask(struct join *j) {
   if (!j->cluster) return CMD_FAILED;
   j->topology =
       tree_parse("the cluster", slice_str(text_of(j->cluster, "topology")), &j->files.error);
-  return j->topology ? CMD_OK : refuse(&j->files.error);
+  return j->topology ? CMD_OK : cmd_refuse(&j->files.error);
 }
 
 /* Counts the host's drives that the cluster reaches, or with `away` those that it does not. */
@@ -209,6 +216,11 @@ static int drives_place(struct join *j, bool keeps_names) {
                   j->id.text, labels_join(known).text, j->role == FOUNDER ? "those" : "as many");
 }
 
+static void unsafe_allow(const struct join *j) {
+  json_object_set_new(json_object_get(j->topology, "cluster"), "allow_unsafe_layout",
+                      json_string("true"));
+}
+
 static int place_new(struct join *j, json_t *named) {
   json_t *drives = json_array(), *path;
   size_t i;
@@ -218,10 +230,13 @@ static int place_new(struct join *j, json_t *named) {
   json_object_set_new(named, "drives", drives);
   /* A second host cannot make a pool survive the loss of the first, but it is a step on the way. */
   json_t *hosts = json_object_get(j->topology, "hosts");
-  if (json_array_size(hosts) == 1 &&
-      json_array_size(json_object_get(json_array_get(hosts, 0), "drives")) > 1)
-    json_object_set_new(json_object_get(j->topology, "cluster"), "allow_unsafe_layout",
-                        json_string("true"));
+  const bool is_second = json_array_size(hosts) == 1;
+  if (is_second && json_array_size(json_object_get(json_array_get(hosts, 0), "drives")) == 1 &&
+      !j->a.force)
+    return cmd_fail(CAUSE_CONFLICT,
+                    "kofn: the cluster has one drive and no redundancy, which a join does not "
+                    "change; run `kofn cluster grow DIR...` there first");
+  if (is_second || j->a.force) unsafe_allow(j);
   json_array_append(hosts, j->host = named);
   j->role = NEW_HOST;
   if (!j->cluster)
@@ -247,7 +262,7 @@ static int place_find(struct join *j, json_t *named, unsigned formatted) {
   json_array_foreach(json_object_get(j->host, "drives"), i, drive) {
     if (!json_array_size(j->sketch.drives) &&
         !install_drive(&j->files, text_of(drive, "path"), &formatted))
-      return refuse(&j->files.error);
+      return cmd_refuse(&j->files.error);
   }
   if (j->cluster && formatted) j->role = RETURNING;
   if (j->role == SUCCESSOR && drives_count(j->cluster, j->id.text, false))
@@ -295,7 +310,7 @@ static int drives_await(const struct join *j) {
 }
 
 static int successor_order(const struct join *j) {
-  struct cmd_args order = {"host", .words = (char *[]){(char *)j->id.text, nullptr},
+  struct cmd_args order = {"join", .words = (char *[]){(char *)j->id.text, nullptr},
                            .address = j->a.address, .peer_address = j->a.peer_address,
                            .wait = j->a.wait};
   printf(
@@ -308,7 +323,8 @@ static int successor_order(const struct join *j) {
 
 static int join_finish(struct join *j) {
   _cleanup_free_ char *topology = tree_print(j->topology);
-  if (!install_file(&j->files, j->topology, j->id.text)) return refuse(&j->files.error);
+  if (j->role != FOUNDER) unsafe_allow(j); /* The cluster judges its layout, not this file. */
+  if (!install_file(&j->files, j->topology, j->id.text)) return cmd_refuse(&j->files.error);
   if (!install_start(&j->files)) return cmd_fail(CAUSE_FAILED, "kofn: %s", j->files.error.text);
   int result = j->role == FOUNDER && !j->files.for_service ? CMD_OK : own_port_await(j);
   if (result == CMD_OK && j->role == FOUNDER)
@@ -328,21 +344,23 @@ int cmd_join(const struct cmd_args *a) {
   json_auto_t *named = host_named(&j.sketch, j.invitation.host);
   for (char **word = a->words + 1; named && *word; word++)
     if (!sketch_add_drives(&j.sketch, *word)) return cmd_misused("join", "%s", j.sketch.error.text);
-  if (!named) return refuse(&j.sketch.error);
+  if (!named) return cmd_refuse(&j.sketch.error);
   j.a.address = j.invitation.member;
   snprintf(j.id.text, sizeof j.id.text, "%s", text_of(named, "id"));
-  if (!install_name(&j.files, a->dir)) return refuse(&j.files.error);
+  if (!install_name(&j.files, a->dir)) return cmd_refuse(&j.files.error);
   json_auto_t *former = tree_load(j.files.config, &j.files.error);
-  if (!a->force &&
-      (files_have_run(&j.files) || (!tree_is_managed(former) && files_need_consent(&j.files))))
-    return cmd_fail(
-        CAUSE_CONFLICT,
-        "kofn: this machine is a host already, or has its own %s. To make it the host %s "
-        "all the same, give --force",
-        j.files.config, j.id.text);
+  const char *was = text_of(json_object_get(former, "server"), "host");
+  if (files_have_run(&j.files) && was[0] && strcmp(was, j.id.text) != 0)
+    return cmd_fail(CAUSE_CONFLICT,
+                    "kofn: this machine is the host %s already, and the token is for %s", was,
+                    j.id.text);
+  if (!a->force && former && !tree_is_managed(former) && files_need_consent(&j.files))
+    return cmd_fail(CAUSE_CONFLICT,
+                    "kofn: this machine has its own %s; --force replaces it, and keeps a copy",
+                    j.files.config);
   for (size_t i = 0; i < json_array_size(j.sketch.drives); i++)
     if (!install_drive(&j.files, json_string_value(json_array_get(j.sketch.drives, i)), &formatted))
-      return refuse(&j.files.error);
+      return cmd_refuse(&j.files.error);
   int result = join_fetch(&j);
   if (result == CMD_OK) result = topology_ask(&j);
   if (result == CMD_OK) result = place_find(&j, named, formatted);

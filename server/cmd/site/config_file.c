@@ -7,11 +7,10 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/base/hex.h"
-#include "config/base/random.h"
 #include "config/schema.h"
 #include "config/util/file.h"
 #include "server/client/advice.h"
+#include "server/cmd/change.h"
 
 /* The file gets the owner and mode of `like`. One that stayed with the caller could be unreadable
  * for the server at its next start. */
@@ -26,12 +25,6 @@ static bool file_write(const char *path, const char *text, struct stat like) {
 
 bool private_file_write(const char *path, const char *text) {
   return file_write(path, text, (struct stat){.st_uid = geteuid(), .st_mode = 0600});
-}
-
-void secret_draw(char out[SECRET_HEX_BYTES]) {
-  uint8_t bytes[SECRET_HEX_BYTES / 2];
-  random_fill(bytes, sizeof bytes);
-  hex_encode(bytes, sizeof bytes, out);
 }
 
 static bool file_load(struct config_file *f, const char *path, struct config_error *e) {
@@ -84,7 +77,8 @@ static bool file_give(const char *path, const struct stat *user) {
       is.st_mode & S_IROTH || (is.st_gid == user->st_gid && is.st_mode & S_IRGRP) ||
       chown(path, user->st_uid, user->st_gid) == 0)
     return true;
-  cmd_misused("site", "cannot give %s to the server's user: %s", path, err_words(-errno));
+  cmd_fail(CAUSE_REFUSED, "kofn site: cannot give %s to the server's user: %s; run this as root",
+           path, err_words(-errno));
   return false;
 }
 
@@ -102,8 +96,10 @@ json_t *config_file_secret(const struct config_file *f, const char *name, const 
   if (len >= 0 && (!secret || slice_eq(slice_of(old, (size_t)len), slice_str(secret))))
     return file_give(path, &owner) ? TAKE(made) : nullptr;
   if (len != -ENOENT && (len < 0 || !replaces)) {
-    cmd_misused("site", "%s: %s; move that file away, or choose another name",
-                path ? path : f->path, len < 0 ? err_words(len) : "it holds another secret");
+    cmd_fail(
+        CAUSE_CONFLICT,
+        "kofn site: %s: %s; move that file away, or choose another name (see `kofn help site`)",
+        path ? path : f->path, len < 0 ? err_words(len) : "it holds another secret");
     return nullptr;
   }
   secret_draw(drawn);

@@ -36,8 +36,6 @@ _must_check_ bool config_file_add(const struct config_file *f, const char *secti
 _must_check_ bool config_file_add_to_remote(const struct config_file *f, const char *remote,
                                             const char *line);
 
-#define SECRET_HEX_BYTES 65
-void secret_draw(char out[SECRET_HEX_BYTES]);
 /* Durably replaces a file with one that only the caller can read. */
 _must_check_ bool private_file_write(const char *path, const char *text);
 

@@ -94,6 +94,35 @@ def test_one_host_can_refuse_for_all(c, version):
     assert settled(c) == version
 
 
+def test_a_variable_does_not_override_a_change_unnoticed(c):
+    n1, n2, _ = c.hosts
+    restart(c, n2, KOFN_SERVER_IDLE_TIMEOUT="61s")
+    said = kofn(n1, "config", "set", "server.idle_timeout=62s", "--json", ends=2)
+    assert "host n2: environment: KOFN_SERVER_IDLE_TIMEOUT" in said and json.loads(said.stderr)["code"] == "refused"
+    restart(c, n2)
+
+
+def test_a_start_repairs_the_files_of_its_version(c):
+    n3 = c.hosts[2]
+    files = {path: path.read_bytes() for path in (n3.dir / "state/config").iterdir()}
+    n3.kill()
+    (n3.dir / "state/config/kofn.yaml").unlink()
+    (n3.dir / "state/config/cluster.secret_file").write_text("a flipped bit in the secret")
+    restart(c, n3)
+    assert files == {path: path.read_bytes() for path in files}
+
+
+def test_a_reload_keeps_a_key_whose_own_file_has_changed(c, work):
+    n1, key = c.hosts[0], secret_file(c.dir / "own.key", os.urandom(32).hex())
+    key.chmod(0o600)
+    change(n1, "--keep-paths", "encryption.keys[1].name=own", f"encryption.keys[1].file={key}")
+    text = key.read_text()
+    secret_file(key, os.urandom(32).hex())
+    assert "has changed" in kofn(n1, "reload", ends=1)
+    key.write_text(text)
+    kofn(n1, "config", "unset", "encryption.keys.own", "--force")
+
+
 def test_the_status_names_the_hosts_that_need_a_restart(c):
     n1, n2, n3 = c.hosts
     assert "one after the other: n1, n2, n3." in change(n1, "server.region=eu-1")
@@ -122,6 +151,9 @@ def test_an_offline_host_catches_up_before_it_serves(c, work):
     c.ca_file, new_ca = c.cert_file, c.ca_file
     c.secret_key, new = old, c.secret_key
     assert b"catching up" in c.request("GET", "/", host=n3).body
+    keys = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": old}
+    said = kofn("config", "get", "--host", n3.admin.replace("http", "https"), "--cacert", c.cert_file, env=keys, ends=1)
+    assert "no access key works" in said
     c.ca_file, c.secret_key = new_ca, new
     n1.start(), n2.start()
     c.wait_ready([n3])
@@ -150,6 +182,7 @@ def test_a_host_that_cannot_take_the_version_serves_no_client(c):
     eventually("the status names n3", lambda: any("n3 cannot take" in w for w in configuration(n1)["warnings"]))
     assert not n3.ready("read")
     expect(c.request("GET", "/", host=n3), 503)
+    change(n3, "server.log_level=warn", ends=1)
     kofn(n1, "config", "unset", "codec.xor_kernel")
     n3.config.write_text(own)
 
@@ -213,7 +246,12 @@ def test_the_cluster_secret_changes_while_a_host_is_offline(c):
     change(n2, "cluster.secret=a-new-secret-of-the-cluster")
     assert "old cluster secret stays valid" in "".join(configuration(n1)["warnings"])
     assert "has not reached every host" in change(n1, "cluster.secret=yet-another-cluster-secret", ends=2)
+    own = n2.config.read_text()
+    n2.config.write_text(own + "repair: {bandwidth: 1MiB}\n")
     n3.start()
+    eventually("n1 tries twice", lambda: n1.log_text().count("cannot end the old cluster secret yet: host n2") > 1)
+    assert len(list((n1.dir / "state").glob("config.*"))) == 2
+    n2.config.write_text(own)
     settled(c)
     assert "second_secret" not in kofn(n3, "config", "get")
     restart(c, n2)

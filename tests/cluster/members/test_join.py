@@ -112,7 +112,7 @@ def test_a_host_is_added_after_its_plan_is_accepted(c):
     settled(c)
     reads_without(c, n4, n1)
     assert "differs" not in n1.log_text()
-    assert "is a host already" in join(n4, invite(n1, "n6"), ends=2)
+    assert "is the host n4 already" in join(n4, invite(n1, "n6"), "--force", ends=2)
 
 
 def test_the_hosts_own_file_cannot_remove_later_hosts(c):
@@ -143,6 +143,7 @@ def test_a_new_machine_replaces_a_dead_one(c):
     old.kill()
     c.hosts[2] = new
     c.wait_sight(n1, [old], up=False)
+    assert "kofn host invite n3" in kofn(n1, "status")
     assert "give as many" in join(new, token, new.drives[0], new.dir / "d2", ends=2)
     assert "n3 has joined" in join(new, token, new.drives[0], "--wait", typed="yes\n")
     settled(c)
@@ -161,7 +162,8 @@ def test_a_host_that_has_lost_its_system_disk_keeps_its_drives(c):
     expect(c.get("photos", "first", host=n3), 200)
 
 
-def test_a_single_host_grows_into_a_cluster(work):
+def test_a_single_host_grows_into_a_cluster(c, work):
+    foreign = invite(c.hosts[0], "n1")
     with Cluster(work, hosts=0) as c:
         n1, *others = c.hosts = [machine(c, i) for i in range(3)]
         kofn("init", "--start", "--dir", n1.dir, name_of(n1), n1.dir / "d{1..3}")
@@ -171,6 +173,8 @@ def test_a_single_host_grows_into_a_cluster(work):
         expect(c.put("photos", "first", BODY), 200)
         said = kofn("init", "--start", "--force", "--dir", n1.dir, name_of(n1), n1.drives[0], ends=2)
         assert "empty them" in said.stderr
+        assert "a host of another cluster" in join(n1, foreign, "--force", ends=2)
         for host in others:
             join(host, invite(n1, name_of(host)), host.drives[0], "--yes", "--wait")
         reads_without(c, others[0], n1)
+        assert "unsafe" not in kofn(others[0], "cluster", "show")

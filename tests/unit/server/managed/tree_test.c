@@ -1,4 +1,4 @@
-/* tree_test.c: paths name the fields of a configuration, and a tree survives its way through YAML. */
+/* tree_test.c: paths name the fields of a configuration, and a tree survives printing. */
 #include "server/managed/tree.h"
 
 #include <criterion/criterion.h>
