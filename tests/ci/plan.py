@@ -92,6 +92,7 @@ TIER_2 = (
          "server/admin/heal server/cmd/heal server/cmd/scrub"),
     slow("host", "host/",
          "server/host/ server/keys/ server/cmd/server/ server/cmd/encryption server/admin/encryption "
+         "server/managed/ server/admin/config server/cmd/change server/cmd/setup/adopt "
          "server/admin/reload storage/loop/ config/* config/base/ codec/xor/ codec/lanes/ codec/sum/ docker/roll.sh"),
     slow("lost", "lost/",
          "storage/maintain/lost/ storage/rescue/ storage/drive/salvage/ server/rescue/ server/admin/lost/ "
@@ -100,7 +101,7 @@ TIER_2 = (
          "storage/cluster/ storage/net/runs storage/maintain/rebalance/ storage/protocol/assign "
          "storage/protocol/layout storage/protocol/placement config/cluster_ config/partitions config/topology "
          "server/host/adopt server/admin/cluster server/admin/plan server/admin/replace server/cmd/cluster "
-         "server/cmd/grow"),
+         "server/cmd/grow server/cmd/setup/join server/cmd/setup/install server/managed/"),
     slow("moves", "moves/",
          "storage/maintain/migrate/ storage/object/bucket/ storage/object/quota/ server/admin/bucket "
          "server/admin/health/moves server/admin/quota server/cmd/bucket server/cmd/quota"),

@@ -297,7 +297,7 @@ static bool start_install(struct init *in, const struct config_host *self) {
   }
   for (unsigned i = 0; own && i < self->drive_count; i++)
     if (!install_drive(f, self->drives[i].path, &formatted)) return false;
-  /* A new secret would cut this host off from its cluster, and its encryption keys would be lost. */
+  /* A new secret would cut this host off from its cluster, and lose its encryption keys. */
   if (formatted || files_have_run(f))
     return reason_write(
         false, f->error.text, sizeof f->error.text,
