@@ -17,7 +17,7 @@ static struct admin_reply source_refusal(const struct worker *w) {
   return admin_message(
       409,
       "this host takes its configuration from the file %s; edit that and run `kofn "
-      "reload`, or hand it to the cluster with `kofn config adopt`",
+      "reload`, or hand it to the cluster with `kofn config adopt` and a restart",
       s->file);
 }
 

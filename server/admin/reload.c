@@ -86,7 +86,7 @@ static void warn_of_state(json_t *warnings, const char *host, const json_t *summ
                           admin_words("host %s encrypts with the former default key until all "
                                       "hosts report that they have the key %s",
                                       host, key));
-  if (json_is_true(json_object_get(summary, "waiting_secret")))
+  if (flag_of(summary, "waiting_secret") && !text_or_null(summary, "version"))
     json_array_append_new(
         warnings,
         admin_words(
@@ -165,6 +165,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   json_auto_t *hosts_by_labels = json_object();
   json_auto_t *ours = json_object();
   json_auto_t *defaults = json_array();
+  const bool rotates = managed_has_old_secret(&w->host->managed);
   const char *text;
   for (unsigned h = 0; h < map->host_count; h++) {
     if (map->hosts[h].gone) continue;
@@ -177,7 +178,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
     if (h == map->self) continue;
     json_auto_t *labels = differences(w, summary, ours);
     json_object_set(differs, map->hosts[h].id, labels ? labels : json_null());
-    const struct label_list list = labels_join(warned ? nullptr : labels);
+    const struct label_list list = labels_join(warned || rotates ? nullptr : labels);
     if (list.text[0] && !json_object_get(hosts_by_labels, list.text))
       json_object_set_new(hosts_by_labels, list.text, json_array());
     hosts = json_object_get(hosts_by_labels, list.text);
@@ -191,7 +192,7 @@ json_t *admin_configuration(const struct worker *w, const struct health *health)
   }
   if (!w->config->file && health->whole) warn_of_unused_directories(warnings, w);
   const bool managed = w->config->cluster.managed;
-  if (managed && w->config->cluster.second_secret)
+  if (rotates)
     json_array_append_new(warnings,
                           admin_text("the old cluster secret stays valid until every host has the "
                                      "new one; `kofn config unset cluster.second_secret` ends it "

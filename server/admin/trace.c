@@ -65,11 +65,17 @@ _waits_ struct admin_reply admin_trace(struct worker *w, struct http_request *re
   return hosts_send(w, req, opened, &out);
 }
 
-static void page_put(struct byte_writer *out, const char *host, const char *state,
-                     struct slice members) {
-  char head[CONFIG_NAME_BYTES_MAX + 40];
-  snprintf(head, sizeof head, "%s{\"host\":\"%s\",\"state\":\"%s\"",
-           out->len && out->data[out->len - 1] == '}' ? "," : "", host, state);
+static void page_put(struct byte_writer *out, const struct worker *w, unsigned host,
+                     const char *state, struct slice members) {
+  const struct cluster_map *map = w->objects.map;
+  char head[CONFIG_NAME_BYTES_MAX + 80];
+  uint64_t replaced_ms = UINT64_MAX; /* when all its drives were replaced, or 0 */
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == host && !map->drives[d].gone)
+      replaced_ms = MIN(replaced_ms, cluster_incarnation(w->host->cluster, d).term);
+  snprintf(head, sizeof head, "%s{\"host\":\"%s\",\"state\":\"%s\",\"replaced_ms\":%llu",
+           out->len && out->data[out->len - 1] == '}' ? "," : "", map->hosts[host].id, state,
+           (unsigned long long)(replaced_ms == UINT64_MAX ? 0 : replaced_ms));
   put_bytes(out, slice_str(head));
   put_bytes(out, members);
   put_u8(out, '}');
@@ -87,7 +93,7 @@ _waits_ struct admin_reply admin_history(struct worker *w, struct http_request *
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     const struct map_host *host = &w->objects.map->hosts[h];
     wanted[h] = !q.continues || s3_past_cursor(req->query, host->id).data;
-    if (wanted[h] && host->gone) page_put(&out, host->id, "removed", SLICE_LIT(""));
+    if (wanted[h] && host->gone) page_put(&out, w, h, "removed", SLICE_LIT(""));
   }
   for (bool waits = true, is_late = false; waits;) {
     _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send_to(w, &request, wanted);
@@ -95,7 +101,7 @@ _waits_ struct admin_reply admin_history(struct worker *w, struct http_request *
     for (const struct host_answer *a = b->hosts; a < b->hosts + b->count; a++) {
       waits |= wanted[a->index] = a->err == 0 && !a->bytes.len && !is_late;
       if (!wanted[a->index])
-        page_put(&out, a->id, a->bytes.len ? "ok" : broadcast_failure(a->err), a->bytes);
+        page_put(&out, w, a->index, a->bytes.len ? "ok" : broadcast_failure(a->err), a->bytes);
     }
     is_late = waits && (fiber_sleep(PAGE_POLL_MS) < 0 || env_now_ms(fiber_env()) > deadline_ms);
   }

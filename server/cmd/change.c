@@ -28,7 +28,8 @@ int change_begin(struct change *c) {
   const int status = cmd_ask(c->a->address, "GET", CONFIG_ROUTE, nullptr, &c->before);
   c->fields = json_deep_copy(json_object_get(c->before, "fields"));
   if (status != 200 || !c->fields) return cmd_answer_fail(status, c->before, HELP);
-  if (text_of(c->before, "doubt")[0])
+  const bool reads = strcmp(c->a->verb, "get") == 0 || strcmp(c->a->verb, "export") == 0;
+  if (reads && text_of(c->before, "doubt")[0])
     fprintf(stderr, "warning: this is the host's own copy, which may be outdated: %s\n",
             text_of(c->before, "doubt"));
   return CMD_OK;

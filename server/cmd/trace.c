@@ -23,7 +23,7 @@ struct trace {
   const struct cmd_args *a;
   char path[ADMIN_PATH_BYTES_MAX - 512]; /* It leaves room for a cursor. */
   json_t *hosts;                         /* by id: the last "state", "started_ms" and "matched" */
-  long long shown, dropped;
+  long long shown, dropped, since_ms;
   bool has_gaps; /* Some host was not traced all the time. */
 };
 
@@ -230,12 +230,16 @@ static bool pages_path(const struct trace *t, char path[ADMIN_PATH_BYTES_MAX]) {
 static int search_conclude(struct trace *t) {
   long long writes_ms = 0, reads_ms = 0;
   int result = CMD_OK;
-  const char *id;
+  const char *id, *youngest = nullptr;
   json_t *host;
   json_object_foreach(t->hosts, id, host) {
     const long long writes = number_of(host, "writes_since_ms"),
                     reads = number_of(host, "reads_since_ms");
     const char *state = text_of(host, "state");
+    const long long replaced_ms = number_of(host, "replaced_ms");
+    if (replaced_ms > t->since_ms && writes >= replaced_ms) /* The old machine had the records. */
+      json_object_set_new(host, "lost_ms", json_integer(MAX(number_of(host, "lost_ms"), writes)));
+    if (writes > writes_ms) youngest = id;
     writes_ms = MAX(writes_ms, writes);
     reads_ms = MAX(reads_ms, reads);
     if (strcmp(state, "removed") == 0)
@@ -249,6 +253,11 @@ static int search_conclude(struct trace *t) {
       result = cmd_fail(CAUSE_FAILED, INCOMPLETE "has lost records before %s", id,
                         time_iso(number_of(host, "lost_ms") + 1000).text);
   }
+  if (!t->a->json && t->since_ms < writes_ms && json_object_size(t->hosts) > 1)
+    fprintf(stderr, "kofn trace: note: host %s has the shortest history\n", youngest);
+  if (!t->a->json && !t->shown && (t->a->object || t->a->access_key))
+    fprintf(stderr, "kofn trace: note: check the spelling; only a whole %s matches\n",
+            t->a->object ? "key without percent-encoding" : "access key");
   if (writes_ms && reads_ms)
     fprintf(stderr,
             t->a->json ? "{\"shown\": %lld, \"writes_since\": \"%s\", \"reads_since\": \"%s\"}\n"
@@ -311,12 +320,16 @@ int cmd_trace(const struct cmd_args *a) {
   snprintf(t.path, sizeof t.path, "/admin/v1/%s?session=%llx&min_ms=%llu",
            a->since ? "history" : "trace", session, (unsigned long long)min_ms);
   char since[24];
+  t.since_ms = since_ms;
   snprintf(since, sizeof since, "%lld", (long long)since_ms);
-  const bool is_url = slice_starts_with(slice_str(a->object), SLICE_LIT("s3://"));
+  const char *object = a->object;
+  if (slice_starts_with(slice_str(object), SLICE_LIT("s3://"))) object += strlen("s3://");
+  if (object && object[0] == '/' && object[1] && strchr(object + 2, '/'))
+    object++; /* as it is printed */
   if (!filter_append(&t, "since_ms", a->since ? since : nullptr) ||
       !filter_append(&t, "bucket", a->bucket) || !filter_append(&t, "user", a->user) ||
-      !filter_append(&t, "object", is_url ? a->object + strlen("s3://") : a->object) ||
-      !filter_append(&t, "access_key", a->access_key) || !filter_append(&t, "status", a->status))
+      !filter_append(&t, "object", object) || !filter_append(&t, "access_key", a->access_key) ||
+      !filter_append(&t, "status", a->status))
     return CMD_REFUSED;
   if (a->since) return search_run(&t);
 

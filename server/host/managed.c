@@ -186,6 +186,8 @@ static _waits_ int version_take(struct worker *w, const char *id, struct config_
 static _waits_ int record_follow(struct worker *w, struct doc_copy *record,
                                  struct config_error *e) {
   const struct managed *m = &w->host->managed;
+  if (w->objects.map->hosts[w->objects.map->self].gone)
+    return reason_write(ERR_UNAVAILABLE, e->text, sizeof e->text, "this host has been removed");
   for (;;) {
     char id[sizeof m->id] = "";
     int err = await_doc_read(&w->objects, &users_set, MANAGED_RECORD, record);

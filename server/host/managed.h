@@ -44,6 +44,7 @@ _waits_ int managed_check(struct worker *w, json_t *version, bool force, struct 
  * ERR_CONFLICT have changed nothing. */
 _waits_ int managed_change(struct worker *w, json_t *fields, const char *base, bool force,
                            uint64_t now_ms, json_t **ret_hosts, struct config_error *e);
+bool managed_has_old_secret(const struct managed *m);
 /* Ends a change of the cluster secret, once every host has the new one. */
 _waits_ void managed_retire_secret(struct worker *w);
 

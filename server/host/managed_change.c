@@ -108,12 +108,14 @@ static int old_secret_keep(const json_t *old, json_t *fields, struct config_erro
   return 0;
 }
 
+bool managed_has_old_secret(const struct managed *m) {
+  return secret_of(json_object_get(m->version, "fields"), true) != nullptr;
+}
+
 /* All hosts are online by then, so the first one does it. */
 _waits_ void managed_retire_secret(struct worker *w) {
   struct managed *m = &w->host->managed;
-  if (!secret_of(json_object_get(m->version, "fields"), true) ||
-      env_now_ms(fiber_env()) < m->retire_ms)
-    return;
+  if (!managed_has_old_secret(m) || env_now_ms(fiber_env()) < m->retire_ms) return;
   const struct version_id id = version_id_of(m->version);
   json_auto_t *fields = json_deep_copy(json_object_get(m->version, "fields")), *hosts = nullptr;
   bool is_first = false;
@@ -156,6 +158,9 @@ _waits_ int managed_change(struct worker *w, json_t *fields, const char *base, b
   int err = managed_follow(w, &record, e);
   if (err < 0) return ERR_UNAVAILABLE;
   err = strcmp(base, m->id) == 0 ? 0 : ERR_CONFLICT;
+  if (err == 0 && !force && !json_object_get(fields, "users") &&
+      json_object_get(json_object_get(m->version, "fields"), "users"))
+    err = config_refuse(e, "users: root needs a key pair; set another one, or give --force");
   if (err == 0) err = old_secret_keep(json_object_get(m->version, "fields"), fields, e);
   json_auto_t *version = version_new(fields, MAX(now_ms, version_time(m->id) + 1));
   if (err == 0) err = hosts_check(w, version, force, e);

@@ -22,7 +22,7 @@ def disks(lab):
     n3.sh("systemctl poweroff")
     del lab["n3"]
     n3.carry("/srv/kofn/d1", lab["n3"])
-    lab["n3"].sh("cp -a --sparse=always d1 /srv/kofn")
+    lab["n3"].sh("cp -a --sparse=always d1 /srv/kofn; chown -R 4711:4711 /srv/kofn/d1")  # the old machine's uid
     assert "takes the place" not in lab.follow(*take("recover/machine.md"))
     has_its_chunks(lab, "n3")
 

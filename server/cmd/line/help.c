@@ -39,7 +39,7 @@ void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bo
     print_option(out, "[", cmd_option_of(c, *at));
     fputc(']', out);
   }
-  if (c->admin) fprintf(out, "%s[ADMIN]", gap);
+  if (c->admin && !f->is_local) fprintf(out, "%s[ADMIN]", gap);
 }
 
 /* ---- the document ---- */

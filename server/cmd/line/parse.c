@@ -187,11 +187,14 @@ static bool is_host_and_port(const char *word) {
 
 /* Takes ADMIN out of the words. */
 static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
+  const bool asks = c->admin && !f->is_local;
   unsigned taken = 0;
+  if (f->is_local && (a->host || a->cacert))
+    return cmd_misused(c->name, "`%s` works on this machine, and asks no host", f->verb);
   for (const struct cmd_word *w = f->words; w->name; w++) {
     const char *word = a->words[taken];
     const bool admin_last =
-        c->admin && a->word_count > taken + 1 && is_address(a->words[a->word_count - 1]);
+        asks && a->word_count > taken + 1 && is_address(a->words[a->word_count - 1]);
     if (word && !(w->traits & WORD_NO_COLON && is_address(word)))
       taken = w->traits & WORD_MANY ? a->word_count - admin_last : taken + 1;
     else if (word && !(w->traits & WORD_OPTIONAL) && !is_host_and_port(word))
@@ -203,7 +206,7 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
   if (f->surplus && a->words[taken] && !is_address(a->words[taken]))
     return cmd_misused(c->name, "`%s` is one argument too many for `%s`; %s", a->words[taken],
                        f->verb, f->surplus);
-  if (a->word_count > taken + (c->admin != nullptr)) {
+  if (a->word_count > taken + asks) {
     fprintf(cmd_errors(), "kofn %s: too many arguments for `%s ", c->name, c->name);
     cmd_form_print(cmd_errors(), c, f, true);
     fputs("`\n", cmd_errors());
@@ -211,7 +214,7 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
   }
   const char *address = TAKE(a->words[taken]);
   a->word_count = taken;
-  return c->admin ? cmd_address_choose(c->name, address, a->cacert, &a->host, &a->address) : CMD_OK;
+  return asks ? cmd_address_choose(c->name, address, a->cacert, &a->host, &a->address) : CMD_OK;
 }
 
 static int check_and_run(const struct cmd *c, struct cmd_args *a, bool *ret_own_status) {

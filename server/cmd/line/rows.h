@@ -11,6 +11,7 @@
 #define JSON {AT(json), "--json", nullptr, "prints JSON"}
 #define AS_TEXT .text_member = "text"
 #define AS_YAML .text_member = "yaml"
+#define LOCAL .is_local = true
 #define OWN_STATUS .own_status = true
 #define ANY_HOST "any host"
 #define OWN_HOST "a host on this machine; run the command as kofn's user or as root"

@@ -80,8 +80,8 @@ const struct cmd cmd_rows_cluster[] = {
            {AT(dir), "--dir", "DIR",
             "keeps the host's file and state in DIR, for a host that is not the service."},
            {AT(force), "--force", nullptr,
-            "replaces a configuration file that is there, and accepts a pool that does not "
-            "survive the loss of a host."},
+            "replaces a configuration file that is there, accepts an address that is forwarded to "
+            "this machine, and accepts a pool that does not survive the loss of a host."},
            JSON),
    "Fetches the cluster's configuration and secrets over an encrypted connection, and starts the "
    "service. For a new host, it shows the plan of the rebalance and asks before data moves. Under "
@@ -106,20 +106,21 @@ const struct cmd cmd_rows_cluster[] = {
          {"import", cmd_config_import, {{"FILE"}}, {AT(yes), AT(force), AT(json)}, AS_TEXT, .help =
           "replaces the configuration of all hosts with FILE and the files in its folder that it "
           "names. Hosts, pools and the cluster secret stay."},
-         {"adopt", cmd_config_adopt, {CONFIG_FILE}, {AT(force), AT(json)}, AS_TEXT, .help =
+         {"adopt", cmd_config_adopt, {CONFIG_FILE}, {AT(force), AT(json)}, AS_TEXT, LOCAL,
+          .help =
           "hands this host's FILE to the cluster. Run it once on each host, and restart that "
           "host."},
-         {"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, .help =
+         {"check", cmd_config, {CONFIG_FILE}, {AT(user), AT(json)}, AS_TEXT, LOCAL, .help =
           "validates FILE as `kofn server` would. It prints a summary with the failures that each "
           "pool survives, or the first error with file, line, field and allowed range (exit status "
           "2). The figures apply to the layout that this host has stored, or else to a new "
           "cluster. On the host's machine it also checks directories, logs and addresses."},
-         {"print", cmd_config, {CONFIG_FILE}, {AT(json)}, AS_YAML, .help =
+         {"print", cmd_config, {CONFIG_FILE}, {AT(json)}, AS_YAML, LOCAL, .help =
           "writes the whole configuration with defaults filled in; secrets are shown as "
           "\"(set)\"."},
          {"fields", cmd_config_fields, {{"WORD", WORD_OPTIONAL}}, {AT(json)},
           "lists the fields with default, range and meaning; with WORD, only those whose name "
-          "contains it."}),
+          "contains it.", LOCAL}),
    OPTIONS({AT(user), "--user", "NAME",
             "when run as root, checks as this user (default: the owner of "
             "server.state_dir)."},
@@ -127,8 +128,9 @@ const struct cmd cmd_rows_cluster[] = {
             "stores the paths of files, so that each host reads its own."},
            {AT(yes), "--yes", nullptr, "removes fields without asking."},
            {AT(force), "--force", nullptr,
-            "removes an encryption key even if that makes data unreadable. With adopt, it takes "
-            "the cluster's configuration although FILE differs."}, JSON),
+            "removes root's last key pair, or an encryption key even if that makes data "
+            "unreadable. With adopt, it takes the cluster's configuration although FILE "
+            "differs."}, JSON),
    "A host takes its configuration either from the cluster or from its own file, and `kofn status "
    "--verbose` says which. The verbs get, set, unset, export and import are for the first kind, "
    "and need root's rights. For the second, edit the file and run `kofn reload`.",
@@ -272,7 +274,7 @@ const struct cmd cmd_rows_cluster[] = {
   {"host", "invite a new machine, or replace a lost one",
    FORMS({"invite", cmd_host_invite, {{"NAME", 0,
           "the name by which the hosts reach the machine, or ID=ADDRESS[:PORT]"}},
-          {AT(expires), AT(config), AT(json)}, AS_TEXT, .help =
+          {AT(expires), AT(config), AT(json)}, AS_TEXT, LOCAL, .help =
           "prints the `kofn join` command for a machine that is to be added, or to take the place "
           "of the lost host of that name. Run it as root on any host. Its token works once, and "
           "gives away all the cluster's secrets."},

@@ -52,6 +52,7 @@ struct cmd_form {
    * it from the other forms of its verb. */
   size_t either[3];
   bool needed;
+  bool is_local; /* It asks no admin port, although other forms of its command do. */
   const struct bench_option *bench; /* A benchmark reads its words as options of this table. */
   const char *surplus;              /* is the advice for a word too many */
   const char *missing;              /* is the advice for a word too few */

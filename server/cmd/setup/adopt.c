@@ -58,8 +58,8 @@ static int adopt_run(const struct cmd_args *a, struct files *f, const struct con
   json_auto_t *diff = tree_diff(fields, json_object_get(version, "fields"));
   if (change_diff_print(a->force ? stdout : cmd_errors(), diff) && !a->force)
     return cmd_fail(CAUSE_CONFLICT,
-                    "kofn: the cluster's configuration differs from this file in those "
-                    "fields; --force takes the cluster's");
+                    "kofn: the cluster's configuration differs from this file, so those fields "
+                    "would change for this host; --force accepts that");
   if (!install_version(f, version) || !install_file(f, own, s->server.host))
     return cmd_refuse(&f->error);
   tree_foreach(leaf, json_object_get(version, "fields")) {
@@ -97,7 +97,10 @@ int cmd_config_import(const struct cmd_args *a) {
   struct config_error e;
   int result = change_begin(&c);
   if (result != CMD_OK) return result;
-  if (!(own = file_split(a->words[0], &fields, &e))) return cmd_refuse(&e);
+  json_auto_t *inside = json_sprintf("%s/" MANAGED_FILE, a->words[0]);
+  const bool is_folder = inside && access(json_string_value(inside), F_OK) == 0;
+  if (!(own = file_split(is_folder ? json_string_value(inside) : a->words[0], &fields, &e)))
+    return cmd_refuse(&e);
   json_t *cluster = json_object_get(fields, "cluster");
   if (!cluster) json_object_set_new(fields, "cluster", cluster = json_object());
   for (size_t i = 0; i < ARRAY_LEN(kept); i++) {

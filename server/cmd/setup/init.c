@@ -322,7 +322,9 @@ static int init_start(struct init *in, const struct config *c) {
     puts("\nRun each of these on its host within an hour. Each token works once.");
   for (const struct config_host *h = c->hosts; h < c->hosts + c->host_count; h++) {
     if (h == self) continue;
-    _cleanup_free_ char *token = install_invite(&in->files, self->address, h->id, INVITATION_MS);
+    json_auto_t *name = alloc_checked(json_sprintf("%s=%s", h->id, h->address));
+    _cleanup_free_ char *token =
+        install_invite(&in->files, self->address, json_string_value(name), INVITATION_MS);
     if (!token) return cmd_fail(CAUSE_FAILED, "kofn: %s", in->files.error.text);
     printf("  kofn join %s   # on %s\n", token, h->id);
     cmd_report_item("tokens", json_pack("{s:s, s:s}", "host", h->id, "token", token));

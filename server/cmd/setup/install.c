@@ -2,6 +2,7 @@
 #include "server/cmd/setup/install.h"
 
 #include <errno.h>
+#include <ftw.h>
 #include <pwd.h>
 #include <spawn.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
 
+#define FOLDERS_OPEN_MAX 8
 #define HEADER                                                                                    \
   "# The cluster keeps this host's configuration: see `kofn config get` and `kofn config set`.\n" \
   "# This file has only what belongs to this machine, and the hosts and pools of the day it\n"    \
@@ -99,8 +101,15 @@ bool install_check_disk(struct files *f, const char *drive) {
                 install_state_dir(f), drive);
 }
 
+static const struct passwd *new_owner; /* nftw passes no argument */
+
+static int entry_give(const char *path, const struct stat *st, int kind, struct FTW *walk) {
+  return strstr(path, "/lost+found") ? 0 : lchown(path, new_owner->pw_uid, new_owner->pw_gid);
+}
+
 bool install_drive(struct files *f, const char *drive, unsigned *formatted) {
   const struct passwd *user = f->for_service ? getpwnam(FILES_USER) : nullptr;
+  json_auto_t *top = json_sprintf("%s/.", drive); /* The path may be a symbolic link. */
   struct drive_identity id;
   struct drive_error why;
   enum drive_state state;
@@ -108,7 +117,12 @@ bool install_drive(struct files *f, const char *drive, unsigned *formatted) {
   if (drive_probe(drive, &state, &id, &why) < 0) return refuse(f, "%.1000s", why.text);
   if (state == DRIVE_FOREIGN)
     return refuse(f, "%.800s is not empty; give an empty directory on that disk", drive);
-  if (state == DRIVE_EMPTY && user && lchown(drive, user->pw_uid, user->pw_gid) < 0)
+  /* After a reinstallation, the files of a surviving disk may belong to another user id. */
+  struct stat st;
+  new_owner = user;
+  if (user && stat(drive, &st) == 0 && st.st_uid != user->pw_uid &&
+      nftw(json_string_value(top), entry_give, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) <
+          0)
     return refuse(f, "cannot give %.800s to the user " FILES_USER ": %s", drive, err_words(-errno));
   *formatted += state == DRIVE_FORMATTED;
   if (f->for_service && file_system_disks(drive).space == file_system_disks("/").space)

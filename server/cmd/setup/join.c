@@ -14,10 +14,12 @@
 #include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
 #include "server/cmd/setup/sketch.h"
+#include "server/fetch/connect.h"
 #include "server/host/fingerprint.h"
 #include "server/managed/invitation.h"
 #include "server/managed/serve.h"
 #include "storage/cluster/state_dir.h"
+#include "storage/loop/listen.h"
 
 #define FETCH_MS 10000
 #define START_MS 120000
@@ -86,11 +88,28 @@ int cmd_host_invite(const struct cmd_args *a) {
   if (!token) return cmd_refuse(&j.files.error);
   const struct words expiry = time_iso(realtime_ms() + valid_ms);
   printf(
-      "Run this on %s, with the directories of its drives. It works once, until %s.\n"
+      "Run this on %s. A new host needs the directories of its drives; one that takes the place of "
+      "a\n"
+      "lost host does not. The token works once, until %s.\n"
       "  kofn join %s DRIVE...\n",
       text_of(host, "id"), expiry.text, token);
   cmd_report_new(json_pack("{s:s, s:s}", "token", token, "expires", expiry.text));
   return CMD_OK;
+}
+
+/* Catches a token that is pasted on the wrong machine. A name that does not resolve may be only the
+ * id of a member, so it passes until the address `is_final`. */
+static int address_check(const struct join *j, const char *address, bool is_final) {
+  _cleanup_free_ struct http_address *resolved = xcalloc(1, sizeof *resolved);
+  char any_port[HTTP_ADDRESS_TEXT_BYTES];
+  snprintf(any_port, sizeof any_port, "%.*s:0", (int)(strrchr(address, ':') - address), address);
+  if (j->a.force || listen_probe(any_port) == 0 ||
+      (!is_final && http_address_parse(address, resolved) < 0))
+    return CMD_OK;
+  return cmd_fail(CAUSE_CONFLICT,
+                  "kofn: the token is for the host %s, but %s is not an address of this machine; "
+                  "run the command there, or see `kofn help host`",
+                  j->id.text, address);
 }
 
 /* ---- the cluster ---- */
@@ -316,7 +335,8 @@ static int successor_order(const struct join *j) {
   printf(
       "\nThis machine takes the place of %s. Its data is rebuilt from the other hosts, and the "
       "old\n"
-      "machine's drives are rejected from then on.\n",
+      "machine's drives are rejected from then on. If its disks have survived, mount them\n"
+      "and repeat the command instead.\n",
       j->id.text);
   return j->a.yes || cmd_confirmed("join") ? cmd_replace(&order) : CMD_REFUSED;
 }
@@ -331,7 +351,11 @@ static int join_finish(struct join *j) {
     puts("The cluster serves once all its hosts have joined; `kofn status` then shows it.");
   if (result == CMD_OK && j->role == NEW_HOST) result = cmd_plan_and_add(&j->a, topology);
   if (result == CMD_OK && j->role == SUCCESSOR) result = successor_order(j);
-  return result == CMD_OK && j->role != FOUNDER ? drives_await(j) : result;
+  if (result == CMD_REFUSED) puts("This host now waits without data; repeat the command to go on.");
+  if (result == CMD_OK && j->role != FOUNDER) result = drives_await(j);
+  return result == CMD_OK && j->role == RETURNING && j->a.wait
+             ? heal_watch(j->a.address, UINT64_MAX)
+             : result;
 }
 
 int cmd_join(const struct cmd_args *a) {
@@ -350,7 +374,7 @@ int cmd_join(const struct cmd_args *a) {
   if (!install_name(&j.files, a->dir)) return cmd_refuse(&j.files.error);
   json_auto_t *former = tree_load(j.files.config, &j.files.error);
   const char *was = text_of(json_object_get(former, "server"), "host");
-  if (files_have_run(&j.files) && was[0] && strcmp(was, j.id.text) != 0)
+  if ((files_have_run(&j.files) || !a->force) && was[0] && strcmp(was, j.id.text) != 0)
     return cmd_fail(CAUSE_CONFLICT,
                     "kofn: this machine is the host %s already, and the token is for %s", was,
                     j.id.text);
@@ -358,11 +382,13 @@ int cmd_join(const struct cmd_args *a) {
     return cmd_fail(CAUSE_CONFLICT,
                     "kofn: this machine has its own %s; --force replaces it, and keeps a copy",
                     j.files.config);
+  if (address_check(&j, text_of(named, "address"), false) != CMD_OK) return CMD_REFUSED;
   for (size_t i = 0; i < json_array_size(j.sketch.drives); i++)
     if (!install_drive(&j.files, json_string_value(json_array_get(j.sketch.drives, i)), &formatted))
       return cmd_refuse(&j.files.error);
   int result = join_fetch(&j);
   if (result == CMD_OK) result = topology_ask(&j);
   if (result == CMD_OK) result = place_find(&j, named, formatted);
+  if (result == CMD_OK) result = address_check(&j, text_of(j.host, "address"), true);
   return result == CMD_OK ? join_finish(&j) : result;
 }

@@ -82,6 +82,10 @@ def test_a_bad_change_changes_nothing(c, work, version, pair, words):
     assert settled(c) == version and field(c.hosts[2], "server.log_level") == "info"
 
 
+def test_root_keeps_a_key_pair(c):
+    assert "root needs a key pair" in kofn(c, "config", "unset", "users.root", ends=2)
+
+
 def test_one_host_can_refuse_for_all(c, version):
     n1, _, n3 = c.hosts
     own = n3.config.read_text()

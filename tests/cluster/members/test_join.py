@@ -17,6 +17,7 @@ from wire import eventually, expect
 
 pytestmark = pytest.mark.slow
 BODY = os.urandom(300_000)
+N9 = "n9=127.0.0.1:1"
 
 
 def name_of(host):
@@ -31,8 +32,9 @@ def c():
         said = kofn("init", "--start", "--json", "--dir", n1.dir, *(f"{name_of(h)}:{h.drives[0]}" for h in c.hosts))
         n1.start()
         eventually("n1 waits for the others", lambda: "waiting for" in n1.log_text())
+        assert "is the host n1 already" in join(n1, json.loads(said.stdout)["tokens"][0]["token"], ends=2)
         join(others[0], json.loads(said.stdout)["tokens"][0]["token"])
-        join(others[1], invite(n1, "n3"))  # A host can invite before the cluster has had its first start.
+        join(others[1], invite(n1, name_of(others[1])))  # A host can invite before the first start.
         c.wait_ready()
         c.access_key, c.secret_key = "KOFNROOT", field(others[1], "users.root.secret_key")
         c.wait_same_sight()
@@ -62,20 +64,21 @@ def wrong_secret(token):
 
 def test_a_used_expired_or_wrong_token_gets_nothing(c):
     n1, stranger = c.hosts[0], machine(c, 8)
-    used, expired = invite(n1, "n9"), invite(n1, "n9", "--expires", "1ms")
+    used, expired = invite(n1, N9), invite(n1, N9, "--expires", "1ms")
     assert "needs a DRIVE" in join(machine(c, 8), used, ends=2)
     assert "has used the token for host n9" in n1.log_text()
     time.sleep(0.01)
-    for token in (used, expired, wrong_secret(invite(n1, "n9"))):
+    for token in (used, expired, wrong_secret(invite(n1, N9))):
         assert "used up, expired or unknown" in join(stranger, token, ends=1)
-    assert "not a whole token" in join(stranger, invite(n1, "n9")[:-3], ends=2)
+    assert "not a whole token" in join(stranger, invite(n1, N9)[:-3], ends=2)
+    assert "not an address of this machine" in join(stranger, invite(n1, "n9=192.0.2.9"), ends=2)
     assert not list(stranger.dir.iterdir())
 
 
 def test_a_machine_without_the_token_is_not_taken_for_the_cluster(c):
     """It answers at the member's address, and claims to know the token."""
     n1, victim = c.hosts[0], machine(c, 8)
-    token = invite(n1, "n9")
+    token = invite(n1, N9)
     with socket.create_connection(("127.0.0.1", n1.peer_port)) as real:
         head = real.recv(28, socket.MSG_WAITALL)
         hello = head + real.recv(int.from_bytes(head[12:16]), socket.MSG_WAITALL)
@@ -112,7 +115,7 @@ def test_a_host_is_added_after_its_plan_is_accepted(c):
     settled(c)
     reads_without(c, n4, n1)
     assert "differs" not in n1.log_text()
-    assert "is the host n4 already" in join(n4, invite(n1, "n6"), "--force", ends=2)
+    assert "is the host n4 already" in join(n4, invite(n1, N9), "--force", ends=2)
 
 
 def test_the_hosts_own_file_cannot_remove_later_hosts(c):
@@ -147,6 +150,8 @@ def test_a_new_machine_replaces_a_dead_one(c):
     assert "give as many" in join(new, token, new.drives[0], new.dir / "d2", ends=2)
     assert "n3 has joined" in join(new, token, new.drives[0], "--wait", typed="yes\n")
     settled(c)
+    assert "host n3 has lost records before" in kofn(n1, "trace", "--since=1h", "--object=first", ends=1).stderr
+    assert "check the spelling" in kofn(n1, "trace", "--since=now", "--access-key=TYPO").stderr
     reads_without(c, new, n1)
 
 
@@ -163,7 +168,7 @@ def test_a_host_that_has_lost_its_system_disk_keeps_its_drives(c):
 
 
 def test_a_single_host_grows_into_a_cluster(c, work):
-    foreign = invite(c.hosts[0], "n1")
+    foreign = invite(c.hosts[0], "n1=127.0.0.1:1")
     with Cluster(work, hosts=0) as c:
         n1, *others = c.hosts = [machine(c, i) for i in range(3)]
         kofn("init", "--start", "--dir", n1.dir, name_of(n1), n1.dir / "d{1..3}")

@@ -80,7 +80,7 @@ def test_who_did_what(c):
     expect(c.get("photos", "two", host=2, **by(leaked)), 403)
 
     logged = urllib.parse.quote(name, safe="/+")
-    for spelling in name, f"photos/{name}", f"s3://photos/{name}":
+    for spelling in name, f"photos/{name}", f"/photos/{name}", f"s3://photos/{name}":
         assert seen(c, "--object", spelling, fields=("operation", "host_id", "access_key")) == [
             ("REST.PUT.OBJECT", "n1", c.access_key), ("REST.GET.OBJECT", "n3", leaked[0]),
             ("BATCH.DELETE.OBJECT", "n2", leaked[0])]
@@ -158,7 +158,8 @@ def test_refusals(c):
                         ("--since=1h --access-key=", "--access-key is empty")):
         assert words in kofn(c, "trace", *args.split(), ends=2).stderr
     for cursor in "x", "1.2.3", "1..3.4":
-        assert admin(c, "GET", f"history?session=1&at.n2={cursor}") == {"hosts": [{"host": "n2", "state": "silent"}]}
+        assert admin(c, "GET", f"history?session=1&at.n2={cursor}") == {
+            "hosts": [{"host": "n2", "state": "silent", "replaced_ms": 0}]}
 
 
 def test_last_use(c):

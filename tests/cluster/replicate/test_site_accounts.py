@@ -71,7 +71,7 @@ def test_omitted_users_stay_reserved(d):
 
     new, gus = d.cluster(connected=False, users=("hal",)), d.lost.key_of("gus")[0]
     d.restore(new)
-    assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
+    assert "grants access" in kofn(new, "user", "add", "gus", ends=2)
     assert "grants access" in apply(new, {"users": {"joe": {}}, "keys": {gus: {"user": "joe"}}}, ends=1)
     config = new.hosts[0].config.read_text()
     for key, status in ("ANOTHERGUS", 403), (gus, 200):
@@ -87,7 +87,7 @@ def test_one_bucket_brings_its_reserved_names(d):
     new.make_bucket("in-use")
     expect(new.put("in-use", "k", "data"), 200)
     d.restore(new, "--bucket", "repo", "--yes")
-    assert "grants access" in kofn(new, "user", "add", "gus", ends=1)
+    assert "grants access" in kofn(new, "user", "add", "gus", ends=2)
 
 
 def test_one_bucket_reserves_the_names_of_users_that_stay_behind(work):
@@ -104,9 +104,9 @@ def test_one_bucket_reserves_the_names_of_users_that_stay_behind(work):
         kofn(c, "replicate", "add", "--all", "backup")
         copied(c)
         d.restore(new, "--bucket", "home", "--yes")
-        assert "grants access" in kofn(new, "user", "add", "ann", ends=1)
+        assert "grants access" in kofn(new, "user", "add", "ann", ends=2)
         for name in "eva", "max":
-            assert "of a removed user" in kofn(new, "user", "add", name, ends=1)
+            assert "of a removed user" in kofn(new, "user", "add", name, ends=2)
 
 
 def test_a_shared_configuration(d):

@@ -90,7 +90,7 @@ def test_removed_users_are_remembered(d):
         kofn(new, "user", "add", "dora")
         for name in "dora", "finn":
             assert f"gives the new one home/{name}/*" in kofn(new, "group", "add", "staff", name)
-        assert "bucket open may open the files" in kofn(new, "user", "add", "eve", ends=1)
+        assert "bucket open may open the files" in kofn(new, "user", "add", "eve", ends=2)
         kofn(new, "user", "add", "eve", "--canonical-id", "e" * 64)
         assert "eve: eee" not in catalog(new)
     assert "eve: eee" in Rescue(c.hosts[0].drives, "--catalog-only").catalog

@@ -285,7 +285,7 @@ Test(config, secrets_come_from_files) {
   cr_assert_not_null(strstr(refusal("cluster: {secret_file: /nonexistent/secret}\n" HOSTS POOLS),
                             "kofn.yaml:1: cluster.secret_file: /nonexistent/secret: No such file"));
   cr_assert_not_null(
-      strstr(refusal("cluster: {secret_file: secret}\n" HOSTS POOLS), "an absolute path"));
+      strstr(refusal("cluster: {secret_file: beside}\n" HOSTS POOLS), "/beside: No such file"));
   cr_assert_not_null(
       strstr(refusal("cluster: {secret: " SECRET ", secret_file: /s}\n" HOSTS POOLS), "not both"));
 }
