@@ -19,7 +19,7 @@ def add_host(lab, name):
     said = lab.follow(invite, join, typed="yes\n")
     assert "of its data moves" in said and f"{name} has joined" in said, said
     stranger = lab["spare"]
-    said = stranger.sh(f"if {with_token('kofn join --force TOKEN', name, lab.printed)} --dir stranger; then exit 1; fi")
+    said = stranger.sh(f"if {with_token('kofn join TOKEN', name, lab.printed)} --force --dir stranger; then exit 1; fi")
     assert "used up" in said, said
     stranger.sh("test ! -e stranger/state/config")
 
