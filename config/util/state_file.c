@@ -79,11 +79,20 @@ static void spare_grow(int dir_fd, const char *name, bool second, size_t bytes) 
   if (s.bytes < bytes) (void)replace_with_new(dir_fd, s.name, SLICE_LIT(""), bytes);
 }
 
+/* An empty file that keeps room in the directory for the entry of a missing one. A rename adds the
+ * new entry before it removes the old, and XFS may need a block for that. */
+static struct spare placeholder_of(const char *name) {
+  struct spare s = {};
+  snprintf(s.name, sizeof s.name, "%s.room", name);
+  return s;
+}
+
 void state_file_add_spares(const char *dir, const char *name, size_t bytes) {
   const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return;
   spare_grow(dir_fd, name, false, bytes);
   spare_grow(dir_fd, name, true, bytes);
+  if (!file_size(dir_fd, name)) (void)mknodat(dir_fd, placeholder_of(name).name, S_IFREG | 0600, 0);
   close(dir_fd);
 }
 
@@ -97,6 +106,7 @@ bool state_file_exchange(int dir_fd, const char *name, struct slice content) {
   struct spare s = spare_largest(dir_fd, name);
   const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
   _cleanup_free_ char *bytes = padded(content, &s.bytes);
+  if (!how) (void)unlinkat(dir_fd, placeholder_of(name).name, 0);
   const int fd = fsync(dir_fd) == 0 ? file_open(dir_fd, s.name, 0) : -1;
   return fd >= 0 && file_finish(fd, slice_of(bytes, s.bytes)) == 0 &&
          renameat2(dir_fd, s.name, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
