@@ -66,7 +66,8 @@ const struct cmd cmd_rows_cluster[] = {
             "prints the pools and the file, and writes nothing."}, JSON),
    "Recommends a pool. On a terminal it asks for what is missing. Without --start it only writes "
    "kofn.yaml, secret and root.key, for you to copy to all hosts. Existing secrets are then kept.",
-   .example = "  kofn init --start n1 n2 n3 /srv/kofn/d1\n"},
+   .example = "  kofn init --start n1 n2 n3 /srv/kofn/d1\n"
+              "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
 
   {"join", "make this machine a host of a cluster",
    FORMS({"", cmd_join, {{"TOKEN", 0, "from `kofn host invite` or `kofn init --start`"},

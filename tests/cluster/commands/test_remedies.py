@@ -13,6 +13,7 @@ import remains
 from cloning import copy_of, redirect, write_through
 from cluster import SOURCE, free_ports
 from heal_bed import FILE, FILES_ONLY, chunks_of, command, flip, whole
+from managing import join, machine, managed, settled
 from plan_bed import apply, file_of
 from program import kofn
 from sse import S3
@@ -24,7 +25,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
 ONE_HOST = {"hosts": 1, "drives_per_host": 3}
 POD = {"container": "oci", "KUBERNETES_SERVICE_HOST": "127.0.0.1", "POD_NAMESPACE": "shop"}
 NO_RESCUE = "^(?!.*rescue)"  # The other drives have everything.
-COVERED = set()
+COVERED = {("host_down", 2)}  # test_lost_machine_is_invited
 
 
 def case(*ways, **options):
@@ -142,6 +143,24 @@ def test_lost_machine(t):
         t.give(host.dir)
     host.kill()
     t.follow("host_down", 1, host=host, by_hand={"set up a new n3": new_machine})
+
+
+def test_lost_machine_is_invited():
+    """A cluster that keeps its configuration has other advice"""
+    with managed(hosts=3) as c:
+        n1, old, new = c.hosts[0], c.hosts[2], machine(c, 2)
+        c.make_bucket("photos")
+        c.put_whole("photos", "first", b"kept")
+        old.kill()
+        c.wait_sight(n1, [old], up=False)
+        _, (invitation, _) = alternatives(kofn(n1, "status"))
+        said = kofn(*re.search("`kofn (.*?)`", invitation)[1].split(), "--config", n1.config).stdout
+        c.hosts[2] = new
+        join(new, re.search(r"kofn join (\S+)", said)[1], new.drives[0], "--wait", typed="yes\n")
+        settled(c)
+        whole(c)
+        n1.kill()
+        assert c.get("photos", "first", host=new).body == b"kept"
 
 
 @case("few_descriptors")
