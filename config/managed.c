@@ -1,6 +1,7 @@
 /* managed.c: see managed.h. */
 #include "config/managed.h"
 
+#include <errno.h>
 #include <limits.h>
 
 #include "config/base/alloc.h"

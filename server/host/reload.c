@@ -451,7 +451,7 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   r->keeper.root_file_busy = false;
   /* After a stop has cut the switch short, another worker may still use an old log. */
   if (err == ERR_CONFIG) await_thread(live_close, &logs);
-  if (err < 0) {
+  if (err != 0) {
     replicator_free(replicator);
     return err;
   }

@@ -129,7 +129,7 @@ static int hello_skip(const struct line *l) {
   const char *why;
   int err = line_move_all(l, POLLIN, head, sizeof head);
   if (err == 0) err = frame_header_decode(head, &h, &why);
-  if (err < 0) return err;
+  if (err != 0) return err;
   _cleanup_free_ uint8_t *meta = xcalloc(h.meta_len, 1);
   return line_move_all(l, POLLIN, meta, h.meta_len);
 }

@@ -5,6 +5,7 @@
 #include "server/managed/invitation.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 
 #include "codec/sum/crc32c.h"
@@ -40,7 +41,7 @@ char *invitation_make(const char *state_dir, const char *member, const char *hos
   put_str16(&w, slice_str(host));
   put_u32(&w, crc32c(0, w.data, w.len));
   base64url_encode(slice_of(w.data, w.len), token + strlen(token));
-  snprintf(line, sizeof line, "%llu %s\n", (unsigned long long)(realtime_ms() + valid_ms), token);
+  snprintf(line, sizeof line, "%" PRIu64 " %s\n", realtime_ms() + valid_ms, token);
   const int err = file_replace(path_of(state_dir, key_of(&i).id, path), slice_str(line), 0600);
   if (err == 0) return strdup(token);
   config_refuse(e, "cannot write to %.800s: %s", state_dir, err_words(err));

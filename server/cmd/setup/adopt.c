@@ -93,14 +93,14 @@ int cmd_config_import(const struct cmd_args *a) {
   static const char *const kept[] = {"secret", "secret_file", "second_secret",
                                      "second_secret_file"};
   _cleanup_(change_free) struct change c = {a};
-  json_auto_t *fields = nullptr, *own = nullptr;
+  json_auto_t *fields = nullptr;
   struct config_error e;
   int result = change_begin(&c);
   if (result != CMD_OK) return result;
   json_auto_t *inside = json_sprintf("%s/" MANAGED_FILE, a->words[0]);
   const bool is_folder = inside && access(json_string_value(inside), F_OK) == 0;
-  if (!(own = file_split(is_folder ? json_string_value(inside) : a->words[0], &fields, &e)))
-    return cmd_refuse(&e);
+  json_auto_t *own = file_split(is_folder ? json_string_value(inside) : a->words[0], &fields, &e);
+  if (!own) return cmd_refuse(&e);
   json_t *cluster = json_object_get(fields, "cluster");
   if (!cluster) json_object_set_new(fields, "cluster", cluster = json_object());
   for (size_t i = 0; i < ARRAY_LEN(kept); i++) {

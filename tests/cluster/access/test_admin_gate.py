@@ -31,8 +31,7 @@ HEALTH = {("GET", "/health/live"), ("GET", "/health/ready")}
 METRICS = ("GET", "/metrics")
 PRIVATE = ("/users", "/keys", "/support", "/destroyed", "/groups", "/policies", "/explain", "/catalog", "/catalog/job",
            "/replication/verify", "/replication/failed", "/buckets/access", "/buckets/settings", "/trace",
-           "/history",
-           "/site/restore", "/warnings", "/buckets/space", "/encryption/count")
+           "/history", "/config", "/site/restore", "/warnings", "/buckets/space", "/encryption/count")
 ANY_KEY = HEALTH | {("GET", "/admin/v1/me")}
 READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
 FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"

@@ -43,6 +43,7 @@ def schema():
     row = (r'\{SECTION_(\w+),\s*"(\w+)",\s*FIELD_(\w+),\s*(?:IN_\w+\([\w.]+\)|0),\s*(true|false),\s*([\w *-]+),\s*([\w '
            r'*-]+),')
     for section, name, kind, required, low, high in re.findall(row, table):
+        kind = "FILE" if kind == "PATH" and "file" in name else kind
         out[section, name] = (kind, required == "true", value(low), value(high))
     assert len(out) == table.count("{SECTION_") > 45, (len(out), table.count("{SECTION_"))
     return out
@@ -98,9 +99,9 @@ def wrong_values(kind, low, high):
     if kind == "NAME":
         return [(v, f"{low} to {high} of A-Z a-z 0-9")
                 for v in plain + ['""', '"a b"', '"a/b"', '"-a"', "x" * (high + 1)]]
-    if kind == "PATH":
-        return [(v, "an absolute path")
-                for v in plain + ['""', "relative/path", "/a/../b", "/" + "x" * high, '"/a\\nb"']]
+    if kind in ("PATH", "FILE"):  # The path of a file may be relative to the configuration.
+        return [(v, "an absolute path") for v in plain + ['""', "/a/../b", "/" + "x" * high, '"/a\\nb"']
+                + ["relative/path"] * (kind == "PATH")]
     if kind in ("ADDRESS", "LISTEN"):
         bad = (plain + ['""', "host", '"host:"', "host:x", "host:65536", "host:99999999999", '"[::1"', '"a b:1"',
                         "1:2:3"])
@@ -109,7 +110,7 @@ def wrong_values(kind, low, high):
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tbcdefghijklmnopq"']]
     if kind == "SECRET_FILE":
-        return [("[]", "an absolute path"), ("relative", "an absolute path"), ("/no/such/file", "No such")]
+        return [("[]", "an absolute path"), ("relative", "/relative: No such"), ("/no/such/file", "No such")]
     if kind == "ACCESS_KEY":
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a bc"', '"a:bc"']]
