@@ -80,7 +80,8 @@ static void spare_grow(int dir_fd, const char *name, bool second, size_t bytes) 
 }
 
 /* An empty file that keeps room in the directory for the entry of a missing one. A rename adds the
- * new entry before it removes the old, and XFS may need a block for that. */
+ * new entry before it removes the old, and XFS may need a block for that. It goes only when a
+ * rename has failed: without it, XFS may move the directory back into an inode that is full. */
 static struct spare placeholder_of(const char *name) {
   struct spare s = {};
   snprintf(s.name, sizeof s.name, "%s.room", name);
@@ -106,10 +107,12 @@ bool state_file_exchange(int dir_fd, const char *name, struct slice content) {
   struct spare s = spare_largest(dir_fd, name);
   const unsigned how = faccessat(dir_fd, name, F_OK, 0) == 0 ? RENAME_EXCHANGE : 0;
   _cleanup_free_ char *bytes = padded(content, &s.bytes);
-  if (!how) (void)unlinkat(dir_fd, placeholder_of(name).name, 0);
   const int fd = fsync(dir_fd) == 0 ? file_open(dir_fd, s.name, 0) : -1;
-  return fd >= 0 && file_finish(fd, slice_of(bytes, s.bytes)) == 0 &&
-         renameat2(dir_fd, s.name, dir_fd, name, how) == 0 && fsync(dir_fd) == 0;
+  if (fd < 0 || file_finish(fd, slice_of(bytes, s.bytes)) != 0) return false;
+  int err = renameat2(dir_fd, s.name, dir_fd, name, how);
+  if (err < 0 && unlinkat(dir_fd, placeholder_of(name).name, 0) == 0)
+    err = renameat2(dir_fd, s.name, dir_fd, name, how);
+  return err == 0 && fsync(dir_fd) == 0;
 }
 
 int state_file_replace(int dir_fd, const char *name, struct slice content) {

@@ -332,6 +332,18 @@ def test_new_drive_for_a_full_host():
         store.check()
 
 
+def fill_inode(state):
+    """XFS keeps a small directory in its inode. Leaves no room there for one more name."""
+    for folder in state.glob("history-*"):
+        shutil.rmtree(folder)
+    for length in range(255, 0, -1):
+        with contextlib.suppress(OSError):
+            (state / ("x" * length)).hardlink_to(state / "lock")
+            if state.stat().st_blocks:
+                (state / ("x" * length)).unlink()
+    assert not state.stat().st_blocks and list(state.glob("x*"))
+
+
 def test_rebalance_past_a_full_host():
     """A host without any room stores each layout of a rebalance to another host's new drive"""
     with small_disks("xfs", hosts=2, pool="1+1", holds="state drives") as (c, store):
@@ -344,6 +356,7 @@ def test_rebalance_past_a_full_host():
             c.write_config(host)
         take_last_blocks(full.dir / "disk")
         c.start(wait="read")
+        fill_inode(full.dir / "state")
         take_last_blocks(full.dir / "disk")
         apply(c)
 
