@@ -20,7 +20,8 @@ RUN arch=${TARGETARCH:-$(dpkg --print-architecture)} \
     esac \
  && dpkg --add-architecture "$arch" && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ninja-build pkgconf ca-certificates \
-      $(printf "lib%s-dev:$arch " c6 uv1 isal llhttp lmdb ssl yaml jansson expat1 xxhash curl4-openssl cjose argon2) \
+      $(printf "lib%s-dev:$arch " c6 uv1 isal llhttp lmdb ssl yaml jansson expat1 xxhash zstd curl4-openssl cjose \
+        argon2) \
  && bash /src/config/package/toolchain.sh /toolchain "$arch"
 # apt fetches the libraries that the base lacks. Scanners of images find their versions in status.d.
 COPY --from=base /var/lib/dpkg/status /base-status
@@ -28,7 +29,7 @@ RUN mkdir -p /debs /out/var/lib/dpkg/status.d && apt-get update \
  && apt-get install -y --download-only --no-install-recommends --no-upgrade -o Dir::State::status=/base-status \
       -o Dir::Cache::archives=/debs -o "APT::Architecture=${TARGETARCH:-$(dpkg --print-architecture)}" \
       libuv1t64 libisal2 libllhttp9.2 liblmdb0 libssl3t64 libyaml-0-2 libjansson4 libexpat1 libxxhash0 \
-      libcurl4t64 libcjose0 libargon2-1 \
+      libzstd1 libcurl4t64 libcjose0 libargon2-1 \
  && for deb in /debs/*.deb; do \
       dpkg-deb -x "$deb" /out && dpkg-deb -f "$deb" >"/out/var/lib/dpkg/status.d/$(dpkg-deb -f "$deb" Package)" || exit; \
     done \

@@ -16,6 +16,8 @@
 
 #define SEAL_TAG_LEN 16
 #define SEAL_PROOF_LEN 16
+/* A compressed blob has this bit in its part number, so that it never opens as plain bytes. */
+constexpr uint32_t SEAL_PART_COMPRESSED = 1u << 31;
 
 /* One thread at a time may use a seal. The caller pairs seal_begin with seal_end. */
 struct seal {

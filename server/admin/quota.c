@@ -23,8 +23,9 @@ struct quota_request {
 
 static json_t *entry_json(const struct catalogue_entry *e, const struct measured *m) {
   const uint64_t *most = e->most.of;
-  return json_pack("{s:o, s:s, s:o, s:o, s:o, s:b, s:o, s:o}", "name", admin_text(e->name), "owner",
-                   e->owner, "bytes", count_or_null(m->known, m->used.bytes), "objects",
+  return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:o, s:o}", "name", admin_text(e->name),
+                   "owner", e->owner, "bytes", count_or_null(m->known, m->used.bytes),
+                   "saved_bytes", count_or_null(m->known, m->used.saved), "objects",
                    count_or_null(m->known, m->used.objects + m->used.uploads), "uploads",
                    count_or_null(m->known, m->used.uploads), "exact", m->exact && !m->changing,
                    "quota_bytes", count_or_null(most[QUOTA_BYTES] != QUOTA_NONE, most[QUOTA_BYTES]),

@@ -81,12 +81,13 @@ static void status_heal_size(const struct health *p, const struct space *space, 
     for (unsigned spare = 0; spare < MAP_SLOTS_MAX; spare++) count += h->with_spare[spare];
     objects += count;
     parts += h->parts;
+    const uint64_t stored = usage_stored_bytes(used);
     uint64_t sum = h->sized_bytes;
-    if (count > h->sized && used->bytes > sum)
-      sum += (uint64_t)((double)(used->bytes - sum) * (double)(count - h->sized) /
+    if (count > h->sized && stored > sum)
+      sum += (uint64_t)((double)(stored - sum) * (double)(count - h->sized) /
                         (double)(MAX(count, used->blobs) - h->sized));
     /* The usage limits what duplicates add, but it is cached and may lack the latest writes. */
-    bytes += space->pools[i].counted ? MIN(sum, MAX(used->bytes, h->distinct_bytes)) : sum;
+    bytes += space->pools[i].counted ? MIN(sum, MAX(stored, h->distinct_bytes)) : sum;
     known = known && (space->pools[i].counted || (count == h->sized && h->reads_survive >= 0));
   }
   json_object_set_new(out, "objects", count_json(objects));
@@ -191,7 +192,7 @@ static json_t *status_host(struct worker *w, const struct health *health, const 
   json_object_set_new(out, "state", json_string(admin_host_is_down(w, health, h) ? "down" : "up"));
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
-  const struct peer_release own = {KOFN_VERSION, CLUSTER_LEVEL};
+  const struct peer_release own = {KOFN_VERSION, LEVEL_COMPRESSION};
   const struct peer_release *runs = self ? &own : peer_host_release(w->peer_hosts[h]);
   if (runs->level) {
     json_object_set_new(out, "version", admin_text(runs->version));
@@ -259,8 +260,8 @@ static json_t *status_bucket_moves(const struct cluster_map *map, const struct u
     if (e->move.phase != MOVE_NONE)
       json_array_append_new(
           list, json_pack("{s:o, s:o, s:s, s:s}", "name", admin_text(e->name), "bytes",
-                          count_or_null(use->of[i].known, use->of[i].used.bytes), "pool",
-                          map->pools[e->pool].name, "target", map->pools[target].name));
+                          count_or_null(use->of[i].known, usage_stored_bytes(&use->of[i].used)),
+                          "pool", map->pools[e->pool].name, "target", map->pools[target].name));
   }
   return list;
 }
@@ -340,7 +341,7 @@ _waits_ json_t *admin_status_json(struct worker *w, enum state_poll_kind kind) {
   json_object_set_new(doc, "clocks_behind_ms", json_integer((json_int_t)spread.behind_ms));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
-  json_object_set_new(doc, "level", json_integer(CLUSTER_LEVEL));
+  json_object_set_new(doc, "level", json_integer(*w->objects.level));
   if (w->host->fronts.minio_files)
     json_object_set_new(doc, "minio_files", json_deep_copy(w->host->fronts.minio_files));
   json_object_set_new(json_object_get(doc, "minio_files"), "changed",

@@ -398,6 +398,15 @@ static int public_access_check(struct slice xml, struct byte_writer *w, char *wh
   return err;
 }
 
+static int compression_write(const json_t *bucket, struct byte_writer *w, char *why) {
+  put_bytes(w, slice_str(text_of(bucket, "compression")));
+  return 0;
+}
+
+static int compression_read(json_t *bucket, struct slice text, const struct xml_node *root) {
+  return set(bucket, "compression", string_of(text));
+}
+
 static int slashes_write(const json_t *bucket, struct byte_writer *w, char *why) {
   put_bytes(w, slice_str(text_of(bucket, "leading_slashes")));
   return 0;
@@ -425,6 +434,7 @@ static int tags_write(const json_t *bucket, struct byte_writer *w, char *why) {
 /* clang-format off */
 static const struct setting settings[] = {
   {S3_SECTION_ACL, {"acl", "grants"}, nullptr, acl_write, nullptr, acl_read},
+  {S3_SECTION_COMPRESSION, {"compression"}, nullptr, compression_write, nullptr, compression_read},
   {S3_SECTION_CORS, {"cors"}, "CORSConfiguration", nullptr, cors_check},
   {S3_SECTION_ENCRYPTION, {"encryption"}, "ServerSideEncryptionConfiguration", nullptr,
    encryption_check, encryption_read},

@@ -108,6 +108,7 @@ static const struct catalog_shape bucket_fields[] = {
           {"bucket_key", CATALOG_BOOL, .element = "BucketKeyEnabled"},
           {"blocked_types", .element = "BlockedEncryptionTypes/EncryptionType",
            .choices = "NONE SSE-C "})},
+  {"compression", .usual = "on", .choices = "on off all "},
   {"leading_slashes", .choices = "drop keep "},
   {"ownership", .choices = "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter none "},
   {"acl", .usual = "private",

@@ -28,7 +28,7 @@ struct cmd_args {
   const char *adopt_files, *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address, *without_effect;
-  const char *context, *dialect, *expires, *group, *key_name, *leading_slashes;
+  const char *compression, *context, *dialect, *expires, *group, *key_name, *leading_slashes;
   const char *drop_key, *pid;
   const char *keep_paths, *start, *zone;
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;

@@ -85,6 +85,8 @@ static void print_verdict(const json_t *summary) {
 static void add_space(struct sentence *s, const json_t *of) {
   if (has_number(of, "used_bytes"))
     sentence_add(s, "%s used, ", bytes_words(number_of(of, "used_bytes")).text);
+  if (number_of(of, "saved_bytes") > 0)
+    sentence_add(s, "%s saved by compression, ", bytes_words(number_of(of, "saved_bytes")).text);
   const bool unmeasured = has_number(of, "used_bytes") && !has_number(of, "usable_bytes");
   sentence_add(s, "%s %s free", unmeasured ? "at most" : "about",
                bytes_words(number_of(of, "free_bytes")).text);

@@ -192,6 +192,7 @@ static int worker_open(struct worker *w) {
   struct object_layer *o = &w->objects;
   o->env = env_uv_env(w->env);
   o->bucket_changes = &w->host->bucket_changes;
+  o->level = cluster_level(w->host->cluster);
   o->full_ms = w->host->full_ms;
   o->host_hlc = &w->host->hlc;
   o->inline_max_bytes = s->drive.inline_max_bytes;

@@ -135,6 +135,7 @@ static int leftover_write(struct rescue *r, const struct id128 *data_id) {
   if (!id128_eq(&bucket.uuid, &v.bucket) || !bucket_wanted(r, bucket.name) ||
       !slice_starts_with(v.key, slice_str(r->opt->prefix)))
     return 0;
+  if (rescue_blob_recognise(&r->reader, &v.bucket, &v.row)) left.padded = false;
   struct report_line line = {
       .bucket = bucket.name, .version = &v, .leftover = true, .padded = left.padded};
   id128_hex(data_id, line.id);

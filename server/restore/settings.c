@@ -310,8 +310,9 @@ static void authored_rules_drop(json_t *bucket) {
 /* In a living cluster the bucket gets its rules at once, or `replicate add --all` would give it a
  * new target. An import ignores the default retention. */
 static void catalog_reduce(const struct restore *r, json_t *catalog) {
-  static const char *const needed[] = {"owner",      "pool",        "location",       "dialect",
-                                       "versioning", "object_lock", "leading_slashes"};
+  static const char *const needed[] = {"owner",           "pool",       "location",
+                                       "dialect",         "versioning", "object_lock",
+                                       "leading_slashes", "compression"};
   const char *name, *field;
   json_t *entry, *value;
   void *next;

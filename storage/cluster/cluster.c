@@ -315,6 +315,9 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
   c->gated = false;
   s->upgrade_pending |= s->level < CLUSTER_LEVEL;
   s->level = MAX(s->level, CLUSTER_LEVEL);
+  level_review(c, s, 0);
+  if (level_offered(s) == CLUSTER_LEVEL)
+    log_warn("cluster", ROLLBACK_VARIABLE " keeps the way back to 0.5.0, so nothing is compressed");
   c->id = s->cluster_id;
   bandwidth_restore(c, s);
   if (s->compare_pending) runs_request_compare(&c->runs);

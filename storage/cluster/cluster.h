@@ -54,6 +54,8 @@ void cluster_set_layout_in_use(struct cluster *c, uint32_t number);
 struct slice cluster_layout_in_use_request(void);
 
 struct hello_policy *cluster_policy(struct cluster *c);
+/* The cluster's level, which only rises. Any thread may read it until cluster_close. */
+const _Atomic unsigned *cluster_level(const struct cluster *c);
 /* True from a host's first start at CLUSTER_LEVEL until it calls cluster_upgrade_done, across
  * restarts. A host that joins a running cluster has nothing pending. */
 bool cluster_upgrade_is_pending(struct cluster *c);

@@ -12,7 +12,6 @@
 #include "storage/cluster/impl.h"
 #include "storage/net/peer_tcp.h"
 
-#define ROLLBACK_VARIABLE "KOFN_ROLLBACK_TO"
 #define STOPPED_VARIABLE "KOFN_STOPPED_HOSTS"
 #define OLDER_WORDS "the drives have a format before that of 0.5.0. "
 

@@ -38,6 +38,8 @@
 #define CONTROL_TRUSTED 10 /* report.h */
 /* 11 is CONTROL_RENEW, which the connection answers itself (storage/net/handshake.h). */
 
+#define ROLLBACK_VARIABLE "KOFN_ROLLBACK_TO"
+
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
 /* The lanes of one opening of a drive. */
@@ -184,6 +186,8 @@ struct cluster {
   /* Handshakes read these concurrently, so change them only under the state's lock. */
   enum boot_state boot;
   bool gated; /* It waits in gate.c, and greets as a member without a drive in service. */
+  uint8_t level_of[MAP_HOSTS_MAX]; /* the highest that each host's last HELLO has offered, or 0 */
+  _Atomic unsigned level;
   uint32_t round_ms_of[MAP_HOSTS_MAX]; /* from each host's last HELLO, or 0 */
   _Atomic uint32_t round_ms;           /* the longest of them, for the drives */
   _Atomic uint64_t bandwidth;          /* the last order that any own drive has heard */
@@ -194,6 +198,11 @@ struct cluster {
   bool founder;            /* see cluster_first_sizes */
   uint64_t first_sizes[MAP_DRIVES_MAX];
 };
+
+/* level.c */
+/* Returns the highest level that this host agrees to. */
+unsigned level_offered(const struct state *s);
+void level_review(struct cluster *c, struct state *s, unsigned reached_elsewhere);
 
 static inline const char *own_path(const struct own_drive *o) {
   return o->cluster->map->drives[o->drive].path;

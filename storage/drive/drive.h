@@ -102,7 +102,7 @@ struct drive_options {
 };
 
 /* Locks the directory, opens the store, calls opt->check and increments the boot counter durably.
- * An earlier format becomes DRIVE_FORMAT, which older releases refuse. Returns ERR_BUSY if another
+ * An earlier format becomes 5, which older releases refuse. Returns ERR_BUSY if another
  * process holds the lock; the message names it if known. ERR_DRIVE_FAILED means that a sync or the
  * index map failed and that the drive must not be trusted again. */
 _must_check_ int drive_open(const struct drive_options *opt, struct drive **ret_drive,

@@ -79,9 +79,10 @@ struct object_layer {
   uint64_t inline_max_bytes, append_max_bytes;
   uint32_t peer_timeout_ms;
   uint64_t buffer_wait_ms;
-  struct version hlc_last;    /* highest version seen or minted by this loop */
-  _Atomic uint64_t *host_hlc; /* the same for all loops of a host, or NULL */
-  uint32_t *bucket_changes;   /* shared by the loops of a host (bucket_cache.h), or NULL */
+  struct version hlc_last;       /* highest version seen or minted by this loop */
+  _Atomic uint64_t *host_hlc;    /* the same for all loops of a host, or NULL */
+  uint32_t *bucket_changes;      /* shared by the loops of a host (bucket_cache.h), or NULL */
+  const _Atomic unsigned *level; /* the cluster's; NULL stands for CLUSTER_LEVEL */
   struct bucket_cache *buckets;
   struct manifest_cache *manifests;
   /* By drive: the env_now_ms of its last refusal for lack of room, or 0 if it has taken data since.
@@ -95,10 +96,11 @@ struct object_layer {
   uint64_t purge_after_ms;
   bool latches; /* Hosts set it. Tests also run without, since consistency must not need them. */
   struct object_layer_stats stats;
-  unsigned running;       /* operations not yet freed */
-  unsigned long_puts;     /* those of them that are PUTs and have read two windows of a body */
-  unsigned starved;       /* reads and short PUTs of clients that wait for a buffer */
-  size_t bytes_in_flight; /* of STAGE and FETCH (quorum/flow.h) */
+  unsigned running;          /* operations not yet freed */
+  unsigned long_puts;        /* those of them that are PUTs and have read two windows of a body */
+  unsigned compressing_puts; /* those that are PUTs and compress more than one window */
+  unsigned starved;          /* reads and short PUTs of clients that wait for a buffer */
+  size_t bytes_in_flight;    /* of STAGE and FETCH (quorum/flow.h) */
   /* This ring has the versions that reads have lately reported for heal, so that not every GET
    * reports them again. */
   struct {

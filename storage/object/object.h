@@ -114,6 +114,12 @@ struct object_put_sums {
   uint8_t of[CHECKSUM_KINDS][CHECKSUM_LEN_MAX];
 };
 
+enum compression : uint8_t {
+  COMPRESSION_OFF,
+  COMPRESSION_ON, /* unless the body is encrypted */
+  COMPRESSION_ALL,
+};
+
 struct object_put_args {
   const struct bucket_info *bucket; /* copied */
   struct slice key;
@@ -136,6 +142,7 @@ struct object_put_args {
   /* If not NULL, the body is encrypted with this key, which is copied. ETag, sums and size are
    * those of the plain body. */
   const struct object_key *cipher_key;
+  enum compression compression; /* The PUT compresses only a body that gains enough. */
   /* If not NULL, this points into an attribute's value, and gets the seal_proof of the size. */
   char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
@@ -237,6 +244,7 @@ struct upload_part {
   char md5[2 * MD5_LEN + 1];
   char note[CHECKSUM_TEXT_MAX + 1];
   uint64_t size, mtime_ms;
+  uint64_t compressed_len; /* as in struct row */
   struct id128 data_id, op_id;
 };
 /* Reports the parts of the object that `get` has found (row.manifest_len is not 0). It runs once,
@@ -360,6 +368,7 @@ struct object_version_item {
   struct slice foreign_id; /* empty unless the version is known by it; see struct foreign */
   struct id128 op_id;
   uint64_t size, mtime_ms;
+  uint64_t compressed_len; /* as in struct row */
   struct slice etag, class;
   struct row_sum sum;
 };

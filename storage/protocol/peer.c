@@ -27,6 +27,7 @@
 #define LIST_RULE_BITS 0x0c
 #define LIST_KEEP_BIT 0x80
 #define LIST_MARKER_BIT 0x40
+#define LIST_COMPRESSED_BIT 0x20
 #define ENTRY_MORE 1u
 #define ENTRY_SKIPPED 2u
 #define ENTRY_CORRUPT 4u
@@ -235,11 +236,13 @@ void peer_list_put_entry(struct byte_writer *w, const struct peer_list_entry *e)
     unsigned rule = row->chosen ? 0 : row->rule;
     put_version(w, &row->ver);
     put_u8(w, (uint8_t)(row->kind | (row->keep ? LIST_KEEP_BIT : 0) |
-                        (row->marker ? LIST_MARKER_BIT : 0) | rule << LIST_RULE_SHIFT));
+                        (row->marker ? LIST_MARKER_BIT : 0) |
+                        (row->compressed_len ? LIST_COMPRESSED_BIT : 0) | rule << LIST_RULE_SHIFT));
     if (rule == RULE_HOLDERS) put_u32(w, row->holders);
     put_u8(w, row->chosen ? ROW_CHOSEN : row->doubted ? ROW_DOUBTED : 0);
     put_id(w, &row->op_id);
     put_u64(w, row->size);
+    if (row->compressed_len) put_u64(w, row->compressed_len);
     put_u64(w, row->mtime_ms);
     put_str16(w, row->etag);
     put_u16(w, (uint16_t)(row->attrs.len + row->sum.len + row->foreign.len));
@@ -265,11 +268,14 @@ static bool list_get_row(struct byte_reader *r, struct peer_list_row *row) {
   row->keep = kind & LIST_KEEP_BIT;
   row->marker = kind & LIST_MARKER_BIT;
   row->rule = (kind & LIST_RULE_BITS) >> LIST_RULE_SHIFT;
-  row->kind = kind & (uint8_t)~(LIST_KEEP_BIT | LIST_MARKER_BIT | LIST_RULE_BITS);
+  row->kind =
+      kind & (uint8_t)~(LIST_KEEP_BIT | LIST_MARKER_BIT | LIST_COMPRESSED_BIT | LIST_RULE_BITS);
   row->holders = row->rule == RULE_HOLDERS ? get_u32(r) : 0;
   uint8_t chosen = get_u8(r);
   row->op_id = get_id(r);
   row->size = get_u64(r);
+  row->compressed_len = kind & LIST_COMPRESSED_BIT ? get_u64(r) : 0;
+  if (kind & LIST_COMPRESSED_BIT && !row->compressed_len) return false;
   row->mtime_ms = get_u64(r);
   row->etag = get_str16(r);
   row->attrs = get_str16(r);

@@ -173,6 +173,7 @@ struct peer_list_row {
   uint32_t holders;
   struct id128 op_id;
   uint64_t size, mtime_ms;
+  uint64_t compressed_len;
   struct slice etag;
   struct slice attrs;   /* row_listed_attrs */
   struct slice sum;     /* row_listed_sum; the receiver finds it at the end of `attrs` */

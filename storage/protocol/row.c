@@ -1,8 +1,8 @@
 /* row.c: the bytes of a row.
  *
  *   format u8 | kind u8 | ver 16 | op_id 16 | data_id 16 | technique, k, m u8 | unit u32
- *   size u64 | manifest length u32 (only with its bit) | holders u32 (only with their rule)
- *   mtime u64 | etag str16
+ *   size u64 | compressed length u64 (only in format 2) | manifest length u32 (only with its bit)
+ *   holders u32 (only with their rule) | mtime u64 | etag str16
  *   N digests of 16 (only of a row with data)
  *   attribute count u16 | attributes str16 (name str16, value str16 each)
  *   note str16 (only if it is not empty) | crc32c u32
@@ -18,6 +18,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/compress.h"
 #include "codec/sum/checksum.h"
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
@@ -25,6 +26,7 @@
 #include "storage/protocol/slots.h"
 
 #define ROW_FORMAT 1
+#define ROW_FORMAT_COMPRESSED 2
 #define ROW_CRC_BYTES 4
 #define ROW_KEEP_BIT 0x80
 #define ROW_MARKER_BIT 0x40
@@ -57,8 +59,8 @@ static bool row_profile_ok(const struct row *row) {
 
 bool row_may_be_sealed(const struct row *row) {
   const struct profile shape = stripe_shape_of(&row->data_id);
-  return row_has_data(row) && row->size <= OBJECT_BYTES_MAX && row->manifest_len == 0 &&
-         stripe_sealable(&row->profile) && stripe_sealable(&shape);
+  return row_has_data(row) && row->size <= compress_len_max(OBJECT_BYTES_MAX) &&
+         row->manifest_len == 0 && stripe_sealable(&row->profile) && stripe_sealable(&shape);
 }
 
 static bool row_rule_ok(const struct row *row) {
@@ -73,6 +75,9 @@ static bool row_fields_ok(const struct row *row) {
   if (row->kind != ROW_PUT && row->size != 0) return false;
   if (row->marker && row->kind != ROW_TOMB) return false;
   if (row->manifest_len && (row->size == 0 || row->manifest_len > MANIFEST_BYTES_MAX)) return false;
+  if (row->compressed_len && (row->manifest_len || row->size > OBJECT_BYTES_MAX ||
+                              !compress_len_is_valid(row->size, row->compressed_len)))
+    return false;
   if (row->sealed && !row_may_be_sealed(row)) return false;
   if (row->kind == ROW_KILLED) {
     struct version named = version_of_id(&row->op_id);
@@ -87,7 +92,7 @@ static bool row_attr_ok(const struct attr *attr) {
 }
 
 static void row_put_fields(struct byte_writer *w, const struct row *row) {
-  put_u8(w, ROW_FORMAT);
+  put_u8(w, row->compressed_len ? ROW_FORMAT_COMPRESSED : ROW_FORMAT);
   put_u8(w, (uint8_t)(row->kind | (row->keep ? ROW_KEEP_BIT : 0) |
                       (row->marker ? ROW_MARKER_BIT : 0) | (row->manifest_len ? ROW_PARTS_BIT : 0) |
                       (row->sealed ? ROW_SEALED_BIT : 0) | row->rule << ROW_RULE_SHIFT));
@@ -100,6 +105,7 @@ static void row_put_fields(struct byte_writer *w, const struct row *row) {
   put_u8(w, row->profile.m);
   put_u32(w, row->profile.unit_bytes);
   put_u64(w, row->size);
+  if (row->compressed_len) put_u64(w, row->compressed_len);
   if (row->manifest_len) put_u32(w, row->manifest_len);
   if (row->holders) put_u32(w, row->holders);
   put_u64(w, row->mtime_ms);
@@ -129,7 +135,7 @@ static void row_put_attrs(struct byte_writer *w, const struct row *row, const st
 /* The size is checked first, so that a failed writer afterwards means that memory ran out. */
 static bool row_too_large(const struct row *row, const struct attr *attrs, unsigned attr_count) {
   size_t total = ROW_FIXED_BYTES + row->etag.len + (row->manifest_len ? 4 : 0);
-  total += row->holders ? 4 : 0;
+  total += (row->holders ? 4 : 0) + (row->compressed_len ? 8 : 0);
   if (row->note.len > ROW_BYTES_MAX / 2) return true;
   total += row->note.len ? 2 + row->note.len : 0;
   total += row_has_data(row) ? sizeof(struct id128) * profile_n(&row->profile) : 0;
@@ -173,8 +179,13 @@ static bool row_attrs_ok(const struct row *row) {
   return byte_reader_left(&r) == 0;
 }
 
+static bool row_format_is_known(uint8_t format) {
+  return format == ROW_FORMAT || format == ROW_FORMAT_COMPRESSED;
+}
+
 static void row_get_fields(struct byte_reader *r, struct row *row) {
-  uint8_t kind = get_u8(r);
+  const uint8_t format = get_u8(r), kind = get_u8(r);
+  if (!row_format_is_known(format)) r->failed = true;
   row->keep = kind & ROW_KEEP_BIT;
   row->marker = kind & ROW_MARKER_BIT;
   row->sealed = kind & ROW_SEALED_BIT;
@@ -189,6 +200,10 @@ static void row_get_fields(struct byte_reader *r, struct row *row) {
   row->profile.m = get_u8(r);
   row->profile.unit_bytes = get_u32(r);
   row->size = get_u64(r);
+  if (format == ROW_FORMAT_COMPRESSED) {
+    row->compressed_len = get_u64(r);
+    if (row->compressed_len == 0) r->failed = true;
+  }
   if (kind & ROW_PARTS_BIT) {
     row->manifest_len = get_u32(r);
     if (row->manifest_len == 0) r->failed = true; /* one row, one encoding */
@@ -209,7 +224,6 @@ int row_decode(struct slice bytes, const struct id128 *bucket, struct slice key,
                struct row *ret_row) {
   if (!row_is_sound(bytes, bucket, key)) return ERR_CORRUPT;
   struct byte_reader r = byte_reader_of(slice_of(bytes.data, bytes.len - ROW_CRC_BYTES));
-  if (get_u8(&r) != ROW_FORMAT) return ERR_CORRUPT;
   struct row row = {0};
   row_get_fields(&r, &row);
   if (r.failed || !row_fields_ok(&row)) return ERR_CORRUPT;
@@ -226,7 +240,7 @@ int row_decode(struct slice bytes, const struct id128 *bucket, struct slice key,
 }
 
 int row_peek(struct slice bytes, struct row_peek *ret_peek) {
-  if (bytes.len < ROW_FIXED_BYTES || bytes.data[0] != ROW_FORMAT) return ERR_CORRUPT;
+  if (bytes.len < ROW_FIXED_BYTES || !row_format_is_known(bytes.data[0])) return ERR_CORRUPT;
   struct byte_reader r = byte_reader_of(slice_of(bytes.data + 1, ROW_PEEK_BYTES - 1));
   uint8_t kind = get_u8(&r);
   struct row_peek peek = {
@@ -322,10 +336,17 @@ struct stripe_geometry row_geometry(const struct row *row) {
   return stripe_geometry_of(&row->profile, row_blob_len(row));
 }
 
+struct row row_of_compressed(const struct row *row) {
+  struct row stored = *row;
+  stored.size = row->compressed_len;
+  stored.compressed_len = 0;
+  return stored;
+}
+
 uint64_t row_blob_len(const struct row *row) {
-  if (!row->sealed) return row->manifest_len ? row->manifest_len : row->size;
+  if (!row->sealed) return row->manifest_len ? row->manifest_len : row_stored_len(row);
   const struct profile shape = stripe_shape_of(&row->data_id);
-  return stripe_sealed_len(&shape, row->size);
+  return stripe_sealed_len(&shape, row_stored_len(row));
 }
 
 bool row_is_recoded(const struct row *row) {

@@ -27,7 +27,7 @@
    FOREIGN_BYTES_MAX)
 #define ETAG_BYTES_MAX 128
 #define OBJECT_BYTES_MAX (5ull << 30) /* one PUT, as S3 */
-#define MANIFEST_BYTES_MAX (1u << 20)
+#define MANIFEST_BYTES_MAX (1120u << 10)
 
 /* ROW_KILLED: the version `op_id` of this key is deleted for good, wherever else rows of it may
  * stand (docs/internals/versioning.md). It stands at the version that op_id names. */
@@ -52,7 +52,7 @@ struct row {
   uint8_t kind;
   bool keep;   /* written while versioning was enabled: later writes do not drop it */
   bool marker; /* ROW_TOMB: a delete marker, which lists of versions show */
-  bool sealed; /* the blob holds tags beside its `size` bytes (stripe.h); never a manifest */
+  bool sealed; /* the blob holds tags beside its bytes (stripe.h); never a manifest */
   uint8_t rule;
   uint32_t holders; /* slots; 0 with any rule but RULE_HOLDERS */
   /* This names the client's operation, also after a new proposal. It is the version of the first
@@ -61,6 +61,8 @@ struct row {
   struct id128 data_id; /* the immutable chunk set; zero for an empty object or a tombstone */
   struct profile profile;
   uint64_t size;
+  /* If this is not 0, the `size` bytes are compressed to so many (codec/compress.h). */
+  uint64_t compressed_len;
   /* If this is not 0, the object came in parts. data_id then names the upload (upload_key.h), and
    * its blob is a manifest of this length (get/manifest.h). */
   uint32_t manifest_len;
@@ -161,6 +163,12 @@ static inline bool row_takes_digest(const struct row *row, unsigned slot,
   if (slot < profile_n(&row->profile)) return id128_eq(digest, &row->digests[slot]);
   return profile_has_slot(&row->profile, slot);
 }
+/* Returns how many bytes are stored for the row's `size`, without the tags of a seal. */
+static inline uint64_t row_stored_len(const struct row *row) {
+  return row->compressed_len ?: row->size;
+}
+/* Returns a row whose object is the compressed form of this one's. */
+struct row row_of_compressed(const struct row *row);
 /* Returns the length of the blob under data_id. */
 uint64_t row_blob_len(const struct row *row);
 struct stripe_geometry row_geometry(const struct row *row);

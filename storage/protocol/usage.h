@@ -1,8 +1,9 @@
 /* usage.h: what a bucket holds, and how a drive reports it (docs/internals/quota.md).
  *
  * WORK_USAGE names some buckets, and in `slots` the partitions to add up. The reply has one byte of
- * USAGE_ flags and a struct peer_usage for each bucket. Without `slots` the drive adds up no
- * partition, and appends its heal tallies. */
+ * USAGE_ flags and a struct peer_usage for each bucket. With USAGE_SAVES, `counted.saved` of each
+ * bucket follows as a u64. Without `slots` the drive adds up no partition, and appends its heal
+ * tallies. */
 #ifndef KOFN_STORAGE_PROTOCOL_USAGE_H
 #define KOFN_STORAGE_PROTOCOL_USAGE_H
 
@@ -13,6 +14,7 @@
 
 #define USAGE_COUNTING 1u /* the drive has not counted all its rows yet */
 #define USAGE_DOUBTFUL 2u /* it may lack rows that no heal queue names */
+#define USAGE_SAVES 4u    /* it has compressed rows of these buckets */
 
 /* The members wrap round, so that a difference is a struct usage too. */
 struct usage {
@@ -20,6 +22,7 @@ struct usage {
   uint64_t bytes;   /* of objects that came in one piece, and of all parts */
   uint64_t uploads; /* that are open */
   uint64_t blobs;   /* the objects and parts that have chunks */
+  uint64_t saved;   /* what compression has taken off `bytes`; not among the USAGE_BYTES */
 };
 
 struct peer_usage {
@@ -33,6 +36,12 @@ static inline void usage_add(struct usage *to, const struct usage *u) {
   to->bytes += u->bytes;
   to->uploads += u->uploads;
   to->blobs += u->blobs;
+  to->saved += u->saved;
+}
+
+/* Returns what the objects take on the drives, without parity. */
+static inline uint64_t usage_stored_bytes(const struct usage *u) {
+  return u->bytes - MIN(u->saved, u->bytes);
 }
 
 static inline bool usage_is_zero(const struct usage *u) {

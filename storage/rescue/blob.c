@@ -7,8 +7,10 @@
 #include <stdlib.h>
 
 #include "codec/codec.h"
+#include "codec/compress.h"
 #include "codec/unseal.h"
 #include "codec/unseal_range.h"
+#include "config/base/alloc.h"
 #include "storage/protocol/instance.h"
 #include "storage/protocol/slots.h"
 
@@ -161,8 +163,8 @@ static void blob_close(struct blob *b) {
   seal_end(&b->seal);
 }
 
-int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket, const struct row *row,
-                     const struct object_key *key, unsigned part, rescue_sink sink, void *arg) {
+static int stored_read(struct rescue_reader *r, const struct id128 *bucket, const struct row *row,
+                       const struct object_key *key, unsigned part, rescue_sink sink, void *arg) {
   _cleanup_(blob_close) struct blob b = {.reader = r, .row = row};
   const struct profile *p = &row->profile;
   assert(key || !row->sealed);
@@ -182,4 +184,60 @@ int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket, const 
     if (err == 0) err = sink(arg, slice_of(r->stripe, s.len));
   }
   return err;
+}
+
+struct compressed_sink {
+  struct rescue_reader *reader;
+  struct decompressor blocks;
+  rescue_sink sink;
+  void *arg;
+  uint8_t room[COMPRESS_BLOCK_BYTES];
+};
+
+static int compressed_take(void *arg, struct slice stored) {
+  struct compressed_sink *c = arg;
+  int err = 0;
+  if (!c->sink && c->blocks.at == c->blocks.end) return ERR_DONE;
+  while (err == 0 && stored.len && c->blocks.at < c->blocks.end) {
+    struct slice plain = {};
+    err = decompressor_take(&c->blocks, &stored, c->room, &plain);
+    if (err == ERR_CORRUPT) return rescue_lose(c->reader, "a compressed block is damaged");
+    if (plain.len && c->sink) err = c->sink(c->arg, plain);
+  }
+  return err;
+}
+
+static void compressed_sink_free(struct compressed_sink **c) {
+  decompressor_free(&(*c)->blocks);
+  free(*c);
+}
+
+static struct compressed_sink *compressed_sink_new(struct rescue_reader *r, uint64_t size) {
+  struct compressed_sink *c = xcalloc(1, sizeof *c);
+  c->reader = r;
+  c->blocks.size = c->blocks.end = size;
+  return c;
+}
+
+int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket, const struct row *row,
+                     const struct object_key *key, unsigned part, rescue_sink sink, void *arg) {
+  if (!row->compressed_len) return stored_read(r, bucket, row, key, part, sink, arg);
+  const struct row stored = row_of_compressed(row);
+  _cleanup_(compressed_sink_free) struct compressed_sink *c = compressed_sink_new(r, row->size);
+  c->sink = sink;
+  c->arg = arg;
+  int err = stored_read(r, bucket, &stored, key, part | SEAL_PART_COMPRESSED, compressed_take, c);
+  if (err == 0 && c->blocks.at < row->size) err = rescue_lose(r, "a compressed block is missing");
+  return err;
+}
+
+bool rescue_blob_recognise(struct rescue_reader *r, const struct id128 *bucket, struct row *row) {
+  _cleanup_(compressed_sink_free) struct compressed_sink *c =
+      compressed_sink_new(r, COMPRESS_SIZE_UNKNOWN);
+  (void)stored_read(r, bucket, row, nullptr, 0, compressed_take, c);
+  if (c->blocks.block == 0) return false;
+  /* If the frames break off, the read will fail at the same place. */
+  row->compressed_len = row->size;
+  row->size = c->blocks.at == c->blocks.end ? c->blocks.size : c->blocks.at + 1;
+  return true;
 }

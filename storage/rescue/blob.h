@@ -1,6 +1,6 @@
 /* blob.h: rebuilds a blob from its chunks, one stripe at a time.
  *
- *   units with a right CRC -> decode -> decrypt -> sink
+ *   units with a right CRC -> decode -> decrypt -> decompress -> sink
  *
  * Each stripe chooses its own units, so a blob survives even if every chunk has some damage. */
 #ifndef KOFN_STORAGE_RESCUE_BLOB_H
@@ -26,6 +26,9 @@ typedef int (*rescue_sink)(void *arg, struct slice bytes);
 _must_check_ int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket,
                                   const struct row *row, const struct object_key *key,
                                   unsigned part, rescue_sink sink, void *arg);
+/* For a blob without a stored row: if it begins with a sound compressed block, this makes `row` say
+ * so, with the plain size, and returns true. */
+bool rescue_blob_recognise(struct rescue_reader *r, const struct id128 *bucket, struct row *row);
 /* Sets the reason and returns ERR_UNAVAILABLE. */
 int rescue_lose(struct rescue_reader *r, const char *why);
 void rescue_reader_close(struct rescue_reader *r);

@@ -54,6 +54,7 @@ static int parts_walk(struct rescue_reader *r, const struct rescue_version *v, u
 static int part_list_add(void *arg, const struct rescue_version *v) {
   struct part_list *list = arg;
   struct upload_part part = {.size = v->row.size,
+                             .compressed_len = v->row.compressed_len,
                              .data_id = instance_blob(&v->bucket, &v->row.data_id),
                              .op_id = v->row.op_id};
   struct slice etag = v->row.etag;
@@ -131,7 +132,8 @@ int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
                        .sealed = key && key->sealed,
                        .data_id = instance_blob(&v->bucket, &parts[i].data_id),
                        .profile = v->row.profile,
-                       .size = parts[i].size};
+                       .size = parts[i].size,
+                       .compressed_len = parts[i].compressed_len};
     err = parts_walk(r, v, parts[i].number, part_digests, &part);
     if (err == 0) err = rescue_blob_read(r, &v->bucket, &part, key, parts[i].number, sink, arg);
     size_t len = strlen(r->why);

@@ -12,7 +12,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 # Headers that are the same everywhere, without those of this machine's C library.
 mkdir "$dir/include"
-cp -r /usr/include/isa-l* /usr/include/{yaml,xxhash}.h /usr/include/openssl "$dir/include/"
+cp -r /usr/include/isa-l* /usr/include/{yaml,xxhash,zstd}.h /usr/include/openssl "$dir/include/"
 cp -r /usr/include/"$(uname -m)-linux-gnu"/openssl/. "$dir/include/openssl/"
 libc=/usr/aarch64-linux-gnu
 flags=(-std=gnu23 -D_GNU_SOURCE -DKOFN_VERSION='""' -I. -isystem "$dir/include" -isystem "$libc/include" "-B$libc/lib/" -O2

@@ -148,6 +148,7 @@ LIBRARIES = {
     r"yaml\.h$": ("config", "server/catalog"),
     r"isa-l(\.h$|/)": ("codec",),
     r"xxh\w*\.h$": ("codec/sum", "config/base"),
+    r"zstd\.h$": ("codec",),
     r"llhttp\.h$": ("server/http",),
     r"curl/": ("server/fetch",),
     r"cjose/": ("server/identity/openid",),

@@ -70,7 +70,7 @@ def bucket_settings(m, variables):
 def full_drive(m):
     """Shrinks the root disk until its free space is half of one object below the drives' reserve of 1 GiB."""
     m.sh(f"""echo 'drive: {{trash_delay: 1s}}' >>/etc/kofn/kofn.yaml; systemctl restart kofn
-             head -c 64M /dev/zero >large; {OBJECTS}/large -T large
+             head -c 64M /dev/urandom >large; {OBJECTS}/large -T large
              mount -o remount,size=$(($(df -m --output=used root-disk | tail -n 1) + 1024 - 32))m root-disk""")
     m.wait("! kofn ready write")
     assert "507" in m.sh(f"{PUT} || true")

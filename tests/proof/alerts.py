@@ -8,6 +8,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import random
 import re
 import shutil
 import signal
@@ -91,7 +92,7 @@ def fill(c, size, count):
     def write(client):
         for i in range(count // 4):
             with contextlib.suppress(OSError):  # A refusal may come before the body is sent.
-                if c.put(B, f"{size}-{client}-{i}", bytes(size)).status == 507:
+                if c.put(B, f"{size}-{client}-{i}", random.randbytes(size)).status == 507:
                     return
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         list(pool.map(write, range(4)))
@@ -111,7 +112,7 @@ def rot(c):
     def files():
         return set(pathlib.Path(f"/proc/{c.hosts[0].pid}/root{c.hosts[0].drives[0]}/data").glob("*/*"))
     before = files()
-    c.put_whole(B, "rotten", bytes(1 << 20))
+    c.put_whole(B, "rotten", random.randbytes(1 << 20))
     flip(*files() - before)
 
 
@@ -215,7 +216,7 @@ def run(_arguments, directory):
         host.prefix += ["env", *(f"{name}={value}" for name, value in clock.env.items())]
     with c, contextlib.closing(Prometheus(directory, c.hosts)) as p:
         c.start().make_bucket(B)
-        c.put_whole(B, "k", bytes(1 << 20))
+        c.put_whole(B, "k", random.randbytes(1 << 20))
         expect(c.head(B, "k", host=0), 200)
         c.wait_whole()
         assert c.hosts[0].request_admin("PUT", f"/admin/v1/quota?bucket={B}&bytes=1TB")[0] == 200

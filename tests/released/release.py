@@ -16,7 +16,7 @@ import history
 
 COMMIT = os.environ.get("KOFN_RELEASED_COMMIT", "f969d0a")
 VERSION, LEVEL = history.RELEASES[COMMIT]
-TODAY_LEVEL = 5
+TODAY_LEVEL = 6
 SKIPPED = history.SKIPPED
 TODAY_SOURCE = history.CLONE
 TODAY = pathlib.Path(os.environ["KOFN_BIN"])

@@ -3,15 +3,17 @@
 Three released hosts store everything (stock.py). Each host is then stopped and started with today's build, and every
 running host reads everything back, both while that host is away and after it has returned. The first upgraded host
 stores everything once more, so that the released hosts have to store and serve today's rows as well. After the last
-host, all go back to the release in the same way.
+host, all go back to the release in the same way, because the first has had KOFN_ROLLBACK_TO. A second upgrade without
+that variable starts the compression, and ends the way back.
 """
 import signal
 
 import release
 from move_bed import move
+from program import kofn
 from quota_bed import holds, limit
 from stock import POOLS, Probe, Stock
-from upgrading import level, start, stop
+from upgrading import level, start, stop, wait_for_todays_level
 from wire import eventually, expect, running
 
 
@@ -48,6 +50,7 @@ def read_back(c, stocks, step):
 def upgrade(c, stocks):
     n1, n2, n3 = c.hosts
     c.binary = release.TODAY
+    n1.cluster_env = n1.cluster_env | {"KOFN_ROLLBACK_TO": release.VERSION}
     # For each step: the host, how it ends, and the hosts that take an upload's last part and complete it.
     for host, sig, finishers in ((n1, signal.SIGTERM, (n1, n3)), (n2, signal.SIGKILL, (n3, n2)),
                                  (n3, signal.SIGTERM, (n3, n3))):
@@ -63,7 +66,9 @@ def upgrade(c, stocks):
 
 
 def go_back(c, stocks):
+    assert "once all hosts are upgraded" in kofn(c, "bucket", "info", "after", host=1)
     c.binary = release.BINARY
+    del c.hosts[0].cluster_env["KOFN_ROLLBACK_TO"]
     for probe in (probe for stock in stocks for probe in stock.probes if probe.first):
         probe.first.pop("x-kofn-encrypted-by-default", None)  # The release does not know this header.
     for host in c.hosts:
@@ -74,6 +79,40 @@ def go_back(c, stocks):
             stock.check(host)
     c.wait_whole()
     assert {level(host) for host in c.hosts} == {release.LEVEL}
+
+
+def compress(c):
+    """Nothing is compressed while a released host may have to read it."""
+    body = b"a line of text\n" * 100_000
+    c.binary = release.TODAY
+    c.make_bucket("text")
+    stop(c, c.hosts[0], signal.SIGTERM)
+    start(c, c.hosts[0])
+    kofn(c, "bucket", "set", "text", "--compression", "all")
+    for host in c.hosts[1:]:
+        c.put_whole("text", host.id, body)
+        assert all(expect(c.get("text", host.id, host=h), 200).body == body for h in c.hosts)
+        stop(c, host, signal.SIGTERM)
+        start(c, host)
+    wait_for_todays_level(c)
+    last = c.hosts[-1]
+    go_back_is_refused(c, last, c.hosts[0], "cannot read this cluster's compressed objects")
+    c.put_whole("text", "compressed", body)
+    eventually("the saving of one object", lambda: "(33 %)" in kofn(c, "bucket", "info", "text"))
+    go_back_is_refused(c, last, last, "index cannot be read")
+    assert expect(c.get("text", "compressed", host=last), 200).body == body
+
+
+def go_back_is_refused(c, host, refuser, words):
+    stop(c, host, signal.SIGTERM)
+    c.binary = release.BINARY
+    host.start()
+    eventually(words, lambda: words in refuser.log_text())
+    assert not host.ready("read")
+    host.kill()
+    c.binary = release.TODAY
+    start(c, host)
+    c.wait_whole()
 
 
 def main():
@@ -90,6 +129,7 @@ def main():
         stocks[1].probes += write_degraded(c, "after")
         go_back(c, stocks)
         holds(c.hosts[0], 200_001, 2, "after")
+        compress(c)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
  *   POST    {"name", "owner", "pool", "versioning", "lock", "dialect"} creates a bucket
  *   PUT     ?bucket=B&dialect=D changes its dialect
  *           ?bucket=B&leading_slashes=drop|keep chooses what becomes of those in keys
+ *           ?bucket=B&compression=on|off|all chooses which new objects are compressed
  *           ?bucket=B&owner=USER gives it to that user
  *   DELETE  ?bucket=B deletes it if it is empty */
 #include "config/config.h"
@@ -15,6 +16,7 @@
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/dialect.h"
 #include "server/s3/meta/new_bucket.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/request/params.h"
 
 /* A bucket for a user is aws by default, because only that dialect gives an owner access. */
@@ -123,6 +125,27 @@ static _waits_ struct admin_reply slashes_set(struct worker *w, struct http_requ
                                    "warning", warning));
 }
 
+static int compression_edit(void *mode, struct slice document, struct byte_writer *ret) {
+  const struct slice text = strcmp(mode, "on") == 0 ? (struct slice){} : slice_str(mode);
+  return s3_settings_edit(document, S3_SECTION_COMPRESSION, text, ret);
+}
+
+static _waits_ struct admin_reply compression_set(struct worker *w, struct http_request *req) {
+  char name[S3_BUCKET_NAME_MAX + 1], mode[8];
+  struct bucket_info b;
+  if (admin_param_text(req, "dialect", name, sizeof name) != ERR_NOT_FOUND ||
+      admin_param_text(req, "leading_slashes", name, sizeof name) != ERR_NOT_FOUND ||
+      admin_param_text(req, "owner", name, sizeof name) != ERR_NOT_FOUND ||
+      admin_param_text(req, "bucket", name, sizeof name) < 0 ||
+      admin_param_text(req, "compression", mode, sizeof mode) < 0 ||
+      (strcmp(mode, "on") != 0 && strcmp(mode, "off") != 0 && strcmp(mode, "all") != 0))
+    return admin_message(400, "the parameters are bucket and compression, which is on, off or all");
+  int err = await_bucket_lookup_anew(&w->objects, slice_str(name), &b);
+  if (err == 0) err = await_bucket_settings_change(&w->objects, &b, compression_edit, mode);
+  if (err < 0) return err == ERR_CONFLICT ? admin_error(409, err) : admin_bucket_failure(err);
+  return admin_json(200, json_pack("{s:s, s:s}", "name", name, "compression", mode));
+}
+
 static _waits_ struct admin_reply owner_set(struct worker *w, struct http_request *req) {
   char name[S3_BUCKET_NAME_MAX + 1], owner[CONFIG_NAME_BYTES_MAX + 1];
   if (admin_param_text(req, "dialect", name, sizeof name) != ERR_NOT_FOUND ||
@@ -158,6 +181,8 @@ _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_reques
   uint8_t name[S3_BUCKET_NAME_MAX + 1], text[8];
   size_t name_len = 0, text_len = 0;
   enum dialect dialect;
+  if (admin_param(req, "compression", text, sizeof text, &text_len) != ERR_NOT_FOUND)
+    return compression_set(w, req);
   if (admin_param(req, "owner", text, sizeof text, &text_len) != ERR_NOT_FOUND)
     return owner_set(w, req);
   if (admin_param(req, "leading_slashes", text, sizeof text, &text_len) != ERR_NOT_FOUND)

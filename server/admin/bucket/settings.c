@@ -5,6 +5,7 @@
 #include "server/admin/bucket/handlers.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/settings_document.h"
+#include "storage/protocol/level.h"
 
 /* Returns null if the bucket cannot be listed now. */
 static _waits_ json_t *slashes_in_effect(struct worker *w, const struct bucket_info *bucket) {
@@ -29,6 +30,9 @@ _waits_ struct admin_reply admin_bucket_settings(struct worker *w, struct http_r
   err = entry ? catalog_settings_load_sections(entry, settings->text) : -ENOMEM;
   if (err == 0 && admin_param_is_true(req, "slashes"))
     json_object_set_new(entry, "slashes", slashes_in_effect(w, &bucket));
+  if (admin_param_is_true(req, "compression"))
+    json_object_set_new(entry, "compression_waits",
+                        json_boolean(*w->objects.level < LEVEL_COMPRESSION));
   if (admin_param_is_true(req, "encryption"))
     json_object_set_new(
         entry, "automatic_encryption",

@@ -175,7 +175,7 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
 static struct heal_amount slots_amount(const struct space *space, unsigned pool, unsigned slots) {
   const struct usage *used = &space->pools[pool].used;
   return (struct heal_amount){MAX(used->objects, used->blobs) * slots / partition_count,
-                              .bytes = used->bytes / partition_count * slots};
+                              .bytes = usage_stored_bytes(used) / partition_count * slots};
 }
 
 /* Returns what the queues hold for the running tranche. Unknown sizes count as the average. */
@@ -183,7 +183,7 @@ static struct usage queued_usage(const struct moves *m, const struct space *spac
   const struct usage *used = &space->pools[pool].used, *sized = &m->sized[pool];
   struct usage u = m->queued[pool];
   const uint64_t unsized = u.blobs - MIN(u.blobs, sized->blobs);
-  u.bytes = sized->bytes + used->bytes / MAX(used->blobs, 1u) * unsized;
+  u.bytes = sized->bytes + usage_stored_bytes(used) / MAX(used->blobs, 1u) * unsized;
   return u;
 }
 

@@ -121,9 +121,11 @@ void space_count(struct cluster *cluster, const struct health *health, struct sp
 }
 
 void space_describe(const struct health *health, const struct pool_space *s, json_t *out) {
-  json_object_set_new(out, "usable_bytes",
-                      count_or_null(s->counted && !s->unmeasured, s->used.bytes + s->free_bytes));
-  json_object_set_new(out, "used_bytes", count_or_null(s->counted, s->used.bytes));
+  json_object_set_new(
+      out, "usable_bytes",
+      count_or_null(s->counted && !s->unmeasured, usage_stored_bytes(&s->used) + s->free_bytes));
+  json_object_set_new(out, "used_bytes", count_or_null(s->counted, usage_stored_bytes(&s->used)));
+  json_object_set_new(out, "saved_bytes", count_or_null(s->counted, s->used.saved));
   json_object_set_new(out, "free_bytes", json_integer((json_int_t)s->free_bytes));
   json_object_set_new(out, "objects", count_or_null(s->counted, s->used.objects));
   json_object_set_new(out, "buckets", count_or_null(health->use != nullptr, s->buckets));

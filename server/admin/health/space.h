@@ -18,7 +18,8 @@ struct space {
 /* Runs as a fiber until the worker stops, and remembers the free space of every drive. */
 _waits_ void space_watch(void *worker);
 void space_count(struct cluster *cluster, const struct health *health, struct space *ret_space);
-/* Adds usable_bytes, used_bytes, free_bytes, objects and buckets. What is not known is null. */
+/* Adds usable_bytes, used_bytes, saved_bytes, free_bytes, objects and buckets. The first two count
+ * objects as they are stored. What is not known is null. */
 void space_describe(const struct health *health, const struct pool_space *s, json_t *out);
 
 #endif

@@ -170,7 +170,7 @@ _waits_ struct use_report *use_report_polled(struct worker *w, bool healing) {
 /* ---- weights ---- */
 
 double weight_per_slot(const struct object_layer *o, unsigned pool, const struct usage *used) {
-  uint64_t chunks = used->bytes / o->map->pools[pool].profile.k,
+  uint64_t chunks = usage_stored_bytes(used) / o->map->pools[pool].profile.k,
            files = MIN(used->blobs, chunks / (o->inline_max_bytes + 1)),
            rows = MAX(used->objects, used->blobs);
   return (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / partition_count;

@@ -175,8 +175,8 @@ static uint64_t drive_chunk_bytes(const struct state_poll *c, const struct space
       slots += placement_slot_of(c->placement, pool, p, drive) >= 0;
     if (!slots) continue;
     if (!space->pools[pool].counted) return WORK_BYTES_UNKNOWN;
-    bytes +=
-        space->pools[pool].used.bytes / c->map->pools[pool].profile.k / partition_count * slots;
+    bytes += usage_stored_bytes(&space->pools[pool].used) / c->map->pools[pool].profile.k /
+             partition_count * slots;
   }
   return bytes;
 }

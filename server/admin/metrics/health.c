@@ -12,6 +12,7 @@ static void metrics_entries(const struct use_report *use, bool users, struct byt
       {"kofn_bucket_quota_bytes", "kofn_user_quota_bytes", "The quota of bytes, if one is set"},
       {"kofn_bucket_quota_objects", "kofn_user_quota_objects",
        "The quota of objects, if one is set"},
+      {"kofn_bucket_saved_bytes", "kofn_user_saved_bytes", "Used bytes that compression saves"},
   };
   const struct catalogue *c = use ? use->catalogue : nullptr;
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
@@ -21,7 +22,8 @@ static void metrics_entries(const struct use_report *use, bool users, struct byt
       const struct measured *m = &use->of[i];
       const uint64_t values[] = {m->known ? m->used.bytes : QUOTA_NONE,
                                  m->known ? m->used.objects + m->used.uploads : QUOTA_NONE,
-                                 e->most.of[QUOTA_BYTES], e->most.of[QUOTA_OBJECTS]};
+                                 e->most.of[QUOTA_BYTES], e->most.of[QUOTA_OBJECTS],
+                                 m->known ? m->used.saved : QUOTA_NONE};
       if (users != (i >= c->buckets) || values[r] == QUOTA_NONE) continue;
       /* The buckets and the quota of a removed user stay, and a new user may have that name. */
       metric_labelled(out, rows[r][users],

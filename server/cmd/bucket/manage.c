@@ -125,6 +125,7 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
   if (cmd_path_append(path, sizeof path, a->words[0]) &&
       cmd_ask(a->address, "GET", path, nullptr, &doc) == 200) {
     const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
+    json_object_set(b, "saved_bytes", json_object_get(entry, "saved_bytes"));
     json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
     json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
   }
@@ -132,7 +133,8 @@ static void add_quota(const struct cmd_args *a, json_t *b) {
 
 /* Adds the bucket's `settings`, or null and a `settings_error`. */
 static void add_settings(const struct cmd_args *a, json_t *b) {
-  char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "/settings?slashes=true&encryption=true&bucket=";
+  char path[ADMIN_PATH_BYTES_MAX] =
+      BUCKETS "/settings?slashes=true&encryption=true&compression=true&bucket=";
   json_auto_t *doc = nullptr;
   const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
                      cmd_ask(a->address, "GET", path, nullptr, &doc) == 200 && doc;
@@ -141,6 +143,10 @@ static void add_settings(const struct cmd_args *a, json_t *b) {
   json_object_del(doc, "slashes");
   json_object_set(b, "automatic_encryption", json_object_get(doc, "automatic_encryption"));
   json_object_del(doc, "automatic_encryption");
+  json_object_set(b, "compression_waits", json_object_get(doc, "compression_waits"));
+  json_object_del(doc, "compression_waits");
+  const char *mode = text_of(doc, "compression");
+  if (known) json_object_set_new(b, "compression", json_string(mode[0] ? mode : "on"));
   json_object_set(b, "settings", known ? doc : json_null());
   if (!known) json_object_set_new(b, "settings_error", json_string(why));
 }
@@ -218,6 +224,25 @@ static void print_slashes(const json_t *b) {
   }
 }
 
+/* Returns NULL for an unknown mode. */
+static const char *compression_words(const char *mode) {
+  if (strcmp(mode, "on") == 0) return "on for unencrypted objects";
+  if (strcmp(mode, "all") == 0) return "on for all objects";
+  return strcmp(mode, "off") == 0 ? "off" : nullptr;
+}
+
+static void print_compression(const json_t *b) {
+  const long long saved = number_of(b, "saved_bytes");
+  const long long bytes = number_of(json_object_get(b, "holds"), "bytes");
+  printf("compression: %s", compression_words(text_of(b, "compression")) ?: "?");
+  if (flag_of(b, "compression_waits"))
+    printf(", once all hosts are upgraded and none has KOFN_ROLLBACK_TO");
+  if (saved > 0 && bytes > 0)
+    printf("; it saves %s (%.0f %%)", bytes_words(saved).text,
+           100.0 * (double)saved / (double)bytes);
+  printf("\n");
+}
+
 static void print_info(const json_t *b) {
   const json_t *lock = json_object_get(b, "lock"), *bytes = json_object_get(b, "quota_bytes");
   const json_t *objects = json_object_get(b, "quota_objects");
@@ -234,6 +259,7 @@ static void print_info(const json_t *b) {
          versions ? ", counting older versions" : "");
   printf("size:        %s\n", count_words(b, "bytes").text);
   bucket_space_print(b);
+  print_compression(b);
   printf("versioning:  %s\n", text_of(b, "versioning"));
   printf("object lock: %s\n", !json_is_boolean(lock) ? "?" : json_is_true(lock) ? "on" : "off");
   print_settings(b);
@@ -337,6 +363,20 @@ static int set_slashes(const struct cmd_args *a) {
   return CMD_OK;
 }
 
+static int set_compression(const struct cmd_args *a) {
+  char route[32];
+  json_auto_t *doc = nullptr;
+  const char *words = compression_words(a->compression);
+  if (!words) return cmd_misused("bucket", "--compression is on, off or all");
+  snprintf(route, sizeof route, "?compression=%s&", a->compression);
+  const int result = bucket_request(a, "PUT", route, &doc);
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result == CMD_OK && !a->json)
+    printf("Compression in bucket %s is now %s. Existing objects stay as they are.\n", a->words[0],
+           words);
+  return result;
+}
+
 static int set_owner(const struct cmd_args *a) {
   char route[4 * CONFIG_NAME_BYTES_MAX], owner[sizeof route - sizeof "?owner=&"] = "";
   json_auto_t *doc = nullptr;
@@ -361,6 +401,7 @@ static int set_owner(const struct cmd_args *a) {
 }
 
 int cmd_bucket_set(const struct cmd_args *a) {
+  if (a->compression) return set_compression(a);
   if (a->owner) return set_owner(a);
   if (a->leading_slashes) return set_slashes(a);
   enum dialect dialect;

@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "server/notify/message.h"
 #include "server/s3/format/notification.h"
+#include "server/s3/meta/compression.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/bucket_cache.h"
@@ -170,6 +171,7 @@ int s3_change_put(struct s3_change change, const struct object_put_args *args, o
                   void *arg, struct object_put **ret_put) {
   _cleanup_(s3_note_free) struct s3_note note = {0};
   struct object_put_args noted = *args;
+  noted.compression = s3_compression(change.settings);
   enum feed_kind kind = FEED_CREATED;
   if (args->kind == ROW_TOMB)
     kind = change.bucket->versioning == VERSIONING_OFF ? FEED_DELETED : FEED_MARKER;

@@ -405,6 +405,7 @@ const struct s3_setting s3_settings_table[] = {
                             .parse = tagging_parse,
                             .body_bytes_max = S3_TAGS_XML_BYTES_MAX,
                             .absent = S3E_NO_SUCH_TAG_SET},
+    [S3_SECTION_COMPRESSION] = {.section = "compression"},
     {.sub_resource = "policyStatus",
      .get = {"GetBucketPolicyStatus", "s3:GetBucketPolicyStatus"},
      .write = policy_status_write},

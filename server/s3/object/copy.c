@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "server/s3/format/sse.h"
+#include "server/s3/meta/compression.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "storage/object/pipe.h"
@@ -132,6 +133,7 @@ static int copy_put_start(struct s3_copy *c, struct object_put_args *put) {
                                   .body_ended = copy_ended,
                                   .note = part->note,
                                   .md5 = put->etag,
+                                  .compression = s3_compression(c->args.change.settings),
                                   .cipher_key = put->cipher_key};
   return upload_part_start(c->s3->objects, &args, copy_put_done, c, &c->put);
 }

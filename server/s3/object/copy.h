@@ -33,7 +33,7 @@ struct s3_copy_args {
   struct slice source_key;
   const struct object_version *version; /* copied; NULL: the newest */
   const struct s3_copy_part *part;      /* NULL: the copy is an object */
-  struct s3_change change;              /* of an object; what it points to lives until `done` */
+  struct s3_change change;              /* A part needs only its settings. It lives until `done`. */
   bool rehash;                          /* The MD5 is computed even if the source has one. */
   /* Runs when the source was found. It fills `put` except for the body (for a part only bucket, key
    * and sums count), and may narrow the range, which is the whole source at first. After an error

@@ -31,6 +31,7 @@ enum s3_section {
   S3_SECTION_SLASHES, /* These two have no sub-resource: see key/slashes.h. */
   S3_SECTION_SLASHES_FOUND,
   S3_SECTION_TAGGING,
+  S3_SECTION_COMPRESSION, /* no sub-resource: see meta/compression.h */
 };
 
 struct policy;

@@ -6,6 +6,7 @@
  * verifies the one that the client sent. Source: Amazon S3 API reference. */
 #include <stdio.h>
 
+#include "server/s3/meta/compression.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/object/copy.h"
 #include "server/s3/object/copy_source.h"
@@ -128,6 +129,7 @@ static void part_put(struct s3_op *op) {
                                   .sums = put.sums | part_sums(p),
                                   .body_ended = part_ended,
                                   .note = part_note(p),
+                                  .compression = s3_compression(op->settings),
                                   .cipher_key = s3_sse_key(op)};
   if (upload_part_start(op->s3->objects, &args, part_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
@@ -229,6 +231,7 @@ static void part_copy_begin(struct s3_op *op) {
                               .source_key = p->source.key,
                               .version = p->source.named ? &p->source.asked : nullptr,
                               .part = &p->part,
+                              .change.settings = op->settings,
                               .found = part_copy_found,
                               .ended = part_copy_ended,
                               .done = part_copy_done,

@@ -84,7 +84,7 @@ static uint64_t entry_bytes(struct store_txn *txn, const struct index_key *row_k
   if (space_of(&ref->bucket) == SPACE_UPLOADS) return 0;
   if (store_get(txn, STORE_ROWS, index_key_slice(row_key), &v) < 0) return 0;
   if (row_decode(v, &ref->bucket, ref->key, &row) < 0) return 0;
-  return row_has_data(&row) && !row.manifest_len ? row.size : 0;
+  return row_has_data(&row) && !row.manifest_len ? row_stored_len(&row) : 0;
 }
 
 void heal_read_sizes(struct drive *d, struct store_txn *txn) {

@@ -88,7 +88,9 @@ _must_check_ int sys_read_identity(struct store *store, struct drive_identity *r
 /* Writes the sys records of a new drive. */
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,
                                   const char *canonical, struct slice table);
-/* Brings a drive of an earlier release to DRIVE_FORMAT, in the first transaction of its open. */
+/* Keeps out the releases that would misread what the drive stores from here on. */
+_must_check_ int sys_raise_format(struct drive *d, uint8_t format);
+/* Brings an older drive to DRIVE_FORMAT_PLAIN, in the first transaction of its open. */
 _must_check_ int sys_upgrade(struct drive *d);
 /* Works like store_commit, but through the log. */
 _must_check_ int sys_commit(struct store_txn *txn);

@@ -7,7 +7,7 @@
 #define SYS_SCRUB "scrub"
 
 static struct slice identity_encode(const struct drive_identity *id, struct byte_writer *w) {
-  put_u8(w, DRIVE_FORMAT);
+  put_u8(w, DRIVE_FORMAT_PLAIN);
   put_id(w, &id->drive_id);
   put_id(w, &id->cluster_id);
   put_str16(w, slice_str(id->cluster_name));
@@ -51,15 +51,20 @@ int sys_commit(struct store_txn *txn) {
   return store_commit(txn);
 }
 
-/* The new number keeps out the releases that would misread what the drive stores from here on. The
- * rest needs no step: the store adds missing tables, and usage_walk counts what is uncounted. */
-int sys_upgrade(struct drive *d) {
+int sys_raise_format(struct drive *d, uint8_t format) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = 8192};
-  const struct slice id = identity_encode(&d->identity, &w);
   struct slice stored;
-  int err =
-      w.failed ? -ENOMEM : store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), &stored);
-  if (err == 0 && !slice_eq(stored, id)) err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_IDENTITY), id);
+  const int err = store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), &stored);
+  if (err < 0 || stored.data[0] >= format) return err;
+  const struct slice id = identity_encode(&d->identity, &w);
+  if (w.failed) return -ENOMEM;
+  w.data[0] = format;
+  return batch_put(d, STORE_SYS, SLICE_LIT(SYS_IDENTITY), id);
+}
+
+/* Nothing else is needed: the store adds missing tables, and usage_walk counts the rows. */
+int sys_upgrade(struct drive *d) {
+  const int err = sys_raise_format(d, DRIVE_FORMAT_PLAIN);
   if (err < 0 || d->batch.incarnation.level >= DRIVE_LEVEL) return err;
   /* Gateways of 0.1.0 left gaps in the heal queues, so a drive with rows compares them with its
    * peers. A new drive only gets the record of its scrub. */

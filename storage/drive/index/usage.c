@@ -25,6 +25,9 @@
 /* This record of STORE_USAGE names the last row that the walk has counted. It is missing before the
  * walk and empty after it. */
 #define WALK_KEY SLICE_LIT("walk")
+/* With this bit in its partition, a counter's `bytes` are those that compression saves. */
+#define PARTITION_SAVED 0x8000u
+static_assert(PARTITIONS_MAX <= PARTITION_SAVED);
 #define WALK_ROWS_BUSY 128 /* in a transaction that requests wait for */
 #define WALK_ROWS_IDLE 4096
 #define REPORT_PARTS_MAX (2 * PART_NUMBER_MAX) /* Further parts count until they are dropped. */
@@ -38,11 +41,12 @@ static struct usage usage_of(const struct id128 *space, const struct row *row) {
   return (struct usage){.objects = kind == SPACE_OBJECTS,
                         .bytes = kind == SPACE_UPLOADS || row->manifest_len ? 0 : row->size,
                         .uploads = kind == SPACE_UPLOADS,
-                        .blobs = row_has_data(row)};
+                        .blobs = row_has_data(row),
+                        .saved = row->size - MIN(row_stored_len(row), row->size)};
 }
 
 static struct usage usage_negated(struct usage u) {
-  return (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs};
+  return (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs, -u.saved};
 }
 
 /* A kept version that was proposed again has two rows, and counts at its original stamp. */
@@ -94,8 +98,8 @@ static int log_add_block(struct drive *d, struct slice block) {
   return err == 0 && number + 1 >= LOG_BLOCKS_MAX ? batch_break(d, log_fold(d)) : err;
 }
 
-static int log_append(struct drive *d, const struct id128 *space, unsigned partition,
-                      const struct usage *change) {
+static int log_append_counter(struct drive *d, const struct id128 *space, unsigned partition,
+                              const struct usage *change) {
   struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
   uint8_t block[BLOCK_BYTES];
   struct slice v;
@@ -108,6 +112,15 @@ static int log_append(struct drive *d, const struct id128 *space, unsigned parti
   usage_store(block + len + COUNTER_KEY_BYTES, change);
   v = slice_of(block, len + CHANGE_BYTES);
   return v.len < sizeof block ? batch_put(d, STORE_SYS, SYS_RECENT, v) : log_add_block(d, v);
+}
+
+static int log_append(struct drive *d, const struct id128 *space, unsigned partition,
+                      const struct usage *change) {
+  const struct usage saved = {.bytes = change->saved};
+  const int err = log_append_counter(d, space, partition, change);
+  return err < 0 || !saved.bytes
+             ? err
+             : log_append_counter(d, space, partition | PARTITION_SAVED, &saved);
 }
 
 /* ---- the walk ---- */
@@ -245,9 +258,12 @@ static struct peer_usage *report_find(struct report *r, const struct id128 *spac
 static void report_counter(struct report *r, struct slice k, struct slice v) {
   struct byte_reader key = byte_reader_of(k), value = byte_reader_of(v);
   struct id128 bucket = get_id(&key);
-  if (r->req->work.slots.data[get_u16(&key) % partition_count] == WORK_NO_SLOT) return;
+  const unsigned partition = get_u16(&key);
+  if (r->req->work.slots.data[(partition & ~PARTITION_SAVED) % partition_count] == WORK_NO_SLOT)
+    return;
   struct peer_usage *to = report_find(r, &bucket);
   struct usage u = usage_get(&value);
+  if (partition & PARTITION_SAVED) u = (struct usage){.saved = u.bytes};
   if (to) usage_add(&to->counted, &u);
 }
 
@@ -345,9 +361,9 @@ static int report_table(struct report *r, enum store_table table, struct slice p
   struct slice k = {0}, v = {0};
   int err = store_cursor_open(r->txn, table, &c);
   if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);
-  static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has a counter for each");
-  for (unsigned seen = 0; err == 0 && seen < DRIVE_PAGE_SCAN_MAX && slice_starts_with(k, prefix);
-       seen++) {
+  static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has two counters for each");
+  const unsigned most = (table == STORE_USAGE ? 2 : 1) * DRIVE_PAGE_SCAN_MAX;
+  for (unsigned seen = 0; err == 0 && seen < most && slice_starts_with(k, prefix); seen++) {
     add(r, k, v);
     err = store_cursor_next(c, &k, &v);
   }
@@ -376,7 +392,11 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
 
   bool counted = store_get(txn, STORE_USAGE, WALK_KEY, &v) == 0 && v.len == 0;
   bool owes = scrub_get(txn).flags & SCRUB_OWED;
-  put_u8(&w, (uint8_t)((counted ? 0 : USAGE_COUNTING) | (owes ? USAGE_DOUBTFUL : 0)));
+  bool saves = false;
+  for (size_t i = 0; i < r.count; i++) saves |= r.buckets[i].counted.saved != 0;
+  put_u8(&w, (uint8_t)((counted ? 0 : USAGE_COUNTING) | (owes ? USAGE_DOUBTFUL : 0) |
+                       (saves ? USAGE_SAVES : 0)));
   for (size_t i = 0; i < r.count; i++) peer_usage_put(&w, &r.buckets[i]);
+  for (size_t i = 0; saves && i < r.count; i++) put_u64(&w, r.buckets[i].counted.saved);
   return reply_take(reply, &w, err < 0 || adds ? err : heal_tallies_put(d, false, &w));
 }

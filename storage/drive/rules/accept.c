@@ -278,6 +278,7 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   if (ks->doubted) ref.number = UNDECIDED_DOUBTED;
   int err = ks->known ? 0 : keys_make(txn, &req->bucket, req->key, &ks->prefix);
   if (err == 0 && !version_is_zero(&ks->newest)) err = purge_exhume(d, &ks->prefix);
+  if (err == 0 && row->compressed_len) err = sys_raise_format(d, DRIVE_FORMAT);
   if (err < 0) return batch_break(d, err);
   keys_row(&ks->prefix, &row->ver, &row_key);
   err = batch_put(d, STORE_ROWS, index_key_slice(&row_key), req->row);

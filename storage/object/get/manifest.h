@@ -2,6 +2,9 @@
  *
  *   format u8 | count u32 | part: number u16, size u64, data_id 16, op_id 16, md5 16, note str8 ...
  *
+ * Format 2 is that of an object with a compressed part. There each size is followed by the
+ * compressed length, u64, or by 0.
+ *
  * The row's CRC tables and digests cover it like any other data. Numbers ascend. */
 #ifndef KOFN_STORAGE_OBJECT_GET_MANIFEST_H
 #define KOFN_STORAGE_OBJECT_GET_MANIFEST_H

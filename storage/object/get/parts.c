@@ -150,7 +150,8 @@ static struct row part_row(const struct parts_stream *s, const struct upload_par
                       .sealed = s->cipher_key.sealed,
                       .data_id = instance_blob(&s->place.bucket, &part->data_id),
                       .profile = s->profile,
-                      .size = part->size};
+                      .size = part->size,
+                      .compressed_len = part->compressed_len};
 }
 
 static void part_hint(struct parts_stream *s, const struct upload_part *part, uint64_t len) {
@@ -159,7 +160,8 @@ static void part_hint(struct parts_stream *s, const struct upload_part *part, ui
       .verb = PEER_FETCH,
       .chunk = {.data_id = row.data_id,
                 .profile = row.profile,
-                .units_after = DIV_UP(len, stripe_data_bytes(&row.profile))},
+                .units_after =
+                    DIV_UP(MIN(len, row_stored_len(&row)), stripe_data_bytes(&row.profile))},
       .unit_count = 1};
   if (len > 0)
     (void)oneway_send(s->o, &s->place, SLICE_LIT(""), &hint,
@@ -187,7 +189,7 @@ static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad);
 static void parts_step(void *arg, bool asked_all);
 
 /* Starts the stream of the bytes from `skip` on in part `at`. If it is early and its blob is
- * recoded, nothing starts. */
+ * recoded, or needs its index, nothing starts. */
 static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64_t left, bool early,
                       struct get_stream **ret_stream) {
   const struct upload_part *part = &s->parts[at];
@@ -205,7 +207,8 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
                                  .sink = s->sink,
                                  .cb = parts_streamed,
                                  .arg = s};
-  return early && row_is_recoded(&row) ? 0 : get_stream_start(s->o, &args, ret_stream);
+  const bool waits = row_is_recoded(&row) || (row.compressed_len && args.len < row.size);
+  return early && waits ? 0 : get_stream_start(s->o, &args, ret_stream);
 }
 
 /* The next part begins early, so that the line does not stand still between the two. */

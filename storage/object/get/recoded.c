@@ -146,6 +146,7 @@ int recoded_start(struct object_layer *o, const struct get_stream_args *args,
                                            .row = &r->inner.row,
                                            .healthy = args->healthy,
                                            .inline_chunks = args->inline_chunks,
+                                           .uncounted = args->uncounted,
                                            .sink = &r->inner.sink,
                                            .cb = inner_ended,
                                            .arg = r};

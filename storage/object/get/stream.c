@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/get/compressed.h"
 #include "storage/object/get/recoded.h"
 #include "storage/object/quorum/stripe_load.h"
 #include "storage/protocol/instance.h"
@@ -15,7 +16,9 @@
 #define CIPHER_COST_PART 4 /* AES is that much quicker than the hashes that env_work counts in */
 
 struct get_stream {
-  struct recoded *recoded; /* If this is set, it does the work, and only cb and arg are used. */
+  /* If one of these two is set, it does the work, and only cb, step and arg are used. */
+  struct recoded *recoded;
+  struct compressed *compressed;
   struct object_layer *o;
   struct stripe_geometry geometry;
   uint32_t tag_len;    /* at the end of each unit */
@@ -33,7 +36,7 @@ struct get_stream {
   struct slice slices[SINK_SLICES_MAX]; /* of the write that goes on */
   unsigned slice_count;
   uint64_t write_bytes;
-  bool reading, sent_any;
+  bool reading, sent_any, uncounted;
   bool writing; /* a write or an `await` of the sink is pending */
   int err;
   bool ciphered;
@@ -51,6 +54,11 @@ static void stream_window_put(struct get_stream *s) {
 
 void get_stream_free(struct get_stream *s) {
   if (!s) return;
+  if (s->compressed) {
+    compressed_free(s->compressed);
+    free(s);
+    return;
+  }
   stripe_reader_close(s->reader);
   while (s->held > 0) stream_window_put(s);
   env_timer_stop(s->o->env, &s->kick);
@@ -102,7 +110,7 @@ static void stream_written(void *arg, int err) {
     if (s->err == 0) s->err = err;
   } else {
     s->at += s->write_bytes;
-    STAT_ADD(s->o->stats.bytes_out, s->write_bytes);
+    if (!s->uncounted) STAT_ADD(s->o->stats.bytes_out, s->write_bytes);
     const struct stripe_window *w = &s->windows[0];
     if (s->at == s->end || s->at / s->per_stripe >= w->first + w->count) stream_window_put(s);
   }
@@ -212,18 +220,18 @@ static void stream_kick(struct env_timer *t) {
 }
 
 void get_stream_expect(struct get_stream *s) {
+  if (s->compressed) s = compressed_frames(s->compressed);
   stripe_reader_expect(s->reader, s->next_stripe, s->stripes_end - s->next_stripe);
 }
 
 void get_stream_go(struct get_stream *s) {
-  stream_read(s);
+  stream_read(s->compressed ? compressed_frames(s->compressed) : s);
 }
 
 void get_stream_cancel(struct get_stream *s) {
-  if (s->recoded) {
-    recoded_cancel(s->recoded);
-    return;
-  }
+  if (s->recoded) recoded_cancel(s->recoded);
+  if (s->compressed) compressed_cancel(s->compressed);
+  if (s->recoded || s->compressed) return;
   if (s->err == 0) s->err = ERR_CANCELLED;
   if (!s->writing) env_timer_start(s->o->env, &s->kick, 0);
 }
@@ -247,22 +255,29 @@ static int stream_key(struct get_stream *s, const struct get_stream_args *args) 
   return cipher_begin(&s->cipher, key->bytes, &id);
 }
 
-static void stream_recoded_ended(void *arg, int err, bool sent_any, uint32_t bad) {
+static void stream_handed_over_ended(void *arg, int err, bool sent_any, uint32_t bad) {
   struct get_stream *s = arg;
   s->cb(s->arg, err, sent_any, bad);
   free(s);
 }
 
-static int stream_recoded(struct object_layer *o, struct get_stream_args args,
-                          struct get_stream **ret_stream) {
+static void stream_handed_over_step(void *arg, bool asked_all) {
+  struct get_stream *s = arg;
+  if (s->step) s->step(s->arg, asked_all);
+}
+
+static int stream_hand_over(struct object_layer *o, struct get_stream_args args,
+                            struct get_stream **ret_stream) {
   struct get_stream *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
   s->cb = args.cb;
+  s->step = args.step;
   s->arg = args.arg;
-  args.cb = stream_recoded_ended;
-  args.step = nullptr;
+  args.cb = stream_handed_over_ended;
+  args.step = stream_handed_over_step;
   args.arg = s;
-  int err = recoded_start(o, &args, &s->recoded);
+  int err = args.row->compressed_len ? compressed_start(o, &args, &s->compressed)
+                                     : recoded_start(o, &args, &s->recoded);
   if (err < 0)
     free(s);
   else
@@ -275,7 +290,8 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
   bool sealed = args->cipher_key && args->cipher_key->sealed;
   if (sealed != args->row->sealed) return ERR_INVALID;
   if (sealed && !row_may_be_sealed(args->row)) return ERR_INVALID;
-  if (row_is_recoded(args->row)) return stream_recoded(o, *args, ret_stream);
+  if (args->row->compressed_len || row_is_recoded(args->row))
+    return stream_hand_over(o, *args, ret_stream);
   struct stripe_geometry g = row_geometry(args->row);
   assert(args->len > 0 && args->offset < g.size && args->len <= g.size - args->offset);
   struct get_stream *s = calloc(1, sizeof *s);
@@ -285,6 +301,7 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
   s->tag_len = sealed ? SEAL_TAG_LEN : 0;
   s->per_stripe = sealed ? stripe_sealed_bytes(&g.profile) : stripe_data_bytes(&g.profile);
   s->sink = args->sink;
+  s->uncounted = args->uncounted;
   s->step = args->step;
   s->cb = args->cb;
   s->arg = args->arg;

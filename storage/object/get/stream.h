@@ -4,7 +4,8 @@
  *                 \-> meanwhile the next window is read, where a buffer is free
  *
  * The reader itself opens sealed units, because it must replace those that fail. A blob that
- * was sealed in another shape takes the way of recoded.h.
+ * was sealed in another shape takes the way of recoded.h, and a compressed one that of
+ * compressed.h.
  * A stream holds at most two windows, and never waits for a buffer while it holds one. Its reader
  * may fetch further ones (quorum/flow.h). Unless buffers are plentiful, it awaits the sink
  * (body.h) and then reads only the stripes that the sink takes at once. */
@@ -30,6 +31,7 @@ struct get_stream_args {
   uint32_t avoid;                      /* slots that count as damaged from the start */
   struct flow *flow; /* that of the blob before this one, which outlives the stream; or NULL */
   bool early;        /* It only fetches ahead until get_stream_go. Not for a recoded blob. */
+  bool uncounted;    /* Its bytes are not those that a client gets. */
   void (*step)(void *arg, bool asked_all); /* runs whenever the stream advances; or NULL */
   struct sink *sink;
   get_stream_cb cb;

@@ -89,6 +89,7 @@ void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
                          .holders = from->holders,
                          .op_id = from->op_id,
                          .size = from->size,
+                         .compressed_len = from->compressed_len,
                          .mtime_ms = from->mtime_ms,
                          .etag = from->etag,
                          .attr_count = from->attrs.len > 0,

@@ -66,6 +66,7 @@ struct object_version_item *list_page_add(struct list_page *page, struct slice k
   item->op_id = row->op_id;
   item->marker = row->kind == ROW_TOMB;
   item->size = row->size;
+  item->compressed_len = row->compressed_len;
   item->sum = row_sum(row);
   item->mtime_ms = row->mtime_ms;
   char etag[ETAG_BYTES_MAX];

@@ -87,6 +87,7 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
       .data_id = put->data_id,
       .profile = put->profile,
       .size = put->body.size,
+      .compressed_len = put->compress.len,
       .mtime_ms = put->accept.mtime_ms,
       .etag = slice_str(put->etag)};
   char longest[2 * MD5_LEN];
@@ -122,7 +123,7 @@ static void put_accept_changed(void *arg) {
 
 static void put_accept_send(struct object_put *put) {
   struct accept *a = &put->accept.round;
-  const struct put_window *w = &put->windows[0];
+  const struct put_window *w = put_window_of(put, put->body.seq - 1);
   [[maybe_unused]] unsigned sent = 0;
   slots_foreach(i, put->live) {
 #ifdef KOFN_TEST_SWITCHES

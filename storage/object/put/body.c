@@ -87,6 +87,12 @@ void put_body_shape(struct object_put *put) {
   if (g.stripe_count == 1) put->shape.stride = stripe_unit_coded_len(&g, 0);
 }
 
+void put_body_reshape(struct object_put *put, uint64_t len) {
+  struct stripe_geometry g = put_geometry(put, len);
+  put->shape.appended = object_is_appended(put->o, &g);
+  put->shape.is_inline = put->shape.appended || object_is_inline(put->o, &g);
+}
+
 static size_t put_buffer_of(const struct object_put *put, unsigned stripes) {
   return (size_t)stripes * profile_n(&put->profile) * put->shape.stride;
 }
@@ -105,7 +111,7 @@ unsigned put_window_room(const struct object_put *put, const struct put_window *
   return (unsigned)(w->buf.size / put_buffer_of(put, 1));
 }
 
-static size_t put_window_capacity(const struct object_put *put, const struct put_window *w) {
+size_t put_window_capacity(const struct object_put *put, const struct put_window *w) {
   uint32_t room = put->shape.stride - (put->code.key.sealed ? SEAL_TAG_LEN : 0);
   return (size_t)put_window_room(put, w) * put->profile.k * room;
 }
@@ -114,7 +120,7 @@ static size_t put_window_capacity(const struct object_put *put, const struct put
  * towards the end, where no further one hides their time and a late drive holds their buffers. */
 static uint64_t put_wide_bytes(const struct object_put *put) {
   if (put->body.seq < PUT_WINDOWS || !put_length_known(put) || put->place.background) return 0;
-  if (put->o->long_puts > WIDE_UPLOADS_MAX || put->body.arrived) return 0;
+  if (put->o->long_puts > WIDE_UPLOADS_MAX || put->body.arrived || put->compress.on) return 0;
   /* A window waits for its last byte, and a full line never makes up for that. */
   if (key_place_farthest(&put->place)->round_trip_ms > WIDE_ROUND_TRIP_MS_MAX) return 0;
   uint64_t took_ms = MAX(env_now_ms(put->env) - put->body.read_ms, 1);
@@ -229,7 +235,7 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
   }
   const bool slow = put->body.arrived && env_now_ms(put->env) - put->body.read_ms > FLOW_SLOW_MS;
   /* A PUT must not fail because it lets others go first, or has given its buffer back. */
-  const bool patient = slow || (put->body.arrived && put->body.seq > 0);
+  const bool patient = slow || (put->body.arrived && put->body.seq > 0) || put->body.ended;
   put->body.buf_wait = (struct env_buf_wait){.ready = put_buf_ready,
                                              .size = put_buffer_size(put),
                                              .wait_ms = patient ? 0 : put->o->buffer_wait_ms,
@@ -269,9 +275,7 @@ static void put_body_took(struct object_put *put, size_t n) {
   }
   put->body.ended = ended;
   if (!put->shape.decided) {
-    struct stripe_geometry g = put_geometry(put, put->body.size);
-    put->shape.appended = ended && object_is_appended(put->o, &g);
-    put->shape.is_inline = put->shape.appended || (ended && object_is_inline(put->o, &g));
+    if (ended) put_body_reshape(put, put->body.size);
     put->shape.decided = true;
     put_lag_leave_out(put);
   }
@@ -284,6 +288,19 @@ static void put_body_took(struct object_put *put, size_t n) {
   w->len = n;
   w->stripe_first = (put->body.size - n) / put_stripe_bytes(put);
   w->stripe_count = (unsigned)DIV_UP(n, put_stripe_bytes(put));
+  if (put->body.seq == 0) put_compress_consider(put, w);
+  if (++put->body.seq == PUT_WINDOWS) put->o->long_puts++;
+}
+
+/* Makes an empty window for what the compressor still holds after the body. */
+static void put_body_flush(struct object_put *put) {
+  struct put_window *w = put_window_of(put, put->body.seq);
+  if (!put->body.ended || !put_body_has_more(put) || put->body.buf_waiting || put->body.err < 0)
+    return;
+  if (put->code.working || put->code.seq < put->body.seq) return;
+  if (w->state != WINDOW_FREE || !put_window_buffer(put, w)) return;
+  w->state = WINDOW_READ;
+  w->len = 0;
   if (++put->body.seq == PUT_WINDOWS) put->o->long_puts++;
 }
 
@@ -329,7 +346,7 @@ static void put_body_read(struct object_put *put) {
 static void put_body_code(struct object_put *put) {
   struct put_window *w = put_window_of(put, put->code.seq);
   if (put->code.working || put->code.seq == put->body.seq || w->state != WINDOW_READ) return;
-  if (put->code.ciphered && put_hashed(put) <= put->code.seq) return;
+  if ((put->code.ciphered || put->compress.on) && put_hashed(put) <= put->code.seq) return;
   put->code.seq++;
   put_code_start(put, w);
 }
@@ -339,7 +356,7 @@ static void put_body_stage(struct object_put *put) {
   if (put->shape.is_inline) return;
   if (w->state == WINDOW_CODED) {
     w->state = WINDOW_STAGING;
-    if (put_stage_start(put, w) < 0) {
+    if (w->stripe_count && put_stage_start(put, w) < 0) {
       put_fail(put, ERR_SLOW_DOWN);
       return;
     }
@@ -360,13 +377,14 @@ bool put_body_step(struct object_put *put) {
       put_fail(put, put->body.err);
       return false;
     }
+    put_body_flush(put);
     put_hash_step(put);
     put_body_stage(put);
     if (put->state != PUT_BODY) return false;
     put_body_code(put);
     put_body_read(put);
   } while (staged != put->stage.seq || put->body.err < 0);
-  if (!put->body.ended || put->code.working || put->code.seq < put->body.seq) return false;
+  if (put_body_has_more(put) || put->code.working || put->code.seq < put->body.seq) return false;
   if (put_hashed(put) < put->body.seq) return false;
   return put->shape.is_inline || (put->stage.seq == put->body.seq && put->stage.open == 0);
 }

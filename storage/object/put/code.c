@@ -16,7 +16,8 @@ static int put_cipher_begin(struct object_put *put) {
   struct put_code *c = &put->code;
   const struct id128 id = instance_blob(&put->place.bucket, &put->data_id);
   if (!c->key.sealed) return cipher_begin(&c->cipher, c->key.bytes, &id);
-  const struct seal_blob blob = stripe_seal_blob(&id, put->args.upload.number);
+  const struct seal_blob blob =
+      stripe_seal_blob(&id, put->args.upload.number | (c->compresses ? SEAL_PART_COMPRESSED : 0));
   return seal_begin(&c->seal, c->key.bytes, &blob);
 }
 
@@ -28,10 +29,6 @@ int put_code_begin(struct object_put *put) {
     if (err < 0) return err;
   }
   if (put->body.length == 0) return 0;
-  if (put->code.ciphered) {
-    int err = put_cipher_begin(put);
-    if (err < 0) return err;
-  }
   for (unsigned i = 0; i < put->place.n; i++) {
     int err = chunk_digest_begin(&put->code.chunk_digests[i], &put->data_id, i);
     if (err < 0) return err;
@@ -64,7 +61,7 @@ static struct put_stripe put_stripe_of(const struct object_put *put, const struc
   return s;
 }
 
-static void put_sum(struct object_put *put, const uint8_t *data, size_t len) {
+void put_sum(struct object_put *put, const uint8_t *data, size_t len) {
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (put->code.sum_kinds >> kind & 1) checksum_update(&put->code.sums[kind], data, len);
 }
@@ -97,7 +94,7 @@ static void put_seal(struct object_put *put, const struct put_stripe *s, uint64_
                              .index = i,
                              .stripe = stripe,
                              .stripe_bytes = s->plain};
-    put_sum(put, unit.data, put_unit_plain(s, i));
+    if (!put->code.compresses) put_sum(put, unit.data, put_unit_plain(s, i));
     seal_close(&put->code.seal, &unit);
   }
 }
@@ -111,7 +108,7 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
   if (put->code.key.sealed) {
     put_seal(put, &s, stripe);
   } else {
-    put_sum(put, s.data[0], s.r);
+    if (!put->code.compresses) put_sum(put, s.data[0], s.r);
     if (put->code.ciphered)
       cipher_apply(&put->code.cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
   }
@@ -132,19 +129,32 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
 static void put_code_run(struct env_work *work) {
   struct object_put *put = container_of(work, struct object_put, code.work);
   struct put_window *w = put_window_of(put, put->code.seq - 1);
+  struct put_code *c = &put->code;
+  const int replaced = c->compresses ? put_compress_run(put, w) : 0;
+  c->compresses = replaced > 0;
+  c->err = MIN(replaced, 0);
+  if (c->err == 0 && c->seq == 1 && c->ciphered) c->err = put_cipher_begin(put);
+  if (c->err < 0) return;
   if (put->code.key.sealed) put_spread(put, w);
   for (unsigned at = 0; at < w->stripe_count; at++) put_code_stripe(put, w, at);
 }
 
 static void put_code_done(struct env_work *work) {
   struct object_put *put = container_of(work, struct object_put, code.work);
-  put_window_of(put, put->code.seq - 1)->state = WINDOW_CODED;
+  struct put_window *w = put_window_of(put, put->code.seq - 1);
+  w->state = WINDOW_CODED;
+  if (put->body.err == 0) put->body.err = put->code.err;
+  if (put->code.compresses)
+    put_compress_done(put, w);
+  else
+    put_compress_free(put);
   put->code.working = false;
   put_unref_advance(put);
 }
 
 /* Returns the cost in the env's unit, which is bytes hashed. */
 static size_t put_code_cost(const struct object_put *put, const struct put_window *w) {
+  if (put->code.compresses) return 2 * w->len + put->compress.stream.out.len;
   if (put->code.sum_kinds || put->code.ciphered) return w->len;
   return w->len * MAX(put->profile.m, 2u) / CODE_PARITY_CHEAPER;
 }
@@ -152,6 +162,8 @@ static size_t put_code_cost(const struct object_put *put, const struct put_windo
 void put_code_start(struct object_put *put, struct put_window *w) {
   w->state = WINDOW_CODING;
   put->code.working = true;
+  put->code.compresses = put->compress.on;
+  put_compress_prepare(put);
   put->code.work = (struct env_work){
       .run = put_code_run, .done = put_code_done, .cost_bytes = put_code_cost(put, w)};
   put_ref(put);
@@ -196,6 +208,7 @@ int put_code_end(struct object_put *put) {
 }
 
 void put_code_abort(struct object_put *put) {
+  put_compress_free(put);
   seal_end(&put->code.seal);
   cipher_end(&put->code.cipher);
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) checksum_abort(&put->code.sums[kind]);

@@ -1,8 +1,8 @@
 /* hash.c: the MD5 and the SHA-256 of the body; see put.h.
  *
  * Each hash of a window is CPU work of its own, so that the env can compute it side by side with
- * those of other PUTs. It runs while the window is coded and staged, unless a cipher is going to
- * overwrite the bytes. A small window is hashed at once. */
+ * those of other PUTs. It runs while the window is coded and staged, unless a cipher or the
+ * compressor is going to overwrite the bytes. A small window is hashed at once. */
 #include "storage/object/put/put.h"
 
 #define HASH_AT_ONCE_BYTES_MAX (32u << 10)

@@ -145,6 +145,7 @@ static int put_check_args(struct object_put *put) {
   int err = put_row_encode(put, &put->query.seen, &bytes, &len);
   if (err < 0) return err;
   free(bytes);
+  if (len + sizeof put->compress.len > ROW_BYTES_MAX) put->compress.allowed = false;
   if (put->args.body && put->body.length > 0 && put_room_is_gone(put)) return ERR_NO_SPACE;
   for (unsigned i = 0; i < put->place.n; i++) up += put->place.peers[i]->up;
   if (up < put->place.w) return ERR_UNAVAILABLE;
@@ -331,6 +332,9 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
     put->code.proof = args->proof;
     put->code.ciphered = true;
   }
+  put->compress.allowed = args->cipher_key
+                              ? args->compression == COMPRESSION_ALL && args->cipher_key->sealed
+                              : args->compression != COMPRESSION_OFF;
   if (args->content_md5) {
     memcpy(put->args.md5_wanted, args->content_md5, MD5_LEN);
     put->args.has_md5_wanted = true;

@@ -4,6 +4,7 @@
  *   put.c        start, cancel, put_advance, the end of an operation
  *   body.c       the body -> windows: buffers, reading
  *   hash.c       windows -> the MD5 and the SHA-256 (CPU work)
+ *   compress.c   a window -> the whole stripes of the compressed blob (CPU work)
  *   code.c       a window -> units: encode, CRCs, chunk digests (CPU work)
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
@@ -28,6 +29,7 @@
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 
+#include "codec/compress.h"
 #include "codec/lanes/hash.h"
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
@@ -78,7 +80,7 @@ struct put_window {
   enum put_window_state state;
   struct env_buf buf;
   struct put_send *send; /* whose calls may refer to the buffer */
-  size_t len;            /* bytes of the body in it */
+  size_t len;            /* bytes of the body in it, or of the blob once compressed */
   uint64_t stripe_first;
   unsigned stripe_count;
   struct peer_unit units[MAP_SLOTS_MAX][PEER_UNITS_MAX]; /* by slot and stripe, once coded */
@@ -176,12 +178,25 @@ struct put_hash {
   struct env_work work;
 };
 
+/* PUT_BODY, as a part of the next step. */
+struct put_compress {
+  bool allowed, on;
+  bool counted; /* in object_layer.compressing_puts */
+  uint64_t len; /* of the blob, once all of it has been coded */
+  /* While a window is coded, these belong to that work. */
+  struct compressor stream;
+  bool last;     /* The body ends with this window. */
+  bool finished; /* The compressor has had all of it. */
+};
+
 /* PUT_BODY, second step: summing, encrypting and encoding a window. */
 struct put_code {
   uint64_t seq; /* windows whose coding has started */
   struct codec *codec;
   struct env_work work;
   bool working;
+  bool compresses;    /* the running work, or the last one */
+  int err;            /* of that work */
   unsigned sum_kinds; /* one bit for each of `sums` that is in use */
   struct checksum sums[CHECKSUM_KINDS];
   bool ciphered;
@@ -335,6 +350,7 @@ struct object_put {
   struct put_query query;
   struct put_body body;
   struct put_hash hashes[LANE_KINDS];
+  struct put_compress compress;
   struct put_code code;
   struct put_stage stage;
   struct latch *latch;
@@ -365,6 +381,14 @@ void put_report(struct object_put *put, int err);
 /* Returns how many bytes of the body a full stripe holds. */
 uint64_t put_stripe_bytes(const struct object_put *put);
 void put_body_shape(struct object_put *put);
+/* Decides anew whether the chunks are staged, for a blob that is whole in the last window. */
+void put_body_reshape(struct object_put *put, uint64_t len);
+/* Returns how many bytes of the body the window's buffer has room for. */
+size_t put_window_capacity(const struct object_put *put, const struct put_window *w);
+/* Returns whether the blob has bytes that no window holds yet. */
+static inline bool put_body_has_more(const struct object_put *put) {
+  return !put->body.ended || (put->compress.on && !put->compress.len);
+}
 /* Returns how many stripes the window's buffer has room for. */
 unsigned put_window_room(const struct object_put *put, const struct put_window *w);
 /* Starts what can be started; true when the body is read, coded and (unless inline) staged. */
@@ -385,7 +409,18 @@ uint64_t put_hashed(const struct object_put *put);
 /* Returns whether a CPU thread may be hashing the window now. */
 bool put_hash_reads(struct object_put *put, const struct put_window *w);
 
+/* compress.c */
+/* Sets compress.on if the first window, which has just been read, is worth a try. */
+void put_compress_consider(struct object_put *put, const struct put_window *first);
+/* These run before, in and after the work that codes a window. The second returns 1 if it has
+ * summed and replaced the window's bytes, 0 if the blob stays as it is after all, or -ENOMEM. */
+void put_compress_prepare(struct object_put *put);
+_must_check_ int put_compress_run(struct object_put *put, struct put_window *w);
+void put_compress_done(struct object_put *put, const struct put_window *w);
+void put_compress_free(struct object_put *put);
+
 /* code.c */
+void put_sum(struct object_put *put, const uint8_t *data, size_t len);
 _must_check_ int put_code_begin(struct object_put *put);
 void put_code_start(struct object_put *put, struct put_window *w);
 /* Fills digests, md5 and etag, and calls body_ended. Returns ERR_BAD_DIGEST or that call's

@@ -198,7 +198,7 @@ static bool put_stage_without(struct object_put *put, struct put_send *send, uin
   if (put->o->test_stop_after_accepts) return false;
 #endif
   const bool all_sent = put->stage.seq + (send->window != nullptr) == put->body.seq;
-  const bool last = put->body.ended && all_sent && put->stage.open == 1;
+  const bool last = !put_body_has_more(put) && all_sent && put->stage.open == 1;
   if (!send->waits) put->wait = (struct put_wait){.began_ms = send->sent_ms};
   send->waits = true;
   put_wait_w(put);

@@ -81,6 +81,8 @@ static void poll_heard(struct peer_call *call) {
     usage_add(&b->undecided, &u.undecided);
     b->changing = b->changing || u.changing;
   }
+  for (unsigned i = 0; d->flags & USAGE_SAVES && i < m->group.count; i++)
+    m->sorted[m->group.first + i]->used.saved += get_u64(&r);
   d->heard = !r.failed;
   d->tallies = r;
 }

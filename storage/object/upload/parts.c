@@ -48,8 +48,11 @@ static int part_of_item(const struct object_version_item *item, unsigned number,
                         struct upload_part *part) {
   size_t head = 2 * MD5_LEN + ID128_HEX_LEN, note = item->etag.len - MIN(head, item->etag.len);
   struct slice tail = item->class; /* PART_NOTE_TAIL_ATTR */
-  *part = (struct upload_part){
-      .number = number, .size = item->size, .mtime_ms = item->mtime_ms, .op_id = item->op_id};
+  *part = (struct upload_part){.number = number,
+                               .size = item->size,
+                               .mtime_ms = item->mtime_ms,
+                               .compressed_len = item->compressed_len,
+                               .op_id = item->op_id};
   if (item->etag.len < head || note + tail.len >= sizeof part->note) return ERR_CORRUPT;
   memcpy(part->md5, item->etag.data, 2 * MD5_LEN);
   if (note) memcpy(part->note, item->etag.data + head, note);

@@ -55,6 +55,7 @@ struct upload_part_args {
   unsigned sums;
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
   const struct object_key *cipher_key; /* All parts, and readers of the object, use the same key. */
+  enum compression compression;
   /* Text that is stored with the part and comes back with it: its checksum. At most
    * CHECKSUM_TEXT_MAX bytes; borrowed until the callback; body_ended may still write into it. */
   struct slice note;

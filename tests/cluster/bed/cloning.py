@@ -1,6 +1,7 @@
 """cloning.py: a copy of a host, as a cloned virtual machine would be, and what the status says of it."""
 import concurrent.futures
 import contextlib
+import random
 import signal
 import subprocess
 
@@ -66,7 +67,7 @@ def die_before_commit(store, gateway, *others):
     """Writes through a host that was started with STOPS, and kills the hosts once all three holders have accepted. The
     client may have had a 200 by then, so the store expects the object."""
     path = store.c.path(B, "last")
-    store.bodies[path] = bytes(FILE)
+    store.bodies[path] = random.randbytes(FILE)
     with concurrent.futures.ThreadPoolExecutor() as client:
         client.submit(store.c.request, "PUT", path, store.bodies[path], host=gateway)
         try:

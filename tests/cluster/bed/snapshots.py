@@ -1,11 +1,12 @@
 """snapshots.py: starts a host from an older copy of its drives."""
 import os
+import random
 import shutil
 import signal
 
 from wire import eventually, expect
 
-BODY = b"b" * 3_000_000
+BODY = random.randbytes(3_000_000)
 
 
 class Marks:

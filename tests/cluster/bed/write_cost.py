@@ -6,6 +6,7 @@ drive that is late takes two requests in one transaction. The median of several 
 """
 import collections
 import pathlib
+import random
 import re
 import signal
 import time
@@ -20,8 +21,8 @@ FLAG_S = 0.2  # A drive sets the C flag within 100 ms.
 GONE_S = 1
 WRITES: dict[str, Callable[[Cluster], Answer]] = {
     "PUT 4 KiB": lambda c: c.put(BUCKET, "small", bytes(4 << 10)),
-    "PUT 256 KiB": lambda c: c.put(BUCKET, "middle", bytes(256 << 10)),
-    "PUT 3 MiB": lambda c: c.put(BUCKET, "large", bytes(3 << 20)),
+    "PUT 256 KiB": lambda c: c.put(BUCKET, "middle", random.randbytes(256 << 10)),
+    "PUT 3 MiB": lambda c: c.put(BUCKET, "large", random.randbytes(3 << 20)),
     "PUT If-Match": lambda c: c.put(BUCKET, "small", bytes(4 << 10), headers={"If-Match": "*"}),
     "DELETE": lambda c: c.delete(BUCKET, "middle"),
 }

@@ -5,6 +5,7 @@ import contextlib
 import fcntl
 import os
 import pathlib
+import random
 import re
 import shutil
 import struct
@@ -174,12 +175,12 @@ def free_bytes(drive):
 def deletes_make_room(c, store, drive, size):
     """The drive says that it is full, and serves reads and deletes until it is not."""
     eventually("it is full", lambda: drives(c.hosts[0])["n1/d1"]["full"] and not c.hosts[0].ready())
-    expect(c.put(B, "more", bytes(size)), 507)
+    expect(c.put(B, "more", random.randbytes(size)), 507)
     store.check()
     for path in list(store.bodies):
         store.delete(path)
     (drive / "foreign").unlink(missing_ok=True)
-    eventually("it has room", lambda: free_bytes(drive) and c.put(B, "more", bytes(size)).status == 200)
+    eventually("it has room", lambda: free_bytes(drive) and c.put(B, "more", random.randbytes(size)).status == 200)
     assert "out of service" not in c.hosts[0].log_text()
 
 

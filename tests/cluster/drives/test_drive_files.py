@@ -1,5 +1,6 @@
 """test_drive_files.py: other programs delete, move, replace or take over the files of a drive."""
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -61,11 +62,11 @@ def test_no_ack():
                 host.kill(signal.SIGTERM)  # Its checkpoint outdates the copy.
                 c.wait_ready([host.start()])
             copy_over(drive / "drive.id")  # That does no harm.
-            c.put_whole(B, "before", bytes(FILE))
+            c.put_whole(B, "before", random.randbytes(FILE))
             host.kill(signal.SIGSTOP)
             harm(drive)
             host.kill(signal.SIGCONT)
-            expect(c.put(B, "after", bytes(size)), 503)
+            expect(c.put(B, "after", random.randbytes(size)), 503)
             trouble = eventually("the drive is out", lambda h=host: drives(h)["n1/d1"].get("trouble"))
             assert words in trouble, trouble
 

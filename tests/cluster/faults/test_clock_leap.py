@@ -1,4 +1,5 @@
 """test_clock_leap.py: all clocks leap ahead and return. Versions stay in the future, and nothing suffers from that."""
+import random
 import signal
 
 import pytest
@@ -61,7 +62,7 @@ def test_restarts_during_and_after_a_leap(work):
         with leap.ahead(365):
             c.stop()
             leap.start()
-            c.put_whole(BUCKET, "key", bytes(4 << 20))
+            c.put_whole(BUCKET, "key", random.randbytes(4 << 20))
             chunks = [path for _, path in chunks_of(c, "key", BUCKET)]
             c.put_whole(BUCKET, "key", "old")
             leap.power_cut_in_put("key")

@@ -1,5 +1,6 @@
 """test_purge.py: what is deleted leaves the index, and an index that is full says so and still takes deletes."""
 import itertools
+import random
 import shutil
 import time
 
@@ -90,7 +91,7 @@ def test_full_index():
 
         def put(size):
             paths.append(path := f"/{B}/fill{next(names)}")
-            answer = store.ask("PUT", path, bytes(size))
+            answer = store.ask("PUT", path, random.randbytes(size))
             assert answer.status in (200, 503, 507) and len(paths) < 5000, answer
             return answer.status != 507
 
@@ -145,7 +146,7 @@ def test_full_drives():
         says(c, "the last heal on n3/d1 ended with: the drive or its index is full", "status", host=2)
         set_reserve(c, n2, "1000TiB")
         eventually("no host is ready for writes", lambda: not any(h.ready() for h in c.hosts))
-        expect(c.put(B, "refused", bytes(FILE)), 507)
+        expect(c.put(B, "refused", random.randbytes(FILE)), 507)
         store.delete(paths[0])
         for host in (n2, n3):
             set_reserve(c, host, "64MiB")

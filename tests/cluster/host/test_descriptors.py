@@ -3,6 +3,7 @@ recovers from it."""
 import contextlib
 import http.client
 import os
+import random
 import re
 import resource
 import socket
@@ -206,7 +207,8 @@ def test_too_many_uploads(low):
             ask(c, client, "HEAD", f"/{B}")
         for i, client in enumerate(writers[:24]):
             with contextlib.suppress(ConnectionError):
-                client.request("PUT", f"/{B}/{i}", bytes(2 << 20), {**c.auth(), "Content-Length": str(4 << 20)})
+                client.request("PUT", f"/{B}/{i}", random.randbytes(2 << 20),
+                               {**c.auth(), "Content-Length": str(4 << 20)})
         eventually("an upload is refused", lambda: "cannot create a chunk file" in host.log_text())
         eventually("a reserve is free", lambda: len(descriptors(host)) < LOW - 12)
         assert ask(c, reader, "GET", f"/{B}/old") == store.bodies[f"/{B}/old"]

@@ -4,6 +4,7 @@ A mistake that were half accepted would cost data: a drive that comes back empty
 would vote as if it had never acknowledged anything.
 """
 import os
+import random
 import re
 import shutil
 import signal
@@ -20,7 +21,7 @@ from wire import eventually, expect, running
 
 pytestmark = pytest.mark.slow
 
-KEYS = [("small", b"s" * 1000), ("big", b"b" * 3_000_000)]
+KEYS = [("small", b"s" * 1000), ("big", random.randbytes(3_000_000))]
 
 
 def ok(text):
@@ -264,7 +265,7 @@ def test_snapshots(c):
     for turn in range(2):
         c.start()
         for i in range(12):  # each lies on one of the host's two drives
-            expect(c.put("bucket", f"later-{turn}-{i}", b"x" * 300_000), 200)
+            expect(c.put("bucket", f"later-{turn}-{i}", random.randbytes(300_000)), 200)
         for h in c.hosts:
             h.kill(signal.SIGTERM)
     shutil.copytree(a.dir / "state", state)

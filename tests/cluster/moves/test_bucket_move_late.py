@@ -1,5 +1,6 @@
 """test_bucket_move_late.py: clients and hosts that are late for the switch of a bucket's pool."""
 import contextlib
+import random
 
 import pytest
 
@@ -20,7 +21,7 @@ def test_slow_clients():
         old = blobs(c)
         get.request("GET", path, None, c.auth())
         answer = get.getresponse()
-        put.request("PUT", f"/{B}/slow", bytes(2 << 20), {**c.auth(), "Content-Length": (2 << 20) + 1})
+        put.request("PUT", f"/{B}/slow", random.randbytes(2 << 20), {**c.auth(), "Content-Length": (2 << 20) + 1})
         eventually("the PUT has begun", lambda: blobs(c) - old)
         move(c, "wide")
         eventually("the old rows are gone", lambda: all(remains.index_of(d)["trash"] for h in c.hosts for d in h.drives

@@ -92,6 +92,6 @@ def test_quotas():
         move(c, "wide")
         eventually("the old chunks are gone", lambda: not blobs(c) & old)
         holds(c.hosts[1], 3 * FILE, 3)
-        refused(c.put("other", "large", bytes(2 * FILE + 1)), "")
+        refused(c.put("other", "large", random.randbytes(2 * FILE + 1)), "")
         store.put("fourth", FILE)
         refused(c.put(B, "fifth", b"", host=2))

@@ -1,4 +1,5 @@
 """test_bucket_move_orders.py: what `kofn bucket` refuses and says, and how a move is cancelled."""
+import random
 import subprocess
 import time
 
@@ -72,7 +73,7 @@ def test_turns(c):
 def test_unreadable_object_blocks_only_its_bucket(c):
     for name in ("broken", "sound"):
         c.make_bucket(name)
-        assert c.put(name, "key", bytes(5 << 20)).status == 200
+        assert c.put(name, "key", random.randbytes(5 << 20)).status == 200
     whole(c)
     for _, path in chunks_of(c, "key", "broken"):
         flip(path)

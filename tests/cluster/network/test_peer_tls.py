@@ -84,7 +84,7 @@ class Relay:
 def readable(c, relay):
     """Whether the relay can read an object's name or bytes. In this pool every chunk is a whole copy."""
     relay.seen.clear()
-    c.put_whole("bucket", "a-telling-name", MARK * 10_000)
+    c.put_whole("bucket", "a-telling-name", MARK + os.urandom(len(MARK) * 10_000))
     wire = b"".join(relay.seen)
     assert len(wire) > len(MARK) * 10_000
     assert (MARK in wire) == (b"a-telling-name" in wire)
@@ -121,10 +121,11 @@ def test_objects_travel_unreadably(c, relay):
 
 def test_a_changed_bit_ends_the_connection(c, relay):
     relay.damage = True
-    c.put_whole("bucket", "new", MARK * 10_000)
+    body = os.urandom(360_000)
+    c.put_whole("bucket", "new", body)
     wait_logged(c.hosts[1], "a TLS record that failed")
     wait_whole(c)
-    assert expect(c.get("bucket", "new", host=1), 200).body == MARK * 10_000
+    assert expect(c.get("bucket", "new", host=1), 200).body == body
 
 
 def test_changed_hellos_are_refused(c, relay):

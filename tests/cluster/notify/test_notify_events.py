@@ -1,6 +1,7 @@
 """test_notify_events.py: which rules a bucket takes, which changes make events, and what the events say."""
 import hashlib
 import json
+import os
 import re
 import socket
 import struct
@@ -155,7 +156,7 @@ def test_lost(c, r):
     versions = {}
     for bucket in ("lost-plain", "lost-kept"):
         notifying(c, bucket, rule(events=["ObjectRemoved:*"]), versioned=bucket == "lost-kept")
-        versions[bucket] = expect(c.put(bucket, "k", bytes(3 << 20)), 200).headers.get("x-amz-version-id")
+        versions[bucket] = expect(c.put(bucket, "k", os.urandom(3 << 20)), 200).headers.get("x-amz-version-id")
     c.wait_whole()
     for bucket in versions:
         for _, chunk in chunks_of(c, "k", bucket):

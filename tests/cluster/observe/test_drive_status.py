@@ -1,5 +1,6 @@
 """test_drive_status.py: what the status says of the drives of other hosts."""
 import json
+import random
 import signal
 import subprocess
 
@@ -43,7 +44,7 @@ def test_usable_space_with_host_offline(work):
             assert before / 2 < usable(asked) <= before  # A new drive still allocates its log meanwhile.
             offline = usable(unasked)
             assert before / 2 < offline < 2 * 150 * MIB
-            expect(c.put("box", "missed", bytes(16 * MIB), host=asked), 200)
+            expect(c.put("box", "missed", random.randbytes(16 * MIB), host=asked), 200)
             unasked.kill(signal.SIGTERM)
             c.wait_ready([unasked.start()])
             eventually("the missed write is sized", lambda: status(unasked)["heal"]["bytes_left"] == 16 * MIB)

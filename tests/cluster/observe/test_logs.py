@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import json
+import random
 import socket
 import struct
 import tarfile
@@ -109,7 +110,7 @@ def test_sign_ins(c, log):
 
 def test_clients_that_leave(c, log):
     """A client that leaves is no failure of the server"""
-    expect(c.put(B, "large", bytes(24 << 20)), 200)
+    expect(c.put(B, "large", random.randbytes(24 << 20)), 200)
     for request in (head("GET", f"/{B}/large", auth_line(c)),
                     head("PUT", f"/{B}/k", auth_line(c), "Content-Length: 9", "Expect: 100-continue")):
         with Wire(c.hosts[0].s3_port) as w:
@@ -151,7 +152,7 @@ def test_failures():
     with running("3 hosts", server=SERVER) as c:
         c.make_bucket(B)
         log = c.hosts[0].log
-        expect(c.put(B, "large", bytes(48 << 20), host=0), 200)
+        expect(c.put(B, "large", random.randbytes(48 << 20), host=0), 200)
         about(log, expect(c.request("GET", f"/{B}?metrics", host=0), 501), level="warn", code="NotImplemented")
         with Wire(c.hosts[0].s3_port) as w:
             w.send(head("GET", f"/{B}/large", auth_line(c)))

@@ -1,5 +1,6 @@
 """test_metrics.py: the metrics count exactly what happened, over all loops of a host."""
 import os
+import random
 import signal
 import time
 
@@ -26,7 +27,7 @@ def host(c):
 
 def test_answers(c, host):
     """Answers are counted by operation and status, also those that HTTP refuses"""
-    c.put_whole(B, "k", bytes(300_000), host=0)
+    c.put_whole(B, "k", random.randbytes(300_000), host=0)
     for _ in range(20):
         expect(c.get(B, "k", host=0), 200)
         expect(c.get(B, "none", host=0), 404)
@@ -59,7 +60,7 @@ def test_under_way(c, host):
 
 def test_calls(c, host):
     """Each host times its own drives and its peers, and a stopped peer stands out"""
-    c.put_whole(B, "staged", bytes(3 << 20))
+    c.put_whole(B, "staged", random.randbytes(3 << 20))
     for h in c.hosts:
         assert total(h, "kofn_drive_operation_duration_seconds_sum", operation="stage") > 0
         assert [labels[0][1].split("/")[0] for labels in page(h)["kofn_drive_operations_in_flight"]] == [h.id]

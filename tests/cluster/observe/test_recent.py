@@ -1,4 +1,5 @@
 """test_recent.py: any host reports the traffic, warnings and uptime of all hosts, and names those that are missing."""
+import random
 import time
 
 from user_keys import basic
@@ -16,7 +17,7 @@ def total(c, name, span="24h"):
 def test_traffic_of_all_hosts(c):
     c.make_bucket("counted")
     for host in c.hosts:
-        expect(c.put("counted", host.id, bytes(1 << 20), host=host), 200)
+        expect(c.put("counted", host.id, random.randbytes(1 << 20), host=host), 200)
         expect(c.get("counted", "none", host=host), 404)
     expect(c.get("counted", "n1", host=2), 200)
     for span in ("24h", "5m"):

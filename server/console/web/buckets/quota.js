@@ -20,7 +20,8 @@ function meter(label, used, most, show) {
 export function use(entry) {
   if (entry.bytes === null) return h('small', say.unknown);
   return h('span.use', meter(say.bytesUsed, entry.bytes, entry.quota_bytes, bytes),
-    meter(say.objectsUsed, entry.objects, entry.quota_objects, count => say.objects(number(count))));
+    meter(say.objectsUsed, entry.objects, entry.quota_objects, count => say.objects(number(count))),
+    entry.saved_bytes > 0 && h('small', say.saved(bytes(entry.saved_bytes))));
 }
 
 // The server lists only the users that have a quota.

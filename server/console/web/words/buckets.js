@@ -222,6 +222,7 @@ export const bucketsWords = {
     sizeHint: 'Such as 500 GiB or 1.5 TB. Leave it empty for no limit.',
     count: 'Object limit',
     countHint: 'Leave it empty for no limit.',
+    saved: size => `Compression saves ${size}`,
     bytesUsed: 'Used part of the size limit',
     objectsUsed: 'Used part of the object limit',
     of: (used, most) => `${used} of ${most}`,

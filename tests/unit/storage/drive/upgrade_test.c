@@ -110,9 +110,9 @@ Test(upgrade, a_look_leaves_the_format) {
 }
 
 Test(upgrade, a_newer_format_is_reported_and_refused) {
-  close_as(6, 2);
+  close_as(DRIVE_FORMAT + 1, 2);
   cr_assert_eq(drive_open(&bed.opt, &bed.drive, &error), ERR_REFUSED);
-  cr_assert_eq(stored_format(), 6);
+  cr_assert_eq(stored_format(), DRIVE_FORMAT + 1);
 }
 
 Test(upgrade, the_format_counts_while_only_the_log_has_it) {
