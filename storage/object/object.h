@@ -290,6 +290,7 @@ struct object_amend_args {
   struct slice note;   /* as in object_put_args */
   struct version read; /* of the row from which those that stay were copied; zero: none were */
   struct latch *latch; /* an exclusive one of the key, which lives until the callback */
+  uint64_t mtime_ms;   /* If not 0, it replaces the version's time. */
 };
 /* ERR_PRECONDITION means that the key holds another version by now, or none, and ERR_OVERTAKEN that
  * the version has another row than `read`. The other errors are
@@ -322,6 +323,7 @@ struct object_list_args {
    * list asks only those drives, and fails with ERR_UNAVAILABLE on a key that they cannot decide.
    * An empty result then holds for good, whatever is still on its way to the others. */
   const bool *frozen;
+  bool with_attrs;
 };
 struct object_list_item {
   struct slice key; /* or the common prefix */
@@ -329,6 +331,10 @@ struct object_list_item {
   uint64_t size, mtime_ms;
   struct slice etag, class; /* class: the value of ATTR_CLASS; empty: none */
   struct row_sum sum;
+  /* With `with_attrs`, these are encoded as in row.h. They are all of the row's, unless those are
+   * long or a drive of 0.5.0 has listed it. Then they are at most those of row_listed_attrs and its
+   * like, and the caller reads the row. */
+  struct slice attrs;
 };
 struct object_list_result {
   int err;                /* ERR_UNAVAILABLE: too few drives */
@@ -371,6 +377,7 @@ struct object_version_item {
   uint64_t compressed_len; /* as in struct row */
   struct slice etag, class;
   struct row_sum sum;
+  struct slice attrs; /* only for an object_list_item */
 };
 struct object_versions_result {
   int err;

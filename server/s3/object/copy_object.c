@@ -1,6 +1,7 @@
 /* copy_object.c: CopyObject: PUT with x-amz-copy-source.
  *
  *   source bucket -> source object: conditions, what is stored -> the bridge (copy.h) -> answer
+ *                                  \-> only its attributes change: object_amend -> answer
  *
  * Source: Amazon S3 API reference, CopyObject. */
 #include <stdlib.h>
@@ -31,7 +32,8 @@ struct copy_op {
   enum checksum_kind kind;
   char sum_text[CHECKSUM_TEXT_MAX + 1];
   struct s3_copy *copy;
-  bool ended; /* The whole source is read, so the write may take effect. */
+  bool ended;                       /* The whole source is read, so the write may take effect. */
+  struct object_put_result amended; /* the answer of a copy that keeps the chunks */
 };
 
 /* True for REPLACE; COPY is what no header means. */
@@ -47,15 +49,20 @@ static enum s3_error copy_directive(struct s3_op *op, const char *header, unsign
   return S3E_NONE;
 }
 
+static bool copy_is_onto_itself(const struct s3_op *op, const struct copy_op *c) {
+  return bucket_is_same(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
+}
+
+static bool copy_names_encryption(const struct s3_op *op) {
+  return http_header_find(op->req, S3_SSE).data ||
+         http_header_find(op->req, S3_SSE_COPY_CUSTOMER "algorithm").data ||
+         http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
+}
+
 static enum s3_error copy_itself_check(struct s3_op *op, const struct copy_op *c) {
-  bool itself =
-      bucket_is_same(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
   bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) || c->sums ||
-                 http_header_find(op->req, "x-amz-storage-class").data ||
-                 http_header_find(op->req, S3_SSE).data ||
-                 http_header_find(op->req, S3_SSE_COPY_CUSTOMER "algorithm").data ||
-                 http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
-  if (!itself || changes || c->source.version.data) return S3E_NONE;
+                 http_header_find(op->req, "x-amz-storage-class").data || copy_names_encryption(op);
+  if (!copy_is_onto_itself(op, c) || changes || c->source.version.data) return S3E_NONE;
   op->refusal =
       "An object can be copied onto itself only with other metadata, tags, another storage class "
       "or encryption.";
@@ -112,10 +119,10 @@ static enum s3_error copy_tags_check(struct s3_op *op, const struct copy_op *c,
   return S3E_ACCESS_DENIED;
 }
 
-static enum s3_error copy_found(void *arg, struct object_get *get, const struct row *row,
-                                struct object_put_args *put, uint64_t *offset, uint64_t *len) {
-  struct s3_op *op = arg;
+/* Checks the source, and collects the copy's attributes. */
+static enum s3_error copy_prepare(struct s3_op *op, struct object_get *get, const struct row *row) {
   struct copy_op *c = op->state;
+  op->write.attr_count = 0; /* of an attempt to keep the chunks */
   enum s3_error refused = s3_copy_source_check(op, &c->source, get, row);
   if (refused) return refused;
   if (row->size > OBJECT_BYTES_MAX) {
@@ -129,8 +136,14 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
   if (!refused)
     refused = s3_attrs_collect(op, op->req->headers, op->req->header_count,
                                c->replaced | S3_ATTRS_CLASS | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
-  if (!refused)
-    refused = s3_attrs_copy(op, row, (S3_ATTRS_ALL & ~c->replaced) | S3_ATTRS_REWRITTEN);
+  return refused ?: s3_attrs_copy(op, row, (S3_ATTRS_ALL & ~c->replaced) | S3_ATTRS_REWRITTEN);
+}
+
+static enum s3_error copy_found(void *arg, struct object_get *get, const struct row *row,
+                                struct object_put_args *put, uint64_t *offset, uint64_t *len) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  enum s3_error refused = copy_prepare(op, get, row);
   if (!refused) refused = copy_sum_choose(op, c, row);
   if (refused) return refused;
   put->bucket = &op->bucket;
@@ -149,7 +162,8 @@ static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
     if (!slice_eq(attr->name, slice_str(checksum_header((enum checksum_kind)kind)))) continue;
     xml_text(w, checksum_element((enum checksum_kind)kind), attr->value);
-    xml_text(w, "ChecksumType", SLICE_LIT("FULL_OBJECT"));
+    const bool composite = memchr(attr->value.data, '-', attr->value.len);
+    xml_text(w, "ChecksumType", slice_str(composite ? "COMPOSITE" : "FULL_OBJECT"));
   }
 }
 
@@ -183,7 +197,7 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
   copy_answer(op, r);
 }
 
-static void copy_begin(struct s3_op *op) {
+static void copy_rewrite(struct s3_op *op) {
   struct copy_op *c = op->state;
   struct s3_copy_args args = {.op = op,
                               .change = s3_change_by(op, op->key, S3_EVENT_COPY),
@@ -196,6 +210,89 @@ static void copy_begin(struct s3_op *op) {
                               .arg = op};
   if (s3_copy_start(op->s3, &args, &c->copy) < 0) s3_answer_error(op, S3E_SLOW_DOWN);
 }
+
+/* ---- a copy onto itself that keeps the chunks ---- */
+
+/* A new version and a replica's history need another op_id. A request that names an encryption
+ * may be meant to get away from a leaked key. */
+static bool copy_may_amend(const struct s3_op *op, const struct copy_op *c) {
+  return copy_is_onto_itself(op, c) && !c->source.named && !c->sums &&
+         op->bucket.versioning == VERSIONING_OFF && !op->settings->replication &&
+         !copy_names_encryption(op);
+}
+
+/* Returns true if the copy is to be encrypted as the source is, and gives it the source's seal. */
+static bool copy_keeps_seal(struct s3_op *op, const struct row *row) {
+  const struct slice old = row_attr_find(row, S3_SSE_ATTR);
+  for (struct attr *a = op->write.attrs; a < op->write.attrs + op->write.attr_count; a++) {
+    if (!slice_eq(a->name, SLICE_LIT(S3_SSE_ATTR))) continue;
+    if (!s3_sse_is_sealed(old) || old.len != a->value.len ||
+        memcmp(old.data + S3_SSE_SEAL_LEN, a->value.data + S3_SSE_SEAL_LEN,
+               old.len - S3_SSE_SEAL_LEN) != 0)
+      return false;
+    a->value = old;
+    return true;
+  }
+  return !old.data;
+}
+
+static void copy_amended(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  c->amended.err = err == -ENOMEM ? ERR_SLOW_DOWN : err;
+  const bool raced = err == ERR_PRECONDITION || err == ERR_OVERTAKEN || err == ERR_CONFLICT;
+  if (raced && !op->gone) {
+    copy_rewrite(op);
+    return;
+  }
+  s3_sse_answer(op);
+  copy_answer(op, &c->amended);
+}
+
+static int copy_amend_start(struct s3_op *op, const struct row *row) {
+  struct copy_op *c = op->state;
+  _cleanup_(s3_note_free) struct s3_note note = {};
+  const struct s3_change change = s3_change_by(op, op->key, S3_EVENT_COPY);
+  struct object_amend_args args = {.bucket = &op->bucket,
+                                   .key = op->key,
+                                   .op_id = row->op_id,
+                                   .attrs = op->write.attrs,
+                                   .attr_count = op->write.attr_count,
+                                   .read = row->ver,
+                                   .mtime_ms = env_date_ms(op->s3->objects->env)};
+  c->amended = (struct object_put_result){.op_id = row->op_id, .mtime_ms = args.mtime_ms};
+  memcpy(c->amended.etag, row->etag.data, row->etag.len);
+  s3_op_note_size(op, row->size);
+  const int err = s3_change_note(&change, FEED_CREATED, &note, &args.note);
+  return err < 0 ? err : object_amend_start(op->s3->objects, &args, copy_amended, op);
+}
+
+/* The rewrite reports whatever is wrong with the source or the conditions. */
+static void copy_itself_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  const struct copy_op *c = op->state;
+  bool amends = err == 0 && !row->keep && !row_attr_find(row, ATTR_FOREIGN).data &&
+                !write_conditions_unmet(&c->conditions, row);
+  enum s3_error refused = op->gone ? S3E_INTERNAL : amends ? copy_prepare(op, get, row) : S3E_NONE;
+  amends = amends && !refused && copy_keeps_seal(op, row);
+  if (amends && copy_amend_start(op, row) < 0) refused = S3E_SLOW_DOWN;
+  if (err == 0) object_get_close(get);
+  if (refused)
+    s3_answer_refusal(op, refused);
+  else if (!amends)
+    copy_rewrite(op);
+}
+
+static void copy_begin(struct s3_op *op) {
+  static const struct object_get_ops ops = {copy_itself_found};
+  struct object_get *get;
+  if (!copy_may_amend(op, op->state))
+    copy_rewrite(op);
+  else if (object_get_start(op->s3->objects, &op->bucket, op->key, false, &ops, op, &get) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+/* ---- the request ---- */
 
 static void copy_tags_judged(void *arg, int err) {
   struct s3_op *op = arg;

@@ -3,7 +3,7 @@
  *   promise round -> the base is the version that is meant -> ACCEPT of its row with the new
  *                    attributes, at the promised version, as a re-proposal (settle.c)
  *
- * The row keeps op_id, data_id and time: it is the same S3 version. Drives know rows that share
+ * The row keeps op_id and data_id: it is the same S3 version. Drives know rows that share
  * their data from settling, and keep a chunk while any row names it. No write is lost: one that was
  * or may be chosen below the promise is the base, and another version there ends the amendment; one
  * above it stays the newer one. A drive without a chunk gets it rebuilt, so that a key which can be
@@ -26,6 +26,7 @@ struct object_amend {
   size_t key_len;
   struct id128 op_id;
   struct version read, proposed;
+  uint64_t mtime_ms;
   struct attr_set attrs;
   struct version mark; /* the last one that it has passed on */
   struct promise promise;
@@ -98,6 +99,7 @@ static int amend_propose(struct object_amend *a) {
     feed_note_time(a->note, env_date_ms(a->o->env));
   }
   row.note = slice_of(a->note, a->note_len);
+  if (a->mtime_ms) row.mtime_ms = a->mtime_ms;
   int err = amend_encode(a, &row, &bytes, &len);
   if (err < 0) return err;
   err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
@@ -176,6 +178,7 @@ int object_amend_start(struct object_layer *o, const struct object_amend_args *a
   a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
   a->op_id = args->op_id;
   a->read = args->read;
+  a->mtime_ms = args->mtime_ms;
   a->promise = (struct promise){.o = o,
                                 .place = &a->place,
                                 .key = amend_key(a),

@@ -151,6 +151,19 @@ def test_lifecycle(c, r):
         assert re.fullmatch("[0-9A-F]{16}", e.record["responseElements"]["x-amz-request-id"])
 
 
+def test_new_metadata(c, r):
+    """A copy onto itself that keeps the chunks is an event of its own."""
+    notifying(c, "itself", rule(events=["ObjectCreated:*"]))
+    etag = expect(c.put("itself", "k", b"bytes"), 200).headers["ETag"]
+    replace = {"x-amz-copy-source": "/itself/k", "x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "1"}
+    for _ in range(2):
+        expect(c.put("itself", "k", b"", headers=replace), 200)
+    events = r.wait("itself", 3)
+    assert [e.name for e in events] == ["ObjectCreated:Put"] + ["ObjectCreated:Copy"] * 2
+    assert {(e.object["eTag"], e.object["size"]) for e in events} == {(etag.strip('"'), 5)}
+    assert len({e.object["sequencer"] for e in events}) == 3
+
+
 def test_lost(c, r):
     """Giving up a lost object is a deletion, with and without versions"""
     versions = {}

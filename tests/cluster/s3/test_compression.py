@@ -15,7 +15,7 @@ from program import kofn
 from rescue_bed import Rescue
 from sse import S3
 from uploads import Upload, code_of
-from wire import eventually, expect
+from wire import eventually, expect, xml_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.seconds(25)]
 
@@ -112,6 +112,8 @@ def test_a_bucket_can_turn_it_off(c):
 @pytest.mark.after("test_clients_see_the_original")
 def test_heal_and_a_move_see_ordinary_bytes(c):
     c.make_bucket("healed")
+    c.make_bucket("orphans")
+    expect(c.put("orphans", "orphan", TEXT), 200)
     with away(c, c.hosts[2]):
         for key, body in BODIES.items():
             expect(c.put("healed", key, body), 200)
@@ -125,6 +127,7 @@ def test_heal_and_a_move_see_ordinary_bytes(c):
     eventually("the same saving", lambda: info(c, B)["saved_bytes"] == before)
 
 
+@pytest.mark.after("test_a_bucket_can_turn_it_off")
 def test_encrypted_objects_only_on_request(c):
     c.stop()
     c.cipher_keys = ("k1",)
@@ -135,8 +138,17 @@ def test_encrypted_objects_only_on_request(c):
     assert fill(c, "secret", S3) == 0
     c.make_bucket("asked")
     kofn(c, "bucket", "set", "asked", "--compression", "all")
-    assert fill(c, "asked", S3) > .6
+    assert fill(c, "asked") > .6
     check(c, "asked")
+    replace = {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "1"}
+    etag = expect(c.head("asked", "parts"), 200).headers["ETag"]
+    for bucket, key in ("asked", "parts"), ("asked", "large"), ("plain", "large"):
+        answer = expect(c.put(bucket, key, b"", headers=replace | {"x-amz-copy-source": f"/{bucket}/{key}"}), 200)
+        head = expect(c.head(bucket, key), 200).headers
+        assert head["x-amz-server-side-encryption"] == answer.headers["x-amz-server-side-encryption"] == "AES256"
+        assert head["x-amz-meta-a"] == "1" and xml_of(answer).findtext("ETag") == head["ETag"]
+    assert expect(c.head("asked", "parts"), 200).headers["ETag"] == etag, "the parts were written again"
+    assert expect(c.get("plain", "large"), 200).body == TEXT
     move(c, "other", "asked")
     check(c, "asked")
 
@@ -150,4 +162,4 @@ def test_rescue(c):
         Rescue(drives, "--bucket", bucket, "--config", c.hosts[0].config).has(BODIES)
     for drive in drives:
         shutil.rmtree(drive / "index")
-    assert Rescue(drives, "--leftovers", status=None).leftovers["large"] == TEXT
+    assert Rescue(drives, "--leftovers", status=None).leftovers["orphan"] == TEXT

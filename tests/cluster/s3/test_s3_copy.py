@@ -120,6 +120,48 @@ def test_onto_itself(c):
     assert expect(c.get("one", "self"), 200).body == data
 
 
+def chunk_files(c):
+    return {path for host in c.hosts for drive in host.drives for path in drive.glob("data/*/*.*.*")}
+
+
+def test_new_metadata_keeps_the_chunks(c):
+    data, replace = bytes_of(5 * MIB + 3), {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "2"}
+    c.put_whole("one", "kept", data, headers={"x-amz-meta-old": "1", "x-amz-tagging": "t=1"})
+    upload = Upload(c, "one", "kept-parts")
+    upload.put(1, data)
+    upload.put(2, b"end")
+    assert code_of(upload.complete()) is None
+    c.wait_whole()
+    files = chunk_files(c)
+    for key, body in (("kept", data), ("kept-parts", data + b"end")):
+        etag = expect(c.head("one", key), 200).headers["ETag"]
+        listed = xml_of(c.request("GET", f"/one?prefix={key}")).findtext("Contents/LastModified")
+        expect(copy(c, f"one/{key}", "one", key, replace | {"If-Match": '"other"'}), 412)
+        result = xml_of(expect(copy(c, f"one/{key}", "one", key, replace | {"If-Match": etag}), 200))
+        assert result.findtext("ETag") == etag and result.findtext("LastModified") > listed
+        now = xml_of(c.request("GET", f"/one?prefix={key}")).findtext("Contents/LastModified")
+        assert now == result.findtext("LastModified")
+        got = expect(c.get("one", key, host=len(c.hosts) - 1), 200)
+        assert got.body == body and got.headers["x-amz-meta-a"] == "2" and "x-amz-meta-old" not in got.headers
+    assert expect(c.head("one", "kept"), 200).headers["x-amz-tagging-count"] == "1"
+    assert files and chunk_files(c) <= files
+
+
+def test_new_metadata_races_with_uploads(c):
+    """An object has the bytes and the ETag of one upload, whichever write was the last."""
+    def write(n):
+        if n % 3 == 0:
+            return c.put("one", "raced", bytes_of(40 * KIB, n), host=n % len(c.hosts)).status
+        headers = {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-n": str(n)}
+        return copy(c, "one/raced", "one", "raced", headers).status
+
+    write(0)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        assert set(pool.map(write, range(60))) == {200}
+    got = expect(c.get("one", "raced"), 200)
+    assert got.headers["ETag"] == f'"{hashlib.md5(got.body).hexdigest()}"'
+
+
 def test_conditions(c):
     """Conditions on the source and on what is there"""
     a = expect(c.put("one", "cond", b"cond"), 200)
