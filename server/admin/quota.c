@@ -15,6 +15,7 @@
 struct quota_request {
   char bucket[CONFIG_NAME_BYTES_MAX + 1], user[CONFIG_CANONICAL_ID_LEN + 1]; /* as asked */
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
+  struct bucket_info info; /* with `bucket` */
   bool changes;
   struct limits_edit edit;
 };
@@ -55,7 +56,7 @@ static _waits_ struct admin_reply quota_report(struct worker *w, const struct qu
   const char *owner = q->bucket[0] || q->user[0] ? q->owner : nullptr;
   for (unsigned retries = 0;; retries++) {
     _cleanup_(use_report_freep) struct use_report *report = nullptr;
-    const int err = use_report_read(&w->objects, owner, &report);
+    const int err = use_report_read(&w->objects, owner, q->bucket[0] ? &q->info : nullptr, &report);
     if (err < 0) return admin_error(503, err);
     bool changing = false;
     for (unsigned i = 0; i < report->catalogue->buckets; i++) changing |= report->of[i].changing;
@@ -73,11 +74,10 @@ static int owner_set(struct quota_request *q, const char *owner, const char *nam
 }
 
 static _waits_ int owner_of_bucket(struct worker *w, struct quota_request *q) {
-  struct bucket_info bucket;
-  const int err = await_bucket_lookup_anew(&w->objects, slice_str(q->bucket), &bucket);
+  const int err = await_bucket_lookup_anew(&w->objects, slice_str(q->bucket), &q->info);
   if (err < 0) return err;
-  q->edit.bucket = bucket.uuid;
-  return owner_set(q, bucket.owner, "");
+  q->edit.bucket = q->info.uuid;
+  return owner_set(q, q->info.owner, "");
 }
 
 static _waits_ int owner_of_user(struct worker *w, struct quota_request *q) {

@@ -169,6 +169,7 @@ struct list_request {
   bool after;           /* the page begins strictly after `from` */
   bool versions;        /* it has all rows of every key, */
   struct version below; /* and begins below this row of `from`, unless that is zero */
+  bool with_attrs;      /* Rows of up to ROW_LISTED_ALL_BYTES_MAX have all their attributes. */
 };
 
 struct bucket_request {

@@ -25,6 +25,7 @@
 #define ROW_LISTED_BYTES_MAX                                                                  \
   (12 + sizeof ATTR_CLASS + ATTR_CLASS_BYTES_MAX + ATTR_SUM_BYTES_MAX + sizeof ATTR_FOREIGN + \
    FOREIGN_BYTES_MAX)
+#define ROW_LISTED_ALL_BYTES_MAX 2048 /* of attributes that a list carries whole, on request */
 #define ETAG_BYTES_MAX 128
 #define OBJECT_BYTES_MAX (5ull << 30) /* one PUT, as S3 */
 #define MANIFEST_BYTES_MAX (1120u << 10)

@@ -3,7 +3,9 @@
  *   the bucket -> its policy and ACL -> a page of versions -> the ACL of each -> answer with `next`
  *
  * A listing has no ACLs, so each version costs as much as a HEAD. The scan ends at the first public
- * one. The host keeps no state between pages. A grant counts even if a Deny overrides it. */
+ * one. The host keeps no state between pages. A grant counts even if a Deny overrides it.
+ *
+ * With `after` in place of `bucket`, it reports a page of buckets, and scans none of them. */
 #include "config/base/hex.h"
 #include "config/schema.h"
 #include "server/admin/bucket/deny.h"
@@ -18,6 +20,7 @@
 
 #define PAGE_VERSIONS_MAX 1000
 #define READS_MAX 32
+#define PAGE_BUCKETS_MAX 1000
 
 struct scanned_version {
   struct access_scan *scan;
@@ -144,11 +147,44 @@ static bool params_read(struct access_scan *scan, const struct http_request *req
   return hex_decode(slice_of(text, len), (uint8_t *)&scan->from.cursor, len / 2) == 0;
 }
 
+struct buckets_page {
+  struct s3 *s3;
+  const struct bucket_info *bucket; /* for the next fiber, which copies it at once */
+  json_t *reports;
+};
+
+/* A bucket whose settings cannot be read is left out, and its own request says why. */
+static _waits_ void bucket_report(void *arg) {
+  const struct buckets_page *page = arg;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
+  struct access_scan scan = {page->s3, *page->bucket};
+  if (await_settings(scan.s3, &scan.bucket, &settings) != 0) return;
+  scan.settings = settings;
+  scan.truncated = public_acls_apply(&scan);
+  json_object_set_new(page->reports, scan.bucket.name, report_json(&scan));
+}
+
+static _waits_ struct admin_reply buckets_report(struct worker *w, const char *after) {
+  _cleanup_(iter_free) struct iter it = {&w->objects, .after = slice_str(after),
+                                         .page_items = PAGE_BUCKETS_MAX};
+  json_auto_t *reports = json_object();
+  struct buckets_page page = {&w->s3, .reports = reports};
+  struct fiber_group reads = {};
+  for (unsigned i = 0; i < PAGE_BUCKETS_MAX && (page.bucket = iter_next_bucket(&it)); i++)
+    fiber_spawn(&reads, READS_MAX, bucket_report, &page);
+  fiber_join(&reads);
+  if (it.err < 0) return admin_error(503, it.err);
+  return admin_json(200, json_pack("{s:O}", "buckets", reports));
+}
+
 _waits_ struct admin_reply admin_bucket_access(struct worker *w, struct http_request *req,
                                                const struct s3_identity *key) {
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   size_t len = 0;
   struct access_scan scan = {&w->s3};
+  if (admin_param(req, "bucket", name, sizeof name, &len) == ERR_NOT_FOUND &&
+      admin_param_text(req, "after", (char *)name, sizeof name) >= 0)
+    return buckets_report(w, (const char *)name);
   if (admin_param(req, "bucket", name, sizeof name, &len) < 0 || !params_read(&scan, req))
     return admin_message(400,
                          "the parameters are bucket, and optionally versions (0 to 1000) and from "

@@ -5,8 +5,7 @@
 #include "storage/await/iter.h"
 #include "storage/object/origin.h"
 
-/* A catalogue costs a read for each bucket, and heal takes reads for clients that it must yield
- * to. */
+/* A catalogue lists all buckets, and heal takes reads for clients that it must yield to. */
 #define CATALOGUE_MS_PER_BUCKET 10
 #define CATALOGUE_HEALING_MS 10000
 #define CATALOGUE_WAIT_MS 1500 /* then the page goes on with the last one */
@@ -33,19 +32,23 @@ static int catalogue_add(struct catalogue **c, const struct catalogue_entry *e) 
   return 0;
 }
 
+static int catalogue_add_bucket(struct catalogue **c, const struct bucket_info *b) {
+  struct catalogue_entry e = {
+      .uuid = b->uuid, .pool = b->pool, .move = b->move, .most = QUOTA_UNLIMITED};
+  static_assert(sizeof e.name >= sizeof b->name, "an entry holds a bucket's name");
+  memcpy(e.name, b->name, sizeof b->name);
+  memcpy(e.owner, b->owner, sizeof e.owner);
+  const int err = catalogue_add(c, &e);
+  (*c)->buckets += err == 0;
+  return err;
+}
+
 static _waits_ int catalogue_add_buckets(struct object_layer *o, const char *owner,
                                          struct catalogue **c) {
   _cleanup_(iter_free) struct iter it = {o, .page_items = CATALOGUE_PAGE};
   for (const struct bucket_info *b; (b = iter_next_bucket(&it));) {
-    if (owner && strcmp(b->owner, owner) != 0) continue;
-    struct catalogue_entry e = {
-        .uuid = b->uuid, .pool = b->pool, .move = b->move, .most = QUOTA_UNLIMITED};
-    static_assert(sizeof e.name >= sizeof b->name, "an entry holds a bucket's name");
-    memcpy(e.name, b->name, sizeof b->name);
-    memcpy(e.owner, b->owner, sizeof e.owner);
-    const int err = catalogue_add(c, &e);
+    const int err = !owner || strcmp(b->owner, owner) == 0 ? catalogue_add_bucket(c, b) : 0;
     if (err < 0) return err;
-    (*c)->buckets++;
   }
   return it.err;
 }
@@ -72,13 +75,14 @@ static _waits_ int catalogue_add_quotas(struct object_layer *o, struct catalogue
 }
 
 static _waits_ int catalogue_read(struct object_layer *o, const char *owner,
+                                  const struct bucket_info *only,
                                   struct catalogue **ret_catalogue) {
   const size_t skip = strlen(LIMITS_KEY_PREFIX);
   char prefix[sizeof LIMITS_KEY_PREFIX + CONFIG_CANONICAL_ID_LEN];
   snprintf(prefix, sizeof prefix, LIMITS_KEY_PREFIX "%s", owner ? owner : "");
   _cleanup_free_ struct catalogue *c = xcalloc(1, sizeof *c);
   c->read_ms = env_now_ms(o->env);
-  int err = catalogue_add_buckets(o, owner, &c);
+  int err = only ? catalogue_add_bucket(&c, only) : catalogue_add_buckets(o, owner, &c);
   _cleanup_(iter_free) struct iter it = {o, .set = &quota_set, .prefix = slice_str(prefix)};
   for (const struct object_list_item *item; err == 0 && (item = iter_next_object(&it));) {
     struct catalogue_entry user = {0};
@@ -131,9 +135,13 @@ static _waits_ struct use_report *use_report_of(struct object_layer *o, const st
 }
 
 _waits_ int use_report_read(struct object_layer *o, const char *owner,
-                            struct use_report **ret_report) {
+                            const struct bucket_info *only, struct use_report **ret_report) {
   _cleanup_free_ struct catalogue *c = nullptr;
-  const int err = catalogue_read(o, owner, &c);
+  int err = catalogue_read(o, owner, only, &c);
+  if (err == 0 && only && c->count > c->buckets) {
+    free(TAKE(c));
+    err = catalogue_read(o, owner, nullptr, &c);
+  }
   if (err != 0) return err;
   *ret_report = use_report_of(o, c);
   return *ret_report ? 0 : -ENOMEM;
@@ -143,7 +151,7 @@ static _waits_ void catalogue_refresh(void *arg) {
   origin_set_background(true);
   struct worker *w = arg;
   struct catalogue *c;
-  catalogue_read(&w->objects, nullptr, &c);
+  catalogue_read(&w->objects, nullptr, nullptr, &c);
   free(w->catalogue);
   w->catalogue = c;
 }

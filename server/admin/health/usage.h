@@ -29,9 +29,10 @@ struct use_report {
 /* measure_start, in a fiber. */
 _waits_ int buckets_measure(struct object_layer *o, struct measured *buckets, unsigned count);
 
-/* Lists and measures the buckets and quotas of one owner, or with NULL of all. */
+/* Lists and measures the buckets and quotas of one owner, or with NULL of all. With `only`, the
+ * report has no other bucket, unless their owner has a quota. */
 _waits_ int use_report_read(struct object_layer *o, const char *owner,
-                            struct use_report **ret_report);
+                            const struct bucket_info *only, struct use_report **ret_report);
 /* Reports on all buckets for a page that is polled. It may use a recent list of the buckets, and
  * returns NULL if there is none. */
 _waits_ struct use_report *use_report_polled(struct worker *w, bool healing);

@@ -9,6 +9,8 @@
 #define BUCKET_VERSIONS_MIN 100
 #define BUCKET_VERSIONS_MAX 5000
 
+#define PAGE_BUCKETS 1000
+
 #define NEEDS_SCAN "not all object ACLs were read; --scan reads them all"
 
 /* Replaces *page with the next one. Returns NULL, or a new string that says why it cannot. */
@@ -30,11 +32,22 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
   return json_string(error[0] ? error : "the host did not answer");
 }
 
-/* Returns whether the check is complete. The first request scans nothing, so that the result for
- * the bucket's settings stands even if the scan fails. */
-static bool bucket_check(const struct cmd_args *a, json_t *bucket, size_t budget) {
+/* Returns the first pages of the buckets that follow `after`, by name, or NULL. */
+static json_t *first_pages_fetch(const struct cmd_args *a, const char *after) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets/access?after=";
+  json_auto_t *doc = nullptr;
+  const bool known = cmd_path_append(path, sizeof path, after) &&
+                     cmd_ask(a->address, "GET", path, nullptr, &doc) == 200;
+  return known ? json_incref(json_object_get(doc, "buckets")) : nullptr;
+}
+
+/* Returns whether the check is complete. The first page scans nothing, so that the result for the
+ * bucket's settings stands even if the scan fails. */
+static bool bucket_check(const struct cmd_args *a, json_t *bucket, const json_t *first_pages,
+                         size_t budget) {
   const char *name = text_of(bucket, "name");
-  json_t *page = nullptr, *why = page_fetch(a, name, 0, &page);
+  json_t *page = json_incref(json_object_get(first_pages, name));
+  json_t *why = page ? nullptr : page_fetch(a, name, 0, &page);
   long long unreadable = 0;
   while (!why && flag_of(page, "truncated")) {
     const size_t versions = MIN(budget, (size_t)PAGE_VERSIONS);
@@ -58,10 +71,15 @@ static bool bucket_check(const struct cmd_args *a, json_t *bucket, size_t budget
 int anonymous_check(const struct cmd_args *a, json_t *buckets) {
   const size_t count = json_array_size(buckets);
   bool complete = true;
+  json_auto_t *first_pages = nullptr;
   for (size_t i = 0; i < count; i++) {
+    if (count > 1 && i % PAGE_BUCKETS == 0) {
+      json_decref(first_pages);
+      first_pages = first_pages_fetch(a, i ? text_of(json_array_get(buckets, i - 1), "name") : "");
+    }
     const size_t share = MAX(BUDGET_VERSIONS / count, (size_t)BUCKET_VERSIONS_MIN);
     const size_t budget = a->scan ? SIZE_MAX : MIN(share, (size_t)BUCKET_VERSIONS_MAX);
-    complete = bucket_check(a, json_array_get(buckets, i), budget) && complete;
+    complete = bucket_check(a, json_array_get(buckets, i), first_pages, budget) && complete;
   }
   return a->scan && !complete ? CMD_FAILED : CMD_OK;
 }

@@ -105,7 +105,7 @@ _waits_ bool madmin_info(struct madmin_call *call) {
 
 _waits_ bool madmin_data_usage(struct madmin_call *call) {
   _cleanup_(use_report_freep) struct use_report *use = nullptr;
-  const int err = use_report_read(&call->worker->objects, nullptr, &use);
+  const int err = use_report_read(&call->worker->objects, nullptr, nullptr, &use);
   if (err < 0) return madmin_fail(call, err);
   json_auto_t *buckets = json_object();
   struct usage sum = {0};

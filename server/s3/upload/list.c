@@ -103,14 +103,14 @@ void s3_upload_parts(struct s3_op *op) {
   }
 }
 
-/* ---- ListMultipartUploads: a page, then the register of each, some at a time ---- */
+/* ---- ListMultipartUploads: a page, then the registers that it does not describe ---- */
 
 #define UPLOADS_AT_ONCE 16
 
 struct upload_shown {
   struct uploads_op *list;
   struct slice key;
-  bool is_prefix, over;
+  bool is_prefix, known, over;
   struct s3_upload upload;
   uint64_t begun_ms;
 };
@@ -207,7 +207,7 @@ static void uploads_found(void *arg, int err, const struct row *row) {
 static void uploads_advance(struct uploads_op *l) {
   while (l->err == 0 && l->next < l->count && l->running < UPLOADS_AT_ONCE) {
     struct upload_shown *item = &l->items[l->next++];
-    if (item->is_prefix) continue;
+    if (item->is_prefix || item->known) continue;
     l->err = upload_find_start(l->op->s3->objects, &l->op->bucket, item->key, &item->upload.id,
                                uploads_found, item);
     if (l->err == 0) l->running++;
@@ -231,6 +231,9 @@ static int uploads_keep(struct uploads_op *l, const struct upload_item *items, u
                                         .upload.id = items[i].upload,
                                         .begun_ms = items[i].begun_ms};
     used += key.len;
+    const struct row row = {.attrs_raw = items[i].attrs};
+    s3_upload_of_row(&row, &l->items[i].upload);
+    l->items[i].known = l->items[i].upload.initiator[0];
   }
   l->count = count;
   return 0;

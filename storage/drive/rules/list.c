@@ -28,11 +28,11 @@ static bool list_behind(struct slice prefix, uint8_t buf[KEY_BYTES_MAX], struct 
 }
 
 /* Adds a row. If the row fails its CRC, this drive's reply does not count for the key. */
-static void list_add_row(struct peer_list_entry *e, const struct id128 *bucket,
+static void list_add_row(struct peer_list_entry *e, const struct peer_request *req,
                          const struct key_row *at) {
   struct row row;
   if (e->corrupt) return;
-  if (row_decode(at->value, bucket, e->key, &row) < 0) {
+  if (row_decode(at->value, &req->bucket, e->key, &row) < 0) {
     e->corrupt = true;
     e->row_count = 0;
     return;
@@ -52,6 +52,10 @@ static void list_add_row(struct peer_list_entry *e, const struct id128 *bucket,
                                                    .attrs = row_listed_attrs(&row),
                                                    .sum = row_listed_sum(&row),
                                                    .foreign = row_listed_foreign(&row)};
+  if (!req->list.with_attrs || row.attrs_raw.len > ROW_LISTED_ALL_BYTES_MAX) return;
+  struct peer_list_row *added = &e->rows[e->row_count - 1];
+  added->attrs = row.attrs_raw;
+  added->sum = added->foreign = (struct slice){};
 }
 
 /* The newest chosen row is the key's value and ends the entry, unless its version was killed or it
@@ -76,12 +80,13 @@ static void list_entry_begin(const struct key_walk *w, uint8_t key[KEY_BYTES_MAX
 /* Collects as many rows of one key as fit, in the order of versions. *at holds the first on entry
  * and the next row, of this key or another, on return. Returns 1 if there is a next row, or 0 at
  * the end. */
-static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
-                               uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
+static int list_entry_versions(struct key_walk *w, const struct peer_request *req,
+                               struct key_row *at, uint8_t key[KEY_BYTES_MAX],
+                               struct peer_list_entry *e) {
   list_entry_begin(w, key, e);
   int more = 1;
   while (more > 0 && slice_eq(w->key, e->key) && !e->corrupt && e->row_count < PEER_ROWS_MAX) {
-    list_add_row(e, bucket, at);
+    list_add_row(e, req, at);
     more = key_walk_next(w, at);
   }
   if (more > 0 && e->corrupt && slice_eq(w->key, e->key)) { /* skip the corrupt key */
@@ -94,13 +99,13 @@ static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, s
 
 /* Collects one key's rows. *at holds its newest on entry and the next key's on return. Returns 1 if
  * there is a next key, or 0 at the end. */
-static int list_entry(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
+static int list_entry(struct key_walk *w, const struct peer_request *req, struct key_row *at,
                       uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
   list_entry_begin(w, key, e);
   int more = 1;
   while (more > 0 && slice_eq(w->key, e->key)) {
     if (e->row_count == PEER_ROWS_MAX) e->more = true;
-    if (!e->more) list_add_row(e, bucket, at);
+    if (!e->more) list_add_row(e, req, at);
     bool done = e->more || e->corrupt || list_is_last(e, at);
     more = key_walk_next(w, at);
     if (!done) continue;
@@ -152,8 +157,8 @@ static int list_fill(struct list_page *p) {
   while (more > 0 && slice_starts_with(p->walk.key, req->list.prefix)) {
     if (p->count == limit || p->body.len >= DRIVE_PAGE_BODY_BYTES) return 0;
     struct peer_list_entry e;
-    more = req->list.versions ? list_entry_versions(&p->walk, &req->bucket, &at, key, &e)
-                              : list_entry(&p->walk, &req->bucket, &at, key, &e);
+    more = req->list.versions ? list_entry_versions(&p->walk, req, &at, key, &e)
+                              : list_entry(&p->walk, req, &at, key, &e);
     if (more < 0) return more;
     struct slice common = list_common(e.key, req->list.prefix, req->list.delimiter), next;
     e.skipped = common.len > 0 && list_proves(req, &e);

@@ -1,8 +1,8 @@
-/* list.c: the buckets in name order: a listing of the system pool's keys, then each row.
+/* list.c: the buckets in name order: a listing of the system pool's keys with their attributes.
  *
- * A page of names is read BUCKET_LIST_READS_MAX rows at a time. Buckets that are being deleted or
- * vanished meanwhile are left out, and the next page fills their place. A row that cannot be read
- * makes the answer an error, never shorter. */
+ * Rows that come without those are read, BUCKET_LIST_READS_MAX at a time. Buckets that are being
+ * deleted or vanished meanwhile are left out, and the next page fills their place. A row that
+ * cannot be read makes the answer an error, never shorter. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -20,7 +20,7 @@ struct listed {
   struct bucket_list *owner;
   struct bucket_info info; /* at first only the name */
   struct key_read *read;
-  bool active;
+  bool known, active;
 };
 
 struct bucket_list {
@@ -52,17 +52,22 @@ static void blist_report(struct bucket_list *l) {
   free(l);
 }
 
-static void blist_read(void *arg, int err, const struct row *row) {
-  struct listed *item = arg;
+static void blist_take_row(struct listed *item, int err, const struct row *row) {
   struct bucket_list *l = item->owner;
   struct bucket_row bucket;
-  item->read = nullptr;
-  l->reading--;
+  item->known = true;
   if (err == 0) err = bucket_row_parse(l->o, slice_str(item->info.name), row, &bucket);
   item->active = err == 0 && (l->any_state || bucket.info.state == BUCKET_ACTIVE);
   if (item->active) item->info = bucket.info;
   if (err < 0 && err != ERR_NO_SUCH_KEY && l->err == 0) l->err = err;
-  blist_advance(l);
+}
+
+static void blist_read(void *arg, int err, const struct row *row) {
+  struct listed *item = arg;
+  item->read = nullptr;
+  item->owner->reading--;
+  blist_take_row(item, err, row);
+  blist_advance(item->owner);
 }
 
 static void blist_listed(void *arg, const struct object_list_result *result) {
@@ -80,6 +85,8 @@ static void blist_listed(void *arg, const struct object_list_result *result) {
     struct listed *item = &l->page[l->page_count++];
     *item = (struct listed){.owner = l};
     bucket_name_copy(item->info.name, name);
+    const struct row row = {.kind = ROW_PUT, .attrs_raw = result->items[i].attrs};
+    if (row_attr_find(&row, "uuid").data) blist_take_row(item, 0, &row);
   }
   blist_advance(l);
 }
@@ -89,7 +96,8 @@ static void blist_next_page(struct bucket_list *l) {
   struct object_list_args args = {.bucket = &system,
                                   .prefix = slice_of(l->prefix, l->prefix_len),
                                   .from = slice_of(l->from, l->from_len),
-                                  .limit = l->limit - l->found_count};
+                                  .limit = l->limit - l->found_count,
+                                  .with_attrs = true};
   const bool outer = origin_set_background(l->background);
   l->err = object_list_start(l->o, &args, blist_listed, l, &l->list);
   origin_set_background(outer);
@@ -100,6 +108,7 @@ static void blist_read_rows(struct bucket_list *l) {
   const bool outer = origin_set_background(l->background);
   while (l->err == 0 && l->next < l->page_count && l->reading < BUCKET_LIST_READS_MAX) {
     struct listed *item = &l->page[l->next++];
+    if (item->known) continue;
     l->err = key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(item->info.name),
                             blist_read, item, &item->read);
     l->reading += l->err == 0;

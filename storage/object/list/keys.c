@@ -38,7 +38,8 @@ static void list_report(struct list_page *page, const struct object_versions_res
                                          .mtime_ms = from->mtime_ms,
                                          .etag = from->etag,
                                          .class = from->class,
-                                         .sum = from->sum};
+                                         .sum = from->sum,
+                                         .attrs = from->attrs};
   }
   struct object_list_result result = {
       .truncated = found->truncated, .count = found->count, .items = items};
@@ -118,6 +119,7 @@ int object_list_start(struct object_layer *o, const struct object_list_args *arg
                                   .delimiter = args->delimiter,
                                   .from = args->from,
                                   .limit = args->limit,
+                                  .with_attrs = args->with_attrs,
                                   .frozen = args->frozen};
   l->cb = cb;
   l->arg = arg;

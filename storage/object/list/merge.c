@@ -202,7 +202,8 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
                                  .bucket = args->bucket->uuid,
                                  .prefix = list_copy(m->prefix, args->prefix),
                                  .delimiter = list_copy(m->delimiter, args->delimiter),
-                                 .versions = args->versions};
+                                 .versions = args->versions,
+                                 .with_attrs = args->with_attrs};
   unsigned share = (args->limit + 1) * pool->n / o->holders[m->pool].count + LIST_PAGE_SLACK;
   m->query.no_client = origin_is_background();
   m->query.page_entries = MIN(share, PEER_LIST_ENTRIES_MAX);

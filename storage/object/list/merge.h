@@ -41,7 +41,7 @@ struct list_merge_args {
   struct version below;
   bool at_from; /* or with it */
   unsigned limit;
-  bool versions;
+  bool versions, with_attrs;
   const bool *frozen; /* by drive; NULL: all are asked */
 };
 

@@ -10,8 +10,9 @@
 #include "storage/object/digests.h"
 #include "storage/protocol/slots.h"
 
-#define LIST_ITEM_BYTES_MAX \
-  (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX + VERSION_ID_BYTES_MAX)
+#define LIST_ITEM_BYTES_MAX                                                       \
+  (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX + VERSION_ID_BYTES_MAX + \
+   ROW_LISTED_ALL_BYTES_MAX)
 
 /* ---- the items ---- */
 
@@ -77,6 +78,8 @@ struct object_version_item *list_page_add(struct list_page *page, struct slice k
   item->foreign = row_foreign(row, &foreign);
   item->replica = foreign.replica;
   item->foreign_id = page_keep(page, foreign.id);
+  if (page->merge.query.with_attrs && row->attrs_raw.len <= ROW_LISTED_ALL_BYTES_MAX)
+    item->attrs = page_keep(page, row->attrs_raw);
   return item;
 }
 
@@ -84,8 +87,8 @@ const struct object_version_item *list_page_last_of(const struct list_page *page
                                                     struct slice key) {
   if (page->count == 0 || page->text.failed) return nullptr;
   const struct object_version_item *last = &page->items[page->count - 1];
-  size_t at =
-      page->text.len - last->foreign_id.len - last->class.len - last->etag.len - last->key.len;
+  size_t at = page->text.len - last->attrs.len - last->foreign_id.len - last->class.len -
+              last->etag.len - last->key.len;
   return slice_eq(slice_of(page->text.data + at, last->key.len), key) ? last : nullptr;
 }
 
@@ -97,7 +100,8 @@ static void page_point_at_text(struct list_page *page) {
     item->etag.data = item->key.data + item->key.len;
     item->class.data = item->etag.data + item->etag.len;
     item->foreign_id.data = item->class.data + item->class.len;
-    at = item->foreign_id.data + item->foreign_id.len;
+    item->attrs.data = item->foreign_id.data + item->foreign_id.len;
+    at = item->attrs.data + item->attrs.len;
   }
 }
 

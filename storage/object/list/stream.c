@@ -121,7 +121,8 @@ void list_stream_ask(struct list_stream *s) {
                                         .after = s->from_after,
                                         .prefix = s->query->prefix,
                                         .delimiter = s->query->delimiter,
-                                        .limit = s->query->page_entries}};
+                                        .limit = s->query->page_entries,
+                                        .with_attrs = s->query->with_attrs}};
   if (s->query->versions) {
     req->list.versions = true;
     req->list.below = s->from_ver;

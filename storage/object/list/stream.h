@@ -24,7 +24,7 @@ struct list_query {
   struct id128 bucket;
   struct slice prefix, delimiter;
   uint32_t page_entries;
-  bool versions;
+  bool versions, with_attrs;
   bool no_client; /* as in struct key_place */
 };
 

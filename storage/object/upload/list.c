@@ -12,6 +12,7 @@
 #include "storage/object/upload/ops.h"
 
 #define BEHIND_BYTES 40 /* So many bytes of 0xff sort after all keys with a prefix. */
+constexpr size_t ITEM_BYTES = OBJECT_KEY_BYTES_MAX + ROW_LISTED_ALL_BYTES_MAX;
 
 struct upload_listing {
   struct object_layer *o;
@@ -24,7 +25,7 @@ struct upload_listing {
   uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
   struct upload_item marker; /* the page starts behind this entry */
   struct upload_item *items; /* sorted */
-  uint8_t *keys;             /* OBJECT_KEY_BYTES_MAX for each item */
+  uint8_t *keys;             /* ITEM_BYTES for each item: its key, and then its attributes */
   bool truncated;
   upload_list_cb cb;
   void *arg;
@@ -69,13 +70,14 @@ static void listing_insert(struct upload_listing *l, struct upload_item item) {
   unsigned at = l->count;
   while (at > 0 && item_cmp(&l->items[at - 1], &item) > 0) at--;
   if (at > 0 && item_cmp(&l->items[at - 1], &item) == 0) return;
-  size_t key_offset = (size_t)l->count * OBJECT_KEY_BYTES_MAX;
+  size_t key_offset = l->count * ITEM_BYTES;
   if (l->count == l->limit) {
     l->truncated = true;
     if (at == l->count) return;
     key_offset = (size_t)(l->items[--l->count].key.data - l->keys);
   }
   item.key = keep(l->keys + key_offset, item.key);
+  item.attrs = keep(l->keys + key_offset + item.key.len, item.attrs);
   memmove(&l->items[at + 1], &l->items[at], (l->count - at) * sizeof item);
   l->items[at] = item;
   l->count++;
@@ -83,7 +85,7 @@ static void listing_insert(struct upload_listing *l, struct upload_item item) {
 
 /* Returns 1 once the page is full and no later register can belong on it. */
 static int listing_add(struct upload_listing *l, const struct object_list_item *from) {
-  struct upload_item item = {.begun_ms = from->mtime_ms};
+  struct upload_item item = {.begun_ms = from->mtime_ms, .attrs = from->attrs};
   struct slice key;
   int err = upload_key_parse(from->key, &key, &item.upload);
   if (err < 0) return err;
@@ -119,7 +121,8 @@ static int listing_page(struct upload_listing *l) {
   struct object_list_args args = {.bucket = &l->uploads,
                                   .prefix = l->prefix,
                                   .from = slice_of(l->from, l->from_len),
-                                  .limit = LIST_LIMIT_MAX};
+                                  .limit = LIST_LIMIT_MAX,
+                                  .with_attrs = true};
   return object_list_start(l->o, &args, listing_listed, l, &list);
 }
 
@@ -137,7 +140,7 @@ int upload_list_start(struct object_layer *o, const struct upload_list_args *arg
   l->prefix = keep(l->prefix_bytes, args->prefix);
   l->delimiter = keep(l->delimiter_bytes, args->delimiter);
   l->limit = args->limit;
-  l->keys = malloc((size_t)args->limit * OBJECT_KEY_BYTES_MAX);
+  l->keys = malloc(args->limit * ITEM_BYTES);
   l->cb = cb;
   l->arg = arg;
   l->marker.key = keep(l->marker_bytes, marker);

@@ -137,6 +137,7 @@ struct upload_item {
   bool is_prefix;
   struct id128 upload;
   uint64_t begun_ms;
+  struct slice attrs; /* of its register, as in struct object_list_item */
 };
 /* `items` are ordered by key and then by their start, and are valid until this returns. */
 typedef void (*upload_list_cb)(void *arg, int err, const struct upload_item *items, unsigned count,

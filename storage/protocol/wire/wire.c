@@ -109,6 +109,7 @@ static const struct verb {
     FIELDS(ORIGIN,
            {BIT(list.after, flags, 0x02)},
            {BIT(list.versions, flags, 0x20)},
+           {BIT(list.with_attrs, flags, 0x04)},
            {VALUE(list.from, from)},
            {VALUE(list.below, ver)},
            {VALUE(list.prefix, prefix)},
