@@ -65,10 +65,11 @@ def test_an_older_object_of_the_same_size_hides_no_loss(d):
 
 def test_an_expiry_hides_a_current_object(d):
     back_up(d, "oldest", "hidden")
-    d.far.add(Version("hidden", None))
+    marker = Version("hidden", None)
     expect(d.site.put("repo", "later", "x"), 200)
     copied(d.site)
     d.site.stop()
+    d.far.add(marker)  # It is older than the point. A running site could find it, and copy the object again.
     assert "missing: object repo/hidden" in d.restore(d.cluster(connected=False), "--plan", ends=1)
 
 
