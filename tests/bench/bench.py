@@ -497,6 +497,8 @@ def arguments() -> argparse.Namespace:
                         f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number; not for "
                         "`paired`")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
+    parser.add_argument("--bodies", nargs="+", default=[], metavar="FILE", type=os.path.abspath,
+                        help="further kinds of bodies for the part `compression`, such as a Parquet file")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
     parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
     parser.add_argument("--list-keys", type=int,
@@ -522,7 +524,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
                         help="another build of kofn, for the parts `paired`, `write-counts`, `slowed-puts`, "
-                        "`clients`, `hard-disks`, `large-objects`, `rebuild`, `network` and `swap-disks`")
+                        "`clients`, `hard-disks`, `large-objects`, `rebuild`, `network`, `compression` and "
+                        "`swap-disks`")
     parser.add_argument("--json", type=output_file, metavar="FILE")
     parser.add_argument("--html", type=output_file, metavar="FILE")
     parser.add_argument("--markdown", type=output_file, metavar="FILE")
@@ -579,8 +582,7 @@ def main() -> int:
             sections["clients"] = clients.section(result)
         if not sections:
             sys.exit("--manual: this run has no figures of the parts `clients`, `stores`, `hard-disks`, "
-                     "`large-objects`, `rebuild`, "
-                     "`network` or `replicate`")
+                     "`large-objects`, `rebuild`, `network` or `replicate`")
         for block, section in sections.items():
             page.write_manual(block, section)
     troubled = any(p["product"].startswith("kofn") for run in (result.get("stores", {}),

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import compare
+import compressing
 import hard_disks
 import large_objects
 import model_net
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from bench import Bench
 
 PARTS = {"hard-disks": hard_disks, "large-objects": large_objects,
-         "rebuild": rebuild, "network": slow_network, "replicate": second_site}
+         "rebuild": rebuild, "network": slow_network, "replicate": second_site, "compression": compressing}
 LOADS = list(dict.fromkeys(load for part in PARTS.values() for load in part.LOADS))
 
 
@@ -138,7 +139,7 @@ def sections(result: Figures) -> dict[str, Section]:
 
 def manual_sections(result: Figures) -> dict[str, Section]:
     return {name: (list(notes(result, run)), [figures(run)])
-            for name, run in result.get("hardware", {}).items() if run["steps"]}
+            for name, run in result.get("hardware", {}).items() if run["steps"] and PARTS[name] is not compressing}
 
 
 def main() -> None:
