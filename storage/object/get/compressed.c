@@ -29,6 +29,7 @@ struct compressed {
     struct key_place place;
     struct row row;
     struct object_key key;
+    struct stripe_reader_inline inline_chunks; /* Their bytes live until the end. */
     struct sink sink;
     struct get_stream *stream;
   } inner;
@@ -193,7 +194,6 @@ static int inner_start(struct compressed *c, uint64_t offset, uint64_t end, stru
   args.cb = inner_ended;
   args.arg = c;
   c->stops = c->outer.early = false;
-  c->outer.inline_chunks = nullptr; /* The caller lends them to the start only. */
   return get_stream_start(c->o, &args, &c->inner.stream);
 }
 
@@ -260,6 +260,8 @@ int compressed_start(struct object_layer *o, const struct get_stream_args *args,
   c->outer = *args;
   c->outer.place = &c->inner.place;
   c->outer.row = &c->inner.row;
+  if (args->inline_chunks) c->inner.inline_chunks = *args->inline_chunks;
+  c->outer.inline_chunks = &c->inner.inline_chunks;
   if (args->cipher_key) c->inner.key = *args->cipher_key;
   if (args->cipher_key) c->outer.cipher_key = &c->inner.key;
   const bool skips = args->len == row->size || c->frames_end <= SKIP_BYTES_MAX;

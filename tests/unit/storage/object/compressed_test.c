@@ -234,6 +234,19 @@ Test(compressed, a_slow_client_keeps_the_drives_fetching) {
   end();
 }
 
+/* Drives drop such chunks of a replaced object, whether or not they are fetched. */
+Test(compressed, chunks_that_came_with_the_row_serve_a_slow_client_to_the_end) {
+  begin(1, 4, 64u << 10);
+  fill(ZEROS, 8 * MIB);
+  store();
+  read_start(0, size);
+  r.sink.delay_ms = 20'000;
+  fake_run_for(&bed, 1000);
+  for (unsigned i = 0; i < cluster->drive_count; i++) fake_peer_down(&cluster->drives[i]);
+  cr_assert_eq(read_finish(), 0);
+  end();
+}
+
 Test(compressed, a_block_that_was_changed_with_its_unit_is_an_error) {
   begin(1, 4, 64u << 10);
   fill(TEXT, 3 * MIB);
