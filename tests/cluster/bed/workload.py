@@ -41,7 +41,10 @@ def body_of(key, value):
     size = int(value.rpartition(":")[2])
     head = f"{key} {value}\n".encode()
     seed = hashlib.sha256(head).digest()
-    block = b"".join(hashlib.sha256(seed + bytes([i])).digest() for i in range(32))
+    # Half of the bodies do not compress, and the others shrink to a half or to almost nothing.
+    block = random.Random(seed).randbytes((size, size, size // 2, 512)[seed[0] % 4] + 1)
+    if seed[0] % 4 >= 2:
+        block = block.hex().encode()
     return (head + block * (size // len(block) + 1))[:size]
 
 

@@ -208,7 +208,7 @@ def test_files_of_root(work):
     with c:
         for start in range(3):  # Each start begins a new segment.
             c.wait_ready([host.start()]) if start else c.start().make_bucket("box")
-            c.put_whole("box", f"k{start}", bytes(100_000))
+            c.put_whole("box", f"k{start}", os.urandom(100_000))
             host.kill(signal.SIGTERM)
         subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", c.dir], check=True)
         program = shutil.copy(c.binary, work)
