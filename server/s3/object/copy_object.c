@@ -20,6 +20,7 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
+#include "storage/object/quorum/latch.h"
 #include "storage/protocol/instance.h"
 
 struct copy_op {
@@ -34,6 +35,7 @@ struct copy_op {
   struct s3_copy *copy;
   bool ended;                       /* The whole source is read, so the write may take effect. */
   struct object_put_result amended; /* the answer of a copy that keeps the chunks */
+  bool queued;                      /* for the key's latch */
 };
 
 /* True for REPLACE; COPY is what no header means. */
@@ -199,6 +201,7 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
 
 static void copy_rewrite(struct s3_op *op) {
   struct copy_op *c = op->state;
+  latch_free(TAKE(op->latch));
   struct s3_copy_args args = {.op = op,
                               .change = s3_change_by(op, op->key, S3_EVENT_COPY),
                               .source = &c->source.info,
@@ -259,6 +262,7 @@ static int copy_amend_start(struct s3_op *op, const struct row *row) {
                                    .attrs = op->write.attrs,
                                    .attr_count = op->write.attr_count,
                                    .read = row->ver,
+                                   .latch = op->latch,
                                    .mtime_ms = env_date_ms(op->s3->objects->env)};
   c->amended = (struct object_put_result){.op_id = row->op_id, .mtime_ms = args.mtime_ms};
   memcpy(c->amended.etag, row->etag.data, row->etag.len);
@@ -267,10 +271,18 @@ static int copy_amend_start(struct s3_op *op, const struct row *row) {
   return err < 0 ? err : object_amend_start(op->s3->objects, &args, copy_amended, op);
 }
 
+static void copy_itself_find(void *arg);
+
 /* The rewrite reports whatever is wrong with the source or the conditions. */
 static void copy_itself_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  const struct copy_op *c = op->state;
+  struct copy_op *c = op->state;
+  if (err == 0 && !c->queued && latch_was_contended(op->latch)) { /* The row is about to change. */
+    c->queued = true;
+    object_get_close(get);
+    copy_itself_find(op);
+    return;
+  }
   bool amends = err == 0 && !row->keep && !row_attr_find(row, ATTR_FOREIGN).data &&
                 !write_conditions_unmet(&c->conditions, row);
   enum s3_error refused = op->gone ? S3E_INTERNAL : amends ? copy_prepare(op, get, row) : S3E_NONE;
@@ -283,13 +295,23 @@ static void copy_itself_found(void *arg, struct object_get *get, int err, const 
     copy_rewrite(op);
 }
 
-static void copy_begin(struct s3_op *op) {
+static void copy_itself_find(void *arg) {
   static const struct object_get_ops ops = {copy_itself_found};
+  struct s3_op *op = arg;
+  const struct copy_op *c = op->state;
   struct object_get *get;
-  if (!copy_may_amend(op, op->state))
-    copy_rewrite(op);
-  else if (object_get_start(op->s3->objects, &op->bucket, op->key, false, &ops, op, &get) < 0)
+  if (c->queued && !latch_take_to_read(op->latch, copy_itself_find, op)) return;
+  if (object_get_start(op->s3->objects, &op->bucket, op->key, false, &ops, op, &get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+static void copy_begin(struct s3_op *op) {
+  if (!copy_may_amend(op, op->state)) {
+    copy_rewrite(op);
+    return;
+  }
+  op->latch = latch_try_exclusive(op->s3->objects, op->bucket.pool, &op->bucket.uuid, op->key);
+  copy_itself_find(op);
 }
 
 /* ---- the request ---- */
