@@ -61,8 +61,8 @@ static bool row_counts(const struct row *row) {
 static int counter_add(struct drive *d, struct slice entry) {
   uint8_t key[COUNTER_KEY_BYTES] = {0}, value[USAGE_BYTES];
   struct slice k = slice_of(key, sizeof key), v;
-  struct byte_reader r = byte_reader_of(entry);
-  memcpy(key, get_bytes(&r, sizeof key).data, sizeof key);
+  struct byte_reader r = byte_reader_of(slice_of(entry.data + sizeof key, USAGE_BYTES));
+  memcpy(key, entry.data, sizeof key);
   struct usage sum = usage_get(&r);
   int err = store_get(d->batch.txn, STORE_USAGE, k, &v);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
