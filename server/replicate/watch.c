@@ -208,7 +208,7 @@ static _waits_ int bucket_add(struct watch *w, const struct bucket_info *bucket,
   const int err =
       same || json_object_get(known->plain, id) ? 0 : await_settings(w->s3, bucket, &read);
   if (err < 0 && !old && err != ERR_CORRUPT && err != ERR_NO_SUCH_BUCKET) return err;
-  if (err < 0) list->generation = list->etags_hash = 0;
+  if (err < 0) list->generation = 0;
   struct s3_settings *settings = old && (same || err < 0) ? old->settings : read;
   if (settings && settings->replication) {
     list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof *list->items));
@@ -239,40 +239,16 @@ static void gaps_add(const struct bucket_info *bucket, const struct s3_replicati
   }
 }
 
-/* Each write of a bucket's row gives it a new random ETag, so one list shows every change. */
-static _waits_ int buckets_hash(struct object_layer *o, uint64_t *names, uint64_t *etags) {
-  const struct bucket_info system = bucket_system();
-  _cleanup_(iter_free) struct iter it = {o, &system, .page_items = PAGE};
-  for (const struct object_list_item *item; (item = iter_next_object(&it));) {
-    if (!bucket_name_fits(item->key)) continue;
-    *names += s3_key_hash(item->key);
-    *etags += s3_key_hash(item->etag);
-  }
-  return it.err;
-}
-
 static _waits_ int buckets_read(struct watch *w, uint64_t generation) {
   _cleanup_(iter_free) struct iter it = {w->s3->objects, .page_items = PAGE};
   struct watched_buckets list = {
       .plain = json_object(), .uncopied = json_array(), .generation = generation};
-  uint64_t names = 0;
   it.err = backup_plans_read(it.o, &list.plans);
-  if (it.err == 0) it.err = buckets_hash(it.o, &names, &list.etags_hash);
-  if (it.err == 0 && list.etags_hash && list.etags_hash == w->buckets.etags_hash &&
-      json_equal(list.plans, w->buckets.plans)) {
-    w->buckets.generation = generation;
-    buckets_free(&list);
-    return 0;
-  }
   for (const struct bucket_info *bucket; (bucket = iter_next_bucket(&it));) {
     const size_t at = list.count;
     it.err = bucket_add(w, bucket, &list);
     gaps_add(bucket, list.count > at ? list.items[at].settings->replication : nullptr, &list);
-    names -= s3_key_hash(slice_str(bucket->name));
   }
-  /* A bucket that has come between the two lists could go again without a change of the hash. */
-  if (names || SITE_MUTANT(buckets_always_read)) list.etags_hash = 0;
-  if (SITE_MUTANT(generation_unknown)) list.etags_hash = 0;
   buckets_free(it.err < 0 ? &list : &w->buckets);
   if (it.err == 0) w->buckets = list;
   return it.err;
@@ -385,8 +361,7 @@ static _waits_ void watch_run(void *arg) {
   while (fiber_cond_wait(&w->wake, w->refresh_wanted ? 0 : pause_ms) != ERR_CANCELLED) {
     w->began_ms = env_now_ms(fiber_env());
     const bool with_rules = w->refresh_wanted || w->began_ms >= rules_due_ms;
-    if (w->refresh_wanted)
-      w->records.generation = w->buckets.generation = w->buckets.etags_hash = 0;
+    if (w->refresh_wanted) w->records.generation = w->buckets.generation = 0;
     w->refresh_wanted = false;
     w->rounds_begun++;
     w->err = round_run(w, with_rules);

@@ -32,7 +32,6 @@ struct watched_buckets {
   size_t pending_count;
   struct json_t *uncopied; /* the names of buckets without a target, except other sites' backups */
   uint64_t generation;     /* of the drives before the list was read (struct feed_backlog), or 0 */
-  uint64_t etags_hash; /* of all buckets before the list was read, or 0 if it must be read again */
 };
 
 /* A target's failed keys at one generation. */

@@ -110,8 +110,7 @@ static const struct mutant {
     {"void_erased", "resume calm", "has destroyed"},
     {"void_spared", "resume calm", "the last restore"},
     {"generation_frozen", "idle calm", "not copied after a rest"},
-    {"generation_unknown", "idle calm", "grow with the buckets"},
-    {"buckets_always_read", "idle calm", "has the buckets read again"},
+    {"generation_unknown", "idle calm", "reads what has not changed"},
     {"lease_circles", "idle calm", "while the remote is offline"},
     {"cut_off_for_ever", "idle calm", "not copied after a rest"},
 };

@@ -10,6 +10,7 @@
 #define BUCKETS 12
 #define SETTLE_MS (90 * SECOND_MS)
 #define SAMPLE_MS (60 * SECOND_MS)
+#define IDLE_READS_MAX 420ULL /* for each host in a sample */
 #define MAIN (&world.sites[SITE_MAIN])
 
 struct cost {
@@ -85,6 +86,8 @@ static _waits_ void idle_finish(void) {
   for (unsigned i = 0; i < BUCKETS; i++) bucket_add(i);
   for (unsigned i = 0; i < BUCKETS; i++) copy_await(text("/idle%02u/old", i).s);
   const struct cost many = cost_sample(MAIN);
+  if (many.reads > IDLE_READS_MAX * MAIN->host_count)
+    run_fail("an idle cluster reads what has not changed: %llu reads", many.reads);
   if (many.reads > none.reads + none.reads / 10)
     run_fail("idle reads grow with the buckets, from %llu to %llu", none.reads, many.reads);
   const unsigned long long busy_many = reads_beside_writes();
