@@ -16,5 +16,7 @@ def test_named_and_kept():
         eventually("the object is named", lambda: listed(c, "damaged") == [f"/{B}/parts"])
         kofn(c, "lost", "forget", "--yes", ends=None)
         assert expect(store.ask("GET", path, headers={"Range": "bytes=0-9"}), 206).body == store.bodies[path][:10]
+        flip(chunk, at=FILE)  # A sound part can be in the heal queue too, as in a rebalance.
+        assert not listed(c, "damaged")
         store.delete(path)
         eventually("the status is healthy", lambda: status(c.hosts[0])["summary"]["verdict"] == "healthy")
