@@ -215,6 +215,9 @@ enum sim_mutant {
   MUTANT_GUARD_IGNORES_CHUNKS,    /* a drive evicts a chunk that the others need */
   MUTANT_GUARD_SPARES_RESTORED,   /* a restored drive wipes its rows after a trust */
   MUTANT_GUARD_DROPS_UNCLAIMED,   /* a new index drops unclaimed chunks after a trust */
+  MUTANT_CHANGE_UNTOLD,           /* a change is answered without a word to the other hosts */
+  MUTANT_SILENT_HOST_IGNORED,     /* a change does not wait for the cache of a silent host */
+  MUTANT_READ_DATED_AT_END,       /* a cache entry's age counts from the end of its read */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

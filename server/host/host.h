@@ -54,7 +54,7 @@ struct host {
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
   struct buf_reserve buffer_reserve;
   uint64_t started_wall_ms;
-  uint32_t bucket_changes;                  /* by any worker (bucket_cache.h) */
+  struct cache_trust trust;
   _Atomic uint64_t full_ms[MAP_DRIVES_MAX]; /* see struct object_layer */
   _Atomic uint64_t hlc;                     /* its host_hlc */
   bool scouted;                             /* atomic: worker 0 has tried to reach every host */

@@ -18,6 +18,7 @@ static _waits_ const char *removed_users_reserve(struct worker *w) {
 
 /* A start after the migrations would take unrecorded users for new ones. */
 static _waits_ const char *configured_users_admit(struct worker *w) {
+  fiber_join(&w->recorder); /* Side by side, one of the two would lose a race and back off. */
   configured_users_record(w->users);
   return nullptr;
 }

@@ -10,6 +10,7 @@
 #include "server/s3/report/past.h"
 #include "server/s3/report/trace.h"
 #include "storage/cluster/report.h"
+#include "storage/net/frame.h"
 
 #define LOAD(counter) __atomic_load_n(&(counter), __ATOMIC_RELAXED)
 
@@ -59,6 +60,35 @@ static void warning_put(void *reply, const struct log_warning *w) {
   put_str16(reply, slice_str(w->text));
 }
 
+static int notice_hear(struct host *h, struct cache_notice notice) {
+  return caches_hear(&h->trust, notice, cluster_members(h->cluster)->host_count, monotonic_ms());
+}
+
+static int notice_answer(struct host *h, struct byte_reader *request) {
+  const unsigned kind = get_u8(request), host_count = get_u16(request);
+  if (request->failed || kind >= CACHED_KINDS) return ERR_PROTOCOL;
+  return notice_hear(h, (struct cache_notice){kind, host_count});
+}
+
+static void notice_answered(void *wait, int err, struct slice reply) {
+  fiber_done(wait, err);
+}
+
+void observe_send_notice(struct object_layer *o, unsigned host, struct cache_notice notice,
+                         struct fiber_wait *wait) {
+  struct worker *w = container_of(o, struct worker, objects);
+  _cleanup_(byte_writer_free) struct byte_writer request = {.max = FRAME_CONTROL_BYTES_MAX};
+  observe_request_begin(&request);
+  put_u8(&request, OBSERVE_CHANGE);
+  put_u8(&request, (uint8_t)notice.kind);
+  put_u16(&request, (uint16_t)notice.host_count);
+  if (host == o->map->self)
+    fiber_done(wait, notice_hear(w->host, notice));
+  else
+    peer_host_control(w->peer_hosts[host], slice_of(request.data, request.len), CACHES_FRESH_MS,
+                      notice_answered, wait);
+}
+
 int observe_answer(void *host, struct byte_reader *request, struct byte_writer *reply) {
   struct host *h = host;
   switch (get_u8(request)) {
@@ -76,6 +106,8 @@ int observe_answer(void *host, struct byte_reader *request, struct byte_writer *
       return s3_past_poll(h->logs.history, request, reply);
     case OBSERVE_LAST_USE:
       return s3_last_use_answer(h->logs.last_use, hosts_gone(h), reply);
+    case OBSERVE_CHANGE:
+      return notice_answer(h, request);
     default:
       return ERR_PROTOCOL;
   }

@@ -15,7 +15,8 @@ enum observe_topic {
   OBSERVE_WARNINGS,
   OBSERVE_DAMAGE,
   OBSERVE_HISTORY,
-  OBSERVE_LAST_USE
+  OBSERVE_LAST_USE,
+  OBSERVE_CHANGE
 };
 
 /* These begin and end the recording and the answers. No worker may run during either. */
@@ -25,5 +26,6 @@ void observe_close(struct host *h);
 void observe_tick(struct host *h);
 /* Answers a request on any loop. */
 int observe_answer(void *host, struct byte_reader *request, struct byte_writer *reply);
+caches_send_fn observe_send_notice;
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/host/first_buckets.h"
 #include "server/host/handover.h"
 #include "server/host/migrations.h"
+#include "server/host/observe.h"
 #include "server/host/secrets.h"
 #include "server/host/services.h"
 #include "server/host/worker_run.h"
@@ -153,9 +154,9 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = fiber_start(w->objects.env, nullptr, "secrets", secrets_watch, w);
   if (err == 0 && s->cluster.managed)
     err = fiber_start(w->objects.env, nullptr, "configuration", managed_watch, w);
-  if (err == 0) err = fiber_start(w->objects.env, nullptr, "migrations", migrations_run, w);
   if (err == 0)
-    err = fiber_start(w->objects.env, nullptr, "names", configured_users_record, w->users);
+    err = fiber_start(w->objects.env, &w->recorder, "names", configured_users_record, w->users);
+  if (err == 0) err = fiber_start(w->objects.env, nullptr, "migrations", migrations_run, w);
   if (err == 0)
     err = fiber_start(w->objects.env, nullptr, "root", tombstones_survey_root, w->users);
   if (err == 0 && w->host->fronts.space_watch)
@@ -191,7 +192,8 @@ static int worker_open(struct worker *w) {
   env_uv_share_buffers(w->env, &w->host->buffer_reserve);
   struct object_layer *o = &w->objects;
   o->env = env_uv_env(w->env);
-  o->bucket_changes = &w->host->bucket_changes;
+  o->trust = &w->host->trust;
+  o->caches_send = observe_send_notice;
   o->level = cluster_level(w->host->cluster);
   o->full_ms = w->host->full_ms;
   o->host_hlc = &w->host->hlc;

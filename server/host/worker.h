@@ -47,6 +47,7 @@ struct worker {
   struct chunk_server *chunk_server;
   struct runner *maintenance;
   struct erase_guard *erase_guard;
+  struct fiber_group recorder; /* runs configured_users_record */
   struct lifecycle lifecycle;
   struct work_report work;     /* of both, as of the last refresh */
   uint64_t stalled_after_ms;   /* Work that stands still for so long is a problem of the status. */

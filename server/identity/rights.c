@@ -59,7 +59,8 @@ static void known_release(void *value) {
 
 static struct known *known_find(struct rights *r, const char *key, uint64_t age_max_ms) {
   if (SITE_MUTANT(policy_cached_for_ever)) age_max_ms = UINT64_MAX;
-  struct known *const *at = cache_find(r->cache, slice_str(key), env_now_ms(r->o->env), age_max_ms);
+  const uint64_t now_ms = caches_now_ms(r->o, CACHED_USERS, RIGHTS_REUSE_MS);
+  struct known *const *at = cache_find(r->cache, slice_str(key), now_ms, age_max_ms);
   if (at) (*at)->refs++;
   return at ? *at : nullptr;
 }

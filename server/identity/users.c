@@ -499,19 +499,21 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     return;
   }
   uint64_t now_ms = env_now_ms(u->o->env);
-  struct s3_identity *fresh = users_cache_find(u->cache, access_key, now_ms, USERS_CACHE_FRESH_MS);
+  const uint64_t aged_ms = caches_now_ms(u->o, CACHED_USERS, USERS_CACHE_FRESH_MS);
+  struct s3_identity *fresh = users_cache_find(u->cache, access_key, aged_ms, USERS_CACHE_FRESH_MS);
   if (fresh) {
     wait_answer(u, w, 0, fresh);
     return;
   }
   if ((!configured && !access_key_valid(access_key)) ||
-      users_cache_absent(u->cache, access_key, now_ms)) {
+      users_cache_absent(u->cache, access_key, aged_ms)) {
     wait_answer(u, w, ERR_NOT_FOUND, nullptr);
     return;
   }
   for (struct list *l = u->reads.next; l != &u->reads; l = l->next) {
     struct users_read *r = container_of(l, struct users_read, link);
     if (!slice_eq(access_key, slice_str(r->key.access_key))) continue;
+    if (r->began_ms + USERS_CACHE_FRESH_MS < aged_ms && !SITE_MUTANT(old_read_joined)) continue;
     list_push_back(&r->waiting, &w->link);
     return;
   }

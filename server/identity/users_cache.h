@@ -8,10 +8,11 @@
 #define KOFN_SERVER_IDENTITY_USERS_CACHE_H
 
 #include "server/identity/users_refusal.h"
+#include "storage/object/caches.h"
 
 #define USERS_CACHE_SETS 2048
 #define USERS_ABSENT_SETS 256
-#define USERS_CACHE_FRESH_MS 1000
+#define USERS_CACHE_FRESH_MS CACHES_FRESH_MS
 #define USERS_CACHE_STALE_MS 60000 /* for reads, while no quorum answers */
 #define USERS_UNSEEN_PER_S 100     /* reads for keys that are in no table, in one loop */
 

@@ -187,7 +187,6 @@ _waits_ int import_access_compare(struct import_run *r) {
   const char *name;
   size_t done = 0;
   callers_choose(&c);
-  if (json_object_size(secrets)) probes_await_caches(&c.probes);
   if (!r->o->buckets) bucket_compare(&c, "");
   json_object_foreach(buckets, name, unused) {
     if (c.probes.given_up || import_stopped) break;

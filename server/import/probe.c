@@ -2,8 +2,6 @@
 #include "server/import/probe.h"
 
 #include "server/copy/remote/transport.h"
-#include "server/identity/rights.h"
-#include "server/identity/users_cache.h"
 
 #define TARGET_BYTES_MAX (32u << 10)
 
@@ -136,11 +134,6 @@ static _waits_ void lane_run(void *arg) {
     lane_judge(lane);
   remote_call_reset(&lane->calls[0]);
   remote_call_reset(&lane->calls[1]);
-}
-
-_waits_ void probes_await_caches(const struct probes *p) {
-  const uint64_t fresh_ms = p->r->began_ms + USERS_CACHE_FRESH_MS + RIGHTS_REUSE_MS;
-  fiber_sleep(fresh_ms - MIN(fresh_ms, env_now_ms(fiber_env())));
 }
 
 _waits_ void probe_send(struct probes *p, const struct probe *probe) {

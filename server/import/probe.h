@@ -25,8 +25,6 @@ struct probes {
   struct fiber_group lanes; /* The caller joins them at the end. */
 };
 
-/* Waits until no host has cached the rights from before an import that has just ended. */
-_waits_ void probes_await_caches(const struct probes *p);
 /* Waits until a lane is free, and starts the probe there. */
 _waits_ void probe_send(struct probes *p, const struct probe *probe);
 

@@ -14,7 +14,7 @@
 #define PLAN_TRIES 8
 #define SUFFIX_LEN 8
 #define BUCKETS_AT_ONCE 64
-#define REMOVALS_MAX (4 * BUCKETS_AT_ONCE) /* in one request; each takes a second */
+#define REMOVALS_MAX (4 * BUCKETS_AT_ONCE) /* in one request; each may take a second */
 #define RETRY_MS 5000
 #define SETTLE_MS 2500 /* CreateBucket stores the object lock a moment after the bucket. */
 

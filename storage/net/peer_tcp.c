@@ -471,6 +471,7 @@ bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeo
                        peer_control_cb cb, void *arg) {
   struct flight *f = nullptr;
   int err = ERR_PEER_DOWN;
+  if (h->need == NEED_NONE && !h->closing) link_demand(h); /* for the next request */
   if (peer_host_connected(h)) {
     struct byte_writer w = {0};
     frame_begin(&w, FRAME_CONTROL);

@@ -68,7 +68,8 @@ int peer_host_refusal(const struct peer_host *h);
 /* Any thread may read the stats until peer_host_close. */
 const struct call_stats *peer_host_stats(const struct peer_host *h);
 /* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with
- * ERR_PEER_DOWN if the host is not connected. Returns whether the frame was queued. */
+ * ERR_PEER_DOWN if the host is not connected; a follower then connects for the next request.
+ * Returns whether the frame was queued. */
 typedef void (*peer_control_cb)(void *arg, int err, struct slice reply);
 bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg);

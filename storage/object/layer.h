@@ -4,6 +4,7 @@
 
 #include "codec/codec.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/caches.h"
 #include "storage/object/env.h"
 #include "storage/protocol/maintain.h"
 #include "storage/protocol/peer.h"
@@ -33,6 +34,7 @@ struct object_layer_stats {
   uint64_t unavailable;    /* 503 for lack of drives */
   uint64_t damaged_chunks; /* that a drive of this host has found by reading them again */
   uint64_t hedges;
+  uint64_t cache_waits; /* changes that a host has not confirmed (caches.h) */
   uint64_t bytes_in, bytes_out;
 };
 
@@ -79,10 +81,11 @@ struct object_layer {
   uint64_t inline_max_bytes, append_max_bytes;
   uint32_t peer_timeout_ms;
   uint64_t buffer_wait_ms;
-  struct version hlc_last;       /* highest version seen or minted by this loop */
-  _Atomic uint64_t *host_hlc;    /* the same for all loops of a host, or NULL */
-  uint32_t *bucket_changes;      /* shared by the loops of a host (bucket_cache.h), or NULL */
-  const _Atomic unsigned *level; /* the cluster's; NULL stands for CLUSTER_LEVEL */
+  struct version hlc_last;              /* highest version seen or minted by this loop */
+  _Atomic uint64_t *host_hlc;           /* the same for all loops of a host, or NULL */
+  const _Atomic unsigned *level;        /* the cluster's; NULL stands for CLUSTER_LEVEL */
+  struct cache_trust *trust, own_trust; /* The first is the host's. NULL: the loop's own. */
+  caches_send_fn *caches_send;          /* NULL: every host counts as silent */
   struct bucket_cache *buckets;
   struct manifest_cache *manifests;
   /* By drive: the env_now_ms of its last refusal for lack of room, or 0 if it has taken data since.

@@ -1,10 +1,12 @@
 """test_mixed_contention.py: contended writes stay linearizable while only some hosts are upgraded.
 
-No host may log a warning about another's messages."""
+No host may log a warning about another's messages. A change of a bucket, key or quota holds on the old host too."""
+import contextlib
 import re
 import signal
 
 import release
+from changes import change_everything
 from contention import Run, gateways, make_buckets
 from upgrading import start, stop
 from wire import running
@@ -36,6 +38,7 @@ def main():
             start(c, host)
             c.wait_whole()
             contend(c)
+        change_everything(c, contextlib.nullcontext)
 
 
 if __name__ == "__main__":

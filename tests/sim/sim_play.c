@@ -182,9 +182,9 @@ bool upload_may_have_trace(void) {
 
 static const struct sim_script *script_at(size_t i) {
   static const struct sim_script *const tables[] = {
-      scripts_of_keys,    scripts_of_drives, scripts_of_holders,
-      scripts_of_copies,  scripts_of_scrub,  scripts_of_clocks,
-      scripts_of_outages, scripts_of_reads,  scripts_of_guard};
+      scripts_of_keys,  scripts_of_drives, scripts_of_holders, scripts_of_copies,
+      scripts_of_scrub, scripts_of_clocks, scripts_of_outages, scripts_of_reads,
+      scripts_of_guard, scripts_of_caches};
   const struct sim_script *at = nullptr;
   for (size_t t = 0; t < ARRAY_LEN(tables); t++)
     for (at = tables[t]; at->name; at++)

@@ -43,7 +43,7 @@ struct sim_script {
 /* Each ends with a script that has no name. */
 extern const struct sim_script scripts_of_keys[], scripts_of_drives[], scripts_of_holders[],
     scripts_of_copies[], scripts_of_scrub[], scripts_of_clocks[], scripts_of_outages[],
-    scripts_of_reads[], scripts_of_guard[];
+    scripts_of_reads[], scripts_of_guard[], scripts_of_caches[];
 
 void gate(enum sim_gate does, unsigned verb, unsigned from, unsigned to);
 void fail(unsigned verb, unsigned to);

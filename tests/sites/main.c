@@ -35,6 +35,7 @@ static const struct mutant {
     {"uploads_skipped", "lifecycle", "no progress"},
     {"disabled_user_passes", "users", "after the revocation"},
     {"key_outlives_user", "users", "after the revocation"},
+    {"old_read_joined", "users", "after the revocation"},
     {"policy_cached_for_ever", "users", "after the revocation"},
     {"link_by_name", "users", "after the revocation"},
     {"update_unconditional", "users", "after the revocation"},

@@ -244,6 +244,8 @@ REPLACE(struct erase_guard *, erase_guard_new, struct worker *w) {
 REPLACE(int, worker_adopt, struct worker *w) {
   const struct process *p = process_of_loop(w->env);
   memcpy(w->objects.peers, p->gw->o.peers, sizeof w->objects.peers);
+  w->objects.trust = &p->gw->o.own_trust;
+  w->objects.caches_send = notice_send;
   w->objects.map = &p->server->map;
   w->objects.placement = p->gw->o.placement;
   return object_layer_open(&w->objects);

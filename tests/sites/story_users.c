@@ -7,9 +7,9 @@
 
 #define USERS 5
 #define EDITORS 2
-/* From docs/use/users.md: a change takes about a second, and reads without a quorum a minute. */
-#define EFFECT_MS (2 * SECOND_MS)
-#define STALE_READ_MS (60 * SECOND_MS + EFFECT_MS)
+#define HURRIERS 2
+/* From docs/use/users.md: a change holds at once, but reads without a quorum take a minute. */
+#define STALE_READ_MS (62 * SECOND_MS)
 
 /* An admin request. '@' stands for the name of the user, its access key, its group and its policy,
  * and an apostrophe for a quotation mark. */
@@ -93,7 +93,7 @@ static _waits_ void step_must(const struct user *u, struct step s) {
 /* Uses the right once, and returns the status. */
 static _waits_ int probe(const struct user *u, bool writes) {
   const uint64_t began_ms = now_ms();
-  const uint64_t effect_ms = !writes && world.faulty ? STALE_READ_MS : EFFECT_MS;
+  const uint64_t effect_ms = !writes && world.faulty ? STALE_READ_MS : 0;
   const struct text target = text("/guarded/%s", u->name.s);
   const struct request r = {SITE_MAIN, writes ? "PUT" : "GET", target.s, .access_key = u->name.s};
   const int status = request_once(&r, nullptr);
@@ -138,6 +138,15 @@ static _waits_ void prober_run(void *user) {
   while (world.faulty && fiber_sleep(below(6 * SECOND_MS)) == 0) probe(user, chance(0.7));
 }
 
+/* Keeps reads of the user's records in flight at the hosts while the right is revoked. */
+static _waits_ void hurrier_run(void *user) {
+  const struct user *u = user;
+  for (unsigned i = 0, after = 0; i < 40 && after < 3 && fiber_sleep(below(5)) == 0; i++) {
+    after += u->revoked.acked_ms != NEVER;
+    probe(u, true);
+  }
+}
+
 static _waits_ int user_play(void *arg, size_t i) {
   struct user *u = &users[i];
   struct fiber_group others = {0};
@@ -145,6 +154,7 @@ static _waits_ int user_play(void *arg, size_t i) {
   fiber_sleep(below(50 * SECOND_MS));
   for (unsigned n = 0; n < EDITORS; n++) fiber_spawn(&others, FIBERS_MAX, editor_run, u);
   if (i > 0) {
+    for (unsigned n = 0; n < HURRIERS; n++) fiber_spawn(&others, FIBERS_MAX, hurrier_run, u);
     fiber_sleep(below(20));
     u->revoked.began_ms = now_ms();
     if (u->way->afterwards.method && strcmp(u->way->afterwards.method, "POST") == 0)
@@ -153,10 +163,10 @@ static _waits_ int user_play(void *arg, size_t i) {
     u->revoked.acked_ms = now_ms();
     TRACE("%s has lost its right: %s", u->name.s, u->way->name);
     COUNT(revocations);
+    probe(u, true);
     if (u->way->afterwards.method) step_send(u, u->way->afterwards);
   }
   fiber_join(&others);
-  fiber_sleep(EFFECT_MS);
   for (unsigned n = 0; n < 4; n++)
     for (uint64_t waited_ms = 0; probe(u, n % 2) != (i > 0 ? 403 : 200);)
       retry_pause(&waited_ms, "a user's request");

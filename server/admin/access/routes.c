@@ -5,6 +5,7 @@
 #include "server/admin/request/broadcast.h"
 #include "server/identity/policy/minio_json.h"
 #include "server/s3/report/last_use.h"
+#include "storage/object/bucket/notice.h"
 
 /* Returns NULL if the parameter is absent. One that is malformed becomes a text that is no name. */
 static const char *param(const struct http_request *req, const char *name, char *out, size_t cap) {
@@ -53,6 +54,9 @@ static _waits_ struct admin_reply request_run(struct worker *w, const struct dir
   const struct admin_change change = {result.operation, slice_str(result.subject), result.of_user,
                                       result.document};
   if (result.message) admin_audit(w, r->req, result.message, &change);
+  /* The answer to a repeated request may be 404 or 409, if the first has taken effect. */
+  if (r->verb != DIRECTORY_LIST && status != 400 && status != 403)
+    caches_void(&w->objects, CACHED_USERS);
   if (!result.error) return admin_json(status, TAKE(result.doc));
   return admin_coded(status, directory_error_code(result.error), result.words);
 }

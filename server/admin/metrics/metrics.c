@@ -29,6 +29,8 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
        o.damaged_chunks},
       {"kofn_confirmed_writes_total", "counter",
        "Writes that took a second round because a drive was slow or had just gone", o.confirms},
+      {"kofn_delayed_changes_total", "counter",
+       "Changes of buckets, users or quotas that waited a second for another host", o.cache_waits},
       {"kofn_roll_forwards_total", "counter", "Interrupted writes that a read has completed",
        o.roll_forwards},
       {"kofn_resolves_total", "counter",

@@ -11,6 +11,7 @@
 #include "server/s3/meta/new_bucket.h"
 #include "storage/await/iter.h"
 #include "storage/object/bucket/delete.h"
+#include "storage/object/bucket/notice.h"
 #include "storage/object/quota/limits.h"
 
 #define ACCOUNTS_AT_ONCE 32
@@ -270,7 +271,7 @@ static _waits_ int bucket_make(struct object_layer *o, struct slice name, const 
   return fiber_await(&wait, s3_new_bucket_start(o, &wanted, await_bucket_done, &wait));
 }
 
-/* Returns whether bucket_make sets the whole entry. That saves the second that a change takes. */
+/* Returns whether bucket_make sets the whole entry. That saves a change. */
 static bool is_made_whole(const json_t *entry) {
   static const char *const made[] = {"owner", "pool", "location", "dialect", "ownership", "quota"};
   size_t count = 0;
@@ -465,8 +466,8 @@ static _waits_ int quotas_apply(const struct catalog_apply *a) {
   if (first_err < 0 && first_err != ERR_CONFLICT) return first_err;
   /* A second pass adds the buckets that were created before all gateways knew of the quotas. It
    * also follows a lost race, because the next plan no longer has the quotas that were set. */
-  err = fiber_sleep(LIMITS_FRESH_MS);
-  if (err == 0) err = buckets_list(&q);
+  caches_void(a->s3->objects, CACHED_QUOTAS);
+  err = buckets_list(&q);
   if (err == 0) err = owners_write(&q);
   return err < 0 ? err : first_err;
 }
@@ -511,6 +512,7 @@ static bool is_same_stage(const json_t *a, const json_t *b) {
 /* Applies either the plan's deletions or its other changes, one section after the other. */
 static _waits_ int stages_apply(const struct catalog_apply *a, bool deletions) {
   const json_t *changes = a->plan->changes, *change;
+  bool accounts = false;
   int err = 0;
   for (size_t first = 0, end = 0; err == 0 && (change = json_array_get(changes, first));
        first = end) {
@@ -519,7 +521,9 @@ static _waits_ int stages_apply(const struct catalog_apply *a, bool deletions) {
     if (catalog_change_is(change, "delete") == deletions)
       err = stage_run((struct stage){change_apply, a, first, end - first},
                       buckets ? BUCKETS_AT_ONCE : ACCOUNTS_AT_ONCE);
+    accounts |= !buckets && catalog_change_is(change, "delete") == deletions;
   }
+  if (accounts) caches_void(a->s3->objects, CACHED_USERS);
   return err;
 }
 

@@ -46,7 +46,7 @@ const struct cmd cmd_rows_access[] = {
           "shows the user's policies, groups, access keys and buckets."},
          {"set", cmd_user_set, {{"NAME"}}, {AT(json)}, NEEDS(AT(dialect))},
          {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
-          "blocks the user's access keys on every host within about a second."},
+          "blocks the user's access keys on every host at once."},
          {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},
          {"rm", cmd_user_change, {{"NAME"}}, {AT(json)},
           "also removes the user's access keys. The user's buckets remain, and `kofn bucket set` "
@@ -66,7 +66,7 @@ const struct cmd cmd_rows_access[] = {
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}, "also revokes a temporary key."}),
    key_options,
-   "A disabled or removed access key stops working on every host within about a second.",
+   "A disabled or removed access key stops working on every host at once.",
    .admin = OWN_HOST, .any_values = true},
 
   {"group", "put users into groups, which share policies",
@@ -114,7 +114,7 @@ const struct cmd cmd_rows_access[] = {
             "also detaches the policy everywhere, so its Deny statements no longer apply."},
            JSON),
    "A Deny in any policy overrides every Allow. readwrite, readonly, writeonly, diagnostics and "
-   "consoleAdmin are built in. A change takes effect within about a second, at every host.",
+   "consoleAdmin are built in. A change takes effect at once, at every host.",
    .example = "  kofn policy create photos photos.json\n"
               "  kofn policy attach photos --user anna\n"
               "  kofn policy explain anna s3:GetObject arn:aws:s3:::photos/a.jpg\n",

@@ -4,8 +4,6 @@
 import { encode } from './format.js';
 import { words } from './words.js';
 
-const KEY_CACHE_MS = 1100; // A host caches an access key and its policies for a second.
-let changedAt = -Infinity;
 
 export const session = {};
 
@@ -44,7 +42,6 @@ function send(method, url, { body, headers = {}, signal, onprogress, type = 'tex
     signal?.addEventListener('abort', abort);
     xhr.onloadend = () => {
       signal?.removeEventListener('abort', abort);
-      if (method !== 'GET' && url.includes('/host/admin/')) changedAt = performance.now();
       if (xhr.status === 401 && url.startsWith(`api/${session.pass}/`)) dispatchEvent(new Event('session-ended'));
       // A slow copy or complete reports its failure under status 200.
       if (xhr.status >= 200 && xhr.status < 300 && xmlOf(xhr)?.documentElement.tagName !== 'Error') resolve(xhr);
@@ -65,8 +62,6 @@ export const putPolicy = async (query, body) =>
   JSON.parse((await send('PUT', `api/${session.pass}/host/admin/v1/policies?${query}`, { body })).responseText);
 export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
 export const inspect = path => json('GET', `api/${session.pass}/${path}`);
-export const keysAreFresh = () =>
-  new Promise(resolve => setTimeout(resolve, Math.max(changedAt + KEY_CACHE_MS - performance.now(), 0)));
 export const pools = () => json('GET', `api/${session.pass}/pools`);
 export const zipUrl = (bucket, name) => `api/${session.pass}/zip/${bucket}?name=${encodeURIComponent(name)}`;
 

@@ -48,11 +48,17 @@ struct lookup {
   struct opened *opened;
   struct users_wait parent;
   struct list link;
+  uint64_t from_ms; /* It takes the result of no read that began earlier. */
   char access_key[TOKEN_ACCESS_KEY_LEN];
 };
 
 static struct env *env_of(const struct tokens *t) {
   return t->keyring.o->env;
+}
+
+/* A change ends only the short trust. Without a quorum, reads may still use what is older. */
+static bool is_younger(const struct tokens *t, uint64_t read_ms, uint64_t age_ms) {
+  return caches_now_ms(t->keyring.o, CACHED_USERS, USERS_CACHE_FRESH_MS) - read_ms <= age_ms;
 }
 
 /* ---- opened tokens ---- */
@@ -140,7 +146,7 @@ static int opened_adopt(struct opened *o, struct s3_identity *i) {
 }
 
 static bool opened_is_younger(const struct opened *o, uint64_t age_ms) {
-  return o->identity && env_now_ms(env_of(o->tokens)) - o->identity->principal->read_ms <= age_ms;
+  return o->identity && is_younger(o->tokens, o->identity->principal->read_ms, age_ms);
 }
 
 /* ---- finding ---- */
@@ -179,8 +185,11 @@ static void lookup_queue(struct lookup *l, struct list *waits, fiber_fn *load, v
   lookup_end(l, ERR_SLOW_DOWN);
 }
 
+static void lookup_revoked(struct lookup *l);
+
 static _waits_ void principal_main(void *arg) {
   struct opened *o = arg;
+  const uint64_t began_ms = env_now_ms(env_of(o->tokens));
   struct principal *principal = nullptr;
   struct config *pin = config_pin(o->tokens->keyring.config);
   int err = source_principal(o->tokens->users, o->provider, &o->token, &principal);
@@ -193,7 +202,10 @@ static _waits_ void principal_main(void *arg) {
   list_splice_back(&ended, &o->waits);
   for (struct list *it; (it = list_pop_front(&ended));) {
     struct lookup *l = container_of(it, struct lookup, link);
-    lookup_end(l, stale_serves && l->caller->stale_ok ? 0 : err);
+    if (began_ms < l->from_ms)
+      lookup_revoked(l);
+    else
+      lookup_end(l, stale_serves && l->caller->stale_ok ? 0 : err);
   }
 }
 
@@ -218,7 +230,7 @@ static void lookup_source(struct lookup *l) {
 }
 
 static bool revoked_is_younger(const struct tokens *t, uint64_t age_ms) {
-  return t->revoked.keys && env_now_ms(env_of(t)) - t->revoked.read_ms <= age_ms;
+  return t->revoked.keys && is_younger(t, t->revoked.read_ms, age_ms);
 }
 
 static _waits_ void revoked_main(void *arg) {
@@ -237,7 +249,9 @@ static _waits_ void revoked_main(void *arg) {
   list_splice_back(&ended, &t->revoked.waits);
   for (struct list *it; (it = list_pop_front(&ended));) {
     struct lookup *l = container_of(it, struct lookup, link);
-    if (keys || (l->caller->stale_ok && revoked_is_younger(t, USERS_CACHE_STALE_MS)))
+    if (began_ms < l->from_ms)
+      lookup_revoked(l);
+    else if (keys || (l->caller->stale_ok && revoked_is_younger(t, USERS_CACHE_STALE_MS)))
       lookup_source(l);
     else
       lookup_end(l, ERR_UNAVAILABLE);
@@ -281,7 +295,8 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
     w->found(w, shaped ? ERR_SLOW_DOWN : ERR_INVALID, nullptr);
     return;
   }
-  *l = (struct lookup){.caller = w};
+  const uint64_t aged_ms = caches_now_ms(t->keyring.o, CACHED_USERS, USERS_CACHE_FRESH_MS);
+  *l = (struct lookup){.caller = w, .from_ms = aged_ms - USERS_CACHE_FRESH_MS};
   const bool loaded = keyring_is_current(&t->keyring);
   struct opened *known = loaded ? opened_find(t, access_key) : nullptr;
   if (known && slice_eq(text, slice_of(known->text, known->text_len))) {

@@ -4,7 +4,7 @@
  *                                           └─ the named policies and groups ─┘
  *
  * The cache spares only the opening. The parent, or the policies and groups, are as fresh as those
- * of any other key, so a change of them holds within a second. */
+ * of any other key, so a change of them holds at once. */
 #ifndef KOFN_SERVER_IDENTITY_STS_TOKENS_H
 #define KOFN_SERVER_IDENTITY_STS_TOKENS_H
 

@@ -62,7 +62,7 @@ static _waits_ bool ask(struct madmin_call *call, const struct directory_request
   if (json_is_true(json_object_get(result.doc, "truncated")))
     return madmin_refuse(call, MADMIN_NOT_IMPLEMENTED, "a list has at most %d entries",
                          DIRECTORY_LIST_MAX);
-  call->changed |= removes || r->verb == DIRECTORY_CHANGE;
+  call->changed |= !reads;
   json_t *found = reads ? json_object_get(result.doc, lists[r->kind]) : result.doc;
   if (ret) *ret = json_incref(reads && r->name ? json_array_get(found, 0) : found);
   return true;

@@ -19,7 +19,7 @@ struct madmin_call {
   json_t *query; /* maps the name of each parameter to the list of its values */
   json_t *body;  /* an object, once it is read */
   bool only_own; /* The caller lacks the route's action, and may act only on its own user. */
-  bool changed;  /* It has changed or removed something that hosts may have cached. */
+  bool changed;  /* It has written something, and hosts may have cached the old state. */
   int status;    /* 0 until there is an answer or a refusal */
 
   /* This is private to call.c. An answer is encrypted with the key of its request, if any. */

@@ -9,6 +9,7 @@
 #include "server/identity/users_cache.h"
 #include "server/minio/admin/handlers.h"
 #include "server/s3/dispatch.h"
+#include "storage/object/bucket/notice.h"
 
 #define VERSION_AT (sizeof MADMIN_PREFIX - 1)
 #define NAME_AT (VERSION_AT + 2)
@@ -96,8 +97,7 @@ static _waits_ bool route_authorize(struct madmin_call *call) {
 static _waits_ void route_serve(void *op) {
   struct madmin_call call;
   if (madmin_call_begin(&call, op) && route_authorize(&call)) route_of(op)->run(&call);
-  /* The next line of a script may rely on a change, so wait until every host's cache has it. */
-  if (call.changed) fiber_sleep(USERS_CACHE_FRESH_MS);
+  if (call.changed) caches_void(&call.worker->objects, CACHED_USERS);
   madmin_call_end(&call);
   atomic_fetch_sub(&calls, 1);
 }

@@ -93,7 +93,9 @@ static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replica
   struct users *users = r->s3->users;
   const uint64_t began_ms = env_now_ms(fiber_env());
   struct s3_identity *found = nullptr;
-  if (r->rules_ms == rules_ms && began_ms < r->valid_ms) return 0;
+  if (r->rules_ms == rules_ms &&
+      caches_now_ms(r->s3->objects, CACHED_USERS, USERS_CACHE_FRESH_MS) < r->valid_ms)
+    return 0;
   if (!users || !author->user.len) return ERR_NOT_FOUND;
   const struct slice access_key = author_key(users_config(users), author);
   if (access_key.len) {
@@ -114,7 +116,7 @@ static _waits_ int author_find(struct s3_rule_reader *r, const struct s3_replica
   s3_identity_unref(r->identity);
   r->identity = found;
   r->rules_ms = rules_ms;
-  r->valid_ms = began_ms + USERS_CACHE_FRESH_MS;
+  r->valid_ms = access_key.len ? 0 : began_ms + USERS_CACHE_FRESH_MS; /* Keys have a cache. */
   return 0;
 }
 

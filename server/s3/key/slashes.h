@@ -19,8 +19,8 @@ enum s3_slashes {
 
 /* Returns an enum s3_slashes or an error, and stores nothing. */
 _waits_ int s3_slashes_read(struct s3 *s3, const struct bucket_info *bucket);
-/* The same for a request that acts on the result. Storing the finding takes a second, once. If that
- * fails, so does a request that `writes`. */
+/* The same for a request that acts on the result. Storing the finding changes the bucket, once. If
+ * that fails, so does a request that `writes`. */
 _waits_ int s3_slashes_decide(struct s3 *s3, const struct bucket_info *bucket, bool writes);
 /* Makes an undecided bucket keep slashes, before an import writes such a key. Returns ERR_REFUSED
  * if the bucket drops them without the operator's choice. */

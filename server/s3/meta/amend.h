@@ -5,7 +5,7 @@
  *
  * Once a bucket has the mark, registers take every change, because the newest version may have been
  * an older one before and may become one again. The mark is set in two steps. "soon" reaches every
- * gateway within a second, after which none changes rows. "on" then tells later requests that they
+ * gateway with that change, after which none changes rows. "on" then tells later requests that they
  * need not wait. */
 #ifndef KOFN_SERVER_S3_META_AMEND_H
 #define KOFN_SERVER_S3_META_AMEND_H

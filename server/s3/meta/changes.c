@@ -159,8 +159,7 @@ static bool renewal_begin(void *arg, struct object_put *put) {
   struct bucket_info now;
   /* This is decided only now, because a reload may add the first remote during the PUT. */
   if (r->change.s3->config->remote_count == 0) return false;
-  if (bucket_cache_find(o->buckets, name, env_now_ms(o->env), BUCKET_CACHE_FRESH_MS, &now) &&
-      id128_eq(&now.settings, &r->change.settings->id))
+  if (bucket_cache_find_fresh(o, name, &now) && id128_eq(&now.settings, &r->change.settings->id))
     return false;
   r->put = put;
   bucket_lookup(o, name, false, renewal_has_bucket, r);

@@ -71,7 +71,6 @@ struct settings_get {
   struct bucket_info bucket;
   s3_settings_cb cb;
   void *arg;
-  bool again;
 };
 
 static void settings_get_report(struct settings_get *g, int err, struct s3_settings *settings) {
@@ -85,6 +84,7 @@ static void settings_found_bucket(void *arg, int err, const struct bucket_info *
   struct settings_get *g = arg;
   /* The caller would combine the old dialect with a policy that is read in the new one. */
   if (err == 0 && info->dialect != g->bucket.dialect) err = ERR_SLOW_DOWN;
+  if (err == 0 && id128_eq(&info->settings, &g->bucket.settings)) err = ERR_UNAVAILABLE;
   if (err < 0) {
     settings_get_report(g, err, nullptr);
     return;
@@ -96,8 +96,7 @@ static void settings_found_bucket(void *arg, int err, const struct bucket_info *
 static void settings_was_read(void *arg, int err, struct slice document) {
   struct settings_get *g = arg;
   struct s3_settings *settings = nullptr;
-  if (err == ERR_NO_SUCH_KEY && !g->again) { /* replaced since the bucket was looked up */
-    g->again = true;
+  if (err == ERR_NO_SUCH_KEY) { /* replaced since the bucket was looked up */
     bucket_cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
     bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, settings_found_bucket, g);
     return;
@@ -108,7 +107,7 @@ static void settings_was_read(void *arg, int err, struct slice document) {
     policy_flaw_warn(settings->policy, "bucket", g->bucket.name);
     s3_settings_cache_keep(&g->s3->settings_cache, settings);
   }
-  settings_get_report(g, err == ERR_NO_SUCH_KEY ? ERR_UNAVAILABLE : err, settings);
+  settings_get_report(g, err, settings);
 }
 
 /* The document, where it is at hand. */

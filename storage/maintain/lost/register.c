@@ -5,6 +5,7 @@
 #include "storage/await/await.h"
 #include "storage/maintain/state/poll.h"
 #include "storage/object/bucket/change.h"
+#include "storage/object/bucket/notice.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket_cache.h"
 
@@ -18,7 +19,8 @@ static _waits_ bool register_read(struct object_layer *o, const char *name,
 static _waits_ int register_replace(struct object_layer *o, struct bucket_row *row) {
   INVARIANT(row->info.state == BUCKET_ACTIVE);
   const int err = bucket_row_swap(o, row, ROW_PUT);
-  bucket_cache_changed(o->buckets, slice_str(row->info.name));
+  bucket_cache_changed(o, slice_str(row->info.name));
+  if (err == 0) caches_void(o, CACHED_BUCKETS);
   return err;
 }
 

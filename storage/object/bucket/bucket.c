@@ -2,8 +2,8 @@
  *
  * A bucket is a row of the system pool under its name, and only conditional writes change that row.
  * Each loop caches a bucket for a second, but never its absence. If a name belonged to another
- * bucket a moment ago, the creation is therefore acknowledged a second later. Until then a gateway
- * may still mean the old bucket, and would not find an object that was written to the new one.
+ * bucket a moment ago, the creation therefore tells every host (notice.h). Until then a gateway may
+ * still mean the old bucket, and would not find an object that was written to the new one.
  *
  * An apply that removes a pool closes it, waits until every loop of every host knows, and then
  * lists the buckets. A creation looks at its pool after its write, so one sees the other. */
@@ -88,6 +88,7 @@ static void lookup_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0 && bucket.info.state == BUCKET_ACTIVE) {
+    if (MUTANT(READ_DATED_AT_END)) l->began_ms = env_now_ms(l->o->env);
     bucket_cache_store(l->o->buckets, &bucket.info, l->began_ms);
     if (bucket.revived) bucket_revive(l->o, &bucket);
     lookup_report(l, 0, &bucket.info);
@@ -129,8 +130,7 @@ static void lookup_start(struct object_layer *o, struct slice name, bool for_wri
   if (now) l->err = ERR_NO_SUCH_BUCKET;
   if (!now) {
     bucket_name_copy(l->name, name);
-    now =
-        !anew && bucket_cache_find(o->buckets, name, l->began_ms, BUCKET_CACHE_FRESH_MS, &l->info);
+    now = !anew && bucket_cache_find_fresh(o, name, &l->info);
   }
   if (!now) {
     if (for_write) lookup_expect_write(l, name);
@@ -206,11 +206,12 @@ static _waits_ int create_confirm(struct object_layer *o, const struct bucket_in
 
 static _waits_ int create_run(struct bucket_change *c) {
   const struct bucket_create *create = container_of(c, struct bucket_create, change);
+  const uint64_t began_ms = env_now_ms(c->o->env);
   int err = bucket_change_retry(c, BUCKET_CREATE_TRIES, create_attempt);
   if (err < 0 && !c->unknown) bucket_settings_forget(c->o, &create->write.row.info.settings);
-  if (err == 0 && create->successor) fiber_sleep(BUCKET_CACHE_FRESH_MS);
+  if (err == 0 && create->successor) bucket_change_await_caches(c);
   if (err == 0) err = create_confirm(c->o, &c->row.info);
-  if (err == 0) bucket_cache_store(c->o->buckets, &c->row.info, env_now_ms(c->o->env));
+  if (err == 0) bucket_cache_store(c->o->buckets, &c->row.info, began_ms);
   return err == ERR_UNAVAILABLE && c->unknown ? ERR_UNKNOWN_OUTCOME : err;
 }
 

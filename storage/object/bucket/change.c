@@ -1,6 +1,7 @@
 /* change.c: see change.h. */
 #include "storage/object/bucket/change.h"
 
+#include "storage/object/bucket/notice.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quorum/key_read.h"
 
@@ -88,6 +89,6 @@ _waits_ int bucket_change_swap(struct bucket_change *c, uint8_t kind) {
 }
 
 _waits_ void bucket_change_await_caches(struct bucket_change *c) {
-  bucket_cache_changed(c->o->buckets, slice_str(c->row.info.name));
-  fiber_sleep(BUCKET_CACHE_FRESH_MS);
+  bucket_cache_drop(c->o->buckets, slice_str(c->row.info.name));
+  caches_void(c->o, CACHED_BUCKETS);
 }

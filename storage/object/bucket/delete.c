@@ -113,7 +113,8 @@ static _waits_ int delete_attempt(struct bucket_change *c) {
 
 static _waits_ int delete_run(struct bucket_change *c) {
   const int err = bucket_change_retry(c, BUCKET_CHANGE_TRIES, delete_attempt);
-  bucket_cache_changed(c->o->buckets, slice_str(c->row.info.name));
+  if (err == 0) bucket_change_await_caches(c);
+  bucket_cache_changed(c->o, slice_str(c->row.info.name));
   return err;
 }
 

@@ -158,9 +158,10 @@ static _waits_ int settings_replace(struct settings_change *s, struct slice old)
   if (result < 0) return result;
   if (bytes.failed) return ERR_TOO_LARGE;
   const struct slice document = slice_of(bytes.data, bytes.len);
-  if (!document.len && id128_is_zero(&old_id) && s->asked.dialect == s->dialect) return 0;
+  const bool stays_empty =
+      !document.len && id128_is_zero(&old_id) && s->asked.dialect == s->dialect;
   /* Gateways cache a parsed document by its id, so another dialect needs another id. */
-  if (document.len && slice_eq(document, old) && bucket->dialect == s->dialect) {
+  if (stays_empty || (document.len && slice_eq(document, old) && bucket->dialect == s->dialect)) {
     bucket_change_await_caches(c); /* Another request may have stored it a moment ago. */
     return 0;
   }
@@ -201,7 +202,7 @@ static _waits_ int settings_attempt(struct bucket_change *c) {
 static _waits_ int settings_run(struct bucket_change *c) {
   struct settings_change *s = container_of(c, struct settings_change, change);
   const int err = bucket_change_retry(c, BUCKET_CHANGE_TRIES, settings_attempt);
-  bucket_cache_changed(c->o->buckets, slice_str(s->asked.name));
+  bucket_cache_changed(c->o, slice_str(s->asked.name));
   if (err < 0) settings_drop(s);
   return err < 0 && c->unknown ? ERR_UNKNOWN_OUTCOME : err;
 }

@@ -30,7 +30,7 @@ void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
  * once. */
 typedef int (*bucket_settings_edit)(void *arg, struct slice document, struct byte_writer *ret);
 /* Changes the document of the bucket with this name and uuid. `edit` and `cb` run later. cb gets
- * the changed `info` a second after the change, when every gateway obeys it. The errors are
+ * the changed `info` after the change, when every gateway obeys it. The errors are
  * ERR_NO_SUCH_BUCKET, ERR_CONFLICT, ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME, ERR_TOO_LARGE and those
  * of `edit`. */
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,

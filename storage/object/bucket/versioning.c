@@ -1,6 +1,6 @@
 /* versioning.c: enabling and suspending the versioning of a bucket.
  *
- *   read the register -> compare-and-swap -> rest until no gateway believes the old state -> answer
+ *   read the register -> compare-and-swap -> wait until no gateway believes the old state -> answer
  *
  * A gateway writes by what it believes of the bucket, for a second at most. Until the answer a PUT
  * may thus still be written the old way; after it none is, so that a client that has enabled
@@ -30,7 +30,7 @@ static _waits_ int versioning_attempt(struct bucket_change *c) {
 static _waits_ int versioning_run(struct bucket_change *c) {
   const int err = bucket_change_retry(c, BUCKET_CHANGE_TRIES, versioning_attempt);
   if (err == 0) bucket_change_await_caches(c);
-  bucket_cache_changed(c->o->buckets, slice_str(c->row.info.name));
+  bucket_cache_changed(c->o, slice_str(c->row.info.name));
   return err == ERR_UNAVAILABLE && c->unknown ? ERR_UNKNOWN_OUTCOME : err;
 }
 

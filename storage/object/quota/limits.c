@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/bucket/notice.h"
 #include "storage/object/doc/doc.h"
 
 #define LIMITS_FORMAT 1
@@ -117,6 +118,12 @@ static void change_report(struct change *c, int err) {
   free(c);
 }
 
+static _waits_ void change_tell(void *arg) {
+  struct change *c = arg;
+  caches_void(c->o, CACHED_QUOTAS);
+  env_timer_start(c->o->env, &c->timer, 0);
+}
+
 static void change_written(void *arg, int err) {
   struct change *c = arg;
   bool raced = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
@@ -126,7 +133,8 @@ static void change_written(void *arg, int err) {
     env_timer_start(c->o->env, &c->timer, dice % (CHANGE_BACKOFF_MS * c->tries));
   } else if (err == 0 && c->edits && !c->listed) {
     c->edits = false;
-    env_timer_start(c->o->env, &c->timer, LIMITS_FRESH_MS);
+    if (fiber_start(c->o->env, nullptr, "quota", change_tell, c) < 0)
+      env_timer_start(c->o->env, &c->timer, LIMITS_FRESH_MS);
   } else {
     change_report(c, raced ? ERR_CONFLICT : err);
   }

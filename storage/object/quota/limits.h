@@ -16,7 +16,7 @@
 #define QUOTA_UNLIMITED ((struct quota_amount){{QUOTA_NONE, QUOTA_NONE}})
 #define QUOTA_LIMIT_MAX (1ull << 62)
 #define LIMITS_BUCKETS_MAX 1900
-#define LIMITS_FRESH_MS 1000 /* a loop obeys what it has read for this long */
+#define LIMITS_FRESH_MS CACHES_FRESH_MS
 
 /* This set holds the limits under "limits/OWNER", and the claims of account.h. */
 extern const struct id128 quota_set;
@@ -80,7 +80,7 @@ struct limits_batch {
   unsigned edit_count, bucket_count;
 };
 /* Works like limits_change_start, but makes one pass and does not wait for the gateways. The caller
- * waits LIMITS_FRESH_MS, lists again, and sends a batch without edits. The arrays are borrowed. */
+ * calls caches_void, lists again, and sends a batch without edits. The arrays are borrowed. */
 _must_check_ int limits_batch_start(struct object_layer *o, const char *owner,
                                     const struct limits_batch *batch,
                                     void (*cb)(void *arg, int err), void *arg);

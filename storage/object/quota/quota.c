@@ -40,7 +40,7 @@ struct owner {
 struct allowance {
   struct list link; /* in owner.waiting */
   struct env_timer *wake;
-  uint64_t began_ms;
+  uint64_t began_ms, trusted_from_ms;
   int err;
   struct hold of_bucket, of_owner;
 };
@@ -167,7 +167,8 @@ static int allowance_open(struct quota *q, const struct bucket_info *bucket, str
   uint64_t now = env_now_ms(q->o->env), began_ms = a ? a->began_ms : now;
   struct owner *w = owner_of(q, bucket, now);
   if (!w) return ERR_SLOW_DOWN;
-  bool fresh = w->limits && began_ms < w->read_ms + LIMITS_FRESH_MS;
+  const uint64_t from_ms = a ? a->trusted_from_ms : caches_trusted_from(q->o, CACHED_QUOTAS);
+  bool fresh = w->limits && w->read_ms >= from_ms && began_ms < w->read_ms + LIMITS_FRESH_MS;
   const struct bucket_limit *named = fresh ? limits_find(w->limits, &uuid) : nullptr;
   bool unlimited = fresh && !named && !quota_is_set(&w->limits->most);
   if ((named || unlimited) && now - w->read_ms >= REFRESH_MS) owner_refresh(w, false);
@@ -178,7 +179,7 @@ static int allowance_open(struct quota *q, const struct bucket_info *bucket, str
 
   if (!a) a = *allowance = malloc(sizeof *a);
   if (!a) return ERR_SLOW_DOWN;
-  *a = (struct allowance){.wake = wake, .began_ms = began_ms};
+  *a = (struct allowance){.wake = wake, .began_ms = began_ms, .trusted_from_ms = from_ms};
   /* If the instances differ after entering, the write has the old one, and drives refuse it. */
   if (named && (limit_names_instance(named, bucket) || w->entered_ms > began_ms)) {
     owner_hold(w, &uuid, &named->most, a, &a->of_bucket);

@@ -1,5 +1,5 @@
 // permissions.js: shows what access keys can do, as the server evaluates it for every bucket.
-import { inspect, keysAreFresh } from '../api.js';
+import { inspect } from '../api.js';
 import { encode } from '../format.js';
 import { fill, h } from '../ui.js';
 import { words } from '../words.js';
@@ -27,7 +27,6 @@ function linesOf(entry, complete) {
 }
 
 async function load(cells) {
-  await keysAreFresh();
   for (let from = 0; from < cells.length && cells[0][1].isConnected; from += BATCH_KEYS) {
     const batch = cells.slice(from, from + BATCH_KEYS);
     const answer = await inspect(`rights?${batch.map(([key]) => `key=${encode(key)}`).join('&')}`).catch(() => ({}));

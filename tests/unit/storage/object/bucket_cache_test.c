@@ -7,7 +7,7 @@
 Test(bucket_cache, the_cache_is_bounded_and_keeps_the_newest) {
   struct bucket_cache *cache = nullptr;
   struct bucket_info info = {.created_ms = 1}, got;
-  cr_assert_eq(bucket_cache_new(nullptr, &cache), 0);
+  cr_assert_eq(bucket_cache_new(&cache), 0);
   for (unsigned i = 0; i < 5000; i++) {
     snprintf(info.name, sizeof info.name, "n%u", i);
     bucket_cache_store(cache, &info, 100 + i);
@@ -28,25 +28,4 @@ Test(bucket_cache, the_cache_is_bounded_and_keeps_the_newest) {
   bucket_cache_drop(cache, SLICE_LIT("n4999"));
   cr_assert(!bucket_cache_find(cache, SLICE_LIT("n4999"), 6000, 6000, &got));
   bucket_cache_free(cache);
-}
-
-/* A bucket that was deleted through one connection is gone for the next one, whichever loop of the
- * host has it. */
-Test(bucket_cache, what_a_loop_changed_no_other_of_its_host_believes) {
-  struct bucket_cache *mine, *other;
-  struct bucket_info info = {.name = "b"}, found;
-  uint32_t changes = 0;
-  cr_assert_eq(bucket_cache_new(&changes, &mine), 0);
-  cr_assert_eq(bucket_cache_new(&changes, &other), 0);
-  bucket_cache_store(other, &info, 1000);
-  bucket_cache_drop(mine, slice_str("unknown"));
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));
-  bucket_cache_changed(mine, slice_str("b"));
-  cr_assert_not(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_STALE_MS, &found),
-            "better than nothing while no quorum answers");
-  bucket_cache_store(other, &info, 1002);
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1003, BUCKET_CACHE_FRESH_MS, &found));
-  bucket_cache_free(mine);
-  bucket_cache_free(other);
 }
