@@ -128,7 +128,6 @@ _waits_ void replicator_stop(struct replicator *r) {
   watch_stop(&r->watch);
   group_stop(&r->collector);
   group_stop(&r->fibers);
-  for (unsigned i = 0; i < r->remote_count; i++) group_stop(&r->remotes[i].catalog.round);
 }
 
 void replicator_free(struct replicator *r) {

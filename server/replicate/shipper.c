@@ -273,6 +273,7 @@ static _waits_ void shipper_run(void *arg) {
     target_free(t);
   }
   recorder_stop(s);
+  group_stop(&s->catalog.round);
   recheck_stop(&s->site);
   feed_close(TAKE(s->site.feed));
 }
