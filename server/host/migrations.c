@@ -4,7 +4,6 @@
 #include "config/base/log.h"
 #include "config/util/backoff.h"
 #include "server/host/host.h"
-#include "server/identity/directory/configured.h"
 #include "server/identity/directory/tombstones.h"
 
 static constexpr uint64_t RETRY_MS = 500;
@@ -18,8 +17,7 @@ static _waits_ const char *removed_users_reserve(struct worker *w) {
 
 /* A start after the migrations would take unrecorded users for new ones. */
 static _waits_ const char *configured_users_admit(struct worker *w) {
-  fiber_join(&w->recorder); /* Side by side, one of the two would lose a race and back off. */
-  configured_users_record(w->users);
+  fiber_join(&w->recorder);
   return nullptr;
 }
 
