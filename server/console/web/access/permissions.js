@@ -27,7 +27,7 @@ function linesOf(entry, complete) {
 }
 
 async function load(cells) {
-  for (let from = 0; from < cells.length && cells[0][1].isConnected; from += BATCH_KEYS) {
+  for (let from = 0; from < cells.length && (!from || cells[0][1].isConnected); from += BATCH_KEYS) {
     const batch = cells.slice(from, from + BATCH_KEYS);
     const answer = await inspect(`rights?${batch.map(([key]) => `key=${encode(key)}`).join('&')}`).catch(() => ({}));
     const entries = new Map(Object.entries(answer.keys ?? {}));
