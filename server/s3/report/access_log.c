@@ -137,6 +137,8 @@ struct slice s3_access_line(const struct s3_record *r, const struct s3_outcome *
   s3_log_number(l, "bytes_sent", r->bytes_sent);
   s3_log_number(l, "object_size", r->size);
   s3_log_number(l, "total_time", r->total_ms);
+  /* The clock is read for it later than for the total. */
+  if (d.turn_around_ms != S3_LOG_NO_NUMBER) d.turn_around_ms = MIN(d.turn_around_ms, r->total_ms);
   s3_log_number(l, "turn_around_time", d.turn_around_ms);
   s3_log_url(l, "referer", d.referer);
   s3_log_text(l, "user_agent", S3_LOG_QUOTED, r->user_agent);
