@@ -7,11 +7,13 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/invariant.h"
 #include "config/base/text.h"
 #include "server/identity/policy/minio_json.h"
 #include "server/s3/request/answer.h"
 
+#define ANSWER_KEY_USES 1000 /* far too few for two random nonces to be equal */
 #define WORDS_BYTES 1024
 
 static const struct {
@@ -140,17 +142,37 @@ static _waits_ bool derive(struct madmin_call *call) {
   return call->has_key || madmin_fail(call, err);
 }
 
+/* A loop keeps the key of its last answer for the same secret. */
+static _waits_ bool answer_key_find(struct madmin_call *call) {
+  static thread_local struct {
+    uint8_t secret_digest[SHA256_LEN];
+    struct envelope_key key;
+    unsigned uses_left;
+  } last;
+  uint8_t digest[SHA256_LEN];
+  const char *secret = call->op->identity->secret_key;
+  sha256(secret, strlen(secret), digest);
+  if (last.uses_left && memcmp(digest, last.secret_digest, sizeof digest) == 0) {
+    last.uses_left--;
+    call->key = last.key;
+    return true;
+  }
+  call->key.suite = ENVELOPE_ARGON2ID_AES_GCM; /* Every client knows this one. */
+  env_random(fiber_env(), call->key.salt, sizeof call->key.salt);
+  if (!derive(call)) return false;
+  memcpy(last.secret_digest, digest, sizeof digest);
+  last.key = call->key;
+  last.uses_left = ANSWER_KEY_USES;
+  return true;
+}
+
 _waits_ bool madmin_answer_encrypted(struct madmin_call *call, json_t *doc) {
   _cleanup_(record_text_free) struct byte_writer plain = {.max = ADMIN_ANSWER_BYTES_MAX};
   uint8_t nonce[ENVELOPE_NONCE_LEN];
   const bool whole = writer_put_json(&plain, doc);
   json_decref(doc);
   if (!whole) return madmin_fail(call, -ENOMEM);
-  if (!call->has_key) {
-    call->key.suite = ENVELOPE_ARGON2ID_AES_GCM; /* Every client knows this one. */
-    env_random(fiber_env(), call->key.salt, sizeof call->key.salt);
-    if (!derive(call)) return false;
-  }
+  if (!call->has_key && !answer_key_find(call)) return false;
   env_random(fiber_env(), nonce, sizeof nonce);
   const int err = envelope_seal(&call->key, nonce, slice_of(plain.data, plain.len), &call->answer);
   return err < 0 ? madmin_fail(call, err) : madmin_answer_empty(call, 200);

@@ -86,7 +86,7 @@ int envelope_derive(struct envelope_key *key, struct slice secret) {
                            .t_cost = ARGON2_PASSES,
                            .m_cost = ARGON2_KIB,
                            .lanes = ARGON2_LANES,
-                           .threads = 1,
+                           .threads = 1, /* Debian's library crashes if a thread cannot start. */
                            .version = ARGON2_VERSION_13};
   pthread_mutex_lock(&turn);
   int result = argon2id_ctx(&argon2);

@@ -64,6 +64,18 @@ def test_a_user_has_what_the_last_line_gave_it(c, root):
 
 
 @pytest.mark.after("test_a_user_has_what_the_last_line_gave_it")
+def test_answers_share_a_key_only_with_the_same_secret(c, root):
+    def heads(admin, count):
+        for _ in range(count):
+            assert "accounts" in admin.ask("GET", "list-service-accounts")
+            yield admin.answer.body[:32], admin.answer.body[33:41]
+
+    salts, nonces = map(set, zip(*heads(root, 6), strict=True))
+    assert len(salts) < len(nonces) == 6
+    assert not salts & {salt for salt, _ in heads(Admin(c, "anna", SECRET), 2)}
+
+
+@pytest.mark.after("test_a_user_has_what_the_last_line_gave_it")
 def test_a_user_manages_only_itself(c, root):
     anna = Admin(c, "anna", SECRET)
     of_root = root.ask("PUT", "add-service-account", sealed={"targetUser": c.access_key})["credentials"]
