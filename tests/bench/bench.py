@@ -36,6 +36,7 @@ import lists
 import many_keys
 import move
 import notify
+import operations
 import options
 import page
 import paired
@@ -78,6 +79,7 @@ MODULES = {
     "move": move.move,
     "restart": restart.measure,
     "contention": contended.measure,
+    "operations": operations.measure,
     "write-counts": writes.counts,
     "slowed-puts": writes.slowed,
     "paired": paired.measure,
@@ -398,9 +400,7 @@ FIGURES = ("requests_s", "bytes_s", "p50_ms", "p99_ms", "cpu_s_per_gb", "cpu_us_
 
 def spread(values: Sequence[float | None]) -> dict[str, float] | None:
     known = [v for v in values if v is not None]
-    if not known:
-        return None
-    return {"median": statistics.median(known), "min": min(known), "max": max(known)}
+    return {"median": statistics.median(known), "min": min(known), "max": max(known)} if known else None
 
 
 def summary(rounds: list[Figures], base_rounds: list[Figures]) -> Figures:

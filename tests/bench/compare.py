@@ -68,6 +68,22 @@ def find(kind: type[stores.Store]) -> Figures:
     return {"program": str(program), "version": next((json.loads(r.read_text())["version"] for r in records), "")}
 
 
+def rows_beside_minio(bench: "Bench", script: str) -> list[list[str]]:
+    """Runs a part's script for each layout, isolated if MinIO takes part, and joins the rows that it prints."""
+    command, minio = [sys.executable, "-B", script], ""
+    try:
+        if why := why_not_isolated() if "minio" in bench.args.stores else "it was not asked for":
+            raise LookupError(why)
+        command, minio = isolated(*command), find(stores.Minio)["program"]
+    except LookupError as e:
+        bench.say(f"skipped MinIO: {e}")
+    rows: list[list[str]] = []
+    for layout in dict.fromkeys(bench.args.layouts or ["three"]):
+        plan = [str(bench.dir.resolve()), str(bench.binary), minio, layout, bench.args.quick]
+        rows += json.loads(subprocess.check_output([*command, json.dumps(plan)]))
+    return rows
+
+
 def measure(bench: "Bench") -> Figures:
     args = bench.args
     run: Figures = {"rounds": args.rounds or (1 if args.quick else 3), "seconds": bench.seconds if args.seconds else 2,

@@ -5,7 +5,6 @@ kofn and MinIO take each load in turn. As a program, this file does the measurin
 import contextlib
 import json
 import pathlib
-import subprocess
 import sys
 import types
 import urllib.parse
@@ -61,18 +60,7 @@ def rows_of(directory: str, kofn: str, minio: str, layout: str, quick: bool) -> 
 
 
 def measure(bench: "Bench") -> Table:
-    command, minio = [sys.executable, "-B", __file__], ""
-    try:
-        if why := compare.why_not_isolated() if "minio" in bench.args.stores else "it was not asked for":
-            raise LookupError(why)
-        command, minio = compare.isolated(*command), compare.find(stores.Minio)["program"]
-    except LookupError as e:
-        bench.say(f"skipped MinIO: {e}")
-    rows = []
-    for layout in dict.fromkeys(bench.args.layouts or ["three"]):
-        plan = [str(bench.dir.resolve()), str(bench.binary), minio, layout, bench.args.quick]
-        rows += json.loads(subprocess.check_output([*command, json.dumps(plan)]))
-    return "Clients that compete for one key, without retries", HEADS, rows
+    return "Clients that compete for one key, without retries", HEADS, compare.rows_beside_minio(bench, __file__)
 
 
 if __name__ == "__main__":

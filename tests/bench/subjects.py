@@ -157,11 +157,11 @@ class Kofn:
     """A cluster. `gone` drives are taken away by lose(): those of a single host by moving them, else whole hosts."""
 
     def __init__(self, directory: pathlib.Path, binary: pathlib.Path, name: str, words: str, hosts: int, drives: int,
-                 pool: str, settings: str = "", tls: bool = False) -> None:
+                 pool: str, settings: str = "", tls: bool = False, console: bool = False) -> None:
         self.name, self.words, self.pool = name, words, pool
         # Drives of this machine share one disk: a short trash delay keeps overwritten objects from filling it.
         self.cluster = clusters.Cluster(pathlib.Path(directory) / name, hosts, drives, pool, binary=binary, tls=tls,
-                                        settings=f"trash_delay: 1s\n{settings}")
+                                        settings=f"trash_delay: 1s\n{settings}", console=console)
         self.user = f"{self.cluster.access_key}:{self.cluster.secret_key}"
         self.token = ""  # of a temporary `user`
         self.lost: set[str] = set()
@@ -214,10 +214,12 @@ LAYOUTS = {
 }
 
 
-def kofn(directory: pathlib.Path, binary: pathlib.Path, layout: str, suffix: str = "", tls: bool = False) -> Kofn:
+def kofn(directory: pathlib.Path, binary: pathlib.Path, layout: str, suffix: str = "", tls: bool = False,
+         console: bool = False) -> Kofn:
     words, hosts, drives, pool = LAYOUTS[layout]
     name = layout + (f"-{suffix}" if suffix else "")
-    return Kofn(directory, binary, name, words + (f", {suffix}" if suffix else ""), hosts, drives, pool, tls=tls)
+    return Kofn(directory, binary, name, words + (f", {suffix}" if suffix else ""), hosts, drives, pool, tls=tls,
+                console=console)
 
 
 def losses(pool: str) -> tuple[int, int]:
