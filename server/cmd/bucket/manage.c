@@ -241,6 +241,8 @@ static void print_compression(const json_t *b) {
     printf("; it saves %s (%.0f %%)", bytes_words(saved).text,
            100.0 * (double)saved / (double)bytes);
   printf("\n");
+  if (flag_of(b, "automatic_encryption") && strcmp(text_of(b, "compression"), "on") == 0)
+    printf("             all new objects are encrypted; `--compression all` compresses them too\n");
 }
 
 static void print_info(const json_t *b) {

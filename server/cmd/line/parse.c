@@ -170,6 +170,8 @@ static int check_options(const struct cmd *c, const struct cmd_form *f, struct c
   const unsigned count = either_count(f, a);
   if (count == 1 || (count == 0 && !f->needed)) return CMD_OK;
   const struct cmd_option *o = cmd_option_of(c, f->either[0]);
+  if (f->verb[0] && f[1].verb && same_verb(f, f + 1) && f[1].needed && !count)
+    return cmd_misused(c->name, "`%s` needs an option, such as %s", f->verb, o->name);
   if (!f->either[1]) return cmd_misused(c->name, "%s %s is missing", o->name, o->value);
   return cmd_misused(c->name, "needs either %s or %s%s", o->name,
                      cmd_option_of(c, f->either[1])->name, count ? ", not both" : "");

@@ -17,14 +17,15 @@ const struct cmd cmd_rows_data[] = {
           "object lock and replication. With --prefix it counts every version there, and shows "
           "only the size and the largest folders."},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
-          "changes the dialect. With minio, a Deny of the bucket's policy no longer applies to "
+          "changes the dialect, the handling of leading slashes, the owner or the compression. "
+          "With the dialect minio, a Deny of the bucket's policy no longer applies to "
           "authenticated users. With aws, stored ACLs take effect again.", NEEDS(AT(dialect))},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
           NEEDS(AT(leading_slashes))},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)}, NEEDS(AT(owner))},
          {"set", cmd_bucket_set, {{"BUCKET", WORD_NO_COLON}}, {AT(json)}, NEEDS(AT(compression))},
          {"rm", cmd_bucket_remove, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
-          "removes a bucket that is empty."},
+          "removes a bucket that has no objects or versions, and aborts its incomplete uploads."},
          {"restore", cmd_bucket_restore,
           {{"BUCKET", WORD_NO_COLON}, {"", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
           {AT(prefix), AT(key), AT(dry_run), AT(json)},

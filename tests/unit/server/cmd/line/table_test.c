@@ -133,6 +133,7 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"bucket move b a:1", "needs `move BUCKET POOL` or `move --all POOL`\n"},
       {"bucket status --quick", "there is no option `--quick`"},
       {"rescue d", "--to DIR is missing"},
+      {"bucket set b", "`set` needs an option"},
       {"rescue d --to a --to b", "--to is given twice"},
       {"scrub start --drive", "--drive needs a value"},
       {"cluster status --own", "`status` does not take --own; only `plan` or `apply` does"},
