@@ -84,13 +84,13 @@ static _waits_ void blob_verify(struct blob *b) {
 }
 
 /* A sound chunk can be queued too, for example just after it has moved. */
-static _waits_ bool chunk_is_corrupt(struct blob *b, unsigned slot) {
+static _waits_ int chunk_verify(struct blob *b, unsigned slot) {
   for (struct verify_request next = {0};;) {
     _cleanup_(peer_call_release) struct peer_call call = {0};
     call_prepare(b, &call, PEER_VERIFY, slot, b->place.peers[slot]->drive);
     call.req.verify = next;
     const int err = call.peer ? await_peer(call.peer, &call) : ERR_PEER_DOWN;
-    if (err < 0 || !call.reply.verify.more) return err == ERR_CORRUPT;
+    if (err < 0 || !call.reply.verify.more) return err;
     next.unit_first = call.reply.verify.unit_next;
   }
 }
@@ -105,11 +105,16 @@ static _waits_ enum finding blob_check(const struct loss_subject *q, const struc
   for (unsigned i = 0; i < b.place.n; i++)
     if (b.looks[i].peer) blob_read_look(&b, i);
   if (!b.ended && b.encoded.len && !blob_decodes(&b, b.present)) blob_verify(&b);
-  for (unsigned i = 0; space_of(space) == SPACE_PARTS && !b.ended && i < b.place.n; i++)
-    if (b.damaged >> i & 1 && !blob_decodes(&b, b.present & ~b.damaged) && !chunk_is_corrupt(&b, i))
-      b.damaged &= ~(1u << i);
+  bool unread = false;
+  for (unsigned i = 0; space_of(space) == SPACE_PARTS && !b.ended && i < b.place.n; i++) {
+    if (!(b.damaged >> i & 1) || blob_decodes(&b, b.present & ~b.damaged)) continue;
+    const int err = chunk_verify(&b, i);
+    if (err == 0) b.damaged &= ~(1u << i);
+    unread |= err < 0 && err != ERR_CORRUPT;
+  }
   for (unsigned i = 0; i < b.place.n; i++) peer_call_release(&b.looks[i]);
   if (b.ended || blob_decodes(&b, b.present & ~b.damaged)) return FOUND_READABLE;
+  if (unread && blob_decodes(&b, b.present)) return FOUND_WAITING;
   if (blob_decodes(&b, b.present))
     return space_of(space) == SPACE_PARTS ? FOUND_DAMAGED : FOUND_READABLE;
   /* Under a newer layout, or in a drop, the chunks may be on drives that were not asked. */
