@@ -117,6 +117,11 @@ struct next_text next_file_error(int err, const char *path) {
                   err_words(err), (unsigned)geteuid(), (unsigned)getegid(), shell_word(path).text);
     return t;
   }
+  if (err == -ENODEV)
+    return with_words(
+        "its file system has no shared memory maps, which a drive's index needs; mount mergerfs "
+        "with cache.files=auto-full, or use a directory on one of the disks themselves",
+        NEXT_NONE, nullptr);
   if (err == -ESPIPE) return with_words("not a regular file", NEXT_KIND_OF_FILE, path);
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     if (rows[i].err == err) return with_words(err_words(err), rows[i].step, path);

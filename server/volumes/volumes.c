@@ -136,11 +136,15 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
   const enum dirs_use use = dirs_use_of(dirs);
   const bool is_first_start =
       use != DIRS_BESIDE_MINIO && !dirs_first_holding(dirs, VOLUME_DRIVE "/" DRIVE_MARK);
+  const bool is_unused = use == DIRS_NEW || (use == DIRS_BESIDE_MINIO &&
+                                             !dirs_first_holding(dirs, VOLUME_BESIDE_MINIO));
   struct stat st;
   for (unsigned i = 0; i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
     const bool is_minios = holds(dir, MINIO_SYSTEM, &st);
     char below[PATH_MAX];
+    if (is_unused && minio_drive_is_of_other_store(dir, ret_error->text, sizeof ret_error->text))
+      return ERR_CONFIG;
     if (use == DIRS_BESIDE_MINIO && is_minios) continue;
     if (minio_drive_endangers(dir, ret_error->text, sizeof ret_error->text)) return ERR_CONFIG;
     if (use == DIRS_DRIVES || holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st)) continue;

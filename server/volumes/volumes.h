@@ -12,11 +12,10 @@
 
 #include <limits.h>
 
+#include "config/util/minio_drive.h"
 #include "server/volumes/notes.h"
 
-#define VOLUME_DRIVE "kofn_drive"
 #define VOLUME_STATE "kofn_state"
-#define VOLUME_BESIDE_MINIO ".kofn"
 #define DRIVE_MARK "drive.id"
 #define VOLUMES_NO_CLUSTER                                                                      \
   "a cluster of several hosts needs a configuration file, as in `kofn server --config FILE`; "  \

@@ -70,6 +70,7 @@ struct drive_disks cluster_drive_disks(struct cluster *c, uint16_t drive);
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 /* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
+bool cluster_is_beside_minio(const struct cluster *c);
 const struct id128 *cluster_id(const struct cluster *c);
 /* Returns true if two machines run as that host (storage/net/runs.h). */
 bool cluster_find_clone(struct cluster *c, unsigned host, struct clone_sighting *ret_clone);

@@ -166,6 +166,7 @@ struct cluster {
   } older;
   struct state_dir *dir;
   struct own_drive *own;       /* has room for MAP_DRIVES_MAX */
+  atomic_bool is_beside_minio; /* One of this host's drives lies in a drive of a MinIO. */
   bool dry_run;                /* It locks and opens nothing, and asks no other host. */
   uint64_t started_ms;         /* monotonic */
   char *config_summary;        /* under the state's lock; may be NULL */

@@ -449,11 +449,13 @@ static void keeper_warn(struct own_drive *o) {
     log_warn("drive", "%s is full: its file system has no inodes left (`df -i %s`)", own_name(o),
              own_path(o));
   else if (s.full && !o->said_full)
-    log_warn("drive",
-             "%s is full: it has %llu MiB free, and drive.reserve_bytes keeps %llu MiB for "
-             "deletes. New objects get no chunk on it, so they have less redundancy or are refused",
-             own_name(o), (unsigned long long)(s.free_bytes >> 20),
-             (unsigned long long)(s.reserve_bytes >> 20));
+    log_warn(
+        "drive",
+        "%s is full: it has %llu MiB free, and drive.reserve_bytes keeps %llu MiB for "
+        "deletes%s. New objects get no chunk on it, so they have less redundancy or are refused",
+        own_name(o), (unsigned long long)(s.free_bytes >> 20),
+        (unsigned long long)(s.reserve_bytes >> 20),
+        o->cluster->is_beside_minio ? " and for MinIO" : "");
   if (!s.full && o->said_full) log_info("drive", "%s has room again", own_name(o));
   o->said_full = s.full;
 }

@@ -5,7 +5,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "codec/sum/digest.h"
@@ -173,14 +175,20 @@ static uint64_t file_hash(const char *path, const struct stat *st) {
   return load_be64(sum);
 }
 
-/* MinIO renews its directory of temporary files at each start, and writes pass through it. */
+/* MinIO renews its directory of temporary files at each start, and writes pass through it. Under
+ * FUSE, as with ntfs-3g, the size of a directory may change by itself. */
 uint64_t minio_files_stamp(const char *volume) {
   static const char *const names[] = {MINIO_SYSTEM, FORMAT_FILE, MINIO_SYSTEM "/tmp",
                                       MINIO_SYSTEM "/tmp/.trash"};
   uint64_t stamp = 0;
   struct stat st;
-  for (size_t i = 0; i < ARRAY_LEN(names); i++)
-    if (stat(path_in(volume, names[i]).text, &st) == 0) stamp += file_hash(names[i], &st);
+  struct statfs fs;
+  const bool is_fuse = statfs(volume, &fs) == 0 && fs.f_type == FUSE_SUPER_MAGIC;
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    if (stat(path_in(volume, names[i]).text, &st) < 0) continue;
+    if (is_fuse && S_ISDIR(st.st_mode)) st.st_size = 0;
+    stamp += file_hash(names[i], &st);
+  }
   return stamp;
 }
 

@@ -267,6 +267,14 @@ bool appender_retire(struct appender *a, uint64_t id) {
   return idle;
 }
 
+bool appender_has_segment(struct appender *a, uint64_t id) {
+  bool has = false;
+  pthread_mutex_lock(&a->mutex);
+  list_foreach(it, &a->segments) has |= segment_of(it)->id == id;
+  pthread_mutex_unlock(&a->mutex);
+  return has;
+}
+
 /* ---- between batches ---- */
 
 struct extent_search {

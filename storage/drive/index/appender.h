@@ -69,6 +69,8 @@ void appender_batch_end(struct appender *a, bool aborted);
 /* Stops appends to a segment, so that it can be unlinked. Returns false if entries are pending in
  * it; appender_collect then unlinks it if it stays empty. */
 bool appender_retire(struct appender *a, uint64_t id);
+/* Returns whether a reader lane may write to this segment. */
+bool appender_has_segment(struct appender *a, uint64_t id);
 /* Frees the released entries and the idle buffers. No batch may be open. */
 void appender_collect(struct drive *d);
 

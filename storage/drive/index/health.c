@@ -74,9 +74,10 @@ int drive_store_err(struct drive *d, const char *what, int err) {
 }
 
 uint64_t drive_reserve(const struct drive *d, const struct store_space *space) {
-  if (d->reserve_bytes != UINT64_MAX) return d->reserve_bytes;
   uint64_t bytes = MAX(space->total_bytes / RESERVE_PART, RESERVE_BYTES_MIN);
-  return space->has_quota ? MIN(bytes, space->total_bytes / RESERVE_QUOTA_PART) : bytes;
+  if (space->has_quota) bytes = MIN(bytes, space->total_bytes / RESERVE_QUOTA_PART);
+  if (d->reserve_bytes != UINT64_MAX) bytes = d->reserve_bytes;
+  return bytes + (d->store->is_beside_minio ? space->total_bytes / RESERVE_MINIO_PART : 0);
 }
 
 bool drive_below_reserve(struct drive *d) {

@@ -6,4 +6,7 @@
 #define RESERVE_BYTES_MIN (1ull << 30) /* at least 1 GiB, */
 #define RESERVE_QUOTA_PART 4           /* and at most a quarter of a quota */
 
+/* Beside a MinIO, any reserve grows by 5 %. MinIO refuses writes once less than 1 % is free. */
+#define RESERVE_MINIO_PART 20
+
 #endif

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
+#include "config/base/alloc.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
 
@@ -105,6 +106,17 @@ static int name_order(const void *left, const void *right) {
   return (a->span > b->span) - (a->span < b->span);
 }
 
+/* A hole in a part of a block only zeroes that part. Once the whole block is zeros, a hole there
+ * frees it and changes no byte, provided that nothing writes to the segment meanwhile. */
+static void block_free_if_zeros(struct store *store, struct store_file *file, uint64_t within) {
+  const uint32_t len = store->block_bytes;
+  const uint64_t at = within / len * len;
+  _cleanup_free_ uint8_t *block = at < within ? malloc(len) : nullptr;
+  if (block && store->ops->file_read(file, &(struct iovec){block, len}, 1, at) == 0 && !block[0] &&
+      memcmp(block, block + 1, len - 1) == 0)
+    (void)store->ops->file_punch(file, at, len);
+}
+
 /* A hole needs a descriptor and perhaps a free block. If one lacks, it is tried again with the
  * next. What else cannot be freed is left to the sweep at the next start. */
 static void chunk_free(struct drive *d, const struct chunk_name *name) {
@@ -119,6 +131,11 @@ static void chunk_free(struct drive *d, const struct chunk_name *name) {
   int err = ops->file_edit(d->store, name, &file, &size);
   if (err == 0) {
     err = ops->file_punch(file, name->offset, name->span);
+    if (err == 0 && d->store->block_bytes > SEGMENT_BLOCK_BYTES &&
+        !appender_has_segment(&d->appender, name->gen)) {
+      block_free_if_zeros(d->store, file, name->offset);
+      block_free_if_zeros(d->store, file, (uint64_t)name->offset + name->span);
+    }
     store_file_close(file);
   }
   if (err == -ENOSPC || err == -EDQUOT || err == -EMFILE || err == -ENFILE || err == -ENOMEM)

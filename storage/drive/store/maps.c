@@ -9,37 +9,52 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* Finds the name by which the kernel knows a file. */
-static int path_resolve(const char *file, char out[PATH_MAX]) {
-  char link[64];
-  int fd = open(file, O_PATH | O_CLOEXEC);
-  if (fd < 0) return -errno;
-  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-  ssize_t len = readlink(link, out, PATH_MAX - 1);
-  int err = len < 0 ? -errno : 0;
-  close(fd);
-  out[MAX(len, 0)] = 0;
-  return err;
+constexpr int LINE_BYTES = PATH_MAX + 256;
+
+struct mapping {
+  struct iovec map;
+  char file[LINE_BYTES]; /* its device, inode and name */
+};
+
+static bool mapping_read(FILE *maps, struct mapping *m) {
+  char line[LINE_BYTES], device[16], inode[24];
+  uintptr_t from, to;
+  int name_at = 0;
+  while (fgets(line, sizeof line, maps)) {
+    /* NOLINTNEXTLINE(cert-err34-c): the kernel prints addresses, which fit uintptr_t. */
+    if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR " %*s %*s %15s %23s %n", &from, &to, device, inode,
+               &name_at) != 4)
+      continue;
+    m->map = (struct iovec){(void *)from, to - from};
+    snprintf(m->file, sizeof m->file, "%s %s %.*s", device, inode, PATH_MAX, line + name_at);
+    return true;
+  }
+  return false;
 }
 
-int map_find(const char *file, struct iovec *ret_map) {
-  char path[PATH_MAX] = "", line[PATH_MAX + 256];
-  int err = path_resolve(file, path);
-  if (err < 0) return err;
+static int twin_find(const void *probe, struct iovec *ret_map) {
+  struct mapping wanted, m;
+  bool found = false;
   FILE *maps = fopen("/proc/self/maps", "re");
   if (!maps) return -errno;
-  err = -ENOENT;
-  while (err == -ENOENT && fgets(line, sizeof line, maps)) {
-    uintptr_t from, to;
-    const char *mapped = strchr(line, '/');
-    line[strcspn(line, "\n")] = 0;
-    if (!mapped || strcmp(mapped, path) != 0) continue;
-    /* NOLINTNEXTLINE(cert-err34-c): the kernel prints addresses, which fit uintptr_t. */
-    if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR, &from, &to) != 2) continue;
-    *ret_map = (struct iovec){(void *)from, to - from};
-    err = 0;
-  }
+  while (!found && mapping_read(maps, &wanted)) found = wanted.map.iov_base == probe;
+  found = found && fseek(maps, 0, SEEK_SET) == 0;
+  while (found && (found = mapping_read(maps, &m)))
+    if (m.map.iov_base != probe && strcmp(m.file, wanted.file) == 0) break;
   (void)fclose(maps);
+  if (found) *ret_map = m.map;
+  return found ? 0 : -ENOENT;
+}
+
+/* A stacked file system, such as Docker Desktop's, shows a mapped file under the name and inode of
+ * the layer below. So a second map of the file tells what to look for. */
+int map_find(const char *file, struct iovec *ret_map) {
+  const int fd = open(file, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  void *probe = mmap(nullptr, 1, PROT_NONE, MAP_SHARED, fd, 0);
+  const int err = probe == MAP_FAILED ? -errno : twin_find(probe, ret_map);
+  if (probe != MAP_FAILED) munmap(probe, 1);
+  close(fd);
   return err;
 }
 

@@ -167,6 +167,8 @@ struct store_ops {
 
 struct store {
   const struct store_ops *ops;
+  uint32_t block_bytes;    /* a hole frees only whole blocks of this size; 0: unknown */
+  bool is_beside_minio;    /* a MinIO needs room on the same file system */
   bool frees_whole_writes; /* a hole frees nothing while a part of the same write is left */
   bool rotates;            /* the chunks lie on a disk that seeks (rotation.h) */
   bool log_replayed;       /* it was opened with a log, as after a crash */

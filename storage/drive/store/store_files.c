@@ -27,6 +27,7 @@
 #include "config/base/random.h"
 #include "config/config.h"
 #include "config/util/clock.h"
+#include "config/util/minio_drive.h"
 #include "storage/drive/store/advice.h"
 #include "storage/drive/store/btrfs.h"
 
@@ -112,6 +113,8 @@ int store_files_open(struct store_files *f, const char *path) {
   }
   struct statfs fs;
   f->magic = fstatfs(f->data_fd, &fs) == 0 ? (uint32_t)fs.f_type : 0;
+  f->store.block_bytes = f->magic ? (uint32_t)fs.f_frsize : 0;
+  f->store.is_beside_minio = minio_drive_is_shared_by(path);
   f->store.frees_whole_writes = f->magic == BTRFS_SUPER_MAGIC;
   pthread_mutex_init(&f->space_mutex, nullptr);
   return 0;
