@@ -48,12 +48,14 @@ static void answer_end(struct s3_op *op, struct byte_writer *w) {
   s3_answer_xml(op, w);
 }
 
-/* Every user is an account, which its canonical id names. Its one role has its name. */
+/* Every user is an account, which its canonical id names. Its one role has its name. The ARNs name
+ * no account, because Terraform's AWS provider would then ask S3 Control at ACCOUNT.HOST for
+ * tags. */
 static void put_session(struct byte_writer *w, const char *id_element, const char *canonical_id,
                         const char *name, const char *session) {
   char text[STS_TEXT_BYTES];
   if (!session[0]) session = "session";
-  snprintf(text, sizeof text, "arn:aws:sts::%s:assumed-role/%s/%s", canonical_id, name, session);
+  snprintf(text, sizeof text, "arn:aws:sts:::assumed-role/%s/%s", name, session);
   xml_text(w, "Arn", slice_str(text));
   snprintf(text, sizeof text, "%s:%s", canonical_id, session);
   xml_text(w, id_element, slice_str(text));
@@ -154,7 +156,7 @@ static void caller_identity(struct s3_op *op) {
     put_session(&w, "UserId", who->canonical_id, who->name,
                 tokens_session_name(op->s3->tokens, op->identity));
   } else {
-    snprintf(arn, sizeof arn, "arn:aws:iam::%s:user/%s", who->canonical_id, who->name);
+    snprintf(arn, sizeof arn, "arn:aws:iam:::user/%s", who->name);
     xml_text(&w, "Arn", slice_str(arn));
     xml_text(&w, "UserId", slice_str(who->canonical_id));
   }
