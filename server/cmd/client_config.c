@@ -29,7 +29,8 @@ static const struct client {
      "",
      {"export AWS_ACCESS_KEY_ID=", "export AWS_SECRET_ACCESS_KEY=", "export AWS_ENDPOINT_URL=",
       "export AWS_DEFAULT_REGION="},
-     "Run these lines in a shell; the SDKs and the aws cli read the variables.",
+     "Run these lines in a shell. The aws cli before 2.13 ignores AWS_ENDPOINT_URL, so the last "
+     "line\ngives it --endpoint-url; a script must do the same.",
      true},
 };
 
@@ -73,7 +74,9 @@ void client_config_print(const struct cmd_args *a, const char *access_key, const
   if (c->shell) { /* The SDKs differ in which of the two they read. */
     fputs("export AWS_REGION=", stdout);
     print_shell_word(stdout, values[3]);
-    putchar('\n');
+    puts(
+        "\naws() { command aws ${AWS_ENDPOINT_URL:+\"--endpoint-url=$AWS_ENDPOINT_URL\"} \"$@\"; "
+        "}");
   }
   fflush(stdout);
   if (!s3 && !a->endpoint)

@@ -79,6 +79,9 @@ def test_key_for_a_client(c):
     said = kofn(c, "key", "create", "root", "--for", "env", "--access-key", "ODD", "--secret-file", secret)
     script = said.stdout + 'curl -fsS -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "$AWS_ENDPOINT_URL"'
     assert b"ListAllMyBuckets" in subprocess.check_output(["sh", "-ec", script])
+    (c.dir / "aws").symlink_to("/bin/echo")
+    asked = subprocess.check_output(["/bin/sh", "-ec", said.stdout + "aws s3 ls"], env={"PATH": str(c.dir)}, text=True)
+    assert asked == f"--endpoint-url={c.hosts[0].s3} s3 ls\n"
     for client, section, names in (("aws", "profile kofn", "aws_access_key_id aws_secret_access_key endpoint_url"),
                                    ("rclone", "kofn", "access_key_id secret_access_key endpoint")):
         file = configparser.ConfigParser()
