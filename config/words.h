@@ -13,4 +13,10 @@ static inline bool words_next(const char **text, struct slice *ret_word) {
   return ret_word->len > 0;
 }
 
+static inline bool words_have(const char *text, struct slice word) {
+  for (struct slice one; words_next(&text, &one);)
+    if (slice_eq(one, word)) return true;
+  return false;
+}
+
 #endif

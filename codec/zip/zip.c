@@ -71,14 +71,19 @@ static int entry_read(const struct zip *zip, const uint8_t *entry, struct byte_w
   return err == 0 && crc32_gzip(0, out, len) != le32(entry + 16) ? ERR_CORRUPT : err;
 }
 
+int zip_name_next(const struct zip *zip, uint64_t *cursor, struct slice *ret_name) {
+  if (*cursor >= zip->directory.len) return 0;
+  const uint8_t *entry = range_of(zip->directory, *cursor, ENTRY_LEN).data;
+  if (!entry || memcmp(entry, "PK\1\2", 4) != 0) return ERR_CORRUPT;
+  *ret_name = range_of(zip->directory, *cursor + ENTRY_LEN, le16(entry + 28));
+  *cursor += ENTRY_LEN + ret_name->len + le16(entry + 30) + le16(entry + 32);
+  return ret_name->data ? 1 : ERR_CORRUPT;
+}
+
 int zip_read(const struct zip *zip, struct slice name, struct byte_writer *w) {
-  for (uint64_t at = 0; at < zip->directory.len;) {
-    const uint8_t *entry = range_of(zip->directory, at, ENTRY_LEN).data;
-    if (!entry || memcmp(entry, "PK\1\2", 4) != 0) return ERR_CORRUPT;
-    const struct slice named = range_of(zip->directory, at + ENTRY_LEN, le16(entry + 28));
-    if (!named.data) return ERR_CORRUPT;
-    if (slice_eq(named, name)) return entry_read(zip, entry, w);
-    at += ENTRY_LEN + named.len + le16(entry + 30) + le16(entry + 32);
-  }
-  return ERR_NOT_FOUND;
+  struct slice named;
+  int found;
+  for (uint64_t at = 0; (found = zip_name_next(zip, &at, &named)) > 0;)
+    if (slice_eq(named, name)) return entry_read(zip, named.data - ENTRY_LEN, w);
+  return found < 0 ? found : ERR_NOT_FOUND;
 }

@@ -6,6 +6,7 @@ case ${1:-} in
   '') set -- ;;
   /opt/bitnami/scripts/minio/run.sh) shift ;;
   server | gateway | -*) exec minio "$@" ;;
+  healthcheck) exec silo "$@" ;;
   admin | alias | anonymous | config | cors | mb | policy | ready | version) exec mc "$@" ;;
   *) exec "$@" ;;
 esac

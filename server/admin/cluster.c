@@ -163,5 +163,9 @@ _waits_ struct admin_reply admin_cluster(struct worker *w, struct http_request *
   json_object_set_new(doc, "drives", drives);
   json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
   json_object_set_new(doc, "s3", s3_json(w->config));
+  const struct map_pool *usual = &m.map->pools[m.map->pool_default];
+  if (cluster_is_beside_minio(w->host->cluster))
+    json_object_set_new(doc, "beside_minio",
+                        json_pack("{s:i, s:i}", "k", usual->profile.k, "m", usual->profile.m));
   return admin_json(200, doc);
 }

@@ -34,8 +34,8 @@ struct cmd_args {
   const char *bandwidth, *catalog, *from, *from_cacert, *new_secrets, *profile;
   const char *min_duration, *object, *since, *status;
   const char *key, *latest;
-  const char *deletes, *from_drives, *listed_only, *objects_only, *plan, *repair, *verify,
-      *verify_bytes; /* flags */
+  const char *deletes, *finish, *from_drives, *listed_only, *objects_only, *plan, *reopen, *repair,
+      *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

@@ -323,7 +323,7 @@ const struct import_document import_documents[] = {
     {"replication", "replication.xml", false, "replication", replication_read},
     {nullptr, "quota.json", false, "quota", nullptr, quota_read},
     {"acl", nullptr, false, "acl", acl_read},
-    {"cors", nullptr, false, "cors", field_read},
+    {"cors", "cors.xml", false, "cors", field_read},
     {"logging", nullptr, false, "logging", field_read},
     {"ownershipControls", nullptr, false, "ownership", ownership_read},
     {"publicAccessBlock", nullptr, false, "public_access_block", field_read},

@@ -5,6 +5,7 @@
 #include "config/base/fd_limit.h"
 #include "config/base/hex.h"
 #include "server/identity/builtin.h"
+#include "server/import/policy.h"
 #include "server/import/run.h"
 #include "server/import/users.h"
 #include "server/minio/drives/source.h"
@@ -118,7 +119,7 @@ _waits_ void import_drives_users_read(struct import_run *r) {
                  "that no application knows");
     root = nullptr;
   }
-  if (minio_iam_read(r->volume, files, &e) < 0) {
+  if (minio_iam_read(r->volume, files, r->found.unknown, &e) < 0) {
     import_leave(&r->found, CATALOG_USERS, "*", "no users are imported: %s", e.text);
     return;
   }
@@ -127,6 +128,7 @@ _waits_ void import_drives_users_read(struct import_run *r) {
        p++)
     if (!json_object_get(policies, p->name))
       json_object_set_new(policies, p->name, json_loads(p->document, 0, nullptr));
+  import_silo_policies_add(files);
   r->knows_users = import_users_take(&r->found, files, root, nullptr) == 0;
   if (root && catalog_entry(r->cluster, CATALOG_KEYS, root)) return;
   r->needs.has_root_pair = root && import_target_knows_pair(r);
@@ -149,6 +151,7 @@ int import_drives_config_read(struct import_run *r) {
                                "imports what is not encrypted",
                                e.text);
   if (r->o->objects_only) return CMD_OK;
+  minio_folders_check(r->volume, r->found.unknown);
   if (err < 0 && err != -ENOENT) import_leave(&r->found, CATALOG_BUCKETS, "*", "%s", e.text);
   r->needs.variables = json_object();
   minio_config_variables(config, r->needs.variables);

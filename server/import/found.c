@@ -12,17 +12,18 @@
 #include "server/identity/principal.h"
 
 int import_found_open(struct import_found *f) {
-  *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object(),
-                             json_object(), json_object(), json_object(), json_object()};
+  *f = (struct import_found){catalog_new(), catalog_new(), json_object(),
+                             json_object(), json_object(), json_object(),
+                             json_object(), json_object(), json_object()};
   return f->catalog && f->named && f->left && f->notes && f->warnings && f->kms_keys &&
-                 f->webhooks && f->minor
+                 f->webhooks && f->minor && f->unknown
              ? 0
              : -ENOMEM;
 }
 
 void import_found_close(struct import_found *f) {
-  json_t *all[] = {f->catalog,  f->named,    f->left,     f->notes,
-                   f->warnings, f->kms_keys, f->webhooks, f->minor};
+  json_t *all[] = {f->catalog,  f->named,    f->left,  f->notes,  f->warnings,
+                   f->kms_keys, f->webhooks, f->minor, f->unknown};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   *f = (struct import_found){0};
 }
@@ -64,6 +65,15 @@ void import_leave_as(struct import_found *f, bool minor, enum catalog_section se
   va_end(args);
   import_remark(f, f->left, section, name, "%s", why);
   if (minor) import_remark(f, f->minor, section, name, "%s", why);
+}
+
+void import_unknown(struct import_found *f, const char *fmt, ...) {
+  char what[CATALOG_WORDS_BYTES];
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(what, sizeof what, fmt, args);
+  va_end(args);
+  import_use(f, f->unknown, slice_str(what));
 }
 
 /* ---- entries ---- */

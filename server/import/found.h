@@ -22,7 +22,9 @@ struct import_found {
   /* the sets of names that the source uses; the key "" stands for any key */
   json_t *kms_keys, *webhooks;
   json_t *minor; /* those of `left` that are minor; see import_leave_as */
-  int err;       /* the first -ENOMEM; the caller checks it at the end */
+  /* The set of what kofn does not know at the source, in words. It may restrict or hold data. */
+  json_t *unknown;
+  int err; /* the first -ENOMEM; the caller checks it at the end */
 };
 
 /* The caller closes `f` also after -ENOMEM. */
@@ -37,6 +39,7 @@ void import_remark(struct import_found *f, json_t *into, enum catalog_section se
 /* Is import_leave. What is `minor` is a convenience, whose loss costs no data and no protection. */
 void import_leave_as(struct import_found *f, bool minor, enum catalog_section section,
                      const char *name, const char *fmt, ...) _printf_(5, 6);
+void import_unknown(struct import_found *f, const char *fmt, ...) _printf_(2, 3);
 /* Takes `value`, and sets a member of `into`, or appends to it if `name` is NULL. */
 void import_put(struct import_found *f, json_t *into, const char *name, json_t *value);
 /* Adds a name to f->kms_keys or f->webhooks. */

@@ -24,7 +24,6 @@
 #define ARCHIVE_BYTES_MAX (16u << 20)
 #define PATTERN_BYTES_MAX 8192
 #define SEARCH_WIDTH 8
-#define ZIP_ENTRY_BYTES 46
 #define META_FILE "/xl.meta"
 #define FOLDER_META_FILE "__XLDIR__" META_FILE
 
@@ -133,12 +132,10 @@ static _waits_ int inspect(struct search *s, const char *bucket, struct slice pa
   if (status != 200) return status == 0 || status == 500 ? ERR_PEER_DOWN : ERR_REFUSED;
   const int err = archive_open(answer_of(&call), &plain, &zip);
   if (err < 0) return err;
-  for (struct byte_reader entries = byte_reader_of(zip.directory); byte_reader_left(&entries);) {
-    const uint8_t *e = byte_reader_take(&entries, ZIP_ENTRY_BYTES);
-    if (!e) return ERR_CORRUPT;
-    const struct slice name = get_bytes(&entries, e[28] + 256u * e[29]);
-    get_bytes(&entries, e[30] + 256u * e[31] + e[32] + 256u * e[33]); /* extra field, comment */
-    if (entries.failed || slice_eq(name, SLICE_LIT("GetRawData-err.txt"))) return ERR_CORRUPT;
+  struct slice name;
+  int more;
+  for (uint64_t at = 0; (more = zip_name_next(&zip, &at, &name));) {
+    if (more < 0 || slice_eq(name, SLICE_LIT("GetRawData-err.txt"))) return ERR_CORRUPT;
     const struct slice path = path_of(name, bucket, depth_of(pattern));
     matches |= path.len > 0;
     path_note(s, path);

@@ -5,6 +5,9 @@
  *                                                      +-> users, versioning, lock, encryption
  *                                                          -> objects -> the other settings
  *
+ * --finish is two such runs: an import with --delete, and then a comparison that ends with the
+ * mark.
+ *
  * What is left to do follows from the two stores, so a run that is killed needs no care. */
 #include "server/import/import.h"
 
@@ -77,19 +80,6 @@ static void total_keep(struct import_run *r, enum copy_mode mode, const struct c
 
 /* ---- --plan ---- */
 
-/* Returns what kofn holds already in the source's buckets. */
-static long long bytes_held(const struct import_run *r) {
-  json_auto_t *use = cmd_ask_ok(r->o->address, "GET", "/admin/v1/quota");
-  const json_t *bucket;
-  long long bytes = 0;
-  size_t i;
-  json_array_foreach(json_object_get(use, "buckets"), i, bucket) {
-    if (catalog_entry(r->found.catalog, CATALOG_BUCKETS, text_of(bucket, "name")))
-      bytes += number_of(bucket, "bytes");
-  }
-  return bytes;
-}
-
 static _waits_ int run_plan(struct import_run *r, const json_t *changes) {
   struct import_space *space = &r->result.space;
   const json_t *change;
@@ -100,12 +90,18 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes) {
   if (r->o->deletes && (import_target_open(r) != CMD_OK || import_deletions_confirm(r) != CMD_OK))
     return CMD_FAILED;
   if (import_walk(r, COPY_COUNT, false, nullptr, &whole) != CMD_OK) return CMD_FAILED;
-  *space = import_space_judge(json_object_get(r->status, "summary"),
-                              (long long)whole.bytes - bytes_held(r));
+  const bool one_by_one = r->beside_minio && r->of_minio && r->source;
+  *space = import_space_plan(r, one_by_one);
   total_keep(r, COPY_COUNT, &whole, &s);
-  if (space->verdict != IMPORT_SPACE_UNKNOWN)
+  if (one_by_one && space->verdict == IMPORT_DOES_NOT_FIT)
+    sentence_add(&s, " No order fits: there is room for %s, and %s more are missing.",
+                 bytes_words(space->free_bytes).text,
+                 bytes_words(space->needed_bytes - space->free_bytes).text);
+  else if (space->verdict != IMPORT_SPACE_UNKNOWN)
     sentence_add(&s, " It %s: about %s more are needed, and there is room for %s.",
-                 space->verdict == IMPORT_FITS ? "fits" : "does not fit",
+                 space->verdict != IMPORT_FITS ? "does not fit"
+                 : one_by_one                  ? "fits in this order"
+                                               : "fits",
                  bytes_words(space->needed_bytes).text, bytes_words(space->free_bytes).text);
   else
     sentence_add(&s, " kofn cannot tell now how much room it has.");
@@ -159,7 +155,8 @@ static _waits_ int run_verify(struct import_run *r, const json_t *changes) {
   if (status != CMD_OK) return status;
   if (!r->o->in_place) limits_name(r, &sum);
   total_keep(r, mode, &sum, &s);
-  return verdict(r, &s, "Nothing differs", "Differences");
+  status = verdict(r, &s, "Nothing differs", "Differences");
+  return r->o->finish && r->result.has_verdict ? import_finish(r) : status;
 }
 
 /* ---- the plan of a migration in place ---- */
@@ -184,9 +181,41 @@ static _waits_ int run_plan_in_place(struct import_run *r, const json_t *changes
 
 /* ---- the import ---- */
 
+static _waits_ int unknown_confirm(struct import_run *r) {
+  const char *what;
+  json_t *unused;
+  if (r->o->in_place || r->o->yes || !json_object_size(r->found.unknown)) return CMD_OK;
+  if (r->o->unattended) {
+    import_report_found(r);
+    return import_report_error(r, CMD_REFUSED,
+                               "nothing is changed, because kofn does not understand all that the "
+                               "source has; --yes imports without that");
+  }
+  puts("kofn does not understand the following, which may restrict a right or hold data:");
+  json_object_foreach(r->found.unknown, what, unused) {
+    printf("  ");
+    print_text(what);
+    putchar('\n');
+  }
+  puts("The import would go on without it.");
+  return import_confirm(r);
+}
+
+/* A copy that stops half way would leave no room to move any bucket whole. */
+static _waits_ int shared_disks_check(struct import_run *r) {
+  const struct import_space space = import_space_plan(r, false);
+  if (space.verdict != IMPORT_DOES_NOT_FIT) return CMD_OK;
+  return import_report_error(
+      r, CMD_REFUSED,
+      "nothing is copied, because that needs about %s, and the disks that "
+      "kofn shares with MinIO have room for %s. --plan gives an order of the "
+      "buckets. MinIO frees deleted objects only after about five minutes",
+      bytes_words(space.needed_bytes).text, bytes_words(space.free_bytes).text);
+}
+
 static _waits_ int run_import(struct import_run *r, const json_t *changes) {
   const bool may_refuse = lacks_keys(r) && !import_minio_lacks_kms(r);
-  const bool counts = may_refuse || (!r->o->in_place && isatty(STDERR_FILENO));
+  const bool counts = may_refuse || r->beside_minio || (!r->o->in_place && isatty(STDERR_FILENO));
   struct copy_progress whole = {0}, sum;
   struct sentence s = {""};
   int status = counts ? import_walk(r, COPY_COUNT, true, nullptr, &whole) : CMD_OK;
@@ -195,14 +224,16 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes) {
   if (status == CMD_OK && may_refuse && r->result.findings)
     status = import_report_error(r, CMD_FAILED,
                                  "nothing is copied, because the unreadable data may be encrypted");
+  if (status == CMD_OK && r->beside_minio) status = shared_disks_check(r);
   if (status == CMD_OK) status = import_target_open(r);
+  if (status == CMD_OK) status = unknown_confirm(r);
   if (status == CMD_OK && r->o->deletes && !r->o->yes && !r->o->in_place)
     status = import_deletions_confirm(r);
   if (status == CMD_OK) status = import_base_check(r, changes);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
   if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : nullptr, &sum);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
-  if (status != CMD_OK) return status;
+  if (status != CMD_OK || (r->o->finish && !r->result.faults)) return status;
   total_keep(r, COPY_WRITE, &sum, &s);
   return verdict(r, &s, "Nothing is left behind", "Things left behind");
 }
@@ -241,7 +272,8 @@ static _waits_ void run_steps(void *arg) {
   /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
   import_signals_catch();
   if (status == CMD_OK)
-    status = r->o->scope                          ? run_plan_in_place(r, changes)
+    status = r->mark                              ? import_finish(r)
+             : r->o->scope                        ? run_plan_in_place(r, changes)
              : r->o->plan                         ? run_plan(r, changes)
              : r->o->verify || r->o->verify_bytes ? run_verify(r, changes)
                                                   : run_import(r, changes);
@@ -277,12 +309,14 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   if (!random_is_available()) return CMD_REFUSED;
   r->ended = json_object();
   r->late = json_object();
+  r->counted = json_object();
   int status = r->o->from ? import_profile_read(r) : import_drives_open(r);
   if (status == CMD_OK && import_found_open(&r->found) < 0)
     status = import_report_error(r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(r, steps);
-  json_t *all[] = {r->profile, r->status, r->s3,      r->cluster,         r->base, r->recorded,
-                   r->ended,   r->usage,  r->offered, r->needs.variables, r->late};
+  json_t *all[] = {r->profile,  r->status,  r->s3,    r->cluster,     r->base,
+                   r->recorded, r->ended,   r->usage, r->offered,     r->needs.variables,
+                   r->late,     r->counted, r->mark,  r->beside_minio};
   for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
   import_found_close(&r->found);
   import_drives_close(r);
@@ -291,8 +325,18 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
 
 int import_perform(const struct import_options *options, struct import_hooks *hooks,
                    struct import_result *result) {
-  struct import_run r = {options, hooks, "import"};
-  const int status = import_run_steps(&r, options->repair ? import_repair_steps : run_steps);
+  struct import_options o = *options;
+  struct import_run r = {&o, hooks, "import"};
+  if (o.finish) o.verify = o.verify_bytes = false;
+  o.deletes |= o.finish;
+  int status = import_run_steps(&r, o.repair ? import_repair_steps : run_steps);
+  if (o.finish && status == CMD_OK && !r.result.more) {
+    o.verify = true;
+    o.verify_bytes = options->verify_bytes;
+    o.deletes = o.force = o.reopen = false;
+    r = (struct import_run){&o, hooks, "import"};
+    status = import_run_steps(&r, run_steps);
+  }
   *result = r.result;
   fflush(stdout);
   return status;

@@ -23,7 +23,8 @@ struct import_options {
   uint64_t bytes_per_second; /* 0: no limit */
   /* These mean what the options of `kofn import` mean. */
   bool plan, verify, verify_bytes, repair, deletes, force, yes, objects_only, listed_only;
-  bool unattended; /* A run that would have to ask is refused. */
+  bool finish, reopen; /* These need exactly one bucket. */
+  bool unattended;     /* A run that would have to ask is refused. */
 
   /* The rest is for a migration in place, whose caller keeps the ledgers and judges the findings.
    * Such a run asks nothing, and gives no verdict. */
@@ -103,7 +104,10 @@ struct import_hooks {
 };
 
 struct import_result {
-  uint64_t findings, notes;            /* The warnings of policies count as neither. */
+  uint64_t findings, notes; /* The warnings of policies count as neither. */
+  uint64_t faults;          /* the findings that another copy may remove */
+  /* Further members of the JSON report, or NULL. Only `plan` and `finish` give the caller any. */
+  json_t *more;
   char error[2 * CATALOG_WORDS_BYTES]; /* why the run has ended early, or "" */
   bool has_begun;                      /* The options have named a usable source. */
   bool has_total, has_verdict;

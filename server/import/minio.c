@@ -59,6 +59,15 @@ _waits_ int import_minio_cluster_check(struct import_run *r, const char *url) {
                              url, r->o->address);
 }
 
+_waits_ double import_minio_overhead(struct import_run *r) {
+  json_auto_t *info = json_read(r, "admin/v3/info");
+  const json_t *backend = json_object_get(info, "backend");
+  const double parity = (double)number_of(backend, "standardSCParity");
+  const double width =
+      json_number_value(json_array_get(json_object_get(backend, "totalDrivesPerSet"), 0));
+  return width > parity && parity > 0 ? width / (width - parity) : 1;
+}
+
 /* ---- the configuration ---- */
 
 #define NO_PLUGIN \

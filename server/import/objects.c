@@ -2,11 +2,13 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/util/clock.h"
 #include "server/copy/history.h"
 #include "server/import/run.h"
 #include "server/minio/drives/source.h"
 
 #define TICK_MS 250
+#define MARK_EVERY_MS 1000
 #define RATE_SPAN_MS 10000 /* The rates forget what is older. */
 
 static const struct copy_candidate whole_bucket; /* for the ledger */
@@ -29,6 +31,8 @@ struct walk {
     bool has_guessed;
   } late;
   bool quiet;
+  bool is_overtaken;
+  uint64_t mark_due_ms;
   int err;
   const struct copy_progress *whole; /* may be NULL */
   struct copy_progress sum;          /* of the buckets before this one */
@@ -150,6 +154,7 @@ static void walk_arrived(struct copy *copy, const struct copy_candidate *version
   struct walk *w = container_of(copy, struct walk, copy);
   if (copy->mode == COPY_WRITE) ledger_add(&w->ledger, version);
   w->runs.newest_ms = MAX(w->runs.newest_ms, version->time_ms);
+  w->r->newest_ms = MAX(w->r->newest_ms, version->time_ms);
   if (!w->etags.just_checked) false_etag_recall(w, version);
   w->etags.just_checked = false;
 }
@@ -316,13 +321,23 @@ static _waits_ void walk_copy(void *arg) {
   copy_close(&w->copy);
 }
 
+/* Another run may finish the bucket, and the operator then empties it at the source. */
+static bool walk_is_overtaken(struct walk *w) {
+  if (!w->runs.missed || w->is_overtaken || monotonic_ms() < w->mark_due_ms) return w->is_overtaken;
+  w->is_overtaken = import_is_finished(w->r, w->bucket);
+  w->mark_due_ms = monotonic_ms() + MARK_EVERY_MS;
+  return w->is_overtaken;
+}
+
 /* Shows the progress and watches for a signal, while another fiber copies. */
 static _waits_ int walk_watch(struct walk *w) {
   struct fiber_group copier = {0};
+  w->mark_due_ms = 0;
+  if (walk_is_overtaken(w)) return w->err = ERR_REFUSED;
   fiber_spawn(&copier, 1, walk_copy, w);
   while (copier.count) {
     const uint64_t now_ms = env_now_ms(fiber_env());
-    if (import_stopped) fiber_group_cancel(&copier);
+    if (import_stopped || walk_is_overtaken(w)) fiber_group_cancel(&copier);
     rates_update(w, now_ms);
     progress_report(w);
     import_runs_renew(w->r, &w->runs, &w->ledger);
@@ -338,7 +353,7 @@ struct copy_source import_copy_source(const struct import_run *r) {
 
 static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   struct import_run *r = w->r;
-  const uint64_t findings = r->result.findings;
+  const uint64_t findings = r->result.findings, began_ms = monotonic_ms();
   w->copy = (struct copy){.source = import_copy_source(r),
                           .target = r->target,
                           .source_bucket = slice_str(w->bucket),
@@ -359,8 +374,18 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   if (has_ledger && walk_ledger_close(w) != CMD_OK) return CMD_FAILED;
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
+  if (w->is_overtaken)
+    return import_report_error(r, CMD_FAILED,
+                               "another run has just finished the bucket %s; the "
+                               "same command goes on without it",
+                               w->bucket);
   if (err == 0 && !w->quiet && !import_stopped)
     import_hidden_search(r, w->bucket, w->copy.progress.keys);
+  if (mode == COPY_COUNT)
+    json_object_set_new(r->counted, w->bucket,
+                        json_pack("{s:I, s:I, s:I}", "bytes", (json_int_t)w->copy.progress.bytes,
+                                  "versions", (json_int_t)w->copy.progress.versions, "ms",
+                                  (json_int_t)(monotonic_ms() - began_ms)));
   if (import_stopped)
     return import_report_error(r, CMD_FAILED, "interrupted%s",
                                r->o->in_place ? "" : "; the same `kofn import` resumes from here");
@@ -368,7 +393,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
   if (err < 0 && r->result.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
   if (r->o->scope) return CMD_OK;
-  if (mode == COPY_WRITE && (err == 0 || r->o->force))
+  if (mode != COPY_COUNT && (err == 0 || r->o->force))
     json_object_set_new(r->ended, w->bucket, json_true());
   else if (mode == COPY_WRITE && !r->o->objects_only)
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,

@@ -1,6 +1,8 @@
 /* policy.c: see policy.h. */
 #include "server/import/policy.h"
 
+#include "config/base/alloc.h"
+#include "config/words.h"
 #include "server/catalog/entry.h"
 #include "server/identity/policy/policy_flaw.h"
 
@@ -18,6 +20,70 @@ json_t *import_policy_sorted(const json_t *document) {
   if (texts == 0 || texts < json_array_size(document)) return copy;
   json_decref(copy);
   return catalog_sorted_set(document);
+}
+
+static bool is_of_other_service(const json_t *item) {
+  const char *text = json_string_value(item) ?: "";
+  if (slice_starts_with(slice_str(text), SLICE_LIT("arn:aws:"))) text += strlen("arn:aws:");
+  const size_t len = strcspn(text, ":*?");
+  return text[len] == ':' && !words_have("s3 admin kms sts arn", slice_of(text, len));
+}
+
+/* Returns whether that has emptied the list. */
+static bool others_remove(json_t *list) {
+  const size_t count = json_array_size(list);
+  for (size_t i = count; i-- > 0;)
+    if (is_of_other_service(json_array_get(list, i))) json_array_remove(list, i);
+  return count && !json_array_size(list);
+}
+
+/* In Silo, the actions for tables also cover reads and writes of objects, so their Deny matters. */
+json_t *import_policy_for_s3(struct import_found *f, enum catalog_section section, const char *name,
+                             const json_t *document) {
+  json_t *policy = import_policy_sorted(document), *list = json_object_get(policy, "Statement");
+  for (size_t i = json_array_size(list); i-- > 0;) {
+    json_t *s = json_array_get(list, i);
+    json_auto_t *whole = json_deep_copy(s);
+    const bool is_void = others_remove(json_object_get(s, "Action")) ||
+                         others_remove(json_object_get(s, "Resource"));
+    if (!json_equal(s, whole) && strcmp(text_of(s, "Effect"), "Deny") == 0)
+      import_unknown(f, "a Deny for another service in the %s %s", catalog_entry_nouns[section],
+                     name);
+    if (is_void) json_array_remove(list, i);
+  }
+  return policy;
+}
+
+/* These have only the actions that kofn checks. Silo's other policies are for tables. */
+void import_silo_policies_add(json_t *files) {
+  static const char *const rows[][2] = {
+      {"consolereadonly", "s3:GetBucketLocation s3:GetObject s3:ListBucket"},
+      {"iamAdmin",
+       "admin:AddUserToGroup admin:AttachUserOrGroupPolicy admin:CreatePolicy "
+       "admin:CreateServiceAccount admin:CreateUser admin:DeletePolicy admin:DeleteUser "
+       "admin:DisableGroup admin:DisableUser admin:EnableGroup admin:EnableUser admin:GetGroup "
+       "admin:GetPolicy admin:GetUser admin:ListGroups admin:ListServiceAccounts "
+       "admin:ListUserPolicies admin:ListUsers admin:RemoveServiceAccount "
+       "admin:RemoveUserFromGroup admin:UpdatePolicyAssociation admin:UpdateServiceAccount"},
+      {"infraAdmin",
+       "admin:ConfigUpdate admin:DataUsageInfo admin:Decommission admin:ExportBucketMetadata "
+       "admin:GetBucketQuota admin:Heal admin:ImportBucketMetadata admin:Rebalance "
+       "admin:ServerInfo admin:ServiceRestart admin:SetBucketQuota admin:StartBatchJob"}};
+  json_auto_t *links = json_pack("[O, O]", json_object_get(files, "user_mappings"),
+                                 json_object_get(files, "group_mappings"));
+  _cleanup_free_ char *named = json_dumps(links, JSON_COMPACT);
+  json_t *policies = json_object_get(files, "policies");
+  for (size_t i = 0; named && i < ARRAY_LEN(rows); i++) {
+    if (json_object_get(policies, rows[i][0]) || !strstr(named, rows[i][0])) continue;
+    json_t *actions = json_array();
+    const char *text = rows[i][1];
+    for (struct slice word; words_next(&text, &word);)
+      json_array_append_new(actions, json_stringn((const char *)word.data, word.len));
+    json_object_set_new(
+        policies, rows[i][0],
+        json_pack("{s:s, s:[{s:s, s:o, s:[s]}]}", "Version", "2012-10-17", "Statement", "Effect",
+                  "Allow", "Action", actions, "Resource", "arn:aws:s3:::*"));
+  }
 }
 
 static void entry_warn(struct import_found *f, enum catalog_section section, const char *name,

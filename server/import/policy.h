@@ -9,4 +9,11 @@ json_t *import_policy_sorted(const json_t *document);
 /* Adds the warnings of all policies in f->catalog to f->warnings. */
 void import_policies_warn(struct import_found *f);
 
+/* Returns the sorted document of a user's policy, without its actions and resources for services
+ * that kofn lacks, such as Silo's s3tables. */
+json_t *import_policy_for_s3(struct import_found *f, enum catalog_section section, const char *name,
+                             const json_t *document);
+/* Adds the built-in policies of Silo that a mapping names. `files` is in the form of an export. */
+void import_silo_policies_add(json_t *files);
+
 #endif

@@ -2,6 +2,7 @@
  *
  *   SECTION/NAME             the base of a user, key, group, policy or bucket (import/merge.h)
  *   objects/BUCKET/CREATED   {STAMP: SOURCE, ..., "newest_ms": N, "restored_ms": N}
+ *   finished/BUCKET          {"before_ms": N, "left": N} (finish.c)
  *
  * A ledger is too large for the cluster. So before and after each copy, a random stamp goes first
  * into the ledger and then into the record. A ledger that lacks a stamp has missed a run. No run
@@ -18,6 +19,7 @@
 #include "server/import/run.h"
 
 #define ROUTE "/admin/v1/imports"
+#define FINISHED "finished/"
 #define BATCH_RECORDS 64
 #define BATCH_BYTES (8u << 10) /* With one more record, a batch still fits a request. */
 #define LEASE_MS 300000
@@ -103,6 +105,34 @@ int import_recorded_write(struct import_run *r, const json_t *next) {
   entries_add(records, r->recorded, next, true);
   entries_add(records, next, r->recorded, false);
   return records_send(r, "PUT", records, nullptr);
+}
+
+/* ---- finished buckets ---- */
+
+int import_marks_read(struct import_run *r, const json_t *buckets, bool quiet, json_t *marks) {
+  json_auto_t *names = json_object(), *records = quiet ? nullptr : json_object();
+  char path[NAME_BYTES];
+  const char *name;
+  json_t *record;
+  json_object_foreach((json_t *)buckets, name, record) {
+    snprintf(path, sizeof path, FINISHED "%s", name);
+    json_object_set_new(names, path, json_null());
+  }
+  _cleanup_free_ char *body = quiet ? json_dumps(names, JSON_COMPACT) : nullptr;
+  if (quiet ? cmd_ask(r->o->address, "POST", ROUTE, body, &records) != 200
+            : records_send(r, "POST", names, records) != CMD_OK)
+    return CMD_FAILED;
+  json_object_foreach(records, name, record) {
+    if (json_object_get(names, name)) json_object_set(marks, name + strlen(FINISHED), record);
+  }
+  return CMD_OK;
+}
+
+int import_mark_write(struct import_run *r, const char *bucket, json_t *mark) {
+  char path[NAME_BYTES];
+  snprintf(path, sizeof path, FINISHED "%s", bucket);
+  json_auto_t *records = json_pack("{s:O}", path, mark);
+  return batch_send(r, "PUT", records, nullptr);
 }
 
 /* ---- objects ---- */

@@ -103,6 +103,8 @@ void import_report_finding(struct import_run *r, struct import_finding f) {
     *texts[i] = json_string_value(repaired[i]);
   }
   r->result.findings += f.kind != IMPORT_NOTE;
+  r->result.faults += !f.access.request && (f.kind == IMPORT_MISSING || f.kind == IMPORT_DIFFERS ||
+                                            f.kind == IMPORT_EXTRA || f.kind == IMPORT_FAILED);
   r->result.notes += f.kind == IMPORT_NOTE && !f.is_warning;
   import_bar_clear(r);
   if (r->hooks->finding)
@@ -127,6 +129,9 @@ void import_report_found(struct import_run *r) {
   r->needs.s3 = r->s3;
   r->needs.of_minio = r->of_minio;
   import_needs_check(&r->found, &r->needs, &yaml);
+  json_object_foreach(r->found.unknown, id, item) {
+    import_leave(&r->found, CATALOG_BUCKETS, "*", "kofn does not understand %s, and omits it", id);
+  }
   for (size_t i = 0; i < ARRAY_LEN(sets); i++) json_object_foreach(sets[i], id, item) {
       struct import_finding f = {IMPORT_NOTE, text_of(item, "kind"), text_of(item, "name"),
                                  text_of(item, "why"), .is_warning = sets[i] == r->found.warnings};

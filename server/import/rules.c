@@ -1,6 +1,8 @@
 /* rules.c: see rules.h. */
 #include "server/import/rules.h"
 
+#include <stdlib.h>
+
 #include "server/catalog/plan.h"
 
 #define ONLY_COMPARES "--verify only compares, and cannot be used with "
@@ -9,6 +11,10 @@ constexpr uint64_t KEYS_FEW = 10; /* Fewer deletions are ordinary, unless they e
 
 const char *import_options_conflict(const struct import_options *o) {
   const bool verifies = o->verify || o->verify_bytes;
+  if ((o->finish || o->reopen) && (o->plan || o->repair))
+    return "--finish and --reopen cannot be used with --plan or --repair";
+  if (o->finish) return nullptr;
+  if (verifies && o->reopen) return ONLY_COMPARES "--reopen";
   if (verifies && o->plan) return ONLY_COMPARES "--plan";
   if (verifies && o->deletes) return ONLY_COMPARES "--delete";
   if (verifies && o->force) return ONLY_COMPARES "--force";
@@ -49,6 +55,28 @@ struct import_space import_space_judge(const json_t *summary, long long needed_b
   else if (!is_upper_bound)
     space.verdict = IMPORT_FITS;
   return space;
+}
+
+/* Buckets that free more than they need go first, the smallest need first. The others follow with
+ * the largest gain first. No other order needs less free space. */
+static int step_order(const void *left, const void *right) {
+  const struct import_step *a = left, *b = right;
+  const bool a_gains = a->freed_bytes >= a->needed_bytes,
+             b_gains = b->freed_bytes >= b->needed_bytes;
+  const long long ahead = a_gains != b_gains ? b_gains - a_gains
+                          : a_gains          ? a->needed_bytes - b->needed_bytes
+                                             : b->freed_bytes - a->freed_bytes;
+  return ahead ? (ahead > 0) - (ahead < 0) : strcmp(a->bucket, b->bucket);
+}
+
+long long import_steps_sort(struct import_step *steps, size_t count) {
+  long long taken = 0, peak = 0;
+  qsort(steps, count, sizeof *steps, step_order);
+  for (const struct import_step *s = steps; s < steps + count; s++) {
+    peak = MAX(peak, taken + s->needed_bytes);
+    taken += s->needed_bytes - s->freed_bytes;
+  }
+  return peak;
 }
 
 bool import_deletion_is_drastic(uint64_t keys, uint64_t gone, bool of_folder) {

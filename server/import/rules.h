@@ -15,6 +15,15 @@ enum import_finding_kind import_left_kind(const struct import_options *o,
                                           const struct import_finding *f, bool is_minor);
 /* `summary` is that of kofn's status. */
 struct import_space import_space_judge(const json_t *summary, long long needed_bytes);
+
+/* One bucket of a move on MinIO's own disks. The bytes are in terms of kofn's free space. */
+struct import_step {
+  const char *bucket;
+  long long needed_bytes, freed_bytes; /* by its copy, and by its removal from MinIO */
+};
+/* Sorts the steps into the order that needs the least free space, and returns that space. */
+long long import_steps_sort(struct import_step *steps, size_t count);
+
 /* Returns whether --delete must ask before it erases `gone` of the imported keys of a bucket, or
  * of a top-level folder. */
 bool import_deletion_is_drastic(uint64_t keys, uint64_t gone, bool of_folder);

@@ -36,6 +36,7 @@ struct import_run {
 
   json_t *status, *s3;     /* what kofn's admin port says of the cluster, and of its S3 service */
   json_t *own_key;         /* the key that this run has made for itself, or NULL */
+  json_t *beside_minio;    /* {"k", "m"} of the default pool, if kofn shares MinIO's disks */
   json_t *cluster;         /* kofn's catalog when it was last read */
   json_t *base, *recorded; /* see import/merge.h */
   bool has_base_file, discards_base;
@@ -45,9 +46,12 @@ struct import_run {
   struct import_needs needs;
   char refusal[2 * CATALOG_WORDS_BYTES]; /* why kofn cannot take the source's settings, or "" */
   bool of_minio, knows_users;
-  json_t *usage; /* what MinIO's scanner has counted, or NULL */
-  json_t *late;  /* the set of the buckets whose ledger this run has found missing */
-  json_t *ended; /* the set of the buckets whose walk has reached its end */
+  json_t *usage;      /* what MinIO's scanner has counted, or NULL */
+  json_t *late;       /* the set of the buckets whose ledger this run has found missing */
+  json_t *ended;      /* the set of the buckets whose walk has reached its end */
+  json_t *counted;    /* {"bytes", "versions", "ms"} of each bucket that has been counted */
+  json_t *mark;       /* of the bucket that --finish names, if it is finished already */
+  uint64_t newest_ms; /* the time of the newest version that has been found on both sides */
 
   bool bar_is_shown;
   uint64_t line_ms; /* when the progress was last printed without a terminal */
@@ -107,6 +111,8 @@ _waits_ void import_minio_config_read(struct import_run *r);
 void import_minio_settings_name(struct import_run *r);
 /* Refuses r->target, which is at `url`, if it names another cluster than the admin port. */
 _must_check_ _waits_ int import_minio_cluster_check(struct import_run *r, const char *url);
+/* Returns the bytes on MinIO's disks for each byte of an object, or 1 if that is unknown. */
+_waits_ double import_minio_overhead(struct import_run *r);
 /* Sets r->usage. */
 _waits_ void import_minio_usage_read(struct import_run *r);
 /* Notes in r->found if MinIO has counted more keys than the bucket's whole list has shown. */
@@ -180,6 +186,22 @@ _must_check_ int import_runs_add(struct import_run *r, const char *bucket, uint6
 _must_check_ int import_bucket_was_restored(struct import_run *r, const char *bucket,
                                             bool *ret_restored);
 bool import_ledger_has_stamp(struct ledger *l, const char *stamp);
+
+/* These read the marks of finished buckets into `marks` under their names, and write one or a JSON
+ * null. The first prints no reason if it is `quiet`. */
+_must_check_ int import_marks_read(struct import_run *r, const json_t *buckets, bool quiet,
+                                   json_t *marks);
+_must_check_ int import_mark_write(struct import_run *r, const char *bucket, json_t *mark);
+
+/* finish.c: takes the finished buckets out of a set, and obeys --reopen. */
+_must_check_ int import_finished_skip(struct import_run *r, json_t *names);
+/* Returns false also if kofn cannot tell. */
+bool import_is_finished(struct import_run *r, const char *bucket);
+/* Marks the bucket after its comparison, unless r->mark is set, and says how to free it. */
+_must_check_ _waits_ int import_finish(struct import_run *r);
+
+/* space.c: judges whether the counted buckets fit. With `one_by_one`, it reports their order. */
+_waits_ struct import_space import_space_plan(struct import_run *r, bool one_by_one);
 
 /* repair.c: the steps of --repair, for import_run_steps. */
 _waits_ void import_repair_steps(void *r);

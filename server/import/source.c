@@ -12,6 +12,7 @@
 #include "server/import/policy.h"
 #include "server/import/run.h"
 #include "server/import/users.h"
+#include "server/minio/drives/system.h"
 #include "server/s3/history/history.h"
 #include "server/s3/request/params.h"
 
@@ -74,7 +75,8 @@ _waits_ int import_buckets_list(struct import_run *r, json_t *names) {
     REQUEST call = {.answer_bytes_max = EXPORT_BYTES_MAX};
     if (token.len) remote_call_param(&call, "continuation-token", slice_of(token.data, token.len));
     const bool ok = await_remote_read(r->source, &call);
-    if (slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("MinIO")))
+    const struct slice server = remote_call_answer(&call, "server");
+    if (slice_starts_with(server, SLICE_LIT("MinIO")) || slice_eq(server, SLICE_LIT("Silo")))
       r->of_minio = true;
     if (!ok && r->o->buckets && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
     if (!ok) return source_failed(r, "the list of buckets", &call);
@@ -175,11 +177,33 @@ static _waits_ int document_unzip(struct import_run *r, struct import_bucket *b,
   char path[128];
   snprintf(path, sizeof path, "%.63s/%s", b->name, d->file);
   const int err = zip_read(export, slice_str(path), &text);
-  /* The export of MinIO 2023-08 has no policies. */
-  if (err == ERR_NOT_FOUND) return strcmp(d->field, "policy") == 0 ? document_ask(r, b, d) : CMD_OK;
+  /* The export of MinIO 2023-08 has no policies, and not each of Silo's need have CORS rules. */
+  const bool asks = strcmp(d->field, "policy") == 0 || strcmp(d->field, "cors") == 0;
+  if (err == ERR_NOT_FOUND) return asks ? document_ask(r, b, d) : CMD_OK;
   if (err == 0) return document_take(r, b, d, slice_of(text.data, text.len));
   return import_report_error(r, CMD_FAILED, "cannot read %s in MinIO's export: %s", path,
                              err_words(err));
+}
+
+static void export_check(struct import_run *r, const struct zip *export, const json_t *buckets) {
+  struct slice path;
+  for (uint64_t at = 0; zip_name_next(export, &at, &path) > 0;) {
+    _cleanup_free_ char *text = xmemdup(path.data, path.len);
+    const char *slash = strchrnul(text, '/'), *file = slash + (*slash != 0);
+    bool is_known = !file[0] || strcmp(file, "bucket-targets.json") == 0;
+    for (const struct import_document *d = import_documents; d->field; d++)
+      is_known |= d->file && strcmp(d->file, file) == 0;
+    if (!is_known && json_object_getn(buckets, text, (size_t)(slash - text)))
+      import_unknown(&r->found, "the setting %s", text);
+  }
+}
+
+static void metadata_check(struct import_run *r, const char *bucket) {
+  _cleanup_(byte_writer_free) struct byte_writer name = {0};
+  struct config_error e;
+  if (minio_bucket_read(r->volume, slice_str(bucket), MINIO_UNKNOWN_SETTING, &name, &e) == 0 &&
+      name.len)
+    import_unknown(&r->found, "the setting %s/%.*s", bucket, (int)name.len, (char *)name.data);
 }
 
 /* kofn's catalog names a user of a grant, where S3 has its id. */
@@ -268,6 +292,7 @@ static _waits_ int bucket_read(struct import_run *r, const char *name, const str
     else if (d->param)
       status = document_ask(r, &b, d);
   }
+  if (r->volume) metadata_check(r, name);
   if (r->of_minio && r->source && !export) {
     setting_spare(r, &b, "quota");
     import_leave(&r->found, CATALOG_BUCKETS, name,
@@ -343,6 +368,7 @@ static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
       r->of_minio && r->source ? export_ask(r, "admin/v3/export-bucket-metadata", &call) : CMD_OK;
   if (status == CMD_OK && call.answer.len && zip_open(answer_of(&call), &export) < 0)
     return import_report_error(r, CMD_FAILED, "MinIO's export of its buckets is cut short");
+  if (status == CMD_OK && call.answer.len) export_check(r, &export, names);
   const char **sorted = catalog_sorted_keys(names);
   if (!sorted) r->found.err = -ENOMEM;
   for (const char **name = sorted; name && *name && status == CMD_OK; name++)
@@ -401,6 +427,7 @@ static _waits_ int server_read(struct import_run *r, json_t *names) {
 _waits_ int import_source_read(struct import_run *r) {
   json_auto_t *names = json_object();
   int status = r->volume ? drives_read(r, names) : server_read(r, names);
+  if (status == CMD_OK && !r->o->in_place) status = import_finished_skip(r, names);
   if (status == CMD_OK)
     status = r->o->objects_only ? buckets_name(r, names) : buckets_read(r, names);
   if (status == CMD_OK) status = import_drives_check(r);

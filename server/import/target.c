@@ -52,6 +52,7 @@ int import_target_ask(struct import_run *r) {
   json_auto_t *cluster = cmd_ask_ok(r->o->address, "GET", "/admin/v1/cluster");
   r->status = cluster ? cmd_ask_ok(r->o->address, "GET", "/admin/v1/status") : nullptr;
   r->s3 = json_incref(json_object_get(cluster, "s3"));
+  r->beside_minio = json_incref(json_object_get(cluster, "beside_minio"));
   r->trusts_target =
       !r->o->endpoint && !r->o->ca_file && is_tls_on_this_machine(text_of(r->s3, "own_url"));
   return r->status ? CMD_OK : CMD_FAILED;

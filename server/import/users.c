@@ -6,12 +6,14 @@
 #include <stdio.h>
 
 #include "codec/zip/zip.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/trim.h"
 #include "server/catalog/shape.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "server/import/policy.h"
+#include "server/minio/drives/format/iam.h"
 #include "server/xml/read.h"
 
 #define FILE_BYTES_MAX (64u << 20)
@@ -161,7 +163,7 @@ static void account_add(struct export *e, const char *name, const json_t *record
     import_put(e->f, key, "expires", catalog_time_of(expires_ms));
   if (text_of(limit, "Version")[0] || text_of(limit, "ID")[0] ||
       json_is_array(json_object_get(limit, "Statement")))
-    import_put(e->f, key, "policy", import_policy_sorted(limit));
+    import_put(e->f, key, "policy", import_policy_for_s3(e->f, CATALOG_KEYS, name, limit));
   entry_add(e, CATALOG_KEYS, name, key);
 }
 
@@ -194,7 +196,7 @@ static void export_read(struct export *e, const char *secret_key) {
   const char *name;
   json_t *value;
   json_object_foreach(e->files[POLICIES], name, value) {
-    policy_add(e, name, import_policy_sorted(value));
+    policy_add(e, name, import_policy_for_s3(e->f, CATALOG_POLICIES, name, value));
   }
   json_object_foreach(e->files[GROUPS], name, value) group_add(e, name, value);
   json_object_foreach(e->files[USERS], name, value) user_add(e, name, value);
@@ -222,6 +224,24 @@ int import_users_take(struct import_found *f, const json_t *files, const char *a
   return f->err;
 }
 
+/* The groups of temporary keys had a file of their own until 2024. */
+static void archive_check(struct import_found *f, const struct zip *zip, json_t *files) {
+  const char *file, *name, *field;
+  json_t *records, *record;
+  struct slice path;
+  for (uint64_t at = 0; zip_name_next(zip, &at, &path) > 0;) {
+    _cleanup_free_ char *text = xmemdup(path.data, path.len);
+    const char *base = basename(text);
+    if (base[0] && !json_object_getn(files, base, strcspn(base, ".")) &&
+        strcmp(base, "stsgroup_mappings.json") != 0)
+      import_unknown(f, "the exported file %s", text);
+  }
+  json_object_foreach(files, file, records) json_object_foreach(records, name, record) {
+    if ((field = minio_iam_unknown_field(record)))
+      import_unknown(f, "the field %s of %s in the exported %s", field, name, file);
+  }
+}
+
 int import_users_read(struct import_found *f, struct slice archive, const char *access_key,
                       const char *secret_key) {
   json_auto_t *files = json_object();
@@ -232,5 +252,6 @@ int import_users_read(struct import_found *f, struct slice archive, const char *
     err = file_load(&zip, file_names[i], &file);
     if (file && json_object_set_new(files, file_names[i], file) < 0) err = -ENOMEM;
   }
+  if (err == 0) archive_check(f, &zip, files);
   return err < 0 ? err : import_users_take(f, files, access_key, secret_key);
 }

@@ -68,7 +68,7 @@ TIER_2 = (
     slow("import", "commands/test_import commands/test_odd_store commands/test_catalog s3/test_foreign",
          "server/cmd/import/ server/import/ server/copy/ server/catalog/ server/admin/catalog/ server/cmd/catalog/ "
          "server/minio/drives/ codec/minio/ codec/zip/ server/s3/meta/import storage/object/put/foreign "
-         "docs/deploy/import.md"),
+         "docs/deploy/import.md docs/deploy/own-disks.md"),
     slow("site", "replicate/test_site_ replicate/test_backup replicate/test_history replicate/test_real_stores",
          f"{REPLICATION} server/cmd/site/ server/restore/ server/import/ server/catalog/"),
     slow("replicate", "replicate/", f"{REPLICATION} {FEED} server/fetch/"),

@@ -1,5 +1,6 @@
 /* fuzz_minio_system.c: reads the input as each kind of file in MinIO's .minio.sys. */
 #include "server/minio/drives/format/documents.h"
+#include "server/minio/drives/format/iam.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -14,7 +15,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (format_json_parse(doc, &f))
     FUZZ_CHECK(f.set < f.set_count && f.position < f.width && f.width <= MINIO_SHARDS_MAX);
   for (const struct minio_iam_kind *kind = minio_iam_kinds; kind->folder; kind++)
-    json_decref(kind->convert(doc));
+    json_decref(kind->convert(doc, "name", doc));
+  (void)minio_iam_unknown_field(doc);
   minio_config_variables(doc, variables);
   return 0;
 }

@@ -25,6 +25,7 @@ import netns
 PARTS = ("start", "deploy", "recover")
 ELSEWHERE = {"deploy/docker.md": "./run docker-test", "deploy/kubernetes.md": "./run helm-test",
              "deploy/minio-volume.md": "./run docker-test",
+             "deploy/own-disks.md": "./run test -R import_own_disks",
              "deploy/from-minio.md": "./run docker-test", "deploy/proxies.md": "./run proof --only proxies",
              "deploy/import.md": "./run test -R import_minio",
              "deploy/import-drives.md": "./run test -R import_drives"}

@@ -132,10 +132,17 @@ int cmd_import_options_read(const struct cmd_args *a, struct import_options *ret
                              .yes = a->yes,
                              .objects_only = a->objects_only,
                              .listed_only = a->listed_only,
+                             .finish = a->finish,
+                             .reopen = a->reopen,
                              .unattended = a->json};
   char size[64];
+  unsigned named = 0;
+  for (unsigned i = 0; i < a->given_count; i++) named += a->given[i].option == CMD_AT(bucket);
   if (import_options_conflict(&o))
     return cmd_misused(a->command, "%s", import_options_conflict(&o));
+  if ((o.finish || o.reopen) && named != 1)
+    return cmd_misused(a->command, "--%s takes exactly one --bucket",
+                       o.finish ? "finish" : "reopen");
   snprintf(size, sizeof size, "%s", a->bandwidth ? a->bandwidth : "");
   if (ends_with(size, "/s")) size[strlen(size) - 2] = 0;
   if (a->bandwidth && (config_parse_size(size, &o.bytes_per_second) != 0 || !o.bytes_per_second))
@@ -156,8 +163,9 @@ int cmd_import(const struct cmd_args *a) {
   if (cmd_import_options_read(a, &options) != CMD_OK) return CMD_REFUSED;
   if (a->json) d = cmd_document_new(stdout);
   const int status = import_perform(&options, &d.hooks, &result);
-  json_auto_t *space = options.plan && result.has_total ? space_json(&result.space) : nullptr;
-  if (a->json && result.has_begun) cmd_document_end(&d, &result, space, status);
+  json_auto_t *more = result.more ?: json_object();
+  if (options.plan && result.has_total) json_object_update_new(more, space_json(&result.space));
+  if (a->json && result.has_begun) cmd_document_end(&d, &result, more, status);
   free(options.buckets);
   return fflush(stdout) < 0 && status == CMD_OK ? CMD_FAILED : status;
 }

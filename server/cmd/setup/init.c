@@ -169,7 +169,7 @@ static char *init_text(const struct init *in, const char *host_id, const char *s
   fputs("users:\n  - {name: root, access_key: " FILES_ROOT_KEY, out);
   fputs(secret ? ", secret_key: " : ", secret_key_file: ", out);
   sketch_print_text(secret ? secret : f->root_key, out);
-  fprintf(out, "}\nserver:\n  s3_listen: \"%s:9000\"\n", v6 ? "" : "0.0.0.0");
+  fprintf(out, "}\nserver:\n  s3_listen: \"%s:%d\"\n", v6 ? "" : "0.0.0.0", in->sketch.s3_port);
   if (f->state_dir[0]) {
     fputs("  state_dir: ", out);
     sketch_print_text(f->state_dir, out);
@@ -267,9 +267,9 @@ static void print_next(const struct init *in, const struct config *c) {
     printf("  systemctl enable --now kofn");
   else
     print_word("  kofn server --config ", f->config);
-  printf("\nS3 is then on port 9000 of all addresses, with the access key " FILES_ROOT_KEY
+  printf("\nS3 is then on port %d of all addresses, with the access key " FILES_ROOT_KEY
          " and the secret in\n%s. `kofn status` shows the cluster's health.\n",
-         f->root_key);
+         in->sketch.s3_port, f->root_key);
   if (c->host_count > 1)
     puts("\nTo have kofn do all this, repeat the command with --start --force.");
   if (!own)
@@ -329,10 +329,12 @@ static int init_start(struct init *in, const struct config *c) {
     printf("  kofn join %s   # on %s\n", token, h->id);
     cmd_report_item("tokens", json_pack("{s:s, s:s}", "host", h->id, "token", token));
   }
-  puts("\nS3 is then on port 9000 of all addresses, with the access key " FILES_ROOT_KEY
-       ".\n"
-       "`kofn config get users.root.secret_key` shows its secret, and `kofn status` the cluster's "
-       "health.");
+  printf(
+      "\nS3 is then on port %d of all addresses, with the access key " FILES_ROOT_KEY
+      ".\n"
+      "`kofn config get users.root.secret_key` shows its secret, and `kofn status` the cluster's "
+      "health.\n",
+      in->sketch.s3_port);
   return CMD_OK;
 }
 
@@ -381,6 +383,7 @@ static int init_run(struct init *in) {
     return refuse(&in->files.error);
   int result = init_consent(in);
   if (result == CMD_OK) result = init_gather(in);
+  sketch_choose_ports(&in->sketch);
   if (result == CMD_OK) result = init_choose_pool(in);
   if (result != CMD_OK) return result;
   if (sketch_build(&in->sketch, in->pool.shape, &c, &map) < 0) return refuse(&in->sketch.error);

@@ -9,9 +9,12 @@
 #include "config/schema.h"
 #include "config/topology.h"
 #include "config/util/format.h"
+#include "config/util/minio_drive.h"
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
 
+#define S3_PORT 9000
+#define S3_PORT_BESIDE_MINIO 9200 /* 9100 belongs to the node exporter of Prometheus. */
 #define PEER_PORT 9001
 #define ITEM_BYTES (CONFIG_PATH_BYTES_MAX + 1)
 #define SEPARATORS ", \t\r\n"
@@ -102,7 +105,8 @@ static json_t *host_parse(const char *text) {
   const char *equals = strchr(text, '='), *given = equals ? equals + 1 : text;
   const char *colon = strrchr(given, ':');
   const bool bare_v6 = colon && ip_parse(slice_str(given), &ip) == 0;
-  if (colon && !bare_v6 && !strchr(colon, ']'))
+  const bool has_port = colon && !bare_v6 && !strchr(colon, ']');
+  if (has_port)
     snprintf(address, sizeof address, "%s", given);
   else
     snprintf(address, sizeof address, bare_v6 ? "[%s]:%d" : "%s:%d", given, PEER_PORT);
@@ -111,7 +115,8 @@ static json_t *host_parse(const char *text) {
       (!isalnum((unsigned char)name[0]) || name[strspn(name, HOST_LETTERS)] ||
        !name[strspn(name, "0123456789.")]))
     return nullptr;
-  json_t *host = json_pack("{s:s, s:i, s:[]}", "name", name, "port", (int)port, "drives");
+  json_t *host = json_pack("{s:s, s:i, s:b, s:[]}", "name", name, "port", (int)port, "has_port",
+                           has_port, "drives");
   if (equals) json_object_set_new(host, "id", json_stringn(text, (size_t)(equals - text)));
   return host;
 }
@@ -182,6 +187,26 @@ bool sketch_add_hosts(struct sketch *s, const char *text) {
 static const json_t *drives_of(const struct sketch *s, const json_t *host) {
   const json_t *own = json_object_get(host, "drives");
   return json_array_size(own) ? own : s->drives;
+}
+
+static bool any_is_beside_minio(const json_t *drives) {
+  for (size_t i = 0; i < json_array_size(drives); i++)
+    if (minio_drive_is_shared_by(json_string_value(json_array_get(drives, i)))) return true;
+  return false;
+}
+
+void sketch_choose_ports(struct sketch *s) {
+  bool is_beside = any_is_beside_minio(s->drives);
+  json_t *host;
+  size_t i;
+  json_array_foreach(s->hosts, i, host) {
+    is_beside |= any_is_beside_minio(json_object_get(host, "drives"));
+  }
+  s->s3_port = is_beside ? S3_PORT_BESIDE_MINIO : S3_PORT;
+  json_array_foreach(s->hosts, i, host) {
+    if (!json_is_true(json_object_get(host, "has_port")))
+      json_object_set_new(host, "port", json_integer(s->s3_port + PEER_PORT - S3_PORT));
+  }
 }
 
 const char *sketch_host_without_drives(const struct sketch *s) {

@@ -13,6 +13,7 @@ struct sketch {
   json_t *hosts;  /* each has `name`, `port` and `drives`, and perhaps an `id` */
   json_t *drives; /* of the hosts that have none of their own */
   struct config_error error;
+  int s3_port;
 };
 
 struct shape {
@@ -25,6 +26,10 @@ struct shape {
 _must_check_ bool sketch_add_hosts(struct sketch *s, const char *text);
 /* Takes paths such as "/d1,/d2", "/d1 /d2" or "/d{1..4}". */
 _must_check_ bool sketch_add_drives(struct sketch *s, const char *text);
+
+/* Sets s3_port and the port of each host that was given none. They differ from MinIO's if a drive
+ * lies in a drive of a MinIO on this machine. */
+void sketch_choose_ports(struct sketch *s);
 
 /* Returns the name of a host that has no drive yet, or NULL. */
 const char *sketch_host_without_drives(const struct sketch *s);

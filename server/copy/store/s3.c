@@ -78,7 +78,7 @@ static bool traits_from_list(const struct remote_call *call, struct store_traits
   if (page_parse(written(&call->answer), true, &page) == 0 &&
       page.of_objects != (traits->form == LIST_OBJECTS))
     return false;
-  traits->minio = http_slice_is(server, "minio") ||
+  traits->minio = http_slice_is(server, "minio") || http_slice_is(server, "silo") ||
                   (!list_empty(&page.versions) && version_of(page.versions.next)->facts.data);
   traits->seaweed = slice_starts_with(server, SLICE_LIT("SeaweedFS"));
   traits->exact = remote_call_answer(call, "x-kofn-import-list").data != nullptr;

@@ -1,4 +1,5 @@
 /* minio_actions.c: the actions that MinIO knows, and those that it checks in place of AWS's. */
+#include "config/words.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_actions.h"
 
@@ -64,6 +65,19 @@ static const char *const further[] = {
     "admin:SetInfo",
 };
 
+/* Its fork Silo has these too. Only the first is for something that kofn does. */
+static const char of_silo[] =
+    "admin:ChangeMyPassword admin:DeltaSharing admin:DeltaSharingCreateShare "
+    "admin:DeltaSharingCreateToken admin:DeltaSharingDeleteShare admin:DeltaSharingDeleteToken "
+    "admin:DeltaSharingGetShare admin:DeltaSharingListShares admin:DeltaSharingListTokens "
+    "admin:DeltaSharingUpdateShare admin:DriveList admin:InventoryControl admin:KMSBackup "
+    "admin:KMSEnable admin:KMSKeyRotate admin:KMSRestore admin:NodeInfo admin:NodeList "
+    "admin:ReadAPILogs admin:ReadAlerts admin:ReadAuditLogs admin:ReadErrorLogs "
+    "admin:ServiceCordon admin:TablesReplicationAdd admin:TablesReplicationInfo "
+    "admin:TablesReplicationRemove s3:GetBucketQOS s3:PutBucketQOS sts:AssumeRoleLDAPIdentity "
+    "sts:AssumeRoleWithClientCertificate sts:AssumeRoleWithClientGrants "
+    "sts:AssumeRoleWithCustomToken";
+
 static const struct replaced_action *replaced_find(struct slice action) {
   for (size_t i = 0; i < ARRAY_LEN(replaced); i++)
     if (slice_eq(action, slice_str(replaced[i].aws))) return &replaced[i];
@@ -76,6 +90,9 @@ const char *minio_action_instead(struct slice action) {
 }
 
 bool minio_action_exists(struct slice pattern) {
+  const char *rest = of_silo;
+  for (struct slice name; words_next(&rest, &name);)
+    if (policy_like(pattern, name)) return true;
   for (size_t i = 0; i < ARRAY_LEN(further); i++)
     if (policy_like(pattern, slice_str(further[i]))) return true;
   for (const struct policy_action *a = policy_actions; a->name; a++) {

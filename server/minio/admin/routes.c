@@ -89,6 +89,10 @@ static _waits_ bool route_authorize(struct madmin_call *call) {
     reason_words(&first, route->actions[0], words);
     return madmin_deny(call, words);
   }
+  if (route->run == madmin_user_add &&
+      strcmp(madmin_param(call, "accessKey"), op->identity->access_key) == 0 &&
+      operator_judge(&asks, "admin:ChangeMyPassword", false, &why) == POLICY_DENY)
+    return madmin_deny(call, "a policy denies admin:ChangeMyPassword");
   op->log.authorized = true;
   snprintf(op->req->caller, sizeof op->req->caller, "key:%s", op->identity->access_key);
   return true;

@@ -1,8 +1,12 @@
 /* system.c: see system.h. */
 #include "server/minio/drives/system.h"
 
+#include <ctype.h>
+
 #include "codec/sum/digest.h"
+#include "config/words.h"
 #include "server/minio/drives/content.h"
+#include "server/minio/drives/format/iam.h"
 #include "server/minio/drives/walk.h"
 
 static bool etag_fits(const struct minio_version *v, struct slice bytes) {
@@ -179,30 +183,87 @@ int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *f
 
 /* ---- users ---- */
 
+static void unknown_add(json_t *unknown, const char *key, const char *field) {
+  char text[PATH_MAX];
+  minio_path(text, "%s%s%s" MINIO_SYSTEM "/%s", field ? "the field " : "", field ?: "",
+             field ? " in " : "", key);
+  json_object_set_new_nocheck(unknown, text, json_true());
+}
+
 static int iam_entry_read(struct minio_volume *v, const struct minio_iam_kind *kind,
-                          const char *key, json_t *section, struct config_error *e) {
-  const char *name = key + strlen(kind->folder);
-  const size_t len = strlen(name) - MIN(strlen(name), strlen(kind->suffix));
+                          const char *key, json_t *files, json_t *unknown, struct config_error *e) {
+  const char *rest = key + strlen(kind->folder);
+  const size_t len = strlen(rest) - MIN(strlen(rest), strlen(kind->suffix));
   json_auto_t *doc = nullptr;
-  if (len == 0 || strcmp(name + len, kind->suffix) != 0) return 0;
+  if (len == 0 || strcmp(rest + len, kind->suffix) != 0) {
+    if (!strstr(key, "/.")) unknown_add(unknown, key, nullptr); /* not a file browser's */
+    return 0;
+  }
   const int err = minio_system_read_json(v, key, &doc, e);
-  if (err < 0 || json_object_setn_new(section, name, len, kind->convert(doc)) == 0) return err;
+  if (err < 0) return err;
+  _cleanup_free_ char *name = xmemdup(rest, len);
+  const bool is_deleted = json_is_true(json_object_get(doc, "deleted"));
+  const char *field = is_deleted ? nullptr : minio_iam_unknown_field(doc);
+  if (field) unknown_add(unknown, key, field);
+  if (json_object_set_new(json_object_get(files, kind->section), name,
+                          is_deleted ? json_null() : kind->convert(doc, name, files)) == 0)
+    return 0;
   return minio_fail(e, ERR_CORRUPT, MINIO_SYSTEM "/%s is malformed", key);
 }
 
-int minio_iam_read(struct minio_volume *v, json_t *files, struct config_error *e) {
+int minio_iam_read(struct minio_volume *v, json_t *files, json_t *unknown, struct config_error *e) {
+  const char *file, *name;
+  json_t *section, *entry;
+  void *next;
   int err = 0;
   for (const struct minio_iam_kind *kind = minio_iam_kinds; err == 0 && kind->folder; kind++) {
     _cleanup_(minio_walk_freep) struct minio_walk *walk =
         minio_walk_new(v, SLICE_LIT(MINIO_SYSTEM), kind->folder);
-    json_auto_t *section = json_object();
-    json_object_set(files, kind->section, section);
+    json_object_set_new(files, kind->section, json_object());
     for (struct minio_key *key; err == 0 && (err = minio_walk_next(walk, &key, e)) > 0;) {
-      err = iam_entry_read(v, kind, (const char *)key->name.data, section, e);
+      err = iam_entry_read(v, kind, (const char *)key->name.data, files, unknown, e);
       minio_key_unref(key);
     }
     if (err == 0 && !minio_walk_is_complete(walk))
       err = minio_fail(e, ERR_CORRUPT, "cannot list all of " MINIO_SYSTEM "/%s", kind->folder);
   }
+  json_object_foreach(files, file, section) json_object_foreach_safe(section, next, name, entry) {
+    if (json_is_null(entry)) json_object_del(section, name);
+  }
   return err;
+}
+
+/* ---- unknown folders ---- */
+
+struct known_folder {
+  const char *path, *entries;
+  json_t *unknown;
+};
+
+static int folder_entry_check(void *arg, const char *name, int type) {
+  const struct known_folder *f = arg;
+  char key[PATH_MAX];
+  if (type == DT_DIR && isalnum((uint8_t)name[0]) && !words_have(f->entries, slice_str(name)))
+    unknown_add(f->unknown, minio_path(key, "%s%s", f->path, name), nullptr);
+  return 0;
+}
+
+void minio_folders_check(const struct minio_volume *v, json_t *unknown) {
+  struct known_folder folders[] = {
+      {"",
+       "buckets config multipart tmp tmp-old pool.bin rebalance.bin batch-jobs background-ops "
+       "backend-encrypted ilm speedtest undo",
+       unknown},
+      {"config/",
+       "config.json config.json.backup history iam site-replication silo "
+       "tier-config.bin",
+       unknown},
+      {"config/iam/", "format.json users groups policies policydb service-accounts sts", unknown},
+      {"config/iam/policydb/", "users groups service-accounts sts-users", unknown}};
+  char path[PATH_MAX];
+  for (const struct minio_set *s = v->sets; s < v->sets + v->set_count; s++)
+    for (const struct minio_drive *d = s->drives; d < s->drives + s->width; d++)
+      for (size_t i = 0; d->path && i < ARRAY_LEN(folders); i++)
+        minio_drive_list(d, minio_path(path, MINIO_SYSTEM "/%s", folders[i].path),
+                         folder_entry_check, &folders[i]);
 }

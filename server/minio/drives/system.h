@@ -23,7 +23,11 @@ _must_check_ int minio_buckets_list(struct minio_volume *v, json_t *names, struc
 _must_check_ int minio_bucket_read(struct minio_volume *v, struct slice bucket, const char *file,
                                    struct byte_writer *out, struct config_error *e);
 /* Fills `files` with the files of MinIO's `export-iam`, without the built-in policies. It fails if
- * any entry cannot be read, because that entry may be the one that denies something. */
-_must_check_ int minio_iam_read(struct minio_volume *v, json_t *files, struct config_error *e);
+ * any entry cannot be read, because that entry may be the one that denies something. It
+ * adds words for each record or field that kofn does not know to the set `unknown`. */
+_must_check_ int minio_iam_read(struct minio_volume *v, json_t *files, json_t *unknown,
+                                struct config_error *e);
+/* Does the same for the folders that neither MinIO nor Silo is known to make. */
+void minio_folders_check(const struct minio_volume *v, json_t *unknown);
 
 #endif

@@ -76,7 +76,8 @@ static const struct minio_drive *drive_served_by(const struct minio_volume *v,
                                                  const char *process) {
   char path[PATH_MAX], program[PATH_MAX] = "", own[PATH_MAX] = "";
   if (readlink(minio_path(path, "%s/exe", process), program, sizeof program - 1) < 0 ||
-      strncmp(basename(program), "minio", strlen("minio")) != 0 ||
+      (strncmp(basename(program), "minio", strlen("minio")) != 0 &&
+       strncmp(basename(program), "silo", strlen("silo")) != 0) ||
       readlink("/proc/self/exe", own, sizeof own - 1) < 0 || strcmp(own, program) == 0)
     return nullptr;
   FILE *words = fopen(minio_path(path, "%s/cmdline", process), "re");
@@ -148,6 +149,7 @@ static int drive_add(struct minio_volume *v, json_t *pools, const char *dir,
                      struct config_error *skipped, struct config_error *e) {
   json_auto_t *doc = nullptr;
   struct minio_format format;
+  if (minio_drive_is_of_other_store(dir, e->text, sizeof e->text)) return ERR_REFUSED;
   _cleanup_(minio_drive_closep) int fd =
       minio_drive_open(&(struct minio_drive){.fd = AT_FDCWD}, dir, O_DIRECTORY);
   const int err =

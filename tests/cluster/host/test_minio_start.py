@@ -234,6 +234,20 @@ def test_an_init_job_without_a_home(work):
     assert (work / f".mc-{os.geteuid()}/config.json").stat().st_mode & 0o077 == 0
 
 
+def test_commands_and_certificates_of_silo(work):
+    (work / ".silo").mkdir()
+    pair = Pair(work / ".silo/certs", "127.0.0.1")
+    pair.cert.rename(work / ".silo/certs/public.crt")
+    pair.key.rename(work / ".silo/certs/private.key")
+    with Container(work, "docker-entrypoint.sh", "silo", "server", work / "d", **ROOT).running() as host:
+        at = f"127.0.0.1:{host.s3_port}"
+        job(host, work, [(f"silo healthcheck --address {at} ready", 0, "ready: ok"),
+                         (f"docker-entrypoint.sh healthcheck --url=https://{at}/ cluster-read", 0, "ok"),
+                         (f"minio healthcheck --url http://{at}", 1, "unhealthy"),
+                         (f"silo healthcheck --address {at} well", 1, "none of"),
+                         (f"mcli alias set s https://{at} minio minio123 --insecure", 0, "")])
+
+
 def test_mc_verifies_certificates(work):
     pair = Pair(work / "certs", "127.0.0.1")
     pair.cert.rename(work / "certs/public.crt")

@@ -6,7 +6,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/alloc.h"
 #include "config/base/hex.h"
-#include "config/util/base64.h"
+#include "config/words.h"
 #include "server/minio/drives/format/msgpack.h"
 
 bool format_json_parse(const json_t *doc, struct minio_format *f) {
@@ -38,70 +38,49 @@ bool format_json_parse(const json_t *doc, struct minio_format *f) {
   return true;
 }
 
+/* ---- buckets ---- */
+
+static const char *const members[][2] = {{"versioning.xml", "VersioningConfigXML"},
+                                         {"object-lock.xml", "ObjectLockConfigXML"},
+                                         {"bucket-encryption.xml", "EncryptionConfigXML"},
+                                         {"tagging.xml", "TaggingConfigXML"},
+                                         {"policy.json", "PolicyConfigJSON"},
+                                         {"lifecycle.xml", "LifecycleConfigXML"},
+                                         {"notification.xml", "NotificationConfigXML"},
+                                         {"replication.xml", "ReplicationConfigXML"},
+                                         {"quota.json", "QuotaConfigJSON"},
+                                         {"cors.xml", "CorsConfigXML"}};
+
+static bool member_is_known(struct slice name) {
+  bool known = words_have(
+                   "Name Created LockEnabled BucketTargetsConfigJSON "
+                   "BucketTargetsConfigMetaJSON",
+                   name) ||
+               (name.len && memmem(name.data, name.len, "UpdatedAt", strlen("UpdatedAt")));
+  for (size_t i = 0; i < ARRAY_LEN(members); i++) known |= slice_eq(name, slice_str(members[i][1]));
+  return known;
+}
+
+/* Nil, false, zero, and an empty text, list or map say nothing. */
+static struct slice member_unknown(struct byte_reader *in) {
+  for (size_t left = msgpack_map(in); left > 0 && !in->failed; left--) {
+    const struct slice name = msgpack_bytes(in), value = msgpack_skip(in);
+    if (in->failed || member_is_known(name) || slice_eq(value, SLICE_LIT("\xc4\0"))) continue;
+    if (!strchr("\xc0\xc2\xa0\x90\x80", value.data[0])) return name;
+  }
+  return SLICE_LIT("");
+}
+
 bool minio_bucket_setting(struct slice metadata, const char *file, struct slice *ret_text) {
-  static const char *const members[][2] = {{"versioning.xml", "VersioningConfigXML"},
-                                           {"object-lock.xml", "ObjectLockConfigXML"},
-                                           {"bucket-encryption.xml", "EncryptionConfigXML"},
-                                           {"tagging.xml", "TaggingConfigXML"},
-                                           {"policy.json", "PolicyConfigJSON"},
-                                           {"lifecycle.xml", "LifecycleConfigXML"},
-                                           {"notification.xml", "NotificationConfigXML"},
-                                           {"replication.xml", "ReplicationConfigXML"},
-                                           {"quota.json", "QuotaConfigJSON"}};
   struct byte_reader in = byte_reader_of(metadata);
-  const char *member = "";
+  const char *member = nullptr;
   for (size_t i = 0; i < ARRAY_LEN(members); i++)
     if (strcmp(file, members[i][0]) == 0) member = members[i][1];
   if (!slice_eq(get_bytes(&in, 4), SLICE_LIT("\1\0\1\0"))) return false;
-  in = msgpack_member(in, member);
-  *ret_text = msgpack_bytes(&in);
+  if (member) in = msgpack_member(in, member);
+  *ret_text = member ? msgpack_bytes(&in) : member_unknown(&in);
   return !in.failed;
 }
-
-/* ---- users ---- */
-
-static json_t *policy_convert(json_t *doc) {
-  json_t *inner = json_object_get(doc, "Policy");
-  return json_incref(inner ? inner : doc);
-}
-
-static json_t *user_convert(json_t *doc) {
-  json_t *credentials = json_object_get(doc, "credentials");
-  return minio_json_text(credentials, "secretKey").len ? json_copy(credentials) : nullptr;
-}
-
-static json_t *token_claims(const char *token) {
-  const char *dot = token ? strchr(token, '.') : nullptr;
-  if (!dot) return nullptr;
-  _cleanup_(byte_writer_free) struct byte_writer text = {.max = strlen(dot)};
-  if (!base64url_decode(slice_of(dot + 1, strcspn(dot + 1, ".")), &text)) return nullptr;
-  return json_loadb((const char *)text.data, text.len, 0, nullptr);
-}
-
-/* An account whose policy cannot be read must not get all the rights of its user. */
-static json_t *account_convert(json_t *doc) {
-  json_auto_t *account = user_convert(doc);
-  json_auto_t *claims = token_claims(json_string_value(json_object_get(account, "sessionToken")));
-  json_auto_t *policy = minio_base64_json(minio_json_text(claims, "sessionPolicy"));
-  const bool inherits =
-      slice_eq(minio_json_text(claims, "sa-policy"), SLICE_LIT("inherited-policy"));
-  if (!policy && !inherits) return nullptr;
-  json_object_set(account, "parent", json_object_get(account, "parentUser"));
-  json_object_set(account, "claims", claims);
-  if (policy) json_object_set(account, "sessionPolicy", policy);
-  return json_incref(account);
-}
-
-const struct minio_iam_kind minio_iam_kinds[] = {
-    {"config/iam/policies/", "/policy.json", "policies", policy_convert},
-    {"config/iam/users/", "/identity.json", "users", user_convert},
-    {"config/iam/groups/", "/members.json", "groups", json_incref},
-    {"config/iam/service-accounts/", "/identity.json", "svcaccts", account_convert},
-    {"config/iam/policydb/users/", ".json", "user_mappings", json_incref},
-    {"config/iam/policydb/groups/", ".json", "group_mappings", json_incref},
-    {"config/iam/policydb/sts-users/", ".json", "stsuser_mappings", json_incref},
-    {0},
-};
 
 /* ---- the server's settings ---- */
 

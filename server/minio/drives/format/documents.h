@@ -1,4 +1,4 @@
-/* documents.h: parses a drive's format.json, and MinIO's files of users and buckets. */
+/* documents.h: parses a drive's format.json, and MinIO's files of settings. */
 #ifndef KOFN_SERVER_MINIO_DRIVES_FORMAT_DOCUMENTS_H
 #define KOFN_SERVER_MINIO_DRIVES_FORMAT_DOCUMENTS_H
 
@@ -14,18 +14,10 @@ struct minio_format {
 bool format_json_parse(const json_t *doc, struct minio_format *ret_format);
 
 /* Finds a setting in .metadata.bin by its file name in MinIO's export, such as "policy.json". An
- * unset one is empty. Returns false if the metadata is malformed. */
+ * unset one is empty. Returns false if the metadata is malformed. For MINIO_UNKNOWN_SETTING, the
+ * text is the name of a setting that kofn does not know. */
+#define MINIO_UNKNOWN_SETTING ".unknown"
 bool minio_bucket_setting(struct slice metadata, const char *file, struct slice *ret_text);
-
-/* A folder of .minio.sys where each key FOLDER NAME SUFFIX describes one user, group or policy. */
-struct minio_iam_kind {
-  const char *folder, *suffix;
-  const char *section; /* the file of MinIO's export that has the same entries */
-  /* Returns the entry in the form of that export, or NULL if the document is malformed. */
-  json_t *(*convert)(json_t *doc);
-};
-/* A row without a folder ends the table. */
-extern const struct minio_iam_kind minio_iam_kinds[];
 
 /* Adds the settings of config.json to `variables`, under the names of MinIO's variables. */
 void minio_config_variables(json_t *config, json_t *variables);

@@ -24,6 +24,9 @@ Test(import_rules, options_that_exclude_each_other) {
       {{.verify = true, .plan = true}, "only compares, and cannot be used with --plan"},
       {{.verify = true, .deletes = true}, "only compares, and cannot be used with --delete"},
       {{.verify_bytes = true, .force = true}, "only compares, and cannot be used with --force"},
+      {{.finish = true, .verify_bytes = true, .force = true}, nullptr},
+      {{.finish = true, .plan = true}, "cannot be used with --plan"},
+      {{.reopen = true, .verify = true}, "cannot be used with --reopen"},
       {{.repair = true, .objects_only = true}, nullptr},
       {{.repair = true, .plan = true}, "--repair cannot"},
       {{.repair = true, .verify = true}, "--repair cannot"},
@@ -161,5 +164,26 @@ Test(import_rules, what_a_run_without_its_ledger_holds_back) {
     gap.purge_after_ms = 200;
     cr_expect_eq(import_absence_judge(&gap, rows[i].time_ms, rows[i].is_marked), rows[i].absence,
                  "row %zu", i);
+  }
+}
+
+/* least[set] is the free space that the best order of these steps needs. */
+Test(import_rules, no_order_of_buckets_needs_less_space) {
+  constexpr unsigned COUNT = 6;
+  for (unsigned seed = 0; seed < 500; seed++) {
+    struct import_step steps[COUNT];
+    long long least[1 << COUNT] = {0};
+    unsigned state = seed;
+    for (unsigned i = 0; i < COUNT; i++)
+      steps[i] = (struct import_step){"b", rand_r(&state) % 20, rand_r(&state) % 20};
+    for (unsigned set = 1; set < 1u << COUNT; set++) {
+      least[set] = INT_MAX;
+      for (unsigned first = 0; first < COUNT; first++) {
+        const struct import_step *s = &steps[first];
+        const long long rest = least[set & ~(1u << first)] + s->needed_bytes - s->freed_bytes;
+        if (set >> first & 1) least[set] = MIN(least[set], MAX(s->needed_bytes, rest));
+      }
+    }
+    cr_assert_eq(import_steps_sort(steps, COUNT), least[(1 << COUNT) - 1], "seed %u", seed);
   }
 }
