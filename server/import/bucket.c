@@ -217,6 +217,7 @@ static void notifications_read(struct import_bucket *b, const char *field,
                                const struct xml_node *root) {
   static const char *const kinds[][2] = {
       {"Queue", "queue"}, {"Topic", "topic"}, {"CloudFunction", "function"}};
+  b->found->notifies |= root->child != nullptr;
   for (const struct xml_node *n = root->child; n; n = n->next) {
     size_t i = 0;
     while (i < ARRAY_LEN(kinds) && !xml_child(n, kinds[i][0])) i++;
@@ -284,6 +285,7 @@ static void replication_read(struct import_bucket *b, const char *field,
   bool protects = false;
   for (const struct xml_node *n = xml_child(root, "Rule"); n; n = xml_next(n, "Rule"))
     protects |= !child_is(n, "Status", "Disabled");
+  b->found->replicates |= protects;
   if (xml_child(root, "Rule"))
     import_leave_as(b->found, !protects, CATALOG_BUCKETS, b->name,
                     "its replication rules name the source's targets, so they are not taken over");

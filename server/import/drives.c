@@ -128,7 +128,8 @@ _waits_ void import_drives_users_read(struct import_run *r) {
        p++)
     if (!json_object_get(policies, p->name))
       json_object_set_new(policies, p->name, json_loads(p->document, 0, nullptr));
-  import_silo_policies_add(files);
+  r->found.of_silo = minio_is_silo(r->volume, files);
+  import_silo_policies_add(files, r->found.of_silo);
   r->knows_users = import_users_take(&r->found, files, root, nullptr) == 0;
   if (root && catalog_entry(r->cluster, CATALOG_KEYS, root)) return;
   r->needs.has_root_pair = root && import_target_knows_pair(r);

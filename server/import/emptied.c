@@ -58,7 +58,7 @@ static void tally_judge(struct search *s, struct tally t, struct slice folder) {
   sentence_add(&words, "--delete would erase %llu of the %llu imported keys in %s/%.*s.",
                (unsigned long long)t.gone, (unsigned long long)t.keys, s->bucket, (int)folder.len,
                (const char *)folder.data);
-  fprintf(s->r->o->unattended ? stderr : stdout, "%s\n", words.text);
+  if (!s->r->o->finish) fprintf(s->r->o->unattended ? stderr : stdout, "%s\n", words.text);
   s->is_asking = true;
 }
 
@@ -123,7 +123,8 @@ _waits_ int import_deletions_confirm(struct import_run *r) {
         bucket_check(r, bucket, &asks) != CMD_OK)
       return CMD_FAILED;
   }
-  if (!asks || r->o->plan) return CMD_OK;
+  r->keeps_gone = asks && r->o->finish;
+  if (!asks || r->o->plan || r->keeps_gone) return CMD_OK;
   if (r->o->unattended)
     return import_report_error(r, CMD_REFUSED,
                                "nothing is changed, because --delete would erase most of a bucket "

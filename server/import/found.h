@@ -24,7 +24,9 @@ struct import_found {
   json_t *minor; /* those of `left` that are minor; see import_leave_as */
   /* The set of what kofn does not know at the source, in words. It may restrict or hold data. */
   json_t *unknown;
-  int err; /* the first -ENOMEM; the caller checks it at the end */
+  bool of_silo;              /* The source is known to be MinIO's fork. */
+  bool replicates, notifies; /* One of its buckets has such rules. */
+  int err;                   /* the first -ENOMEM; the caller checks it at the end */
 };
 
 /* The caller closes `f` also after -ENOMEM. */

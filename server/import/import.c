@@ -94,14 +94,18 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes) {
   *space = import_space_plan(r, one_by_one);
   total_keep(r, COPY_COUNT, &whole, &s);
   if (one_by_one && space->verdict == IMPORT_DOES_NOT_FIT)
-    sentence_add(&s, " No order fits: there is room for %s, and %s more are missing.",
+    sentence_add(&s,
+                 " No order fits: kofn has room for %s, and needs %s%s more. MinIO frees deleted "
+                 "objects only after about five minutes.",
                  bytes_words(space->free_bytes).text,
+                 space->free_bytes ? "" : "its drive.reserve_bytes and ",
                  bytes_words(space->needed_bytes - space->free_bytes).text);
+  else if (one_by_one && space->verdict == IMPORT_FITS)
+    sentence_add(&s, " It fits in this order, which takes at most %s of kofn's free %s.",
+                 bytes_words(space->needed_bytes).text, bytes_words(space->free_bytes).text);
   else if (space->verdict != IMPORT_SPACE_UNKNOWN)
     sentence_add(&s, " It %s: about %s more are needed, and there is room for %s.",
-                 space->verdict != IMPORT_FITS ? "does not fit"
-                 : one_by_one                  ? "fits in this order"
-                                               : "fits",
+                 space->verdict == IMPORT_FITS ? "fits" : "does not fit",
                  bytes_words(space->needed_bytes).text, bytes_words(space->free_bytes).text);
   else
     sentence_add(&s, " kofn cannot tell now how much room it has.");
@@ -204,12 +208,12 @@ static _waits_ int unknown_confirm(struct import_run *r) {
 /* A copy that stops half way would leave no room to move any bucket whole. */
 static _waits_ int shared_disks_check(struct import_run *r) {
   const struct import_space space = import_space_plan(r, false);
-  if (space.verdict != IMPORT_DOES_NOT_FIT) return CMD_OK;
+  if (space.verdict != IMPORT_DOES_NOT_FIT || r->o->yes) return CMD_OK;
   return import_report_error(
       r, CMD_REFUSED,
-      "nothing is copied, because that needs about %s, and the disks that "
-      "kofn shares with MinIO have room for %s. --plan gives an order of the "
-      "buckets. MinIO frees deleted objects only after about five minutes",
+      "nothing is copied, because that needs about %s, and the disks that kofn shares with MinIO "
+      "have room for %s. --plan gives an order of the buckets, and --yes tries anyway, as for data "
+      "that compresses well",
       bytes_words(space.needed_bytes).text, bytes_words(space.free_bytes).text);
 }
 
@@ -227,13 +231,13 @@ static _waits_ int run_import(struct import_run *r, const json_t *changes) {
   if (status == CMD_OK && r->beside_minio) status = shared_disks_check(r);
   if (status == CMD_OK) status = import_target_open(r);
   if (status == CMD_OK) status = unknown_confirm(r);
-  if (status == CMD_OK && r->o->deletes && !r->o->yes && !r->o->in_place)
+  if (status == CMD_OK && r->o->deletes && (!r->o->yes || r->o->finish) && !r->o->in_place)
     status = import_deletions_confirm(r);
   if (status == CMD_OK) status = import_base_check(r, changes);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
   if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : nullptr, &sum);
   if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
-  if (status != CMD_OK || (r->o->finish && !r->result.faults)) return status;
+  if (status != CMD_OK || (r->o->finish && json_object_size(r->ended))) return status;
   total_keep(r, COPY_WRITE, &sum, &s);
   return verdict(r, &s, "Nothing is left behind", "Things left behind");
 }

@@ -324,7 +324,7 @@ static _waits_ void walk_copy(void *arg) {
 /* Another run may finish the bucket, and the operator then empties it at the source. */
 static bool walk_is_overtaken(struct walk *w) {
   if (!w->runs.missed || w->is_overtaken || monotonic_ms() < w->mark_due_ms) return w->is_overtaken;
-  w->is_overtaken = import_is_finished(w->r, w->bucket);
+  w->is_overtaken = import_is_finished(w->r, w->bucket, w->late.gap.created_ms);
   w->mark_due_ms = monotonic_ms() + MARK_EVERY_MS;
   return w->is_overtaken;
 }
@@ -359,7 +359,7 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
                           .source_bucket = slice_str(w->bucket),
                           .target_bucket = slice_str(w->bucket),
                           .mode = mode,
-                          .deletes = r->o->deletes,
+                          .deletes = r->o->deletes && !r->keeps_gone,
                           .fits_target = r->o->objects_only,
                           .found = walk_found,
                           .key_used = walk_key_used};

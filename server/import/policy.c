@@ -1,7 +1,10 @@
 /* policy.c: see policy.h. */
 #include "server/import/policy.h"
 
+#include <fnmatch.h>
+
 #include "config/base/alloc.h"
+#include "config/base/text.h"
 #include "config/words.h"
 #include "server/catalog/entry.h"
 #include "server/identity/policy/policy_flaw.h"
@@ -37,6 +40,40 @@ static bool others_remove(json_t *list) {
   return count && !json_array_size(list);
 }
 
+static bool any_matches(const json_t *patterns, const char *name) {
+  for (size_t i = 0; i < json_array_size(patterns); i++)
+    if (fnmatch(json_string_value(json_array_get(patterns, i)) ?: "", name, 0) == 0) return true;
+  return false;
+}
+
+/* For a request about a bucket, MinIO matches resources only with BUCKET/. Silo also tries BUCKET
+ * in a Deny, and demands it in an Allow of these actions. Returns a resource where that matters. */
+static const char *resource_stricter_in_silo(const json_t *s) {
+  static const char *const guarded[] = {"s3:DeleteBucket",
+                                        "s3:PutBucketPolicy",
+                                        "s3:DeleteBucketPolicy",
+                                        "s3:PutBucketVersioning",
+                                        "s3:PutLifecycleConfiguration",
+                                        "s3:PutReplicationConfiguration",
+                                        "s3:PutBucketCors",
+                                        "s3:PutBucketObjectLockConfiguration"};
+  const bool denies = strcmp(text_of(s, "Effect"), "Deny") == 0;
+  const json_t *excepted = denies ? nullptr : json_object_get(s, "NotResource");
+  const json_t *list = excepted ?: json_object_get(s, "Resource");
+  bool is_guarded = json_object_get(s, "NotAction");
+  for (size_t i = 0; i < ARRAY_LEN(guarded); i++)
+    is_guarded |= any_matches(json_object_get(s, "Action"), guarded[i]);
+  for (size_t i = 0; i < json_array_size(list); i++) {
+    const char *text = json_string_value(json_array_get(list, i)) ?: "", *slash = strchr(text, '/');
+    _cleanup_free_ char *bucket = xmemdup(text, strcspn(text, "/"));
+    if (denies || excepted
+            ? !slash && strpbrk(text, "*?") && !ends_with(text, "*")
+            : is_guarded && slash && strcmp(slash, "/*") == 0 && !any_matches(list, bucket))
+      return text;
+  }
+  return nullptr;
+}
+
 /* In Silo, the actions for tables also cover reads and writes of objects, so their Deny matters. */
 json_t *import_policy_for_s3(struct import_found *f, enum catalog_section section, const char *name,
                              const json_t *document) {
@@ -49,13 +86,16 @@ json_t *import_policy_for_s3(struct import_found *f, enum catalog_section sectio
     if (!json_equal(s, whole) && strcmp(text_of(s, "Effect"), "Deny") == 0)
       import_unknown(f, "a Deny for another service in the %s %s", catalog_entry_nouns[section],
                      name);
+    if (!is_void && f->of_silo && resource_stricter_in_silo(s))
+      import_unknown(f, "Silo's stricter rule for the bucket itself (%s in the %s %s)",
+                     resource_stricter_in_silo(s), catalog_entry_nouns[section], name);
     if (is_void) json_array_remove(list, i);
   }
   return policy;
 }
 
 /* These have only the actions that kofn checks. Silo's other policies are for tables. */
-void import_silo_policies_add(json_t *files) {
+void import_silo_policies_add(json_t *files, bool of_silo) {
   static const char *const rows[][2] = {
       {"consolereadonly", "s3:GetBucketLocation s3:GetObject s3:ListBucket"},
       {"iamAdmin",
@@ -73,7 +113,7 @@ void import_silo_policies_add(json_t *files) {
                                  json_object_get(files, "group_mappings"));
   _cleanup_free_ char *named = json_dumps(links, JSON_COMPACT);
   json_t *policies = json_object_get(files, "policies");
-  for (size_t i = 0; named && i < ARRAY_LEN(rows); i++) {
+  for (size_t i = 0; named && i < (of_silo ? ARRAY_LEN(rows) : 1); i++) {
     if (json_object_get(policies, rows[i][0]) || !strstr(named, rows[i][0])) continue;
     json_t *actions = json_array();
     const char *text = rows[i][1];

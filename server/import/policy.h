@@ -13,7 +13,8 @@ void import_policies_warn(struct import_found *f);
  * that kofn lacks, such as Silo's s3tables. */
 json_t *import_policy_for_s3(struct import_found *f, enum catalog_section section, const char *name,
                              const json_t *document);
-/* Adds the built-in policies of Silo that a mapping names. `files` is in the form of an export. */
-void import_silo_policies_add(json_t *files);
+/* Adds the built-in policies of Silo that a mapping names. `files` is in the form of an export.
+ * Unless the source is known to be Silo, it adds none that has admin actions. */
+void import_silo_policies_add(json_t *files, bool of_silo);
 
 #endif

@@ -2,7 +2,7 @@
  *
  *   SECTION/NAME             the base of a user, key, group, policy or bucket (import/merge.h)
  *   objects/BUCKET/CREATED   {STAMP: SOURCE, ..., "newest_ms": N, "restored_ms": N}
- *   finished/BUCKET          {"before_ms": N, "left": N} (finish.c)
+ *   finished/BUCKET          {"created_ms", "before_ms", "source", "left"} (finish.c)
  *
  * A ledger is too large for the cluster. So before and after each copy, a random stamp goes first
  * into the ledger and then into the record. A ledger that lacks a stamp has missed a run. No run

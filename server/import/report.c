@@ -104,7 +104,7 @@ void import_report_finding(struct import_run *r, struct import_finding f) {
   }
   r->result.findings += f.kind != IMPORT_NOTE;
   r->result.faults += !f.access.request && (f.kind == IMPORT_MISSING || f.kind == IMPORT_DIFFERS ||
-                                            f.kind == IMPORT_EXTRA || f.kind == IMPORT_FAILED);
+                                            f.kind == IMPORT_FAILED);
   r->result.notes += f.kind == IMPORT_NOTE && !f.is_warning;
   import_bar_clear(r);
   if (r->hooks->finding)

@@ -46,11 +46,12 @@ struct import_run {
   struct import_needs needs;
   char refusal[2 * CATALOG_WORDS_BYTES]; /* why kofn cannot take the source's settings, or "" */
   bool of_minio, knows_users;
-  json_t *usage;      /* what MinIO's scanner has counted, or NULL */
-  json_t *late;       /* the set of the buckets whose ledger this run has found missing */
-  json_t *ended;      /* the set of the buckets whose walk has reached its end */
-  json_t *counted;    /* {"bytes", "versions", "ms"} of each bucket that has been counted */
-  json_t *mark;       /* of the bucket that --finish names, if it is finished already */
+  bool keeps_gone; /* --finish deletes no objects, because that would erase most of the bucket. */
+  json_t *usage;   /* what MinIO's scanner has counted, or NULL */
+  json_t *late;    /* the set of the buckets whose ledger this run has found missing */
+  json_t *ended;   /* the set of the buckets whose walk has reached its end */
+  json_t *counted; /* {"bytes", "versions", "ms"} of each bucket that has been counted */
+  json_t *mark;    /* of the bucket that --finish names, if it is finished already */
   uint64_t newest_ms; /* the time of the newest version that has been found on both sides */
 
   bool bar_is_shown;
@@ -196,7 +197,7 @@ _must_check_ int import_mark_write(struct import_run *r, const char *bucket, jso
 /* finish.c: takes the finished buckets out of a set, and obeys --reopen. */
 _must_check_ int import_finished_skip(struct import_run *r, json_t *names);
 /* Returns false also if kofn cannot tell. */
-bool import_is_finished(struct import_run *r, const char *bucket);
+bool import_is_finished(struct import_run *r, const char *bucket, uint64_t created_ms);
 /* Marks the bucket after its comparison, unless r->mark is set, and says how to free it. */
 _must_check_ _waits_ int import_finish(struct import_run *r);
 
@@ -245,6 +246,11 @@ int import_report_error(struct import_run *r, int status, const char *fmt, ...) 
 void import_report_found(struct import_run *r);
 /* Takes the bar off the terminal, so that a line can be printed. */
 void import_bar_clear(struct import_run *r);
+
+static inline bool import_bucket_is_locked(const struct import_run *r, const char *bucket) {
+  return json_is_true(
+      json_object_get(catalog_entry(r->found.catalog, CATALOG_BUCKETS, bucket), "object_lock"));
+}
 
 static inline bool import_only_reads(const struct import_run *r) {
   return r->o->plan || r->o->verify || r->o->verify_bytes;

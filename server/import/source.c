@@ -76,8 +76,8 @@ _waits_ int import_buckets_list(struct import_run *r, json_t *names) {
     if (token.len) remote_call_param(&call, "continuation-token", slice_of(token.data, token.len));
     const bool ok = await_remote_read(r->source, &call);
     const struct slice server = remote_call_answer(&call, "server");
-    if (slice_starts_with(server, SLICE_LIT("MinIO")) || slice_eq(server, SLICE_LIT("Silo")))
-      r->of_minio = true;
+    r->found.of_silo = slice_eq(server, SLICE_LIT("Silo"));
+    r->of_minio |= r->found.of_silo || slice_starts_with(server, SLICE_LIT("MinIO"));
     if (!ok && r->o->buckets && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
     if (!ok) return source_failed(r, "the list of buckets", &call);
     if (!import_bucket_page_parse(answer_of(&call), names, &token, &r->of_minio)) break;

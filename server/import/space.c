@@ -1,7 +1,7 @@
 /* space.c: judges whether the counted buckets fit into kofn.
  *
  * On MinIO's own disks they need not fit all at once, because each finished bucket is then removed
- * from MinIO. Both sides count without compression. */
+ * from MinIO. Both sides count without compression. MinIO may refuse to delete locked versions. */
 #include "config/base/alloc.h"
 #include "server/import/run.h"
 
@@ -27,12 +27,6 @@ static json_t *bytes_held(const struct import_run *r) {
   return held;
 }
 
-/* MinIO may refuse to delete locked versions. */
-static bool is_locked(const struct import_run *r, const char *bucket) {
-  return json_is_true(
-      json_object_get(catalog_entry(r->found.catalog, CATALOG_BUCKETS, bucket), "object_lock"));
-}
-
 static void order_report(struct import_run *r, const struct import_step *steps, size_t count) {
   json_t *order = json_array();
   if (count)
@@ -44,9 +38,10 @@ static void order_report(struct import_run *r, const struct import_step *steps, 
     const long long pause_s = pause_seconds(json_object_get(r->counted, bucket));
     struct sentence pause = {""};
     sentence_add_estimate(&pause, pause_s);
-    import_report_summary(r, nullptr, "%3zu. %s: %s to copy; its writers pause for %s%s", i + 1,
-                          bucket, bytes_words(steps[i].needed_bytes).text, pause.text,
-                          is_locked(r, bucket) ? "; its object lock may keep it in MinIO" : "");
+    import_report_summary(
+        r, nullptr, "%3zu. %s: %s to copy; its writers pause for %s%s", i + 1, bucket,
+        bytes_words(steps[i].needed_bytes).text, pause.text,
+        import_bucket_is_locked(r, bucket) ? "; its object lock may keep it in MinIO" : "");
     json_array_append_new(order, json_pack("{s:s, s:I, s:I}", "bucket", bucket, "needed_bytes",
                                            steps[i].needed_bytes, "pause_seconds", pause_s));
   }
@@ -67,7 +62,7 @@ _waits_ struct import_space import_space_plan(struct import_run *r, bool one_by_
     const long long bytes = number_of(counted, "bytes");
     steps[count++] = (struct import_step){
         bucket, MAX(bytes - number_of(held, bucket), 0),
-        is_locked(r, bucket) ? 0 : (long long)((double)bytes * freed_per_byte)};
+        import_bucket_is_locked(r, bucket) ? 0 : (long long)((double)bytes * freed_per_byte)};
   }
   const struct import_space space =
       import_space_judge(json_object_get(r->status, "summary"), import_steps_sort(steps, count));

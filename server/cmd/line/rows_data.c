@@ -171,10 +171,11 @@ const struct cmd cmd_rows_data[] = {
             "also deletes the imported versions, users, keys, groups and policies that the source "
             "no longer has. It asks before it erases most of a bucket or top-level folder."},
            {AT(finish), "--finish", nullptr,
-            "ends the import of one bucket whose writers have stopped. It copies as with --delete, "
-            "and compares. If nothing differs, all later imports leave the bucket alone."},
+            "ends the import of one bucket whose writers have stopped. It copies, deletes what "
+            "the source has deleted unless that is most of the bucket, and compares. If nothing "
+            "differs, all later imports leave the bucket alone."},
            {AT(reopen), "--reopen", nullptr, "imports a finished bucket again."},
-           {AT(yes), "--yes", nullptr, "answers every question with yes."},
+           {AT(yes), "--yes", nullptr, "skips the questions."},
            {AT(force), "--force", nullptr,
             "gives users and settings the source's values, even if they were changed in kofn."},
            {AT(repair), "--repair", nullptr,

@@ -383,7 +383,10 @@ static int init_run(struct init *in) {
     return refuse(&in->files.error);
   int result = init_consent(in);
   if (result == CMD_OK) result = init_gather(in);
-  sketch_choose_ports(&in->sketch);
+  if (result == CMD_OK && sketch_choose_ports(&in->sketch))
+    puts(
+        "The drives share their disks with a MinIO, so kofn takes other ports. Compare the pool "
+        "with\nMinIO's parity, which `mc admin info` shows; --pool chooses another.\n");
   if (result == CMD_OK) result = init_choose_pool(in);
   if (result != CMD_OK) return result;
   if (sketch_build(&in->sketch, in->pool.shape, &c, &map) < 0) return refuse(&in->sketch.error);

@@ -195,7 +195,7 @@ static bool any_is_beside_minio(const json_t *drives) {
   return false;
 }
 
-void sketch_choose_ports(struct sketch *s) {
+bool sketch_choose_ports(struct sketch *s) {
   bool is_beside = any_is_beside_minio(s->drives);
   json_t *host;
   size_t i;
@@ -207,6 +207,7 @@ void sketch_choose_ports(struct sketch *s) {
     if (!json_is_true(json_object_get(host, "has_port")))
       json_object_set_new(host, "port", json_integer(s->s3_port + PEER_PORT - S3_PORT));
   }
+  return is_beside;
 }
 
 const char *sketch_host_without_drives(const struct sketch *s) {

@@ -28,8 +28,8 @@ _must_check_ bool sketch_add_hosts(struct sketch *s, const char *text);
 _must_check_ bool sketch_add_drives(struct sketch *s, const char *text);
 
 /* Sets s3_port and the port of each host that was given none. They differ from MinIO's if a drive
- * lies in a drive of a MinIO on this machine. */
-void sketch_choose_ports(struct sketch *s);
+ * lies in a drive of a MinIO on this machine, and the result says so. */
+bool sketch_choose_ports(struct sketch *s);
 
 /* Returns the name of a host that has no drive yet, or NULL. */
 const char *sketch_host_without_drives(const struct sketch *s);

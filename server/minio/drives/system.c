@@ -233,6 +233,15 @@ int minio_iam_read(struct minio_volume *v, json_t *files, json_t *unknown, struc
   return err;
 }
 
+bool minio_is_silo(const struct minio_volume *v, const json_t *files) {
+  const char *name;
+  json_t *user;
+  json_object_foreach(json_object_get(files, "users"), name, user) {
+    if (json_object_get(user, "revokedBefore")) return true;
+  }
+  return !v->fs_mode && !is_absent(v, "undo");
+}
+
 /* ---- unknown folders ---- */
 
 struct known_folder {

@@ -27,7 +27,9 @@ _must_check_ int minio_bucket_read(struct minio_volume *v, struct slice bucket, 
  * adds words for each record or field that kofn does not know to the set `unknown`. */
 _must_check_ int minio_iam_read(struct minio_volume *v, json_t *files, json_t *unknown,
                                 struct config_error *e);
-/* Does the same for the folders that neither MinIO nor Silo is known to make. */
+/* Returns whether Silo has left its traces. `files` is the result of minio_iam_read. */
+bool minio_is_silo(const struct minio_volume *v, const json_t *files);
+/* Adds to `unknown` the folders that neither MinIO nor Silo is known to make. */
 void minio_folders_check(const struct minio_volume *v, json_t *unknown);
 
 #endif

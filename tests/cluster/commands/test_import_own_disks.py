@@ -198,11 +198,42 @@ def test_finish(work):
         assert re.findall(rb"<Key>(.*?)</Key>", minio.ask("GET", "/box?versions")) == [b"late"]
         assert subprocess.run(["mc", *remove], env=minio.env).returncode
 
-        minio.url = minio.url.replace("127.0.0.1", "localhost")
-        assert "bucket box: finished" in minio.import_into(c, "--delete", "--force", "--yes")
+        for minio.url in (minio.url.replace("127.0.0.1", "localhost"), minio.url):
+            assert "bucket box: finished" in minio.import_into(c, "--delete", "--force", "--yes")
         assert (c.list_keys("box"), c.list_keys("other")) == (["a"], ["a"])
-        minio.import_into(c, "--bucket", "box", "--reopen", ends=1)
+        for command in removal(minio.import_into(c, "--bucket", "box", "--finish", "--reopen", "--yes")):
+            minio.mc(*command)
+        assert "box" not in minio.import_into(c, "--delete") + minio.import_into(c, "--verify")
         assert c.list_keys("box") == ["a", "late"]
+
+
+def test_mark_ends_with_the_bucket(work):
+    with real_minio.started(work) as minio, running("1 host") as c:
+        minio.ask("PUT", "/box")
+        minio.ask("PUT", "/box/a", b"text")
+        minio.import_into(c, "--bucket", "box", "--finish")
+        c.delete("box", "a")
+        c.request("DELETE", "/box")
+        assert not removal(minio.import_into(c, "--bucket", "box", "--finish", ends=1))
+        assert removal(minio.import_into(c, "--bucket", "box", "--finish", "--force"))
+        assert c.get("box", "a").body == b"text"
+
+
+def test_removal_spares_the_replica(work):
+    with real_minio.started(work) as minio, running("1 host") as c:
+        for bucket in ("box", "replica"):
+            minio.mc("mb", "--with-versioning", f"m/{bucket}")
+        minio.mc("admin", "user", "add", "m", "copier", "copier-secret")
+        minio.attach("copier", "readwrite")
+        minio.mc("replicate", "add", "m/box", "--remote-bucket", minio.url.replace("//", "//copier:copier-secret@")
+                 + "/replica")
+        minio.ask("PUT", "/box/a", b"text")
+        eventually("MinIO replicates", lambda: "COMPLETED" in minio.mc("stat", "m/box/a"))
+        commands = removal(minio.import_into(c, "--bucket", "box", "--finish", "--yes"))
+        assert commands[0][:2] == ["replicate", "rm"]
+        for command in commands:
+            minio.mc(*command)
+        assert minio.ask("GET", "/replica/a") == b"text"
 
 
 def test_finish_needs_the_writers_to_stop_and_asks_about_the_rest(work):
@@ -223,7 +254,12 @@ def test_finish_needs_the_writers_to_stop_and_asks_about_the_rest(work):
         assert "stop the clients" in " ".join(said.split()) and not removal(said)
         said = minio.import_into(c, "--bucket", "box", "--finish", ends=1)
         assert "left: object box/a/hidden" in said and "Type yes" in said and not removal(said)
-        assert "left behind" in " ".join(minio.import_into(c, "--bucket", "box", "--finish", "--yes").split())
+        for key in ("a/hidden", "a"):
+            c.put("box", key, "from a client that has switched too early")
+        c.delete("box", "live/0")
+        env = {"KOFN_IMPORT_ACCESS_KEY": ROOT[0], "KOFN_IMPORT_SECRET_KEY": ROOT[1], "HOME": work}
+        said = kofn(c, "import", "--from", minio.url, "--bucket", "box", "--finish", env=env, text="yes\n")
+        assert "left behind" in " ".join(said.split()) and b"too early" in c.get("box", "a").body
 
 
 def test_finish_ends_a_run_that_still_copies(work):

@@ -107,6 +107,8 @@ def test_silo(work):
         ("no-policy", False): user("no-policy") | attached("users/no-policy", "erased")
         | {"config/iam/policies/erased/policy.json": TOMBSTONE, "config/iam/groups/erased/members.json": TOMBSTONE},
         ("built-in", True): user("built-in") | attached("users/built-in", "consolereadonly"),
+        ("tenant", True): user("tenant") | attached("users/tenant", "tenant")
+        | policy("tenant", allow(["s3:*"], Resource=[*OBJECTS, "arn:aws:s3:::box"])),
         ("tables", True): user("tables") | attached("users/tables", "tables") | policy(
             "tables", {"Effect": "Allow", **TABLES}, deny(["admin:ChangeMyPassword", "admin:DeltaSharing"]),
             allow(["s3:GetObject", "s3vectors:GetIndex"], Resource=OBJECTS + TABLES["Resource"]))}
@@ -124,6 +126,10 @@ def test_silo(work):
 def test_what_is_unknown_is_a_question(work):
     unknown = {"the field allowedNetworks": user("anna", allowedNetworks=["10.0.0.0/8"]),
                "the field NotBefore": policy("late", allow("s3:*", Resource=OBJECTS, NotBefore="2070")),
+               "Silo's stricter rule for the bucket itself (arn:aws:s3:::box/*": policy(
+                   "tenant", allow(["s3:*"], Resource=OBJECTS)),
+               "Silo's stricter rule for the bucket itself (arn:aws:s3:::*-prod": policy(
+                   "careful", deny(["s3:DeleteBucket"], Resource=["arn:aws:s3:::*-prod"])),
                "a Deny for another service in the policy shy": policy("shy", {"Effect": "Deny", **TABLES}),
                ".minio.sys/config/iam/roles": {"config/iam/roles/a.json": {}},
                ".minio.sys/config/iam/users/anna/limits.json": {"config/iam/users/anna/limits.json": {}},
