@@ -4,6 +4,7 @@
 #include "server/admin/handlers.h"
 #include "server/admin/health/usage.h"
 #include "server/http/query.h"
+#include "server/http/revision.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
 
@@ -109,12 +110,21 @@ static bool param_limit(struct quota_request *q, enum quota_kind kind, struct sl
          quota_limit_parse(text, kind == QUOTA_BYTES, &q->edit.most.of[kind]);
 }
 
+/* The revision of a quota is its two limits, as in "1000,none". */
+static bool revision_parse(struct slice value, struct quota_amount *ret_was) {
+  char text[64], *comma = param_text(value, text, sizeof text) ? strchr(text, ',') : nullptr;
+  if (comma) *comma = 0;
+  return comma && quota_limit_parse(text, true, &ret_was->of[QUOTA_BYTES]) &&
+         quota_limit_parse(comma + 1, false, &ret_was->of[QUOTA_OBJECTS]);
+}
+
 /* Returns NULL, or what is wrong. */
 static const char *quota_parse(const struct http_request *req, struct quota_request *q) {
   struct slice left = req->query, name, value;
   const bool sets = req->method == HTTP_M_PUT;
   q->changes = sets || req->method == HTTP_M_DELETE;
   q->edit = (struct limits_edit){.sets = {!sets, !sets}, .most = QUOTA_UNLIMITED};
+  q->edit.expects = revision_parse(http_header_find(req, REVISION_HEADER), &q->edit.was);
   while (http_query_next(&left, &name, &value)) {
     if (slice_eq(name, SLICE_LIT("bucket"))) {
       if (!param_text(value, q->bucket, sizeof q->bucket)) return "that is not a valid bucket name";
@@ -149,6 +159,7 @@ _waits_ struct admin_reply admin_quota(struct worker *w, struct http_request *re
   struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (q.changes)
     err = fiber_await(&wait, limits_change_start(&w->objects, q.owner, &q.edit, fiber_done, &wait));
+  if (err == ERR_PRECONDITION) return admin_message(412, "the quota has changed since it was read");
   static_assert(LIMITS_BUCKETS_MAX == 1900, "the message and the manual name it");
   if (err == ERR_TOO_LARGE)
     return admin_message(409, "the quotas of one user cover at most 1900 buckets");

@@ -61,6 +61,7 @@ struct write_conditions {
   struct slice if_match;      /* ETag without quotes, or "*"; data == NULL: none */
   bool has_if_size, has_if_mtime;
   uint64_t if_size, if_mtime_ms; /* size, and Last-Modified to the second */
+  bool if_mtime_is_exact;        /* The milliseconds count too. */
   bool has_if_newest;
   struct id128 if_newest; /* the op_id of the key's newest version, which may be a delete marker */
 };
@@ -87,7 +88,8 @@ static inline enum write_condition write_conditions_unmet(const struct write_con
                                           slice_eq(want->if_match, row->etag))))
     return CONDITION_MATCH;
   if (want->has_if_size && !(object && want->if_size == row->size)) return CONDITION_SIZE;
-  if (want->has_if_mtime && !(object && want->if_mtime_ms / 1000 == row->mtime_ms / 1000))
+  const uint64_t unit_ms = want->if_mtime_is_exact ? 1 : 1000;
+  if (want->has_if_mtime && !(object && want->if_mtime_ms / unit_ms == row->mtime_ms / unit_ms))
     return CONDITION_MTIME;
   bool excluded = want->if_none_match_any ||
                   (want->if_none_match.data && slice_eq(want->if_none_match, row->etag));

@@ -69,6 +69,7 @@ enum directory_error {
   DIRECTORY_NAME_TAKEN,
   DIRECTORY_NAME_GRANTED, /* A bucket's policy grants access to a removed user of that name. */
   DIRECTORY_CONTENDED,
+  DIRECTORY_STALE, /* see server/http/revision.h */
   DIRECTORY_POLICY_ATTACHED,
   DIRECTORY_BUILT_IN,    /* Only the dialect minio can override a built-in policy. */
   DIRECTORY_NO_OVERRIDE, /* A built-in policy itself cannot be changed or removed. */

@@ -1,5 +1,6 @@
 /* policies.c: the directory's handlers for named policies. See txn.h. */
 #include "config/config.h"
+#include "server/http/revision.h"
 #include "server/identity/builtin.h"
 #include "server/identity/directory/txn.h"
 
@@ -40,6 +41,8 @@ static void list_one(struct txn *t, const char *name, json_t *list) {
   json_t *entry =
       json_pack("{s:s, s:b, s:o?}", "name", name, "builtin", builtin >= 0, "document", document);
   if (p.created_ms) json_object_set_new(entry, "created", json_integer((json_int_t)p.created_ms));
+  if (t->r.req && http_header_find(t->r.req, REVISION_HEADER).data)
+    json_object_set_new(entry, "revision", json_string(revision_of(SLICE_LIT(""), stored).text));
   if (!document) json_object_set_new(entry, "unreadable", json_true());
   if (stored.data && builtin >= 0) json_object_set_new(entry, "overridden", json_true());
   if (stored.data && document) describe_stored(t, entry, name, &p);
@@ -116,6 +119,8 @@ _waits_ bool policies_change(struct txn *t) {
       !txn_read(t, POLICY_KEY_PREFIX, t->r.name, &text))
     return false;
   if (text.data && t->r.verb == DIRECTORY_CREATE) return txn_refuse_taken(t);
+  if (!revision_is_expected(t->r.req, revision_of(SLICE_LIT(""), text)))
+    return txn_refuse(t, DIRECTORY_STALE, "the policy has changed since it was read");
   if (text.data && policy_record_parse(text, &p) < 0)
     return txn_refuse(t, DIRECTORY_NOT_ALLOWED,
                       "the policy cannot be read; remove it and create it again");

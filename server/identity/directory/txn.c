@@ -37,6 +37,7 @@ static const struct {
     [DIRECTORY_NAME_TAKEN] = {409, "NameTaken"},
     [DIRECTORY_NAME_GRANTED] = {409, "NameStillGranted"},
     [DIRECTORY_CONTENDED] = {409, "ConcurrentChange"},
+    [DIRECTORY_STALE] = {412, "PreconditionFailed"},
     [DIRECTORY_POLICY_ATTACHED] = {409, "PolicyAttached"},
     [DIRECTORY_BUILT_IN] = {409, "BuiltInPolicy"},
     [DIRECTORY_NO_OVERRIDE] = {409, "NoOverride"},

@@ -2,6 +2,7 @@
  * (meta/settings_table.h), which holds all that differs between settings. */
 #include "storage/object/bucket/settings.h"
 
+#include "server/http/revision.h"
 #include "server/s3/authorize/replication.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/replication.h"
@@ -32,6 +33,15 @@ static struct slice setting_text(const struct s3_op *op) {
 static int setting_edit(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_op *op = arg;
   const struct setting_change *change = op->state;
+  if (http_header_find(op->req, REVISION_HEADER).data) {
+    _cleanup_(s3_settings_unrefp) struct s3_settings *now = nullptr;
+    const int err = document.len ? s3_settings_parse(document, op->bucket.dialect, &now) : 0;
+    const struct slice text = now ? now->text[setting_section(op)] : none;
+    if (err < 0) return err;
+    /* An earlier round of this change may have stored it. */
+    if (!revision_is_expected(op->req, revision_of(none, text)) && !slice_eq(text, change->text))
+      return ERR_PRECONDITION;
+  }
   if (setting_section(op) == S3_SECTION_REPLICATION)
     return s3_replication_client_edit(op, document, change->text, ret);
   return s3_settings_edit(document, setting_section(op), change->text, ret);
@@ -48,6 +58,7 @@ static void setting_stored(void *arg, int err, const struct bucket_info *info) {
                           setting_stored, op);
   } else {
     if (setting->headers && change->text.data) setting->headers(op, change->text);
+    revision_answer(op->req, revision_of(none, change->text));
     s3_answer(op, change->status, none);
   }
 }
@@ -78,7 +89,8 @@ static void setting_put_body(struct s3_op *op, struct slice body) {
     s3_answer_refusal(op, refused);
   else if (w.failed)
     s3_answer_error(op, S3E_SLOW_DOWN);
-  else if (!setting->section || (setting->skip_unchanged && slice_eq(text, setting_text(op))))
+  else if (!setting->section || (setting->skip_unchanged && slice_eq(text, setting_text(op)) &&
+                                 revision_is_expected(op->req, revision_of(none, text))))
     s3_answer(op, status, none);
   else
     setting_store(op, text, status);
@@ -92,6 +104,7 @@ void s3_bucket_setting_put(struct s3_op *op) {
 void s3_bucket_setting_get(struct s3_op *op) {
   const struct s3_setting *setting = op->route->setting;
   struct slice text = setting_text(op);
+  revision_answer(op->req, revision_of(none, text));
   if (text.data && setting->headers) text = setting->headers(op, text);
   if (!text.data && setting->absent) {
     s3_answer_error(op, setting->absent);
@@ -107,7 +120,7 @@ void s3_bucket_setting_get(struct s3_op *op) {
 }
 
 void s3_bucket_setting_delete(struct s3_op *op) {
-  if (setting_text(op).data)
+  if (setting_text(op).data || !revision_is_expected(op->req, revision_of(none, none)))
     setting_store(op, none, 204);
   else
     s3_answer(op, 204, none);

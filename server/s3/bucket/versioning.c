@@ -1,6 +1,7 @@
 /* versioning.c: GetBucketVersioning and PutBucketVersioning. Source: S3 API reference. */
 #include <stdlib.h>
 
+#include "server/http/revision.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/settings_document.h"
@@ -12,9 +13,14 @@
 #define VERSIONING_ELEMENTS_MAX 64
 #define VERSIONING_ROUNDS_MAX 4
 
+static const char *const names[] = {
+    [VERSIONING_OFF] = "", [VERSIONING_ENABLED] = "Enabled", [VERSIONING_SUSPENDED] = "Suspended"};
+
+static struct revision revision_for(enum bucket_versioning versioning) {
+  return revision_of(SLICE_LIT(""), slice_str(names[versioning]));
+}
+
 void s3_bucket_versioning_get(struct s3_op *op) {
-  static const char *const names[] = {[VERSIONING_ENABLED] = "Enabled",
-                                      [VERSIONING_SUSPENDED] = "Suspended"};
   char uuid[ID128_HEX_LEN + 1];
   const struct id128 identity = bucket_identity(&op->bucket.uuid);
   id128_hex(&identity, uuid);
@@ -31,6 +37,7 @@ void s3_bucket_versioning_get(struct s3_op *op) {
     http_header_add(op->req, S3_BACKUP_HEADER, "true");
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  revision_answer(op->req, revision_for(op->bucket.versioning));
   xml_prolog(&w);
   xml_open(&w, "VersioningConfiguration", XML_S3_NAMESPACE);
   if (op->bucket.versioning != VERSIONING_OFF)
@@ -64,6 +71,7 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
   struct s3_op *op = arg;
   struct versioning_op *v = op->state;
   (void)info;
+  if (err == 0) revision_answer(op->req, revision_for(v->to));
   if (err == ERR_CONFLICT && !op->gone && ++v->rounds < VERSIONING_ROUNDS_MAX)
     bucket_lookup(op->s3->objects, slice_str(op->bucket_name), true, versioning_anew, op);
   else if (!s3_answer_failed(op, err, true))
@@ -72,6 +80,10 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
 
 static void versioning_set(struct s3_op *op) {
   const struct versioning_op *v = op->state;
+  if (!revision_is_expected(op->req, revision_for(op->bucket.versioning))) {
+    s3_answer_error(op, S3E_PRECONDITION);
+    return;
+  }
   if (v->to != VERSIONING_ENABLED && op->settings->lock.on) {
     s3_answer_error_words(op, S3E_INVALID_BUCKET_STATE,
                           "An Object Lock configuration is present on this bucket, so the "

@@ -36,8 +36,23 @@ static struct s3_change amend_change(const struct s3_op *op) {
   return s3_change_by(op, op->key, deletes ? S3_EVENT_TAGS_DELETE : S3_EVENT_TAGS_PUT);
 }
 
+struct revision s3_amend_revision(const struct object_version *version, struct slice value) {
+  return revision_of(slice_of(&version->op_id, sizeof version->op_id), value);
+}
+
+/* Answers a request that expects another value. An earlier round may have stored its own. */
+static bool amend_is_stale(struct s3_op *op, struct revision current) {
+  const struct s3_amend *a = op->state;
+  if (revision_is_expected(op->req, current) ||
+      strcmp(current.text, s3_amend_revision(&a->version, a->value).text) == 0)
+    return false;
+  s3_answer_error(op, S3E_PRECONDITION);
+  return true;
+}
+
 static void amend_answer(struct s3_op *op) {
   const struct s3_amend *a = op->state;
+  revision_answer(op->req, s3_amend_revision(&a->version, a->value));
   if (op->bucket.versioning != VERSIONING_OFF)
     http_header_add(op->req, "x-amz-version-id", a->version.id);
   s3_answer(op, a->status, (struct slice){nullptr, 0});
@@ -64,6 +79,9 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   struct s3_lock lock = {S3_LOCK_NONE};
   struct s3_register claimed;
   _cleanup_(byte_writer_free) struct byte_writer w = {0};
+  const struct slice held = err == 0 ? s3_register_get(r, a->name) : (struct slice){0};
+  if (err == 0 && amend_is_stale(op, held.data ? s3_amend_revision(&a->version, held) : a->in_row))
+    return;
   if (err == 0 && a->foreign) {
     const enum s3_error refused = s3_import_register(op, r, a->name, &w, &claimed);
     if (refused) {
@@ -146,6 +164,7 @@ static void amend_done(void *arg, int err) {
 
 static void amend_row(struct s3_op *op, const struct row *row) {
   const struct s3_amend *a = op->state;
+  if (amend_is_stale(op, a->in_row)) return;
   op->write.attr_count = 0; /* of an earlier round */
   enum s3_error refused = s3_attrs_copy(op, row, a->keeps);
   const struct attr claim = s3_import_claim(a->name);
@@ -194,6 +213,7 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   }
   a->value = value;
   a->version = s3_version_of_row(row);
+  a->in_row = s3_amend_revision(&a->version, row_attr_find(row, a->name));
   a->foreign = row_attr_find(row, ATTR_FOREIGN).data;
   enum s3_error refused = s3_import_may_change(op, row);
   if (!refused) refused = s3_import_may_set(op, row->attrs_raw, a->name);

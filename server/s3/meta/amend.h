@@ -10,6 +10,7 @@
 #ifndef KOFN_SERVER_S3_META_AMEND_H
 #define KOFN_SERVER_S3_META_AMEND_H
 
+#include "server/http/revision.h"
 #include "server/s3/request/op.h"
 
 /* The handler's op->state must begin with this struct, and the handler fills its first members. */
@@ -20,9 +21,13 @@ struct s3_amend {
   void (*again)(struct s3_op *op); /* the version has to be looked for anew */
   struct slice value;              /* none where it is empty */
   struct object_version version;
+  struct revision in_row;
   bool older, foreign;
   unsigned rounds;
 };
+
+/* Returns the revision of one attribute of a version. */
+struct revision s3_amend_revision(const struct object_version *version, struct slice value);
 
 /* Tries the key's latch, and calls `again` for the first look. */
 void s3_amend_begin(struct s3_op *op);

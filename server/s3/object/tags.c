@@ -26,6 +26,8 @@ struct tags_op {
 static void tags_show(struct s3_op *op, const struct row *row) {
   struct s3_tags *tags = calloc(1, sizeof *tags);
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  const struct object_version version = s3_version_of_row(row);
+  revision_answer(op->req, s3_amend_revision(&version, row_attr_find(row, S3_TAGS_ATTR)));
   if (tags) tags->max = S3_OBJECT_TAGS_MAX;
   if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
     w.failed = true;

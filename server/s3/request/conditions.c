@@ -2,6 +2,7 @@
  * Source: RFC 9110, 13 and 14; S3 GetObject. */
 #include "server/s3/request/conditions.h"
 
+#include "server/http/revision.h"
 #include "server/http/token.h"
 
 static bool strip_around(struct slice *s, const char *mark) {
@@ -94,6 +95,9 @@ enum s3_error s3_write_conditions(struct s3_op *op, struct write_conditions *ret
     op->refusal = "x-amz-if-match-last-modified-time is a date as in Last-Modified.";
     return S3E_INVALID_ARGUMENT;
   }
+  /* The revision of an object is its time, which every change of its metadata renews. */
+  if (parse_position(http_header_find(req, REVISION_HEADER), &ret->if_mtime_ms))
+    ret->has_if_mtime = ret->if_mtime_is_exact = true;
   return S3E_NONE;
 }
 

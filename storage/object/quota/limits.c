@@ -202,10 +202,20 @@ static bool change_list_suffices(const struct change *c) {
   return c->listed && found == c->old->count;
 }
 
+/* An earlier round of this change may have stored the edit. */
+static bool change_is_stale(const struct change *c) {
+  const struct bucket_limit *listed = limits_find(c->old, &c->edit.bucket);
+  const struct quota_amount is = id128_is_zero(&c->edit.bucket) ? c->old->most
+                                 : listed                       ? listed->most
+                                                                : QUOTA_UNLIMITED;
+  return memcmp(&is, &c->edit.was, sizeof is) != 0 && memcmp(&is, &c->edit.most, sizeof is) != 0;
+}
+
 static void change_read(void *arg, int err, struct limits *old) {
   struct change *c = arg;
   free(c->old);
   c->old = old;
+  if (err == 0 && c->edits && c->edit.expects && change_is_stale(c)) err = ERR_PRECONDITION;
   if (err < 0 || (!c->edits && !quota_is_set(&old->most) && !old->count)) {
     change_report(c, err);
     return;

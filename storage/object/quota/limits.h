@@ -64,6 +64,8 @@ struct limits_edit {
   char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the owner; empty: as before */
   bool sets[QUOTA_KINDS];
   struct quota_amount most;
+  bool expects; /* The edit fails with ERR_PRECONDITION unless the limits are `was`. */
+  struct quota_amount was;
   bool adopts; /* The bucket is entered although it still has another owner. */
 };
 /* Brings the document's buckets up to date, and applies `edit` unless that is NULL. After an edit,
