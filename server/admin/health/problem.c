@@ -349,10 +349,20 @@ static json_t *find_doubt(const struct scene *s) {
   return nullptr;
 }
 
+/* A host that hangs keeps its connections for some seconds, so its drives still count as up. */
+static json_t *find_silence(const struct scene *s) {
+  for (unsigned d = 0; d < s->map->drive_count; d++)
+    if (s->moves->used[d] && !s->health->poll->drives[d].heard)
+      return problem_json(s, PROBLEM_DRIVE_HANGS, d,
+                          admin_words("drive %s has not answered; it or its host may hang",
+                                      s->map->drives[d].name));
+  return nullptr;
+}
+
 json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
-      find_clone, find_down,     find_only_copy, find_unreadable, find_missing_key,
-      find_full,  find_shortage, find_unsaved,   find_lack,       find_doubt};
+      find_clone,    find_down,    find_only_copy, find_unreadable, find_missing_key, find_full,
+      find_shortage, find_unsaved, find_lack,      find_doubt,      find_silence};
   const struct scene s = {w, health, m, health->poll->map};
   json_t *found = nullptr;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);
