@@ -27,6 +27,25 @@ static bool replicates(const struct s3_replication *r) {
   return false;
 }
 
+/* An action is false only if it cannot succeed. */
+static json_t *actions_json(struct s3_op *v, const struct access_target *t) {
+  static const char *const actions[] = {"s3:PutBucketVersioning",
+                                        "s3:PutBucketObjectLockConfiguration",
+                                        "s3:PutEncryptionConfiguration",
+                                        "s3:PutLifecycleConfiguration",
+                                        "s3:PutBucketPolicy",
+                                        "s3:PutBucketCORS",
+                                        "s3:PutBucketNotification",
+                                        "s3:PutBucketTagging",
+                                        "s3:DeleteBucket",
+                                        "s3:ListBucketVersions"};
+  json_t *may = json_object();
+  for (size_t i = 0; i < ARRAY_LEN(actions); i++)
+    json_object_set_new(may, actions[i] + strlen("s3:"),
+                        json_boolean(access_extent(v->s3, v->identity, t, actions[i])));
+  return may;
+}
+
 static _waits_ void report_bucket(void *arg, const struct access_target *t) {
   const struct report *r = arg;
   struct s3_op *v = r->viewer;
@@ -38,8 +57,11 @@ static _waits_ void report_bucket(void *arg, const struct access_target *t) {
       access_extent(v->s3, v->identity, t, "s3:DeleteObject") != EXTENT_NONE, "may_delete_version",
       access_extent(v->s3, v->identity, t, "s3:DeleteObjectVersion") != EXTENT_NONE);
   if (r->by_name)
-    json_object_set_new(entry, "may_write",
-                        json_boolean(access_extent(v->s3, v->identity, t, "s3:PutObject")));
+    json_object_update_new(
+        entry, json_pack("{s:b, s:o, s:b, s:b}", "may_write",
+                         access_extent(v->s3, v->identity, t, "s3:PutObject") != EXTENT_NONE, "may",
+                         actions_json(v, t), "has_keys", v->s3->config->encryption.key_count > 0,
+                         "has_webhooks", v->s3->config->webhook_count > 0));
   if (access_allowed(v, t, "s3:GetBucketPolicyStatus") ||
       access_allowed(v, t, "s3:GetBucketPolicy"))
     json_object_set_new(entry, "public", access_summary(v->s3, nullptr, t));

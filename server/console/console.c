@@ -4,6 +4,7 @@
 #include "config/url.h"
 #include "server/admin/admin.h"
 #include "server/admin/handlers.h"
+#include "server/console/access.h"
 #include "server/console/op.h"
 #include "server/minio/health.h"
 #include "server/s3/meta/new_bucket.h"
@@ -33,8 +34,9 @@ static struct admin_reply console_pools(struct console *c, struct http_request *
     if (s3_new_bucket_pool(map, slice_str(p->name)) >= 0)
       json_array_append_new(list, json_pack("{s:s, s:i, s:i}", "name", p->name, "k", p->profile.k,
                                             "m", p->profile.m));
-  return admin_json(
-      200, json_pack("{s:o, s:s}", "pools", list, "default", map->pools[map->pool_default].name));
+  return admin_json(200, json_pack("{s:o, s:s, s:b}", "pools", list, "default",
+                                   map->pools[map->pool_default].name, "may_create",
+                                   access_creates_buckets(&c->worker->s3, key) != EXTENT_NONE));
 }
 
 static const struct route {

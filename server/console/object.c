@@ -1,7 +1,7 @@
 /* object.c: reports a version's lock, whether it is public, and what the session may do with it.
  *
  *   GET object?bucket=NAME&key=KEY[&version=ID]
- *     -> {public, may, lockable, retention, legal_hold, copy_headers}
+ *     -> {revision, public, may, lockable, retention, legal_hold, copy_headers}
  *
  * The session must be allowed to read the version. `retention` and `legal_hold` are missing if it
  * may not read those. The server's clock decides whether a retention is `active`.
@@ -99,8 +99,9 @@ static struct admin_reply object_reply(struct s3_op *v, const struct access_targ
   struct s3_lock lock;
   const int err = s3_lock_decode(row_attr_find(t->row, S3_LOCK_ATTR), &lock);
   if (err < 0) return admin_error(503, err);
-  json_t *doc = json_pack("{s:s, s:o, s:b}", "public", extent_name(public_extent(v->s3, t)), "may",
-                          actions_json(v, t), "lockable", lockable);
+  json_t *doc = json_pack("{s:I, s:s, s:o, s:b}", "revision", (json_int_t)t->row->mtime_ms,
+                          "public", extent_name(public_extent(v->s3, t)), "may", actions_json(v, t),
+                          "lockable", lockable);
   if (!lockable || access_allowed(v, t, "s3:GetObjectRetention"))
     json_object_set_new(doc, "retention", retention_json(&lock, env_wall_ms(v->s3->objects->env)));
   if (!lockable || access_allowed(v, t, "s3:GetObjectLegalHold"))

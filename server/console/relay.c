@@ -55,6 +55,16 @@ static void relay_review(struct http_request *req, const void *arg) {
   byte_writer_free(&sent);
 }
 
+/* The page sends an empty Cache-Control where the browser would add one that an object then
+ * keeps. */
+static void cache_control_drop(struct http_request *req) {
+  unsigned kept = 0;
+  for (unsigned i = 0; i < req->header_count; i++)
+    if (req->headers[i].value.len || !http_slice_is(req->headers[i].name, "cache-control"))
+      req->headers[kept++] = req->headers[i];
+  req->header_count = kept;
+}
+
 struct admin_reply console_relay(struct console *c, struct http_request *req,
                                  struct s3_identity *key) {
   const uint8_t *mark = memrchr(req->path.data, '!', req->path.len);
@@ -65,6 +75,7 @@ struct admin_reply console_relay(struct console *c, struct http_request *req,
     req->out.len = 0; /* The review must find S3's headers alone. */
     req->review = relay_review;
     req->review_arg = &types[i];
+    cache_control_drop(req);
     s3_handle_as(&c->worker->s3, req, key);
     return ADMIN_ANSWERED;
   }

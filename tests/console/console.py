@@ -59,6 +59,9 @@ def default_port():
 def obey(c, order, env):
     host = c.hosts[2]
     disk, shelf = host.drives[1], host.dir / "shelf"
+    if order in ("freeze the host", "thaw the host"):
+        os.kill(host.pid, signal.SIGSTOP if order == "freeze the host" else signal.SIGCONT)
+        return
     host.kill(signal.SIGTERM)
     if order == "pull the disk":
         disk.rename(shelf)
@@ -87,11 +90,13 @@ def with_provider(c):
 
 
 def scenes(args):
-    with running(drives_per_host=2, pool="4+2", console=True, cipher_keys=["first"]) as c:
+    with running(drives_per_host=2, pool="4+2", console=True, cipher_keys=["first"]) as c, \
+            running(console=True, tls=True, server="trusted_proxies: 127.0.0.1") as secure:
         env = with_provider(c)
         args.issuer = env["KOFN_OPENID_0_ISSUER"]
         c.wait_whole()
         bed = {**c.describe(), **vars(args), "dir": str(c.dir), "work": str(WORK), "chromium": shutil.which("chromium")}
+        bed["secure"] = secure.describe() | {"key_file": str(secure.key_file)}
         with subprocess.Popen(["node", HERE / "main.mjs"], env={**os.environ, "BED": json.dumps(bed)}, text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
             for line in node.stdout:

@@ -1,6 +1,7 @@
 // main.mjs: plays each scene in a fresh browser profile. console.py starts it.
 import assert from 'node:assert/strict';
 import * as cluster from './cluster.mjs';
+import * as careful from './careful.mjs';
 import * as firstDay from './first_day.mjs';
 import * as growing from './growing.mjs';
 import * as managing from './managing.mjs';
@@ -8,13 +9,15 @@ import * as objects from './objects.mjs';
 import * as organising from './organising.mjs';
 import { Person, bed, library } from './person.mjs';
 import * as protection from './protection.mjs';
+import * as proxied from './proxied.mjs';
 import * as quota from './quota.mjs';
 import * as replication from './replication.mjs';
 import * as rights from './rights.mjs';
 import * as settings from './settings.mjs';
+import * as stale from './stale.mjs';
 import * as singleSignOn from './single_sign_on.mjs';
 
-const scenes = [firstDay, objects, organising, managing, settings, protection, rights, quota,
+const scenes = [firstDay, objects, organising, managing, settings, protection, rights, quota, stale, careful, proxied,
   replication, singleSignOn, cluster, growing]
   .flatMap(Object.entries).filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);

@@ -17,7 +17,7 @@ export async function session(person, page) {
   assert(cookies.length === 1 && cookies[0].httpOnly && cookies[0].expires > 0);
   assert.deepEqual([origins, await page.evaluate(() => sessionStorage.length)], [[], 0]);
   await page.goto(`${host.console}/#objects?bucket=missing`);
-  await person.sees('NoSuchBucket');
+  await person.sees('bucket does not exist');
   await person.press('Sign out');
   await person.sees('Secret key');
   await page.context().addCookies(cookies);
@@ -41,7 +41,7 @@ export async function keyboard(person, page) {
   await page.keyboard.type(`${bed.secret_key}\n`);
   await use('button', 'New bucket');
   await page.keyboard.type('typed_\n');
-  await person.sees('InvalidBucketName');
+  await person.sees('bucket is not valid');
   await page.keyboard.press('Backspace');
   await page.keyboard.press('Enter');
   const [chooser] = await Promise.all([page.waitForEvent('filechooser'), use('button', 'Upload files')]);
@@ -119,10 +119,10 @@ export async function settings(person, page) {
     '<EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>');
   await person.follow('Settings');
   await editor.fill('<wrong');
-  await save('Policy', 'MalformedPolicy');
+  await save('Policy', 'must be valid JSON');
   await editor.clear();
   await person.press('Add public read access');
-  await person.field('Prefix').fill('open?/');
+  await person.field('Folder').fill('open?/');
   await person.confirm('Add');
   await save('Policy');
   await person.field('Default encryption').selectOption('With a named key (SSE-KMS)');
@@ -140,7 +140,7 @@ export async function settings(person, page) {
   assert.equal((await s3('GET', '/rules?policy')).status, 404);
   await person.press('Delete bucket');
   await person.press('Delete', person.dialog);
-  await person.sees('BucketNotEmpty');
+  await person.sees('is not empty');
   await s3('DELETE', '/rules/open/x');
   await person.confirm('Delete');
   assert.equal((await s3('GET', '/rules')).status, 404);
@@ -171,7 +171,7 @@ export async function users(person, page) {
   await anna.sees('readme');
   assert.equal(await anna.role('link', /Cluster|Users|Groups|Policies|Access keys/).count(), 0);
   await anna.drop(file('mine', randomBytes(3 << 20)));
-  await anna.sees('AccessDenied');
+  await anna.sees('You do not have permission');
   await person.press(`Disable ${key}`);
   await person.confirm('Disable');
   await page.waitForTimeout(1500); // A host remembers a key for a second.

@@ -120,13 +120,14 @@ export async function slowFolder(person, page) {
   await person.opens('slowly');
   await page.evaluate(() => {
     const gate = new Promise(resolve => { window.readOn = resolve; });
+    const named = ({ name, fullPath }) => ({ name, fullPath });
     const { webkitGetAsEntry } = DataTransferItem.prototype;
     DataTransferItem.prototype.webkitGetAsEntry = function () {
       const entry = webkitGetAsEntry.call(this);
       const reader = entry.createReader();
       const readEntries = take => reader.readEntries(([first, second]) => take(!first ? []
-        : [first, { isFile: true, fullPath: second.fullPath, file: got => gate.then(() => second.file(got)) }]));
-      return { isDirectory: true, createReader: () => ({ readEntries }) };
+        : [first, { ...named(second), isFile: true, file: got => gate.then(() => second.file(got)) }]));
+      return { ...named(entry), isDirectory: true, createReader: () => ({ readEntries }) };
     };
   });
   await person.drop(`${bed.dir}/files/slow`);
@@ -192,7 +193,7 @@ export async function tagsAndMetadata(person, page) {
   await person.follow('a+b c');
   await person.press('Add', tags);
   await save(tags, MARKUP.repeat(9), 'x');
-  await person.sees('InvalidTag', tags);
+  await tags.locator('[data-code=InvalidTag]').waitFor();
   await save(tags, 'place', 'Zürich');
   await person.sees('Saved', tags);
   await person.press('Add', metadata);

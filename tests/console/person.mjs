@@ -53,10 +53,11 @@ export class Person {
 
   static async arrive(browser) {
     const person = new Person();
-    const context = await browser.newContext({ viewport: DESK, permissions: ['clipboard-read', 'clipboard-write'] });
+    const context = await browser.newContext(
+      { viewport: DESK, permissions: ['clipboard-read', 'clipboard-write'], ignoreHTTPSErrors: true });
     const page = person.page = await context.newPage();
     person.devtools = await context.newCDPSession(page);
-    context.setDefaultTimeout(120000);
+    context.setDefaultTimeout(Number(process.env.KOFN_CONSOLE_PATIENCE_MS ?? 120000));
     page.on('pageerror', error => person.complaints.push(error.stack));
     page.on('console', line => /Security Policy|Trusted/.test(line.text()) && person.complaints.push(line.text()));
     page.on('dialog', dialog => person.complaints.push(`a dialog: ${dialog.type()}`) && dialog.accept());

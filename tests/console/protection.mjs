@@ -90,7 +90,7 @@ async function readOnlyUser(person, page) {
     assert.equal(await page.getByRole('alert').or(person.role('button', /Upload|Save|New folder/)).count(), 0, place);
   }
   await person.drop(file('unwanted', 'x'));
-  await person.sees('AccessDenied');
+  await person.sees('You do not have permission');
   await askAdmin(`keys?access_key=${key.access_key}`, 'DELETE');
   await askAdmin('users?name=viewer', 'DELETE');
 }

@@ -1,6 +1,8 @@
 // settings.mjs: the scenes about the lists and forms of a bucket's settings.
 import assert from 'node:assert/strict';
-import { s3 } from './person.mjs';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { bed, s3 } from './person.mjs';
 
 const stored = async (bucket, name) => (await s3('GET', `/${bucket}?${name}`)).text;
 const rule = (id, content) => `<Rule><ID>${id}</ID><Status>Enabled</Status>${content}</Rule>`;
@@ -103,4 +105,25 @@ export async function otherRules(person) {
   await person.press('Edit default retention');
   await person.confirm('Save');
   assert.match(await stored('ruled', 'object-lock'), /GOVERNANCE.*<Years>2</);
+}
+
+// The webhook thumbnails has the address of the provider, which runs only during its own scene.
+export async function webhookGetsEvents(person) {
+  const receiver = createServer().listen(new URL(bed.issuer).port, '127.0.0.1');
+  try {
+    await person.opens('announced');
+    await person.follow('Settings');
+    await fillIn(person, 'Add notification', { Webhook: 'missing', Suffix: '.jpg' });
+    await person.press('Save', person.dialog);
+    await person.dialog.getByRole('alert').waitFor();
+    await person.field('Webhook').fill('thumbnails');
+    await person.confirm('Save');
+    const posted = once(receiver, 'request');
+    for (const key of ['other.txt', 'new.jpg']) await s3('PUT', `/announced/${key}`, 'x');
+    const [request, response] = await posted;
+    assert.equal(JSON.parse((await request.toArray()).join('')).Records[0].s3.object.key, 'new.jpg');
+    await once(response.end(), 'finish');
+  } finally {
+    receiver.close().closeAllConnections();
+  }
 }

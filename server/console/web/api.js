@@ -1,9 +1,10 @@
 // api.js: requests to the server. ../console.h has the routes.
 //
 // It uses XMLHttpRequest, which reports the progress of an upload and may parse XML under the page's policy.
-import { encode } from './format.js';
+import { encode, sentence } from './format.js';
 import { words } from './words.js';
 
+const REVISION = 'x-kofn-revision';
 
 export const session = {};
 
@@ -21,14 +22,22 @@ export function queryOf(values = {}) {
 // Asking for the XML of any other answer would make Chromium log a violation of the page's policy.
 const xmlOf = xhr => /^\s*</.test(xhr.responseText) ? xhr.responseXML : null;
 
-function errorOf(xhr) {
+function errorOf(xhr, headers) {
   const json = xhr.getResponseHeader('Content-Type') === 'application/json' && xhr.responseText;
   const details = json ? JSON.parse(json) : {};
   // S3's XML is not well-formed if it quotes a key with control characters.
   const said = name => xmlOf(xhr) ? text(xmlOf(xhr), name) : xhr.responseText.match(`<${name}>(.*?)<`)?.[1];
-  const message = details.error || said('Message') || words.statuses[xhr.status] || words.status(xhr.status);
-  return Object.assign(new Error(message), { status: xhr.status, code: said('Code'), details });
+  const code = xhr.status === 412 && REVISION in headers ? 'Stale' : said('Code');
+  // S3's messages are fragments, and those of the admin API may end with advice for the command line.
+  const own = (details.error || said('Message'))?.replace(/; (see `kofn help .*|`kofn \w+ list` .*)$/, '');
+  const message = words.errors[code === 'AccessDenied' && own !== 'Access Denied' ? '' : code]
+    ?? (own ? sentence(own) : words.statuses[xhr.status] ?? words.status(xhr.status));
+  return Object.assign(new Error(message), { status: xhr.status, code, details });
 }
+
+// With these headers, the server writes only if what it replaces still has that revision. A read learns the revision.
+export const expecting = (revision = 'any') => ({ [REVISION]: revision });
+export const revisionOf = xhr => xhr?.getResponseHeader(`x-stored-${REVISION}`) ?? 'none';
 
 function send(method, url, { body, headers = {}, signal, onprogress, type = 'text/plain' } = {}) {
   return new Promise((resolve, reject) => {
@@ -37,6 +46,8 @@ function send(method, url, { body, headers = {}, signal, onprogress, type = 'tex
     const abort = () => xhr.abort();
     xhr.open(method, url);
     xhr.overrideMimeType(`${type}; charset=utf-8`);
+    // A browser would add a Cache-Control to a conditional request, and the object would keep it.
+    if (Object.keys(headers).some(name => /^if-/i.test(name))) headers = { 'cache-control': '', ...headers };
     for (const [name, value] of Object.entries(headers)) xhr.setRequestHeader(name, value);
     if (onprogress) xhr.upload.onprogress = event => onprogress(event.loaded);
     signal?.addEventListener('abort', abort);
@@ -45,21 +56,18 @@ function send(method, url, { body, headers = {}, signal, onprogress, type = 'tex
       if (xhr.status === 401 && url.startsWith(`api/${session.pass}/`)) dispatchEvent(new Event('session-ended'));
       // A slow copy or complete reports its failure under status 200.
       if (xhr.status >= 200 && xhr.status < 300 && xmlOf(xhr)?.documentElement.tagName !== 'Error') resolve(xhr);
-      else reject(errorOf(xhr));
+      else reject(errorOf(xhr, headers));
     };
     xhr.send(body);
   });
 }
 
-const json = async (method, url, body, signal) =>
-  JSON.parse((await send(method, url, { body: JSON.stringify(body), signal })).responseText);
+const json = async (method, url, body, options) =>
+  JSON.parse((await send(method, url, { body: JSON.stringify(body), ...options })).responseText);
 
 export const sessionRequest = (method, body) => json(method, 'api/session', body);
 export const admin = (method, path, ...rest) => json(method, `api/${session.pass}/host/admin/v1/${path}`, ...rest);
-export const planOf = async body =>
-  JSON.parse((await send('POST', `api/${session.pass}/host/admin/v1/cluster/plan`, { body })).responseText);
-export const putPolicy = async (query, body) =>
-  JSON.parse((await send('PUT', `api/${session.pass}/host/admin/v1/policies?${query}`, { body })).responseText);
+export const planOf = body => admin('POST', 'cluster/plan', undefined, { body });
 export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
 export const inspect = path => json('GET', `api/${session.pass}/${path}`);
 export const pools = () => json('GET', `api/${session.pass}/pools`);
@@ -70,6 +78,7 @@ export async function readRights() {
   const me = await admin('GET', 'me').catch(() => ({ admin_actions: [] }));
   session.rights = new Set(me.admin_actions.map(action => action.replace('admin:', '')));
   session.dialect = me.dialect;
+  if ((await pools().catch(() => ({}))).may_create !== false) session.rights.add('CreateBucket');
   if (me.own_keys || (session.root && may('CreateServiceAccount'))) session.rights.add('OwnKeys');
 }
 

@@ -5,16 +5,26 @@
 import { words } from './words.js';
 
 const dates = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium', timeStyle: 'short' });
+const moments = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium', timeStyle: 'medium' });
 const days = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium' });
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 const hex = character => character.charCodeAt(0).toString(16).toUpperCase();
 
 export const date = when => dates.format(new Date(when));
+export const moment = when => moments.format(new Date(when));
 export const day = when => days.format(new Date(when));
 export const number = n => n.toLocaleString(words.locale, { maximumFractionDigits: n < 100 ? 1 : 0 });
 
 // The server words its findings for the middle of a line.
-export const sentence = text => text.replace(/^./, c => c.toUpperCase()).replace(/[^.]$/, '$&.');
+export const sentence = text => text.replace(/^./, c => c.toUpperCase()).replace(/[^.?]$/, '$&.');
+
+export function parseJson(text) {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new Error(words.notJson(error.message), { cause: error });
+  }
+}
 
 export function bytes(count) {
   const power = Math.min(Math.floor(Math.log2(Math.max(count, 1)) / 10), words.byteUnits.length - 1);

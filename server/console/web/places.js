@@ -25,7 +25,8 @@ export function trail(bucket, prefix = '') {
 }
 
 // Shows a list one page at a time, so that its length does not matter. `load(from)` returns a page with its `next`.
-export function pager(load, draw, drawError = fault) {
+// With `remembers`, the browser's Back returns to the same page.
+export function pager(load, draw, { drawError = fault, remembers = false } = {}) {
   const content = h('div', h('p.muted', { 'aria-busy': 'true' }, words.loading));
   const position = h('span.muted', { role: 'status' });
   const back = button(words.previous, () => turn(starts.slice(0, -1)));
@@ -40,6 +41,7 @@ export function pager(load, draw, drawError = fault) {
     const page = await load(wanted.at(-1)).catch(error => ({ error }));
     if (request !== newest) return;
     starts = wanted;
+    if (remembers && content.isConnected) history.replaceState({ starts }, '');
     next = page.next;
     fill(content, page.error ? drawError(page.error) : draw(page));
     fill(position, words.page(starts.length + 1));
@@ -53,7 +55,7 @@ export function pager(load, draw, drawError = fault) {
     content.querySelector('a')?.focus();
   }
 
-  show([]);
+  show((remembers && history.state?.starts) || []);
   return { element: h('div', content, controls), restart: () => show([]), reload: () => show(starts) };
 }
 

@@ -52,8 +52,7 @@ export const empty = (name, title, text) => h('div.empty', icon(name), h('h2', t
 export const card = (title, ...content) => h('section.card', { 'aria-label': title }, h('h2', title), content);
 export const facts = pairs =>
   h('dl', pairs.filter(([, value]) => value).map(([name, value]) => [h('dt', name), h('dd', value)]));
-export const fault = error =>
-  h('p.fault', { role: 'alert' }, error.code && h('strong', `${error.code}: `), error.message);
+export const fault = error => h('p.fault', { role: 'alert', 'data-code': error.code }, error.message);
 // A part of a page that the session may not read is no failure.
 export const unreadable = error => error.status === 403 ? h('p.muted', words.notPermitted) : fault(error);
 export const progress = (label, value, max) => h('progress', { 'aria-label': label, value, max: max || 1 });
@@ -150,7 +149,13 @@ export function ask(title, content, label, submit, { danger = false } = {}) {
     element.close();
   }, { danger, beside }));
   element.addEventListener('close', () => left.abort());
+  return element;
 }
+
+// Asks before a save with a wide reach, and throws if the person declines.
+export const confirmed = (title, content, label) => new Promise((resolve, reject) =>
+  ask(title, content, label, resolve, { danger: true })
+    .addEventListener('close', () => reject(new Error(words.notSaved))));
 
 // Shows what `load` returns, or its error, so that one refused request does not take the whole page.
 export function later(load) {

@@ -53,7 +53,7 @@ export const words = {
   accessKey: 'Access key',
   secretKey: 'Secret key',
   prefix: 'Prefix',
-  prefixHint: 'For example logs/. Leave it empty for the whole bucket.',
+  prefixHint: 'For example logs/; without the slash, it also covers logs-old/. Leave it empty for the whole bucket.',
   withPrefix: prefix => `prefix “${prefix}”`,
   appliesTo: filters => filters.length ? `Filter: ${filters.join(', ')}` : 'Applies to the whole bucket',
   enabled: 'Enabled',
@@ -61,6 +61,13 @@ export const words = {
   unknown: 'Unknown',
   byteUnits: ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'],
   status: code => `The server answered with status ${code}.`,
+  errors: {
+    AccessDenied: 'You do not have permission to do this.',
+    Stale: 'Nothing was saved, because this setting has changed since it was loaded. '
+      + 'Copy what you have typed, and reload the page to see the current version.',
+  },
+  notJson: why => `This text is not valid JSON: ${why}.`,
+  notSaved: 'Nothing was saved.',
   statuses: {
     0: 'The server cannot be reached.',
     400: 'The server rejected the request. The console cannot read objects encrypted with a customer key (SSE-C).',

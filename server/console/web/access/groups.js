@@ -12,30 +12,33 @@ const say = words.groups;
 
 const pathOf = name => `groups?name=${encode(name)}`;
 
-// It is the user who names its groups, so each one that joins or leaves is a request. They can be repeated.
-async function changeMembers(group, { add_users: joining = [], remove_users: leaving = [] }, answers) {
+// It is the user who names its groups, so each one that joins or leaves is a request.
+async function changeMembers(group, members, answers) {
+  const { add_users: joining = [], remove_users: leaving = [] } = members.changes();
   for (const name of [...joining, ...leaving]) {
     const body = { [joining.includes(name) ? 'add_groups' : 'remove_groups']: [group] };
     answers.push(await admin('PUT', `users?name=${encode(name)}`, body).catch(error => {
       throw Object.assign(error, { message: `${name}: ${error.message}` });
     }));
+    members.saved(name, joining.includes(name));
   }
 }
 
 function askGroup(group) {
-  const name = input({ required: true, value: group?.name });
+  const name = input({ required: true, value: group?.name, readonly: Boolean(group) });
   const policies = mayAttach() && picker('policies', group?.policies);
   const members = may('AddUserToGroup') && picker('users', group?.members);
   const content = [!group && field(words.name, name), policies.element, members.element];
   const answers = [];
-  let made = group?.name;
   ask(group ? words.editNamed(group.name) : say.add, content, group ? words.save : words.create, async () => {
     const typed = name.value.trim();
     const changes = policies ? policies.changes() : {};
-    if (typed !== made) answers.push(await admin('POST', pathOf(typed), changes));
+    if (!name.readOnly) answers.push(await admin('POST', pathOf(typed), changes));
     else if (Object.keys(changes).length) answers.push(await admin('PUT', pathOf(typed), changes));
-    made = typed;
-    if (members) await changeMembers(typed, members.changes(), answers);
+    name.readOnly = true; // The group exists now, even if a member fails.
+    changes.add_policies?.forEach(policy => policies.saved(policy, true));
+    changes.remove_policies?.forEach(policy => policies.saved(policy, false));
+    if (members) await changeMembers(typed, members, answers);
     refreshAndWarn(...answers);
   });
 }

@@ -17,6 +17,9 @@ const dayOf = when => new Date(when - new Date(when).getTimezoneOffset() * 60000
 function labelFields({ name, expires }) {
   const named = input({ value: name });
   const lastDay = input({ type: 'date', max: '9998-12-31', value: expires && dayOf(Date.parse(expires)) });
+  // An expiry that has passed may stay, but cannot be chosen.
+  lastDay.addEventListener('input', () => lastDay.setCustomValidity(
+    lastDay.value && lastDay.value !== lastDay.defaultValue && lastDay.value < dayOf(Date.now()) ? say.past : ''));
   const read = () => ({
     name: named.value === named.defaultValue ? undefined : named.value.trim(),
     expires: lastDay.value === lastDay.defaultValue ? undefined
@@ -50,10 +53,12 @@ export function askKey(user) {
 export const stateOf = ({ enabled }) => !enabled && badge(words.disabled);
 
 // Returns the buttons that disable, enable and delete the key, user or group at `path`.
-export function switches({ enabled }, name, path, warning, { mayDisable = true, mayDelete = true, afterDelete } = {}) {
+export function switches({ enabled }, name, path, warning, options = {}) {
+  const { mayDisable = true, mayDelete = true, afterDelete, caution } = options;
   const change = (method, body) => admin(method, path, body).then(refresh);
   const confirm = (title, label, method, body) => {
-    const content = () => [h('p', warning), method === 'DELETE' && afterDelete && h('p', afterDelete)];
+    const content = () =>
+      [caution && h('p.caution.warn', caution), h('p', warning), method === 'DELETE' && afterDelete && h('p', afterDelete)];
     return button(label, () => ask(title, content(), label, () => change(method, body), { danger: true }),
       { 'aria-label': title });
   };

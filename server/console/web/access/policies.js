@@ -1,7 +1,7 @@
 // policies.js: named policies, and the choice with which they are attached to users and groups.
-import { admin, may, putPolicy } from '../api.js';
+import { admin, expecting, may } from '../api.js';
 import { dialectBadge, dialectField, refreshAndWarn, warningsOf } from './dialects.js';
-import { encode } from '../format.js';
+import { encode, parseJson } from '../format.js';
 import { switches } from './keys.js';
 import { filtered } from '../places.js';
 import { ask, badge, button, dialog, field, h, heading, hidden, input, later, select, table } from '../ui.js';
@@ -23,7 +23,8 @@ export const attached = (title, names) =>
   names?.length > 0 && h('p.row', h('span.muted', title), names.map(name => badge(name)));
 
 // Offers the users, groups or policies. changes() returns what was ticked and unticked, in the server's fields, so that
-// saving does not undo what another operator has done meanwhile.
+// saving does not undo what another operator has done meanwhile. saved() records that a change has been made, so that
+// a second attempt can take it back.
 export function picker(kind, chosen = []) {
   let boxes = [];
   const turned = on => boxes.filter(box => box.checked === on && box.defaultChecked !== on).map(box => box.value);
@@ -42,7 +43,8 @@ export function picker(kind, chosen = []) {
         && input({ type: 'search', 'aria-label': words.filter, placeholder: words.filter, oninput }),
       h('div.choices', labels));
   });
-  return { element, changes };
+  const saved = (name, on) => { boxes.find(box => box.value === name).defaultChecked = on; };
+  return { element, changes, saved };
 }
 
 // A small form writes the usual statements, so that a person need not know the syntax.
@@ -50,7 +52,7 @@ function askStatement(editor) {
   const bucket = input({ required: true, pattern: ' *[a-z0-9*][a-z0-9.*\\-]* *' });
   const right = select(say.rights);
   ask(say.addBucket, [field(say.bucket, bucket, say.bucketHint), field(say.right, right)], words.add, () => {
-    const policy = editor.value.trim() ? JSON.parse(editor.value) : { Version: '2012-10-17' };
+    const policy = editor.value.trim() ? parseJson(editor.value) : { Version: '2012-10-17' };
     const arn = `arn:aws:s3:::${bucket.value.trim()}`;
     const reads = ['s3:GetBucketLocation', 's3:ListBucket', 's3:ListBucketVersions', 's3:GetObject',
       's3:GetObjectVersion', 's3:GetObjectTagging'];
@@ -72,8 +74,9 @@ function askPolicy(policy) {
     const typed = name.value.trim();
     if (!policy && (await listOf('policies')).some(other => other.name === typed)) throw new Error(say.exists(typed));
     const chosen = readDialect() ?? policy?.dialect;
-    const answer = await putPolicy(`name=${encode(typed)}${chosen ? `&dialect=${chosen}` : ''}`, editor.value);
-    refreshAndWarn(answer);
+    const path = `policies?name=${encode(typed)}${chosen ? `&dialect=${chosen}` : ''}`;
+    const headers = expecting(policy?.revision ?? 'none');
+    refreshAndWarn(await admin('PUT', path, undefined, { body: editor.value, headers }));
   });
 }
 
@@ -88,13 +91,14 @@ function policyRow(policy, holders) {
         ? button(words.edit, () => askPolicy(policy), { 'aria-label': words.editNamed(name) })
         : button(say.view, view, { 'aria-label': say.viewNamed(name) }),
       switches(policy, name, `policies?name=${encode(name)}&force=true`, overridden ? say.restores : say.warning,
-        { mayDisable: false, mayDelete: !builtin && may('DeletePolicy') })),
+        { mayDisable: false, mayDelete: !builtin && may('DeletePolicy'),
+          caution: holders(name).length > 0 && say.inUse(someOf(holders(name))) })),
   ];
 }
 
 async function policyList() {
   const [{ policies, truncated }, groups, users] =
-    await Promise.all([admin('GET', 'policies'), listOf('groups'), listOf('users')]);
+    await Promise.all([admin('GET', 'policies', undefined, { headers: expecting() }), listOf('groups'), listOf('users')]);
   const holding = (entries, name) => entries.filter(entry => entry.policies.includes(name)).map(entry => entry.name);
   const holders = name => [...holding(groups, name).map(say.group), ...holding(users, name)];
   const draw = found => table([[words.name], [say.holders, 'wide'], [hidden(words.actions), 'actions']],

@@ -1,5 +1,5 @@
 // users.js: users, with their groups, policies, quotas and access keys.
-import { admin, may } from '../api.js';
+import { admin, may, session } from '../api.js';
 import { dialectBadge, dialectField, refreshAndWarn } from './dialects.js';
 import { encode } from '../format.js';
 import { askKey, keyTable, stateOf, switches } from './keys.js';
@@ -64,7 +64,7 @@ function userControls(user) {
   return [
     switches(user, user.name, pathOf(user), say.warning, {
       mayDisable: may(user.enabled ? 'DisableUser' : 'EnableUser'), mayDelete: may('DeleteUser'),
-      afterDelete: say.nameStays,
+      afterDelete: say.nameStays, caution: user.name === session.user && say.own,
     }),
     (mayAttach() || may('AddUserToGroup'))
       && button(say.rights, () => askRights(user), { 'aria-label': say.rightsOf(user.name) }),

@@ -102,7 +102,7 @@ function describe(cells, { owner, pool, dialect }) {
 // The names come at once. What has to be counted on the drives follows into their rows.
 async function bucketList() {
   const buckets = await listBuckets();
-  if (!buckets.length) return empty('bucket', say.none, say.noneHint);
+  if (!buckets.length) return empty('bucket', say.none, may('CreateBucket') && say.noneHint);
   for (const bucket of buckets) {
     bucket.cells = { badges: h('span.badges', h('small', words.loading)), kind: h('span.badges'), owner: h('span'),
       pool: h('span'), held: h('span') };
@@ -143,7 +143,7 @@ function capacity() {
 }
 
 export const bucketsPage = () => [
-  heading(say.title, button(say.open, askOpen), button(say.make, askMake, { class: 'primary' })),
+  heading(say.title, button(say.open, askOpen), may('CreateBucket') && button(say.make, askMake, { class: 'primary' })),
   may('ServerInfo') && capacity(),
   later(bucketList),
 ];

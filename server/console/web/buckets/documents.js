@@ -2,7 +2,7 @@
 //
 // Saving one rule sends the others back unchanged. A form opens only if it reproduces every value of the stored
 // rule; otherwise the rule is edited as XML.
-import { s3, tag } from '../api.js';
+import { expecting, revisionOf, s3, tag } from '../api.js';
 import { ask, button, field, fill, h, notify } from '../ui.js';
 import { words } from '../words.js';
 import { indentXml, sameValues, treeOf, xmlOf } from './xml.js';
@@ -10,19 +10,23 @@ import { indentXml, sameValues, treeOf, xmlOf } from './xml.js';
 const LIFECYCLE_HEADER = 'x-amz-transition-default-minimum-object-size';
 const say = words.settings;
 
-// Returns the answer, or null if the bucket does not have that setting.
-export function readSetting(bucket, name) {
-  return s3('GET', { bucket }, { [name]: '' }).catch(error => {
-    if (error.status !== 404 || error.code === 'NoSuchBucket') throw error;
+// Returns the setting of a bucket or object: `stored` is the answer, or null if there is none. S3 replaces a setting as
+// a whole, so the server refuses save() if another change has come between. An empty body removes the setting.
+export async function openSetting(place, name) {
+  const stored = await s3('GET', place, { [name]: '' }, { headers: expecting() }).catch(error => {
+    if (error.status !== 404 || place.key || error.code === 'NoSuchBucket') throw error;
     return null;
   });
-}
-
-// An empty body removes the setting.
-export async function writeSetting(bucket, name, body, headers) {
-  await s3(body ? 'PUT' : 'DELETE', { bucket }, { [name]: '' }, { body: body || undefined, headers });
-  dispatchEvent(new Event('setting-saved'));
-  return words.saved;
+  const kept = stored?.getResponseHeader(LIFECYCLE_HEADER);
+  let revision = revisionOf(stored);
+  async function save(body) {
+    const headers = { ...expecting(revision), ...kept && { [LIFECYCLE_HEADER]: kept } };
+    const answer = await s3(body ? 'PUT' : 'DELETE', place, { [name]: '' }, { body: body || undefined, headers });
+    if (!body || revisionOf(answer) !== 'none') revision = revisionOf(answer); // An unchanged setting names none.
+    dispatchEvent(new Event('setting-saved'));
+    return words.saved;
+  }
+  return { stored, save };
 }
 
 function askXml(title, xml, hint, save) {
@@ -30,26 +34,25 @@ function askXml(title, xml, hint, save) {
   ask(title, field(say.xml, editor, hint), words.save, () => save(editor.value.trim()));
 }
 
-// Shows draw(document, save, xmlButton), and again after each change. S3 replaces a setting as a whole, so `save`
-// refuses to overwrite a newer document than the one shown. `blank` stands for a setting that has no DELETE.
-export async function documentView(bucket, name, draw, { blank, xmlHint } = {}) {
+// Shows draw(document, save, xmlButton), and again after each change. `blank` stands for a setting that has no DELETE.
+// review(body, the stored text) may throw, to stop a save.
+export async function documentView(bucket, name, draw, { blank, xmlHint, review } = {}) {
   const element = h('div.stack', { tabindex: -1 });
-  function show(stored) {
+  async function show() {
+    const { stored, save: write } = await openSetting({ bucket }, name);
     async function save(body) {
-      const current = await readSetting(bucket, name);
-      if (current?.responseText !== stored?.responseText) {
-        show(current);
-        throw new Error(say.conflict);
-      }
-      const kept = current?.getResponseHeader(LIFECYCLE_HEADER);
-      notify(await writeSetting(bucket, name, body || blank, kept ? { [LIFECYCLE_HEADER]: kept } : {}));
-      show(await readSetting(bucket, name));
+      await review?.(body, stored?.responseText ?? '', bucket);
+      notify(await write(body || blank).catch(async error => {
+        if (error.code === 'Stale') await show();
+        throw error;
+      }));
+      await show();
       setTimeout(() => element.focus({ preventScroll: true })); // The button that had the focus is gone.
     }
     const asXml = () => askXml(say.editXml, stored?.responseText ?? '', xmlHint, save);
     fill(element, draw(stored?.responseXML, save, button(say.editXml, asXml)));
   }
-  show(await readSetting(bucket, name));
+  await show();
   return element;
 }
 
@@ -83,4 +86,4 @@ export const ruleList = kind => (bucket, name) => documentView(bucket, name, (xm
   const { add, none } = words[name];
   return [rows.length ? h('ul.rules', rows) : h('p.muted', none),
     h('div.row', button(add, () => askRule(add, kind, null, replace(nodes.length)), { class: 'primary' }), xmlButton)];
-}, { blank: kind.blank, xmlHint: say.xmlHint });
+}, { blank: kind.blank, xmlHint: say.xmlHint, review: kind.review });

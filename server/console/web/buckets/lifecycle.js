@@ -1,7 +1,7 @@
 // lifecycle.js: the description and the form of a lifecycle rule.
 import { all, text } from '../api.js';
 import { bytes } from '../format.js';
-import { checkbox, field, h, input, pairRows, select } from '../ui.js';
+import { checkbox, confirmed, field, h, input, pairRows, select } from '../ui.js';
 import { words } from '../words.js';
 import { ruleList } from './documents.js';
 import { group, optional } from './xml.js';
@@ -82,4 +82,21 @@ function form(node) {
   };
 }
 
-export const lifecycle = ruleList({ path: ['LifecycleConfiguration'], describe, form });
+// Returns the values of each rule in a document, which may be typed by hand. The page's policy forbids a DOMParser.
+const rulesIn = xml => xml.split(/<Rule\b/).slice(1)
+  .map(rule => [...rule.matchAll(/<(\w+)>\s*([^<\s][^<]*?)\s*</g)].map(([, name, value]) => [name, value]).sort());
+
+// Asks about a new or changed rule that expires the whole bucket, or that acts at once.
+async function review(body, stored, bucket) {
+  const known = rulesIn(stored).map(String);
+  const reaches = rulesIn(body).filter(rule => !known.includes(String(rule))).map(Object.fromEntries).map(rule => {
+    const filtered = rule.Prefix ?? rule.Key ?? rule.ObjectSizeGreaterThan ?? rule.ObjectSizeLessThan;
+    const past = Date.parse(rule.Date) <= Date.now();
+    return rule.Status === 'Enabled' && (past || (!filtered && (rule.Days ?? rule.Date)))
+      && say.reach(filtered ? say.matching(rule.Prefix) : say.everything(bucket), past, rule);
+  }).filter(Boolean);
+  if (!reaches.length) return;
+  await confirmed(say.confirm, [reaches.map(line => h('p.caution.warn', line)), h('p', say.expirationHint)], say.expire);
+}
+
+export const lifecycle = ruleList({ path: ['LifecycleConfiguration'], describe, form, review });

@@ -1,16 +1,19 @@
 // policy.js: the editor of a bucket policy. A small form writes the statement for public read access.
 import { admin, may, queryOf } from '../api.js';
-import { sentence } from '../format.js';
+import { parseJson, sentence } from '../format.js';
 import { ask, button, field, fill, form, h, input } from '../ui.js';
 import { words } from '../words.js';
-import { readSetting, writeSetting } from './documents.js';
+import { openSetting } from './documents.js';
 
 const say = words.policy;
 
 const indent = value => JSON.stringify(value, null, 2);
 
+// People type a folder as public, /public/ or public/*. Without its slash, it would also open publications/.
+const folderTyped = typed => typed.trim().replace(/^\/+|\/*\*?$/g, '').replace(/.$/s, '$&/');
+
 function withPublicRead(json, bucket, prefix, dialect) {
-  const policy = json.trim() ? JSON.parse(json) : { Version: '2012-10-17' };
+  const policy = json.trim() ? parseJson(json) : { Version: '2012-10-17' };
   // A wildcard or a variable in the name would open more than the person has named.
   // The dialect minio cannot escape them.
   if (dialect === 'minio' && /[*?]|\${/.test(prefix)) throw new Error(say.wildcard);
@@ -30,22 +33,21 @@ async function showDialect(bucket, element) {
 }
 
 export async function policy(bucket) {
-  let stored = await readSetting(bucket, 'policy');
+  const { stored, save } = await openSetting({ bucket }, 'policy');
   const editor = h('textarea', { spellcheck: 'false', placeholder: words.none },
     stored && indent(JSON.parse(stored.responseText)));
   const notes = h('div.stack');
   const dialect = await showDialect(bucket, notes);
   const beside = button(say.add, () => {
-    const prefix = input();
-    ask(say.add, [h('p', say.warning), field(words.prefix, prefix, words.prefixHint)], words.add, () => {
-      editor.value = withPublicRead(editor.value, bucket, prefix.value, dialect);
+    const reach = h('p.caution.warn', { role: 'status' }, say.warning(bucket, ''));
+    const folder = input({ oninput: () => fill(reach, say.warning(bucket, folderTyped(folder.value))) });
+    ask(say.add, [field(say.folder, folder, say.folderHint), reach], words.add, () => {
+      editor.value = withPublicRead(editor.value, bucket, folderTyped(folder.value), dialect);
       editor.dispatchEvent(new Event('input', { bubbles: true }));
     });
   });
   return form([field(say.label, editor, say.editorHint), notes], words.save, async () => {
-    if ((await readSetting(bucket, 'policy'))?.responseText !== stored?.responseText) throw new Error(say.conflict);
-    const saved = await writeSetting(bucket, 'policy', editor.value.trim());
-    stored = await readSetting(bucket, 'policy').catch(() => null); // The new policy may deny this read.
+    const saved = await save(editor.value.trim());
     await showDialect(bucket, notes);
     return saved;
   }, { beside });

@@ -1,5 +1,5 @@
 // quota.js: what buckets and users hold, and their quotas. Operators set them, and other users see their own.
-import { admin, may, ownQuota, queryOf } from '../api.js';
+import { admin, expecting, may, ownQuota, queryOf } from '../api.js';
 import { bytes, encode, number } from '../format.js';
 import { ask, badge, field, fill, form, h, input, progress, refresh } from '../ui.js';
 import { words } from '../words.js';
@@ -47,7 +47,13 @@ function editor(entry, subject) {
   const typed = control => encode(control.value.trim().replace(/(\d)[, ](?=\d{3}\b)/g, '$1') || 'none');
   return {
     fields: [field(say.size, size, say.sizeHint), field(say.count, count, say.countHint)],
-    save: () => admin('PUT', `quota${queryOf({ ...subject, bytes: typed(size), objects: typed(count) })}`),
+    async save() {
+      const headers = expecting(`${entry.quota_bytes ?? 'none'},${entry.quota_objects ?? 'none'}`);
+      const query = queryOf({ ...subject, bytes: typed(size), objects: typed(count) });
+      const answer = await admin('PUT', `quota${query}`, undefined, { headers });
+      [entry] = subject.bucket ? answer.buckets : answer.users;
+      return answer;
+    },
   };
 }
 

@@ -1,7 +1,7 @@
 // settings.js: the settings of one bucket.
-import { admin, leaf, may, queryOf, s3, tag, text } from '../api.js';
-import { badgesOf } from './badges.js';
-import { readSetting, writeSetting } from './documents.js';
+import { admin, leaf, may, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { badgesOf, readState } from './badges.js';
+import { openSetting } from './documents.js';
 import { duration, encode, sentence } from '../format.js';
 import { linkTo, trail } from '../places.js';
 import { lifecycle } from './lifecycle.js';
@@ -18,18 +18,25 @@ import { words } from '../words.js';
 const REFRESH_MS = 2000;
 
 async function versioning(bucket) {
-  let status = text((await readSetting(bucket, 'versioning')).responseXML, 'Status');
+  const { stored, save } = await openSetting({ bucket }, 'versioning');
+  let status = text(stored.responseXML, 'Status');
   const keep = h('input', { type: 'checkbox', checked: status === 'Enabled' });
-  return form(h('label.row', keep, words.versioning.keep), words.save, () => {
-    if (!status && !keep.checked) return words.saved;
-    status = keep.checked ? 'Enabled' : 'Suspended';
-    return writeSetting(bucket, 'versioning', tag('VersioningConfiguration', leaf('Status', status)));
+  return form(h('label.row', keep, words.versioning.keep), words.save, async () => {
+    if (!status && !keep.checked) { // S3 has no request for "still off".
+      if (text(await s3Xml('GET', { bucket }, { versioning: '' }), 'Status')) throw new Error(words.errors.Stale);
+      return words.saved;
+    }
+    const wanted = keep.checked ? 'Enabled' : 'Suspended';
+    await save(tag('VersioningConfiguration', leaf('Status', wanted)));
+    status = wanted;
+    return words.saved;
   });
 }
 
 async function encryption(bucket) {
   const say = words.encryption;
-  const xml = (await readSetting(bucket, 'encryption'))?.responseXML;
+  const { stored, save } = await openSetting({ bucket }, 'encryption');
+  const xml = stored?.responseXML;
   const kind = select(say.kinds, xml && text(xml, 'SSEAlgorithm'));
   const key = input({ value: xml && text(xml, 'KMSMasterKeyID') });
   const keyField = field(say.key, key, say.keyHint);
@@ -43,7 +50,7 @@ async function encryption(bucket) {
     const rule = (kind.value && tag('ApplyServerSideEncryptionByDefault', leaf('SSEAlgorithm', kind.value), named)) +
       (bucketKey ? leaf('BucketKeyEnabled', bucketKey) : '') +
       (blocks ? tag('BlockedEncryptionTypes', leaf('EncryptionType', 'SSE-C')) : '');
-    return writeSetting(bucket, 'encryption', rule && tag('ServerSideEncryptionConfiguration', tag('Rule', rule)));
+    return save(rule && tag('ServerSideEncryptionConfiguration', tag('Rule', rule)));
   });
 }
 
@@ -112,27 +119,39 @@ async function deletion(bucket) {
   return h('div.row', button(say.title, confirm, { class: 'danger' }));
 }
 
+// Each has its view, the action that changes it, and what the server's configuration must have for that.
 const SECTIONS = {
-  space,
-  versioning,
-  lock,
-  encryption,
-  quota,
-  replication,
-  lifecycle,
-  policy,
-  cors,
-  notification,
-  tagging,
-  deletion,
+  space: [space],
+  versioning: [versioning, 'PutBucketVersioning'],
+  lock: [lock, 'PutBucketObjectLockConfiguration'],
+  encryption: [encryption, 'PutEncryptionConfiguration', 'has_keys'],
+  quota: [quota],
+  replication: [replication],
+  lifecycle: [lifecycle, 'PutLifecycleConfiguration'],
+  policy: [policy, 'PutBucketPolicy'],
+  cors: [cors, 'PutBucketCORS'],
+  notification: [notification, 'PutBucketNotification', 'has_webhooks'],
+  tagging: [tagging, 'PutBucketTagging'],
+  deletion: [deletion, 'DeleteBucket'],
 };
 
+// What is stored already stays editable, so that it can be removed after its key or webhook has gone.
+async function section(bucket, name, known) {
+  const [draw, action, need] = SECTIONS[name];
+  const [content, state] = await Promise.all([draw(bucket, name), known]);
+  const view = h('fieldset.section', { disabled: state.may?.[action] === false }, content);
+  if (state[need] === false && !view.querySelector('li, option:not([value=""])[selected]'))
+    return h('p.muted', words[name].unsupported);
+  return [view, view.disabled && h('p.muted', words.settings.readOnly)];
+}
+
 export function settingsPage({ bucket }, signal) {
+  const state = readState(bucket);
   return [
     trail(bucket),
-    badgedHeading(words.settings.title, badgesOf(bucket, signal)),
-    Object.entries(SECTIONS).map(([name, draw]) => h('section.card.setting', { 'aria-label': words[name].title },
+    badgedHeading(words.settings.title, badgesOf(bucket, signal, state)),
+    Object.keys(SECTIONS).map(name => h('section.card.setting', { 'aria-label': words[name].title },
       h('div', h('h2', words[name].title), h('p.muted', words[name].hint)),
-      later(() => draw(bucket, name).catch(unreadable)))),
+      later(() => section(bucket, name, state).catch(unreadable)))),
   ];
 }

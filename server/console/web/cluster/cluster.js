@@ -76,13 +76,21 @@ function healCard(status, most) {
     aside > 0 && h('small', say.aside(aside)), blocked && h('small', blocked));
 }
 
-function scrubCard(status) {
-  const scrubs = drivesOf(status).flatMap(drive => drive.scrub ?? []);
+// `found` keeps each drive's findings, which a drive that is down cannot report.
+function scrubCard(status, found) {
+  const drives = drivesOf(status).filter(drive => drive.scrub || drive.state !== 'destroyed');
+  const scrubs = drives.flatMap(drive => drive.scrub ?? []);
   const running = scrubs.filter(scrub => scrub.runs);
-  const findings = h('small', say.findings(sum(scrubs.map(scrub => scrub.findings))));
+  const unread = drives.filter(drive => !drive.scrub).map(drive => drive.name);
+  for (const { name, scrub } of drives) if (scrub) found.set(name, scrub.findings);
+  const damaged = sum(drives.map(({ name }) => found.get(name) ?? 0));
+  const repaired = status.heal.whole && !status.heal.queued && !status.pools.some(pool => pool.unreadable);
+  const findings = [(damaged > 0 || !unread.length) && h('small', say.findings(damaged, repaired)),
+    unread.length > 0 && h('small', say.unscrubbed(unread))];
   if (!running.length) {
     const finished = scrubs.length && Math.min(...scrubs.map(scrub => scrub.finished_ms));
-    return card(say.scrub, finished ? [h('p', say.scrubbed(date(finished))), findings] : h('p.muted', say.noScrub));
+    return card(say.scrub, finished ? h('p', say.scrubbed(date(finished), unread.length)) : h('p.muted', say.noScrub),
+      (finished > 0 || damaged > 0) && findings);
   }
   const [read, rows] = ['rows_read', 'rows'].map(name => sum(running.map(scrub => scrub[name])));
   const left = Math.max(...running.map(scrub => scrub.seconds_left ?? 0));
@@ -99,6 +107,7 @@ export function clusterPage(_, signal) {
   const [totals, safety, hosts] = [h('div.totals'), h('div.tiles.full'), h('div.tiles.full')];
   const body = h('div.stack', { hidden: true }, totals, may('Prometheus') && trafficSection(signal),
     h('h2', say.redundancy), safety, h('h2', say.hosts), hosts, may('ConsoleLog') && warningsCard(signal));
+  const found = new Map();
   let most = 0;
   let mostSlots = 0;
 
@@ -109,7 +118,7 @@ export function clusterPage(_, signal) {
     mostSlots = status.moves.slots_left && Math.max(mostSlots, status.moves.slots_left);
     update(summary, verdict(status), notes(status));
     update(totals, totalCards(status));
-    update(safety, [...pools.map(poolCard), healCard(status, most), scrubCard(status),
+    update(safety, [...pools.map(poolCard), healCard(status, most), scrubCard(status, found),
       ...movesCard(status.moves, mostSlots)]);
     update(hosts, hostCards(status));
     body.hidden = false;

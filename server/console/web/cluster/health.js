@@ -33,7 +33,7 @@ export async function readStatus() {
   const late = new AbortController();
   setTimeout(() => late.abort(), ANSWER_MS);
   try {
-    const status = await admin('GET', 'status', undefined, late.signal);
+    const status = await admin('GET', 'status', undefined, { signal: late.signal });
     warn(toneOf(status.summary), say.codes[status.summary.code] ?? say.verdicts[status.summary.verdict],
       sentence(status.summary.problem ?? ''));
     return status;

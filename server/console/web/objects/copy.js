@@ -1,8 +1,9 @@
 // copy.js: copies, moves and renames objects and folders. The server copies; no byte passes through the browser.
 //
 // No step can lose an object. A copy never replaces one. A move deletes its source only after the server has confirmed
-// the copy, and only if the source is still what was copied.
+// the copy, and only if the source is still what was copied. It keeps the lock, or leaves the object alone.
 import { all, head, inspect, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { readState } from '../buckets/badges.js';
 import { bytes, decode, encode, rawOf, shown } from '../format.js';
 import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
 import { words } from '../words.js';
@@ -15,18 +16,20 @@ const REASONS_SHOWN = 5;
 const STORAGE_HEADERS = /^x-amz-(storage-class|server-side-encryption(-aws-kms-key-id)?)$/;
 const CONTENT_HEADERS = /^(cache-control|expires|content-(disposition|encoding|language))$/;
 const METADATA_HEADERS = /^(content-type$|x-amz-meta-)/;
+const LOCK_HEADERS = /^x-amz-object-lock-/;
 const say = words.transfer;
 
 const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
 // Naming the default encryption would make the copy depend on a backup store that can encrypt.
 const storageOf = stored => pick(stored, stored['x-kofn-encrypted-by-default'] ? /^x-amz-storage/ : STORAGE_HEADERS);
-const exists = place => head(place).then(() => true, () => false);
+const headIfThere = place => head(place).catch(() => null);
 
 // A slow answer begins with status 200, so only its ETag shows that the work is done.
-function confirmed(xml) {
-  const etag = xml && text(xml, 'ETag');
+async function confirmed(...request) {
+  const answer = await s3(...request);
+  const etag = answer.responseText.includes('<') && text(answer.responseXML, 'ETag');
   if (!etag) throw new Error(say.unconfirmed);
-  return etag;
+  return { etag, version: answer.getResponseHeader('x-amz-version-id') ?? undefined };
 }
 
 async function tagsOf(source, stored) {
@@ -45,11 +48,11 @@ async function copyInParts(target, size, { from, described, condition, signal, m
       moved?.(start, size);
       const partNumber = parts.length + 1;
       const headers = { ...from, 'x-amz-copy-source-range': `bytes=${start}-${Math.min(start + partBytes, size) - 1}` };
-      const etag = confirmed(await s3Xml('PUT', target, { uploadId, partNumber }, { headers, signal }));
+      const { etag } = await confirmed('PUT', target, { uploadId, partNumber }, { headers, signal });
       parts.push(tag('Part', leaf('PartNumber', partNumber), leaf('ETag', etag)));
     }
     const body = tag('CompleteMultipartUpload', parts);
-    confirmed(await s3Xml('POST', target, { uploadId }, { body, headers: condition }));
+    return await confirmed('POST', target, { uploadId }, { body, headers: condition });
   } catch (error) {
     await s3('DELETE', target, { uploadId }).catch(() => {});
     throw error;
@@ -57,13 +60,14 @@ async function copyInParts(target, size, { from, described, condition, signal, m
 }
 
 // Returns the headers that give a copy the ACL and the lock of the object.
-export async function protectionOf({ bucket, key }) {
-  const { copy_headers: headers } = await inspect(`object${queryOf({ bucket, key })}`);
+export async function protectionOf({ bucket, key, version }) {
+  const { copy_headers: headers } = await inspect(`object${queryOf({ bucket, key, version })}`);
   if (!headers) throw new Error(say.protectionHidden(shown(key)));
   return headers;
 }
 
 // Copies an object of any size, whose headers are `stored`. `metadata` replaces its type and its x-amz-meta-*.
+// Returns the copy's ETag and version.
 export async function copyObject(source, stored, target, { metadata, protection, condition, signal, moved } = {}) {
   const size = Number(stored['content-length']);
   const from = {
@@ -74,33 +78,53 @@ export async function copyObject(source, stored, target, { metadata, protection,
   const content = { ...pick(stored, CONTENT_HEADERS), ...metadata ?? pick(stored, METADATA_HEADERS) };
   if (size > PART_BYTES) {
     const described = { ...storage, ...content, ...await tagsOf(source, stored) };
-    await copyInParts(target, size, { from, described, condition, signal, moved });
-    return;
+    return copyInParts(target, size, { from, described, condition, signal, moved });
   }
   const changes = metadata && { 'x-amz-metadata-directive': 'REPLACE', ...content };
-  confirmed(await s3Xml('PUT', target, {}, { headers: { ...from, ...storage, ...changes, ...condition } }));
+  return confirmed('PUT', target, {}, { headers: { ...from, ...storage, ...changes, ...condition } });
+}
+
+// Whether an object at the destination is the copy that an earlier move has left there.
+async function isCopyOf(source, stored, target, there) {
+  const facts = async (place, headers) => JSON.stringify([headers.etag, await tagsOf(place, headers),
+    [CONTENT_HEADERS, METADATA_HEADERS].map(pattern => pick(headers, pattern))]);
+  return Object.keys(pick(stored, LOCK_HEADERS)).every(name => there[name] === stored[name])
+    && await facts(source, stored) === await facts(target, there);
+}
+
+// A copy whose original may not be deleted is taken back, because its place may be public.
+async function removeOriginal(source, stored, target, copy) {
+  const headers = { 'If-Match': stored.etag, 'x-amz-if-match-last-modified-time': stored['last-modified'] };
+  const error = await s3('DELETE', source, {}, { headers }).then(() => null, failure => failure);
+  const place = `${target.bucket}/${shown(target.key)}`;
+  if (!error || error.code === 'NoSuchKey') return undefined;
+  if (error.status === 412) return say.changed;
+  if (error.status !== 403) throw new Error(say.stillThere(place, error.message));
+  const taken = copy && await s3('DELETE', { ...target, version: copy.version }, {},
+    { headers: copy.version ? {} : { 'If-Match': copy.etag } }).catch(() => false);
+  return taken ? say.undeletable : say.copyStays(place);
 }
 
 // Returns why the object was left as it is, or nothing. It throws what would stop the other objects too.
-async function carry(source, target, { move, signal, moved }) {
+async function carry(source, target, { move, locks, signal, moved }) {
   const stored = await head(source).catch(error => {
     if (![400, 403, 404].includes(error.status)) throw error;
   });
   if (!stored) return say.unreadable;
-  if (stored['content-length'] > PART_BYTES && await exists(target)) return say.taken;
-  let copied = false;
-  try {
-    const protection = move && source.bucket === target.bucket ? await protectionOf(source) : {};
-    await copyObject(source, stored, target, { protection, condition: { 'If-None-Match': '*' }, signal, moved });
-    copied = true;
-    const headers = { 'If-Match': stored.etag, 'x-amz-if-match-last-modified-time': stored['last-modified'] };
-    if (move) await s3('DELETE', source, {}, { headers });
-  } catch (error) {
-    if (copied && error.code === 'NoSuchKey') return undefined;
+  const state = move && await inspect(`object${queryOf(source)}`);
+  if (move && !state.may.DeleteObject) return say.undeletable;
+  if (move && !state.copy_headers) return say.hidden;
+  const lock = move ? pick(state.copy_headers, LOCK_HEADERS) : {};
+  if (Object.keys(lock).length && locks === false) return say.unlockable(target.bucket);
+  const protection = move && source.bucket === target.bucket ? state.copy_headers : lock;
+  let there = stored['content-length'] > PART_BYTES && await headIfThere(target);
+  const copy = !there && await copyObject(source, stored, target,
+    { protection, condition: { 'If-None-Match': '*' }, signal, moved }).catch(error => {
     if (error.code !== 'PreconditionFailed') throw error;
-    return !copied && await exists(target) ? say.taken : say.changed;
-  }
-  return undefined;
+  });
+  if (!copy && !(there ||= await headIfThere(target))) return say.changed;
+  if (!copy && !(move && await isCopyOf(source, stored, target, there))) return say.taken;
+  return move ? removeOriginal(source, stored, target, copy) : undefined;
 }
 
 async function* pairsOf(routes) {
@@ -124,6 +148,7 @@ function isAmong(routes, place) {
 async function carryAll(routes, move, signal, status) {
   if (routes.some(([, target]) => isAmong(routes, target))) throw new Error(say.intoItself);
   const pairs = pairsOf(routes);
+  const { locked: locks } = await readState(routes[0][1].bucket);
   const reasons = [];
   let [done, left] = [0, 0];
   const summary = () => (move ? say.moved : say.copied)(done);
@@ -132,7 +157,10 @@ async function carryAll(routes, move, signal, status) {
     for await (const [source, target] of pairs) {
       signal.throwIfAborted();
       const moved = (sent, size) => fill(status, summary(), say.part(shown(source.key), bytes(sent), bytes(size)));
-      const reason = isAmong(routes, target) ? say.among : await carry(source, target, { move, signal, moved });
+      const reason = isAmong(routes, target) ? say.among
+        : await carry(source, target, { move, locks, signal, moved }).catch(error => {
+          throw Object.assign(error, { message: `${shown(source.key)}: ${error.message}` });
+        });
       if (!reason) done++;
       else if (left++ < REASONS_SHOWN) reasons.push(`${shown(source.key)} ${reason}`);
       fill(status, summary());

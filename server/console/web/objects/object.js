@@ -1,8 +1,9 @@
 // object.js: one object or version, with its link, tags, metadata and history.
-import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from '../api.js';
+import { all, expecting, head, leaf, list, session, shareLink, tag, text, urlOf } from '../api.js';
 import { readState } from '../buckets/badges.js';
+import { openSetting } from '../buckets/documents.js';
 import { askTransfer, copyObject, protectionOf } from './copy.js';
-import { bytes, date, decode, encode, folderOf, fromHeader, nameOf, shown, toHeader } from '../format.js';
+import { bytes, date, decode, encode, folderOf, fromHeader, moment, nameOf, shown, toHeader } from '../format.js';
 import { neighbours } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
 import { isPicture, preview } from './preview.js';
@@ -50,22 +51,21 @@ function pairsForm(pairs, save, before) {
 }
 
 async function tags(place, may) {
-  const xml = await s3Xml('GET', place, { tagging: '' });
-  const stored = all(xml, 'Tag').map(node => [text(node, 'Key'), text(node, 'Value')]);
+  const { stored: answer, save } = await openSetting(place, 'tagging');
+  const stored = all(answer.responseXML, 'Tag').map(node => [text(node, 'Key'), text(node, 'Value')]);
   if (may.PutObjectTagging === false && may.PutObjectVersionTagging === false) {
     return stored.length ? facts(stored.map(([name, value]) => [name, value || ' '])) : h('p.muted', say.noTags);
   }
-  return pairsForm(stored, async pairs => {
+  return pairsForm(stored, pairs => {
     const set = pairs.map(([name, value]) => tag('Tag', leaf('Key', name), leaf('Value', value)));
-    await s3('PUT', place, { tagging: '' }, { body: tag('Tagging', tag('TagSet', set)) });
-    return words.saved;
+    return save(tag('Tagging', tag('TagSet', set)));
   });
 }
 
-function metadata(place, stored, may) {
+function metadata(place, stored, { may, revision }) {
   const known = Object.entries(stored).filter(([name]) => name.startsWith(META))
     .map(([name, value]) => [name.slice(META.length), fromHeader(value)]);
-  if (place.version || may.PutObject === false) return facts([[say.type, stored['content-type']], ...known]);
+  if (place.version || !may.PutObject) return facts([[say.type, stored['content-type']], ...known]);
   const type = input({ value: stored['content-type'], required: true, pattern: '[ -~]+' });
   return pairsForm(known, async pairs => {
     const changes = { 'content-type': type.value };
@@ -74,7 +74,8 @@ function metadata(place, stored, may) {
       if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || header in changes) throw new Error(say.badName(name));
       changes[header] = fromHeader(stored[header] ?? '') === value ? stored[header] ?? '' : toHeader(value);
     }
-    await copyObject(place, stored, place, { metadata: changes, protection: await protectionOf(place) });
+    const condition = { 'If-Match': stored.etag, ...expecting(revision) };
+    await copyObject(place, stored, place, { metadata: changes, protection: await protectionOf(place), condition });
     notify(words.saved);
     refresh();
   }, [h('small', say.metadataHint), field(say.type, type)]);
@@ -90,11 +91,11 @@ function versionRow(entry) {
   const href = linkTo('object', { bucket, key, version: latest ? undefined : version });
   return [
     deleted
-      ? [date(entry.changed), badge(words.versions.deleted), latest && h('small', words.versions.markerHint)]
-      : [h('a', { href }, date(entry.changed)), latest && badge(words.versions.current, 'good'),
+      ? [moment(entry.changed), badge(words.versions.deleted), latest && h('small', words.versions.markerHint)]
+      : [h('a', { href }, moment(entry.changed)), latest && badge(words.versions.current, 'good'),
         isLocked(state) && [badge(words.lock.locked, 'good'), h('small', lockText(state))]],
     !deleted && bytes(entry.size),
-    h('div.row', !deleted && !latest && button(words.versions.restore, restore),
+    h('div.row', !deleted && !latest && state.may.PutObject !== false && button(words.versions.restore, restore),
       mayDeleteVersion(state)
         && button(words.delete, () => askRemove([entry], true, whole => whole && showNewest(entry)))),
   ];
@@ -104,28 +105,29 @@ function versions({ bucket, key }) {
   const load = async from => {
     const page = await list(bucket, { prefix: key, versions: true, limit: PAGE_VERSIONS, from });
     const entries = page.entries.filter(entry => entry.key === key);
-    const { locked, may_delete_version: DeleteObjectVersion } = await readState(bucket);
+    const { locked, may_delete_version: DeleteObjectVersion, may_write: PutObject } = await readState(bucket);
     await Promise.all(entries.map(async entry => {
       const own = locked !== false && !entry.deleted ? await readProtection(entry) : {};
-      entry.state = { ...own, may: { DeleteObjectVersion, ...own.may } };
+      entry.state = { ...own, may: { DeleteObjectVersion, PutObject, ...own.may } };
     }));
     return { entries, next: entries.length === page.entries.length && page.next };
   };
   const draw = ({ entries }) => entries.every(entry => entry.version === 'null' && entry.latest)
     ? h('p.muted', words.versions.none)
     : table([[words.changed], [words.size, 'figure'], [hidden(words.actions), 'actions']], entries.map(versionRow));
-  return pager(load, draw, unreadable).element;
+  return pager(load, draw, { drawError: unreadable }).element;
 }
 
 async function details(place, showState) {
-  const [stored, state] = await Promise.all([head(place), readProtection(place)]);
+  const state = await readProtection(place); // Its revision must not be newer than the headers.
+  const stored = await head(place);
   showState(state);
   return h('div.split',
     h('section.card.preview', { 'aria-label': words.preview.title }, preview(place, stored)),
     h('div.stack',
       card(say.details, facts([
         [words.size, bytes(Number(stored['content-length']))],
-        [words.changed, date(stored['last-modified'])],
+        [words.changed, moment(stored['last-modified'])],
         [say.etag, stored.etag.replaceAll('"', '')],
         [say.version, stored['x-amz-version-id'] !== 'null' && stored['x-amz-version-id']],
         [words.encryption.title, stored['x-amz-server-side-encryption']],
@@ -133,7 +135,7 @@ async function details(place, showState) {
       ])),
       lockCard({ ...place, version: encode(stored['x-amz-version-id'] ?? 'null') }, state),
       card(say.tags, later(() => tags(place, state.may).catch(unreadable))),
-      card(say.metadata, metadata(place, stored, state.may))));
+      card(say.metadata, metadata(place, stored, state))));
 }
 
 export function objectPage({ bucket, key, version }, signal) {
@@ -146,7 +148,7 @@ export function objectPage({ bucket, key, version }, signal) {
   const arrows = !version && isPicture(key) && neighbours(place, signal);
   function showState(state) {
     const deletes = version ? mayDeleteVersion(state) : state.may.DeleteObject !== false;
-    const moves = deletes && !isLocked(state) ? ['move', 'rename'] : [];
+    const moves = deletes && !isLocked(state) ? ['move', ...state.may.PutObject === false ? [] : ['rename']] : [];
     fill(badges, version && badge(words.versions.older), protectionBadges(state));
     fill(actions, !version && [arrows, ['copy', ...moves].map(transfer)],
       deletes && button(!version && isLocked(state) ? say.addMarker : words.delete,

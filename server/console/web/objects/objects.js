@@ -2,12 +2,13 @@
 import { list, s3 } from '../api.js';
 import { badgesOf, readState } from '../buckets/badges.js';
 import { hasHiddenData } from '../buckets/space.js';
-import { bytes, date, encode, nameOf, shown } from '../format.js';
+import { bytes, date, decode, encode, moment, nameOf, shown } from '../format.js';
 import { thumbnails } from './pictures.js';
 import { linkTo, pager, trail } from '../places.js';
 import { isPicture } from './preview.js';
+import { search as findNames } from './search.js';
 import { selectionButtons } from './selection.js';
-import { ask, badge, badgedHeading, button, dialog, empty, fault, field, fill, h, icon, input, table } from '../ui.js';
+import { ask, badge, badgedHeading, button, empty, field, fill, h, icon, input, table } from '../ui.js';
 import { upload } from './uploads.js';
 import { words } from '../words.js';
 
@@ -16,15 +17,19 @@ const TYPING_MS = 200;
 const say = words.objects;
 let asTiles = false;
 
+// A file or folder that the browser cannot read, such as one with a Latin-1 name, comes without a file.
 async function* filesBelow(entry) {
-  if (entry.isFile) {
-    yield [entry.fullPath.slice(1), await new Promise((resolve, reject) => entry.file(resolve, reject))];
+  const attempt = read => new Promise(read).catch(() => null);
+  const path = entry.fullPath.slice(1);
+  if (entry.isFile || !entry.name) { // Chromium gives such an entry no name.
+    yield [path, !entry.name ? null : await attempt((resolve, reject) => entry.file(resolve, reject))];
     return;
   }
   const reader = entry.createReader();
   for (;;) {
-    const children = await new Promise((resolve, reject) => reader.readEntries(resolve, reject));
-    if (!children.length) return;
+    const children = await attempt((resolve, reject) => reader.readEntries(resolve, reject));
+    if (!children) yield [`${path}/`, null];
+    if (!children?.length) return;
     for (const child of children) yield* filesBelow(child);
   }
 }
@@ -40,11 +45,11 @@ function takeDrops(zone, take, signal) {
   const mark = on => zone.classList.toggle('dropping', on);
   addEventListener('dragover', event => mark(event.dataTransfer.types.includes('Files')), { signal });
   addEventListener('dragleave', () => mark(false), { signal });
-  addEventListener('drop', async event => {
+  addEventListener('drop', event => {
     mark(false);
     // The browser empties the list at the first await.
     const items = [...event.dataTransfer.items].map(item => [item.webkitGetAsEntry(), item.getAsFile()]);
-    await take(filesDropped(items)).catch(error => dialog(say.unreadable, fault(error)));
+    take(filesDropped(items));
   }, { signal });
 }
 
@@ -75,7 +80,7 @@ function rowOf(entry, name, { versions, thumbnail }) {
     [h(`a.entry.${kind}`, { href }, frame, h('bdi', name)),
       deleted && badge(words.versions.deleted), version && badge(words.versions.older)],
     !folder && !deleted && bytes(entry.size),
-    !folder && date(entry.changed),
+    !folder && (versions ? moment : date)(entry.changed),
   ];
 }
 
@@ -97,34 +102,44 @@ function entryTable(entries, view, onselect) {
     entries.map((entry, i) => [boxes[i], ...rowOf(entry, names[i], view)]));
 }
 
-export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
+export function objectsPage({ bucket, prefix: asked = '', versions, search: sought = '', begins }, signal) {
   const prefix = asked.replace(/[^/]$/, '$&/');
   let selected = [];
   let typing;
   const state = readState(bucket);
   let rights = {};
-  const take = files => upload(files, path => ({ bucket, key: prefix + encode(path) }));
+  const take = files => upload(files, path => ({ bucket, key: prefix + encode(path.toWellFormed()) }));
   const thumbnail = thumbnails(signal);
   const actions = h('div.row');
-  const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, oninput });
+  const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, value: decode(sought),
+    oninput });
+  const anchored = h('input', { type: 'checkbox', checked: Boolean(begins), onchange });
+  const anchoredLabel = h('label.row', { hidden: true }, anchored, say.begins);
+  const reach = h('small', { role: 'status' });
+  let listing = new AbortController();
   const toggle = h('input', { type: 'checkbox', checked: Boolean(versions), onchange });
   const tiles = h('input', { type: 'checkbox', checked: asTiles, onchange: arrange });
   const pages = pager(async from => {
-    const options = { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from };
-    const page = await list(bucket, options);
+    const options = { prefix, delimiter: '/', versions, limit: PAGE_KEYS, from };
+    listing.abort();
+    listing = new AbortController();
+    const page = search.value && !anchored.checked
+      ? await findNames(bucket, search.value, options, AbortSignal.any([signal, listing.signal]))
+      : await list(bucket, { ...options, prefix: prefix + encode(search.value) });
     rights = await state;
-    return { ...page, hides: !page.entries.length && !options.prefix && await hasHiddenData(bucket) };
-  }, draw);
+    return { ...page, hides: !page.entries.length && !prefix && !search.value && await hasHiddenData(bucket) };
+  }, draw, { remembers: true });
   const zone = h('div.zone', { 'data-hint': say.drop }, pages.element);
 
   function oninput() {
     clearTimeout(typing);
-    typing = setTimeout(pages.restart, TYPING_MS);
+    typing = setTimeout(() => signal.aborted || onchange(), TYPING_MS);
   }
 
   function onchange() {
     versions = toggle.checked ? 1 : undefined;
-    history.replaceState(null, '', linkTo('objects', { bucket, prefix, versions }));
+    const typed = search.value ? { search: encode(search.value), begins: anchored.checked ? 1 : undefined } : {};
+    history.replaceState(null, '', linkTo('objects', { bucket, prefix, versions, ...typed }));
     pages.restart();
   }
 
@@ -134,7 +149,8 @@ export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
 
   function onselect(entries) {
     selected = entries;
-    fill(actions, selectionButtons(entries, { bucket, prefix, versions, rights }, pages.restart));
+    const view = { bucket, prefix, versions, rights, searches: Boolean(search.value) };
+    fill(actions, selectionButtons(entries, view, pages.restart));
   }
 
   function draw(page) {
@@ -142,8 +158,11 @@ export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
     const entries = page.entries.filter(entry => entry.key !== prefix || entry.size);
     onselect([]);
     actions.hidden = !entries.length;
+    anchoredLabel.hidden = !search.value;
+    toggle.parentElement.hidden = rights.may?.ListBucketVersions === false;
+    fill(reach, page.looked >= 0 && say.looked(page.looked, Boolean(page.next)));
     if (entries.length) return entryTable(entries, { prefix, versions, thumbnail }, onselect);
-    if (search.value) return empty('file', say.noMatch, say.noMatchHint);
+    if (search.value) return empty('file', say.noMatch, anchored.checked ? say.beginsHint : say.noMatchHint);
     if (!page.hides) return empty('upload', say.none, rights.may_write !== false && say.noneHint);
     return empty('file', say.noneCurrent, h('a', { href: linkTo('settings', { bucket }) }, say.stillUsed));
   }
@@ -161,7 +180,9 @@ export function objectsPage({ bucket, prefix: asked = '', versions }, signal) {
     trail(bucket, prefix),
     badgedHeading(shown(nameOf(prefix.slice(0, -1))) || bucket, !prefix && badgesOf(bucket, signal, state),
       h('a.button', { href: linkTo('settings', { bucket }) }, words.settings.title), writes),
-    h('div.row.tools', search, h('label.row', toggle, say.versions), h('label.row', tiles, say.tiles), actions),
+    h('div.row.tools', search, anchoredLabel, h('label.row', toggle, say.versions), h('label.row', tiles, say.tiles),
+      actions),
     zone,
+    reach,
   ];
 }

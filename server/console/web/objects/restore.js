@@ -1,10 +1,10 @@
 // restore.js: brings back deleted files and folders, and older versions, after asking.
 //
 // A deleted file returns when the delete markers above its newest version go, so it keeps its date, tags and ACL.
-// An older version returns as a copy. No version is deleted.
+// An older version returns as a copy with its ACL and lock. No version is deleted.
 import { head, pages } from '../api.js';
-import { copyObject } from './copy.js';
-import { shown } from '../format.js';
+import { copyObject, protectionOf } from './copy.js';
+import { moment, shown } from '../format.js';
 import { removeBatch } from './remove.js';
 import { ask, field, fill, h, nameList, notify, select } from '../ui.js';
 import { words } from '../words.js';
@@ -12,8 +12,8 @@ import { words } from '../words.js';
 const BATCH_KEYS = 250;
 const say = words.restore;
 
-export const restoreVersion = async (entry, signal) =>
-  copyObject(entry, await head(entry), { bucket: entry.bucket, key: entry.key }, { signal });
+export const restoreVersion = async (entry, signal) => copyObject(entry, await head(entry),
+  { bucket: entry.bucket, key: entry.key }, { protection: await protectionOf(entry), signal });
 
 // Yields, for each page of versions, the markers that hide a file which was deleted at `since` or later.
 async function* hidingMarkers({ bucket, key, folder }, since) {
@@ -31,16 +31,18 @@ async function* hidingMarkers({ bucket, key, folder }, since) {
   }
 }
 
-// Of several ticked rows of one file, none is the chosen version.
-const isChosenVersion = (entry, entries) =>
-  !entry.folder && !entry.deleted && !entry.latest && entries.filter(({ key }) => key === entry.key).length === 1;
+const isOlderVersion = entry => !entry.folder && !entry.deleted && !entry.latest;
+const labelOf = entry =>
+  isOlderVersion(entry) ? say.version(shown(entry.key), moment(entry.changed)) : shown(entry.key) || entry.bucket;
 
+// Of several ticked rows of one file, the newest version counts. The rows of a file are in that order.
 export function askRestore(entries, ended) {
-  const subjects = [...new Map(entries.map(entry => [entry.key, entry])).values()];
+  const subjects = [...Map.groupBy(entries, entry => entry.key).values()]
+    .map(rows => rows.find(row => !row.deleted) ?? rows[0]);
   const age = select(say.ages, 'Infinity');
   const status = h('p.muted', { role: 'status' });
   const content = [
-    nameList(subjects.map(({ bucket, key }) => shown(key) || bucket)),
+    nameList(subjects.map(labelOf)),
     h('p', say.hint),
     subjects.some(entry => entry.folder) && field(say.age, age),
     status,
@@ -49,7 +51,7 @@ export function askRestore(entries, ended) {
     let count = 0;
     try {
       for (const entry of subjects) {
-        if (isChosenVersion(entry, entries)) {
+        if (isOlderVersion(entry)) {
           signal.throwIfAborted();
           await restoreVersion(entry, signal);
           fill(status, say.done(++count));

@@ -37,17 +37,21 @@ function downloadZip(entries, bucket, prefix) {
   form.remove();
 }
 
-// `changed` runs after each action that may have changed the list.
-export function selectionButtons(ticked, { bucket, prefix, versions, rights }, changed) {
+// `changed` runs after each action that may have changed the list. While a search hides a part of the folder, only
+// ticked entries have actions.
+export function selectionButtons(ticked, { bucket, prefix, versions, rights, searches }, changed) {
+  if (searches && !ticked.length) return [];
   const deletes = (versions ? rights.may_delete_version : rights.may_delete) !== false;
   const count = ticked.length;
   const entries = count ? ticked : [{ bucket, key: prefix, folder: true }];
   const transfer = kind => button(words.transfer[kind], () => askTransfer(kind, entries, prefix, changed));
   return [
     versions
-      ? button(count ? say.restore(count) : say.restoreFolder, () => askRestore(entries, changed))
+      ? (deletes || rights.may_write !== false) && button(count ? say.restore(count) : say.restoreFolder,
+        () => askRestore(entries, changed))
       : button(count ? say.zip : say.zipFolder, () => downloadZip(entries, bucket, prefix)),
-    !versions && count > 0 && [transfer('copy'), deletes && [transfer('move'), count === 1 && transfer('rename')]],
+    !versions && count > 0 && [transfer('copy'), deletes && transfer('move')],
+    !versions && count === 1 && deletes && rights.may_write !== false && transfer('rename'),
     count > 0 && deletes && button(say.remove(count), () => askRemove(entries, versions, changed), { class: 'danger' }),
   ];
 }

@@ -1,7 +1,8 @@
 // transfer.js: sends one file, in parts if it is large. After a pause or a failure it keeps the parts that arrived.
-import { leaf, s3, s3Xml, tag, text } from '../api.js';
+import { head, leaf, s3, s3Xml, tag, text, urlOf } from '../api.js';
 import { encode } from '../format.js';
 import { sleep } from '../ui.js';
+import { words } from '../words.js';
 
 const PART_BYTES = 8 << 20;
 const PARTS_MAX = 10000;
@@ -20,6 +21,13 @@ async function patiently(signal, request) {
   return request();
 }
 
+// An attempt whose answer was lost may have stored the file, and the browser itself repeats some requests unseen.
+async function isStored(place, file, signal) {
+  if (Number((await head(place))['content-length']) !== file.size) return false;
+  const [ours, theirs] = await Promise.all([file.bytes(), fetch(urlOf(place), { signal }).then(got => got.bytes())]);
+  return ours.length === theirs.length && ours.every((byte, i) => byte === theirs[i]);
+}
+
 export class Transfer {
   sent = 0;
   replace = false; // Without this, the transfer fails with PreconditionFailed if the key exists.
@@ -33,6 +41,7 @@ export class Transfer {
 
   async run(signal, moved) {
     const { place, file } = this;
+    if (!await file?.slice(0, 1).bytes().catch(() => null)) throw new Error(words.uploads.unreadable);
     const type = { 'Content-Type': file.type || 'application/octet-stream' };
     const condition = this.replace ? {} : { 'If-None-Match': '*' };
     const partBytes = Math.max(PART_BYTES, Math.ceil(file.size / PARTS_MAX));
@@ -42,7 +51,9 @@ export class Transfer {
       return patiently(signal, () => s3('PUT', place, query, { body, headers, signal, onprogress }));
     };
     if (file.size <= partBytes) {
-      await put(0, {}, { ...type, ...condition });
+      await put(0, {}, { ...type, ...condition }).catch(async error => {
+        if (error.code !== 'PreconditionFailed' || !await isStored(place, file, signal).catch(() => false)) throw error;
+      });
       return;
     }
     // A pause interrupts neither POST, because their outcomes must be known.

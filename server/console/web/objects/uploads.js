@@ -131,7 +131,7 @@ export async function upload(files, placeOf) {
     for await (const [path, file] of files) {
       if (!reading.has(files)) return;
       total.files++;
-      total.bytes += file.size;
+      total.bytes += file?.size ?? 0;
       waiting.push(new Transfer(placeOf(path), file));
       advance();
     }

@@ -12,6 +12,7 @@ export const accessWords = {
     makesBuckets: 'Can create buckets without a policy that allows it',
     rightsOf: user => `Permissions of ${user}`,
     warning: 'All access keys of this user stop working. The user’s buckets are kept.',
+    own: 'This is your own user. You will be signed out, and cannot sign in again.',
     keys: n => count(n, 'access key'),
   },
   keys: {
@@ -25,6 +26,7 @@ export const accessWords = {
     nameHint: 'For example the application that uses this access key.',
     lastDay: 'Expiry date (optional)',
     lastDayHint: 'The access key expires at the end of this day.',
+    past: 'This day is in the past.',
     ends: 'Expires',
     never: 'Never',
     ended: 'Expired',
@@ -100,6 +102,7 @@ export const accessWords = {
     right: 'Allow',
     rights: { read: 'Read only', write: 'Read, write and delete', all: 'Full access, including settings' },
     warning: 'The policy’s Allow and Deny statements no longer apply to any user or group.',
+    inUse: holders => `This policy is attached to ${holders}.`,
     restores: 'The built-in policy of this name applies again wherever it is attached. It may allow more.',
   },
 };

@@ -54,8 +54,7 @@ export const bucketsWords = {
     xml: 'XML',
     xmlHint: 'Save an empty text to remove this configuration.',
     noForm: 'This entry has values that the form cannot represent, so it is shown as XML.',
-    conflict: 'Nothing was saved, because this setting has changed since it was loaded. '
-      + 'Close this dialog to see the current version.',
+    readOnly: 'You do not have permission to change this.',
     chooseOne: label => `${label}: select at least one.`,
   },
   versioning: {
@@ -106,6 +105,7 @@ export const bucketsWords = {
       AES256: 'With the first key (SSE-S3)',
       'aws:kms': 'With a named key (SSE-KMS)',
     },
+    unsupported: 'The server’s configuration has no encryption.keys.',
     key: 'Key name',
     keyHint: 'Enter one of the names in encryption.keys.',
   },
@@ -138,6 +138,12 @@ export const bucketsWords = {
     smaller: size => `smaller than ${size}`,
     expiresAfter: n => `Expires current versions after ${days(n)}`,
     expiresOn: day => `Expires current versions on and after ${day} (UTC)`,
+    confirm: 'Let these objects expire?',
+    expire: 'Let them expire',
+    everything: bucket => `every object in the bucket ${bucket}`,
+    matching: prefix => prefix ? `the objects whose keys begin with “${prefix}”` : 'the objects that match its filter',
+    reach: (objects, past, rule) => `This rule expires ${objects} ` + (past ? 'at once, and each new one too.'
+      : rule.Days ? `at an age of ${days(rule.Days)}.` : `on and after ${rule.Date.slice(0, 10)}.`),
     removesMarkers: 'Removes expired delete markers',
     deletesNoncurrent: (n, keep) =>
       `Deletes noncurrent versions after ${days(n)}${keep && `, except the newest ${keep}`}`,
@@ -152,9 +158,11 @@ export const bucketsWords = {
       aws: 'AWS dialect: the policy applies to all callers.',
       minio: 'MinIO dialect: the policy applies only to anonymous callers, and ACLs have no effect.',
     },
-    conflict: 'The policy has changed since you opened it. Copy your text, and reload the page.',
+    folder: 'Folder',
+    folderHint: 'For example public. Leave it empty for the whole bucket.',
     wildcard: 'In the MinIO dialect, a policy cannot name a prefix that contains *, ? or ${.',
-    warning: 'Anyone who can reach the server will be able to download these objects without credentials.',
+    warning: (bucket, folder) => 'Anyone who can reach the server will be able to download every object '
+      + `in ${folder ? `the folder ${folder}` : `the whole bucket ${bucket}`} without credentials.`,
     editorHint: 'Changes take effect when you save. Save an empty text to remove the policy.',
   },
   cors: {
@@ -179,6 +187,7 @@ export const bucketsWords = {
     add: 'Add notification',
     remove: 'Delete this notification?',
     none: 'No event notifications.',
+    unsupported: 'The server’s configuration has no webhooks.',
     webhook: 'Webhook',
     webhookHint: 'Enter the name of one of the webhooks in the server’s configuration.',
     events: 'Events',

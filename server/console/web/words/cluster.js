@@ -71,9 +71,11 @@ export const clusterWords = {
     scrubNow: 'Scrub now',
     scrubStarted: n => `Started a scrub of ${count(n, 'drive')}`,
     noScrub: 'No scrub of all drives has finished yet. A scrub detects bit rot.',
-    scrubbed: when => `Finished ${when}`,
+    scrubbed: (when, unread) => `Finished ${when}${unread ? ' on the drives that answer' : ''}`,
+    unscrubbed: names => `The state of ${list(names)} is not known.`,
     scrubbing: (read, rows) => `${figure(read)} of ${count(rows, 'chunk')} read`,
-    findings: n => n ? `Found ${count(n, 'chunk')} to repair.` : 'No damage found.',
+    findings: (n, repaired) => !n ? 'No damage found.'
+      : `Found ${count(n, 'damaged chunk')}. ${repaired ? 'Nothing is left to repair.' : 'The repair is not complete.'}`,
     hosts: 'Hosts and drives',
     used: 'Space used',
     free: (free, total) => `${free} free of ${total}`,
