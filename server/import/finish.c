@@ -2,6 +2,8 @@
  *
  * The operator then empties the bucket at the source, which a later --delete would repeat in kofn.
  * The mark lies in the cluster, and holds for every machine and source. */
+#include <time.h>
+
 #include "server/import/run.h"
 
 /* A mark ends with kofn's bucket, which may have been a rehearsal. */

@@ -38,6 +38,15 @@ export async function locksTravel(person, page) {
   await person.confirm('Move');
   await assertLocked('/safe/deed');
 
+  await s3('PUT', '/safe?object-lock', '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>'
+    + '<DefaultRetention><Mode>COMPLIANCE</Mode><Years>7</Years></DefaultRetention></Rule></ObjectLockConfiguration>');
+  await s3('PUT', '/vault/memo', 'memo', { 'x-amz-object-lock-mode': 'GOVERNANCE',
+    'x-amz-object-lock-retain-until-date': new Date(Date.now() + 3600e3).toISOString() });
+  await page.reload();
+  await moves(person, 'memo', 'safe');
+  await person.sees('Moved 1 object');
+  assert.equal((await s3('HEAD', '/safe/memo')).headers['x-amz-object-lock-mode'], 'COMPLIANCE');
+
   await s3('DELETE', '/vault/will');
   await person.field('Show versions').check();
   const rows = page.getByLabel('Select will', { exact: true });
@@ -54,7 +63,7 @@ export async function moveThatCannotDelete(person, page) {
   const refusal = { status: 403, body: '<Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>' };
   const deleting = (pattern, act) => page.route(pattern,
     route => route.request().method() === 'DELETE' ? act(route) : route.fallback());
-  await person.opens('stuck', { kept: 'kept', late: 'late' });
+  await person.opens('stuck', { kept: 'kept', late: 'late', twice: 'twice' });
   await s3('PUT', '/stuck?policy', JSON.stringify({ Statement: [
     { Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::stuck/kept' }] }));
   await moves(person, 'kept', 'stuck', 'public');
@@ -70,6 +79,11 @@ export async function moveThatCannotDelete(person, page) {
   await page.unrouteAll();
   await person.confirm('Move');
   assert.deepEqual([await status('/stuck/late'), await status('/stuck/public/late')], [404, 200]);
+
+  await deleting(/stuck\/twice!/, route => s3('DELETE', '/stuck/twice').then(() => route.fulfill(refusal)));
+  await moves(person, 'twice', 'stuck', 'public');
+  await person.sees('twice was copied to stuck/public/twice');
+  assert.equal(await status('/stuck/public/twice'), 200);
 }
 
 export async function secondAttemptAtAGroup(person) {
@@ -111,7 +125,7 @@ export async function reachOfSettings(person) {
   await person.press('Save', person.dialog);
   await person.sees('expires every object in the bucket reach at once', question);
   await person.press('Cancel', question);
-  await person.sees('Nothing was saved.');
+  await person.sees('Nothing was changed.');
   assert.equal(await status('/reach?lifecycle'), 404);
   await person.press('Save', person.dialog);
   await person.press('Let them expire', question);

@@ -69,6 +69,33 @@ export async function staleObject(person, page) {
   assert.deepEqual([headers['content-type'], headers['cache-control']], ['text/mine', undefined]);
 }
 
+export async function staleRetention(person) {
+  const retain = year => s3('PUT', '/extended/file?retention',
+    `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>${year}-01-01T00:00:00Z</RetainUntilDate></Retention>`);
+  await s3('PUT', '/extended', '', { 'x-amz-bucket-object-lock-enabled': 'true' });
+  await person.opens('extended', { file: '' });
+  await retain(2090);
+  await person.follow('file');
+  await person.press('Edit retention');
+  await retain(2095);
+  await person.field('Bypass governance retention').check();
+  await person.press('Save', person.dialog);
+  await person.sees(CONFLICT, person.dialog);
+  assert.match(await stored('/extended/file?retention'), /2095/);
+}
+
+export async function restoreWhileSuspended(person) {
+  await s3('PUT', '/paused');
+  await s3('PUT', '/paused?versioning', ENABLED);
+  await s3('PUT', '/paused/file', 'old');
+  await s3('PUT', '/paused?versioning', ENABLED.replace('Enabled', 'Suspended'));
+  await person.opens('paused', { file: 'new work' });
+  await person.follow('file');
+  await person.press('Restore');
+  await person.sees('would permanently replace the current file');
+  assert.equal(await stored('/paused/file'), 'new work');
+}
+
 export async function stalePolicy(person) {
   const allow = { Effect: 'Allow', Action: 's3:GetObject', Resource: 'arn:aws:s3:::any/*' };
   const put = (...Statement) => askAdmin('policies?name=contested', 'PUT', JSON.stringify({ Statement }));

@@ -155,7 +155,7 @@ export function ask(title, content, label, submit, { danger = false } = {}) {
 // Asks before a save with a wide reach, and throws if the person declines.
 export const confirmed = (title, content, label) => new Promise((resolve, reject) =>
   ask(title, content, label, resolve, { danger: true })
-    .addEventListener('close', () => reject(new Error(words.notSaved))));
+    .addEventListener('close', () => reject(new Error(words.declined))));
 
 // Shows what `load` returns, or its error, so that one refused request does not take the whole page.
 export function later(load) {

@@ -67,7 +67,7 @@ export const words = {
       + 'Copy what you have typed, and reload the page to see the current version.',
   },
   notJson: why => `This text is not valid JSON: ${why}.`,
-  notSaved: 'Nothing was saved.',
+  declined: 'Nothing was changed.',
   statuses: {
     0: 'The server cannot be reached.',
     400: 'The server rejected the request. The console cannot read objects encrypted with a customer key (SSE-C).',

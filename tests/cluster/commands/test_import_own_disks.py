@@ -198,7 +198,8 @@ def test_finish(work):
         assert re.findall(rb"<Key>(.*?)</Key>", minio.ask("GET", "/box?versions")) == [b"late"]
         assert subprocess.run(["mc", *remove], env=minio.env).returncode
 
-        for minio.url in (minio.url.replace("127.0.0.1", "localhost"), minio.url):
+        for host in ("localhost", "127.0.0.1"):
+            minio.url = f"http://{host}:{PORT}"
             assert "bucket box: finished" in minio.import_into(c, "--delete", "--force", "--yes")
         assert (c.list_keys("box"), c.list_keys("other")) == (["a"], ["a"])
         for command in removal(minio.import_into(c, "--bucket", "box", "--finish", "--reopen", "--yes")):

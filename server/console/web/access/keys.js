@@ -80,6 +80,8 @@ function keyControls(key) {
     const [dialect, readDialect] = dialectField(key.dialect);
     ask(title, [labels, isDocument(key.policy) && dialect], words.save, async () => {
       const changes = { ...readLabels(), dialect: readDialect() };
+      if (changes.expires !== undefined && (await admin('GET', path)).keys[0].expires !== key.expires)
+        throw new Error(words.errors.Stale);
       const changed = Object.values(changes).some(value => value !== undefined);
       refreshAndWarn(changed ? await admin('PUT', path, changes) : {});
     });

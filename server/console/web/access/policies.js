@@ -55,7 +55,7 @@ function askStatement(editor) {
     const policy = editor.value.trim() ? parseJson(editor.value) : { Version: '2012-10-17' };
     const arn = `arn:aws:s3:::${bucket.value.trim()}`;
     const reads = ['s3:GetBucketLocation', 's3:ListBucket', 's3:ListBucketVersions', 's3:GetObject',
-      's3:GetObjectVersion', 's3:GetObjectTagging'];
+      's3:GetObjectVersion', 's3:GetObjectTagging', 's3:GetObjectRetention', 's3:GetObjectLegalHold'];
     const writes = ['s3:PutObject', 's3:PutObjectTagging', 's3:DeleteObject', 's3:AbortMultipartUpload',
       's3:ListMultipartUploadParts', 's3:ListBucketMultipartUploads'];
     const Action = { read: reads, write: [...reads, ...writes], all: ['s3:*'] }[right.value];

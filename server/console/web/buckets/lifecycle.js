@@ -90,7 +90,7 @@ const rulesIn = xml => xml.split(/<Rule\b/).slice(1)
 async function review(body, stored, bucket) {
   const known = rulesIn(stored).map(String);
   const reaches = rulesIn(body).filter(rule => !known.includes(String(rule))).map(Object.fromEntries).map(rule => {
-    const filtered = rule.Prefix ?? rule.Key ?? rule.ObjectSizeGreaterThan ?? rule.ObjectSizeLessThan;
+    const filtered = rule.Prefix ?? rule.Key ?? rule.ObjectSizeLessThan ?? rule.ObjectSizeGreaterThan > 0;
     const past = Date.parse(rule.Date) <= Date.now();
     return rule.Status === 'Enabled' && (past || (!filtered && (rule.Days ?? rule.Date)))
       && say.reach(filtered ? say.matching(rule.Prefix) : say.everything(bucket), past, rule);

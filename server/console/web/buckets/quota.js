@@ -52,6 +52,7 @@ function editor(entry, subject) {
       const query = queryOf({ ...subject, bytes: typed(size), objects: typed(count) });
       const answer = await admin('PUT', `quota${query}`, undefined, { headers });
       [entry] = subject.bucket ? answer.buckets : answer.users;
+      [size.value, count.value] = [typedSize(entry.quota_bytes), entry.quota_objects];
       return answer;
     },
   };

@@ -5,6 +5,7 @@
 import { all, head, inspect, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
 import { readState } from '../buckets/badges.js';
 import { bytes, decode, encode, rawOf, shown } from '../format.js';
+import { isLocked, lockKeeper } from './protection.js';
 import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
 import { words } from '../words.js';
 
@@ -16,8 +17,8 @@ const REASONS_SHOWN = 5;
 const STORAGE_HEADERS = /^x-amz-(storage-class|server-side-encryption(-aws-kms-key-id)?)$/;
 const CONTENT_HEADERS = /^(cache-control|expires|content-(disposition|encoding|language))$/;
 const METADATA_HEADERS = /^(content-type$|x-amz-meta-)/;
-const LOCK_HEADERS = /^x-amz-object-lock-/;
 const say = words.transfer;
+const unfinished = new Map(); // the copies whose originals are still there, so that a second attempt can finish
 
 const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
 // Naming the default encryption would make the copy depend on a backup store that can encrypt.
@@ -60,8 +61,8 @@ async function copyInParts(target, size, { from, described, condition, signal, m
 }
 
 // Returns the headers that give a copy the ACL and the lock of the object.
-export async function protectionOf({ bucket, key, version }) {
-  const { copy_headers: headers } = await inspect(`object${queryOf({ bucket, key, version })}`);
+export async function protectionOf({ bucket, key }) {
+  const { copy_headers: headers } = await inspect(`object${queryOf({ bucket, key })}`);
   if (!headers) throw new Error(say.protectionHidden(shown(key)));
   return headers;
 }
@@ -84,14 +85,6 @@ export async function copyObject(source, stored, target, { metadata, protection,
   return confirmed('PUT', target, {}, { headers: { ...from, ...storage, ...changes, ...condition } });
 }
 
-// Whether an object at the destination is the copy that an earlier move has left there.
-async function isCopyOf(source, stored, target, there) {
-  const facts = async (place, headers) => JSON.stringify([headers.etag, await tagsOf(place, headers),
-    [CONTENT_HEADERS, METADATA_HEADERS].map(pattern => pick(headers, pattern))]);
-  return Object.keys(pick(stored, LOCK_HEADERS)).every(name => there[name] === stored[name])
-    && await facts(source, stored) === await facts(target, there);
-}
-
 // A copy whose original may not be deleted is taken back, because its place may be public.
 async function removeOriginal(source, stored, target, copy) {
   const headers = { 'If-Match': stored.etag, 'x-amz-if-match-last-modified-time': stored['last-modified'] };
@@ -100,31 +93,37 @@ async function removeOriginal(source, stored, target, copy) {
   if (!error || error.code === 'NoSuchKey') return undefined;
   if (error.status === 412) return say.changed;
   if (error.status !== 403) throw new Error(say.stillThere(place, error.message));
-  const taken = copy && await s3('DELETE', { ...target, version: copy.version }, {},
+  // A request that the browser has repeated may be refused after the first has succeeded.
+  if ((await headIfThere(source))?.etag !== stored.etag) return say.unsure(place);
+  const taken = await s3('DELETE', { ...target, version: copy.version }, {},
     { headers: copy.version ? {} : { 'If-Match': copy.etag } }).catch(() => false);
   return taken ? say.undeletable : say.copyStays(place);
 }
 
 // Returns why the object was left as it is, or nothing. It throws what would stop the other objects too.
-async function carry(source, target, { move, locks, signal, moved }) {
+async function carry(source, target, { move, locks, keepLock, signal, moved }) {
   const stored = await head(source).catch(error => {
     if (![400, 403, 404].includes(error.status)) throw error;
   });
   if (!stored) return say.unreadable;
   const state = move && await inspect(`object${queryOf(source)}`);
   if (move && !state.may.DeleteObject) return say.undeletable;
-  if (move && !state.copy_headers) return say.hidden;
-  const lock = move ? pick(state.copy_headers, LOCK_HEADERS) : {};
-  if (Object.keys(lock).length && locks === false) return say.unlockable(target.bucket);
-  const protection = move && source.bucket === target.bucket ? state.copy_headers : lock;
-  let there = stored['content-length'] > PART_BYTES && await headIfThere(target);
-  const copy = !there && await copyObject(source, stored, target,
+  if (move && isLocked(state) && locks === false) return say.unlockable(target.bucket);
+  const protection = move && ((source.bucket === target.bucket && state.copy_headers)
+    || await keepLock(state, shown(source.key)));
+  const route = JSON.stringify([source, target, stored.etag, state.revision]);
+  const there = (unfinished.has(route) || stored['content-length'] > PART_BYTES) && await headIfThere(target);
+  if (there && there.etag !== unfinished.get(route)?.etag) return say.taken;
+  const copy = there ? unfinished.get(route) : await copyObject(source, stored, target,
     { protection, condition: { 'If-None-Match': '*' }, signal, moved }).catch(error => {
     if (error.code !== 'PreconditionFailed') throw error;
   });
-  if (!copy && !(there ||= await headIfThere(target))) return say.changed;
-  if (!copy && !(move && await isCopyOf(source, stored, target, there))) return say.taken;
-  return move ? removeOriginal(source, stored, target, copy) : undefined;
+  if (!copy) return await headIfThere(target) ? say.taken : say.changed;
+  if (!move) return undefined;
+  unfinished.set(route, copy);
+  const reason = await removeOriginal(source, stored, target, copy);
+  if (!reason) unfinished.delete(route);
+  return reason;
 }
 
 async function* pairsOf(routes) {
@@ -149,6 +148,7 @@ async function carryAll(routes, move, signal, status) {
   if (routes.some(([, target]) => isAmong(routes, target))) throw new Error(say.intoItself);
   const pairs = pairsOf(routes);
   const { locked: locks } = await readState(routes[0][1].bucket);
+  const keepLock = lockKeeper(routes[0][1].bucket);
   const reasons = [];
   let [done, left] = [0, 0];
   const summary = () => (move ? say.moved : say.copied)(done);
@@ -158,7 +158,7 @@ async function carryAll(routes, move, signal, status) {
       signal.throwIfAborted();
       const moved = (sent, size) => fill(status, summary(), say.part(shown(source.key), bytes(sent), bytes(size)));
       const reason = isAmong(routes, target) ? say.among
-        : await carry(source, target, { move, locks, signal, moved }).catch(error => {
+        : await carry(source, target, { move, locks, keepLock, signal, moved }).catch(error => {
           throw Object.assign(error, { message: `${shown(source.key)}: ${error.message}` });
         });
       if (!reason) done++;

@@ -75,7 +75,8 @@ function metadata(place, stored, { may, revision }) {
       changes[header] = fromHeader(stored[header] ?? '') === value ? stored[header] ?? '' : toHeader(value);
     }
     const condition = { 'If-Match': stored.etag, ...expecting(revision) };
-    await copyObject(place, stored, place, { metadata: changes, protection: await protectionOf(place), condition });
+    const [now, protection] = await Promise.all([head(place), protectionOf(place)]); // Its tags may be new.
+    await copyObject(place, { ...now, etag: stored.etag }, place, { metadata: changes, protection, condition });
     notify(words.saved);
     refresh();
   }, [h('small', say.metadataHint), field(say.type, type)]);

@@ -1,7 +1,7 @@
 // protection.js: a version's retention and legal hold, and whether it is public.
-import { inspect, leaf, queryOf, s3, tag } from '../api.js';
+import { inspect, leaf, queryOf, s3, s3Xml, tag, text } from '../api.js';
 import { date } from '../format.js';
-import { ask, badge, button, card, checkbox, facts, field, h, input, refresh, select } from '../ui.js';
+import { ask, badge, button, card, checkbox, confirmed, facts, field, h, input, refresh, select } from '../ui.js';
 import { words } from '../words.js';
 
 export const BYPASS = { 'x-amz-bypass-governance-retention': 'true' };
@@ -23,6 +23,26 @@ export const lockText = state =>
 export const protectionBadges = state => [isLocked(state) && badge(say.locked, 'good'),
   state.public in words.object.publicBadges && badge(words.object.publicBadges[state.public], 'warn')];
 
+// Returns a function that gives the headers with which a copy in this bucket keeps a version's lock. The bucket's default
+// retention applies instead if it is at least as strict. If a lock cannot be read, the person is asked once.
+export function lockKeeper(bucket) {
+  const settings = s3Xml('GET', { bucket }, { 'object-lock': '' }).catch(() => null);
+  let consent;
+  return async ({ retention, legal_hold: hold }, name) => {
+    if (retention === undefined || hold === undefined)
+      await (consent ??= confirmed(say.hiddenTitle, h('p', say.hidden(name)), say.goOn));
+    const usual = await settings;
+    const days = usual && Number(text(usual, 'Days')) + 365 * text(usual, 'Years');
+    const covered = days && retention && Date.now() + days * 864e5 >= retention.until_ms
+      && [retention.mode, 'COMPLIANCE'].includes(text(usual, 'Mode'));
+    return {
+      ...hold && { 'x-amz-object-lock-legal-hold': 'ON' },
+      ...retention?.active && !covered && { 'x-amz-object-lock-mode': retention.mode,
+        'x-amz-object-lock-retain-until-date': new Date(retention.until_ms).toISOString() },
+    };
+  };
+}
+
 const localTime = ms => new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toISOString().slice(0, 16);
 
 function askRetention(place, state) {
@@ -34,6 +54,8 @@ function askRetention(place, state) {
   const content = [field(say.mode, mode, say.modesHint), field(say.retainUntil, until),
     held.mode && mayBypass(state) && checkbox(say.bypass, bypass, say.bypassHint)];
   ask(say.editRetention, content, words.save, async () => {
+    const { retention: now } = await readProtection(place);
+    if (JSON.stringify(now) !== JSON.stringify(state.retention)) throw new Error(words.errors.Stale);
     const when = new Date(until.value === until.defaultValue ? held.until_ms : until.value);
     const body = tag('Retention', leaf('Mode', mode.value), leaf('RetainUntilDate', when.toISOString()));
     await s3('PUT', place, { retention: '' }, { body, headers: bypass.checked ? BYPASS : {} });

@@ -1,10 +1,12 @@
 // restore.js: brings back deleted files and folders, and older versions, after asking.
 //
 // A deleted file returns when the delete markers above its newest version go, so it keeps its date, tags and ACL.
-// An older version returns as a copy with its ACL and lock. No version is deleted.
+// An older version returns as a copy with its lock. No version is deleted.
 import { head, pages } from '../api.js';
-import { copyObject, protectionOf } from './copy.js';
+import { readState } from '../buckets/badges.js';
+import { copyObject } from './copy.js';
 import { moment, shown } from '../format.js';
+import { lockKeeper, readProtection } from './protection.js';
 import { removeBatch } from './remove.js';
 import { ask, field, fill, h, nameList, notify, select } from '../ui.js';
 import { words } from '../words.js';
@@ -12,8 +14,14 @@ import { words } from '../words.js';
 const BATCH_KEYS = 250;
 const say = words.restore;
 
-export const restoreVersion = async (entry, signal) => copyObject(entry, await head(entry),
-  { bucket: entry.bucket, key: entry.key }, { protection: await protectionOf(entry), signal });
+export async function restoreVersion(entry, signal, keepLock = lockKeeper(entry.bucket)) {
+  const place = { bucket: entry.bucket, key: entry.key };
+  const current = await head(place).catch(() => ({}));
+  if (current['x-amz-version-id'] === 'null' && (await readState(entry.bucket)).versioning !== 'enabled')
+    throw new Error(say.suspended(shown(entry.key)));
+  const protection = await keepLock(await readProtection(entry), shown(entry.key));
+  await copyObject(entry, await head(entry), place, { protection, signal });
+}
 
 // Yields, for each page of versions, the markers that hide a file which was deleted at `since` or later.
 async function* hidingMarkers({ bucket, key, folder }, since) {
@@ -48,12 +56,13 @@ export function askRestore(entries, ended) {
     status,
   ];
   ask(say.title(subjects.length), content, words.versions.restore, async signal => {
+    const keepLock = lockKeeper(entries[0].bucket);
     let count = 0;
     try {
       for (const entry of subjects) {
         if (isOlderVersion(entry)) {
           signal.throwIfAborted();
-          await restoreVersion(entry, signal);
+          await restoreVersion(entry, signal, keepLock);
           fill(status, say.done(++count));
           continue;
         }

@@ -41,7 +41,8 @@ export class Transfer {
 
   async run(signal, moved) {
     const { place, file } = this;
-    if (!await file?.slice(0, 1).bytes().catch(() => null)) throw new Error(words.uploads.unreadable);
+    if (!await file?.slice(0, 1).bytes().catch(() => null))
+      throw new Error(place.key.endsWith('/') ? words.uploads.unnamed : words.uploads.unreadable);
     const type = { 'Content-Type': file.type || 'application/octet-stream' };
     const condition = this.replace ? {} : { 'If-None-Match': '*' };
     const partBytes = Math.max(PART_BYTES, Math.ceil(file.size / PARTS_MAX));

@@ -50,11 +50,13 @@ export const objectsWords = {
   restore: {
     title: n => `Restore ${count(n, 'item')}?`,
     hint: 'Delete markers are removed, and a selected noncurrent version is copied to become the current one, '
-      + 'with its ACL and lock. No version is lost.',
+      + 'with its lock. No version is lost.',
     version: (name, when) => `${name}, version of ${when}`,
     age: 'In folders, restore objects deleted',
     ages: { 3600: 'In the last hour', 86400: 'In the last day', 604800: 'In the last 7 days', Infinity: 'At any time' },
     done: n => `Restored ${count(n, 'object')}`,
+    suspended: name => `Versioning is suspended, so a restore would permanently replace the current ${name}. `
+      + 'Enable versioning first.',
     nothing: 'There was nothing to restore',
   },
   transfer: {
@@ -81,7 +83,7 @@ export const objectsWords = {
     intoItself: 'Choose another destination. An item cannot be copied onto or into itself.',
     unconfirmed: 'The server has not confirmed the copy. The original is untouched.',
     left: n => `${count(n, 'object was', 'objects were')} skipped:`,
-    hidden: 'was not moved, because you may not read its ACL or lock, which would be lost.',
+    unsure: place => `was copied to ${place}, and has then been deleted or replaced.`,
     unlockable: bucket => `is locked, and was not moved because the bucket ${bucket} has no object lock.`,
     undeletable: 'was not moved, because you may not delete it.',
     copyStays: place => `may not be deleted, and its copy ${place} could not be removed. Move it again once you may.`,
@@ -106,7 +108,8 @@ export const objectsWords = {
     retry: 'Retry',
     replace: 'Replace existing',
     exists: 'An object with this name already exists.',
-    unreadable: 'The browser cannot read this file, or an item in this folder. If its name is not UTF-8, rename it.',
+    unreadable: 'The browser cannot read this file.',
+    unnamed: 'The browser cannot read or name an item in this folder. Look for a name that is not UTF-8.',
     troubles: 'Files that were not uploaded',
   },
   object: {
