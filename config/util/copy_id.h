@@ -1,4 +1,4 @@
-/* copy_id.h: the version ids that replication makes up at a kofn (docs/reference/history.md). */
+/* copy_id.h: the version ids that replication makes up at a kofn (docs/internals/history.md). */
 #ifndef KOFN_CONFIG_UTIL_COPY_ID_H
 #define KOFN_CONFIG_UTIL_COPY_ID_H
 

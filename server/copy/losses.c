@@ -1,5 +1,5 @@
 /* losses.c: tells a target that keeps history which versions of a key the source has lost, or has
- * got back (docs/reference/history.md). A comparison only reports what it would tell.
+ * got back (docs/internals/history.md). A comparison only reports what it would tell.
  *
  *   one version, or all of the target's -> does the source have it? -> record -> the stand-in
  *

@@ -1,4 +1,4 @@
-/* history.h: the expiry in a bucket that keeps its source's history (docs/reference/history.md).
+/* history.h: the expiry in a bucket that keeps its source's history (docs/internals/history.md).
  *
  * Only what the source no longer has can expire. A rule's noncurrent days count from the moment at
  * which this cluster has learned of that. */

@@ -27,8 +27,7 @@ ELSEWHERE = {"deploy/docker.md": "./run docker-test", "deploy/kubernetes.md": ".
              "deploy/minio-volume.md": "./run docker-test",
              "deploy/own-disks.md": "./run test -R import_own_disks",
              "deploy/from-minio.md": "./run docker-test", "deploy/proxies.md": "./run proof --only proxies",
-             "deploy/import.md": "./run test -R import_minio",
-             "deploy/import-drives.md": "./run test -R import_drives"}
+             "deploy/import.md": "./run test -R import_minio"}
 MACHINES = {one_host: "n1", repairs: "n1 n2 n3", second_site: "main backup", one_command: "n1 n2 n3 n4 n5 backup spare"}
 
 

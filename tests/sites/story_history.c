@@ -1,4 +1,4 @@
-/* story_history.c: a backup keeps the history of a bucket (docs/reference/history.md).
+/* story_history.c: a backup keeps the history of a bucket (docs/internals/history.md).
  *
  *   changes under faults -> a thief -> a repair -> an empty bucket -> a restore
  *   -> changes -> expiry

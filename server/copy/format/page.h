@@ -20,7 +20,7 @@ struct copy_version {
   bool marker, latest, imported, replica;
   char *stamp; /* its FACT_STAMP, if it has one and a HEAD has read that; see align.h */
 
-  /* From the list of a bucket's history (docs/reference/history.md). */
+  /* From the list of a bucket's history (docs/internals/history.md). */
   uint64_t arrived_ms;
   bool lost, unnamed;
   struct id128 sender;

@@ -26,7 +26,7 @@ struct store_traits {
   bool versioned, locks, acls;
   bool suspended; /* Its versioning is. */
   bool confirms;  /* It can confirm bytes without their ETag; see `doubts_etag` in store.h. */
-  bool history;   /* It records what its source loses (docs/reference/history.md). */
+  bool history;   /* It records what its source loses (docs/internals/history.md). */
   bool rights;    /* It shows and takes FACT_RIGHTS. */
   uint64_t clock_slack_ms; /* by how much a copy there may seem older than its original */
   uint64_t clock_ahead_ms; /* by how much its clock is ahead of ours */

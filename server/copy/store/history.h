@@ -1,5 +1,5 @@
 /* history.h: a bucket of a second kofn, seen as its source was at some time
- * (docs/reference/history.md).
+ * (docs/internals/history.md).
  *
  * It has the source's versions, ids, tags and locks, and what clients have written at the second
  * site. It has no ACLs, and counts as versioned even if the source was not. */

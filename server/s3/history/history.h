@@ -1,5 +1,5 @@
 /* history.h: which buckets keep the history of their source, and what they know of a version
- * (docs/reference/history.md). */
+ * (docs/internals/history.md). */
 #ifndef KOFN_SERVER_S3_HISTORY_HISTORY_H
 #define KOFN_SERVER_S3_HISTORY_HISTORY_H
 

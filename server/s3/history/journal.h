@@ -1,4 +1,4 @@
-/* journal.h: what a backup bucket stores about a version's past (docs/reference/history.md). Pure.
+/* journal.h: what a backup bucket stores about a version's past (docs/internals/history.md). Pure.
  *
  * The row of a replica says when it has arrived. Later changes stand in the version's register
  * (meta/register.h), together with a journal of the values that they have replaced. All these times

@@ -1,5 +1,5 @@
 /* import.h: the headers by which an import or replication writes and changes foreign versions
- * (docs/reference/import-api.md).
+ * (docs/internals/import-api.md).
  *
  *   s3_import_read -> op->import -> authorize asks for POLICY_IMPORT_ACTION -> the usual handler
  *
@@ -67,7 +67,7 @@ _must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_
  * sooner. */
 _must_check_ int s3_import_retain(const struct s3_op *op, struct s3_lock *lock);
 
-/* ---- owner and ACL, on their way to a backup and back (docs/reference/history.md) ----
+/* ---- owner and ACL, on their way to a backup and back (docs/internals/history.md) ----
  *
  * They are one text, "OWNER;ACL", with both parts as they are stored. A replica only records that
  * text, which grants nothing. It takes effect when root imports a version that is no replica. */

@@ -23,7 +23,7 @@ void s3_object_retention_get(struct s3_op *op);
 void s3_object_retention_put(struct s3_op *op);
 void s3_object_hold_get(struct s3_op *op);
 void s3_object_hold_put(struct s3_op *op);
-/* Serves the DELETE and the HEAD of docs/reference/history.md. */
+/* Serves the DELETE and the HEAD of docs/internals/history.md. */
 void s3_object_history(struct s3_op *op);
 
 #endif

@@ -1,5 +1,5 @@
 /* history.c: the requests that record and ask whether the source of a backup bucket still has a
- * version (docs/reference/history.md). Neither deletes anything. */
+ * version (docs/internals/history.md). Neither deletes anything. */
 #include "server/s3/history/history.h"
 
 #include "server/s3/meta/import.h"

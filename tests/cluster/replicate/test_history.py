@@ -1,4 +1,4 @@
-"""test_history.py: what a backup bucket records of its source (docs/reference/history.md). Restores under faults, the
+"""test_history.py: what a backup bucket records of its source (docs/internals/history.md). Restores under faults, the
 thief and the expiry are in the simulator of sites."""
 import datetime
 import time

@@ -1,4 +1,4 @@
-"""test_foreign.py: versions of another store keep their ids and times (docs/reference/import-api.md)."""
+"""test_foreign.py: versions of another store keep their ids and times (docs/internals/import-api.md)."""
 import base64
 import concurrent.futures
 import hashlib
