@@ -14,6 +14,8 @@ Figures = dict[str, Any]  # an object of the JSON that `./run bench --json` writ
 
 COLOURS = {"nginx": "#7a7a7a", "one": "#1f6fb4", "three": "#2a9d5c", "six": "#c2571a"}
 MIB = 1 << 20
+# The titles of the tables on the performance page, by block. All other tables go to the internals.
+HEADLINES = {"stores": "Three hosts, 2+1", "large-objects": "Figures", "network": "Figures"}
 
 
 def size_words(size: int) -> str:
@@ -159,7 +161,12 @@ def section_markdown(section: Section) -> str:
 
 
 def write_manual(block: str, section: Section) -> None:
-    blocks.write("reference/performance.md", block, section_markdown(section))
+    """A note that begins with a store's name goes only to the page where that store has a column."""
+    notes, tables = section
+    for page, is_headline in (("reference/performance.md", True), ("internals/measurements.md", False)):
+        if here := [t for t in tables if (t[0] == HEADLINES.get(block)) == is_headline]:
+            elsewhere = {head for t in tables for head in t[1]} - {head for t in here for head in t[1]}
+            blocks.write(page, block, section_markdown(([n for n in notes if n.split()[0] not in elsewhere], here)))
 
 
 def markdown(result: Figures, sections: dict[str, Section]) -> str:

@@ -80,7 +80,7 @@ TIER_2 = (
     slow("commands", "commands/",
          "config/* config/yaml/ config/util/ server/cmd/* server/cmd/line/ server/cmd/setup/ server/cmd/bucket/ "
          "server/admin/* server/admin/bucket/ server/admin/health/ server/bench/ tests/bench/ docs/run/status.md "
-         "server/client/ server/json/ docs/reference/performance.md"),
+         "server/client/ server/json/ docs/reference/performance.md docs/internals/measurements.md"),
     slow("drives", "drives/",
          f"{DISKS} storage/drive/salvage/ storage/cluster/trust storage/cluster/moved storage/cluster/file_system "
          "storage/cluster/index_limit server/admin/drives server/cmd/drive"),

@@ -60,9 +60,10 @@ def test_goals():
 
 
 def test_the_manual_gets_figures_and_no_goals(work):
-    copy = work / "reference/performance.md"
-    copy.parent.mkdir()
-    copy.write_text((SOURCE / "docs/reference/performance.md").read_text())
+    pages = ("reference/performance.md", "internals/measurements.md")
+    for name in pages:
+        (work / name).parent.mkdir()
+        (work / name).write_text((SOURCE / "docs" / name).read_text())
     in_work = (f"import sys; sys.path.insert(0, {str(BENCH.parent)!r}); import bench, blocks; "
                f"blocks.DOCS = blocks.DOCS / {str(work)!r}; sys.exit(bench.main())")
     load = "PUT 64 KiB x16"
@@ -71,10 +72,13 @@ def test_the_manual_gets_figures_and_no_goals(work):
                          for product, value in (("kofn", 1e6), ("kofn", 96.9e6), ("kofn", 99e6), ("MinIO", 50e6))]}
     page(steps("kofn", load, [50, 100, 120]) + steps("MinIO", load, [70]) + steps("kofn", load, [9], "six"),
          program=("-c", in_work, "--manual"), hardware={"network": network})
-    text = copy.read_text()
-    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "## Many keys",
+    performance, measurements = ((work / name).read_text() for name in pages)
+    for words in (f"| {load} | 100/s | 70/s | - |", "- Garage 2 ", "## Measure your own cluster",
                   "| GET | 96.9 MB/s (96 %) | 50 MB/s (50 %) | 100 MB/s | 1.94 |"):
-        assert words in text, (words, text)
+        assert words in performance and words not in measurements, words
+    for words in ("| 9/s, - |", "- nginx keeps", "## Many keys"):
+        assert words in measurements and words not in performance, words
+    text = performance + measurements
     assert "goal" not in text.lower() and "MISSED" not in text and "was skipped" not in text, text
 
 
