@@ -201,9 +201,9 @@ static const char *const commands[PLATFORMS][PLATFORM_TASKS] = {
                           "systemctl stop kofn", "systemctl restart kofn", "kofn"},
     [PLATFORM_CONTAINER] = {"docker ps --all", "docker logs --tail 20 @", "docker start @",
                             "docker stop @", "", "docker exec -i @ kofn"},
-    [PLATFORM_COMPOSE] = {"docker-compose logs --tail 20 @", "docker-compose logs --tail 20 @",
-                          "docker-compose up -d @", "docker-compose stop @",
-                          "docker-compose up -d @", "docker-compose exec -T @ kofn"},
+    [PLATFORM_COMPOSE] = {"docker compose logs --tail 20 @", "docker compose logs --tail 20 @",
+                          "docker compose up -d @", "docker compose stop @",
+                          "docker compose up -d @", "docker compose exec -T @ kofn"},
     [PLATFORM_POD] = {"kubectl describe pod @", "kubectl logs --tail 20 @", "kubectl delete pod @",
                       "", "kubectl delete pod @", "kubectl exec -i @ -- kofn"},
 };
@@ -269,7 +269,7 @@ struct next_text platform_set_owner(const char *command, const char *host) {
   struct next_text t = {""};
   if (platform == PLATFORM_POD) return platform_command(PLATFORM_RESTART, host);
   if (platform_is_container()) {
-    next_text_add(&t, platform == PLATFORM_COMPOSE ? "c=$(docker-compose ps -aq %s); " : "c=%s; ",
+    next_text_add(&t, platform == PLATFORM_COMPOSE ? "c=$(docker compose ps -aq %s); " : "c=%s; ",
                   subject_of(platform, host).text);
     next_text_add(&t,
                   "docker run --rm --user 0 --volumes-from $c --entrypoint env "

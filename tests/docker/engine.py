@@ -77,7 +77,7 @@ def install(*packages):
 
 
 def need_clients(shims):
-    """docker and docker-compose in PATH; Compose v2 alone gets the older one's name, which the manual uses."""
+    """docker and docker-compose in PATH; Compose v2 alone gets the older one's name, which the tests use."""
     if not shutil.which("docker"):
         install("docker.io")
         if not shutil.which("docker"):

@@ -49,11 +49,11 @@ def follow(tree, hosts):
     with client.working("a new cluster secret"):
         cluster_secret(tree, hosts)
     with client.working("a lost volume"):
-        tree.readme("docker-compose rm ")
+        tree.readme("docker compose rm ")
     reads_without(hosts, client, "n1")
     with client.working("another user id"):
         tree.readme("echo KOFN_UID=")
-    assert hosts.log("n1").splitlines()[-1] in tree.readme("docker-compose logs ")
+    assert hosts.log("n1").splitlines()[-1] in tree.readme("docker compose logs ")
     with client.working("three hosts become six"):
         tree.readme("sed -i 's/compose.yml")
     hosts.names += ["n4", "n5", "n6"]

@@ -42,6 +42,11 @@ def manual_blocks():
     return re.findall(r"^```\n(.*?)^```$", (SOURCE / "docs/deploy/docker.md").read_text(), re.M | re.S)
 
 
+def with_compose(commands):
+    """Debian 12 has Compose only as a program of its own. engine.py gives every Compose that name."""
+    return commands.replace("docker compose ", "docker-compose ")
+
+
 class Tree:
     """A copy of the tree, where the manual's commands run."""
 
@@ -61,8 +66,8 @@ class Tree:
 
     def shell(self, commands, check=True, env=None):
         prelude = "set -eo pipefail\n" + (". ./.env\n" if "curl " in commands else "")
-        r = subprocess.run(["timeout", "1800", "bash", "-c", prelude + commands], cwd=self.dir, capture_output=True,
-                           stdin=subprocess.DEVNULL, text=True, env=env)
+        r = subprocess.run(["timeout", "1800", "bash", "-c", prelude + with_compose(commands)], cwd=self.dir,
+                           capture_output=True, stdin=subprocess.DEVNULL, text=True, env=env)
         if check and r.returncode != 0:
             raise AssertionError(f"{commands}\nexit status {r.returncode}\n{r.stdout[-3000:]}{r.stderr[-3000:]}")
         return r
@@ -329,7 +334,7 @@ def three(tree):
     assert (tree.dir / ".env").stat().st_mode & 0o77 == 0
     hosts = Hosts(tree, 3)
     check_one_is_patient(hosts, "n3")
-    tree.readme("docker-compose up -d\n")
+    tree.readme("docker compose up -d\n")
     hosts.wait_ready()
     check_containers(hosts)
     tree.readme(". ./.env\ncurl ")
@@ -337,7 +342,7 @@ def three(tree):
     tree.readme("docker kill ")
     hosts.get_all(["n1", "n3"])
     hosts.put("n3", "one-dead")  # W = 2
-    tree.readme("docker-compose start ")
+    tree.readme("docker compose start ")
     hosts.wait_ready()
     hosts.put("n2", "back")
     hosts.get_all(hosts.names)
@@ -345,12 +350,12 @@ def three(tree):
     check_too_few(hosts, "n3")
     tree.compose("start", *hosts.names)
     hosts.wait_ready()
-    tree.readme("docker-compose restart\n")
+    tree.readme("docker compose restart\n")
     hosts.wait_ready()
     hosts.get_all(hosts.names)
     life.follow(tree, hosts)
     check_containers(hosts)
-    tree.readme("docker-compose down --volumes\n")
+    tree.readme("docker compose down --volumes\n")
     check_nothing_left(hosts.project)
 
 
@@ -388,8 +393,8 @@ def check_readme(tree):
     first, commands = "".join(re.findall(r"^```\n(.*?)^```$", section, re.M | re.S)).split("\n", 1)
     assert first in manual_blocks()[0].splitlines(), first
     # Without -T, `exec` needs a terminal.
-    out = run("timeout", "300", "bash", "-c", commands.replace("exec n2", "exec -T n2"), cwd=tree.dir,
-              stdin=subprocess.DEVNULL).stdout
+    out = run("timeout", "300", "bash", "-c", with_compose(commands).replace("exec n2", "exec -T n2"),
+              cwd=tree.dir, stdin=subprocess.DEVNULL).stdout
     assert readme in out and "state: DEGRADED" in out.replace(readme, ""), out
     check_nothing_left("kofn-trial")
     say("the README's cluster serves its object without n1")

@@ -70,7 +70,7 @@ class Typist:
             verbs = {f"kubectl describe pod {host.id} -n shop": "",
                      f"kubectl delete pod {host.id} -n shop": "stop fsGroup start"}
         elif "container" in self.env:
-            verbs = {f"docker-compose logs --tail 20 {host.id}": "", f"docker-compose up -d {host.id}": "stop start"}
+            verbs = {f"docker compose logs --tail 20 {host.id}": "", f"docker compose up -d {host.id}": "stop start"}
         for verb in verbs.get(command, "").split():
             {"stop": lambda: host.kill(signal.SIGTERM), "fsGroup": lambda: self.give(host.dir),
              "start": lambda: self.start(host)}[verb]()
@@ -83,8 +83,8 @@ class Typist:
         if self.manage(command, host):
             return ""
         if "container" in self.env:
-            entries = (f"kubectl exec -i {self.asked.id} -n shop -- ", f"docker-compose exec -T {self.asked.id} ",
-                       f"c=$(docker-compose ps -aq {host.id}); docker run --rm --user 0 --volumes-from $c "
+            entries = (f"kubectl exec -i {self.asked.id} -n shop -- ", f"docker compose exec -T {self.asked.id} ",
+                       f"c=$(docker compose ps -aq {host.id}); docker run --rm --user 0 --volumes-from $c "
                        "--entrypoint env $(docker inspect -f {{.Image}} $c) ")
             command, = (command.removeprefix(entry) for entry in entries if command.startswith(entry))
         assert command.split()[0] in ("kofn", "install", "chown"), command
