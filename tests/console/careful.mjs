@@ -167,7 +167,7 @@ export async function searching(person, page) {
   await person.sees('Page 2');
   assert.equal(await page.getByRole('searchbox').inputValue(), 'rePORT');
   await person.audit('search');
-  await person.field('Name begins so').check();
+  await person.field('Name starts with').check();
   await person.sees('No name matches');
   await page.getByRole('searchbox').fill('29');
   await person.role('link', '29-other').waitFor();

@@ -75,7 +75,7 @@ def page_faults(page, metrics):
     if page.parent.parent == blocks.DOCS and page.parent.name != "internals":
         prose = re.sub(r"```.*?```|`[^`]*`", "", text, flags=re.S)
         yield from (f"says `{word}` to an operator" for word in PROTOCOL_WORDS.findall(prose))
-        if re.search(r"(?<!\.)\./run\b", re.sub(r"<!--.*", "", text)) and page.name != "performance.md":
+        if re.search(r"(?<!\.)\./run\b", re.sub(r"<!--.*", "", text)):
             yield "has a ./run line for an operator"
 
 

@@ -11,7 +11,7 @@
 
 #define START_S 2
 
-/* What the copy costs on the busiest disk. docs/reference/performance.md has the method. */
+/* What the copy costs on the busiest disk. docs/internals/measurements.md has the method. */
 struct disk_cost {
   double version_s, bytes_per_second;
 };

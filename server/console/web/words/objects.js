@@ -7,7 +7,7 @@ export const objectsWords = {
     uploadFolder: 'Upload folder',
     newFolder: 'New folder',
     search: 'Search this folder…',
-    begins: 'Name begins so',
+    begins: 'Name starts with',
     beginsHint: 'This search is case-sensitive, and fast in folders of any size.',
     looked: (n, more) => `Searched ${more ? 'the first' : 'all'} ${count(n, 'name')} in this folder.`
       + (more ? ' Choose Next to search further.' : ''),
