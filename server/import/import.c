@@ -95,8 +95,8 @@ static _waits_ int run_plan(struct import_run *r, const json_t *changes) {
   total_keep(r, COPY_COUNT, &whole, &s);
   if (one_by_one && space->verdict == IMPORT_DOES_NOT_FIT)
     sentence_add(&s,
-                 " No order fits: kofn has room for %s, and needs %s%s more. MinIO frees deleted "
-                 "objects only after about five minutes.",
+                 " No order fits: there is room for %s, and kofn needs %s%s more. MinIO frees "
+                 "deleted objects only after about five minutes.",
                  bytes_words(space->free_bytes).text,
                  space->free_bytes ? "" : "its drive.reserve_bytes and ",
                  bytes_words(space->needed_bytes - space->free_bytes).text);
