@@ -239,13 +239,14 @@ def section(result: Figures) -> Section:
     if not (run := result.get("clients")):
         return [], []
     machine = result["machine"]
-    notes = [f"{machine['cores']} cores of {machine['cpu']}, {machine['file_system']}, {result['begun'][:10]}. "
-             f"Medians of {run['rounds']} rounds; a turn writes {run['size'] // MIB} MiB or reads for "
-             f"{run['seconds']} s. Ratios are taken within a round."]
+    notes = [f"Measured on {result['begun'][:10]} with {machine['cores']} cores of {machine['cpu']} and "
+             f"{machine['file_system']}. Each figure is the median of {run['rounds']} rounds, in which each load "
+             f"writes {run['size'] // MIB} MiB or reads for {run['seconds']} s. Ratios are computed within each round, "
+             "so they can differ from the ratio of the medians."]
     if "version" in run:
         notes.append(run["version"])
     if "sha" in run:
-        notes.append("With the SHA extensions masked, the SHA-256 of one stream costs these CPU seconds for a GB: "
+        notes.append("With the SHA extensions masked, SHA-256 costs these CPU seconds per GB of one stream: "
                      + ", ".join(f"{name} {cost:.2f}" for name, cost in run["sha"].items()) + ".")
     rows = [row for row in run["rows"] if row["load"] != MANY_PARTS]
     tables = [beside(rows, product) for product in run["programs"] if product != KOFN] or [alone(rows)]

@@ -158,11 +158,11 @@ def without_disk(run: Figures) -> Iterator[Table]:
 def notes(result: Figures) -> Iterator[str]:
     run = result["stores"]
     if run["steps"]:
-        yield (f"The machine has {hardware_words(result)}. Each figure is the median of {len(run['limits'])} rounds, "
-               f"of {run['seconds']:g} s for PUTs and half of that for the rest.")
+        yield (f"The machine has {hardware_words(result)}. Each figure is the median of {len(run['limits'])} rounds. "
+               f"A PUT load runs for {run['seconds']:g} s, and other loads for half as long.")
         if "congestion" in run:  # Older runs lack it.
-            yield f"All stores use the congestion control {run['congestion']}."
-        yield "kofn answers a PUT or DELETE when five of six drives, or two of three, have synced it."
+            yield f"All stores use {run['congestion']} for TCP congestion control."
+        yield "kofn answers a PUT or DELETE once two drives have synced it at 2+1, or five at 4+2."
         yield "nginx keeps one copy in plain files, checks no signature and syncs nothing."
     for title, program in run["programs"].items():
         yield " ".join(filter(None, (title, program["version"], stores.KINDS[title].words)))

@@ -72,12 +72,15 @@ def seconds_of(bench: "Bench") -> float:
 
 def notes(bench: "Bench") -> list[str]:
     return [f"One host has six modelled disks of 7200 rpm and 180 MB/s with XFS, 4+2, and {keys_of(bench):,} objects "
-            f"of 4 KiB. A load runs for up to {seconds_of(bench):g} s. Cold is after a remount and a restart.",
-            "Writes find kofn's index in memory, and their rates count what the disks have to do afterwards. MinIO "
-            f"does not sync a DELETE. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once.",
-            "The limit of cold reads is one short seek for each chunk, and that of small writes is one flush a turn. "
-            "kofn can pass the first, because it reads its index ahead and small chunks lie there.",
-            "Heal has three hosts, 2+1. The aged drive is one of this machine, after 40 % of its objects were deleted."]
+            f"of 4 KiB. A load runs for up to {seconds_of(bench):g} s. Cold means that the disks were remounted and "
+            "the store restarted.",
+            "Writes find kofn's index in memory. Their rates include the disk work that follows the answer. MinIO "
+            f"does not sync a DELETE. An upload sends parts of 8 MiB, {PARTS_AT_ONCE} at once.",
+            "The device's limit is one short seek per chunk for cold reads, and one flush per rotation for small "
+            "writes. kofn can exceed the limit of reads, because small chunks are in its index, which it reads "
+            "ahead.",
+            "The heal runs on three hosts at 2+1. The aged drive is on the machine's own disk, and 40 % of its "
+            "objects were deleted."]
 
 
 def cold_gets_s(size: int, connections: int) -> float:

@@ -74,7 +74,7 @@ def measure(bench: "Bench", name: str) -> Figures:
 
 
 def take_turns(bench: "Bench", name: str, run: Figures) -> None:
-    run["notes"] = [*PARTS[name].notes(bench), f"All stores use the congestion control {model_net.congestion()}."]
+    run["notes"] = [*PARTS[name].notes(bench), f"All stores use {model_net.congestion()} for TCP congestion control."]
     for round_number in range(1, run["rounds"] + 1):
         for product in run["programs"] if round_number % 2 else reversed(run["programs"]):
             turn = Turn(bench, run, round_number, product)
@@ -125,7 +125,7 @@ def notes(result: Figures, run: Figures) -> Iterator[str]:
         yield f"The machine has {hardware_words(result)}. Each figure is {rounds}."
         yield from run["notes"]
     if MINIO in measured(run) and (version := run["programs"][MINIO].get("version")):
-        yield f"{MINIO} is of version {version}."
+        yield f"{MINIO} is version {version}."
     for title, why in run["skipped"].items():
         yield f"{title} was skipped: {why}."
     for p in run["problems"]:

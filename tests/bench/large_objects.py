@@ -30,9 +30,10 @@ why_not = model_disk.why_not
 
 
 def notes(bench: "Bench") -> list[str]:
-    return ["Three hosts have two modelled disks each, 4+2, and talk over loopback. An upload has parts of 8 MiB, "
-            f"{PARTS_AT_ONCE} at once.",
-            "Only kofn encrypts the links between its hosts. MinIO's are plain, and its figure appears twice."]
+    return ["Three hosts with two simulated disks each form a 4+2 pool, and talk over loopback. An upload sends "
+            f"parts of 8 MiB, {PARTS_AT_ONCE} at once.",
+            "Only kofn encrypts the links between its hosts, so MinIO's figure for plain links appears in both "
+            "lines."]
 
 
 def check_all_drives(server: Minio, url: str) -> None:

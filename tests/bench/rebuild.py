@@ -52,11 +52,11 @@ def disk_bytes(sizes: list[int]) -> int:
 
 def notes(bench: "Bench") -> list[str]:
     sizes = chunk_sizes(bench)
-    return [f"Each modelled disk of 180 MB/s has {disk_bytes(sizes) / 1e9:.1f} GB of {len(sizes):,} objects with "
-            "hashed names. By bytes, 5 % are chunks of 64 KiB, 25 % of 512 KiB, 50 % parts with chunks of 2.5 MiB, and "
-            "20 % chunks of 8 MiB. Half of the objects have chunks of 1 KiB.",
-            "2+1 has three hosts, and 4+2 one. All caches are cold, and no client works. A rebuild counts from the "
-            "start of the hosts. Busy time is that of the busiest disk."]
+    return [f"Each modelled disk of 180 MB/s holds {disk_bytes(sizes) / 1e9:.1f} GB in {len(sizes):,} objects with "
+            "hashed names. Of these bytes, 5 % are in chunks of 64 KiB, 25 % in chunks of 512 KiB, 50 % in multipart "
+            "chunks of 2.5 MiB, and 20 % in chunks of 8 MiB. Half of the objects are tiny, with chunks of 1 KiB.",
+            "The 2+1 pool is on three hosts, and the 4+2 pool on one. All caches are cold, and there are no clients. "
+            "A rebuild is timed from the start of the hosts. Busy time is how long the busiest disk worked."]
 
 
 def put_in_parts(server: Server, url: str, part: bytes) -> None:

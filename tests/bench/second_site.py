@@ -38,13 +38,13 @@ why_not = model_net.why_not
 
 
 def notes(bench: "Bench") -> list[str]:
-    return [f"Two hosts, each 2+1 in memory, are joined by a modelled line of {MBIT / bench.args.slower:,g} "
-            f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. The source and its client run on "
-            "one half of the cores, and the target and the line on the other, with and without replication. Rates "
-            "count from the first tenth of a backlog to its end. The p99 is that of "
-            f"{PUTS_S / bench.args.slower:g} PUTs of 4 KiB a second, from a client at the source's site. It is "
-            f"the median of {TURNS // 2} turns at each bucket, because a drive in memory stalls all requests at the "
-            "rare times when its index grows."]
+    return ["Two hosts, each with a 2+1 pool in memory, are joined by a modelled line of "
+            f"{MBIT / bench.args.slower:,g} Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. The "
+            "source and its client always run on one half of the cores, and the target and the line on the other.",
+            "Rates are timed from when a tenth of the backlog has been sent until its end.",
+            f"The p99 latency is that of a client at the source's site, which sends {PUTS_S / bench.args.slower:g} "
+            "PUTs of 4 KiB a second. A drive in memory occasionally stalls all requests while its index grows, so "
+            f"the table compares the medians of {TURNS // 2} runs with replication and as many without."]
 
 
 @contextlib.contextmanager

@@ -24,11 +24,11 @@ why_not = model_net.why_not
 
 
 def notes(bench: "Bench") -> list[str]:
-    return [f"Three hosts, 2+1, have modelled links of {MBIT / bench.args.slower:,g} Mbit/s, which lose nothing, and "
-            "drives in memory. The time in a load's name is the round trip between hosts. The client has such a link "
-            "to the first host, without the delay.",
-            "Large requests for one key follow each other on one connection. The rate leaves the slowest out, which is "
-            f"normally the first, with TCP's slow start. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once."]
+    return ["Three hosts at 2+1 keep their drives in memory, and have simulated links of "
+            f"{MBIT / bench.args.slower:,g} Mbit/s without packet loss. The time in a load's name is the round trip "
+            "between hosts. The client's link to the first host has the same speed, but no delay.",
+            "Each large transfer is repeated, and the rate omits the slowest run. That is normally the first, in "
+            f"which TCP is still speeding up. An upload in parts sends parts of 8 MiB, {PARTS_AT_ONCE} at once."]
 
 
 class Loads:

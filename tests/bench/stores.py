@@ -140,7 +140,7 @@ class Store:
 
 class Minio(Store):
     title, program_name, package, layouts = "MinIO", "minio", "minio-server", ("one", "three")
-    words = "has the same drives and codes as kofn. It syncs data and metadata, but not the renames that follow."
+    words = "has the same drives and parity as kofn. It syncs data and metadata, but not the renames that follow."
     address = SECOND_ADDRESS
 
     def launch(self) -> None:
@@ -154,7 +154,7 @@ class Minio(Store):
 
 class Rustfs(Store):
     title, program_name, layouts = "RustFS", "rustfs", ("one", "three")
-    words = "has the same drives and codes as kofn. By its source it syncs data, metadata and directories."
+    words = "has the same drives and parity as kofn. By its source it syncs data, metadata and directories."
     address = SECOND_ADDRESS
 
     def launch(self) -> None:
