@@ -32,8 +32,8 @@ why_not = model_disk.why_not
 def notes(bench: "Bench") -> list[str]:
     return ["Three hosts with two simulated disks each form a 4+2 pool, and talk over loopback. An upload sends "
             f"parts of 8 MiB, {PARTS_AT_ONCE} at once.",
-            "Only kofn encrypts the links between its hosts, so MinIO's figure for plain links appears in both "
-            "lines."]
+            "Only kofn encrypts the links between its hosts, so the lines for encrypted links repeat MinIO's figures "
+            "for plain links."]
 
 
 def check_all_drives(server: Minio, url: str) -> None:

@@ -25,10 +25,11 @@ why_not = model_net.why_not
 
 def notes(bench: "Bench") -> list[str]:
     return ["Three hosts at 2+1 keep their drives in memory, and have simulated links of "
-            f"{MBIT / bench.args.slower:,g} Mbit/s without packet loss. The time in a load's name is the round trip "
-            "between hosts. The client's link to the first host has the same speed, but no delay.",
-            "Each large transfer is repeated, and the rate omits the slowest run. That is normally the first, in "
-            f"which TCP is still speeding up. An upload in parts sends parts of 8 MiB, {PARTS_AT_ONCE} at once."]
+            f"{MBIT / bench.args.slower:,g} Mbit/s without packet loss. In a line such as `PUT 4 KiB, 20 ms`, 20 ms is "
+            "the round trip between hosts. The client's link to the first host has the same speed, but no delay.",
+            "Each large transfer is repeated, and the rate omits the slowest run. The first run is normally the "
+            "slowest, because TCP is still speeding up. An upload in parts sends parts of 8 MiB, "
+            f"{PARTS_AT_ONCE} at once."]
 
 
 class Loads:

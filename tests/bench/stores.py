@@ -171,8 +171,8 @@ class Rustfs(Store):
 
 class Seaweed(Store):
     title, program_name, package, layouts = "SeaweedFS", "weed", "seaweedfs", ("three",)
-    words = ("keeps two copies on three volume servers. The first process is also the only master, filer and gateway. "
-             "It syncs nothing.")
+    words = ("keeps two copies on three volume servers. The first of these servers is also the only master, filer and "
+             "gateway. SeaweedFS syncs nothing.")
     version_option = "version"
     VOLUME_FILES = 6 * 2  # A new bucket gets six volumes.
     GRPC_ABOVE = 10000  # Each of its servers also takes the port that lies so far above its own.
