@@ -446,6 +446,14 @@ def test_hidden_keys_are_no_success(work):
         assert "not checked" in importer.run([*importer.plan, "--listed-only"])
 
 
+def without(archive, name):
+    rest = io.BytesIO()
+    with zipfile.ZipFile(io.BytesIO(archive)) as old, zipfile.ZipFile(rest, "w") as new:
+        for kept in set(old.namelist()) - {name}:
+            new.writestr(kept, old.read(kept))
+    return rest.getvalue()
+
+
 class OldExport(http.server.BaseHTTPRequestHandler):
     """Passes reads on to MinIO, but hides the policies in its export of buckets, where MinIO 2023-08 has none."""
 
@@ -455,7 +463,8 @@ class OldExport(http.server.BaseHTTPRequestHandler):
             answer = connection.getresponse()
             self.send_response(answer.status)
             self.end_headers()
-            self.wfile.write(answer.read().replace(b"box/policy.json", b"box/hidden.json"))
+            body = answer.read()
+            self.wfile.write(without(body, "box/policy.json") if b"box/policy.json" in body else body)
 
     def do_HEAD(self):
         self.do_GET()

@@ -25,9 +25,9 @@ B = "photos"
 ROUNDS = 6 if LONG else 1
 
 
-def write(c, number, seed, stop):
+def write(clients, number, seed, stop):
     """Each client has keys of its own. It does not repeat a request that fails, which may have worked or not."""
-    dice, clients = random.Random(seed + number), [sites.client_of(c, host, attempts=1) for host in range(len(c.hosts))]
+    dice = random.Random(seed + number)
     for step in itertools.takewhile(lambda _: not stop.wait(0.04), itertools.count()):
         s3, place = dice.choice(clients), {"Bucket": B, "Key": f"{number}/ü {dice.randrange(8 + step // 4)}"}
         with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
@@ -44,8 +44,9 @@ def write(c, number, seed, stop):
 def load(c):
     seed, stop = int(os.environ.get("KOFN_TEST_SEED", "1")), threading.Event()
     print(f"seed {seed}")
+    clients = [sites.client_of(c, host, attempts=1) for host in range(len(c.hosts))]
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        writers = [pool.submit(write, c, number, seed, stop) for number in range(2)]
+        writers = [pool.submit(write, clients, number, seed, stop) for number in range(2)]
         try:
             yield
         finally:
