@@ -446,7 +446,7 @@ def test_hidden_keys_are_no_success(work):
         assert "not checked" in importer.run([*importer.plan, "--listed-only"])
 
 
-def without(archive, name):
+def zip_without(archive, name):
     rest = io.BytesIO()
     with zipfile.ZipFile(io.BytesIO(archive)) as old, zipfile.ZipFile(rest, "w") as new:
         for kept in set(old.namelist()) - {name}:
@@ -464,7 +464,7 @@ class OldExport(http.server.BaseHTTPRequestHandler):
             self.send_response(answer.status)
             self.end_headers()
             body = answer.read()
-            self.wfile.write(without(body, "box/policy.json") if b"box/policy.json" in body else body)
+            self.wfile.write(zip_without(body, "box/policy.json") if b"box/policy.json" in body else body)
 
     def do_HEAD(self):
         self.do_GET()
