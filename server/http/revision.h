@@ -9,6 +9,7 @@
 
 #define REVISION_HEADER "x-kofn-revision"
 
+/* A short value, such as a retention or an expiry, is its own revision. */
 struct revision {
   char text[33];
 };

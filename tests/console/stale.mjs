@@ -84,6 +84,20 @@ export async function staleRetention(person) {
   assert.match(await stored('/extended/file?retention'), /2095/);
 }
 
+export async function staleExpiry(person) {
+  const made = await (await askAdmin('keys', 'POST', '{"user": "root", "expires": "2090-01-01T00:00:00Z"}')).json();
+  const path = `keys?access_key=${made.access_key}`;
+  await person.signIn();
+  await person.follow('Access keys');
+  await person.press(`Edit ${made.access_key}`);
+  await askAdmin(path, 'PUT', '{"expires": "2080-01-01T00:00:00Z"}');
+  await person.field('Expiry date (optional)').fill('2095-01-01');
+  await person.press('Save', person.dialog);
+  await person.sees(CONFLICT, person.dialog);
+  assert.match((await (await askAdmin(path)).json()).keys[0].expires, /^2080/);
+  await askAdmin(path, 'DELETE');
+}
+
 export async function restoreWhileSuspended(person) {
   await s3('PUT', '/paused');
   await s3('PUT', '/paused?versioning', ENABLED);

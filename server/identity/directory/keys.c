@@ -11,6 +11,7 @@
 #include "config/base/log.h"
 #include "config/config.h"
 #include "config/util/format.h"
+#include "server/http/revision.h"
 #include "server/identity/cipher_keys.h"
 #include "server/identity/directory/txn.h"
 #include "server/identity/sts/revoked.h"
@@ -410,6 +411,11 @@ _waits_ bool keys_change(struct txn *t) {
   static const char action[] = "admin:UpdateServiceAccount";
   _cleanup_(key_record_wipe) struct key_record old = {0};
   if (!key_existing(t, action, &old)) return false;
+  struct revision expiry = {"none"};
+  if (old.expires_ms)
+    snprintf(expiry.text, sizeof expiry.text, "%s", time_iso(old.expires_ms).text);
+  if (!revision_is_expected(t->r.req, expiry))
+    return txn_refuse(t, DIRECTORY_STALE, "the key's expiry has changed since it was read");
   secret_try_open(t, &old);
   _cleanup_(key_record_wipe) struct key_record k = old;
   if (!take_fields(t, &k)) return false;

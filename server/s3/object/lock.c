@@ -5,6 +5,7 @@
  *
  * Source: Amazon S3 API reference. */
 
+#include "server/http/revision.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/meta/import.h"
@@ -86,6 +87,14 @@ static void lock_changed(void *arg, int err) {
     s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
+static struct revision retention_revision(const struct s3_lock *lock) {
+  struct revision r = {"none"};
+  if (lock->mode != S3_LOCK_NONE)
+    snprintf(r.text, sizeof r.text, "%s %llu", s3_lock_mode_name(lock->mode),
+             (unsigned long long)lock->until_ms);
+  return r;
+}
+
 static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
   const struct lock_op *l = op->state;
   struct s3_lock to = state->lock;
@@ -104,6 +113,8 @@ static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
                                     to.until_ms >= state->lock.until_ms);
   if (state->lock.deleted)
     s3_answer_error_words(op, S3E_OPERATION_ABORTED, "This version is being deleted.");
+  else if (!l->hold && !revision_is_expected(op->req, retention_revision(&state->lock)))
+    s3_answer_error(op, S3E_PRECONDITION);
   else if (!l->hold && !s3_lock_may_become(&state->lock, &to, env_wall_ms(o->env), bypass))
     s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
   else if (!l->hold && !s3_lock_may_become(&state->lock, &to, wall_clock_sure_ms(), bypass))

@@ -1,4 +1,5 @@
 """test_revisions.py: of the saves that name the same revision at the same time, one wins, on whichever hosts."""
+import calendar
 import concurrent.futures
 import json
 
@@ -45,3 +46,21 @@ def test_one_save_wins(c, older, path, body):
         assert now.headers[HEADER] == answers[winner].result().headers[HEADER]
         expect(c.request("PUT", path, body(99), {HEADER: revision}), 412)
     assert HEADER not in c.request("GET", path).headers
+
+
+def test_one_retention_wins(c):
+    expect(c.request("PUT", "/revised-lock", headers={"x-amz-bucket-object-lock-enabled": "true"}), 200)
+    c.put("revised-lock", "a", b"a")
+
+    def retain(year, revision, host=0):
+        body = f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{year}-01-01T00:00:00Z</RetainUntilDate></Retention>"
+        headers = {HEADER: revision, "x-amz-bypass-governance-retention": "true"}
+        return c.request("PUT", "/revised-lock/a?retention", body, headers, host=host).status
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answers = list(pool.map(lambda i: retain(2090 + i, "none", i), range(3)))
+    assert answers.count(200) == 1
+    won = 2090 + answers.index(200)
+    assert str(won).encode() in c.request("GET", "/revised-lock/a?retention").body
+    assert retain(2080, "none") == 412
+    assert retain(2080, f"GOVERNANCE {calendar.timegm((won, 1, 1, 0, 0, 0))}000") == 200

@@ -1,5 +1,5 @@
 // keys.js: access keys. Operators manage everybody's on the page of the users, and each user their own here.
-import { admin, may, session } from '../api.js';
+import { admin, expecting, may, session } from '../api.js';
 import { dialectBadge, dialectField, refreshAndWarn, warningsOf } from './dialects.js';
 import { date, day, encode } from '../format.js';
 import { permissionCells } from './permissions.js';
@@ -80,10 +80,9 @@ function keyControls(key) {
     const [dialect, readDialect] = dialectField(key.dialect);
     ask(title, [labels, isDocument(key.policy) && dialect], words.save, async () => {
       const changes = { ...readLabels(), dialect: readDialect() };
-      if (changes.expires !== undefined && (await admin('GET', path)).keys[0].expires !== key.expires)
-        throw new Error(words.errors.Stale);
+      const headers = changes.expires === undefined ? {} : expecting(key.expires ?? 'none');
       const changed = Object.values(changes).some(value => value !== undefined);
-      refreshAndWarn(changed ? await admin('PUT', path, changes) : {});
+      refreshAndWarn(changed ? await admin('PUT', path, changes, { headers }) : {});
     });
   };
   const mayEdit = (own && session.dialect !== 'minio') || may('UpdateServiceAccount');
