@@ -1,7 +1,9 @@
 /* buckets.c: reports what the badges of buckets show, in one request for all of them.
  *
- *   GET buckets[?bucket=NAME] -> {NAME: {public, locked, encrypted, replicated, versioning, ...}}
+ *   GET buckets[?bucket=NAME[&key=KEY]]
+ *     -> {NAME: {public, locked, encrypted, replicated, versioning, ...}}
  *
+ * With a key, `public` is about an object of that name, which need not exist.
  * A member is missing if S3 would not show that setting to the session, and a bucket is missing if
  * it could not be read. The page shows both as unknown. */
 #include "config/config.h"
@@ -14,6 +16,7 @@ struct report {
   struct s3_op *viewer;
   json_t *buckets;
   bool by_name; /* A bucket that is shared by its policy is in no list, but can be opened. */
+  struct slice key;
 };
 
 static bool encrypts(const struct s3_sse_rule *rule, const struct config *config) {
@@ -64,7 +67,9 @@ static _waits_ void report_bucket(void *arg, const struct access_target *t) {
                          "has_webhooks", v->s3->config->webhook_count > 0));
   if (access_allowed(v, t, "s3:GetBucketPolicyStatus") ||
       access_allowed(v, t, "s3:GetBucketPolicy"))
-    json_object_set_new(entry, "public", access_summary(v->s3, nullptr, t));
+    json_object_set_new(
+        entry, "public",
+        access_summary(v->s3, nullptr, &(struct access_target){t->bucket, t->settings, r->key}));
   if (access_allowed(v, t, "s3:GetBucketObjectLockConfiguration"))
     json_object_set_new(entry, "locked", json_boolean(s->lock.on));
   if (access_allowed(v, t, "s3:GetEncryptionConfiguration"))
@@ -86,9 +91,12 @@ _waits_ struct admin_reply console_buckets(struct console *c, struct http_reques
   const int err = admin_param_text(req, "bucket", name, sizeof name);
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400, "the parameter bucket is not a bucket name");
+  uint8_t object[OBJECT_KEY_BYTES_MAX + 1];
+  size_t len = 0;
+  if (admin_param(req, "key", object, sizeof object, &len) < 0) len = 0;
   _cleanup_free_ struct s3_op *viewer = access_viewer(c, req, key);
   _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
-  struct report r = {viewer, json_object(), name[0] != 0};
+  struct report r = {viewer, json_object(), name[0] != 0, slice_of(object, len)};
   struct bucket_info bucket;
   if (!r.by_name)
     access_each_bucket(viewer->s3, report_bucket, &r);

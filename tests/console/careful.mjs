@@ -44,6 +44,10 @@ export async function locksTravel(person, page) {
     'x-amz-object-lock-retain-until-date': new Date(Date.now() + 3600e3).toISOString() });
   await page.reload();
   await moves(person, 'memo', 'safe');
+  const question = person.role('dialog', 'Lock these objects?');
+  await person.sees('The bucket safe locks each new object for 2,555 days, in compliance mode.', question);
+  assert.equal(await status('/safe/memo'), 404);
+  await person.press('Go on', question);
   await person.sees('Moved 1 object');
   assert.equal((await s3('HEAD', '/safe/memo')).headers['x-amz-object-lock-mode'], 'COMPLIANCE');
 
@@ -130,6 +134,29 @@ export async function reachOfSettings(person) {
   await person.press('Save', person.dialog);
   await person.press('Let them expire', question);
   await person.sees('Expires current versions on and after 2020-01-01');
+
+  await person.press('Add lifecycle rule');
+  await person.field('Delete noncurrent versions after (days)').fill('3');
+  await person.press('Save', person.dialog);
+  await person.sees('permanently deletes every version in the bucket reach that has been noncurrent for 3 days', question);
+}
+
+export async function moveThatPublishes(person) {
+  await person.opens('shelf', { diary: 'diary', plain: 'plain' });
+  await s3('PUT', '/shelf?policy', JSON.stringify({ Statement: [
+    { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::shelf/public/*' }] }));
+  await moves(person, 'plain', 'shelf', 'private');
+  await person.sees('Moved 1 object');
+  const question = person.role('dialog', 'Make these objects public?');
+  await moves(person, 'diary', 'shelf', 'public');
+  await person.sees('shelf/public/diary', question);
+  await person.press('Cancel', question);
+  await person.sees('Nothing was changed.');
+  assert.equal(await status('/shelf/public/diary'), 404);
+  await person.press('Move', person.dialog);
+  await person.press('Go on', question);
+  await person.role('link', 'diary').waitFor({ state: 'detached' });
+  assert.equal(await status('/shelf/public/diary'), 200);
 }
 
 export async function uploadsAsChosen(person, page) {

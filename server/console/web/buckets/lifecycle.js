@@ -86,14 +86,16 @@ function form(node) {
 const rulesIn = xml => xml.split(/<Rule\b/).slice(1)
   .map(rule => [...rule.matchAll(/<(\w+)>\s*([^<\s][^<]*?)\s*</g)].map(([, name, value]) => [name, value]).sort());
 
-// Asks about a new or changed rule that expires the whole bucket, or that acts at once.
+// Asks about a new or changed rule that expires the whole bucket or all its older versions, or that acts at once.
 async function review(body, stored, bucket) {
   const known = rulesIn(stored).map(String);
-  const reaches = rulesIn(body).filter(rule => !known.includes(String(rule))).map(Object.fromEntries).map(rule => {
+  const reaches = rulesIn(body).filter(rule => !known.includes(String(rule))).map(Object.fromEntries).flatMap(rule => {
     const filtered = rule.Prefix ?? rule.Key ?? rule.ObjectSizeLessThan ?? rule.ObjectSizeGreaterThan > 0;
     const past = Date.parse(rule.Date) <= Date.now();
-    return rule.Status === 'Enabled' && (past || (!filtered && (rule.Days ?? rule.Date)))
-      && say.reach(filtered ? say.matching(rule.Prefix) : say.everything(bucket), past, rule);
+    return rule.Status === 'Enabled' && [
+      (past || (!filtered && (rule.Days ?? rule.Date)))
+        && say.reach(filtered ? say.matching(rule.Prefix) : say.everything(bucket), past, rule),
+      !filtered && rule.NoncurrentDays && !rule.NewerNoncurrentVersions && say.history(bucket, rule.NoncurrentDays)];
   }).filter(Boolean);
   if (!reaches.length) return;
   await confirmed(say.confirm, [reaches.map(line => h('p.caution.warn', line)), h('p', say.expirationHint)], say.expire);

@@ -5,7 +5,7 @@
 import { all, head, inspect, leaf, pages, queryOf, s3, s3Xml, tag, text } from '../api.js';
 import { readState } from '../buckets/badges.js';
 import { bytes, decode, encode, rawOf, shown } from '../format.js';
-import { isLocked, lockKeeper } from './protection.js';
+import { destinationGuard, isLocked, lockKeeper } from './protection.js';
 import { ask, field, fill, h, input, nameList, notify } from '../ui.js';
 import { words } from '../words.js';
 
@@ -101,7 +101,7 @@ async function removeOriginal(source, stored, target, copy) {
 }
 
 // Returns why the object was left as it is, or nothing. It throws what would stop the other objects too.
-async function carry(source, target, { move, locks, keepLock, signal, moved }) {
+async function carry(source, target, { move, locks, keepLock, guard, signal, moved }) {
   const stored = await head(source).catch(error => {
     if (![400, 403, 404].includes(error.status)) throw error;
   });
@@ -109,6 +109,7 @@ async function carry(source, target, { move, locks, keepLock, signal, moved }) {
   const state = move && await inspect(`object${queryOf(source)}`);
   if (move && !state.may.DeleteObject) return say.undeletable;
   if (move && isLocked(state) && locks === false) return say.unlockable(target.bucket);
+  await guard(source, target);
   const protection = move && ((source.bucket === target.bucket && state.copy_headers)
     || await keepLock(state, shown(source.key)));
   const route = JSON.stringify([source, target, stored.etag, state.revision]);
@@ -147,7 +148,8 @@ function isAmong(routes, place) {
 async function carryAll(routes, move, signal, status) {
   if (routes.some(([, target]) => isAmong(routes, target))) throw new Error(say.intoItself);
   const pairs = pairsOf(routes);
-  const { locked: locks } = await readState(routes[0][1].bucket);
+  const { locked: locks, public: rights } = await readState(routes[0][1].bucket);
+  const guard = destinationGuard(routes[0][1].bucket, rights);
   const keepLock = lockKeeper(routes[0][1].bucket);
   const reasons = [];
   let [done, left] = [0, 0];
@@ -158,7 +160,7 @@ async function carryAll(routes, move, signal, status) {
       signal.throwIfAborted();
       const moved = (sent, size) => fill(status, summary(), say.part(shown(source.key), bytes(sent), bytes(size)));
       const reason = isAmong(routes, target) ? say.among
-        : await carry(source, target, { move, locks, keepLock, signal, moved }).catch(error => {
+        : await carry(source, target, { move, locks, keepLock, guard, signal, moved }).catch(error => {
           throw Object.assign(error, { message: `${shown(source.key)}: ${error.message}` });
         });
       if (!reason) done++;

@@ -1,6 +1,6 @@
 // protection.js: a version's retention and legal hold, and whether it is public.
-import { inspect, leaf, queryOf, s3, s3Xml, tag, text } from '../api.js';
-import { date } from '../format.js';
+import { expecting, inspect, leaf, queryOf, s3, s3Xml, tag, text } from '../api.js';
+import { date, shown } from '../format.js';
 import { ask, badge, button, card, checkbox, confirmed, facts, field, h, input, refresh, select } from '../ui.js';
 import { words } from '../words.js';
 
@@ -23,18 +23,39 @@ export const lockText = state =>
 export const protectionBadges = state => [isLocked(state) && badge(say.locked, 'good'),
   state.public in words.object.publicBadges && badge(words.object.publicBadges[state.public], 'warn')];
 
+const readDefault = async bucket => {
+  const usual = await s3Xml('GET', { bucket }, { 'object-lock': '' }).catch(() => null);
+  const days = usual && Number(text(usual, 'Days')) + 365 * text(usual, 'Years');
+  return days ? { days, mode: text(usual, 'Mode') } : null;
+};
+
+// Returns a function that asks, once for each reason, before a copy in this bucket becomes public or gets the
+// bucket's default retention. `rights` are those of anonymous clients in the bucket.
+export function destinationGuard(bucket, rights) {
+  const settings = readDefault(bucket);
+  const isPublic = async key => (await inspect(`buckets${queryOf({ bucket, key })}`))[bucket]?.public?.read;
+  let publishing, locking;
+  return async (source, target) => {
+    if (rights?.read && !publishing && await isPublic(target.key) && (await readProtection(source)).public !== 'all')
+      publishing ??= confirmed(say.publishTitle, h('p', say.publish(`${bucket}/${shown(target.key)}`)), say.goOn);
+    await publishing;
+    const usual = source.bucket !== bucket && await settings;
+    if (usual) locking ??= confirmed(say.lockTitle, h('p', say.locks(bucket, usual.mode, usual.days)), say.goOn);
+    await locking;
+  };
+}
+
 // Returns a function that gives the headers with which a copy in this bucket keeps a version's lock. The bucket's default
 // retention applies instead if it is at least as strict. If a lock cannot be read, the person is asked once.
 export function lockKeeper(bucket) {
-  const settings = s3Xml('GET', { bucket }, { 'object-lock': '' }).catch(() => null);
+  const settings = readDefault(bucket);
   let consent;
   return async ({ retention, legal_hold: hold }, name) => {
     if (retention === undefined || hold === undefined)
       await (consent ??= confirmed(say.hiddenTitle, h('p', say.hidden(name)), say.goOn));
     const usual = await settings;
-    const days = usual && Number(text(usual, 'Days')) + 365 * text(usual, 'Years');
-    const covered = days && retention && Date.now() + days * 864e5 >= retention.until_ms
-      && [retention.mode, 'COMPLIANCE'].includes(text(usual, 'Mode'));
+    const covered = usual && retention && Date.now() + usual.days * 864e5 >= retention.until_ms
+      && [retention.mode, 'COMPLIANCE'].includes(usual.mode);
     return {
       ...hold && { 'x-amz-object-lock-legal-hold': 'ON' },
       ...retention?.active && !covered && { 'x-amz-object-lock-mode': retention.mode,
@@ -54,11 +75,11 @@ function askRetention(place, state) {
   const content = [field(say.mode, mode, say.modesHint), field(say.retainUntil, until),
     held.mode && mayBypass(state) && checkbox(say.bypass, bypass, say.bypassHint)];
   ask(say.editRetention, content, words.save, async () => {
-    const { retention: now } = await readProtection(place);
-    if (JSON.stringify(now) !== JSON.stringify(state.retention)) throw new Error(words.errors.Stale);
+    const expected = state.retention === undefined ? {}
+      : expecting(state.retention ? `${state.retention.mode} ${state.retention.until_ms}` : 'none');
     const when = new Date(until.value === until.defaultValue ? held.until_ms : until.value);
     const body = tag('Retention', leaf('Mode', mode.value), leaf('RetainUntilDate', when.toISOString()));
-    await s3('PUT', place, { retention: '' }, { body, headers: bypass.checked ? BYPASS : {} });
+    await s3('PUT', place, { retention: '' }, { body, headers: { ...expected, ...bypass.checked && BYPASS } });
     refresh();
   });
 }

@@ -82,6 +82,11 @@ export const bucketsWords = {
     units: { Days: 'Days', Years: 'Years' },
     hiddenTitle: 'Go on without the lock?',
     hidden: name => `You may not read the retention or legal hold of ${name}. If it has one, the new copy will not.`,
+    publishTitle: 'Make these objects public?',
+    publish: place => `Anyone who can reach the server may be able to download ${place} without credentials. `
+      + 'Your answer holds for all the chosen objects.',
+    lockTitle: 'Lock these objects?',
+    locks: (bucket, mode, n) => `The bucket ${bucket} locks each new object for ${days(n)}, in ${mode.toLowerCase()} mode.`,
     goOn: 'Go on',
     locked: 'Locked',
     retention: 'Retention',
@@ -145,6 +150,8 @@ export const bucketsWords = {
     expire: 'Let them expire',
     everything: bucket => `every object in the bucket ${bucket}`,
     matching: prefix => prefix ? `the objects whose keys begin with “${prefix}”` : 'the objects that match its filter',
+    history: (bucket, n) => `This rule permanently deletes every version in the bucket ${bucket} `
+      + `that has been noncurrent for ${days(n)}.`,
     reach: (objects, past, rule) => `This rule expires ${objects} ` + (past ? 'at once, and each new one too.'
       : rule.Days ? `at an age of ${days(rule.Days)}.` : `on and after ${rule.Date.slice(0, 10)}.`),
     removesMarkers: 'Removes expired delete markers',
