@@ -1,4 +1,5 @@
 """test_first_start.py: a first start gives each drive its share, without a second step."""
+import functools
 import shutil
 import subprocess
 
@@ -35,12 +36,14 @@ def test_one_size(work):
 
 
 def test_sizes_of_the_file(work):
-    with Cluster(work, hosts=1, drives_per_host=3, pool="1+0") as c:
+    """The writes meet the rebalance. They need a copy to spare, because a moving slot has no vote."""
+    with Cluster(work, hosts=1, drives_per_host=5, pool="1+2") as c:
         text = c.hosts[0].config.read_text()
-        c.hosts[0].config.write_text(sized(sized(sized(text, "d1", "1TiB"), "d2", "1TiB"), "d3", "2TiB"))
+        c.hosts[0].config.write_text(functools.reduce(lambda t, d: sized(t, d, "2TiB" if d == "d5" else "1TiB"),
+                                                      ("d1", "d2", "d3", "d4", "d5"), text))
         c.start().make_bucket("early")
         assert all(c.put("early", f"k{i}", b"x").status == 200 for i in range(20))
-        settles(c, {"n1/d1": 256, "n1/d2": 256, "n1/d3": 512})
+        settles(c, {f"n1/d{n}": 512 for n in range(1, 5)} | {"n1/d5": 1024})
         assert all(c.get("early", f"k{i}").body == b"x" for i in range(20))
 
 
