@@ -30,8 +30,8 @@ def connected(shape="1 host", **options):
         yield c, far, link, connect(c, far, url=link.url)
 
 
-def wait(c, **options):
-    return kofn(c, "replicate", "wait", "--timeout", "200s", **options)
+def wait(c, seconds=200, **options):
+    return kofn(c, "replicate", "wait", "--timeout", f"{seconds}s", timeout=seconds + 100, **options)
 
 
 def backups(c):

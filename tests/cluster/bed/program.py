@@ -21,7 +21,7 @@ class Output(str):
 
 
 def kofn(*args: Any, host: int = 0, ends: int | None = 0, text: str = "", env: dict[str, Any] | None = None,
-         binary: Any = BINARY, **options: Any) -> Output:
+         binary: Any = BINARY, timeout: float = TIMEOUT_S, **options: Any) -> Output:
     """Runs a command with `text` as its input. Its exit status must be `ends`; with None, the caller judges it.
 
     If the first argument is a Host, the command goes to its admin port. A Cluster stands for its host number `host`.
@@ -32,7 +32,7 @@ def kofn(*args: Any, host: int = 0, ends: int | None = 0, text: str = "", env: d
         args, binary, enter = (*args[1:], at.admin.removeprefix("http://")), at.cluster.binary, at.enter
     sanitizers = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
     done = subprocess.run([*enter, binary, *args], input=text, env=sanitizers | (env or {}), capture_output=True,
-                          text=True, timeout=TIMEOUT_S, **options)
+                          text=True, timeout=timeout, **options)
     assert ends in (None, done.returncode), f"{done.stderr[-400:]!r} from {done}"  # Reports cut long lines.
     assert not any(word in done.stderr for word in SANITIZER_WORDS), done
     return Output(done)

@@ -14,7 +14,7 @@ from odd_store import Bucket, odd_store
 from program import kofn
 from wire import eventually, expect, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.seconds(150)]
+pytestmark = [pytest.mark.slow, pytest.mark.seconds(250)]
 
 NOW = {"x-kofn-import-at": "now"}
 REPLICA = {"x-kofn-import-time": "2001-01-01T00:00:00Z", "x-kofn-import-replica": "true"}
@@ -130,11 +130,11 @@ def test_thousands_of_versions(pair):
     """The lost versions fill several windows above those that stay."""
     c, far = pair
     ids = [c.put("vault", "long", str(n)).headers[ID] for n in range(2000)]
-    wait(c)
+    wait(c, 600)  # The changes of one key are copied one after the other, which is slow on busy cores.
     for erased in (ids[1000:], ids[500:1000]):
         sites.client_of(c).delete_objects(
             Bucket="vault", Delete={"Objects": [{"Key": "long", "VersionId": version} for version in erased]})
-    wait(c)
+    wait(c, 600)
     assert far.get("vault", "long").body == b"499"
     sites.client_of(c).put_object_tagging(Bucket="vault", Key="long", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
     kofn(c, "replicate", "resync", "vault")
