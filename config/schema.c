@@ -312,7 +312,8 @@ const struct field schema_fields[] = {
 
     {SECTION_ENCRYPTION, "keys", FIELD_LIST, 0, false, 1, CONFIG_CIPHER_KEYS_MAX, nullptr,
      SECTION_CIPHER_KEYS,
-     "server-side keys; the first encrypts new objects, the others decrypt old ones"},
+     "server-side keys; the first encrypts new objects, and `kofn config set` puts a new key "
+     "first"},
     {SECTION_CIPHER_KEYS, "name", FIELD_NAME, IN_CIPHER_KEY(name), true, 1, NAME_MAX_, nullptr, 0,
      "name of the key: the key id of aws:kms"},
     {SECTION_CIPHER_KEYS, "file", FIELD_PATH, IN_CIPHER_KEY(file), true, 1, PATH_MAX_, nullptr, 0,

@@ -152,8 +152,9 @@ static int config_check(const struct config *s, const struct cluster_map *map,
   if (err == 0 && (started || preflight_is_its_machine(s)))
     err = stored_check_start(s, map, print_warning, e);
   if (err == 0)
-    printf("%s: cluster `%s`: %u hosts, %u drives, this host is `%s`\n", s->file, map->name,
-           map->host_count, map->drive_count, map->hosts[map->self].id);
+    printf("%s: cluster `%s`: %u host%s, %u drive%s, this host is `%s`\n", s->file, map->name,
+           map->host_count, map->host_count == 1 ? "" : "s", map->drive_count,
+           map->drive_count == 1 ? "" : "s", map->hosts[map->self].id);
   if (err == 0 && started) describe_stored(s, stored, layout);
   if (err == 0 && !started) describe_first_start(s, map);
   placement_free(layout);

@@ -19,6 +19,12 @@ static bool name_is_moved(const struct known_keys *r, const struct config *s, co
   return false;
 }
 
+static const char *new_key_advice(const struct config *s) {
+  return s->cluster.managed
+             ? "first add a new key with `kofn config set encryption.keys.NAME.file=FILE`"
+             : "put a new key before it, and run `kofn reload`";
+}
+
 static int move_apply(struct known_keys *r, const struct config *s, const char *name,
                       struct key_message *why) {
   const struct config_cipher_key *old = key_named(s, name), *current = s->encryption.keys;
@@ -26,9 +32,7 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
   if (!old && name_is_moved(r, s, name)) return 0;
   if (!old)
     return REFUSE(why, "this host has no encryption key %s; see `kofn encryption list`", name);
-  if (old == current)
-    return REFUSE(why, "%s is the current key; put a new key before it, and run `kofn reload`",
-                  name);
+  if (old == current) return REFUSE(why, "%s is the current key; %s", name, new_key_advice(s));
   const struct key_entry *target =
       known_keys_find(r, key_fingerprint_of(current->key).hex, nullptr);
   const bool old_accepted = known_keys_judge(r, s, old) == KEY_ACCEPTED;
@@ -36,10 +40,8 @@ static int move_apply(struct known_keys *r, const struct config *s, const char *
     return REFUSE(why, "the cluster has not accepted this host's key %s; see `kofn status`",
                   old_accepted ? current->name : name);
   if (target->wrapper.hex[0])
-    return REFUSE(why,
-                  "the current key %s has been moved itself; put a new key before it, and "
-                  "run `kofn reload`",
-                  current->name);
+    return REFUSE(why, "the current key %s has been moved itself; %s", current->name,
+                  new_key_advice(s));
   /* An offline host may depend on the wrapper that the key has already. */
   const struct key_entry *source = known_keys_find(r, key_fingerprint_of(old->key).hex, nullptr);
   if (source && known_keys_outermost(r, source) == target) return 0;

@@ -254,9 +254,7 @@ _waits_ int backup_check(struct site *site, struct backup_findings *f) {
       trial_run(&c);
   }
   if (!f->fatal)
-    json_array_append_new(
-        f->notes, json_string("objects with SSE-C are not backed up, and a kofn keeps the ACLs of "
-                              "objects only if it is prepared and newer than 0.4.0"));
+    json_array_append_new(f->notes, json_string("objects with SSE-C are not backed up"));
   remote_call_reset(&c.call);
   return err;
 }
