@@ -38,6 +38,12 @@ struct object_layer_stats {
   uint64_t bytes_in, bytes_out;
 };
 
+/* Copies a slice into `room`, which it may overlap, and returns the copy. */
+static inline struct slice slice_copy(void *room, struct slice s) {
+  if (s.len) memmove(room, s.data, s.len);
+  return slice_of(room, s.len);
+}
+
 struct bucket_cache;
 struct config;
 

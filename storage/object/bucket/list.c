@@ -27,8 +27,8 @@ struct bucket_list {
   struct object_layer *o;
   bucket_list_cb cb;
   void *arg;
-  uint8_t from[KEY_BYTES_MAX], prefix[KEY_BYTES_MAX];
-  size_t from_len, prefix_len;
+  uint8_t from_bytes[KEY_BYTES_MAX], prefix_bytes[KEY_BYTES_MAX];
+  struct slice from, prefix;
   unsigned limit;
   struct bucket_info *found;
   unsigned found_count;
@@ -79,8 +79,7 @@ static void blist_listed(void *arg, const struct object_list_result *result) {
   l->page_count = l->next = 0;
   for (unsigned i = 0; i < result->count; i++) {
     struct slice name = result->items[i].key;
-    memcpy(l->from, name.data, name.len);
-    l->from_len = name.len;
+    l->from = slice_copy(l->from_bytes, name);
     if (!bucket_name_fits(name)) continue;
     struct listed *item = &l->page[l->page_count++];
     *item = (struct listed){.owner = l};
@@ -94,8 +93,8 @@ static void blist_listed(void *arg, const struct object_list_result *result) {
 static void blist_next_page(struct bucket_list *l) {
   struct bucket_info system = bucket_system();
   struct object_list_args args = {.bucket = &system,
-                                  .prefix = slice_of(l->prefix, l->prefix_len),
-                                  .from = slice_of(l->from, l->from_len),
+                                  .prefix = l->prefix,
+                                  .from = l->from,
                                   .limit = l->limit - l->found_count,
                                   .with_attrs = true};
   const bool outer = origin_set_background(l->background);
@@ -154,14 +153,12 @@ static void blist_start(struct object_layer *o, struct slice from, struct slice 
   l->background = origin_is_background();
   l->soon.fire = blist_soon;
   o->running++;
-  if (limit == 0 || limit > BUCKET_LIST_LIMIT_MAX || from.len > sizeof l->from ||
-      prefix.len > sizeof l->prefix) {
+  if (limit == 0 || limit > BUCKET_LIST_LIMIT_MAX || from.len > sizeof l->from_bytes ||
+      prefix.len > sizeof l->prefix_bytes) {
     l->err = ERR_INVALID;
   } else {
-    if (from.len) memcpy(l->from, from.data, from.len);
-    if (prefix.len) memcpy(l->prefix, prefix.data, prefix.len);
-    l->from_len = from.len;
-    l->prefix_len = prefix.len;
+    l->from = slice_copy(l->from_bytes, from);
+    l->prefix = slice_copy(l->prefix_bytes, prefix);
     l->found = calloc(limit, sizeof *l->found);
     l->page = calloc(limit, sizeof *l->page);
     if (!l->found || !l->page) l->err = -ENOMEM;

@@ -47,7 +47,7 @@ static bool uploads_is_open(const struct bucket_uploads *u, struct slice key) {
 
 /* Deletes the smallest register and advances the streams past it. */
 static void uploads_delete(struct bucket_uploads *u) {
-  struct slice key = list_merge_key(&u->merge);
+  struct slice key = u->merge.key;
   struct object_put_args args = {.bucket = &u->uploads, .key = key, .kind = ROW_TOMB};
   struct object_put *put;
   if (uploads_is_open(u, key)) {

@@ -104,7 +104,6 @@ struct doc_write {
   struct memory_body body;
   size_t len;
   char etag[ID128_HEX_LEN + 1], if_match[ETAG_BYTES_MAX + 1];
-  uint8_t key[KEY_BYTES_MAX];
   uint8_t text[] _counted_by_(len);
 };
 
@@ -136,11 +135,10 @@ int doc_write_noted_start(struct object_layer *o, const struct id128 *set, struc
   w->cb = cb;
   w->arg = arg;
   w->len = text.len;
-  memcpy(w->key, key.data, key.len);
   if (text.len) memcpy(w->text, text.data, text.len);
   memory_body_init(&w->body, o->env, slice_of(w->text, text.len));
   o->running++;
-  struct object_put_args args = {.bucket = &bucket, .key = slice_of(w->key, key.len), .note = note};
+  struct object_put_args args = {.bucket = &bucket, .key = key, .note = note};
   if (text.data) {
     args.kind = ROW_PUT;
     args.body = &w->body.body;

@@ -69,8 +69,7 @@ struct get_range {
 struct object_get {
   struct object_layer *o;
   struct key_place place;
-  uint8_t *key;
-  size_t key_len;
+  struct slice key;
   bool want_data, cancelled, was_found;
   const struct object_get_ops *ops;
   void *arg;
@@ -84,6 +83,7 @@ struct object_get {
   struct get_found found;
   struct get_manifest manifest;
   struct get_range range;
+  uint8_t key_bytes[];
 };
 
 /* Runs the last callback. The caller must not touch `get` afterwards. */

@@ -57,7 +57,7 @@ static void list_reply(struct list_page *page, const struct list_stream *s,
 /* Records that the smallest key is live (`row`) or dead (NULL), and advances all streams past what
  * that settles. */
 static void list_settle_key(struct object_list *l, const struct row *row) {
-  struct slice key = list_merge_key(&l->page.merge);
+  struct slice key = l->page.merge.key;
   struct slice common =
       key_common_prefix(key, l->page.merge.query.prefix, l->page.merge.query.delimiter);
   if (row && list_page_overflows(&l->page)) return;
@@ -76,7 +76,7 @@ static void list_settle_key(struct object_list *l, const struct row *row) {
 static void list_key_read(void *arg, int err, const struct row *row) {
   struct object_list *l = arg;
   if (err < 0 && err != ERR_NO_SUCH_KEY) {
-    list_page_read_failed(&l->page, list_merge_key(&l->page.merge));
+    list_page_read_failed(&l->page, l->page.merge.key);
     return;
   }
   l->page.read = nullptr;
@@ -98,7 +98,7 @@ static int list_decide(struct object_list *l) {
   if (l->page.merge.is_frozen && !unsure)
     return ERR_UNAVAILABLE; /* others would have to be asked */
   return key_read_start(l->page.o, l->page.merge.pool, &l->page.merge.query.bucket,
-                        list_merge_key(&l->page.merge), list_key_read, l, &l->page.read);
+                        l->page.merge.key, list_key_read, l, &l->page.read);
 }
 
 static int list_step(struct list_page *page) {

@@ -64,8 +64,7 @@ bool list_merge_smallest(struct list_merge *m) {
     if (!least || slice_cmp(s->entry.key, least->entry.key) < 0) least = s;
   }
   if (!least) return false;
-  memcpy(m->key, least->entry.key.data, least->entry.key.len);
-  m->key_len = least->entry.key.len;
+  m->key = slice_copy(m->key_bytes, least->entry.key);
   return true;
 }
 
@@ -175,11 +174,6 @@ static bool list_begin(struct list_merge *m, const struct list_merge_args *args)
   return true;
 }
 
-static struct slice list_copy(uint8_t *to, struct slice from) {
-  if (from.len) memcpy(to, from.data, from.len);
-  return slice_of(to, from.len);
-}
-
 int list_merge_open(struct list_merge *m, struct object_layer *o,
                     const struct list_merge_args *args) {
   if (args->limit == 0 || args->limit > LIST_LIMIT_MAX || args->prefix.len > KEY_BYTES_MAX ||
@@ -200,8 +194,8 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
   m->patience.fire = list_impatient;
   m->query = (struct list_query){.pool = m->pool,
                                  .bucket = args->bucket->uuid,
-                                 .prefix = list_copy(m->prefix, args->prefix),
-                                 .delimiter = list_copy(m->delimiter, args->delimiter),
+                                 .prefix = slice_copy(m->prefix, args->prefix),
+                                 .delimiter = slice_copy(m->delimiter, args->delimiter),
                                  .versions = args->versions,
                                  .with_attrs = args->with_attrs};
   unsigned share = (args->limit + 1) * pool->n / o->holders[m->pool].count + LIST_PAGE_SLACK;

@@ -24,8 +24,8 @@ struct list_merge {
   const struct placement *placement; /* of the moment when it began */
   int stream_of[MAP_DRIVES_MAX];     /* by drive */
   struct key_replies *replies;
-  uint8_t key[KEY_BYTES_MAX]; /* the smallest key */
-  size_t key_len;
+  uint8_t key_bytes[KEY_BYTES_MAX];
+  struct slice key; /* the smallest one */
   struct env_timer patience;
   unsigned holds; /* running peer calls, and 1 until the owner drops its own */
   bool is_frozen;
@@ -60,9 +60,6 @@ bool list_merge_covered(struct list_merge *m);
 bool list_merge_waits(struct list_merge *m);
 /* Finds the smallest key. Returns false if none is left. */
 bool list_merge_smallest(struct list_merge *m);
-static inline struct slice list_merge_key(const struct list_merge *m) {
-  return slice_of(m->key, m->key_len);
-}
 static inline bool list_is_at_key(const struct list_stream *s, struct slice key) {
   return s->state == LIST_STREAM_ENTRY && slice_eq(s->entry.key, key);
 }

@@ -18,7 +18,7 @@
 
 void list_page_classify(struct list_page *page, struct classification *ret) {
   struct list_merge *m = &page->merge;
-  struct slice key = list_merge_key(m);
+  struct slice key = m->key;
   struct key_place place =
       object_layer_place_in(page->o, m->map, m->placement, m->pool, &m->query.bucket, key);
   const uint16_t *drives = placement_slots(m->placement, m->pool, place.partition);

@@ -25,14 +25,9 @@ struct slice key_common_prefix(struct slice key, struct slice prefix, struct sli
   return slice_of(key.data, (size_t)(at - key.data) + delimiter.len);
 }
 
-static struct slice stream_from(const struct list_stream *s) {
-  return slice_of(s->from, s->from_len);
-}
-
 static void stream_position(struct list_stream *s, struct slice from, bool after) {
-  assert(from.len <= sizeof s->from);
-  if (from.len) memmove(s->from, from.data, from.len);
-  s->from_len = from.len;
+  assert(from.len <= sizeof s->from_bytes);
+  s->from = slice_copy(s->from_bytes, from);
   s->from_after = after;
   s->from_ver = (struct version){0};
 }
@@ -51,7 +46,7 @@ static bool stream_row_in_order(const struct list_stream *s, int order) {
 }
 
 static bool stream_in_order(const struct list_stream *s) {
-  int order = slice_cmp(s->entry.key, stream_from(s));
+  int order = slice_cmp(s->entry.key, s->from);
   return stream_row_in_order(s, order) &&
          (!s->query->versions || s->entry.row_count > 0 || s->entry.corrupt) &&
          slice_starts_with(s->entry.key, s->query->prefix) &&
@@ -117,7 +112,7 @@ void list_stream_ask(struct list_stream *s) {
                                .epoch = s->epoch,
                                .timeout_ms = s->o->peer_timeout_ms,
                                .bucket = s->query->bucket,
-                               .list = {.from = stream_from(s),
+                               .list = {.from = s->from,
                                         .after = s->from_after,
                                         .prefix = s->query->prefix,
                                         .delimiter = s->query->delimiter,

@@ -44,8 +44,8 @@ struct list_stream {
   uint64_t began_ms;
   struct peer_call call;
   struct peer_list page;
-  uint8_t from[KEY_BYTES_MAX];
-  size_t from_len;
+  uint8_t from_bytes[KEY_BYTES_MAX];
+  struct slice from;
   struct version from_ver; /* versions: strictly below it in the key `from`; zero: from its front */
   bool from_after, rewinding, page_is_rewound;
 };

@@ -43,8 +43,8 @@ struct object_versions {
   struct id128 marker_name; /* This and the next two are as in the arguments and the result. */
   bool marker_is_place, marker_unknown;
   /* the key that is being listed */
-  uint8_t key[KEY_BYTES_MAX];
-  size_t key_len;
+  uint8_t key_bytes[KEY_BYTES_MAX];
+  struct slice key;
   bool inside; /* the page began in it, below: */
   struct version below;
   bool has_newest;     /* what it holds is known: */
@@ -83,10 +83,9 @@ static void versions_find(struct object_versions *l, struct slice key) {
 
 /* Chooses the next place to look at, in the smallest key, which may be a new one. */
 static void versions_place(struct object_versions *l) {
-  struct slice key = list_merge_key(&l->page.merge);
-  if (!slice_eq(key, slice_of(l->key, l->key_len))) {
-    memcpy(l->key, key.data, key.len);
-    l->key_len = key.len;
+  struct slice key = l->page.merge.key;
+  if (!slice_eq(key, l->key)) {
+    l->key = slice_copy(l->key_bytes, key);
     l->inside = false;
     l->has_newest = l->null_gone = l->null_unsure = false;
   }
@@ -94,7 +93,7 @@ static void versions_place(struct object_versions *l) {
 }
 
 static bool versions_is_at(const struct object_versions *l, const struct list_stream *s) {
-  return list_is_at_key(s, list_merge_key(&l->page.merge)) && s->row < s->entry.row_count &&
+  return list_is_at_key(s, l->page.merge.key) && s->row < s->entry.row_count &&
          version_cmp(&s->entry.rows[s->row].ver, &l->at) == 0;
 }
 
@@ -143,17 +142,16 @@ static bool versions_let_go(struct object_versions *l) {
   struct row *row = &l->held[first].row;
   row->etag.data = l->held[first].etag; /* they may have moved */
   row->attrs_raw.data = l->held[first].attrs;
-  versions_emit(l, slice_of(l->key, l->key_len), row);
+  versions_emit(l, l->key, row);
   l->held[first] = l->held[--l->held_count];
   return true;
 }
 
 /* Returns whether the walk has passed the place of a held version, which then has no row there. */
 static bool versions_is_due(struct object_versions *l, bool more) {
-  struct slice key = slice_of(l->key, l->key_len);
   if (l->held_count == 0) return false;
-  if (!more || !slice_eq(list_merge_key(&l->page.merge), key)) return true;
-  versions_find(l, key);
+  if (!more || !slice_eq(l->page.merge.key, l->key)) return true;
+  versions_find(l, l->key);
   for (unsigned i = 0; i < l->held_count; i++) {
     struct version named = version_of_id(&l->held[i].row.op_id);
     if (version_cmp(&l->at, &named) < 0) return true;
@@ -164,7 +162,7 @@ static bool versions_is_due(struct object_versions *l, bool more) {
 /* Records what stands at this place: a version, a tombstone that lists do not show, or nothing
  * (NULL). */
 static void versions_settle(struct object_versions *l, const struct row *row) {
-  struct slice key = list_merge_key(&l->page.merge);
+  struct slice key = l->page.merge.key;
   struct slice common =
       key_common_prefix(key, l->page.merge.query.prefix, l->page.merge.query.delimiter);
   if (row && !row->keep && l->null_gone) row = nullptr;
@@ -196,7 +194,7 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
 static void versions_pass_unreadable(struct object_versions *l) {
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
     struct list_stream *s = &l->page.merge.streams[i];
-    if (!list_is_at_key(s, list_merge_key(&l->page.merge)) || s->row < s->entry.row_count) continue;
+    if (!list_is_at_key(s, l->page.merge.key) || s->row < s->entry.row_count) continue;
     list_stream_next(s);
   }
 }
@@ -207,13 +205,12 @@ static void versions_pass_unreadable(struct object_versions *l) {
 static void versions_begin_below(struct object_versions *l, struct slice key,
                                  const struct id128 *op_id) {
   struct version ver = version_of_id(op_id);
-  memcpy(l->key, key.data, key.len);
-  l->key_len = key.len;
+  l->key = slice_copy(l->key_bytes, key);
   l->inside = true;
   l->below = ver;
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
     struct list_stream *s = &l->page.merge.streams[i];
-    if (slice_eq(slice_of(s->from, s->from_len), key)) s->from_ver = ver;
+    if (slice_eq(s->from, key)) s->from_ver = ver;
   }
 }
 
@@ -222,8 +219,7 @@ static void versions_begin_below(struct object_versions *l, struct slice key,
 static bool versions_replaces(const struct object_versions *l, const struct row *row) {
   struct version named = version_of_id(&row->op_id);
   if (row->keep || version_cmp(&named, &l->at) < 0) return false;
-  const struct object_version_item *last =
-      list_page_last_of(&l->page, slice_of(l->key, l->key_len));
+  const struct object_version_item *last = list_page_last_of(&l->page, l->key);
   if (!last) return true;
   struct version above = version_of_id(&last->op_id);
   return version_cmp(&named, &above) < 0;
@@ -249,7 +245,7 @@ static bool versions_pass_undecided(struct object_versions *l, enum versions_wai
 static void versions_begin_unnamed(struct object_versions *l, const struct row *newest) {
   struct foreign foreign;
   if (!newest || !row_foreign(newest, &foreign) || !foreign.id.len)
-    versions_begin_below(l, slice_of(l->key, l->key_len), &l->marker_name);
+    versions_begin_below(l, l->key, &l->marker_name);
 }
 
 static void versions_read_done(void *arg, int err, const struct row *row) {
@@ -259,11 +255,11 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
   bool none = err == ERR_NO_SUCH_VERSION || err == ERR_NO_SUCH_KEY;
   if (err < 0 && !none) {
     if (!versions_pass_undecided(l, wait)) {
-      list_page_read_failed(&l->page, slice_of(l->key, l->key_len));
+      list_page_read_failed(&l->page, l->key);
       return;
     }
   } else if (wait == VERSIONS_NAME) {
-    if (!none) versions_begin_below(l, slice_of(l->key, l->key_len), &row->op_id);
+    if (!none) versions_begin_below(l, l->key, &row->op_id);
     l->marker_unknown = none;
     l->marker_is_place = l->marker_is_place && none;
   } else if (wait == VERSIONS_NEWEST) {
@@ -273,7 +269,7 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
     l->newest = none ? (struct id128){{0}} : row->op_id;
   } else if (wait == VERSIONS_MARKER) {
     /* If that version is gone meanwhile, the key is listed again from its front. */
-    if (!none) versions_begin_below(l, slice_of(l->key, l->key_len), &row->op_id);
+    if (!none) versions_begin_below(l, l->key, &row->op_id);
     l->null_known = l->null_gone = !none;
   } else if (wait == VERSIONS_NULL) {
     struct version named = none ? l->below : version_of_id(&row->op_id);
@@ -312,7 +308,7 @@ static void versions_note_killed(struct object_versions *l) {
 /* Decides the place now, or starts the read that will decide it. */
 static int versions_decide(struct object_versions *l) {
   struct classification c;
-  struct slice key = list_merge_key(&l->page.merge);
+  struct slice key = l->page.merge.key;
   versions_place(l);
   struct version named = version_of_id(&l->at_op_id);
   bool moved = version_cmp(&named, &l->at) != 0;
@@ -353,9 +349,8 @@ static int versions_decide(struct object_versions *l) {
 /* Reads what stands above the marker, for a page that begins inside a key. */
 static int versions_look_above(struct object_versions *l) {
   static const struct object_version null = {.is_null = true};
-  struct slice key = slice_of(l->key, l->key_len);
-  if (!l->has_newest) return versions_read(l, VERSIONS_NEWEST, key, nullptr);
-  return versions_read(l, VERSIONS_NULL, key, &null);
+  if (!l->has_newest) return versions_read(l, VERSIONS_NEWEST, l->key, nullptr);
+  return versions_read(l, VERSIONS_NULL, l->key, &null);
 }
 
 static int versions_step(struct list_page *page) {
@@ -383,8 +378,7 @@ static int versions_begin(struct object_versions *l, const struct object_version
     if (args->has_id_marker) versions_begin_below(l, args->key_marker, &args->id_marker);
     return 0;
   }
-  memcpy(l->key, args->key_marker.data, args->key_marker.len);
-  l->key_len = args->key_marker.len;
+  l->key = slice_copy(l->key_bytes, args->key_marker);
   if (args->null_marker) return versions_read(l, VERSIONS_MARKER, args->key_marker, &null);
   l->wait = VERSIONS_NAME;
   l->marker_name = args->id_marker;

@@ -28,7 +28,6 @@ static void put_free(struct object_put *put) {
   free(put->follow.found);
   explicit_bzero(&put->code.key, sizeof put->code.key);
   if (put->body.seq >= PUT_WINDOWS) o->long_puts--;
-  free((void *)(uintptr_t)put->args.key.data);
   free(put);
   o->running--;
 }
@@ -310,10 +309,7 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
   if (args->etag.len > ETAG_BYTES_MAX) return ERR_INVALID;
   if (args->kind != ROW_PUT && args->kind != ROW_TOMB) return ERR_INVALID;
-  uint8_t *key = malloc(args->key.len);
-  if (!key) return -ENOMEM;
-  memcpy(key, args->key.data, args->key.len);
-  put->args.key = slice_of(key, args->key.len);
+  put->args.key = slice_copy(put->key_bytes, args->key);
   put->args.bucket = *args->bucket;
   put->place =
       object_layer_place(put->o, put->args.bucket.pool, &put->args.bucket.uuid, put->args.key);
@@ -373,13 +369,12 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
                      void *arg, struct object_put **ret_put) {
   unsigned n = o->map->pools[args->bucket->pool].n;
   struct slice reg = args->upload ? args->upload->register_key : (struct slice){0};
-  struct object_put *put = calloc(1, sizeof *put + reg.len);
+  struct object_put *put = calloc(1, sizeof *put + args->key.len + reg.len);
   if (!put) return -ENOMEM;
   put->o = o;
   put->env = o->env;
   int err = put_fill(put, args);
   if (err < 0) {
-    free((void *)(uintptr_t)put->args.key.data);
     free(put);
     return err;
   }
@@ -398,7 +393,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   }
   if (args->upload) {
     put->args.upload = *args->upload;
-    if (reg.len) put->args.upload.register_key.data = memcpy(put->register_key, reg.data, reg.len);
+    if (reg.len) put->args.upload.register_key = slice_copy(put->key_bytes + args->key.len, reg);
     put_upload_begin(put);
   }
   put->timer.fire = put_timer;

@@ -115,7 +115,7 @@ struct put_wait {
 /* What the caller asked for; struct object_put_args explains the members. */
 struct put_args {
   struct bucket_info bucket;
-  struct slice key; /* owned */
+  struct slice key;
   uint8_t kind;
   struct body *body;
   const struct attr *attrs;
@@ -365,7 +365,7 @@ struct object_put {
   struct put_fail fail;
 
   struct object_put_result result;
-  uint8_t register_key[];
+  uint8_t key_bytes[]; /* args.key, and then args.upload.register_key */
 };
 
 /* put.c */

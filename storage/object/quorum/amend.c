@@ -23,7 +23,7 @@ struct object_amend {
   struct object_layer *o;
   struct key_place place;
   uint8_t key_bytes[KEY_BYTES_MAX];
-  size_t key_len;
+  struct slice key;
   struct id128 op_id;
   struct version read, proposed;
   uint64_t mtime_ms;
@@ -37,10 +37,6 @@ struct object_amend {
   size_t note_len;
   uint8_t note[] _counted_by_(note_len);
 };
-
-static struct slice amend_key(const struct object_amend *a) {
-  return slice_of(a->key_bytes, a->key_len);
-}
 
 static void amend_end(struct object_amend *a, int err) {
   object_amend_cb cb = a->cb;
@@ -84,7 +80,7 @@ static int amend_encode(struct object_amend *a, const struct row *row, uint8_t *
     if (count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
     attrs[count++] = attr;
   }
-  return row_encode(row, attrs, count, &a->place.bucket, amend_key(a), ret_bytes, ret_len);
+  return row_encode(row, attrs, count, &a->place.bucket, a->key, ret_bytes, ret_len);
 }
 
 static int amend_propose(struct object_amend *a) {
@@ -102,9 +98,9 @@ static int amend_propose(struct object_amend *a) {
   if (a->mtime_ms) row.mtime_ms = a->mtime_ms;
   int err = amend_encode(a, &row, &bytes, &len);
   if (err < 0) return err;
-  err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
+  err = row_decode(slice_of(bytes, len), &bucket, a->key, &row);
   if (err == 0)
-    err = settle_start_write(a->o, &a->place, amend_key(a), &row, &a->promise.ver, base->healthy,
+    err = settle_start_write(a->o, &a->place, a->key, &row, &a->promise.ver, base->healthy,
                              amend_settled, a);
   free(bytes);
   if (err == 0) a->maybe = true;
@@ -118,8 +114,7 @@ static int amend_finish_kill(struct object_amend *a) {
   if (version_cmp(&base->row.ver, &a->mark) < 0) a->rounds = 0; /* progress */
   a->mark = base->row.ver;
   if (a->rounds >= OBJECT_RESOLVE_TRIES) return ERR_CONFLICT;
-  return settle_start(a->o, &a->place, amend_key(a), &base->row, &base->row.ver, 0, 0, amend_killed,
-                      a);
+  return settle_start(a->o, &a->place, a->key, &base->row, &base->row.ver, 0, 0, amend_killed, a);
 }
 
 /* New tags must not bring back the ACL that another amendment has replaced meanwhile. */
@@ -170,18 +165,17 @@ int object_amend_start(struct object_layer *o, const struct object_amend_args *a
     free(a);
     return err;
   }
-  memcpy(a->key_bytes, args->key.data, args->key.len);
-  a->key_len = args->key.len;
+  a->key = slice_copy(a->key_bytes, args->key);
   a->note_len = args->note.len;
   if (args->note.len) memcpy(a->note, args->note.data, args->note.len);
   a->o = o;
-  a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
+  a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, a->key);
   a->op_id = args->op_id;
   a->read = args->read;
   a->mtime_ms = args->mtime_ms;
   a->promise = (struct promise){.o = o,
                                 .place = &a->place,
-                                .key = amend_key(a),
+                                .key = a->key,
                                 .done = amend_promised,
                                 .latch = args->latch,
                                 .thorough = true,

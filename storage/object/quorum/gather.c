@@ -32,7 +32,6 @@ static void gather_free(struct gather *g) {
     free(g->calls[i].long_room);
   }
   g->o->running--;
-  free((void *)(uintptr_t)g->key.data);
   free(g->replies);
   free(g->calls);
   free(g);
@@ -197,20 +196,17 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
                  struct gather **ret_gather) {
   assert((args->verb == PEER_READ || args->verb == PEER_PROMISE) && args->step);
   assert((args->ask & gather_all(args->place)) != 0 && args->key.len > 0);
-  struct gather *g = calloc(1, sizeof *g);
+  struct gather *g = calloc(1, sizeof *g + args->key.len);
   if (!g) return -ENOMEM;
-  uint8_t *key = malloc(args->key.len);
   g->calls = calloc(args->place->n, sizeof *g->calls);
   g->replies =
       malloc(offsetof(struct key_replies, rows) + args->place->n * sizeof(struct peer_rows));
-  if (!key || !g->calls || !g->replies) {
-    free(key);
+  if (!g->calls || !g->replies) {
     free(g->calls);
     free(g->replies);
     free(g);
     return -ENOMEM;
   }
-  memcpy(key, args->key.data, args->key.len);
   memset(g->replies->replied, 0, sizeof g->replies->replied);
   g->replies->under = (struct version){0};
   g->replies->witness = nullptr;
@@ -221,7 +217,7 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   g->place = *args->place;
   object_layer_epochs(o, &g->place, g->place.epochs);
   g->began_ms = env_now_ms(o->env);
-  g->key = slice_of(key, args->key.len);
+  g->key = slice_copy(g->key_bytes, args->key);
   g->args = *args;
   g->args.place = &g->place;
   g->args.key = g->key;

@@ -57,6 +57,7 @@ struct gather {
   uint64_t began_ms;
   bool stopped, closed;
   struct gather_call *calls; /* by slot */
+  uint8_t key_bytes[];
 };
 
 /* Starts a round. `step` runs later, at least once, until gather_close. After -ENOMEM nothing has

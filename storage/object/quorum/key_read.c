@@ -19,8 +19,8 @@
 struct key_read {
   struct object_layer *o;
   struct key_place place;
-  uint8_t key[KEY_BYTES_MAX];
-  size_t key_len;
+  uint8_t key_bytes[KEY_BYTES_MAX];
+  struct slice key;
   key_read_cb cb;
   void *arg;
   struct gather *gather;     /* the running round */
@@ -41,10 +41,6 @@ struct key_read {
   uint32_t promised;    /* the slots that granted it, which the first round asks */
   struct id128 doubt;   /* the version that could not be decided */
 };
-
-static struct slice key_read_key(const struct key_read *read) {
-  return slice_of(read->key, read->key_len);
-}
 
 static void key_read_free(struct key_read *read) {
   env_timer_stop(read->o->env, &read->wait);
@@ -70,7 +66,7 @@ static int key_read_round(struct key_read *read) {
   uint32_t all = read->promised && !read->rounds ? read->promised : gather_all(&read->place);
   struct gather_args args = {
       .place = &read->place,
-      .key = key_read_key(read),
+      .key = read->key,
       .verb = PEER_READ,
       .ask = read->rounds ? all : gather_pick(&read->place, read->place.r, all),
       .spare = all,
@@ -114,9 +110,9 @@ static void key_read_resolve(struct key_read *read) {
   int err = read->tries < KEY_READ_ROUNDS ? 0 : ERR_UNAVAILABLE;
   read->resolving = true;
   if (err == 0)
-    err = object_resolve_version_start(read->o, read->place.pool, &read->place.bucket,
-                                       key_read_key(read), read->by_op ? &read->doubt : nullptr,
-                                       key_read_resolved, read);
+    err =
+        object_resolve_version_start(read->o, read->place.pool, &read->place.bucket, read->key,
+                                     read->by_op ? &read->doubt : nullptr, key_read_resolved, read);
   if (err == 0) return;
   read->resolving = false;
   key_read_finish(read, ERR_UNAVAILABLE, nullptr);
@@ -183,8 +179,7 @@ static void key_read_forward(struct key_read *read, const struct classification 
   }
   reread_note(&read->reread, read->o, &read->place, c);
   if (read->tries >= KEY_READ_ROUNDS ||
-      settle_start_forward(read->o, &read->place, key_read_key(read), c, key_read_forwarded, read) <
-          0) {
+      settle_start_forward(read->o, &read->place, read->key, c, key_read_forwarded, read) < 0) {
     key_read_blocked(read);
     return;
   }
@@ -275,8 +270,7 @@ static int key_read_open(const struct key_read *how, struct slice key, struct ke
   struct key_read *read = malloc(sizeof *read);
   if (!read) return -ENOMEM;
   *read = *how;
-  memcpy(read->key, key.data, key.len);
-  read->key_len = key.len;
+  read->key = slice_copy(read->key_bytes, key);
   read->wait.fire = key_read_waited;
   int err = key_read_round(read);
   if (err < 0) {

@@ -23,8 +23,8 @@
 struct object_kill {
   struct object_layer *o;
   struct key_place place;
-  uint8_t key[KEY_BYTES_MAX];
-  size_t key_len;
+  uint8_t key_bytes[KEY_BYTES_MAX];
+  struct slice key;
   struct latch *latch;
   struct key_read *read;
   struct gather *look;
@@ -39,10 +39,6 @@ struct object_kill {
   size_t note_len;
   uint8_t note[] _counted_by_(note_len);
 };
-
-static struct slice kill_key(const struct object_kill *k) {
-  return slice_of(k->key, k->key_len);
-}
 
 static void kill_end(struct object_kill *k) {
   latch_free(k->latch);
@@ -72,13 +68,13 @@ static void kill_look_step(void *arg, struct gather *g) {
   bool on_top = c.buried >= KILL_LIFT_MIN || c.verdict == VERDICT_TOO_FEW;
   gather_close(TAKE(k->look));
   if (!on_top ||
-      object_resolve_start(k->o, k->place.pool, &k->place.bucket, kill_key(k), kill_lifted, k) < 0)
+      object_resolve_start(k->o, k->place.pool, &k->place.bucket, k->key, kill_lifted, k) < 0)
     kill_end(k);
 }
 
 static void kill_look(struct object_kill *k) {
   struct gather_args args = {.place = &k->place,
-                             .key = kill_key(k),
+                             .key = k->key,
                              .verb = PEER_READ,
                              .ask = gather_pick(&k->place, k->place.r, gather_all(&k->place)),
                              .spare = gather_all(&k->place),
@@ -103,8 +99,7 @@ static void kill_mark(void *arg) {
   struct object_kill *k = arg;
   if (!latch_take(k->latch, kill_mark, k)) return;
   k->mark.note = slice_of(k->note, k->note_len);
-  if (settle_start_write(k->o, &k->place, kill_key(k), &k->mark, &k->mark.ver, 0, kill_marked, k) ==
-      0)
+  if (settle_start_write(k->o, &k->place, k->key, &k->mark, &k->mark.ver, 0, kill_marked, k) == 0)
     return;
   k->result.err = ERR_UNAVAILABLE;
   kill_end(k);
@@ -153,7 +148,7 @@ static void kill_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0 || k->absent) {
-    if (object_stamp_start(k->o, &k->bucket, kill_key(k), k->latch, kill_stamped, k) == 0) return;
+    if (object_stamp_start(k->o, &k->bucket, k->key, k->latch, kill_stamped, k) == 0) return;
     err = ERR_UNAVAILABLE;
   }
   k->result.err = err;
@@ -165,7 +160,7 @@ static void mutant_deleted(void *arg, int err) {}
 /* Only a mutant deletes the version's register here. A kill that fails must leave the lock. */
 static void mutant_delete_register(struct object_kill *k) {
   uint8_t bytes[KEY_BYTES_MAX];
-  struct slice key = slice_of(bytes, upload_key(kill_key(k), &k->version.op_id, bytes));
+  struct slice key = slice_of(bytes, upload_key(k->key, &k->version.op_id, bytes));
   struct id128 set = version_registers_of(&k->place.bucket);
   struct key_place place = object_layer_place(k->o, MAP_POOL_SYSTEM, &set, key);
   struct row tomb = {.kind = ROW_TOMB, .ver = object_layer_mint(k->o, &(struct version){0})};
@@ -184,17 +179,16 @@ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bu
   k->version = *version;
   k->cb = cb;
   k->arg = arg;
-  memcpy(k->key, key.data, key.len);
-  k->key_len = key.len;
+  k->key = slice_copy(k->key_bytes, key);
   k->note_len = note.note.len;
   if (note.note.len) memcpy(k->note, note.note.data, note.note.len);
   k->absent_counts = note.absent_counts;
   k->absent = note.known_absent;
   assert(!k->absent || k->note_len);
-  k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
+  k->place = object_layer_place(o, bucket->pool, &bucket->uuid, k->key);
   k->latch = latch_new(o, &k->place, key, k->note_len ? LATCH_EXCLUSIVE : LATCH_SHARED);
   latch_try(k->latch);
-  int err = k->absent ? object_stamp_start(o, bucket, kill_key(k), k->latch, kill_stamped, k)
+  int err = k->absent ? object_stamp_start(o, bucket, k->key, k->latch, kill_stamped, k)
                       : key_read_version_start(o, bucket->pool, &bucket->uuid, key, version,
                                                kill_read, k, &k->read);
   if (err < 0) {

@@ -14,11 +14,10 @@ struct oneway_slot {
 };
 struct oneway_op {
   struct object_layer *o;
-  uint8_t *key;
   unsigned pending;
   void (*done)(void *arg);
   void *arg;
-  struct oneway_slot slots[];
+  struct oneway_slot slots[]; /* The copy of the key follows them. */
 };
 
 static void oneway_done(struct peer_call *call) {
@@ -27,7 +26,6 @@ static void oneway_done(struct peer_call *call) {
   if (--op->pending) return;
   op->o->running--;
   if (op->done) op->done(op->arg);
-  free(op->key);
   free(op);
 }
 
@@ -42,15 +40,10 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
   }
   unsigned count = slots_count(up);
   if (!count) return 0;
-  struct oneway_op *op = calloc(1, sizeof *op + count * sizeof *op->slots);
-  uint8_t *copy = malloc(key.len + 1);
-  if (!op || !copy) { /* Losing any of these messages is safe. */
-    free(op);
-    free(copy);
-    return 0;
-  }
-  memcpy(copy, key.data, key.len);
-  *op = (struct oneway_op){.o = o, .key = copy, .pending = count, .done = done, .arg = arg};
+  struct oneway_op *op = calloc(1, sizeof *op + count * sizeof *op->slots + key.len);
+  if (!op) return 0; /* Losing any of these messages is safe. */
+  *op = (struct oneway_op){.o = o, .pending = count, .done = done, .arg = arg};
+  key = slice_copy(op->slots + count, key);
   o->running++;
   struct oneway_slot *s = op->slots;
   uint64_t epochs[MAP_SLOTS_MAX];
@@ -58,7 +51,7 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
   slots_foreach(i, up) {
     s->op = op;
     s->call.req = *what;
-    object_layer_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
+    object_layer_request(o, place, i, key, what->verb, &s->call);
     if (what->verb == PEER_COMMIT) s->call.req.epoch = epochs[i];
     s->call.done = oneway_done;
     peer_send(place->peers[i], &s->call);

@@ -29,8 +29,7 @@
 struct object_resolve {
   struct object_layer *o;
   struct key_place place;
-  uint8_t *key;
-  size_t key_len;
+  struct slice key;
   struct promise promise;
   unsigned rounds;
   struct reread marks;
@@ -54,11 +53,8 @@ struct object_resolve {
   bool waited;
   object_resolve_cb cb;
   void *arg;
+  uint8_t key_bytes[];
 };
-
-static struct slice resolve_key(const struct object_resolve *r) {
-  return slice_of(r->key, r->key_len);
-}
 
 static void resolve_end(struct object_resolve *r, int err) {
   object_resolve_cb cb = r->cb;
@@ -67,7 +63,6 @@ static void resolve_end(struct object_resolve *r, int err) {
   latch_free(r->promise.latch);
   if (err == ERR_UNAVAILABLE) STAT_ADD(r->o->stats.unavailable, 1);
   r->o->running--;
-  free(r->key);
   free(r);
   cb(arg, err);
 }
@@ -129,7 +124,7 @@ static void resolve_decided(struct object_resolve *r) {
   uint32_t silent = gather_all(&r->place) & ~r->promise.gather->replied;
   uint32_t whole = (c->acked & c->healthy) | (MUTANT(SILENT_UNNAMED) && c->flagged ? silent : 0);
   if (c->verdict == VERDICT_CHOSEN) /* ignored where the row is not */
-    commit_send_seen(r->o, &r->place, resolve_key(r), &c->row, whole,
+    commit_send_seen(r->o, &r->place, r->key, &c->row, whole,
                      (c->acked & ~c->flagged) | c->doubted | silent);
   slots_foreach(i, MUTANT(DISCARD_OLDER) ? r->promise.gather->replied & ~c->acked : 0) {
     const struct peer_rows *rows = &r->promise.gather->replies->rows[i];
@@ -142,8 +137,8 @@ static void resolve_decided(struct object_resolve *r) {
     STAT_ADD(r->o->stats.discards, 1);
     /* All drives get the DISCARD, and one that has not promised ignores it. We wait only for the
      * repliers. */
-    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, silent, nullptr, nullptr);
-    if (oneway_send(r->o, &r->place, resolve_key(r), &discard, r->promise.gather->replied,
+    (void)oneway_send(r->o, &r->place, r->key, &discard, silent, nullptr, nullptr);
+    if (oneway_send(r->o, &r->place, r->key, &discard, r->promise.gather->replied,
                     resolve_discarded, r))
       r->discarding++;
   }
@@ -161,7 +156,7 @@ static int resolve_raise(struct object_resolve *r) {
   bool holds = c->verdict == VERDICT_CHOSEN;
   const struct row row = holds ? settle_base(c) : gone;
   r->raising = true;
-  int err = settle_start(r->o, &r->place, resolve_key(r), &row, &ver, 0, holds ? c->healthy : 0,
+  int err = settle_start(r->o, &r->place, r->key, &row, &ver, 0, holds ? c->healthy : 0,
                          resolve_settled, r);
   if (err < 0) r->raising = false;
   return err;
@@ -172,8 +167,7 @@ static int resolve_raise(struct object_resolve *r) {
 static void resolve_over(struct object_resolve *r) {
   struct peer_request over = {.verb = PEER_DISCARD, .discard.ends_upload = true};
   STAT_ADD(r->o->stats.discards, 1);
-  (void)oneway_send(r->o, &r->place, resolve_key(r), &over, gather_all(&r->place), nullptr,
-                    nullptr);
+  (void)oneway_send(r->o, &r->place, r->key, &over, gather_all(&r->place), nullptr, nullptr);
   resolve_end(r, 0);
 }
 
@@ -181,7 +175,7 @@ static void resolve_over(struct object_resolve *r) {
 static int resolve_tell(struct object_resolve *r) {
   struct row mark = row_killed(&r->promise.base.untold_of, false, env_wall_ms(r->o->env));
   r->told = r->pushing = true;
-  return settle_start(r->o, &r->place, resolve_key(r), &mark, &mark.ver, 0, 0, resolve_settled, r);
+  return settle_start(r->o, &r->place, r->key, &mark, &mark.ver, 0, 0, resolve_settled, r);
 }
 
 static void resolve_promised(struct promise *p, int err) {
@@ -230,8 +224,7 @@ static void resolve_promised(struct promise *p, int err) {
   r->pushing = c->row.kind == ROW_KILLED;
   if (r->pushing) r->chosen = (struct version){0};
   const struct row base = settle_base(c);
-  err = settle_start(r->o, &r->place, resolve_key(r), &base, &p->ver, 0, c->healthy,
-                     resolve_settled, r);
+  err = settle_start(r->o, &r->place, r->key, &base, &p->ver, 0, c->healthy, resolve_settled, r);
   promise_close(p);
   if (err < 0) resolve_end(r, err);
 }
@@ -263,8 +256,7 @@ static void version_discard(struct object_resolve *r, const struct classificatio
     struct peer_request discard = {
         .verb = PEER_DISCARD, .ver = c->dead[i], .discard.promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
-    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, gather_all(&r->place), nullptr,
-                      nullptr);
+    (void)oneway_send(r->o, &r->place, r->key, &discard, gather_all(&r->place), nullptr, nullptr);
   }
 }
 
@@ -276,8 +268,8 @@ static bool version_catch_up(struct object_resolve *r, const struct classificati
     const struct peer_rows *rows = &r->look->replies->rows[i];
     for (unsigned j = 0; j < rows->count; j++) stray = stray || !rows->rows[j].chosen;
   }
-  if (!stray || settle_start_below(r->o, &r->place, resolve_key(r), &c->row, &r->promise.ver,
-                                   c->healthy, version_settled, r) < 0)
+  if (!stray || settle_start_below(r->o, &r->place, r->key, &c->row, &r->promise.ver, c->healthy,
+                                   version_settled, r) < 0)
     return false;
   gather_close(TAKE(r->look));
   env_timer_stop(r->o->env, &r->patience);
@@ -298,10 +290,9 @@ static bool version_tell(struct object_resolve *r) {
     keep = killed.keep;
   }
   struct row mark = row_killed(&r->op_id, keep, env_wall_ms(r->o->env));
-  commit_send_seen(r->o, &r->place, resolve_key(r), &mark, aware, unsure);
+  commit_send_seen(r->o, &r->place, r->key, &mark, aware, unsure);
   if (!(r->look->replied & ~aware)) return false;
-  if (settle_start(r->o, &r->place, resolve_key(r), &mark, &mark.ver, aware, aware, version_settled,
-                   r) < 0)
+  if (settle_start(r->o, &r->place, r->key, &mark, &mark.ver, aware, aware, version_settled, r) < 0)
     return false;
   gather_close(TAKE(r->look));
   env_timer_stop(r->o->env, &r->patience);
@@ -310,8 +301,8 @@ static bool version_tell(struct object_resolve *r) {
 
 static int version_settle(struct object_resolve *r, const struct classification *c) {
   if (c->row.kind == ROW_KILLED)
-    return settle_start_forward(r->o, &r->place, resolve_key(r), c, version_settled, r);
-  return settle_start_below(r->o, &r->place, resolve_key(r), &c->row, &r->promise.ver, c->healthy,
+    return settle_start_forward(r->o, &r->place, r->key, c, version_settled, r);
+  return settle_start_below(r->o, &r->place, r->key, &c->row, &r->promise.ver, c->healthy,
                             version_settled, r);
 }
 
@@ -362,7 +353,7 @@ static bool twin_look(struct object_resolve *r, const struct row *row) {
       MUTANT(FOREIGN_TWIN_CONFIRMED))
     return false;
   const struct gather_args args = {.place = &r->place,
-                                   .key = resolve_key(r),
+                                   .key = r->key,
                                    .verb = PEER_READ,
                                    .ask = gather_all(&r->place),
                                    .by_op = true,
@@ -389,7 +380,7 @@ static void version_decide(struct object_resolve *r) {
   classify(&r->place, g->replies, &c);
   bool over = gather_done(g) || r->waited || (c.verdict != VERDICT_TOO_FEW && !gather_expects(g));
   if (c.verdict == VERDICT_CHOSEN && over) {
-    commit_send_seen(r->o, &r->place, resolve_key(r), &c.row, c.acked & c.healthy,
+    commit_send_seen(r->o, &r->place, r->key, &c.row, c.acked & c.healthy,
                      (c.acked & ~c.flagged) | c.doubted);
     version_discard(r, &c);
     if (!version_catch_up(r, &c)) version_end(r, 0);
@@ -429,7 +420,7 @@ static void version_impatient(struct env_timer *timer) {
 
 static void version_look(struct object_resolve *r) {
   struct gather_args args = {.place = &r->place,
-                             .key = resolve_key(r),
+                             .key = r->key,
                              .verb = PEER_READ,
                              .ask = gather_all(&r->place),
                              .by_op = true,
@@ -465,23 +456,13 @@ int object_resolve_start(struct object_layer *o, unsigned pool, const struct id1
 int object_resolve_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                  struct slice key, const struct id128 *op_id, object_resolve_cb cb,
                                  void *arg) {
-  struct object_resolve *r = calloc(1, sizeof *r);
-  uint8_t *copy = malloc(key.len + 1);
-  if (!r || !copy) {
-    free(r);
-    free(copy);
-    return -ENOMEM;
-  }
-  memcpy(copy, key.data, key.len);
+  struct object_resolve *r = calloc(1, sizeof *r + key.len);
+  if (!r) return -ENOMEM;
   r->o = o;
-  r->key = copy;
-  r->key_len = key.len;
-  r->place = object_layer_place(o, pool, bucket, resolve_key(r));
-  r->promise = (struct promise){.o = o,
-                                .place = &r->place,
-                                .key = resolve_key(r),
-                                .done = resolve_promised,
-                                .thorough = true};
+  r->key = slice_copy(r->key_bytes, key);
+  r->place = object_layer_place(o, pool, bucket, r->key);
+  r->promise = (struct promise){
+      .o = o, .place = &r->place, .key = r->key, .done = resolve_promised, .thorough = true};
   if (!MUTANT(RESOLVE_UNLATCHED)) r->promise.latch = latch_new(o, &r->place, key, LATCH_EXCLUSIVE);
   r->by_op = op_id != nullptr;
   if (op_id) r->op_id = *op_id;

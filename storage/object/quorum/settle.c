@@ -20,8 +20,7 @@
 struct settle {
   struct object_layer *o;
   struct key_place place;
-  uint8_t *key;
-  size_t key_len;
+  struct slice key;
   struct accept accept;
   bool roll_forward; /* at the row's own version, not under a promise */
   unsigned acks_min; /* for success, besides being chosen */
@@ -38,23 +37,19 @@ struct settle {
   settle_cb cb; /* NULL once it ran */
   void *arg;
   bool advancing;
+  uint8_t key_bytes[];
 };
-
-static struct slice settle_key(const struct settle *s) {
-  return slice_of(s->key, s->key_len);
-}
 
 static void settle_free(struct settle *s) {
   const struct row *row = &s->accept.row;
   struct peer_request drop = {.verb = PEER_DROP,
                               .chunk = {.data_id = row->data_id, .profile = row->profile}};
   uint32_t untaken = s->restaged & (s->accept.refused | s->accept.overtaken);
-  (void)oneway_send(s->o, &s->place, settle_key(s), &drop, untaken, nullptr, nullptr);
+  (void)oneway_send(s->o, &s->place, s->key, &drop, untaken, nullptr, nullptr);
   env_timer_stop(s->o->env, &s->timer);
   accept_close(&s->accept);
   rebuild_close(s->rebuild);
   s->o->running--;
-  free(s->key);
   free(s);
 }
 
@@ -98,7 +93,7 @@ static void settle_rebuild(struct settle *s) {
   s->healthy &= ~want;
   if (!object_layer_decodable(s->o, &s->place, s->healthy)) return;
   struct rebuild_args args = {.place = &s->place,
-                              .key = settle_key(s),
+                              .key = s->key,
                               .row = &a->row,
                               .healthy = s->healthy,
                               .want = want,
@@ -200,23 +195,19 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
       return ERR_UNAVAILABLE;
     row_confirm(&at);
   }
-  struct settle *s = calloc(1, sizeof *s);
-  uint8_t *copy = malloc(key.len + 1);
+  struct settle *s = calloc(1, sizeof *s + key.len);
+  if (!s) return -ENOMEM;
+  *s = (struct settle){.o = o, .place = *place};
+  s->key = slice_copy(s->key_bytes, key);
   uint8_t *bytes = nullptr;
   size_t len = 0;
-  int err = s && copy ? row_encode(&at, nullptr, 0, &place->bucket, key, &bytes, &len) : -ENOMEM;
-  if (err == 0) {
-    memcpy(copy, key.data, key.len);
-    *s = (struct settle){.o = o, .place = *place, .key = copy, .key_len = key.len};
-    err = accept_open(&s->accept, o, &s->place, settle_key(s), bytes, len, settle_changed, s);
-  }
+  int err = row_encode(&at, nullptr, 0, &place->bucket, key, &bytes, &len);
+  if (err == 0) err = accept_open(&s->accept, o, &s->place, s->key, bytes, len, settle_changed, s);
   if (err < 0) {
     free(bytes);
-    free(copy);
     free(s);
     return err;
   }
-  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): `s` owns the copy. */
   s->roll_forward = roll_forward;
   s->accept.ask.blind = MUTANT(ROLL_FORWARD_BLIND) && s->roll_forward;
   s->accept.ask.below = args.below != nullptr;

@@ -89,8 +89,7 @@ int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket,
   a->bucket = *bucket;
   a->uploads = upload_space(bucket, SPACE_UPLOADS);
   a->upload = *upload;
-  memcpy(a->key_bytes, key.data, key.len);
-  a->key = slice_of(a->key_bytes, key.len);
+  a->key = slice_copy(a->key_bytes, key);
   a->register_key = slice_of(a->register_bytes, upload_key(a->key, upload, a->register_bytes));
   a->cb = cb;
   a->arg = arg;

@@ -544,8 +544,7 @@ int upload_complete_start(struct object_layer *o, const struct upload_complete_a
   c->bucket = *args->bucket;
   c->uploads = upload_space(args->bucket, SPACE_UPLOADS);
   c->upload = *args->upload;
-  memcpy(c->key_bytes, args->key.data, args->key.len);
-  c->key = slice_of(c->key_bytes, args->key.len);
+  c->key = slice_copy(c->key_bytes, args->key);
   c->register_key = slice_of(c->register_bytes, upload_key(c->key, &c->upload, c->register_bytes));
   c->cb = cb;
   c->arg = arg;

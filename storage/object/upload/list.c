@@ -53,11 +53,6 @@ static void listing_from(struct upload_listing *l, struct slice key, bool behind
   l->from_len += more;
 }
 
-static struct slice keep(uint8_t *room, struct slice s) {
-  if (s.len) memcpy(room, s.data, s.len);
-  return slice_of(room, s.len);
-}
-
 /* An entry with is_prefix equals every entry with the same key. */
 static int item_cmp(const struct upload_item *a, const struct upload_item *b) {
   int order = slice_cmp(a->key, b->key);
@@ -76,8 +71,8 @@ static void listing_insert(struct upload_listing *l, struct upload_item item) {
     if (at == l->count) return;
     key_offset = (size_t)(l->items[--l->count].key.data - l->keys);
   }
-  item.key = keep(l->keys + key_offset, item.key);
-  item.attrs = keep(l->keys + key_offset + item.key.len, item.attrs);
+  item.key = slice_copy(l->keys + key_offset, item.key);
+  item.attrs = slice_copy(l->keys + key_offset + item.key.len, item.attrs);
   memmove(&l->items[at + 1], &l->items[at], (l->count - at) * sizeof item);
   l->items[at] = item;
   l->count++;
@@ -137,13 +132,13 @@ int upload_list_start(struct object_layer *o, const struct upload_list_args *arg
   l->items = calloc(args->limit, sizeof *l->items);
   l->o = o;
   l->uploads = upload_space(args->bucket, SPACE_UPLOADS);
-  l->prefix = keep(l->prefix_bytes, args->prefix);
-  l->delimiter = keep(l->delimiter_bytes, args->delimiter);
+  l->prefix = slice_copy(l->prefix_bytes, args->prefix);
+  l->delimiter = slice_copy(l->delimiter_bytes, args->delimiter);
   l->limit = args->limit;
   l->keys = malloc(args->limit * ITEM_BYTES);
   l->cb = cb;
   l->arg = arg;
-  l->marker.key = keep(l->marker_bytes, marker);
+  l->marker.key = slice_copy(l->marker_bytes, marker);
   l->marker.is_prefix = !args->upload_marker; /* The client has seen all uploads of that key. */
   if (args->upload_marker) l->marker.upload = *args->upload_marker;
   if (marker.len)

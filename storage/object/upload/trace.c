@@ -26,8 +26,8 @@ struct upload_trace {
   bool second;
   upload_trace_cb cb;
   void *arg;
-  size_t key_len;
-  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  uint8_t key_bytes[OBJECT_KEY_BYTES_MAX];
+  struct slice key;
 };
 
 static void trace_end(struct upload_trace *t, int err) {
@@ -44,15 +44,14 @@ static void trace_step(void *arg, struct gather *g);
 static int trace_ask(struct upload_trace *t) {
   uint8_t prefix[PARTS_PREFIX_LEN];
   parts_prefix(t->place.partition, &t->upload, prefix);
-  struct gather_args args = {
-      .place = t->second ? &t->parts : &t->place,
-      .key = t->second ? slice_of(prefix, sizeof prefix) : slice_of(t->key, t->key_len),
-      .verb = PEER_READ,
-      .ask = gather_all(&t->place),
-      .by_op = !t->second,
-      .op_id = t->name,
-      .step = trace_step,
-      .arg = t};
+  struct gather_args args = {.place = t->second ? &t->parts : &t->place,
+                             .key = t->second ? slice_of(prefix, sizeof prefix) : t->key,
+                             .verb = PEER_READ,
+                             .ask = gather_all(&t->place),
+                             .by_op = !t->second,
+                             .op_id = t->name,
+                             .step = trace_step,
+                             .arg = t};
   return gather_start(t->o, &args, &t->gather);
 }
 
@@ -89,8 +88,7 @@ int upload_trace_start(struct object_layer *o, const struct bucket_info *bucket,
   t->replied = gather_all(&t->place);
   t->cb = cb;
   t->arg = arg;
-  memcpy(t->key, key.data, key.len);
-  t->key_len = key.len;
+  t->key = slice_copy(t->key_bytes, key);
   int err = trace_ask(t);
   if (err < 0) {
     free(t);
