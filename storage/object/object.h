@@ -2,8 +2,8 @@
  *
  * A *_start function begins an operation. If it returns 0, the callback runs exactly once, later,
  * and the operation then frees itself. Where there is a *_cancel function, the caller may use it at
- * any time before the callback. The rules are in docs/internals/protocol.md 5, 6 and 8, and the
- * errors in config/base/err.h. */
+ * any time before the callback. A caller that needs no handle passes NULL for it. The rules are in
+ * docs/internals/protocol.md 5, 6 and 8, and the errors in config/base/err.h. */
 #ifndef KOFN_STORAGE_OBJECT_OBJECT_H
 #define KOFN_STORAGE_OBJECT_OBJECT_H
 

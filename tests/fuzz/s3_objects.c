@@ -251,7 +251,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   s3_objects_note("if", args->conditions.if_match, (struct slice){0},
                   args->conditions.if_none_match_any);
   s3_objects_note_attrs(args->attrs, args->attr_count);
-  *ret_put = p;
+  if (ret_put) *ret_put = p;
   return 0;
 }
 
@@ -332,7 +332,7 @@ int object_get_version_start(struct object_layer *o, const struct bucket_info *b
   size_t len;
   FUZZ_CHECK(row_encode(&row, attrs, ARRAY_LEN(attrs), &uuid, key, &g->row_bytes, &len) == 0);
   FUZZ_CHECK(row_decode(slice_of(g->row_bytes, len), &uuid, key, &g->row) == 0);
-  *ret_get = g;
+  if (ret_get) *ret_get = g;
   return 0;
 }
 
@@ -451,7 +451,7 @@ int object_list_start(struct object_layer *o, const struct object_list_args *arg
   if (args->from.len) memcpy(l->from, args->from.data, args->from.len);
   l->args.prefix.data = l->prefix;
   l->args.from.data = l->from;
-  *ret_list = l;
+  if (ret_list) *ret_list = l;
   return 0;
 }
 
@@ -491,7 +491,7 @@ int object_versions_start(struct object_layer *o, const struct object_versions_a
   l->limit = args->limit;
   l->cb = cb;
   l->arg = arg;
-  *ret_list = l;
+  if (ret_list) *ret_list = l;
   return 0;
 }
 

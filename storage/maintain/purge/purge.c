@@ -69,9 +69,8 @@ static _waits_ int register_delete(struct object_layer *o, const struct peer_wor
   const struct bucket_info set = {
       .uuid = version_registers_of(&mark->bucket), .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
   struct fiber_wait wait = FIBER_WAIT(nullptr);
-  struct key_read *read;
-  int err =
-      fiber_await(&wait, key_read_start(o, set.pool, &set.uuid, key, register_read, &wait, &read));
+  int err = fiber_await(&wait,
+                        key_read_start(o, set.pool, &set.uuid, key, register_read, &wait, nullptr));
   if (err < 0) return err == ERR_NO_SUCH_KEY ? 0 : err;
   const struct object_put_args tombstone = {.bucket = &set, .key = key, .kind = ROW_TOMB};
   return await_put(o, &tombstone, nullptr);

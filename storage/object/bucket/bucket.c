@@ -33,7 +33,6 @@ struct bucket_lookup {
   bucket_cb cb;
   void *arg;
   struct env_timer soon;
-  struct key_read *read;
   uint64_t began_ms;
   unsigned holds;
   int err; /* what `soon` reports */
@@ -58,7 +57,7 @@ static void lookup_again(struct env_timer *timer) {
   l->began_ms = env_now_ms(l->o->env);
   if (++l->holds == BUCKET_HOLDS_MAX ||
       key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(l->name), lookup_read, l,
-                     &l->read) < 0)
+                     nullptr) < 0)
     lookup_report(l, ERR_SLOW_DOWN, nullptr);
 }
 
@@ -134,8 +133,7 @@ static void lookup_start(struct object_layer *o, struct slice name, bool for_wri
   }
   if (!now) {
     if (for_write) lookup_expect_write(l, name);
-    l->err =
-        key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid, name, lookup_read, l, &l->read);
+    l->err = key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid, name, lookup_read, l, nullptr);
     now = l->err < 0;
   }
   if (now) env_timer_start(o->env, &l->soon, 0);

@@ -21,9 +21,8 @@ static void row_read_done(void *arg, int err, const struct row *row) {
 
 _waits_ int bucket_row_read(struct object_layer *o, const char *name, struct bucket_row *ret_row) {
   struct row_read r = {FIBER_WAIT(nullptr), o, slice_str(name)};
-  struct key_read *read;
   const int err = fiber_await(&r.wait, key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid,
-                                                      r.name, row_read_done, &r, &read));
+                                                      r.name, row_read_done, &r, nullptr));
   if (err == 0) *ret_row = r.row;
   return err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err;
 }

@@ -48,12 +48,10 @@ static _waits_ int delete_check_empty(struct bucket_change *c, const bool *refus
   int found;
   if (c->row.info.versioning == VERSIONING_OFF) {
     struct object_list_args args = {.bucket = &c->row.info, .limit = 1, .frozen = refuse};
-    struct object_list *list;
-    found = fiber_await(&wait, object_list_start(c->o, &args, objects_listed, &wait, &list));
+    found = fiber_await(&wait, object_list_start(c->o, &args, objects_listed, &wait, nullptr));
   } else {
     struct object_versions_args args = {.bucket = &c->row.info, .limit = 1, .frozen = refuse};
-    struct object_versions *list;
-    found = fiber_await(&wait, object_versions_start(c->o, &args, versions_listed, &wait, &list));
+    found = fiber_await(&wait, object_versions_start(c->o, &args, versions_listed, &wait, nullptr));
   }
   return found < 0 ? ERR_UNAVAILABLE : found ? ERR_BUCKET_NOT_EMPTY : 0;
 }

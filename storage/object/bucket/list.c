@@ -19,7 +19,6 @@ struct bucket_list;
 struct listed {
   struct bucket_list *owner;
   struct bucket_info info; /* at first only the name */
-  struct key_read *read;
   bool known, active;
 };
 
@@ -37,7 +36,6 @@ struct bucket_list {
   bool any_state, listing, truncated;
   bool background; /* the origin of its caller */
   int err;
-  struct object_list *list;
   struct env_timer soon;
 };
 
@@ -64,7 +62,6 @@ static void blist_take_row(struct listed *item, int err, const struct row *row) 
 
 static void blist_read(void *arg, int err, const struct row *row) {
   struct listed *item = arg;
-  item->read = nullptr;
   item->owner->reading--;
   blist_take_row(item, err, row);
   blist_advance(item->owner);
@@ -73,7 +70,6 @@ static void blist_read(void *arg, int err, const struct row *row) {
 static void blist_listed(void *arg, const struct object_list_result *result) {
   struct bucket_list *l = arg;
   l->listing = false;
-  l->list = nullptr;
   l->err = result->err;
   l->truncated = result->truncated;
   l->page_count = l->next = 0;
@@ -98,7 +94,7 @@ static void blist_next_page(struct bucket_list *l) {
                                   .limit = l->limit - l->found_count,
                                   .with_attrs = true};
   const bool outer = origin_set_background(l->background);
-  l->err = object_list_start(l->o, &args, blist_listed, l, &l->list);
+  l->err = object_list_start(l->o, &args, blist_listed, l, nullptr);
   origin_set_background(outer);
   l->listing = l->err == 0;
 }
@@ -109,7 +105,7 @@ static void blist_read_rows(struct bucket_list *l) {
     struct listed *item = &l->page[l->next++];
     if (item->known) continue;
     l->err = key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(item->info.name),
-                            blist_read, item, &item->read);
+                            blist_read, item, nullptr);
     l->reading += l->err == 0;
   }
   origin_set_background(outer);

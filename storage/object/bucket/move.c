@@ -27,11 +27,10 @@ static void read_done(void *arg, int err, const struct row *row) {
 
 int bucket_move_read(struct object_layer *o, struct slice name, bucket_move_cb cb, void *arg) {
   if (!bucket_name_fits(name)) return ERR_NO_SUCH_BUCKET;
-  struct key_read *read;
   struct move_read *r = xmemdup(&(struct move_read){o, cb, arg}, sizeof *r);
   bucket_name_copy(r->name, name);
   const int err = key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(r->name),
-                                 read_done, r, &read);
+                                 read_done, r, nullptr);
   if (err < 0) free(r);
   o->running += err == 0;
   return err;

@@ -176,6 +176,5 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
   } else {
     args.conditions.if_none_match_any = true;
   }
-  struct object_put *put;
-  return object_put_start(o, &args, cb, arg, &put);
+  return object_put_start(o, &args, cb, arg, nullptr);
 }

@@ -32,7 +32,6 @@ struct settings_read {
   bucket_settings_cb cb;
   void *arg;
   struct id128 settings;
-  struct object_get *get;
   struct memory_sink sink;
   struct env_timer soon;
 };
@@ -74,7 +73,7 @@ static void settings_read_begin(struct env_timer *timer) {
     return;
   }
   id128_hex(&r->settings, key);
-  int err = object_get_start(r->o, &bucket, slice_str(key), true, &settings_get_ops, r, &r->get);
+  int err = object_get_start(r->o, &bucket, slice_str(key), true, &settings_get_ops, r, nullptr);
   if (err < 0) settings_read_report(r, ERR_SLOW_DOWN);
 }
 
@@ -101,13 +100,12 @@ static void settings_forgotten(void *arg, const struct object_put_result *result
 
 void bucket_settings_forget(struct object_layer *o, const struct id128 *settings) {
   struct bucket_info bucket = settings_bucket();
-  struct object_put *put;
   char key[ID128_HEX_LEN + 1];
   if (id128_is_zero(settings)) return;
   id128_hex(settings, key);
   struct object_put_args args = {.bucket = &bucket, .key = slice_str(key), .kind = ROW_TOMB};
   /* A failure is harmless, because no register names the document. */
-  (void)!object_put_start(o, &args, settings_forgotten, o, &put);
+  (void)!object_put_start(o, &args, settings_forgotten, o, nullptr);
 }
 
 /* ---- changing ---- */
@@ -135,7 +133,6 @@ static void settings_copied(void *wait, int err, struct slice document) {
 _waits_ int bucket_settings_store(struct object_layer *o, struct slice document, struct id128 *id) {
   struct bucket_info bucket = settings_bucket();
   struct memory_body body;
-  struct object_put *put;
   struct fiber_wait wait = FIBER_WAIT(&(struct object_put_result){0});
   char key[ID128_HEX_LEN + 1];
   env_random(o->env, id->bytes, sizeof id->bytes);
@@ -144,7 +141,7 @@ _waits_ int bucket_settings_store(struct object_layer *o, struct slice document,
   memory_body_init(&body, o->env, document);
   struct object_put_args args = {
       .bucket = &bucket, .key = slice_str(key), .kind = ROW_PUT, .body = &body.body};
-  if (object_put_start(o, &args, bucket_put_done, &wait, &put) < 0) return ERR_SLOW_DOWN;
+  if (object_put_start(o, &args, bucket_put_done, &wait, nullptr) < 0) return ERR_SLOW_DOWN;
   const int err = fiber_await(&wait, 0);
   return err == ERR_UNKNOWN_OUTCOME ? ERR_UNAVAILABLE : err;
 }

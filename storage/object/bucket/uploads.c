@@ -49,9 +49,8 @@ static bool uploads_is_open(const struct bucket_uploads *u, struct slice key) {
 static void uploads_delete(struct bucket_uploads *u) {
   struct slice key = u->merge.key;
   struct object_put_args args = {.bucket = &u->uploads, .key = key, .kind = ROW_TOMB};
-  struct object_put *put;
   if (uploads_is_open(u, key)) {
-    int err = object_put_start(u->o, &args, uploads_deleted, u, &put);
+    int err = object_put_start(u->o, &args, uploads_deleted, u, nullptr);
     u->running += err == 0;
     if (err < 0) u->err = ERR_UNAVAILABLE;
   }

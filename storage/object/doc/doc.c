@@ -74,7 +74,6 @@ static const struct object_get_ops read_ops = {read_found, read_done};
 int doc_read_dated_start(struct object_layer *o, const struct id128 *set, struct slice key,
                          doc_read_cb cb, void *arg, uint64_t *ret_written_ms) {
   struct bucket_info bucket = doc_set(set);
-  struct object_get *get;
   struct doc_read *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;
@@ -83,7 +82,7 @@ int doc_read_dated_start(struct object_layer *o, const struct id128 *set, struct
   r->cb = cb;
   r->arg = arg;
   o->running++;
-  int err = object_get_start(o, &bucket, key, true, &read_ops, r, &get);
+  int err = object_get_start(o, &bucket, key, true, &read_ops, r, nullptr);
   if (err == 0) return 0;
   o->running--;
   free(r);
@@ -123,7 +122,6 @@ int doc_write_noted_start(struct object_layer *o, const struct id128 *set, struc
                           struct slice text, const char *if_match, struct slice note,
                           doc_write_cb cb, void *arg) {
   struct bucket_info bucket = doc_set(set);
-  struct object_put *put;
   struct id128 unique;
   if (text.len > doc_bytes_max(set) || key.len == 0 || key.len > KEY_BYTES_MAX)
     return ERR_TOO_LARGE;
@@ -152,7 +150,7 @@ int doc_write_noted_start(struct object_layer *o, const struct id128 *set, struc
   } else {
     args.conditions.if_none_match_any = true;
   }
-  int err = object_put_start(o, &args, write_done, w, &put);
+  int err = object_put_start(o, &args, write_done, w, nullptr);
   if (err < 0) write_free(w);
   return err;
 }

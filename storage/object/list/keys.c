@@ -129,7 +129,7 @@ int object_list_start(struct object_layer *o, const struct object_list_args *arg
     return err;
   }
   list_page_start(&l->page);
-  *ret_list = l;
+  if (ret_list) *ret_list = l;
   return 0;
 }
 

@@ -413,7 +413,7 @@ int object_versions_start(struct object_layer *o, const struct object_versions_a
     return err;
   }
   list_page_start(&l->page);
-  *ret_list = l;
+  if (ret_list) *ret_list = l;
   return 0;
 }
 

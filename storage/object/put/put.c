@@ -400,7 +400,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   put->kick.fire = put_kicked;
   o->running++;
   env_timer_start(o->env, &put->kick, 0);
-  *ret_put = put;
+  if (ret_put) *ret_put = put;
   return 0;
 }
 

@@ -278,7 +278,7 @@ static int key_read_open(const struct key_read *how, struct slice key, struct ke
     return err;
   }
   read->o->running++;
-  *ret_read = read;
+  if (ret_read) *ret_read = read;
   return 0;
 }
 

@@ -14,7 +14,8 @@ struct key_read;
  * errors are ERR_NO_SUCH_KEY and ERR_UNAVAILABLE. `read` is freed when this returns. */
 typedef void (*key_read_cb)(void *arg, int err, const struct row *row);
 
-/* `key` is copied. cb runs later, exactly once, unless key_read_close comes first. */
+/* `key` is copied. cb runs later, exactly once, unless key_read_close comes first. In this call and
+ * the next, `ret_read` may be NULL. */
 _must_check_ int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                 struct slice key, key_read_cb cb, void *arg,
                                 struct key_read **ret_read);

@@ -26,7 +26,6 @@ struct object_kill {
   uint8_t key_bytes[KEY_BYTES_MAX];
   struct slice key;
   struct latch *latch;
-  struct key_read *read;
   struct gather *look;
   struct object_version version;
   struct object_kill_result result;
@@ -125,7 +124,6 @@ static void kill_stamped(void *arg, int err, const struct id128 *stamp) {
 
 static void kill_read(void *arg, int err, const struct row *row) {
   struct object_kill *k = arg;
-  k->read = nullptr;
   const struct object_version *v = &k->version;
   bool other = err == 0 && v->is_null && !id128_is_zero(&v->op_id) &&
                !id128_eq(&v->op_id, &row->op_id); /* written meanwhile */
@@ -190,7 +188,7 @@ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bu
   latch_try(k->latch);
   int err = k->absent ? object_stamp_start(o, bucket, k->key, k->latch, kill_stamped, k)
                       : key_read_version_start(o, bucket->pool, &bucket->uuid, key, version,
-                                               kill_read, k, &k->read);
+                                               kill_read, k, nullptr);
   if (err < 0) {
     latch_free(k->latch);
     free(k);

@@ -45,7 +45,6 @@ int claims_write_start(struct claims *c, const struct quota_amount *amount,
                        void (*done)(struct claims *c, int err)) {
   struct bucket_info set = {.uuid = quota_set, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
   struct object_put_args args = {.bucket = &set, .key = slice_str(c->key), .kind = ROW_TOMB};
-  struct object_put *put;
   struct id128 numbers, stamp;
   char etag[CLAIM_ETAG_LEN + 1];
   if (amount) {
@@ -57,7 +56,7 @@ int claims_write_start(struct claims *c, const struct quota_amount *amount,
     args.etag = slice_str(etag);
   }
   c->done = done;
-  return object_put_start(c->o, &args, claim_written, c, &put);
+  return object_put_start(c->o, &args, claim_written, c, nullptr);
 }
 
 /* ---- reading ---- */
@@ -98,9 +97,8 @@ static int claim_read(struct claims *c, const struct object_list_item *item) {
 
 static int claims_list(struct claims *c, struct slice from, object_list_cb cb) {
   struct slice prefix = slice_str(c->key);
-  struct object_list *list;
   prefix.len -= ID128_HEX_LEN;
-  return doc_list_start(c->o, &quota_set, prefix, from, CLAIMS_PAGE, cb, c, &list);
+  return doc_list_start(c->o, &quota_set, prefix, from, CLAIMS_PAGE, cb, c, nullptr);
 }
 
 static void claims_listed(void *arg, const struct object_list_result *page) {

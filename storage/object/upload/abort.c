@@ -55,14 +55,13 @@ static void abort_completed(void *arg, const struct upload_complete_result *resu
 
 static void abort_found(void *arg, int err, const struct row *row) {
   struct upload_abort *a = arg;
-  struct object_put *put;
   bool open = err == 0 && slice_eq(row->etag, SLICE_LIT(UPLOAD_OPEN));
   if (open || (err == 0 && MUTANT(ABORT_BLIND))) {
     struct object_put_args args = {.bucket = &a->uploads,
                                    .key = a->register_key,
                                    .kind = ROW_TOMB,
                                    .conditions.if_match = slice_str(open ? UPLOAD_OPEN : "*")};
-    err = object_put_start(a->o, &args, abort_put, a, &put);
+    err = object_put_start(a->o, &args, abort_put, a, nullptr);
   } else if (err == 0) {
     struct upload_complete_args args = {.bucket = &a->bucket, .key = a->key, .upload = &a->upload};
     err = upload_complete_start(a->o, &args, abort_completed, a);
@@ -71,17 +70,15 @@ static void abort_found(void *arg, int err, const struct row *row) {
 }
 
 static void abort_look(struct upload_abort *a) {
-  struct key_read *read;
   int err = a->rounds++ < ABORT_ROUNDS ? 0 : ERR_CONFLICT;
   if (err == 0)
     err = key_read_start(a->o, a->uploads.pool, &a->uploads.uuid, a->register_key, abort_found, a,
-                         &read);
+                         nullptr);
   if (err < 0) abort_end(a, err);
 }
 
 int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, upload_abort_cb cb, void *arg) {
-  struct key_read *read;
   if (key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
   struct upload_abort *a = calloc(1, sizeof *a);
   if (!a) return -ENOMEM;
@@ -93,8 +90,8 @@ int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket,
   a->register_key = slice_of(a->register_bytes, upload_key(a->key, upload, a->register_bytes));
   a->cb = cb;
   a->arg = arg;
-  int err =
-      key_read_start(o, a->uploads.pool, &a->uploads.uuid, a->register_key, abort_found, a, &read);
+  int err = key_read_start(o, a->uploads.pool, &a->uploads.uuid, a->register_key, abort_found, a,
+                           nullptr);
   if (err < 0) {
     free(a);
     return err;

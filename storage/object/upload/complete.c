@@ -172,14 +172,14 @@ static void register_end(struct upload_complete *c, bool done) {
   c->marks[0] = (struct attr){SLICE_LIT(UPLOAD_DONE),
                               slice_str(plain ? UPLOAD_DONE_PLAIN : UPLOAD_DONE_KEPT)};
   c->marks[1] = (struct attr){SLICE_LIT(UPLOAD_FIRST), slice_str(c->name.text)};
-  struct object_put *put;
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_TOMB,
                                  .attrs = done ? c->marks : nullptr,
                                  .attr_count = done ? ARRAY_LEN(c->marks) : 0};
   if (c->result.err < 0) args.conditions.if_match = slice_str(c->name.text);
-  if (object_put_start(c->o, &args, register_ended, c, &put) < 0) complete_answer(c, c->result.err);
+  if (object_put_start(c->o, &args, register_ended, c, nullptr) < 0)
+    complete_answer(c, c->result.err);
 }
 
 static void register_reopened(void *arg, const struct object_put_result *result) {
@@ -200,7 +200,6 @@ static void register_reopened(void *arg, const struct object_put_result *result)
 /* Opens the register again, because the version that it names will never exist. An abort deletes it
  * instead, which full drives allow. */
 static void register_reopen(struct upload_complete *c) {
-  struct object_put *put;
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = c->args.choose ? ROW_PUT : ROW_TOMB,
@@ -208,7 +207,7 @@ static void register_reopen(struct upload_complete *c) {
                                  .attr_count = c->args.choose ? c->reg.open_attrs.count : 0,
                                  .etag = SLICE_LIT(UPLOAD_OPEN),
                                  .conditions.if_match = slice_str(c->name.text)};
-  if (object_put_start(c->o, &args, register_reopened, c, &put) < 0)
+  if (object_put_start(c->o, &args, register_reopened, c, nullptr) < 0)
     complete_answer(c, c->result.err == ERR_OVERTAKEN ? ERR_UNAVAILABLE : c->result.err);
 }
 
@@ -299,7 +298,6 @@ static void complete_named(void *arg, const struct object_put_result *result) {
 static void complete_name(void *arg, struct object_put *put, const struct version *first) {
   struct upload_complete *c = arg;
   struct id128 id = version_as_id(first);
-  struct object_put *unused;
   c->object.put = put;
   id128_hex(&id, c->name.text);
   snprintf(c->name.size_text, sizeof c->name.size_text, "%llu", (unsigned long long)c->object.size);
@@ -319,7 +317,7 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
                                  .attr_count = c->name.attrs.count,
                                  .etag = slice_str(c->name.text),
                                  .conditions.if_match = SLICE_LIT(UPLOAD_OPEN)};
-  if (err == 0) err = object_put_start(c->o, &args, complete_named, c, &unused);
+  if (err == 0) err = object_put_start(c->o, &args, complete_named, c, nullptr);
   if (err < 0) object_put_named(put, err);
 }
 
@@ -467,11 +465,10 @@ static void complete_looked(void *arg, int err, const struct row *row) {
 
 static void complete_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct upload_complete *c = arg;
-  struct key_read *read;
   if (err < 0) {
     if (err == ERR_NO_SUCH_KEY)
-      err =
-          key_read_start(c->o, c->bucket.pool, &c->bucket.uuid, c->key, complete_looked, c, &read);
+      err = key_read_start(c->o, c->bucket.pool, &c->bucket.uuid, c->key, complete_looked, c,
+                           nullptr);
     if (err < 0) complete_answer(c, err);
     return;
   }
@@ -525,17 +522,15 @@ static void complete_read(void *arg, int err, bool sent_any) {
 static const struct object_get_ops complete_get_ops = {complete_found, complete_read};
 
 static void complete_begin(struct upload_complete *c) {
-  struct object_get *get;
   complete_forget(c);
   int err = c->rounds++ < COMPLETE_ROUNDS ? 0 : ERR_UNKNOWN_OUTCOME;
   if (err == 0)
-    err = object_get_start(c->o, &c->uploads, c->register_key, true, &complete_get_ops, c, &get);
+    err = object_get_start(c->o, &c->uploads, c->register_key, true, &complete_get_ops, c, nullptr);
   if (err < 0) complete_answer(c, err);
 }
 
 int upload_complete_start(struct object_layer *o, const struct upload_complete_args *args,
                           upload_complete_cb cb, void *arg) {
-  struct object_get *get;
   if (args->key.len == 0 || args->key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
   struct upload_complete *c = calloc(1, sizeof *c);
   if (!c) return -ENOMEM;
@@ -552,7 +547,7 @@ int upload_complete_start(struct object_layer *o, const struct upload_complete_a
   put_bytes(&c->note, args->note);
   int err = c->note.failed ? -ENOMEM
                            : object_get_start(o, &c->uploads, c->register_key, true,
-                                              &complete_get_ops, c, &get);
+                                              &complete_get_ops, c, nullptr);
   if (err < 0) {
     byte_writer_free(&c->note);
     free(c);

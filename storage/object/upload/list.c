@@ -112,13 +112,12 @@ static void listing_listed(void *arg, const struct object_list_result *page) {
 }
 
 static int listing_page(struct upload_listing *l) {
-  struct object_list *list;
   struct object_list_args args = {.bucket = &l->uploads,
                                   .prefix = l->prefix,
                                   .from = slice_of(l->from, l->from_len),
                                   .limit = LIST_LIMIT_MAX,
                                   .with_attrs = true};
-  return object_list_start(l->o, &args, listing_listed, l, &list);
+  return object_list_start(l->o, &args, listing_listed, l, nullptr);
 }
 
 int upload_list_start(struct object_layer *o, const struct upload_list_args *args,

@@ -103,14 +103,13 @@ static void parts_listed(void *arg, const struct object_versions_result *page) {
 }
 
 static int parts_page(struct parts_read *r) {
-  struct object_versions *list;
   struct object_versions_args args = {.bucket = &r->parts,
                                       .prefix = slice_of(r->prefix, sizeof r->prefix),
                                       .key_marker = slice_of(r->marker, sizeof r->marker),
                                       .has_id_marker = r->has_id_marker,
                                       .id_marker = r->id_marker,
                                       .limit = PARTS_PAGE};
-  return object_versions_start(r->o, &args, parts_listed, r, &list);
+  return object_versions_start(r->o, &args, parts_listed, r, nullptr);
 }
 
 int upload_all_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
