@@ -44,7 +44,7 @@ static inline struct slice slice_copy(void *room, struct slice s) {
   return slice_of(room, s.len);
 }
 
-struct bucket_cache;
+struct cache;
 struct config;
 
 /* The drives that have slots in a pool. */
@@ -92,7 +92,8 @@ struct object_layer {
   const _Atomic unsigned *level;        /* the cluster's; NULL stands for CLUSTER_LEVEL */
   struct cache_trust *trust, own_trust; /* The first is the host's. NULL: the loop's own. */
   caches_send_fn *caches_send;          /* NULL: every host counts as silent */
-  struct bucket_cache *buckets;
+  struct cache *buckets;                /* see bucket_cache.h */
+  unsigned reviving;                    /* the runs of bucket_revive */
   struct manifest_cache *manifests;
   /* By drive: the env_now_ms of its last refusal for lack of room, or 0 if it has taken data since.
    * The loops of a host share it, so that they agree on whether a PUT fits. NULL: its own. */

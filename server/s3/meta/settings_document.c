@@ -97,7 +97,7 @@ static void settings_was_read(void *arg, int err, struct slice document) {
   struct settings_get *g = arg;
   struct s3_settings *settings = nullptr;
   if (err == ERR_NO_SUCH_KEY) { /* replaced since the bucket was looked up */
-    bucket_cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
+    cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
     bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, settings_found_bucket, g);
     return;
   }

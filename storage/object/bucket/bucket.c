@@ -63,7 +63,7 @@ static void lookup_again(struct env_timer *timer) {
 
 /* A bucket is not cached around the switch to its new instance, so that reads follow at once. */
 static void lookup_paused(struct bucket_lookup *l, const struct bucket_info *info) {
-  bucket_cache_drop(l->o->buckets, slice_str(l->name));
+  cache_drop(l->o->buckets, slice_str(l->name));
   l->soon.fire = lookup_again;
   if (l->for_write)
     env_timer_start(l->o->env, &l->soon, BUCKET_HOLD_MS);
@@ -94,7 +94,7 @@ static void lookup_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0 || err == ERR_NO_SUCH_KEY) {
-    bucket_cache_drop(l->o->buckets, name);
+    cache_drop(l->o->buckets, name);
     lookup_report(l, err == 0 ? ERR_BUCKET_DELETING : ERR_NO_SUCH_BUCKET, nullptr);
     return;
   }

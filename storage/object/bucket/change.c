@@ -88,6 +88,6 @@ _waits_ int bucket_change_swap(struct bucket_change *c, uint8_t kind) {
 }
 
 _waits_ void bucket_change_await_caches(struct bucket_change *c) {
-  bucket_cache_drop(c->o->buckets, slice_str(c->row.info.name));
+  cache_drop(c->o->buckets, slice_str(c->row.info.name));
   caches_void(c->o, CACHED_BUCKETS);
 }

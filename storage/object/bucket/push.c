@@ -2,7 +2,8 @@
 #include "storage/object/bucket/push.h"
 
 #include "storage/object/bucket/change.h"
-#include "storage/object/bucket_cache.h"
+
+#define REVIVES_MAX 4
 
 struct push_call {
   struct peer_call call;
@@ -91,12 +92,13 @@ static _waits_ void revive_main(void *arg) {
   r.row.revived = false;
   if (bucket_push(r.o, &r.row, r.o->map->pools[r.row.info.pool].n, nullptr) == 0)
     bucket_row_swap(r.o, &r.row, ROW_PUT); /* After a failure the next look-up tries again. */
-  bucket_cache_revive_end(r.o->buckets);
+  r.o->reviving--;
   r.o->running--;
 }
 
 void bucket_revive(struct object_layer *o, const struct bucket_row *row) {
-  if (!bucket_cache_revive_begin(o->buckets)) return;
+  if (o->reviving == REVIVES_MAX) return;
+  o->reviving++;
   if (fiber_start(o->env, nullptr, "revive bucket", revive_main, &(struct revive){o, *row}) < 0)
-    bucket_cache_revive_end(o->buckets);
+    o->reviving--;
 }
