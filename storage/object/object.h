@@ -54,6 +54,11 @@ struct bucket_info {
   enum dialect dialect;
 };
 
+/* Returns a set of kofn's own keys, which lies in the system pool, in the form of a bucket. */
+static inline struct bucket_info bucket_of_set(const struct id128 *set) {
+  return (struct bucket_info){.uuid = *set, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
+}
+
 /* The conditions of a write. The slices are borrowed until the callback. */
 struct write_conditions {
   bool if_none_match_any;     /* If-None-Match: * */
@@ -406,10 +411,12 @@ void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bu
                    void *arg);
 /* Works like bucket_lookup for a read, but asks the drives even if the cache is fresh. */
 void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
-/* Creates a bucket. The errors are ERR_BUCKET_EXISTS (`info` names the owner), ERR_UNAVAILABLE,
- * ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
+/* Creates a bucket that has this settings document from its first moment. An empty one means none,
+ * and the bytes must live until cb. The errors are ERR_BUCKET_EXISTS (`info` names the owner),
+ * ERR_UNAVAILABLE, ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
-                   struct slice location, enum dialect dialect, bucket_cb cb, void *arg);
+                   struct slice location, enum dialect dialect, struct slice document, bucket_cb cb,
+                   void *arg);
 /* Deletes a bucket. The errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE and
  * ERR_CONFLICT, which a bucket that moves gets too. */
 void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);

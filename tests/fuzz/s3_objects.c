@@ -150,9 +150,9 @@ void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb,
   bucket_lookup(o, name, false, cb, arg);
 }
 
-void bucket_create_with(struct object_layer *o, struct slice name, unsigned pool,
-                        struct slice owner, struct slice location, enum dialect dialect,
-                        struct slice document, bucket_cb cb, void *arg) {
+void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
+                   struct slice location, enum dialect dialect, struct slice document, bucket_cb cb,
+                   void *arg) {
   FUZZ_CHECK(location.len <= CONFIG_NAME_BYTES_MAX);
   FUZZ_CHECK(pool > MAP_POOL_SYSTEM && pool < o->map->pool_count);
   s3_objects_note("create", name, owner, pool);

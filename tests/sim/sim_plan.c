@@ -154,7 +154,7 @@ static void bucket_fire(struct sim_event *e) {
   struct sim_gateway *gw = s->hosts[0].gateway;
   if (gw)
     bucket_create(&gw->o, slice_str("bucket"), s->bucket.pool, slice_str("me"),
-                  (struct slice){nullptr, 0}, DIALECT_UNSET, bucket_made, s);
+                  (struct slice){nullptr, 0}, DIALECT_UNSET, (struct slice){}, bucket_made, s);
 }
 
 /* A bucket that comes from its register, and a few who try to delete it. */

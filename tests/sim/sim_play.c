@@ -149,7 +149,7 @@ int outcome(int started) {
 
 void make_bucket(void) {
   bucket_create(layer(A), SLICE_LIT("bucket"), play.s->bucket.pool, SLICE_LIT("me"),
-                (struct slice){0}, DIALECT_UNSET, bucket_made, nullptr);
+                (struct slice){0}, DIALECT_UNSET, (struct slice){}, bucket_made, nullptr);
   play.s->bucket_real = outcome(0) == 0;
 }
 

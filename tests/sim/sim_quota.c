@@ -149,7 +149,7 @@ static void race_written(void *arg, const struct object_put_result *result) {
 
 static void race_create(unsigned bucket) {
   bucket_create(race_at(race.s->hosts), slice_str(bucket ? "second" : "first"), race.s->bucket.pool,
-                SLICE_LIT(RACE_OWNER), SLICE_LIT(""), DIALECT_UNSET, race_created,
+                SLICE_LIT(RACE_OWNER), SLICE_LIT(""), DIALECT_UNSET, (struct slice){}, race_created,
                 &race.buckets[bucket]);
   race_wait();
 }

@@ -95,7 +95,7 @@ int s3_new_bucket_start(struct object_layer *o, const struct s3_new_bucket *want
     free(m);
     return -ENOMEM;
   }
-  bucket_create_with(o, wanted->name, wanted->pool, wanted->owner, wanted->location,
-                     wanted->dialect, slice_of(m->first.data, m->first.len), making_created, m);
+  bucket_create(o, wanted->name, wanted->pool, wanted->owner, wanted->location, wanted->dialect,
+                slice_of(m->first.data, m->first.len), making_created, m);
   return 0;
 }

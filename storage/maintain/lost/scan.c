@@ -46,8 +46,7 @@ static bool piece_is_over(const struct lost_scan *s) {
 /* Stands in for a set of kofn's own documents. */
 static const struct bucket_info *stand_in_for_set(struct scan_row *r, const struct id128 *uuid) {
   const struct lost_name name = lost_name_of(r->scan->buckets, uuid);
-  r->stand_in = bucket_system();
-  r->stand_in.uuid = *uuid;
+  r->stand_in = bucket_of_set(uuid);
   memcpy(r->stand_in.name, name.text, sizeof name.text);
   return &r->stand_in;
 }

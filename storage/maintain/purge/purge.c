@@ -66,8 +66,8 @@ static _waits_ int register_delete(struct object_layer *o, const struct peer_wor
   if (space_of(&mark->bucket) != SPACE_OBJECTS || mark->key.len > OBJECT_KEY_BYTES_MAX) return 0;
   uint8_t bytes[KEY_BYTES_MAX];
   const struct slice key = slice_of(bytes, upload_key(mark->key, &mark->op_id, bytes));
-  const struct bucket_info set = {
-      .uuid = version_registers_of(&mark->bucket), .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
+  const struct id128 registers = version_registers_of(&mark->bucket);
+  const struct bucket_info set = bucket_of_set(&registers);
   struct fiber_wait wait = FIBER_WAIT(nullptr);
   int err = fiber_await(&wait,
                         key_read_start(o, set.pool, &set.uuid, key, register_read, &wait, nullptr));

@@ -214,13 +214,8 @@ static _waits_ int create_run(struct bucket_change *c) {
 }
 
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
-                   struct slice location, enum dialect dialect, bucket_cb cb, void *arg) {
-  bucket_create_with(o, name, pool, owner, location, dialect, (struct slice){}, cb, arg);
-}
-
-void bucket_create_with(struct object_layer *o, struct slice name, unsigned pool,
-                        struct slice owner, struct slice location, enum dialect dialect,
-                        struct slice document, bucket_cb cb, void *arg) {
+                   struct slice location, enum dialect dialect, struct slice document, bucket_cb cb,
+                   void *arg) {
   struct bucket_create create = {{o, cb, arg}, .document = document};
   struct bucket_change *c = &create.change;
   struct bucket_info *info = &create.write.row.info;

@@ -33,7 +33,7 @@ struct bucket_list {
   unsigned found_count;
   struct listed *page;
   unsigned page_count, next, reading;
-  bool any_state, listing, truncated;
+  bool any_state, truncated;
   bool background; /* the origin of its caller */
   int err;
   struct env_timer soon;
@@ -69,7 +69,6 @@ static void blist_read(void *arg, int err, const struct row *row) {
 
 static void blist_listed(void *arg, const struct object_list_result *result) {
   struct bucket_list *l = arg;
-  l->listing = false;
   l->err = result->err;
   l->truncated = result->truncated;
   l->page_count = l->next = 0;
@@ -87,7 +86,7 @@ static void blist_listed(void *arg, const struct object_list_result *result) {
 }
 
 static void blist_next_page(struct bucket_list *l) {
-  struct bucket_info system = bucket_system();
+  struct bucket_info system = bucket_of_set(&bucket_system_uuid);
   struct object_list_args args = {.bucket = &system,
                                   .prefix = l->prefix,
                                   .from = l->from,
@@ -96,7 +95,6 @@ static void blist_next_page(struct bucket_list *l) {
   const bool outer = origin_set_background(l->background);
   l->err = object_list_start(l->o, &args, blist_listed, l, nullptr);
   origin_set_background(outer);
-  l->listing = l->err == 0;
 }
 
 static void blist_read_rows(struct bucket_list *l) {
@@ -119,7 +117,7 @@ static void blist_take_page(struct bucket_list *l) {
 
 static void blist_advance(struct bucket_list *l) {
   blist_read_rows(l);
-  if (l->listing || l->reading > 0) return;
+  if (l->reading > 0) return;
   blist_take_page(l);
   if (l->err == 0 && l->truncated && l->found_count < l->limit) {
     blist_next_page(l);

@@ -17,11 +17,6 @@ static const char *const state_names[] = {
 static const char *const versioning_names[] = {[VERSIONING_ENABLED] = "enabled",
                                                [VERSIONING_SUSPENDED] = "suspended"};
 
-struct bucket_info bucket_system(void) {
-  return (struct bucket_info){
-      .name = "", .uuid = bucket_system_uuid, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
-}
-
 struct bucket_info bucket_other_instance(const struct bucket_info *info) {
   struct bucket_info other = *info;
   other.uuid = instance_uuid(&info->uuid, info->move.instance);
@@ -41,23 +36,11 @@ void bucket_name_copy(char to[BUCKET_NAME_BYTES_MAX + 1], struct slice name) {
   to[name.len] = 0;
 }
 
-static bool parse_state(struct slice text, enum bucket_state *ret_state) {
-  for (unsigned i = BUCKET_ACTIVE; i < ARRAY_LEN(state_names); i++) {
-    if (!slice_eq(text, slice_str(state_names[i]))) continue;
-    *ret_state = (enum bucket_state)i;
-    return true;
-  }
-  return false;
-}
-
-/* A bucket whose versioning was never set lacks this attribute. */
-static bool parse_versioning(struct slice text, enum bucket_versioning *ret_versioning) {
-  for (unsigned i = VERSIONING_ENABLED; text.data && i < ARRAY_LEN(versioning_names); i++) {
-    if (!slice_eq(text, slice_str(versioning_names[i]))) continue;
-    *ret_versioning = (enum bucket_versioning)i;
-    return true;
-  }
-  return !text.data;
+/* Returns the index of `text` in one of the tables above, or 0 if it is not there. */
+static unsigned name_index(const char *const *names, size_t count, struct slice text) {
+  for (unsigned i = 1; i < count; i++)
+    if (slice_eq(text, slice_str(names[i]))) return i;
+  return 0;
 }
 
 /* These bytes in "move-waits" mark a queued move. They are part of the format, not a message. */
@@ -98,10 +81,13 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
   if (err < 0) return ERR_CORRUPT;
   int pool = o ? parse_pool(o->map, row) : 0;
   if (pool < 0) return pool;
-  if (!parse_state(row_attr_find(row, "state"), &b.info.state)) return ERR_CORRUPT;
+  b.info.state = name_index(state_names, ARRAY_LEN(state_names), row_attr_find(row, "state"));
+  if (!b.info.state) return ERR_CORRUPT;
   b.info.pool = (unsigned)pool;
   if (!parse_decimal(row_attr_find(row, "created"), &b.info.created_ms)) return ERR_CORRUPT;
-  if (!parse_versioning(row_attr_find(row, "versioning"), &b.info.versioning)) return ERR_CORRUPT;
+  struct slice versioning = row_attr_find(row, "versioning"); /* absent if it was never set */
+  b.info.versioning = name_index(versioning_names, ARRAY_LEN(versioning_names), versioning);
+  if (versioning.data && b.info.versioning == VERSIONING_OFF) return ERR_CORRUPT;
   struct slice owner = row_attr_find(row, "owner");
   if (owner.len >= sizeof b.info.owner || row->etag.len > ETAG_BYTES_MAX) return ERR_CORRUPT;
   if (owner.len) memcpy(b.info.owner, owner.data, owner.len);
@@ -123,7 +109,7 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
 
 int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                        const char *if_match, object_put_cb cb, void *arg) {
-  struct bucket_info system = bucket_system();
+  struct bucket_info system = bucket_of_set(&bucket_system_uuid);
   const struct bucket_info *info = &w->row.info;
   struct id128 unique;
   env_random(o->env, unique.bytes, sizeof unique.bytes);
@@ -157,17 +143,13 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
   const char *waits = w->row.move_queued ? MOVE_QUEUED_CODE : w->row.move_waits;
   if (waits[0]) w->attrs[count++] = (struct attr){SLICE_LIT("move-waits"), slice_str(waits)};
   if (w->row.revived) w->attrs[count++] = (struct attr){SLICE_LIT("revived"), SLICE_LIT("1")};
-  struct object_put_args args = {.bucket = &system,
-                                 .key = slice_str(info->name),
-                                 .kind = kind,
-                                 .etag = slice_str(w->row.etag)};
+  struct object_put_args args = {
+      .bucket = &system, .key = slice_str(info->name), .kind = kind, .attrs = w->attrs};
   if (kind == ROW_PUT) {
-    args.attrs = w->attrs;
+    args.etag = slice_str(w->row.etag);
     args.attr_count = count;
   } else {
-    args.etag = (struct slice){0};
     w->attrs[0].name = SLICE_LIT(BUCKET_GONE_ATTR);
-    args.attrs = w->attrs;
     args.attr_count = 1;
   }
   if (if_match) {

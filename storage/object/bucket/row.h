@@ -45,8 +45,6 @@ _must_check_ int bucket_write_start(struct object_layer *o, struct bucket_write 
 
 /* Returns the bucket with its two instances swapped. */
 struct bucket_info bucket_other_instance(const struct bucket_info *info);
-/* Returns the system pool in the form of a bucket. */
-struct bucket_info bucket_system(void);
 /* Returns false for a name that no bucket can have. */
 bool bucket_name_fits(struct slice name);
 void bucket_name_copy(char to[BUCKET_NAME_BYTES_MAX + 1], struct slice name);

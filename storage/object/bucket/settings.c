@@ -19,12 +19,6 @@ const struct id128 bucket_settings_set = {
 #define USUAL_DOCUMENT SLICE_LIT("{\"ownershipControls\":\"BucketOwnerEnforced\"}")
 static const uint8_t usual_prefix[] = {0x9d, 0x1c, 0x5e, 0xa7, 0x30, 0xf2, 0x6b};
 
-static struct bucket_info settings_bucket(void) {
-  struct bucket_info info = bucket_system();
-  info.uuid = bucket_settings_set;
-  return info;
-}
-
 /* ---- reading ---- */
 
 struct settings_read {
@@ -65,7 +59,7 @@ static const struct object_get_ops settings_get_ops = {settings_read_found, sett
 
 static void settings_read_begin(struct env_timer *timer) {
   struct settings_read *r = container_of(timer, struct settings_read, soon);
-  struct bucket_info bucket = settings_bucket();
+  struct bucket_info bucket = bucket_of_set(&bucket_settings_set);
   char key[ID128_HEX_LEN + 1];
   if (memcmp(r->settings.bytes, usual_prefix, sizeof usual_prefix) == 0) {
     put_bytes(&r->sink.bytes, USUAL_DOCUMENT);
@@ -99,7 +93,7 @@ void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
 static void settings_forgotten(void *arg, const struct object_put_result *result) {}
 
 void bucket_settings_forget(struct object_layer *o, const struct id128 *settings) {
-  struct bucket_info bucket = settings_bucket();
+  struct bucket_info bucket = bucket_of_set(&bucket_settings_set);
   char key[ID128_HEX_LEN + 1];
   if (id128_is_zero(settings)) return;
   id128_hex(settings, key);
@@ -131,7 +125,7 @@ static void settings_copied(void *wait, int err, struct slice document) {
 }
 
 _waits_ int bucket_settings_store(struct object_layer *o, struct slice document, struct id128 *id) {
-  struct bucket_info bucket = settings_bucket();
+  struct bucket_info bucket = bucket_of_set(&bucket_settings_set);
   struct memory_body body;
   struct fiber_wait wait = FIBER_WAIT(&(struct object_put_result){0});
   char key[ID128_HEX_LEN + 1];

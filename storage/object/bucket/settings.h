@@ -13,12 +13,6 @@
 /* The key of a document in this set is its id in hex. */
 extern const struct id128 bucket_settings_set;
 
-/* Works like bucket_create, but the bucket has this document from its first moment. An empty one
- * means none. The bytes must live until cb. */
-void bucket_create_with(struct object_layer *o, struct slice name, unsigned pool,
-                        struct slice owner, struct slice location, enum dialect dialect,
-                        struct slice document, bucket_cb cb, void *arg);
-
 typedef void (*bucket_settings_cb)(void *arg, int err, struct slice document);
 /* Reads a document. cb runs once, later, and may use the bytes until it returns. The errors are
  * ERR_NO_SUCH_KEY if the document was replaced meanwhile, ERR_UNAVAILABLE and ERR_CORRUPT. */

@@ -15,11 +15,6 @@ static size_t doc_bytes_max(const struct id128 *set) {
   return id128_eq(set, &doc_layout_set) ? PLACEMENT_BYTES_MAX : DOC_BYTES_MAX;
 }
 
-static struct bucket_info doc_set(const struct id128 *set) {
-  return (struct bucket_info){
-      .name = "", .uuid = *set, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
-}
-
 /* ---- reading ---- */
 
 struct doc_read {
@@ -73,7 +68,7 @@ static const struct object_get_ops read_ops = {read_found, read_done};
 
 int doc_read_dated_start(struct object_layer *o, const struct id128 *set, struct slice key,
                          doc_read_cb cb, void *arg, uint64_t *ret_written_ms) {
-  struct bucket_info bucket = doc_set(set);
+  struct bucket_info bucket = bucket_of_set(set);
   struct doc_read *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;
@@ -121,7 +116,7 @@ static void write_done(void *arg, const struct object_put_result *result) {
 int doc_write_noted_start(struct object_layer *o, const struct id128 *set, struct slice key,
                           struct slice text, const char *if_match, struct slice note,
                           doc_write_cb cb, void *arg) {
-  struct bucket_info bucket = doc_set(set);
+  struct bucket_info bucket = bucket_of_set(set);
   struct id128 unique;
   if (text.len > doc_bytes_max(set) || key.len == 0 || key.len > KEY_BYTES_MAX)
     return ERR_TOO_LARGE;
@@ -163,7 +158,7 @@ int doc_write_start(struct object_layer *o, const struct id128 *set, struct slic
 int doc_list_start(struct object_layer *o, const struct id128 *set, struct slice prefix,
                    struct slice from, unsigned limit, object_list_cb cb, void *arg,
                    struct object_list **ret_list) {
-  struct bucket_info bucket = doc_set(set);
+  struct bucket_info bucket = bucket_of_set(set);
   struct object_list_args args = {
       .bucket = &bucket, .prefix = prefix, .from = from, .limit = limit};
   return object_list_start(o, &args, cb, arg, ret_list);

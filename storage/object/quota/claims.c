@@ -43,7 +43,7 @@ static void claim_written(void *arg, const struct object_put_result *result) {
 
 int claims_write_start(struct claims *c, const struct quota_amount *amount,
                        void (*done)(struct claims *c, int err)) {
-  struct bucket_info set = {.uuid = quota_set, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
+  struct bucket_info set = bucket_of_set(&quota_set);
   struct object_put_args args = {.bucket = &set, .key = slice_str(c->key), .kind = ROW_TOMB};
   struct id128 numbers, stamp;
   char etag[CLAIM_ETAG_LEN + 1];

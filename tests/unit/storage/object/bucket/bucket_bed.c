@@ -44,7 +44,7 @@ struct answer wait_for(struct answer *a) {
 struct answer create(struct object_layer *o, const char *name) {
   struct answer a = {0};
   bucket_create(o, slice_str(name), cluster->pool, SLICE_LIT("root"), (struct slice){nullptr, 0},
-                DIALECT_UNSET, answered, &a);
+                DIALECT_UNSET, (struct slice){}, answered, &a);
   return wait_for(&a);
 }
 

@@ -168,7 +168,7 @@ Test(bucket, of_racing_creates_exactly_one_prevails) {
     for (unsigned i = 0; i < 5; i++) {
       struct object_layer *o = i ? fake_cluster_gateway(cluster) : &cluster->objects;
       bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){nullptr, 0},
-                    DIALECT_UNSET, answered, &a[i]);
+                    DIALECT_UNSET, (struct slice){}, answered, &a[i]);
     }
     fake_run(&bed);
     struct answer found = lookup(fake_cluster_gateway(cluster), "b", true);
@@ -484,7 +484,7 @@ Test(bucket, racing_creates_and_deletes_end_decided) {
       struct object_layer *o = fake_cluster_gateway(cluster);
       if (i % 2)
         bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"),
-                      (struct slice){nullptr, 0}, DIALECT_UNSET, answered, &a[i]);
+                      (struct slice){nullptr, 0}, DIALECT_UNSET, (struct slice){}, answered, &a[i]);
       else
         bucket_delete(o, SLICE_LIT("b"), answered, &a[i]);
       fake_run_for(&bed, fake_random_below(&bed, 20));

@@ -6,7 +6,7 @@
 /* Starts a creation whose pool is closed before its write ends. */
 static void create_behind(struct answer *a) {
   bucket_create(&cluster->objects, SLICE_LIT("late"), cluster->pool, SLICE_LIT("root"),
-                (struct slice){0}, DIALECT_UNSET, answered, a);
+                (struct slice){0}, DIALECT_UNSET, (struct slice){}, answered, a);
   cluster->map->pools[cluster->pool].state = POOL_CLOSED;
   fake_run_for(&bed, 1000);
   cr_assert_eq(stored("late").info.state, BUCKET_ACTIVE);
@@ -25,7 +25,7 @@ static unsigned add_pool(const char *name) {
 static struct answer create_in(unsigned pool, const char *name) {
   struct answer a = {0};
   bucket_create(&cluster->objects, slice_str(name), pool, SLICE_LIT("root"), (struct slice){0},
-                DIALECT_UNSET, answered, &a);
+                DIALECT_UNSET, (struct slice){}, answered, &a);
   return wait_for(&a);
 }
 

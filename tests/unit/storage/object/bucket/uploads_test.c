@@ -35,7 +35,7 @@ static int wait_for(struct answer *a) {
 static int create(const char *name) {
   struct answer a = {0};
   bucket_create(&cluster->objects, slice_str(name), cluster->pool, SLICE_LIT("root"),
-                (struct slice){nullptr, 0}, DIALECT_UNSET, answered, &a);
+                (struct slice){nullptr, 0}, DIALECT_UNSET, (struct slice){}, answered, &a);
   return wait_for(&a);
 }
 

@@ -40,7 +40,7 @@ Test(bucket_versioning, does_not_go_by_a_document_that_was_replaced) {
   fake_bed_open(&bed, 11);
   cluster = fake_cluster_open(&bed, 6, 1, 4, 2, "reed_sol_van", 4096);
   bucket_create(&cluster->objects, SLICE_LIT("photos"), cluster->pool, SLICE_LIT("root"),
-                (struct slice){nullptr, 0}, DIALECT_UNSET, answered, &made);
+                (struct slice){nullptr, 0}, DIALECT_UNSET, (struct slice){}, answered, &made);
   cr_assert(fake_run_while_not(&bed, &made.done) && made.err == 0);
   cr_assert_eq(set(VERSIONING_ENABLED, &made.info.settings).err, 0);
   bucket_settings_change(&cluster->objects, &made.info, write_document, answered, &changed);
