@@ -311,14 +311,11 @@ _must_check_ int object_amend_start(struct object_layer *o, const struct object_
 struct object_resolve;
 /* Success means that the key is decided, as chosen or absent, and that dead rows are discarded. */
 typedef void (*object_resolve_cb)(void *arg, int err);
+/* Resolves the key. Unless `op_id` is NULL, it then resolves that version, which may stand below
+ * what the key holds. */
 _must_check_ int object_resolve_start(struct object_layer *o, unsigned pool,
                                       const struct id128 *bucket, struct slice key,
-                                      object_resolve_cb cb, void *arg);
-/* Resolves the key, and then one version that may stand below what the key holds. */
-_must_check_ int object_resolve_version_start(struct object_layer *o, unsigned pool,
-                                              const struct id128 *bucket, struct slice key,
-                                              const struct id128 *op_id, object_resolve_cb cb,
-                                              void *arg);
+                                      const struct id128 *op_id, object_resolve_cb cb, void *arg);
 
 /* ---- LIST ---- */
 struct object_list_args {

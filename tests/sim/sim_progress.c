@@ -30,7 +30,7 @@ void progress_disturb(const struct sim_op *op) {
   struct sim *s = op->sim;
   if (!s->progress || op->final || !sim_chance(s, 0.05)) return;
   SIM_CHECK(object_resolve_start(&op->gw->o, s->bucket.pool, &s->bucket.uuid,
-                                 slice_str(s->keys[op->key]), resolved, nullptr) == 0);
+                                 slice_str(s->keys[op->key]), nullptr, resolved, nullptr) == 0);
 }
 
 void progress_check(const struct sim_op *op, int err) {

@@ -236,7 +236,7 @@ static void dead_row_above_marks(void) {
   kill_version(1);
   const struct bucket_info *bucket = &play.s->bucket;
   const struct slice key = slice_str(play.s->keys[0]);
-  outcome(object_resolve_start(layer(A), bucket->pool, &bucket->uuid, key, told, nullptr));
+  outcome(object_resolve_start(layer(A), bucket->pool, &bucket->uuid, key, nullptr, told, nullptr));
   pass(500);
   expect(!drive(C)->disk->tables[STORE_UNDECIDED].count, "a dead row has outlived RESOLVE");
 }

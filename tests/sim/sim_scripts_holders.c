@@ -108,13 +108,13 @@ static void holder_refuses_promise(void) {
   put_dies(C);
   gate(GATE_HOLD, PEER_PROMISE, B, ALL);
   const struct slice key = slice_str(s->keys[0]);
-  SIM_CHECK(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid, key, told, nullptr) ==
-            0);
+  SIM_CHECK(object_resolve_start(layer(B), s->bucket.pool, &s->bucket.uuid, key, nullptr, told,
+                                 nullptr) == 0);
   pass(100);
   ungate(1);
   gate(GATE_FAIL, PEER_PROMISE, C, A | B);
   (void)outcome(
-      object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid, key, told, nullptr));
+      object_resolve_start(layer(C), s->bucket.pool, &s->bucket.uuid, key, nullptr, told, nullptr));
   ungate(1);
   fail(PEER_ACCEPT, C);
   release(B);
@@ -229,7 +229,7 @@ static void old_row_on_survivors(void) {
 static void resolve_at(unsigned name) {
   const struct sim *s = play.s;
   SIM_CHECK(object_resolve_start(layer(name), s->bucket.pool, &s->bucket.uuid,
-                                 slice_str(s->keys[0]), told, nullptr) == 0);
+                                 slice_str(s->keys[0]), nullptr, told, nullptr) == 0);
   pass(200);
 }
 

@@ -97,7 +97,7 @@ static void expect_past_marks(void) {
   }
   if (play.s->seed % 4 == 0) {
     const struct slice key = slice_str(play.s->keys[0]);
-    expect(outcome(object_resolve_start(layer(C), bucket->pool, &bucket->uuid, key, told,
+    expect(outcome(object_resolve_start(layer(C), bucket->pool, &bucket->uuid, key, nullptr, told,
                                         nullptr)) == 0,
            "RESOLVE fails");
     return;

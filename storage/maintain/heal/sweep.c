@@ -44,8 +44,8 @@ static _waits_ void sweep_resolve(void *arg) {
   const struct id128 *op_id = id128_is_zero(&e.op_id) ? nullptr : &e.op_id;
   struct fiber_wait wait = FIBER_WAIT(nullptr);
   if (fiber_cancelled()) return;
-  fiber_await(&wait, object_resolve_version_start(w->o, e.pool, &e.bucket, e.key, op_id, fiber_done,
-                                                  &wait));
+  fiber_await(&wait,
+              object_resolve_start(w->o, e.pool, &e.bucket, e.key, op_id, fiber_done, &wait));
 }
 
 /* Returns the cursor of the next page, which is empty after the last. */

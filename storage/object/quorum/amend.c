@@ -132,27 +132,25 @@ static bool amend_would_hide_base(const struct object_amend *a) {
          base->row.note.len;
 }
 
+/* Starts the settle that follows from the base, or returns the error to end with. */
+static int amend_decide(struct object_amend *a) {
+  const struct classification *base = &a->promise.base;
+  if (base->verdict == VERDICT_UNDETERMINED && base->row.kind == ROW_KILLED)
+    return amend_finish_kill(a);
+  if (base->verdict == VERDICT_ABSENT || base->row.kind != ROW_PUT ||
+      !id128_eq(&base->row.op_id, &a->op_id))
+    return ERR_PRECONDITION;
+  if (amend_is_stale(a)) return ERR_OVERTAKEN;
+  return amend_would_hide_base(a) ? ERR_CONFLICT : amend_propose(a);
+}
+
 static void amend_promised(struct promise *p, int err) {
   struct object_amend *a = container_of(p, struct object_amend, promise);
-  const struct classification *base = &p->base;
-  if (err == 0 && base->verdict == VERDICT_UNDETERMINED && base->row.kind == ROW_KILLED) {
-    err = amend_finish_kill(a);
-    if (err < 0)
-      amend_end(a, err);
-    else
-      promise_close(p);
-    return;
-  }
-  if (err == 0 && (base->verdict == VERDICT_ABSENT || base->row.kind != ROW_PUT ||
-                   !id128_eq(&base->row.op_id, &a->op_id)))
-    err = ERR_PRECONDITION;
-  if (err == 0 && amend_is_stale(a)) err = ERR_OVERTAKEN;
-  if (err == 0) err = amend_would_hide_base(a) ? ERR_CONFLICT : amend_propose(a);
-  if (err < 0) {
+  if (err == 0) err = amend_decide(a);
+  if (err < 0)
     amend_end(a, err);
-    return;
-  }
-  promise_close(p);
+  else
+    promise_close(p);
 }
 
 int object_amend_start(struct object_layer *o, const struct object_amend_args *args,

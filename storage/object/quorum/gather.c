@@ -185,17 +185,16 @@ static void gather_ask(struct gather *g, unsigned slot) {
 }
 
 void gather_ask_more(struct gather *g, uint32_t slots) {
-  slots &= gather_all(&g->place) & ~g->asked;
+  slots &= slots_all(g->place.n) & ~g->asked;
   g->asked |= slots;
   g->spare &= ~slots;
-  for (unsigned i = 0; i < g->place.n; i++)
-    if (slots >> i & 1) gather_ask(g, i);
+  slots_foreach(i, slots) gather_ask(g, i);
 }
 
 int gather_start(struct object_layer *o, const struct gather_args *args,
                  struct gather **ret_gather) {
   assert((args->verb == PEER_READ || args->verb == PEER_PROMISE) && args->step);
-  assert((args->ask & gather_all(args->place)) != 0 && args->key.len > 0);
+  assert((args->ask & slots_all(args->place->n)) != 0 && args->key.len > 0);
   struct gather *g = calloc(1, sizeof *g + args->key.len);
   if (!g) return -ENOMEM;
   g->calls = calloc(args->place->n, sizeof *g->calls);
@@ -224,7 +223,7 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   g->hedge.fire = gather_hedge;
   g->holds = 1; /* until gather_close */
   o->running++;
-  g->spare = args->spare & ~args->ask & gather_all(&g->place);
+  g->spare = args->spare & ~args->ask & slots_all(g->place.n);
   gather_ask_more(g, args->ask);
   if (args->hedge_ms && g->spare) env_timer_start(o->env, &g->hedge, args->hedge_ms);
   *ret_gather = g;

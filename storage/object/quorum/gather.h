@@ -92,8 +92,5 @@ void gather_close(struct gather *g);
 /* Picks the `count` slots of `among` that should answer first: those that are up, then slow,
  * suspect and down ones, each in slot order. */
 uint32_t gather_pick(const struct key_place *place, unsigned count, uint32_t among);
-static inline uint32_t gather_all(const struct key_place *place) {
-  return place->n >= 32 ? UINT32_MAX : (1u << place->n) - 1;
-}
 
 #endif

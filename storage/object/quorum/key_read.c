@@ -56,14 +56,10 @@ static void key_read_finish(struct key_read *read, int err, const struct row *ro
   key_read_free(read);
 }
 
-static void key_read_advance(struct key_read *read);
-
-static void key_read_step(void *arg, struct gather *g) {
-  key_read_advance(arg);
-}
+static void key_read_advance(void *arg, struct gather *g);
 
 static int key_read_round(struct key_read *read) {
-  uint32_t all = read->promised && !read->rounds ? read->promised : gather_all(&read->place);
+  uint32_t all = read->promised && !read->rounds ? read->promised : slots_all(read->place.n);
   struct gather_args args = {
       .place = &read->place,
       .key = read->key,
@@ -74,7 +70,7 @@ static int key_read_round(struct key_read *read) {
       .by_op = read->by_op,
       .by_name = read->by_name,
       .op_id = read->op_id,
-      .step = key_read_step,
+      .step = key_read_advance,
       .arg = read};
   read->rounds++;
   read->tries += !read->reread.allowed;
@@ -107,15 +103,11 @@ static void key_read_again(struct key_read *read) {
 static void key_read_resolve(struct key_read *read) {
   env_timer_stop(read->o->env, &read->wait);
   gather_close(TAKE(read->gather));
-  int err = read->tries < KEY_READ_ROUNDS ? 0 : ERR_UNAVAILABLE;
-  read->resolving = true;
-  if (err == 0)
-    err =
-        object_resolve_version_start(read->o, read->place.pool, &read->place.bucket, read->key,
-                                     read->by_op ? &read->doubt : nullptr, key_read_resolved, read);
-  if (err == 0) return;
-  read->resolving = false;
-  key_read_finish(read, ERR_UNAVAILABLE, nullptr);
+  read->resolving =
+      read->tries < KEY_READ_ROUNDS &&
+      object_resolve_start(read->o, read->place.pool, &read->place.bucket, read->key,
+                           read->by_op ? &read->doubt : nullptr, key_read_resolved, read) == 0;
+  if (!read->resolving) key_read_finish(read, ERR_UNAVAILABLE, nullptr);
 }
 
 /* Goes on after a round that only a writer or RESOLVE can get past. A read under a promise belongs
@@ -221,8 +213,8 @@ static bool key_read_named(struct key_read *read, const struct classification *c
   return true;
 }
 
-static void key_read_advance(struct key_read *read) {
-  struct gather *g = read->gather;
+static void key_read_advance(void *arg, struct gather *g) {
+  struct key_read *read = arg;
   struct classification c;
   classify(&read->place, g->replies, &c);
   if (read->by_name && key_read_named(read, &c)) return;
@@ -258,7 +250,7 @@ static void key_read_waited(struct env_timer *timer) {
   if (read->pausing)
     key_read_again(read);
   else
-    key_read_advance(read);
+    key_read_advance(read, read->gather);
 }
 
 int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,

@@ -16,6 +16,7 @@
 #include "storage/object/quorum/settle.h"
 #include "storage/object/quorum/stamp.h"
 #include "storage/protocol/feed/note.h"
+#include "storage/protocol/slots.h"
 #include "storage/protocol/upload_key.h"
 
 #define KILL_LIFT_MIN 6 /* killed versions above what the key holds: RESOLVE lifts that */
@@ -39,12 +40,12 @@ struct object_kill {
   uint8_t note[] _counted_by_(note_len);
 };
 
-static void kill_end(struct object_kill *k) {
+static void kill_end(struct object_kill *k, int err) {
+  k->result.err = err;
   latch_free(k->latch);
   gather_close(TAKE(k->look));
-  if (k->result.err == 0) STAT_ADD(k->o->stats.deletes, 1);
-  if (k->result.err == ERR_UNAVAILABLE || k->result.err == ERR_UNKNOWN_OUTCOME)
-    STAT_ADD(k->o->stats.unavailable, 1);
+  if (err == 0) STAT_ADD(k->o->stats.deletes, 1);
+  if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(k->o->stats.unavailable, 1);
   k->o->running--;
   k->cb(k->arg, &k->result);
   free(k);
@@ -52,8 +53,7 @@ static void kill_end(struct object_kill *k) {
 
 /* The version is deleted even if the lift failed. A later RESOLVE will lift the key. */
 static void kill_lifted(void *arg, int err) {
-  (void)err;
-  kill_end(arg);
+  kill_end(arg, 0);
 }
 
 static void kill_look_step(void *arg, struct gather *g) {
@@ -66,29 +66,28 @@ static void kill_look_step(void *arg, struct gather *g) {
   }
   bool on_top = c.buried >= KILL_LIFT_MIN || c.verdict == VERDICT_TOO_FEW;
   gather_close(TAKE(k->look));
-  if (!on_top ||
-      object_resolve_start(k->o, k->place.pool, &k->place.bucket, k->key, kill_lifted, k) < 0)
-    kill_end(k);
+  if (!on_top || object_resolve_start(k->o, k->place.pool, &k->place.bucket, k->key, nullptr,
+                                      kill_lifted, k) < 0)
+    kill_end(k, 0);
 }
 
 static void kill_look(struct object_kill *k) {
   struct gather_args args = {.place = &k->place,
                              .key = k->key,
                              .verb = PEER_READ,
-                             .ask = gather_pick(&k->place, k->place.r, gather_all(&k->place)),
-                             .spare = gather_all(&k->place),
+                             .ask = gather_pick(&k->place, k->place.r, slots_all(k->place.n)),
+                             .spare = slots_all(k->place.n),
                              .hedge_ms = GATHER_HEDGE_MS,
                              .step = kill_look_step,
                              .arg = k};
-  if (gather_start(k->o, &args, &k->look) < 0) kill_end(k);
+  if (gather_start(k->o, &args, &k->look) < 0) kill_end(k, 0);
 }
 
 static void kill_marked(void *arg, int err) {
   struct object_kill *k = arg;
   latch_free(TAKE(k->latch));
-  k->result.err = err < 0 ? ERR_UNKNOWN_OUTCOME : k->absent ? ERR_NO_SUCH_VERSION : 0;
-  if (k->result.err < 0)
-    kill_end(k);
+  if (err < 0 || k->absent)
+    kill_end(k, err < 0 ? ERR_UNKNOWN_OUTCOME : ERR_NO_SUCH_VERSION);
   else
     kill_look(k);
 }
@@ -98,17 +97,14 @@ static void kill_mark(void *arg) {
   struct object_kill *k = arg;
   if (!latch_take(k->latch, kill_mark, k)) return;
   k->mark.note = slice_of(k->note, k->note_len);
-  if (settle_start_write(k->o, &k->place, k->key, &k->mark, &k->mark.ver, 0, kill_marked, k) == 0)
-    return;
-  k->result.err = ERR_UNAVAILABLE;
-  kill_end(k);
+  if (settle_start_write(k->o, &k->place, k->key, &k->mark, &k->mark.ver, 0, kill_marked, k) < 0)
+    kill_end(k, ERR_UNAVAILABLE);
 }
 
 static void kill_stamped(void *arg, int err, const struct id128 *stamp) {
   struct object_kill *k = arg;
   if (err < 0) {
-    k->result.err = ERR_UNAVAILABLE;
-    kill_end(k);
+    kill_end(k, ERR_UNAVAILABLE);
     return;
   }
   feed_note_stamp(k->note, stamp);
@@ -149,8 +145,7 @@ static void kill_read(void *arg, int err, const struct row *row) {
     if (object_stamp_start(k->o, &k->bucket, k->key, k->latch, kill_stamped, k) == 0) return;
     err = ERR_UNAVAILABLE;
   }
-  k->result.err = err;
-  kill_end(k);
+  kill_end(k, err);
 }
 
 static void mutant_deleted(void *arg, int err) {}

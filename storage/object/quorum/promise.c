@@ -140,7 +140,7 @@ static void promise_ask(struct promise *p) {
                              .key = p->key,
                              .verb = PEER_PROMISE,
                              .ver = p->ver,
-                             .ask = gather_all(p->place),
+                             .ask = slots_all(p->place->n),
                              .step = promise_step,
                              .arg = p};
   int err = gather_start(p->o, &args, &p->gather);

@@ -113,10 +113,6 @@ static void rebuild_read_next(struct rebuild *rb) {
   stripe_reader_read(rb->reader, rb->next, rb->g.stripe_count - rb->next);
 }
 
-static uint8_t *rebuild_unit(const struct rebuild *rb, unsigned at, unsigned slot) {
-  return stripe_window_unit(&rb->window, at, slot);
-}
-
 /* Runs on a CPU lane: touches the window, the digests and the inline chunks. */
 static void rebuild_work_run(struct env_work *w) {
   struct rebuild *rb = container_of(w, struct rebuild, work);
@@ -125,7 +121,7 @@ static void rebuild_work_run(struct env_work *w) {
     slots_foreach(i, rb->alive) {
       struct rebuild_slot *s = &rb->slots[i];
       uint32_t len = stripe_unit_len(&rb->g, stripe, i);
-      const uint8_t *unit = rebuild_unit(rb, at, i);
+      const uint8_t *unit = stripe_window_unit(&rb->window, at, i);
       uint32_t crc = unit_crc(&rb->row->data_id, i, stripe, unit, len);
       s->crcs[at] = crc;
       const unsigned model = rebuild_model(rb, i);
@@ -171,7 +167,7 @@ static void rebuild_stage(struct rebuild *rb, unsigned slot) {
   req->chunk.unit_first = rb->window.first;
   req->unit_count = rb->window.count;
   for (unsigned at = 0; at < rb->window.count; at++)
-    req->units[at] = (struct peer_unit){.data = rebuild_unit(rb, at, slot),
+    req->units[at] = (struct peer_unit){.data = stripe_window_unit(&rb->window, at, slot),
                                         .len = stripe_unit_len(&rb->g, rb->window.first + at, slot),
                                         .crc = s->crcs[at]};
   rb->pending |= 1u << slot;
@@ -211,7 +207,8 @@ static void rebuild_started(struct env_timer *t) {
   rebuild_read_next(container_of(t, struct rebuild, start));
 }
 
-static void rebuild_free(struct rebuild *rb) {
+void rebuild_close(struct rebuild *rb) {
+  if (!rb) return;
   for (unsigned i = 0; i < rb->place->n; i++) {
     chunk_digest_abort(&rb->slots[i].digest);
     free(rb->slots[i].bytes);
@@ -255,7 +252,7 @@ int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
     err = stripe_reader_open(o, place, row, args->healthy, want, args->inline_chunks,
                              rebuild_window, rb, &rb->reader);
   if (err < 0) {
-    rebuild_free(rb);
+    rebuild_close(rb);
     return err;
   }
   stripe_reader_avoid(rb->reader, args->avoid);
@@ -284,8 +281,4 @@ const struct peer_unit *rebuild_units(const struct rebuild *rb, unsigned slot,
 
 void rebuild_discard(struct rebuild *rb) {
   rebuild_drop(rb, rb->want);
-}
-
-void rebuild_close(struct rebuild *rb) {
-  if (rb) rebuild_free(rb);
 }

@@ -8,8 +8,8 @@
  * Where several killed versions stand above what the key holds, that is proposed again above them:
  * so a key never has more of them there than a reply can name.
  *
- * A version below (object_resolve_version_start) is decided afterwards: what may be chosen is made
- * so in its own place, for a higher row is chosen by then and keeps the key's answer.
+ * A version below, which the caller names, is decided afterwards: what may be chosen is made so in
+ * its own place, for a higher row is chosen by then and keeps the key's answer.
  *
  * Possibly chosen goes forward; provably not chosen goes back, under a promise. */
 #include <errno.h>
@@ -44,8 +44,8 @@ struct object_resolve {
   bool by_op;
   struct id128 op_id;
   struct { /* of a foreign version that is undetermined; see twin_decide */
-    struct gather *look;
     struct version ver;
+    bool looks; /* `look` asks for its twins */
     bool none;
   } twin;
   struct gather *look;
@@ -121,7 +121,7 @@ static bool resolve_advances(struct object_resolve *r) {
  * a row may be a vote that a slow reader still counts, or hold the chosen version's chunk. */
 static void resolve_decided(struct object_resolve *r) {
   struct classification *c = &r->promise.base;
-  uint32_t silent = gather_all(&r->place) & ~r->promise.gather->replied;
+  uint32_t silent = slots_all(r->place.n) & ~r->promise.gather->replied;
   uint32_t whole = (c->acked & c->healthy) | (MUTANT(SILENT_UNNAMED) && c->flagged ? silent : 0);
   if (c->verdict == VERDICT_CHOSEN) /* ignored where the row is not */
     commit_send_seen(r->o, &r->place, r->key, &c->row, whole,
@@ -167,7 +167,7 @@ static int resolve_raise(struct object_resolve *r) {
 static void resolve_over(struct object_resolve *r) {
   struct peer_request over = {.verb = PEER_DISCARD, .discard.ends_upload = true};
   STAT_ADD(r->o->stats.discards, 1);
-  (void)oneway_send(r->o, &r->place, r->key, &over, gather_all(&r->place), nullptr, nullptr);
+  (void)oneway_send(r->o, &r->place, r->key, &over, slots_all(r->place.n), nullptr, nullptr);
   resolve_end(r, 0);
 }
 
@@ -234,7 +234,6 @@ static void resolve_promised(struct promise *p, int err) {
 static void version_end(struct object_resolve *r, int err) {
   env_timer_stop(r->o->env, &r->patience);
   gather_close(TAKE(r->look));
-  gather_close(TAKE(r->twin.look));
   resolve_end(r, err);
 }
 
@@ -256,7 +255,7 @@ static void version_discard(struct object_resolve *r, const struct classificatio
     struct peer_request discard = {
         .verb = PEER_DISCARD, .ver = c->dead[i], .discard.promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
-    (void)oneway_send(r->o, &r->place, r->key, &discard, gather_all(&r->place), nullptr, nullptr);
+    (void)oneway_send(r->o, &r->place, r->key, &discard, slots_all(r->place.n), nullptr, nullptr);
   }
 }
 
@@ -306,7 +305,7 @@ static int version_settle(struct object_resolve *r, const struct classification 
                             version_settled, r);
 }
 
-static void version_look(struct object_resolve *r);
+static void version_look(struct object_resolve *r, const struct id128 *twin_name);
 
 /* Returns whether a version of this name that was written above `ver` has been killed. */
 static bool twin_was_killed(const struct gather *g, const struct version *ver) {
@@ -322,7 +321,7 @@ static bool twin_was_killed(const struct gather *g, const struct version *ver) {
 /* A *twin* is another write of the same foreign version. One that was chosen above this row proves
  * that this row was not, which silent drives may hide now (docs/internals/foreign.md). */
 static void twin_decide(struct object_resolve *r) {
-  struct gather *g = r->twin.look;
+  struct gather *g = r->look;
   struct classification c;
   classify(&r->place, g->replies, &c);
   if (c.verdict == VERDICT_TOO_FEW && !gather_done(g) && !r->waited) return;
@@ -337,13 +336,8 @@ static void twin_decide(struct object_resolve *r) {
   } else { /* An undetermined twin is decided first, and the caller then asks again. */
     if (above) r->op_id = c.row.op_id;
     r->twin.none = !above;
-    gather_close(TAKE(r->twin.look));
-    version_look(r);
+    version_look(r, nullptr);
   }
-}
-
-static void twin_step(void *arg, struct gather *g) {
-  twin_decide(arg);
 }
 
 /* Returns true if the row has a foreign id, and its twins must be looked for first. */
@@ -352,25 +346,8 @@ static bool twin_look(struct object_resolve *r, const struct row *row) {
   if (r->twin.none || row->kind == ROW_KILLED || !row_foreign(row, &foreign) || !foreign.id.len ||
       MUTANT(FOREIGN_TWIN_CONFIRMED))
     return false;
-  const struct gather_args args = {.place = &r->place,
-                                   .key = r->key,
-                                   .verb = PEER_READ,
-                                   .ask = gather_all(&r->place),
-                                   .by_op = true,
-                                   .by_name = true,
-                                   .op_id = foreign.name,
-                                   .step = twin_step,
-                                   .arg = r};
   r->twin.ver = row->ver;
-  gather_close(TAKE(r->look));
-  const int err = gather_start(r->o, &args, &r->twin.look);
-  if (err < 0) {
-    version_end(r, err);
-    return true;
-  }
-  r->twin.look->replies->under = r->promise.ver;
-  r->waited = false;
-  env_timer_start(r->o->env, &r->patience, OBJECT_SUSPECT_MS);
+  version_look(r, &foreign.name);
   return true;
 }
 
@@ -405,28 +382,32 @@ static void version_decide(struct object_resolve *r) {
 }
 
 static void version_step(void *arg, struct gather *g) {
-  (void)g;
-  version_decide(arg);
-}
-
-static void version_impatient(struct env_timer *timer) {
-  struct object_resolve *r = container_of(timer, struct object_resolve, patience);
-  r->waited = true;
-  if (r->twin.look)
+  struct object_resolve *r = arg;
+  if (r->twin.looks)
     twin_decide(r);
   else
     version_decide(r);
 }
 
-static void version_look(struct object_resolve *r) {
+static void version_impatient(struct env_timer *timer) {
+  struct object_resolve *r = container_of(timer, struct object_resolve, patience);
+  r->waited = true;
+  version_step(r, r->look);
+}
+
+/* Reads the version from all drives, or with `twin_name` its twins. */
+static void version_look(struct object_resolve *r, const struct id128 *twin_name) {
   struct gather_args args = {.place = &r->place,
                              .key = r->key,
                              .verb = PEER_READ,
-                             .ask = gather_all(&r->place),
+                             .ask = slots_all(r->place.n),
                              .by_op = true,
-                             .op_id = r->op_id,
+                             .by_name = twin_name != nullptr,
+                             .op_id = twin_name ? *twin_name : r->op_id,
                              .step = version_step,
                              .arg = r};
+  r->twin.looks = args.by_name;
+  gather_close(TAKE(r->look));
   int err = gather_start(r->o, &args, &r->look);
   if (err < 0) {
     version_end(r, err);
@@ -443,19 +424,14 @@ static void resolve_finish(struct object_resolve *r) {
   promise_close(&r->promise);
   r->twin.none = false;
   if (r->by_op)
-    version_look(r);
+    version_look(r, nullptr);
   else
     resolve_end(r, 0);
 }
 
 int object_resolve_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
-                         struct slice key, object_resolve_cb cb, void *arg) {
-  return object_resolve_version_start(o, pool, bucket, key, nullptr, cb, arg);
-}
-
-int object_resolve_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
-                                 struct slice key, const struct id128 *op_id, object_resolve_cb cb,
-                                 void *arg) {
+                         struct slice key, const struct id128 *op_id, object_resolve_cb cb,
+                         void *arg) {
   struct object_resolve *r = calloc(1, sizeof *r + key.len);
   if (!r) return -ENOMEM;
   r->o = o;

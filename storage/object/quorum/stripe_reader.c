@@ -96,8 +96,7 @@ static void load_drop(struct stripe_load *l) {
 }
 
 static void load_cancel_calls(struct stripe_load *l) {
-  for (unsigned i = 0; i < l->window.n; i++)
-    if (l->pending >> i & 1) peer_cancel(&l->fetch[i].call);
+  slots_foreach(i, l->pending) peer_cancel(&l->fetch[i].call);
 }
 
 static void load_orphan(struct stripe_load *l) {
@@ -219,8 +218,7 @@ static void hedge_arm(struct stripe_load *l) {
   struct env *env = l->reader->o->env;
   uint64_t now = env_now_ms(env), late = l->started_ms + HEDGE_MS_MAX;
   uint64_t due = now < late ? late : give_up_ms(l);
-  for (unsigned i = 0; i < l->window.n; i++) {
-    if (!(l->pending & ~l->overdue & 1u << i)) continue;
+  slots_foreach(i, l->pending & ~l->overdue) {
     due = MIN(due, l->fetch[i].sent_ms + hedge_after_ms(l, i));
   }
   env_timer_start(env, &l->hedge, due > now ? due - now : 0);
@@ -230,8 +228,7 @@ static void hedge_fire(struct env_timer *t) {
   struct stripe_load *l = container_of(t, struct stripe_load, hedge);
   struct stripe_reader *r = l->reader;
   uint64_t now = env_now_ms(r->o->env);
-  for (unsigned i = 0; i < l->window.n; i++) {
-    if (!(l->pending & ~l->overdue & 1u << i)) continue;
+  slots_foreach(i, l->pending & ~l->overdue) {
     if (now < l->fetch[i].sent_ms + hedge_after_ms(l, i)) continue;
     l->overdue |= 1u << i;
     r->slow |= 1u << i;
@@ -332,8 +329,7 @@ static bool ask_wanted(struct stripe_load *l) {
     if (rank < 0 || rank > SLOT_RANK_GOOD) return false;
     ask |= 1u << i;
   }
-  for (unsigned i = 0; i < l->window.n; i++)
-    if (ask >> i & 1) fetch_start(l, i);
+  slots_foreach(i, ask) fetch_start(l, i);
   return true;
 }
 

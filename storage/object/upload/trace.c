@@ -47,7 +47,7 @@ static int trace_ask(struct upload_trace *t) {
   struct gather_args args = {.place = t->second ? &t->parts : &t->place,
                              .key = t->second ? slice_of(prefix, sizeof prefix) : t->key,
                              .verb = PEER_READ,
-                             .ask = gather_all(&t->place),
+                             .ask = slots_all(t->place.n),
                              .by_op = !t->second,
                              .op_id = t->name,
                              .step = trace_step,
@@ -85,7 +85,7 @@ int upload_trace_start(struct object_layer *o, const struct bucket_info *bucket,
   t->parts.bucket = parts;
   t->upload = *upload;
   t->name = *name;
-  t->replied = gather_all(&t->place);
+  t->replied = slots_all(t->place.n);
   t->cb = cb;
   t->arg = arg;
   t->key = slice_copy(t->key_bytes, key);

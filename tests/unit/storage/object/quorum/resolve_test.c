@@ -35,8 +35,9 @@ static void resolved(void *arg, int err) {
 
 static int resolve(struct fake_cluster *c) {
   struct run r = {0};
-  cr_assert_eq(
-      object_resolve_start(&c->objects, c->pool, &c->bucket.uuid, slice_str(KEY), resolved, &r), 0);
+  cr_assert_eq(object_resolve_start(&c->objects, c->pool, &c->bucket.uuid, slice_str(KEY), nullptr,
+                                    resolved, &r),
+               0);
   cr_assert(!r.done);
   cr_assert(fake_run_while_not(&bed, &r.done));
   return r.err;
@@ -255,7 +256,7 @@ Test(object_resolve, against_others) {
   for (unsigned i = 0; i < 6; i++) bed_slot(c, KEY, i)->jitter_ms = 7;
   for (unsigned i = 0; i < 9; i++) {
     cr_assert_eq(object_resolve_start(gateways[i % 3], c->pool, &c->bucket.uuid, slice_str(KEY),
-                                      resolved, &runs[i]),
+                                      nullptr, resolved, &runs[i]),
                  0);
   }
   unsigned decided = 0;
