@@ -101,6 +101,11 @@ static inline enum write_condition write_conditions_unmet(const struct write_con
   return object && excluded ? CONDITION_NONE_MATCH : CONDITION_NONE;
 }
 
+static inline bool write_conditions_any(const struct write_conditions *want) {
+  return want->if_none_match_any || want->if_none_match.data || want->if_match.data ||
+         want->has_if_size || want->has_if_mtime || want->has_if_newest;
+}
+
 /* Returns whether the conditions can hold only for an object that exists. */
 static inline bool write_conditions_need_object(const struct write_conditions *want) {
   return want->if_match.data || want->has_if_size || want->has_if_mtime;

@@ -144,7 +144,7 @@ void put_accept_late(struct object_put *put, unsigned slot) {
   struct accept *a = &put->accept.round;
   if (put->state == PUT_RECOVER || put->state == PUT_FAIL || put->silent || !a->slots) return;
   if (put->state == PUT_DONE && !accept_chosen(a)) {
-    (void)put_stage_drop(put, 1u << slot);
+    put_stage_drop(put, 1u << slot);
     return;
   }
   accept_send(a, slot, nullptr, 0);
@@ -344,11 +344,11 @@ void put_accept_trail(struct object_put *put) {
   if (put->silent) return;
   if (put->answered && put->fail.err < 0 && !put->stage.pending && !put->fail.drops_sent) {
     put->fail.drops_sent = true; /* the answer did not wait for these */
-    (void)put_stage_drop(put, put->stage.held);
+    put_stage_drop(put, put->stage.held);
   }
   if (!a->slots) return;
   accept_commit(a, put_accept_missing(put));
   if (a->pending || put_trailing(put)) return;
-  (void)put_stage_drop(put, ~a->acked); /* refused, or not asked any more */
+  put_stage_drop(put, ~a->acked); /* refused, or not asked any more */
   for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
 }

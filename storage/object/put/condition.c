@@ -51,11 +51,9 @@ static int put_query_look(struct object_put *put, struct gather *g) {
   /* A repeated proposal may itself be the base, or stand below it. */
   if (!put->conditional || put->name.again) return 1;
   /* Only what is certain is answered here; the promise round decides the rest. */
-  if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
-    int err = put_condition(put, &c);
-    return err < 0 ? err : 1;
-  }
-  return 1;
+  if (c.verdict != VERDICT_CHOSEN && c.verdict != VERDICT_ABSENT) return 1;
+  int err = put_condition(put, &c);
+  return err < 0 ? err : 1;
 }
 
 static void put_query_step(void *arg, struct gather *g) {
@@ -85,12 +83,6 @@ void put_query_start(struct object_put *put) {
   if (err == 0) return;
   put->query.err = err;
   put->query.done = true;
-}
-
-bool put_check_step(struct object_put *put) {
-  if (!put->query.done) return false;
-  if (put->query.err < 0) put_fail(put, put->query.err);
-  return true;
 }
 
 /* ---- the latch ---- */
@@ -161,15 +153,10 @@ static void put_settled(void *arg, int err) {
 /* Proposes `row` at the promised version, and closes the promise. */
 static void put_settle_begin(struct object_put *put, const struct row *row) {
   const struct promise *p = &put->promise.round;
-  put->settle.running = true;
-  put_ref(put);
-  int err = settle_start_write(put->o, &put->place, put->args.key, row, &p->ver, p->base.healthy,
-                               put_settled, put);
-  if (err < 0) {
-    put->settle.running = false;
-    put->settle.err = err;
-    put->refs--;
-  }
+  put->settle.err = settle_start_write(put->o, &put->place, put->args.key, row, &p->ver,
+                                       p->base.healthy, put_settled, put);
+  put->settle.running = put->settle.err == 0;
+  if (put->settle.running) put_ref(put);
   promise_close(&put->promise.round);
 }
 

@@ -57,7 +57,7 @@ static void copy_done(void *arg, int err, uint32_t ready) {
   const bool wanted = put->follow.copy == c;
   if (wanted) put->follow.copy = nullptr;
   if (err == 0 && wanted) {
-    (void)put_stage_drop(put, ready);
+    put_stage_drop(put, ready);
     put_change_drive(put, c->slot, c->to);
     put->stage.held |= ready;
   } else if (err == 0) {

@@ -123,7 +123,7 @@ void put_fail(struct object_put *put, int err) {
 static bool put_fail_step(struct object_put *put) {
   if (put->stage.pending == 0 && !put->fail.drops_sent) {
     put->fail.drops_sent = true;
-    (void)put_stage_drop(put, put->stage.held);
+    put_stage_drop(put, put->stage.held);
   }
   if (put->body.reading || put->code.working || put->body.buf_waiting || put->note.renewing)
     return false;
@@ -184,9 +184,12 @@ static bool put_start_step(struct object_put *put) {
   return true;
 }
 
-static bool put_check_then_body(struct object_put *put) {
-  if (!put_check_step(put)) return false;
-  if (put->state == PUT_CHECK) put_body_begin(put);
+static bool put_check_step(struct object_put *put) {
+  if (!put->query.done) return false;
+  if (put->query.err < 0)
+    put_fail(put, put->query.err);
+  else
+    put_body_begin(put);
   return true;
 }
 
@@ -268,7 +271,7 @@ static bool put_step(struct object_put *put) {
     case PUT_START:
       return put_start_step(put);
     case PUT_CHECK:
-      return put_check_then_body(put);
+      return put_check_step(put);
     case PUT_BODY:
       return put_body_then(put);
     case PUT_FOLLOW:
@@ -305,7 +308,6 @@ void put_advance(struct object_put *put) {
 }
 
 static int put_fill(struct object_put *put, const struct object_put_args *args) {
-  const struct write_conditions *c = &args->conditions;
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
   if (args->etag.len > ETAG_BYTES_MAX) return ERR_INVALID;
   if (args->kind != ROW_PUT && args->kind != ROW_TOMB) return ERR_INVALID;
@@ -317,9 +319,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   put->args.body = args->body;
   put->args.attrs = args->attrs;
   put->args.attr_count = args->attr_count;
-  put->args.conditions = *c;
-  put->conditional = c->if_none_match_any || c->if_match.data || c->if_none_match.data ||
-                     c->has_if_size || c->has_if_mtime || c->has_if_newest;
+  put->args.conditions = args->conditions;
+  put->conditional = write_conditions_any(&args->conditions);
   put->args.want_body = args->want_body;
   put->code.sum_kinds = args->sums;
   put->args.body_ended = args->body_ended;

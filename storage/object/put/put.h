@@ -498,13 +498,11 @@ uint32_t put_full_slots(const struct object_put *put);
 /* Returns whether too few drives had room a moment ago, so that the PUT can fail before its
  * body. */
 bool put_room_is_gone(const struct object_put *put);
-/* DROP to those of `slots` that may hold a stage; returns how many were sent, and put_advance runs
- * when they have answered. */
-unsigned put_stage_drop(struct object_put *put, uint32_t slots);
+/* DROP to those of `slots` that may hold a stage. put_advance runs when they have answered. */
+void put_stage_drop(struct object_put *put, uint32_t slots);
 
 /* condition.c */
 void put_query_start(struct object_put *put);
-bool put_check_step(struct object_put *put);
 void put_latch_begin(struct object_put *put);
 /* Returns whether the PUT has the key's latch. It may start the READ again. */
 bool put_latch_step(struct object_put *put);

@@ -138,7 +138,7 @@ static void put_stage_done(struct peer_call *call) {
   }
   put_stage_recount(put);
   if (!(put->live & bit) && (put->state != PUT_FAIL || put->fail.drops_sent))
-    (void)put_stage_drop(put, bit);
+    put_stage_drop(put, bit);
   else if (err == 0 && put->state >= PUT_ACCEPT && !(put->stage.pending & bit))
     put_accept_late(put, slot);
   put_unref_advance(put);
@@ -261,7 +261,7 @@ static void put_stage_dropped(void *arg) {
   put_unref_advance(put);
 }
 
-unsigned put_stage_drop(struct object_put *put, uint32_t slots) {
+void put_stage_drop(struct object_put *put, uint32_t slots) {
   /* Where an ACCEPT is under way, or ended without an answer, the stage may be turning into the
    * row's chunk: it is not ours to take away. */
   const struct accept *a = &put->accept.round;
@@ -270,11 +270,8 @@ unsigned put_stage_drop(struct object_put *put, uint32_t slots) {
   put->stage.held &= ~slots;
   struct peer_request drop = {.verb = PEER_DROP,
                               .chunk = {.data_id = put->data_id, .profile = put->profile}};
-  unsigned sent =
-      oneway_send(put->o, &put->place, put->args.key, &drop, slots, put_stage_dropped, put);
-  if (sent) {
+  if (oneway_send(put->o, &put->place, put->args.key, &drop, slots, put_stage_dropped, put)) {
     put->stage.dropping++;
     put_ref(put);
   }
-  return sent;
 }

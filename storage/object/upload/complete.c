@@ -238,12 +238,6 @@ static void complete_overtaken(struct upload_complete *c) {
     complete_answer(c, ERR_UNKNOWN_OUTCOME);
 }
 
-static bool complete_has_conditions(const struct upload_complete *c) {
-  const struct write_conditions *w = &c->args.conditions;
-  return w->if_none_match_any || w->if_match.data || w->if_none_match.data || w->has_if_size ||
-         w->has_if_mtime || w->has_if_newest;
-}
-
 /* An abort only looks for the version, and gives it up if it is missing. A versioned bucket does
  * not allow that, so there the abort finishes a complete that has no conditions. */
 static bool complete_only_looks(const struct upload_complete *c) {
@@ -305,7 +299,7 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
   int err = attr_set_add(&c->name.attrs, UPLOAD_FIRST, slice_str(c->name.text));
   if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_SIZE, slice_str(c->name.size_text));
   if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
-  if (err == 0 && complete_has_conditions(c))
+  if (err == 0 && write_conditions_any(&c->args.conditions))
     err = attr_set_add(&c->name.attrs, UPLOAD_IF, SLICE_LIT("1"));
   if (err == 0 && c->note.len)
     err = attr_set_add(&c->name.attrs, UPLOAD_NOTE, slice_of(c->note.data, c->note.len));
