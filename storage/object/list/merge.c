@@ -18,7 +18,7 @@ void list_merge_drop(struct list_merge *m) {
 void list_merge_stop(struct list_merge *m) {
   env_timer_stop(m->o->env, &m->patience);
   for (unsigned i = 0; i < m->stream_count; i++)
-    if (m->streams[i].pending) list_stream_fail(&m->streams[i], ERR_CANCELLED);
+    if (m->streams[i].pending) list_stream_fail(&m->streams[i]);
 }
 
 void list_merge_close(struct list_merge *m) {
@@ -71,7 +71,8 @@ bool list_merge_smallest(struct list_merge *m) {
 void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
   if (from->kind == ROW_KILLED) {
     struct peer_killed killed = {from->op_id, from->keep, from->chosen};
-    peer_killed_put(rows->killed_room + (size_t)rows->killed_count * PEER_KILLED_BYTES, &killed);
+    peer_killed_put(rows->killed_room + rows->killed.len, &killed);
+    rows->killed.len += PEER_KILLED_BYTES;
     rows->killed_count++;
     return;
   }
@@ -105,10 +106,6 @@ bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer
   return s->state != LIST_STREAM_FAILED && !(here && s->entry.corrupt);
 }
 
-void list_reply_end(struct peer_rows *rows) {
-  rows->killed = slice_of(rows->killed_room, (size_t)rows->killed_count * PEER_KILLED_BYTES);
-}
-
 /* Streams that are still silent are given up if the page can do without them. */
 static void list_impatient(struct env_timer *timer) {
   struct list_merge *m = container_of(timer, struct list_merge, patience);
@@ -119,7 +116,7 @@ static void list_impatient(struct env_timer *timer) {
   }
   if (!placement_covered(m->placement, m->pool, have, m->r)) return;
   for (unsigned i = 0; i < m->stream_count; i++)
-    if (m->streams[i].state == LIST_STREAM_ASKING) list_stream_fail(&m->streams[i], ERR_TIMEOUT);
+    if (m->streams[i].state == LIST_STREAM_ASKING) list_stream_fail(&m->streams[i]);
   m->changed(m);
 }
 
@@ -137,21 +134,21 @@ static void list_leave_out(struct list_merge *m) {
     have[peer->drive] = peer->up && !peer->suspect && (!m->is_frozen || m->frozen[peer->drive]);
   }
   for (unsigned i = 0; m->is_frozen && i < m->stream_count; i++)
-    if (!m->frozen[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i], ERR_PEER_DOWN);
+    if (!m->frozen[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i]);
   if (!placement_covered(m->placement, m->pool, have, m->r)) return;
   for (unsigned i = 0; i < m->stream_count; i++)
-    if (!have[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i], ERR_PEER_DOWN);
+    if (!have[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i]);
 }
 
-/* Finds where the page begins. Returns false if no key can follow. */
-static bool list_begin(struct list_merge *m, const struct list_merge_args *args) {
+/* Opens the streams where the page begins, or none if no key can follow. */
+static void list_begin(struct list_merge *m, const struct list_merge_args *args) {
   uint8_t at[KEY_BYTES_MAX];
   struct slice start = args->from;
   struct version below = args->below;
   bool after = args->from.len > 0 && !args->at_from && version_is_zero(&below);
   struct slice common = key_common_prefix(args->from, m->query.prefix, m->query.delimiter);
   if (common.len && common.len == args->from.len && after) {
-    if (!key_after_prefix(args->from, at, &start.len)) return false;
+    if (!key_after_prefix(args->from, at, &start.len)) return;
     start.data = at;
     after = false;
   }
@@ -171,7 +168,6 @@ static bool list_begin(struct list_merge *m, const struct list_merge_args *args)
   }
   m->stream_count = pool->count;
   list_leave_out(m);
-  return true;
 }
 
 int list_merge_open(struct list_merge *m, struct object_layer *o,
@@ -210,6 +206,6 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
   m->replies->settled_mark = (struct id128){{0}};
   m->replies->witness = nullptr;
   m->replies->by_op = args->versions; /* read place by place */
-  (void)list_begin(m, args);          /* false: no streams, an empty page */
+  list_begin(m, args);
   return 0;
 }

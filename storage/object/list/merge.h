@@ -67,6 +67,5 @@ static inline bool list_is_at_key(const struct list_stream *s, struct slice key)
 void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows);
 /* Empties a reply, and returns whether the drive says anything of the key. */
 bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer_rows *rows);
-void list_reply_end(struct peer_rows *rows);
 
 #endif

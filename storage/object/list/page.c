@@ -33,7 +33,6 @@ void list_page_classify(struct list_page *page, struct classification *ret) {
       page->ops->reply(page, s, rows);
     else
       without += m->replies->replied[slot];
-    list_reply_end(rows);
   }
   classify(&place, m->replies, ret);
 

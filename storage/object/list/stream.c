@@ -56,17 +56,13 @@ static bool stream_in_order(const struct list_stream *s) {
 /* The next entry of the page at hand becomes current. */
 static void stream_read(struct list_stream *s) {
   int got = peer_list_next(&s->page, &s->entry);
-  if (got == 1) {
-    s->state = LIST_STREAM_ENTRY;
-    s->row = 0;
-    if (!stream_in_order(s)) list_stream_fail(s, ERR_PROTOCOL);
+  if (got == 0) {
+    s->state = s->page.end ? LIST_STREAM_END : LIST_STREAM_EMPTY;
     return;
   }
-  if (got < 0) {
-    list_stream_fail(s, got);
-    return;
-  }
-  s->state = s->page.end ? LIST_STREAM_END : LIST_STREAM_EMPTY;
+  s->state = LIST_STREAM_ENTRY;
+  s->row = 0;
+  if (got < 0 || !stream_in_order(s)) list_stream_fail(s);
 }
 
 static void stream_page(struct peer_call *call) {
@@ -79,7 +75,7 @@ static void stream_page(struct peer_call *call) {
     /* A page that is empty and not the last would be asked for ever. */
     if (err == 0 && s->page.count == 0 && !s->page.end) err = ERR_PROTOCOL;
     if (err < 0)
-      list_stream_fail(s, err);
+      list_stream_fail(s);
     else
       stream_read(s);
   }
@@ -162,9 +158,8 @@ void list_stream_rewind(struct list_stream *s) {
   s->state = LIST_STREAM_EMPTY;
 }
 
-void list_stream_fail(struct list_stream *s, int err) {
+void list_stream_fail(struct list_stream *s) {
   s->state = LIST_STREAM_FAILED;
-  s->err = err;
   if (s->pending) peer_cancel(&s->call);
 }
 

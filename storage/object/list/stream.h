@@ -15,7 +15,7 @@ enum list_stream_state {
   LIST_STREAM_ASKING,
   LIST_STREAM_ENTRY, /* `entry` is current */
   LIST_STREAM_END,
-  LIST_STREAM_FAILED, /* no replier any more; `err` */
+  LIST_STREAM_FAILED, /* no replier any more */
 };
 
 /* What all streams of one list ask for. */
@@ -35,7 +35,6 @@ struct list_stream {
   const struct list_query *query;
   void (*changed)(struct list_stream *s); /* a page has come, or the stream has failed */
   enum list_stream_state state;
-  int err;
   bool pending; /* the call has not reported; also after list_stream_fail */
   struct peer_list_entry entry;
   unsigned row; /* versions: the current one of the entry's rows */
@@ -66,7 +65,7 @@ void list_stream_skip(struct list_stream *s, struct slice prefix);
  * prefix, which the drive skipped, are read after all. The stream is then EMPTY. */
 void list_stream_rewind(struct list_stream *s);
 /* Makes the stream FAILED. A pending call is cancelled and still reports to `changed`. */
-void list_stream_fail(struct list_stream *s, int err);
+void list_stream_fail(struct list_stream *s);
 /* Frees the stream's memory. Call it after the last report. */
 void list_stream_release(struct list_stream *s);
 
