@@ -29,7 +29,7 @@ struct admin_reply admin_drive_param(struct worker *w, const struct http_request
 
 /* Sends an order to the drive of the request, or to all, and names the drives that took it. */
 static _waits_ struct admin_reply order_send(struct worker *w, struct http_request *req,
-                                             struct operator_order order) {
+                                             struct maintain_request order) {
   unsigned drive;
   const struct admin_reply refusal = admin_drive_param(w, req, &drive);
   if (refusal.status) return refusal;
@@ -47,7 +47,9 @@ static _waits_ struct admin_reply order_send(struct worker *w, struct http_reque
 }
 
 _waits_ struct admin_reply admin_scrub(struct worker *w, struct http_request *req) {
-  return order_send(w, req, (struct operator_order){OPERATOR_SCRUB});
+  const struct maintain_request order = {MAINTAIN_SCRUB_START,
+                                         .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES};
+  return order_send(w, req, order);
 }
 
 _waits_ struct admin_reply admin_bandwidth(struct worker *w, struct http_request *req) {
@@ -63,7 +65,8 @@ _waits_ struct admin_reply admin_bandwidth(struct worker *w, struct http_request
   if (err < 0)
     return admin_message(
         400, "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see `kofn help heal`");
-  return order_send(w, req, (struct operator_order){OPERATOR_BANDWIDTH, bytes});
+  return order_send(w, req,
+                    (struct maintain_request){MAINTAIN_BANDWIDTH, .bytes_per_second = bytes});
 }
 
 /* The operator confirms that the data of the empty drives is lost, so that they may serve. Each
@@ -77,7 +80,7 @@ _waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_reque
   if (obstacle) return admin_json(409, json_pack("{s:o}", "error", obstacle));
   if (req->method == HTTP_M_POST) {
     if (admin_damage_announce(w) < 0) return admin_error(503, ERR_SLOW_DOWN);
-    return order_send(w, req, (struct operator_order){OPERATOR_WRITE_OFF});
+    return order_send(w, req, (struct maintain_request){MAINTAIN_WRITE_OFF});
   }
   const uint64_t bytes = advice_bytes_at_stake(health);
   return admin_json(200,

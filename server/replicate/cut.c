@@ -8,7 +8,7 @@
 #include "server/replicate/report.h"
 #include "server/replicate/state/point.h"
 #include "server/s3/meta/replication.h"
-#include "storage/object/feed/change.h"
+#include "storage/object/feed/feed.h"
 #include "storage/object/feed/scan.h"
 #include "storage/protocol/instance.h"
 

@@ -429,6 +429,11 @@ void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void
 void bucket_set_versioning(struct object_layer *o, struct slice name,
                            enum bucket_versioning versioning, const struct id128 *settings,
                            bucket_cb cb, void *arg);
+/* Gives the bucket to the owner with this canonical id, and reports when every gateway obeys that.
+ * The caller moves the bucket's quota. ERR_CONFLICT means that the bucket is moving, or has got a
+ * third owner since the caller read it. */
+void bucket_set_owner(struct object_layer *o, const struct bucket_info *bucket, const char *owner,
+                      bucket_cb cb, void *arg);
 typedef void (*bucket_list_cb)(void *arg, int err, const struct bucket_info *buckets,
                                unsigned count, bool truncated);
 /* Lists up to `limit` (1..1000) buckets with `prefix` in name order, strictly after `from`. */

@@ -3,7 +3,7 @@
 
 #include "config/base/alloc.h"
 #include "storage/await/layout.h"
-#include "storage/object/upload/trace.h"
+#include "storage/object/upload/ops.h"
 #include "storage/protocol/slots.h"
 
 struct play play;

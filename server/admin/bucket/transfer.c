@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "storage/await/iter.h"
-#include "storage/object/bucket/owner.h"
 #include "storage/object/quota/limits.h"
 
 /* What one owner's limits say about a bucket. */

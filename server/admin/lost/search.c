@@ -7,7 +7,6 @@
 #include "config/base/hex.h"
 #include "server/identity/users.h"
 #include "server/identity/users_record.h"
-#include "storage/maintain/lost/label.h"
 #include "storage/maintain/lost/nameless.h"
 #include "storage/maintain/lost/undecided.h"
 #include "storage/object/quorum/key_read.h"

@@ -16,7 +16,6 @@
 #include "config/base/log.h"
 #include "storage/await/await.h"
 #include "storage/maintain/lost/check.h"
-#include "storage/maintain/lost/label.h"
 #include "storage/maintain/lost/register.h"
 #include "storage/object/digests.h"
 #include "storage/protocol/slots.h"

@@ -1,20 +1,10 @@
 /* order.c: see order.h. */
 #include "storage/maintain/operator/order.h"
 
-static struct maintain_request request_of(struct operator_order order) {
-  if (order.kind == OPERATOR_SCRUB)
-    return (struct maintain_request){.op = MAINTAIN_SCRUB_START,
-                                     .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES};
-  if (order.kind == OPERATOR_BANDWIDTH)
-    return (struct maintain_request){.op = MAINTAIN_BANDWIDTH,
-                                     .bytes_per_second = order.bytes_per_second};
-  return (struct maintain_request){.op = MAINTAIN_WRITE_OFF};
-}
-
 _waits_ void operator_order_send(struct object_layer *o, unsigned first, unsigned count,
-                                 struct operator_order order, int *ret_errors) {
+                                 struct maintain_request order, int *ret_errors) {
   const struct peer_request req = {
-      .verb = PEER_MAINTAIN, .timeout_ms = o->peer_timeout_ms, .maintain = request_of(order)};
+      .verb = PEER_MAINTAIN, .timeout_ms = o->peer_timeout_ms, .maintain = order};
   _cleanup_free_ struct peer_call *calls = xcalloc(count, sizeof *calls);
   for (unsigned i = 0; i < count; i++)
     calls[i] = (struct peer_call){req, .peer = o->peers[first + i]};

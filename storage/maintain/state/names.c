@@ -1,9 +1,12 @@
 /* names.c: see names.h. */
 #include "storage/maintain/state/names.h"
 
+#include <stdio.h>
+
 #include "storage/maintain/state/poll.h"
 #include "storage/object/bucket/row.h"
 #include "storage/protocol/instance.h"
+#include "storage/protocol/upload_key.h"
 
 #define NAMES_PAGE 1000
 #define NAMES_BYTES_MAX (64u << 20)
@@ -119,4 +122,22 @@ const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t i
 
 void bucket_names_close(struct bucket_names *n) {
   byte_writer_free(&n->sorted);
+}
+
+/* The uuid of most sets spells their name. `kofn rescue` calls a nameless bucket the same. */
+struct lost_name lost_name_of(const struct bucket_names *buckets, const struct id128 *space) {
+  const struct id128 registers = version_registers_of(space);
+  const struct bucket_info *b = bucket_names_find_any(buckets, space);
+  struct lost_name name = {"_"};
+  if (id128_eq(space, &registers)) {
+    snprintf(name.text, sizeof name.text, "kofn locks, tags of %.43s", b ? b->name : "no bucket");
+  } else if (!space_is_of_bucket(space)) {
+    memcpy(name.text, space, sizeof *space);
+  } else if (b) {
+    memcpy(name.text, b->name, sizeof name.text);
+  } else {
+    const struct id128 objects = space_uuid(space, SPACE_OBJECTS);
+    id128_hex(&objects, name.text + 1);
+  }
+  return name;
 }

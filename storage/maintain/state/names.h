@@ -23,4 +23,10 @@ const struct bucket_info *bucket_names_find_any(const struct bucket_names *n,
 const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t index);
 void bucket_names_close(struct bucket_names *n);
 
+struct lost_name {
+  char text[sizeof((struct bucket_info *)0)->name];
+};
+/* Returns what the lists of losses call the bucket or set of documents that has this space. */
+struct lost_name lost_name_of(const struct bucket_names *buckets, const struct id128 *space);
+
 #endif

@@ -23,7 +23,6 @@
 #include "storage/object/bucket/change.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket/settings.h"
-#include "storage/object/bucket/uploads.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/protocol/instance.h"
 

@@ -13,4 +13,9 @@ void bucket_delete_same(struct object_layer *o, const struct bucket_info *bucket
 /* Does the same in a fiber. */
 _waits_ int bucket_undo_create(struct object_layer *o, const struct bucket_info *bucket);
 
+/* Aborts the uploads of a bucket that is being deleted. Call this only when enough drives refuse
+ * new uploads, parts and objects of the bucket. Success means that no upload is open and that the
+ * drives drop the parts. */
+_waits_ int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket);
+
 #endif

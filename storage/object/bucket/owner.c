@@ -1,6 +1,4 @@
-/* owner.c: see owner.h. */
-#include "storage/object/bucket/owner.h"
-
+/* owner.c: changes the owner in a bucket's register (object.h). */
 #include <stdio.h>
 
 #include "storage/object/bucket/change.h"

@@ -1,11 +1,10 @@
-/* uploads.c: see uploads.h.
+/* uploads.c: aborts the uploads of a bucket that is being deleted; see delete.h.
  *
  *   streams of all drives -> smallest register -> open as far as any of them knows -> tombstone
  *
  * Unlike a list of objects, this walk need not decide a key first. In a DELETING bucket an upload
  * can only be aborted, the drives still take tombstones, and a second tombstone does no harm. */
-#include "storage/object/bucket/uploads.h"
-
+#include "storage/object/bucket/delete.h"
 #include "storage/object/list/merge.h"
 #include "storage/protocol/upload_key.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/object/feed/change.h"
+#include "storage/object/feed/feed.h"
 #include "storage/object/feed/scan.h"
 
 struct backlog_count {

@@ -1,7 +1,6 @@
-/* change.c: see change.h. */
-#include "storage/object/feed/change.h"
-
+/* change.c: what a consumer learns from a row with a note (feed.h). */
 #include "config/base/err.h"
+#include "storage/object/feed/feed.h"
 #include "storage/protocol/upload_key.h"
 
 int feed_change_of(struct slice key, const struct row *row, struct feed_change *ret_change,

@@ -34,6 +34,11 @@ struct feed_change {
   unsigned failures; /* how often this host has put it back */
 };
 
+/* Reads the change from a row and its key. The result borrows from the arguments, and has no memo.
+ * ret_wants gets the note's consumers. Returns ERR_CORRUPT if the row has no note that fits it. */
+_must_check_ int feed_change_of(struct slice key, const struct row *row,
+                                struct feed_change *ret_change, struct slice *ret_wants);
+
 struct feed_args {
   const char *consumer; /* copied */
   uint64_t delay_ms;    /* A change waits this long for those of racing writes. */

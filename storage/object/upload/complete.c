@@ -16,7 +16,6 @@
 #include "storage/object/memory_io.h"
 #include "storage/object/put/put.h"
 #include "storage/object/upload/ops.h"
-#include "storage/object/upload/trace.h"
 
 #define COMPLETE_ROUNDS 4 /* races lost to requests that did not finish either */
 #define OLD_KILLED_MAX 1000

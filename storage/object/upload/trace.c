@@ -1,4 +1,4 @@
-/* trace.c: see trace.h.
+/* trace.c: upload_trace_start; see ops.h.
  *
  *   READ the version by its name -> READ the traces -> count
  *
@@ -8,13 +8,12 @@
  *
  * A count below Q is not enough to say "never". A conditional write takes a row on 2Q - N drives as
  * its base, and from then on that row has taken effect. */
-#include "storage/object/upload/trace.h"
-
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "storage/object/quorum/gather.h"
+#include "storage/object/upload/ops.h"
 #include "storage/protocol/slots.h"
 
 struct upload_trace {
