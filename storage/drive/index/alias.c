@@ -50,12 +50,11 @@ static int key_id_get(struct store_txn *txn, const struct index_key *prefix, str
 
 /* Counts up to `most` rows. A walk that fails counts as ended, and its error shows elsewhere. */
 static unsigned rows_count(struct store_txn *txn, const struct index_key *prefix, unsigned most) {
-  struct key_rows it;
+  _cleanup_(key_rows_close) struct key_rows it;
   struct key_row at;
   unsigned count = 0;
   int err = key_rows_open(txn, prefix, &it);
   while (err == 0 && count < most && key_rows_next(&it, &at) > 0) count++;
-  key_rows_close(&it);
   return count;
 }
 
@@ -140,17 +139,15 @@ int key_rows_name(struct store_txn *txn, const struct index_key *prefix, const s
                   const struct version *except,
                   bool (*names)(const struct row *row, const struct id128 *id),
                   const struct id128 *id, bool *ret_named) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   bool named = false;
   int err = named_rows_open(txn, prefix, *id, &it);
-  while (err == 0 && !named && (err = named_rows_next(&it, &at)) > 0) {
+  while (err >= 0 && !named && (err = named_rows_next(&it, &at)) > 0) {
     struct row row;
-    err = 0;
     if (except && version_cmp(&at.ver, except) == 0) continue;
     named = row_decode(at.value, &ref->bucket, ref->key, &row) < 0 || names(&row, id);
   }
-  named_rows_close(&it);
   *ret_named = named;
   return MIN(err, 0);
 }

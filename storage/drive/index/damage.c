@@ -16,7 +16,7 @@ struct chunk_rows {
 static int chunk_rows_find(struct store_txn *txn, const struct peer_request *req,
                            const struct index_key *prefix, const struct id128 *data_id,
                            struct chunk_rows *rows) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct index_key row_key;
   struct row row;
@@ -30,7 +30,6 @@ static int chunk_rows_find(struct store_txn *txn, const struct peer_request *req
     else if (rows->unqueued_count < UNQUEUED_MAX)
       rows->unqueued[rows->unqueued_count++] = at.ver;
   }
-  named_rows_close(&it);
   return err;
 }
 

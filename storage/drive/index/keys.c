@@ -341,6 +341,12 @@ int key_walk_seek_below(struct key_walk *w, struct slice key, const struct versi
   return walk_seek(w, key, false, ver);
 }
 
+int key_walk_from(struct store_txn *txn, const struct id128 *bucket, struct slice key,
+                  const struct version *below, struct key_walk *ret_walk) {
+  const int err = key_walk_open(txn, bucket, ret_walk);
+  return err < 0 ? err : walk_seek(ret_walk, key, false, below);
+}
+
 /* Enters and leaves child contexts until the cursor is at a row. Returns 1, or 0 at the end. */
 static int walk_to_row(struct key_walk *w) {
   for (;;) {
@@ -409,15 +415,13 @@ static uint64_t ctx_if_used(struct store_txn *txn, struct slice value) {
 
 /* A row's CRC covers its bucket, so no row is sound under a damaged uuid. */
 static bool rows_are_of(struct store_txn *txn, const struct id128 *bucket) {
-  struct key_walk walk;
+  _cleanup_(key_walk_close) struct key_walk walk;
   struct key_row at;
   struct row_peek peek;
   bool sound = true;
-  int err = key_walk_open(txn, bucket, &walk);
-  if (err == 0) err = key_walk_seek(&walk, (struct slice){}, false);
+  int err = key_walk_from(txn, bucket, (struct slice){}, nullptr, &walk);
   while (err == 0 && key_walk_next(&walk, &at) > 0)
     if ((sound = row_peek_sound(at.value, bucket, walk.key, &peek) == 0)) break;
-  key_walk_close(&walk);
   return sound;
 }
 

@@ -115,6 +115,9 @@ _must_check_ int key_walk_seek(struct key_walk *w, struct slice key, bool after)
 /* Seeks to the newest row of `key` below `ver`, or past the key if there is none. */
 _must_check_ int key_walk_seek_below(struct key_walk *w, struct slice key,
                                      const struct version *ver);
+/* Opens a walk at the first key >= `key`. Unless `below` is NULL, it seeks as the call above. */
+_must_check_ int key_walk_from(struct store_txn *txn, const struct id128 *bucket, struct slice key,
+                               const struct version *below, struct key_walk *ret_walk);
 _must_check_ int key_walk_next(struct key_walk *w, struct key_row *ret_row);
 void key_walk_close(struct key_walk *w);
 

@@ -36,11 +36,9 @@ struct key_ref parts_ref(const struct key_ref *ref, const struct id128 *upload,
 }
 
 int key_row_newest(struct store_txn *txn, const struct index_key *prefix, struct key_row *ret_row) {
-  struct key_rows it;
-  int err = key_rows_open(txn, prefix, &it);
-  if (err == 0) err = key_rows_next(&it, ret_row);
-  key_rows_close(&it);
-  return err;
+  _cleanup_(key_rows_close) struct key_rows it;
+  const int err = key_rows_open(txn, prefix, &it);
+  return err < 0 ? err : key_rows_next(&it, ret_row);
 }
 
 bool row_is_doubted(struct store_txn *txn, const struct id128 *bucket, struct slice key,

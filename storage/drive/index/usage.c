@@ -156,11 +156,8 @@ static int walk_row(struct drive *d, const struct id128 *space, struct byte_writ
   struct key_row at = {0};
   struct row row;
   if (record->len) p = walk_cursor_of(slice_of(record->data, record->len));
-  int err = key_walk_open(d->batch.txn, space, &walk);
-  if (err == 0 && p.key.len && id128_eq(space, &p.space))
-    err = key_walk_seek_below(&walk, p.key, &p.ver);
-  else if (err == 0)
-    err = key_walk_seek(&walk, (struct slice){0}, false);
+  if (!id128_eq(space, &p.space)) p.key.len = 0;
+  int err = key_walk_from(d->batch.txn, space, p.key, p.key.len ? &p.ver : nullptr, &walk);
   if (err == 0) err = key_walk_next(&walk, &at);
   key_walk_close(&walk);
   if (err <= 0) return err;
@@ -287,11 +284,10 @@ static void report_undecided(struct report *r, struct slice k, struct slice v) {
 
 static void report_parts_gone(struct report *r, const struct key_ref *parts,
                               struct usage *counted) {
-  struct key_walk walk;
+  _cleanup_(key_walk_close) struct key_walk walk;
   struct key_row at;
   struct row row;
-  int err = key_walk_open(r->txn, &parts->bucket, &walk);
-  if (err == 0) err = key_walk_seek(&walk, parts->key, false);
+  int err = key_walk_from(r->txn, &parts->bucket, parts->key, nullptr, &walk);
   while (err == 0 && r->parts_read < REPORT_PARTS_MAX && key_walk_next(&walk, &at) > 0 &&
          slice_starts_with(walk.key, parts->key)) {
     r->parts_read++;
@@ -300,7 +296,6 @@ static void report_parts_gone(struct report *r, const struct key_ref *parts,
     const struct usage u = usage_negated(usage_of(&parts->bucket, &row));
     usage_add(counted, &u);
   }
-  key_walk_close(&walk);
 }
 
 static bool row_has_upload(const struct row *row, const struct id128 *upload) {
@@ -340,7 +335,7 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
     return;
   }
   if (keys_find(r->txn, &ref.bucket, ref.key, &prefix) < 0) return;
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct row row;
   bool replaced = false;
@@ -352,7 +347,6 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
     if (replaced && row.manifest_len) report_upload_replaced(r, &prefix, &ref, &row, &to->counted);
     replaced = true;
   }
-  named_rows_close(&it);
 }
 
 static int report_table(struct report *r, enum store_table table, struct slice prefix,

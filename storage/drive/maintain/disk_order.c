@@ -232,13 +232,12 @@ static bool row_names_chunk(const struct peer_work *e, struct slice bytes, const
 /* A later proposal of the version may have replaced the scanned row, and has the same chunk. */
 static int serve_successor(struct order_page *p, struct peer_work *e,
                            const struct index_key *prefix, const struct id128 *data_id) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at = {0};
   struct index_key row_key;
   int found = named_rows_open(p->txn, prefix, *data_id, &it);
   while (found >= 0 && (found = named_rows_next(&it, &at)) > 0)
     if (row_names_chunk(e, at.value, data_id)) break;
-  named_rows_close(&it);
   if (found <= 0 || MUTANT(SCRUB_SKIPS_SUCCESSOR)) return MIN(found, 0);
   keys_row(prefix, &at.ver, &row_key);
   work_describe_row(p->txn, &row_key, e);

@@ -59,8 +59,7 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   struct key_walk walk;
   struct key_row at = {0};
   struct index_key prefix;
-  int err = key_walk_open(d->batch.txn, space, &walk);
-  if (err == 0) err = key_walk_seek(&walk, (struct slice){0}, false);
+  int err = key_walk_from(d->batch.txn, space, (struct slice){0}, nullptr, &walk);
   if (err == 0) err = key_walk_next(&walk, &at);
   key_walk_close(&walk);
   if (err <= 0) return err < 0 ? err : ERR_NOT_FOUND;

@@ -80,15 +80,12 @@ static int heal_refusal(struct drive *d, const struct peer_request *req, const s
 /* Only a mutant looks for a chunk by its key, and not by its data_id. */
 static bool older_chunk_is_here(struct store_txn *txn, const struct peer_request *req,
                                 const struct row_view *view) {
-  struct key_rows it = {0};
+  _cleanup_(key_rows_close) struct key_rows it = {0};
   struct key_row at;
   struct row older;
-  bool here = view->known && key_rows_from(txn, &view->prefix, &req->ver, &it) == 0 &&
-              key_rows_next(&it, &at) > 0 &&
-              row_decode(at.value, &req->bucket, req->key, &older) == 0 &&
-              chunk_present(txn, &older.data_id, req->slot) == 0;
-  key_rows_close(&it);
-  return here;
+  return view->known && key_rows_from(txn, &view->prefix, &req->ver, &it) == 0 &&
+         key_rows_next(&it, &at) > 0 && row_decode(at.value, &req->bucket, req->key, &older) == 0 &&
+         chunk_present(txn, &older.data_id, req->slot) == 0;
 }
 
 static int heal_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {

@@ -39,7 +39,7 @@ static bool row_ends(const struct row_peek *other, const struct row_peek *want) 
 static int view_others(struct store_txn *txn, const struct peer_request *req,
                        const struct row_peek *want, struct row_view *view) {
   struct version named = version_of_id(&want->op_id);
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   int err = named_rows_open(txn, &view->prefix, want->op_id, &it);
@@ -47,15 +47,13 @@ static int view_others(struct store_txn *txn, const struct peer_request *req,
   /* Only its mark ends a kept version at its original stamp, so skip the newer versions. */
   if (err == 0 && want->keep && version_cmp(&named, &want->ver) == 0)
     err = named_rows_skip_to(&it, &named);
-  while (err == 0 && !view->ended && (err = named_rows_next(&it, &at)) > 0) {
-    err = 0;
+  while (err >= 0 && !view->ended && (err = named_rows_next(&it, &at)) > 0) {
     if (version_cmp(&at.ver, &named) < 0 && version_cmp(&at.ver, &want->ver) < 0) break;
     if (row_peek_sound(at.value, &req->bucket, req->key, &peek) < 0) continue;
     if (!row_ends(&peek, want)) continue;
     view->ended = at.chosen;
     view->ending = view->ending || peek.kind != ROW_PUT;
   }
-  named_rows_close(&it);
   return MIN(err, 0);
 }
 

@@ -11,12 +11,11 @@
 
 static int row_stands_below(struct store_txn *txn, const struct index_key *prefix,
                             const struct version *ver, bool *ret_below) {
-  struct key_rows it;
+  _cleanup_(key_rows_close) struct key_rows it;
   struct key_row at;
   int err = key_rows_from(txn, prefix, ver, &it);
   while (err >= 0 && !*ret_below && (err = key_rows_next(&it, &at)) > 0)
     *ret_below = version_cmp(&at.ver, ver) < 0;
-  key_rows_close(&it);
   return MIN(err, 0);
 }
 
@@ -24,15 +23,14 @@ static int row_stands_below(struct store_txn *txn, const struct index_key *prefi
 static int row_hides_others(struct store_txn *txn, const struct peer_request *req,
                             const struct row_peek *want, const struct index_key *prefix,
                             bool *ret_hides) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   bool mark = want->kind == ROW_KILLED, keep = want->keep, hides = false;
   int err = named_rows_open(txn, prefix, want->op_id, &it);
   if (!keep) named_rows_add(&it, ALIAS_NULL);
-  while (err == 0 && !hides && (err = named_rows_next(&it, &at)) > 0) {
+  while (err >= 0 && !hides && (err = named_rows_next(&it, &at)) > 0) {
     bool below = version_cmp(&at.ver, &req->ver) < 0;
-    err = 0;
     if (below && keep) break;
     if (row_peek_sound(at.value, &req->bucket, req->key, &peek) < 0)
       hides = true;
@@ -41,7 +39,6 @@ static int row_hides_others(struct store_txn *txn, const struct peer_request *re
     else
       hides = mark && peek.kind != ROW_KILLED && id128_eq(&peek.op_id, &want->op_id);
   }
-  named_rows_close(&it);
   if (err >= 0 && !mark && !keep) err = row_stands_below(txn, prefix, &req->ver, &hides);
   *ret_hides = hides;
   return MIN(err, 0);

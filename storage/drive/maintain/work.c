@@ -142,17 +142,13 @@ static int page_table(struct work_page *p, enum store_table table, struct slice 
 
 /* Adds a bucket's rows behind the position in `from`: a version, then a key. */
 static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, struct slice from) {
-  struct key_walk walk;
+  _cleanup_(key_walk_close) struct key_walk walk;
   struct key_row at;
   struct index_key prefix, row_key;
-  int err = key_walk_open(p->txn, bucket, &walk);
-  if (err == 0 && from.len > KEYS_VERSION_BYTES) {
-    struct byte_reader r = byte_reader_of(from);
-    struct version ver = get_version(&r);
-    err = key_walk_seek_below(&walk, get_bytes(&r, byte_reader_left(&r)), &ver);
-  } else if (err == 0) {
-    err = key_walk_seek(&walk, (struct slice){0}, false);
-  }
+  struct byte_reader r = byte_reader_of(from);
+  const struct version ver = get_version(&r);
+  const struct slice key = get_bytes(&r, byte_reader_left(&r));
+  int err = key_walk_from(p->txn, bucket, key, key.len ? &ver : nullptr, &walk);
   while (err == 0 && !p->cursor.len && (err = key_walk_next(&walk, &at)) > 0) {
     struct peer_work e = {.bucket = *bucket, .key = walk.key, .pool = WORK_POOL_UNKNOWN};
     err = 0;
@@ -168,7 +164,6 @@ static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, str
     put_version(&p->cursor, &at.ver);
     put_bytes(&p->cursor, walk.key);
   }
-  key_walk_close(&walk);
   return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
 }
 

@@ -34,13 +34,12 @@ static bool row_supersedes(const struct peer_request *req, const struct key_row 
 
 static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
                           const struct version *ver, const struct row *row, struct key_state *ks) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   int err = named_rows_open(txn, &ks->prefix, version_as_id(ver), &it);
   if (row) named_rows_add(&it, row->op_id);
   if (row && !row->keep) named_rows_add(&it, ALIAS_NULL);
-  while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
-    err = 0;
+  while (err >= 0 && (err = named_rows_next(&it, &at)) > 0) {
     int c = version_cmp(&at.ver, ver);
     if (c > 0 && row && !ks->superseded && (at.chosen || MUTANT(SUPERSEDED_BY_ACCEPTED)))
       ks->superseded = row_supersedes(req, &at, row);
@@ -53,7 +52,6 @@ static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
     }
     if (c <= 0) break;
   }
-  named_rows_close(&it);
   return MIN(err, 0);
 }
 
@@ -342,11 +340,11 @@ static int mark_replace_rows(struct drive *d, const struct peer_request *req, co
  * the row that it kills, and leaves *ret_bytes alone if there is nothing to add. */
 static int mark_named(struct drive *d, const struct peer_request *req, const struct row *mark,
                       const struct key_state *ks, uint8_t **ret_bytes, size_t *ret_len) {
-  struct named_rows it;
   struct key_row at;
   struct row row;
   struct slice foreign = {0};
   if (!ks->known || row_attr_find(mark, ATTR_FOREIGN).data) return 0;
+  _cleanup_(named_rows_close) struct named_rows it;
   int err = named_rows_open(d->batch.txn, &ks->prefix, mark->op_id, &it);
   while (err == 0 && !foreign.data && named_rows_next(&it, &at) > 0 &&
          version_cmp(&at.ver, &mark->ver) >= 0)
@@ -355,7 +353,6 @@ static int mark_named(struct drive *d, const struct peer_request *req, const str
       foreign = row_attr_find(&row, ATTR_FOREIGN);
   const struct attr attr = {SLICE_LIT(ATTR_FOREIGN), foreign};
   if (foreign.data) err = row_encode(mark, &attr, 1, &req->bucket, req->key, ret_bytes, ret_len);
-  named_rows_close(&it);
   return err;
 }
 

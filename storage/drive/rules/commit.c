@@ -10,7 +10,7 @@
  * stamp. */
 static int has_older(struct store_txn *txn, const struct index_key *prefix,
                      const struct version *ver, bool *ret_older, uint8_t *ret_kind) {
-  struct key_rows it;
+  _cleanup_(key_rows_close) struct key_rows it;
   struct key_row at = {0};
   struct row_peek peek = {0};
   bool older = false;
@@ -26,7 +26,6 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
     /* A mark is stored whatever stands above it, so it may be superseded itself. */
     older = older || (*ret_kind == ROW_KILLED && !peek.keep);
   }
-  key_rows_close(&it);
   *ret_older = older;
   return MIN(err, 0);
 }

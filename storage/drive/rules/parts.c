@@ -87,20 +87,18 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
                            const struct key_ref *ref, const struct row *tomb, bool *ret_gone) {
   bool kept = !slice_eq(row_attr_find(tomb, UPLOAD_DONE_ATTR), SLICE_LIT(UPLOAD_DONE_PLAIN));
   struct version first;
-  struct named_rows it;
   struct key_row at;
   if (!row_name(tomb, &first)) return 0;
+  _cleanup_(named_rows_close) struct named_rows it;
   int err = named_rows_open(txn, prefix, version_as_id(&first), &it);
   named_rows_add(&it, ALIAS_NULL);
-  while (err == 0 && !*ret_gone && (err = named_rows_next(&it, &at)) > 0) {
+  while (err >= 0 && !*ret_gone && (err = named_rows_next(&it, &at)) > 0) {
     struct row_peek peek;
     int c = version_cmp(&at.ver, &first);
-    err = 0;
     if (c < 0) break;
     if (!at.chosen || row_peek_sound(at.value, &ref->bucket, ref->key, &peek) < 0) continue;
     *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && !peek.keep && peek.kind != ROW_KILLED;
   }
-  named_rows_close(&it);
   return MIN(err, 0);
 }
 
@@ -284,13 +282,11 @@ struct parts_page {
 static int parts_page_fill(struct store_txn *txn, const struct key_ref *ref,
                            const struct id128 *upload, struct parts_page *page) {
   uint8_t from[PART_KEY_LEN];
-  struct key_walk walk;
+  _cleanup_(key_walk_close) struct key_walk walk;
   struct key_row at;
   part_key(ref->partition, upload, (unsigned)ref->number, from);
-  int err = key_walk_open(txn, &ref->bucket, &walk);
-  if (err == 0) err = key_walk_seek(&walk, slice_of(from, sizeof from), false);
-  while (err == 0 && !page->more && (err = key_walk_next(&walk, &at)) > 0) {
-    err = 0;
+  int err = key_walk_from(txn, &ref->bucket, slice_of(from, sizeof from), nullptr, &walk);
+  while (err >= 0 && !page->more && (err = key_walk_next(&walk, &at)) > 0) {
     if (!slice_starts_with(walk.key, ref->key)) break;
     if (walk.key.len != PART_KEY_LEN) continue;
     page->more = page->count == DROP_PARTS_MAX;
@@ -298,7 +294,6 @@ static int parts_page_fill(struct store_txn *txn, const struct key_ref *ref,
     memcpy(page->rows[page->count].key, walk.key.data, PART_KEY_LEN);
     page->rows[page->count++].ver = at.ver;
   }
-  key_walk_close(&walk);
   return MIN(err, 0);
 }
 

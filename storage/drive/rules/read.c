@@ -119,7 +119,7 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
  * killed version has no other rows. */
 static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   struct version named = version_of_id(&run->req->read.op_id);
-  struct key_rows it;
+  _cleanup_(key_rows_close) struct key_rows it;
   struct key_row at = {0};
   struct row_peek peek;
   int err = key_rows_from(run->txn, prefix, &named, &it);
@@ -128,7 +128,6 @@ static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   if (there) err = row_peek_sound(at.value, &run->req->bucket, run->req->key, &peek);
   there = there && err == 0 && peek.kind == ROW_KILLED && rows_wanted(run->req, &peek);
   if (there) rows_add_killed(run, &peek, at.chosen, false);
-  key_rows_close(&it);
   return err < 0 ? err : there;
 }
 
@@ -142,7 +141,7 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
   int err = null || req->read.by_name ? 0 : rows_mark(run, prefix);
   if (err != 0) return MIN(err, 0);
 
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   unsigned passed = 0;
   err = named_rows_open(run->txn, prefix, null ? ALIAS_NULL : req->read.op_id, &it);
@@ -152,7 +151,6 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
     if (!null && !run->rows->more) run->done = false;
     if (++passed == WALK_ROWS_LONG) aliases_wish(run->d, &req->bucket, req->key);
   }
-  named_rows_close(&it);
   return MIN(err, 0);
 }
 
@@ -160,7 +158,7 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
  * row of the same version, or one of a version that lists show further down. */
 static int rows_in_the_way(struct rows_run *run, const struct index_key *prefix) {
   const struct peer_request *req = run->req;
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   bool withdrawn;
@@ -175,26 +173,24 @@ static int rows_in_the_way(struct rows_run *run, const struct index_key *prefix)
     err = version_cmp(&named, &req->ver) < 0 ? 1 : rows_asked(req, &at, &peek, &withdrawn);
   }
   if (err > 0) err = rows_add(run, &at);
-  named_rows_close(&it);
   return err;
 }
 
 static int rows_beneath(struct rows_run *run, const struct index_key *prefix) {
-  struct key_rows it;
   struct key_row at = {0};
   int err = rows_in_the_way(run, prefix);
   if (err < 0 || run->rows->count || run->rows->killed_count) return err;
+  _cleanup_(key_rows_close) struct key_rows it;
   err = key_rows_from(run->txn, prefix, &run->req->ver, &it);
   if (err == 0) err = key_rows_next(&it, &at);
   if (err > 0 && version_cmp(&at.ver, &run->req->ver) == 0) err = key_rows_next(&it, &at);
   if (err > 0) err = rows_add(run, &at);
-  key_rows_close(&it);
   return err;
 }
 
 /* Starts a reply again that has too many marks, and keeps only its first. */
 static int rows_thinned(struct rows_run *run, const struct index_key *prefix) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   run->rows->thinned = true;
   run->rows->count = 0;
@@ -204,7 +200,6 @@ static int rows_thinned(struct rows_run *run, const struct index_key *prefix) {
   run->null_killed = false;
   int err = named_rows_open(run->txn, prefix, ALIAS_LIVE, &it);
   while (err == 0 && !run->done && (err = named_rows_next(&it, &at)) > 0) err = rows_add(run, &at);
-  named_rows_close(&it);
   return MIN(err, 0);
 }
 

@@ -183,15 +183,14 @@ static void superseded_note(struct superseded_by *s, const struct row_peek *peek
 static int superseded_rows(struct store_txn *txn, const struct index_key *prefix,
                            const struct key_ref *ref, struct version vers[DROP_ROWS_MAX],
                            unsigned *ret_count, bool *ret_more, struct superseded_by *by) {
-  struct named_rows it;
+  _cleanup_(named_rows_close) struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   unsigned count = 0;
   *ret_more = false;
   int err = named_rows_open(txn, prefix, ALIAS_NULL, &it);
   named_rows_add(&it, ALIAS_MOVED);
-  while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
-    err = 0;
+  while (err >= 0 && (err = named_rows_next(&it, &at)) > 0) {
     if (row_peek_sound(at.value, &ref->bucket, ref->key, &peek) < 0) continue;
     bool goes = superseded_is(by, &peek, at.chosen);
     if (goes && count == DROP_ROWS_MAX) {
@@ -201,7 +200,6 @@ static int superseded_rows(struct store_txn *txn, const struct index_key *prefix
     if (goes) vers[count++] = at.ver;
     if (at.chosen || MUTANT(DROP_ACCEPTED)) superseded_note(by, &peek, &it);
   }
-  named_rows_close(&it);
   *ret_count = count;
   return MIN(err, 0);
 }

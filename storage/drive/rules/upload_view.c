@@ -9,20 +9,17 @@
  * row counts, and so does every row if `counts` is NULL. */
 static int rows_any(struct store_txn *txn, const struct id128 *space, struct slice prefix,
                     size_t len, bool (*counts)(const struct row *row), bool *ret_any) {
-  struct key_walk walk;
+  _cleanup_(key_walk_close) struct key_walk walk;
   struct key_row at;
   struct row row;
   *ret_any = false;
-  int err = key_walk_open(txn, space, &walk);
-  if (err == 0) err = key_walk_seek(&walk, prefix, false);
-  while (err == 0 && !*ret_any && (err = key_walk_next(&walk, &at)) > 0) {
-    err = 0;
+  int err = key_walk_from(txn, space, prefix, nullptr, &walk);
+  while (err >= 0 && !*ret_any && (err = key_walk_next(&walk, &at)) > 0) {
     if (!slice_starts_with(walk.key, prefix)) break;
     if (walk.key.len != len) continue;
     *ret_any = !counts || row_decode(at.value, space, walk.key, &row) < 0 || counts(&row);
   }
-  key_walk_close(&walk);
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return err == ERR_NOT_FOUND ? 0 : MIN(err, 0);
 }
 
 int parts_any(struct store_txn *txn, const struct key_ref *parts, bool *ret_any) {
@@ -92,17 +89,16 @@ static int undecided_any(struct store_txn *txn, const struct index_key *prefix, 
 
 static int view_object(struct store_txn *txn, struct upload_view *u) {
   struct index_key prefix;
-  struct named_rows it;
   struct key_row at;
   int err = keys_find(txn, &u->object.bucket, u->object.key, &prefix);
   if (err == 0) err = promised_get(txn, &prefix, &u->promised);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   err = parts_named(txn, &prefix, &u->object, &u->upload, &u->named);
   if (err < 0) return err;
+  _cleanup_(named_rows_close) struct named_rows it;
   err = named_rows_open(txn, &prefix, u->upload, &it);
   while (err >= 0 && !u->undecided && (err = named_rows_next(&it, &at)) > 0)
     u->undecided = !at.chosen;
-  named_rows_close(&it);
   return err < 0 ? err : undecided_any(txn, &prefix, &u->undecided);
 }
 

@@ -26,12 +26,12 @@ static void say_name(struct salvage *s, struct slice name) {
 }
 
 static bool walk_begin(struct salvage *s, const struct id128 *space, struct key_walk *walk) {
-  return key_walk_open(s->txn, space, walk) == 0 && key_walk_seek(walk, SLICE_LIT(""), false) == 0;
+  return key_walk_from(s->txn, space, SLICE_LIT(""), nullptr, walk) == 0;
 }
 
 /* A bucket whose record is not on this drive goes by its uuid, as in `kofn rescue`. */
 static void say_bucket(struct salvage *s, const struct id128 *space) {
-  struct key_walk walk = {0};
+  _cleanup_(key_walk_close) struct key_walk walk = {0};
   struct key_row at;
   struct row row;
   struct id128 uuid;
@@ -48,7 +48,6 @@ static void say_bucket(struct salvage *s, const struct id128 *space) {
     say_name(s, walk.key);
   else
     say(s, "_%s", hex);
-  key_walk_close(&walk);
 }
 
 static void say_key(struct salvage *s, const struct lost_row *lost) {
@@ -83,16 +82,15 @@ static void say_version(struct salvage *s, const struct row *row) {
 static bool survivor_find(struct salvage *s, const struct lost_row *lost, struct row *ret_row) {
   const struct index_key prefix = row_key_prefix(index_key_slice(&lost->row_key));
   const struct slice key = slice_of(lost->key, lost->key_len);
-  struct key_rows rows;
   struct key_row at;
   if (lost->kind == ROW_KILLED)
     return key_row_get(s->txn, &lost->row_key, &at) == 0 &&
            row_decode(at.value, &lost->bucket, key, ret_row) == 0;
   bool found = false;
+  _cleanup_(key_rows_close) struct key_rows rows;
   const bool opened = key_rows_open(s->txn, &prefix, &rows) == 0;
   while (opened && !found && key_rows_next(&rows, &at) > 0)
     found = row_decode(at.value, &lost->bucket, key, ret_row) == 0 && ret_row->kind != ROW_KILLED;
-  key_rows_close(&rows);
   return found && ret_row->kind == ROW_PUT;
 }
 
@@ -115,7 +113,7 @@ static bool completed_find(struct salvage *s, const struct id128 *upload, struct
 /* A part does not know its object, but the key of its upload's register does. */
 static bool say_part(struct salvage *s, const struct lost_row *lost) {
   const struct id128 uploads = space_uuid(&lost->bucket, SPACE_UPLOADS);
-  struct key_walk walk = {0};
+  _cleanup_(key_walk_close) struct key_walk walk = {0};
   struct key_row at;
   struct id128 upload, id;
   struct slice key = {0};
@@ -133,7 +131,6 @@ static bool say_part(struct salvage *s, const struct lost_row *lost) {
     say_name(s, key);
     say(s, ": part %u of an upload is lost; an object that has this part cannot be read\n", number);
   }
-  key_walk_close(&walk);
   return found;
 }
 
@@ -173,23 +170,21 @@ static void say_bound(struct salvage *s, const char *words, struct slice key) {
 static uint64_t parts_size(struct salvage *s, struct key_ref object, const struct row *manifest) {
   const struct id128 upload = upload_of_data(&manifest->data_id);
   uint8_t prefix[PARTS_PREFIX_LEN];
-  struct key_walk walk = {0};
+  _cleanup_(key_walk_close) struct key_walk walk = {0};
   struct key_row at;
   struct row row;
   uint64_t size = 0;
   object.partition = placement_partition(&object.bucket, object.key);
   const struct key_ref parts = parts_ref(&object, &upload, prefix);
-  const bool walks =
-      walk_begin(s, &parts.bucket, &walk) && key_walk_seek(&walk, parts.key, false) == 0;
+  const bool walks = key_walk_from(s->txn, &parts.bucket, parts.key, nullptr, &walk) == 0;
   while (walks && key_walk_next(&walk, &at) > 0 && slice_starts_with(walk.key, parts.key))
     if (row_decode(at.value, &parts.bucket, walk.key, &row) == 0) size += row.size;
-  key_walk_close(&walk);
   return size;
 }
 
 /* No scrub finds these objects, because their own rows are sound. */
 static void say_objects_without_parts(struct salvage *s, const struct id128 *bucket) {
-  struct key_walk walk = {0};
+  _cleanup_(key_walk_close) struct key_walk walk = {0};
   struct key_row at;
   struct row row;
   const bool walks = walk_begin(s, bucket, &walk);
@@ -204,7 +199,6 @@ static void say_objects_without_parts(struct salvage *s, const struct id128 *buc
     say_name(s, walk.key);
     say(s, ": parts are lost, so it cannot be read; replace or delete it\n");
   }
-  key_walk_close(&walk);
 }
 
 static void say_tree(struct salvage *s) {
