@@ -110,23 +110,19 @@ void heal_read_sizes(struct drive *d, struct store_txn *txn) {
 }
 
 int heal_recount(struct drive *d, struct store_txn *txn) {
-  struct store_cursor *c = nullptr;
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_HEAL};
   struct key_ref ref;
-  struct slice k, v;
   d->heal.counting = true;
   d->heal.miscounted = false;
   heal_tallies_free(d);
-  int err = store_cursor_open(txn, STORE_HEAL, &c);
-  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
-  for (; err == 0; err = store_cursor_next(c, &k, &v))
-    if (key_ref_decode(v, &ref) == 0) tally_move(d, &ref, 0, ref.number, UNSIZED);
-  store_cursor_close(c);
-  if (err != ERR_NOT_FOUND) d->heal.miscounted = true;
+  while (table_scan_next(&s))
+    if (key_ref_decode(s.v, &ref) == 0) tally_move(d, &ref, 0, ref.number, UNSIZED);
+  if (s.err < 0) d->heal.miscounted = true;
   d->heal.unsized = (struct index_key){.len = 1}; /* below every key */
   d->heal.sizing = true;
   heal_read_sizes(d, txn);
   d->heal.counting = false;
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 int heal_tallies_put(struct drive *d, bool with_sizes, struct byte_writer *w) {

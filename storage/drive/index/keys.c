@@ -112,6 +112,21 @@ int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *a
   return err;
 }
 
+static int scan_begin(struct table_scan *s) {
+  const int err = store_cursor_open(s->txn, s->table, &s->cursor);
+  return err < 0 ? err : store_cursor_seek(s->cursor, s->k, &s->k, &s->v);
+}
+
+bool table_scan_next(struct table_scan *s) {
+  int err = s->cursor ? store_cursor_next(s->cursor, &s->k, &s->v) : scan_begin(s);
+  s->err = err == ERR_NOT_FOUND ? 0 : err;
+  return err == 0;
+}
+
+void table_scan_close(struct table_scan *s) {
+  store_cursor_close(TAKE(s->cursor));
+}
+
 static bool ctx_is_used(struct store_txn *txn, uint64_t ctx) {
   static const enum store_table tables[] = {STORE_ROWS, STORE_PROMISED, STORE_PURGE};
   for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
@@ -445,19 +460,15 @@ static int roots_verify(struct store_txn *txn, uint64_t unlinked, uint64_t highe
 }
 
 int keys_verify(struct store_txn *txn, bool again) {
-  struct store_cursor *c = nullptr;
-  struct slice k = {}, before = {}, v;
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_ROWS};
+  struct slice before = {}, v;
   uint64_t ctx = 0, unlinked = 0;
   const bool first = store_get(txn, STORE_SYS, SLICE_LIT(SYS_VERIFIED), &v) == ERR_NOT_FOUND;
   if (!first && !again) return 0;
-  int err = store_cursor_open(txn, STORE_ROWS, &c);
-  if (err == 0) err = store_cursor_seek(c, before, &k, &v);
-  for (; err == 0 && keys_entry_fits(k, before); err = store_cursor_next(c, &k, &v)) {
-    if (load_be64(k.data) != ctx) unlinked += ctx = load_be64(k.data);
-    if (first && key_is_link(k)) unlinked -= ctx_if_used(txn, v);
-    before = k;
+  for (; table_scan_next(&s); before = s.k) {
+    if (!keys_entry_fits(s.k, before)) return ERR_CORRUPT;
+    if (load_be64(s.k.data) != ctx) unlinked += ctx = load_be64(s.k.data);
+    if (first && key_is_link(s.k)) unlinked -= ctx_if_used(txn, s.v);
   }
-  store_cursor_close(c);
-  if (err != ERR_NOT_FOUND) return err < 0 ? err : ERR_CORRUPT;
-  return first ? roots_verify(txn, unlinked, ctx) : 0;
+  return s.err == 0 && first ? roots_verify(txn, unlinked, ctx) : s.err;
 }

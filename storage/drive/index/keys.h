@@ -58,6 +58,20 @@ _must_check_ int keys_release(struct store_txn *txn, const struct id128 *bucket,
  * and append a zero to *at to go on. Returns ERR_NOT_FOUND at the end. */
 _must_check_ int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *at,
                            struct slice *ret_value);
+
+/* Iterates over a table that does not change meanwhile. The caller sets the first two members, and
+ * may set `k` to begin there. It zeroes the rest, and closes the scan. */
+struct table_scan {
+  struct store_txn *txn;
+  enum store_table table;
+  struct slice k, v; /* the current entry */
+  struct store_cursor *cursor;
+  int err; /* The end of the table is no error. */
+};
+/* Returns false at the end, and after an error. */
+bool table_scan_next(struct table_scan *s);
+void table_scan_close(struct table_scan *s);
+
 /* Copies a key of the index. Returns false if it is too long to be one. */
 bool index_key_set(struct index_key *to, struct slice from);
 

@@ -351,18 +351,13 @@ static void report_replaced(struct report *r, struct slice k, struct slice v) {
 
 static int report_table(struct report *r, enum store_table table, struct slice prefix,
                         void (*add)(struct report *, struct slice, struct slice)) {
-  struct store_cursor *c = nullptr;
-  struct slice k = {0}, v = {0};
-  int err = store_cursor_open(r->txn, table, &c);
-  if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);
+  _cleanup_(table_scan_close) struct table_scan s = {r->txn, table, prefix};
   static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has two counters for each");
   const unsigned most = (table == STORE_USAGE ? 2 : 1) * DRIVE_PAGE_SCAN_MAX;
-  for (unsigned seen = 0; err == 0 && seen < most && slice_starts_with(k, prefix); seen++) {
-    add(r, k, v);
-    err = store_cursor_next(c, &k, &v);
-  }
-  store_cursor_close(c);
-  return err == ERR_NOT_FOUND ? 0 : err;
+  for (unsigned seen = 0; table_scan_next(&s) && seen < most && slice_starts_with(s.k, prefix);
+       seen++)
+    add(r, s.k, s.v);
+  return s.err;
 }
 
 int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_request *req,

@@ -115,21 +115,17 @@ static int watch_page(struct drive *d, const struct peer_request *req, struct by
 
 /* Returns 1 if the bucket has had an undecided row for `undecided_ms` or longer. */
 static int watch_undecided(struct drive *d, const struct peer_request *req) {
-  struct store_cursor *c = nullptr;
+  _cleanup_(table_scan_close) struct table_scan s = {d->batch.txn, STORE_UNDECIDED};
   struct key_ref ref;
-  struct slice k, v;
   uint64_t now = drive_steady_ms(d);
-  int err = store_cursor_open(d->batch.txn, STORE_UNDECIDED, &c);
-  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
-  for (; err == 0; err = store_cursor_next(c, &k, &v)) {
-    if (key_ref_decode(v, &ref) < 0) continue;
+  while (table_scan_next(&s)) {
+    if (key_ref_decode(s.v, &ref) < 0) continue;
     const struct id128 instance = bucket_instance(&ref.bucket);
     if (id128_eq(&instance, &req->bucket) && work_wants(&req->watch.page, ref.partition) &&
         undecided_age_ms(now, ref.number) >= req->watch.undecided_ms)
-      break;
+      return 1;
   }
-  store_cursor_close(c);
-  return err == 0 ? 1 : err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 int drive_watch(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {

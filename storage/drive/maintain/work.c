@@ -123,19 +123,18 @@ static void page_feed(struct work_page *p, const struct index_key *k, struct sli
 /* Adds the entries of a table from `from` on, and sets the cursor if the page fills up. */
 static int page_table(struct work_page *p, enum store_table table, struct slice from,
                       void (*add)(struct work_page *, const struct index_key *, struct slice)) {
-  struct store_cursor *c = nullptr;
+  _cleanup_(table_scan_close) struct table_scan s = {p->txn, table, from};
   struct index_key at;
-  struct slice k = {0}, v;
-  int err = from.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(p->txn, table, &c);
-  if (err == 0) err = store_cursor_seek(c, from, &k, &v);
-  for (; err == 0 && !page_is_full(p); err = store_cursor_next(c, &k, &v))
-    if (k.len >= KEYS_VERSION_BYTES && index_key_set(&at, k)) add(p, &at, v);
-  if (err == 0) {
-    put_u8(&p->cursor, (uint8_t)table);
-    put_bytes(&p->cursor, k);
+  if (from.len > STORE_KEY_BYTES_MAX) return ERR_INVALID;
+  while (table_scan_next(&s)) {
+    if (page_is_full(p)) {
+      put_u8(&p->cursor, (uint8_t)table);
+      put_bytes(&p->cursor, s.k);
+      break;
+    }
+    if (s.k.len >= KEYS_VERSION_BYTES && index_key_set(&at, s.k)) add(p, &at, s.v);
   }
-  store_cursor_close(c);
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 /* ---- rows ---- */
@@ -193,22 +192,18 @@ static int page_bucket_ends(struct work_page *p, const struct id128 *bucket, str
 
 static int page_spaces(struct work_page *p, struct slice from,
                        int (*add)(struct work_page *, const struct id128 *, struct slice)) {
-  struct store_cursor *c = nullptr;
   struct id128 bucket;
-  struct slice k, v, first = slice_of(from.data, MIN(from.len, sizeof bucket));
-  int err = store_cursor_open(p->txn, STORE_CTX, &c);
-  if (err == 0) err = store_cursor_seek(c, first, &k, &v);
-  while (err == 0 && !p->cursor.len) {
-    if (k.len == sizeof bucket) {
-      struct slice inside = {0};
-      if (slice_eq(k, first)) inside = slice_of(from.data + k.len, from.len - k.len);
-      memcpy(bucket.bytes, k.data, k.len);
-      if (page_covers(p, &bucket)) err = add(p, &bucket, inside);
-    }
-    if (err == 0) err = store_cursor_next(c, &k, &v);
+  const struct slice first = slice_of(from.data, MIN(from.len, sizeof bucket));
+  _cleanup_(table_scan_close) struct table_scan s = {p->txn, STORE_CTX, first};
+  while (table_scan_next(&s) && !p->cursor.len) {
+    if (s.k.len != sizeof bucket) continue;
+    struct slice inside = {0};
+    if (slice_eq(s.k, first)) inside = slice_of(from.data + first.len, from.len - first.len);
+    memcpy(bucket.bytes, s.k.data, sizeof bucket);
+    const int err = page_covers(p, &bucket) ? add(p, &bucket, inside) : 0;
+    if (err < 0) return err;
   }
-  store_cursor_close(c);
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 static int page_all(struct work_page *p, unsigned table, struct slice from) {
@@ -287,17 +282,13 @@ int work_put_journal(struct drive *d, const struct peer_request *req, struct byt
 
 /* Rows of a bucket that is being deleted cannot be decided, and they protect nothing. */
 static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_ms) {
-  struct store_cursor *c = nullptr;
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_UNDECIDED};
   struct key_ref ref;
-  struct slice k, v;
   *ret_ms = store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX ? 0 : UINT64_MAX;
-  int err = store_cursor_open(txn, STORE_UNDECIDED, &c);
-  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
-  for (; err == 0 && *ret_ms; err = store_cursor_next(c, &k, &v))
-    if (key_ref_decode(v, &ref) == 0 && bucket_check(txn, &ref.bucket) != ERR_BUCKET_DELETING)
+  while (table_scan_next(&s) && *ret_ms)
+    if (key_ref_decode(s.v, &ref) == 0 && bucket_check(txn, &ref.bucket) != ERR_BUCKET_DELETING)
       *ret_ms = MIN(*ret_ms, now - undecided_age_ms(now, ref.number));
-  store_cursor_close(c);
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 int drive_state(struct drive *d, struct store_txn *txn, const struct peer_request *req,

@@ -81,21 +81,16 @@ static int gap_note(struct drive *d, struct slice consumer, const struct id128 *
 
 /* A comparison could miss a dropped change whose row is chosen only afterwards. */
 static bool gap_waits(struct drive *d, struct store_txn *txn, const struct feed_gap *gap) {
-  struct store_cursor *c = nullptr;
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_UNDECIDED};
   struct key_ref ref;
-  struct slice k, v;
-  bool waits = false;
   const uint64_t now = drive_steady_ms(d), start = d->steady_start_ms;
   const uint64_t since = gap->last_ms > now ? start : MAX(gap->last_ms, start);
   if (now > since + GAP_WAIT_MS_MAX) return false;
-  int err = store_cursor_open(txn, STORE_UNDECIDED, &c);
-  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
-  for (; err == 0 && !waits; err = store_cursor_next(c, &k, &v))
-    waits = key_ref_decode(v, &ref) == 0 &&
-            now - undecided_age_ms(now, ref.number) <= gap->last_ms &&
-            memcmp(ref.bucket.bytes, gap->bucket.bytes, sizeof ref.bucket.bytes - 1) == 0;
-  store_cursor_close(c);
-  return waits;
+  while (table_scan_next(&s))
+    if (key_ref_decode(s.v, &ref) == 0 && now - undecided_age_ms(now, ref.number) <= gap->last_ms &&
+        bucket_is_same(&ref.bucket, &gap->bucket))
+      return true;
+  return false;
 }
 
 /* ---- entries ---- */
@@ -185,47 +180,43 @@ static bool record_is_under(struct slice k, const struct index_key *prefix) {
          slice_starts_with(k, index_key_slice(prefix));
 }
 
-static int list_gaps(struct drive *d, struct store_txn *txn, struct store_cursor *c,
-                     const struct peer_request *req, struct feed_page *page,
-                     struct byte_writer *w) {
+static int list_gaps(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                     struct feed_page *page, struct byte_writer *w) {
   const struct index_key prefix = record_key(req->key, TYPE_GAP, nullptr);
-  struct slice k, v;
-  int err = store_cursor_seek(c, index_key_slice(&prefix), &k, &v);
-  for (; err == 0 && record_is_under(k, &prefix); err = store_cursor_next(c, &k, &v)) {
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_FEED, index_key_slice(&prefix)};
+  while (table_scan_next(&s) && record_is_under(s.k, &prefix)) {
     page->has_gaps = true;
     if (req->keys.cursor.len || page->gap_count == FEED_PAGE_GAPS_MAX) break;
-    struct byte_reader r = byte_reader_of(v);
+    struct byte_reader r = byte_reader_of(s.v);
     struct feed_gap gap = feed_gap_get(&r);
-    memcpy(gap.bucket.bytes, k.data + prefix.len, sizeof gap.bucket.bytes);
+    memcpy(gap.bucket.bytes, s.k.data + prefix.len, sizeof gap.bucket.bytes);
     if (gap_waits(d, txn, &gap)) gap.token = 0;
     feed_gap_put(w, &gap);
     page->gap_count++;
   }
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
-static int list_entries(struct store_txn *txn, struct store_cursor *c,
-                        const struct peer_request *req, struct feed_page *page,
-                        struct byte_writer *w) {
+static int list_entries(struct store_txn *txn, const struct peer_request *req,
+                        struct feed_page *page, struct byte_writer *w) {
   const struct index_key prefix = record_key(req->key, TYPE_ENTRY, nullptr);
   struct index_key from = prefix;
-  struct slice k, v;
   unsigned count = 0;
   if (req->keys.cursor.len) {
     memcpy(from.bytes + from.len, req->keys.cursor.data, sizeof(struct id128));
     from.len += sizeof(struct id128);
     from.bytes[from.len++] = 0;
   }
-  int err = store_cursor_seek(c, index_key_slice(&from), &k, &v);
-  for (; err == 0 && record_is_under(k, &prefix); err = store_cursor_next(c, &k, &v)) {
+  _cleanup_(table_scan_close) struct table_scan s = {txn, STORE_FEED, index_key_slice(&from)};
+  while (table_scan_next(&s) && record_is_under(s.k, &prefix)) {
     page->more = count > 0 && (count >= req->keys.limit || w->len >= DRIVE_PAGE_BODY_BYTES);
     if (page->more) break;
-    struct feed_listed listed = {.state = entry_state(txn, v), .entry = v};
-    memcpy(listed.id.bytes, k.data + prefix.len, sizeof listed.id.bytes);
+    struct feed_listed listed = {.state = entry_state(txn, s.v), .entry = s.v};
+    memcpy(listed.id.bytes, s.k.data + prefix.len, sizeof listed.id.bytes);
     feed_listed_put(w, &listed);
     count++;
   }
-  return err == ERR_NOT_FOUND ? 0 : err;
+  return s.err;
 }
 
 int drive_feed_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
@@ -235,12 +226,9 @@ int drive_feed_list(struct drive *d, struct store_txn *txn, const struct peer_re
     return ERR_INVALID;
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct feed_page page = {.count = count_get(txn, req->key)};
-  struct store_cursor *c = nullptr;
   int err = put_space(&w, FEED_PAGE_HEAD_BYTES) ? floor_get(txn, &page.floor) : -ENOMEM;
-  if (err == 0) err = store_cursor_open(txn, STORE_FEED, &c);
-  if (err == 0) err = list_gaps(d, txn, c, req, &page, &w);
-  if (err == 0) err = list_entries(txn, c, req, &page, &w);
-  store_cursor_close(c);
+  if (err == 0) err = list_gaps(d, txn, req, &page, &w);
+  if (err == 0) err = list_entries(txn, req, &page, &w);
   if (err == 0 && !w.failed) feed_page_encode(&page, w.data);
   if (err == 0) reply->serial = snapshot_serial(d, txn);
   return reply_take(reply, &w, err);

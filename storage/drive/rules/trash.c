@@ -59,21 +59,18 @@ static int trash_put(struct drive *d, const struct key_ref *ref, struct slice bl
 /* Moves this drive's chunks of the data, from STORE_BLOB or STORE_INLINE, to the trash. */
 static int trash_chunks(struct drive *d, enum store_table table, const struct key_ref *ref,
                         const struct id128 *data_id) {
-  struct store_cursor *c = nullptr;
-  struct slice k, v, id = slice_of(data_id->bytes, 16);
+  const struct slice id = slice_of(data_id->bytes, 16);
+  struct table_scan s = {d->batch.txn, table, id};
   struct blob_key found[MAP_SLOTS_MAX];
   uint64_t gens[MAP_SLOTS_MAX];
   unsigned count = 0;
-  int err = store_cursor_open(d->batch.txn, table, &c);
-  if (err == 0) err = store_cursor_seek(c, id, &k, &v);
-  while (err == 0 && count < MAP_SLOTS_MAX && slice_starts_with(k, id) && k.len == BLOB_KEY_BYTES) {
-    memcpy(found[count].bytes, k.data, BLOB_KEY_BYTES);
-    gens[count++] = table == STORE_BLOB && v.len >= 8 ? load_be64(v.data) : 0;
-    err = store_cursor_next(c, &k, &v);
+  while (table_scan_next(&s) && count < MAP_SLOTS_MAX && slice_starts_with(s.k, id) &&
+         s.k.len == BLOB_KEY_BYTES) {
+    memcpy(found[count].bytes, s.k.data, BLOB_KEY_BYTES);
+    gens[count++] = table == STORE_BLOB && s.v.len >= 8 ? load_be64(s.v.data) : 0;
   }
-  store_cursor_close(c);
-  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
-  err = 0;
+  table_scan_close(&s);
+  int err = batch_break(d, s.err);
   for (unsigned i = 0; i < count && err == 0; i++)
     err = trash_put(d, ref, blob_key_slice(&found[i]), gens[i], 0);
   return err;
