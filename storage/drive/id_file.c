@@ -1,17 +1,15 @@
 /* id_file.c: see id_file.h. */
 #include "storage/drive/id_file.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/util/decimal.h"
+#include "storage/drive/store/fd.h"
 
-#define ID_FILE_BYTES_MAX 4096
 #define ID_CRC_LINE_BYTES 13 /* "crc " 8 digits LF */
 #define ID_FORMAT "kofn-drive 1"
 
@@ -22,8 +20,7 @@ static int id_print(const struct drive_identity *id, char out[ID_FILE_BYTES_MAX]
   id128_hex(&id->cluster_id, cluster);
   hex_encode(id->map_digest, SHA256_LEN, map);
   hex_encode(id->table_digest, SHA256_LEN, table);
-  for (const char *c = id->drive_name; *c; c++)
-    if (*c == '\n') return ERR_INVALID;
+  if (strchr(id->drive_name, '\n')) return ERR_INVALID;
   int n = snprintf(
       out, ID_FILE_BYTES_MAX,
       ID_FORMAT "\ndrive %s\ncluster %s\ncluster-name %s\nhost %s\nname %s\nepoch %" PRIu32
@@ -63,7 +60,7 @@ static bool id_line_text(struct slice *at, const char *name, char *out, size_t c
   return true;
 }
 
-static int id_parse(struct slice text, struct drive_identity *ret_id) {
+int id_parse(struct slice text, struct drive_identity *ret_id) {
   struct drive_identity id = {0};
   if (text.len < ID_CRC_LINE_BYTES) return ERR_CORRUPT;
   char crc[ID_CRC_LINE_BYTES + 1];
@@ -77,11 +74,9 @@ static int id_parse(struct slice text, struct drive_identity *ret_id) {
             id_line_text(&at, "host", id.host_id, sizeof id.host_id) &&
             id_line_text(&at, "name", id.drive_name, sizeof id.drive_name) &&
             id_line(&at, "epoch", &v);
-  if (!ok || v.len == 0 || v.len > 9) return ERR_CORRUPT;
-  for (size_t i = 0; i < v.len; i++) {
-    if (v.data[i] < '0' || v.data[i] > '9') return ERR_CORRUPT;
-    id.epoch = id.epoch * 10 + (v.data[i] - '0');
-  }
+  uint64_t epoch;
+  if (!ok || v.len > 9 || !parse_decimal(v, &epoch)) return ERR_CORRUPT;
+  id.epoch = (uint32_t)epoch;
   if (!id_line_hex(&at, "map", id.map_digest, SHA256_LEN) ||
       !id_line_hex(&at, "table", id.table_digest, SHA256_LEN) || at.len != 0)
     return ERR_CORRUPT;
@@ -90,13 +85,9 @@ static int id_parse(struct slice text, struct drive_identity *ret_id) {
 }
 
 int id_read(int dir_fd, struct drive_identity *ret_id) {
-  char text[ID_FILE_BYTES_MAX];
-  int fd = openat(dir_fd, ID_FILE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return -errno;
-  ssize_t n = read(fd, text, sizeof text);
-  int err = n < 0 ? -errno : 0;
-  close(fd);
-  return err < 0 ? err : id_parse(slice_of(text, (size_t)n), ret_id);
+  char text[ID_FILE_BYTES_MAX + 1];
+  const ssize_t len = text_read_at(dir_fd, ID_FILE, O_NOFOLLOW, text, sizeof text);
+  return len < 0 ? (int)len : id_parse(slice_of(text, (size_t)len), ret_id);
 }
 
 int id_write(int fd, const struct drive_identity *id) {

@@ -5,8 +5,10 @@
 #include "storage/drive/drive.h"
 
 #define ID_FILE "drive.id"
+#define ID_FILE_BYTES_MAX 4096
 
-/* Returns ERR_CORRUPT if the file in this directory is damaged. */
+/* These return ERR_CORRUPT if the text, or the file in this directory, is damaged. */
+_must_check_ int id_parse(struct slice text, struct drive_identity *ret_id);
 _must_check_ int id_read(int dir_fd, struct drive_identity *ret_id);
 /* Replaces the contents of an open file, and syncs it. */
 _must_check_ int id_write(int fd, const struct drive_identity *id);

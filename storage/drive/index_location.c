@@ -8,18 +8,17 @@
 #include "storage/drive/index_location.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "config/base/hex.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
 #include "storage/drive/store/btrfs.h"
+#include "storage/drive/store/fd.h"
 
 #define INDEX "index"
 #define INDEX_NEXT "index.next"
@@ -46,11 +45,8 @@ bool index_is_linked(int dir_fd) {
 }
 
 static int dir_sync(int at_fd, const char *name) {
-  int fd = openat(at_fd, name, DIRECTORY);
-  if (fd < 0) return -errno;
-  int err = fsync(fd) == 0 ? 0 : -errno;
-  close(fd);
-  return err;
+  _cleanup_(fd_release) const int fd = openat(at_fd, name, DIRECTORY);
+  return fd >= 0 && fsync(fd) == 0 ? 0 : -errno;
 }
 
 /* Calls `each` for the entries of a directory until it fails. */
@@ -63,15 +59,10 @@ static int dir_each(int at_fd, const char *name, int (*each)(int fd, const char 
     close(fd);
     return -ENOMEM;
   }
-  while (err == 0) {
-    errno = 0;
-    const struct dirent *entry = readdir(dir);
-    if (!entry) {
-      err = -errno;
-      break;
-    }
+  const struct dirent *entry;
+  for (errno = 0; err == 0 && (entry = readdir(dir)); errno = 0)
     if (entry->d_name[0] != '.') err = each(fd, entry->d_name, arg);
-  }
+  if (err == 0) err = -errno;
   closedir(dir);
   return err;
 }
@@ -81,15 +72,13 @@ static int file_remove(int fd, const char *file, int unused) {
 }
 
 static int file_copy(int from_dir, const char *file, int to_dir) {
-  int from = openat(from_dir, file, O_RDONLY | O_CLOEXEC);
+  _cleanup_(fd_release) const int from = openat(from_dir, file, O_RDONLY | O_CLOEXEC);
   if (from < 0) return -errno;
-  int to = openat(to_dir, file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  _cleanup_(fd_release) const int to =
+      openat(to_dir, file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   ssize_t n = to < 0 ? -1 : 1;
   while (n > 0) n = sendfile(to, from, nullptr, COPY_BYTES);
-  int err = n < 0 || fsync(to) != 0 ? -errno : 0;
-  if (to >= 0) close(to);
-  close(from);
-  return err;
+  return n < 0 || fsync(to) != 0 ? -errno : 0;
 }
 
 /* Removes a link, or a directory with its files. */
@@ -120,14 +109,13 @@ static int switch_over(const struct move *m) {
 static int wanted_fill(const struct move *m, bool copies) {
   if (mkdir(m->wanted, 0700) != 0 && errno != EEXIST) return -errno;
   btrfs_write_in_place(m->wanted);
-  int fd = open(m->wanted, DIRECTORY);
+  _cleanup_(fd_release) const int fd = open(m->wanted, DIRECTORY);
   if (fd < 0) return -errno;
   int err = dir_each(fd, ".", file_remove, 0);
   if (err == 0 && copies) err = dir_each(m->dir_fd, INDEX, file_copy, fd);
   if (err == 0) err = dir_sync(fd, ".");
   if (err == 0) err = dir_sync(fd, "..");
   if (err < 0 && dir_each(fd, ".", file_remove, 0) == 0) (void)rmdir(m->wanted);
-  close(fd);
   return err;
 }
 

@@ -1,12 +1,10 @@
 /* denied.c: see denied.h. */
 #include "storage/rescue/denied.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "config/base/bytes.h"
+#include "storage/drive/store/fd.h"
 #include "storage/drive/store/index_file.h"
 #include "storage/drive/store/store_files.h"
 
@@ -58,17 +56,12 @@ static bool segment_find(int dir_fd, struct index_file *index, char name[DENIED_
 }
 
 bool denied_file_find(const char *path, char name[DENIED_NAME_BYTES_MAX]) {
-  struct index_file index;
-  int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  _cleanup_(fd_release) const int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (dir_fd < 0) return false;
-  bool found = fixed_file_find(dir_fd, name);
-  int fd = found ? -1 : openat(dir_fd, INDEX_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd >= 0) {
-    found = index_file_open(&index, fd) == 0 && index_file_add_log(&index, dir_fd) == 0 &&
-            segment_find(dir_fd, &index, name);
-    index_file_free(&index);
-    close(fd);
-  }
-  close(dir_fd);
-  return found;
+  if (fixed_file_find(dir_fd, name)) return true;
+  _cleanup_(fd_release) const int fd =
+      openat(dir_fd, INDEX_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  _cleanup_(index_file_free) struct index_file index = {};
+  return fd >= 0 && index_file_open(&index, fd) == 0 && index_file_add_log(&index, dir_fd) == 0 &&
+         segment_find(dir_fd, &index, name);
 }

@@ -2,23 +2,16 @@
  * and a sound drive.id. */
 #include "storage/rescue/drives.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <unistd.h>
 
-#include "codec/sum/crc32c.h"
 #include "config/base/err.h"
-#include "config/base/hex.h"
-#include "storage/drive/store/store.h"
+#include "storage/drive/id_file.h"
+#include "storage/drive/store/fd.h"
 
-#define ID_FILE_BYTES_MAX 4096
-#define ID_CLUSTER "\ncluster "
 #define READ_ONLY (O_RDONLY | O_CLOEXEC | O_NONBLOCK)
 
 static int refuse(struct drive_error *e, const char *path, const char *words, const char *other) {
@@ -31,17 +24,11 @@ static bool same_file(const struct stat *a, const struct stat *b) {
 }
 
 static struct id128 cluster_of(int dir_fd) {
-  char text[ID_FILE_BYTES_MAX + ID128_HEX_LEN] = "", crc[sizeof "crc 01234567\n"];
-  struct id128 id, none = {{0}};
-  int fd = openat(dir_fd, "drive.id", READ_ONLY);
-  if (fd < 0) return none;
-  ssize_t len = read(fd, text, ID_FILE_BYTES_MAX) - (ssize_t)(sizeof crc - 1);
-  close(fd);
-  const char *line = strstr(text, ID_CLUSTER);
-  if (len < 0 || !line) return none;
-  snprintf(crc, sizeof crc, "crc %08" PRIx32 "\n", crc32c(0, text, (size_t)len));
-  struct slice hex = slice_of(line + strlen(ID_CLUSTER), ID128_HEX_LEN);
-  return strcmp(crc, text + len) == 0 && hex_decode(hex, id.bytes, sizeof id) == 0 ? id : none;
+  char text[ID_FILE_BYTES_MAX + 1];
+  struct drive_identity id;
+  const ssize_t len = text_read_at(dir_fd, ID_FILE, O_NONBLOCK, text, sizeof text);
+  return len > 0 && id_parse(slice_of(text, (size_t)len), &id) == 0 ? id.cluster_id
+                                                                    : (struct id128){};
 }
 
 static bool has_rows(struct index_file *index) {

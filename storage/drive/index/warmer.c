@@ -1,17 +1,14 @@
 /* warmer.c: see warmer.h. */
 #include "storage/drive/index/warmer.h"
 
-#include <fcntl.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "config/config.h"
-#include "storage/drive/store/advice.h"
+#include "storage/drive/store/fd.h"
 
 #define SEEK_WORTH_BYTES (1u << 20)
 #define REST_SEEKS_PASSES 4
@@ -50,15 +47,8 @@ static uint64_t index_bytes(const struct warmer *w) {
   return fstat(w->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
-/* The kernel counts a page as resident only when its bytes have come. */
 static bool step_is_under_way(const struct warmer *w, uint64_t now_ms) {
-  if (w->at == 0 || now_ms - w->asked_ms >= WARMER_PATIENCE_MS) return false;
-  unsigned char resident = 1;
-  void *last = mmap(nullptr, 1, PROT_NONE, MAP_SHARED, w->fd, (off_t)w->at - getpagesize());
-  if (last == MAP_FAILED) return false;
-  (void)mincore(last, 1, &resident);
-  munmap(last, 1);
-  return !(resident & 1);
+  return w->at > 0 && now_ms - w->asked_ms < WARMER_PATIENCE_MS && !may_be_cached(w->fd, w->at - 1);
 }
 
 void warmer_step(struct warmer *w, uint64_t now_ms) {

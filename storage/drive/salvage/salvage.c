@@ -1,11 +1,10 @@
 /* salvage.c: see salvage.h. */
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "storage/drive/salvage/state.h"
+#include "storage/drive/store/fd.h"
 
 /* ---- the file ---- */
 
@@ -16,18 +15,15 @@ static int log_load(struct salvage *s) {
   index_file_path(s->opt->path, WAL_NAME, path);
   s->log = calloc(1, WAL_BYTES_MAX);
   if (!s->log) return -ENOMEM;
-  int fd = open(path, O_RDONLY | O_CLOEXEC);
+  _cleanup_(fd_release) const int fd = open(path, O_RDONLY | O_CLOEXEC);
   s->log_damaged = fd < 0;
   if (fd < 0) return errno == ENOENT ? 0 : -errno;
-  int err = fstat(fd, &st) == 0 ? 0 : -errno;
-  if (err == 0)
-    s->log_bytes =
-        DIV_UP(MIN((size_t)st.st_size, WAL_BYTES_MAX), WAL_BLOCK_BYTES) * WAL_BLOCK_BYTES;
+  if (fstat(fd, &st) != 0) return -errno;
+  s->log_bytes = DIV_UP(MIN((size_t)st.st_size, WAL_BYTES_MAX), WAL_BLOCK_BYTES) * WAL_BLOCK_BYTES;
   for (size_t at = 0; at < s->log_bytes; at += WAL_BLOCK_BYTES)
     if (pread(fd, s->log + at, WAL_BLOCK_BYTES, (off_t)at) != WAL_BLOCK_BYTES)
       s->log_damaged = true;
-  close(fd);
-  return err;
+  return 0;
 }
 
 /* A link needs no space and keeps bad sectors too. wal_open gives the next log a new file. */
@@ -35,12 +31,10 @@ static int log_keep(const struct salvage *s) {
   char dir[PATH_MAX], name[64];
   index_file_path(s->opt->path, "", dir);
   snprintf(name, sizeof name, WAL_NAME ".damaged.%016" PRIx64, s->mark.salt);
-  int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  _cleanup_(fd_release) const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return -errno;
   const bool kept = linkat(fd, WAL_NAME, fd, name, 0) == 0 || errno == EEXIST || errno == ENOENT;
-  int err = kept && fsync(fd) == 0 ? 0 : -errno;
-  close(fd);
-  return err;
+  return kept && fsync(fd) == 0 ? 0 : -errno;
 }
 
 /* ---- the replay ---- */

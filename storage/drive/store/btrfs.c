@@ -1,7 +1,6 @@
 /* btrfs.c: see btrfs.h. Linux shows quota groups in sysfs from 5.9 on. */
 #include "storage/drive/store/btrfs.h"
 
-#include <fcntl.h>
 #include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -9,9 +8,9 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
 #include "config/base/hex.h"
+#include "storage/drive/store/fd.h"
 
 #define SUBVOLUME_ROOT_INODE 256
 
@@ -21,13 +20,11 @@ static bool btrfs_holds(int fd) {
 }
 
 void btrfs_write_in_place(const char *dir) {
-  int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), flags = 0;
-  if (fd < 0) return;
-  if (btrfs_holds(fd) && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0) {
-    flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
-    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
-  }
-  close(fd);
+  _cleanup_(fd_release) const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  int flags = 0;
+  if (fd < 0 || !btrfs_holds(fd) || ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return;
+  flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
+  (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }
 
 static int group_open(int fd) {
@@ -44,18 +41,14 @@ static int group_open(int fd) {
 
 /* Returns 0 for a figure that cannot be read. */
 static uint64_t group_read(int group_fd, const char *name) {
-  char text[32] = "";
-  int fd = openat(group_fd, name, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return 0;
-  ssize_t n = read(fd, text, sizeof text - 1);
-  close(fd);
-  return n > 0 ? strtoull(text, nullptr, 10) : 0;
+  char text[32];
+  return text_read_at(group_fd, name, 0, text, sizeof text) > 0 ? strtoull(text, nullptr, 10) : 0;
 }
 
 void btrfs_apply_quota(int fd, struct store_space *space) {
   static const char *const limits[][2] = {{"max_referenced", "referenced"},
                                           {"max_exclusive", "exclusive"}};
-  int group_fd = group_open(fd);
+  _cleanup_(fd_release) const int group_fd = group_open(fd);
   if (group_fd < 0) return;
   for (size_t i = 0; i < ARRAY_LEN(limits); i++) {
     const uint64_t limit = group_read(group_fd, limits[i][0]);
@@ -67,14 +60,11 @@ void btrfs_apply_quota(int fd, struct store_space *space) {
     space->total_bytes = limit;
     space->has_quota = true;
   }
-  close(group_fd);
 }
 
 bool btrfs_has_quota(const char *dir) {
   struct store_space space = {.total_bytes = UINT64_MAX};
-  const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return false;
-  btrfs_apply_quota(fd, &space);
-  close(fd);
+  _cleanup_(fd_release) const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd >= 0) btrfs_apply_quota(fd, &space);
   return space.has_quota;
 }

@@ -1,13 +1,11 @@
 /* maps.c: see maps.h. */
 #include "storage/drive/store/maps.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/mman.h>
-#include <unistd.h>
+
+#include "storage/drive/store/fd.h"
 
 constexpr int LINE_BYTES = PATH_MAX + 256;
 
@@ -49,12 +47,11 @@ static int twin_find(const void *probe, struct iovec *ret_map) {
 /* A stacked file system, such as Docker Desktop's, shows a mapped file under the name and inode of
  * the layer below. So a second map of the file tells what to look for. */
 int map_find(const char *file, struct iovec *ret_map) {
-  const int fd = open(file, O_RDONLY | O_CLOEXEC);
+  _cleanup_(fd_release) const int fd = open(file, O_RDONLY | O_CLOEXEC);
   if (fd < 0) return -errno;
   void *probe = mmap(nullptr, 1, PROT_NONE, MAP_SHARED, fd, 0);
   const int err = probe == MAP_FAILED ? -errno : twin_find(probe, ret_map);
   if (probe != MAP_FAILED) munmap(probe, 1);
-  close(fd);
   return err;
 }
 

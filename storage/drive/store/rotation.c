@@ -6,14 +6,13 @@
 #include "storage/drive/store/rotation.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <unistd.h>
 
 #include "config/util/clock.h"
+#include "storage/drive/store/fd.h"
 
 #define DEVICES_MAX 64 /* that one file system may be stacked on */
 #define TURN_US_MIN 3900
@@ -26,11 +25,7 @@
 
 /* Reads the start of a file of the kernel. Returns false if it is missing. */
 static bool attribute_read(int dir_fd, const char *name, char *out, size_t cap) {
-  int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
-  ssize_t len = fd < 0 ? -1 : read(fd, out, cap - 1);
-  if (fd >= 0) close(fd);
-  out[MAX(len, 0)] = 0;
-  return len > 0;
+  return text_read_at(dir_fd, name, 0, out, cap) > 0;
 }
 
 /* SCSI calls every SATA disk's vendor "ATA". Other vendors may be controllers or hypervisors. */
@@ -103,7 +98,7 @@ static uint64_t runnable_us(void) {
 
 static bool rewrites_take_a_turn(const char *dir) {
   uint8_t block[PROBE_BYTES];
-  int fd = open(dir, O_TMPFILE | O_WRONLY | O_DSYNC | O_CLOEXEC, 0600);
+  _cleanup_(fd_release) const int fd = open(dir, O_TMPFILE | O_WRONLY | O_DSYNC | O_CLOEXEC, 0600);
   if (fd < 0) return false;
   unsigned slow = 0, quick = 0;
   for (uint64_t before_us = 0; slow < PROBE_SLOW_WRITES && quick < PROBE_QUICK_WRITES;) {
@@ -118,7 +113,6 @@ static bool rewrites_take_a_turn(const char *dir) {
       quick++;
     before_us = began_us;
   }
-  close(fd);
   return slow == PROBE_SLOW_WRITES;
 }
 

@@ -9,17 +9,14 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
@@ -28,8 +25,8 @@
 #include "config/config.h"
 #include "config/util/clock.h"
 #include "config/util/minio_drive.h"
-#include "storage/drive/store/advice.h"
 #include "storage/drive/store/btrfs.h"
+#include "storage/drive/store/fd.h"
 
 #define FOLIO_BYTES_MAX (2u << 20)
 #define INODES_FREE_MIN 8
@@ -82,22 +79,18 @@ int store_files_make_dirs(const char *path) {
   char data[CONFIG_PATH_BYTES_MAX + 16];
   snprintf(data, sizeof data, "%s/data", path);
   if (mkdir(data, 0700) != 0 && errno != EEXIST) return -errno;
-  int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  _cleanup_(fd_release) const int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return -errno;
-  int err = 0;
-  for (unsigned i = 0; i < STORE_CHUNK_DIRS && err == 0; i++) {
+  for (unsigned i = 0; i < STORE_CHUNK_DIRS; i++) {
     char name[8];
     dir_name(i, name);
-    if (mkdirat(fd, name, 0700) != 0 && errno != EEXIST) err = -errno;
+    if (mkdirat(fd, name, 0700) != 0 && errno != EEXIST) return -errno;
   }
-  if (err == 0 && fsync(fd) != 0) err = -errno;
-  close(fd);
-  return err;
+  return fsync(fd) == 0 ? 0 : -errno;
 }
 
 int store_files_open(struct store_files *f, const char *path) {
   char data[CONFIG_PATH_BYTES_MAX + 16];
-  f->data_fd = -1;
   for (unsigned i = 0; i < STORE_CHUNK_DIRS; i++) f->dir_fds[i] = -1;
   snprintf(data, sizeof data, "%s/data", path);
   f->data_fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -231,11 +224,7 @@ static ssize_t write_once(struct store_file *f, const struct iovec *iov, unsigne
 int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
   struct store_files *files = files_of(f->store);
   for (unsigned skip = iov_skip(iov, count, 0); iov += skip, count -= skip, count > 0;) {
-    ssize_t n = write_once(f, iov, count, offset);
-    if (n < 0 && errno == EINTR) {
-      skip = 0;
-      continue;
-    }
+    ssize_t n = TEMP_FAILURE_RETRY(write_once(f, iov, count, offset));
     if (n < 0) return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : -errno;
     offset += (uint64_t)n;
     atomic_fetch_add_explicit(&files->written_since, (uint64_t)n, memory_order_relaxed);
@@ -246,11 +235,7 @@ int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, u
 
 int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
   for (unsigned skip = iov_skip(iov, count, 0); iov += skip, count -= skip, count > 0;) {
-    ssize_t n = preadv(fd_of(f), iov, (int)count, (off_t)offset);
-    if (n < 0 && errno == EINTR) {
-      skip = 0;
-      continue;
-    }
+    ssize_t n = TEMP_FAILURE_RETRY(preadv(fd_of(f), iov, (int)count, (off_t)offset));
     if (n < 0) return -errno;
     if (n == 0) return ERR_CORRUPT;
     offset += (uint64_t)n;
@@ -275,16 +260,6 @@ int store_files_drain(struct store_file *f, uint64_t offset, uint64_t len) {
     return 0;
   if (errno == ENOSYS || errno == EPERM) return 0; /* a sandbox */
   return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : -errno;
-}
-
-static bool may_be_cached(int fd, uint64_t offset) {
-  const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
-  unsigned char resident = 1;
-  void *page = mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, (off_t)(offset - offset % page_bytes));
-  if (page == MAP_FAILED) return true;
-  (void)mincore(page, 1, &resident);
-  munmap(page, 1);
-  return resident & 1;
 }
 
 /* The kernel keeps a large folio that lies only in part within the range. Only then do the
@@ -364,7 +339,7 @@ int store_files_list(struct store *s, bool (*each)(void *arg, const struct chunk
 }
 
 int store_files_read_whole(const char *file) {
-  int fd = open(file, O_RDONLY | O_CLOEXEC);
+  _cleanup_(fd_release) const int fd = open(file, O_RDONLY | O_CLOEXEC);
   if (fd < 0) return errno == ENOENT ? ERR_CORRUPT : -errno;
   uint8_t *bytes = malloc(CHECK_READ_BYTES);
   ssize_t n = 0;
@@ -374,7 +349,6 @@ int store_files_read_whole(const char *file) {
   while (err == 0 && (n = read(fd, bytes, CHECK_READ_BYTES)) != 0)
     if (n < 0 && errno != EINTR) err = -errno;
   free(bytes);
-  close(fd);
   return err;
 }
 

@@ -1,12 +1,10 @@
 /* store_offline.c: checks, rebuilds and compacts an index that is not in service (see store.h). */
 #include "storage/drive/store/store_offline.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "config/base/log.h"
 #include "storage/drive/pages/remains.h"
 #include "storage/drive/store/btrfs.h"
+#include "storage/drive/store/fd.h"
 #include "storage/drive/store/tree.h"
 #include "storage/drive/store/wal.h"
 
@@ -126,12 +124,9 @@ int store_lmdb_salvage(const char *path, uint64_t index_map_bytes, bool may_rebu
 int store_lmdb_install(const char *path) {
   char dir[PATH_MAX];
   index_file_path(path, "", dir);
-  const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return -errno;
-  int err = renameat(fd, INDEX_NEW_FILE, fd, "data.mdb") == 0 ? 0 : -errno;
-  if (err == 0 && fsync(fd) != 0) err = ERR_DRIVE_FAILED;
-  close(fd);
-  return err;
+  _cleanup_(fd_release) const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0 || renameat(fd, INDEX_NEW_FILE, fd, "data.mdb") != 0) return -errno;
+  return fsync(fd) == 0 ? 0 : ERR_DRIVE_FAILED;
 }
 
 /* Returns true if it has replaced a damaged tree without any loss. */
@@ -171,7 +166,7 @@ int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
   index_file_path(path, "", dir);
   index_file_path(path, INDEX_NEW_FILE, copy);
   btrfs_write_in_place(dir);
-  int fd = open(copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  _cleanup_(fd_release) const int fd = open(copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   int err = fd < 0 ? -errno : store_lmdb_open(path, index_map_bytes, false, &store);
   if (store) {
     struct offline_call call = {.store = store, .fd = fd};
@@ -181,7 +176,6 @@ int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
   if (err == 0 && fsync(fd) != 0) err = -errno;
   if (err == 0) err = store_lmdb_install(path);
   if (err < 0) (void)unlink(copy);
-  if (fd >= 0) close(fd);
   return err;
 }
 
