@@ -44,10 +44,7 @@ void rescue_reader_close(struct rescue_reader *r) {
 }
 
 static int reader_prepare(struct rescue_reader *r, const struct profile *p) {
-  const struct profile *last = r->codec ? codec_profile(r->codec) : nullptr;
-  if (last && last->technique == p->technique && last->k == p->k && last->m == p->m &&
-      last->unit_bytes == p->unit_bytes)
-    return 0;
+  if (r->codec && profile_eq(codec_profile(r->codec), p)) return 0;
   rescue_reader_close(r);
   if (codec_check(p, r->why, sizeof r->why) < 0) return ERR_UNAVAILABLE;
   if (!stripe_sealable(p)) return rescue_lose(r, "its stripe unit is not valid");

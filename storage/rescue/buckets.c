@@ -68,7 +68,7 @@ static int buckets_add_indexed(struct rescue_buckets *buckets, struct index_file
   struct index_entry e;
   struct id128 uuid;
   int err = 0;
-  index_seek(&c, index, INDEX_CTX, SLICE_LIT(""));
+  index_seek(&c, index, STORE_CTX, SLICE_LIT(""));
   while (err == 0 && index_next(&c, &e)) {
     if (e.key.len != sizeof uuid) continue;
     memcpy(uuid.bytes, e.key.data, sizeof uuid);

@@ -53,7 +53,7 @@ static int inline_parse(struct rescue_chunk *c, size_t len) {
 static size_t pieces_add(struct index_file *f, struct slice key, uint8_t *value, size_t len) {
   _cleanup_(index_cursor_close) struct index_cursor c = {0};
   struct index_entry e;
-  index_seek(&c, f, INDEX_PIECES, key);
+  index_seek(&c, f, STORE_PIECE, key);
   while (index_next(&c, &e) && slice_starts_with(e.key, key) &&
          index_value(f, &e, value + len, INLINE_CUT_BYTES_MAX - len))
     len += e.value_len;
@@ -65,7 +65,7 @@ static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d, stru
   struct slice id = slice_of(data_id->bytes, sizeof data_id->bytes);
   struct index_entry e;
   int err = 0;
-  index_seek(cursor, f, INDEX_INLINE, id);
+  index_seek(cursor, f, STORE_INLINE, id);
   while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(cursor, &e) &&
          e.key.len == id.len + 1 && slice_starts_with(e.key, id)) {
     struct rescue_chunk *c = &chunks->all[chunks->count++];
@@ -128,16 +128,6 @@ static bool chunk_sum(struct rescue_chunk *c, const struct stripe_geometry *g, u
   return ok;
 }
 
-static bool chunk_has_digest(const struct chunk_info *info, const struct id128 *wanted) {
-  struct chunk_digest digest;
-  struct id128 got;
-  if (chunk_digest_begin(&digest, &info->data_id, info->index) < 0) return false;
-  for (uint64_t i = 0; i < info->unit_count; i++)
-    chunk_digest_unit(&digest, info->crcs[i], chunk_unit_len(info, i));
-  chunk_digest_end(&digest, &got);
-  return id128_eq(&got, wanted);
-}
-
 static bool chunk_fits(struct rescue_chunk *c, const struct row *row, uint8_t *unit) {
   struct stripe_geometry g = row_geometry(row);
   if (c->info.index >= profile_n(&row->profile)) return false;
@@ -149,7 +139,9 @@ static bool chunk_fits(struct rescue_chunk *c, const struct row *row, uint8_t *u
   }
   if (c->info.unit_count != g.stripe_count || c->info.len != stripe_chunk_len(&g, c->info.index))
     return false;
-  return id128_is_zero(digest) || chunk_has_digest(&c->info, digest);
+  struct id128 got;
+  return id128_is_zero(digest) ||
+         (chunk_info_digest(&c->info, &got) == 0 && id128_eq(&got, digest));
 }
 
 void rescue_chunks_check(struct rescue_chunks *chunks, const struct row *row, uint8_t *unit) {

@@ -44,7 +44,7 @@ static bool segment_find(int dir_fd, struct index_file *index, char name[DENIED_
   struct index_entry e;
   for (uint64_t id = 0; id < UINT64_MAX;) {
     store_be64(from, id + 1);
-    index_seek(&c, index, INDEX_EXTENTS, slice_of(from, sizeof from));
+    index_seek(&c, index, STORE_EXTENT, slice_of(from, sizeof from));
     if (!index_next(&c, &e) || e.key.len < sizeof from || load_be64(e.key.data) <= id) break;
     id = load_be64(e.key.data);
     const struct chunk_name segment = segment_name(id);

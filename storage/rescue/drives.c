@@ -32,12 +32,10 @@ static struct id128 cluster_of(int dir_fd) {
 }
 
 static bool has_rows(struct index_file *index) {
-  struct index_cursor cursor = {0};
+  _cleanup_(index_cursor_close) struct index_cursor cursor = {0};
   struct index_entry entry;
-  index_seek(&cursor, index, INDEX_ROWS, SLICE_LIT(""));
-  const bool found = index_next(&cursor, &entry);
-  index_cursor_close(&cursor);
-  return found;
+  index_seek(&cursor, index, STORE_ROWS, SLICE_LIT(""));
+  return index_next(&cursor, &entry);
 }
 
 /* A host sets a damaged index aside and makes an empty one. Until that has copied rows from other

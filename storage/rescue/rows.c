@@ -24,7 +24,7 @@ static bool context_enter(struct rescue_rows *rows, const struct index_entry *e)
   if (len) memcpy(c->range.bytes + KEYS_CTX_BYTES, rows->prefix.data + above, len);
   c->range.len = (uint16_t)(KEYS_CTX_BYTES + len);
   rows->depth++;
-  index_seek(&c->cursor, rows->file, INDEX_ROWS, index_key_slice(&c->range));
+  index_seek(&c->cursor, rows->file, STORE_ROWS, index_key_slice(&c->range));
   context_advance(rows, c);
   return true;
 }
@@ -41,7 +41,7 @@ static bool row_load(struct rescue_rows *rows, const struct index_entry *e) {
 static bool row_doubted(struct rescue_rows *rows, struct slice row_key) {
   uint8_t value[ROW_BYTES_MAX];
   struct index_entry e;
-  index_seek(&rows->lookup, rows->file, INDEX_UNDECIDED, row_key);
+  index_seek(&rows->lookup, rows->file, STORE_UNDECIDED, row_key);
   return !index_next(&rows->lookup, &e) || !slice_eq(e.key, row_key) ||
          e.value_len < sizeof(uint64_t) || !index_value(rows->file, &e, value, sizeof value) ||
          load_be64(value) == UNDECIDED_DOUBTED;
@@ -90,7 +90,7 @@ void rescue_rows_open(struct rescue_rows *rows, struct index_file *f, const stru
   rows->file = f;
   rows->bucket = *bucket;
   rows->prefix = prefix;
-  index_seek(&c, f, INDEX_CTX, uuid);
+  index_seek(&c, f, STORE_CTX, uuid);
   if (!index_next(&c, &e) || !slice_eq(e.key, uuid)) return;
   if (!context_enter(rows, &e)) f->damaged = true;
   rescue_rows_next(rows);
@@ -106,7 +106,7 @@ static bool purge_entry_find(struct rescue_rows *rows, struct slice key, struct 
     memcpy(at.bytes + KEYS_CTX_BYTES, key.data, len);
     at.bytes[KEYS_CTX_BYTES + len] = last ? KEYS_END : KEYS_CHILD;
     struct slice front = slice_of(at.bytes, KEYS_CTX_BYTES + len + 1);
-    index_seek(&rows->lookup, rows->file, last ? INDEX_PURGE : INDEX_ROWS, front);
+    index_seek(&rows->lookup, rows->file, last ? STORE_PURGE : STORE_ROWS, front);
     if (!index_next(&rows->lookup, e) || !slice_starts_with(e->key, front)) return false;
     if (last) return true;
     if (!index_value(rows->file, e, at.bytes, KEYS_CTX_BYTES)) return false;

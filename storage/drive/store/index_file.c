@@ -7,26 +7,16 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "storage/drive/pages/page.h"
+#include "storage/drive/store/tree.h"
 
 #define ALL_RECORDS MEMTABLE_OPEN
 constexpr size_t IDENTITY_BYTES_MAX = 8192;
 
-static const char *const table_names[INDEX_TABLE_COUNT] = {
-    [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
-    [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und", [INDEX_EXTENTS] = "extent",
-    [INDEX_SYS] = "sys",     [INDEX_PIECES] = "piece",
-};
-static const enum store_table log_tables[INDEX_TABLE_COUNT] = {
-    [INDEX_CTX] = STORE_CTX,
-    [INDEX_ROWS] = STORE_ROWS,
-    [INDEX_INLINE] = STORE_INLINE,
-    [INDEX_PURGE] = STORE_PURGE,
-    [INDEX_UNDECIDED] = STORE_UNDECIDED,
-    [INDEX_EXTENTS] = STORE_EXTENT,
-    [INDEX_SYS] = STORE_SYS,
-    [INDEX_PIECES] = STORE_PIECE,
-};
+/* A rescue can do without all but the first ones. */
+constexpr unsigned NEEDED_TABLE_COUNT = 3;
+static const enum store_table read_tables[] = {STORE_CTX,   STORE_ROWS,      STORE_INLINE,
+                                               STORE_PURGE, STORE_UNDECIDED, STORE_EXTENT,
+                                               STORE_SYS,   STORE_PIECE};
 
 struct meta {
   uint32_t page_bytes;
@@ -103,11 +93,11 @@ static void cursor_seek(struct index_cursor *c, uint64_t page, struct slice key)
   }
 }
 
-void index_seek(struct index_cursor *c, struct index_file *f, enum index_table table,
+void index_seek(struct index_cursor *c, struct index_file *f, enum store_table table,
                 struct slice key) {
   c->file = f;
   c->holds = false;
-  c->node = f->logged ? memtable_seek(f->logged, log_tables[table], key, ALL_RECORDS) : nullptr;
+  c->node = f->logged ? memtable_seek(f->logged, table, key, ALL_RECORDS) : nullptr;
   cursor_seek(c, f->page_bytes ? f->roots[table] : PAGE_NONE, key);
 }
 
@@ -188,15 +178,15 @@ static bool tables_find(struct index_file *f, const struct meta *meta, uint64_t 
   if (!meta->page_bytes) return false;
   f->page_bytes = meta->page_bytes;
   f->page_count = file_bytes / meta->page_bytes;
-  for (unsigned i = 0; i < INDEX_TABLE_COUNT; i++) {
-    struct slice name = slice_str(table_names[i]);
+  for (unsigned i = 0; i < ARRAY_LEN(read_tables); i++) {
+    struct slice name = slice_str(tree_tables[read_tables[i]].name);
     struct index_entry e;
     struct page_tree record = {};
     cursor_seek(&c, meta->root, name);
     bool found =
         index_next(&c, &e) && slice_eq(e.key, name) && index_value(f, &e, &record, sizeof record);
-    if (!found && i <= INDEX_INLINE) return false; /* a rescue can do without the others */
-    f->roots[i] = found ? record.root : PAGE_NONE;
+    if (!found && i < NEEDED_TABLE_COUNT) return false;
+    f->roots[read_tables[i]] = found ? record.root : PAGE_NONE;
   }
   return true;
 }
@@ -218,7 +208,7 @@ unsigned index_file_format(struct index_file *f) {
   _cleanup_(index_cursor_close) struct index_cursor c = {};
   uint8_t identity[IDENTITY_BYTES_MAX];
   struct index_entry e;
-  index_seek(&c, f, INDEX_SYS, SLICE_LIT(SYS_IDENTITY));
+  index_seek(&c, f, STORE_SYS, SLICE_LIT(SYS_IDENTITY));
   if (!index_next(&c, &e) || !slice_eq(e.key, SLICE_LIT(SYS_IDENTITY))) return 0;
   return e.value_len && index_value(f, &e, identity, sizeof identity) ? identity[0] : 0;
 }
@@ -229,7 +219,7 @@ static bool mark_find(struct index_file *f, struct wal_mark *ret_mark) {
   _cleanup_(index_cursor_close) struct index_cursor c = {0};
   uint8_t value[WAL_MARK_BYTES];
   struct index_entry e;
-  index_seek(&c, f, INDEX_SYS, SLICE_LIT(WAL_MARK_KEY));
+  index_seek(&c, f, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
   if (!index_next(&c, &e) || !slice_eq(e.key, SLICE_LIT(WAL_MARK_KEY))) return false;
   if (index_value(f, &e, value, sizeof value) &&
       wal_mark_decode(slice_of(value, e.value_len), ret_mark) == 0)

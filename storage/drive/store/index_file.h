@@ -14,23 +14,11 @@
 
 #define INDEX_DEPTH_MAX 32
 
-enum index_table {
-  INDEX_CTX,
-  INDEX_ROWS,
-  INDEX_INLINE,
-  INDEX_PURGE,
-  INDEX_UNDECIDED,
-  INDEX_EXTENTS,
-  INDEX_SYS,
-  INDEX_PIECES,
-  INDEX_TABLE_COUNT
-};
-
 struct index_file {
   int fd;
   uint32_t page_bytes; /* 0: the file is unusable, and every table looks empty */
   uint64_t page_count;
-  uint64_t roots[INDEX_TABLE_COUNT];
+  uint64_t roots[STORE_TABLE_COUNT];
   bool damaged; /* a reader has skipped something */
   uint8_t *log;
   struct memtable *logged; /* or NULL */
@@ -68,8 +56,8 @@ struct index_cursor {
   bool holds;
 };
 
-/* Puts the cursor in front of the first entry at or after `key`. */
-void index_seek(struct index_cursor *c, struct index_file *f, enum index_table table,
+/* Puts the cursor in front of the first entry at or after `key`, in one of the `read_tables`. */
+void index_seek(struct index_cursor *c, struct index_file *f, enum store_table table,
                 struct slice key);
 /* Returns false at the end of the table. */
 bool index_next(struct index_cursor *c, struct index_entry *ret_entry);
