@@ -20,7 +20,6 @@
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
 #include <errno.h>
-#include <stdatomic.h>
 
 #include "storage/drive/index/status.h"
 #include "storage/drive/store/span.h"
@@ -107,9 +106,6 @@ struct drive_options {
  * index map failed and that the drive must not be trusted again. */
 _must_check_ int drive_open(const struct drive_options *opt, struct drive **ret_drive,
                             struct drive_error *ret_error);
-/* Frees the chunks that a crash has left without a record. It looks at every file, on any one
- * thread beside the others, and returns early once `stop` is set. */
-int drive_sweep(struct drive *d, const atomic_bool *stop);
 /* Makes the last write, which marks a clean shutdown. drive_close does this too; a caller that must
  * record a failure calls drive_finish itself and then checks drive_failed(). */
 void drive_finish(struct drive *d);

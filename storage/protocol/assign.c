@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/caps.h"
 #include "storage/protocol/layout.h"
 
 #define NO_DRIVE UINT16_MAX

@@ -14,11 +14,9 @@
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
-#include "storage/protocol/caps.h"
 #include "storage/protocol/upload_key.h"
 
 #define PLACEMENT_FORMAT 1
-#define ZONES_MAX MAP_HOSTS_MAX
 
 unsigned partition_count = PARTITIONS_USUAL;
 
@@ -54,6 +52,38 @@ static int ranked_cmp(const void *a, const void *b) {
   return x->drive < y->drive ? -1 : x->drive > y->drive;
 }
 
+/* The most drives that a partition can take under the caps. */
+static unsigned caps_reach(const struct cluster_map *map, const struct map_pool *pool,
+                           struct caps caps) {
+  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0}, total = 0;
+  for (unsigned i = 0; i < pool->drive_count; i++) {
+    unsigned host = map->drives[pool->drives[i]].host, zone = map->hosts[host].zone_index;
+    if (hosts[host] == caps.host || zones[zone] == caps.zone) continue;
+    hosts[host]++;
+    zones[zone]++;
+    total++;
+  }
+  return total;
+}
+
+struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool) {
+  bool hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0};
+  unsigned host_count = 0, zone_count = 0;
+  for (unsigned i = 0; i < pool->drive_count; i++) {
+    unsigned host = map->drives[pool->drives[i]].host, zone = map->hosts[host].zone_index;
+    host_count += !hosts[host];
+    zone_count += !zones[zone];
+    hosts[host] = zones[zone] = true;
+  }
+  assert(host_count > 0 && zone_count > 0);
+  /* Zones first, with hosts unbounded; then hosts under the zones' cap. */
+  struct caps caps = {.zone = DIV_UP(pool->n, zone_count), .host = pool->n};
+  while (caps_reach(map, pool, caps) < pool->n) caps.zone++;
+  caps.host = DIV_UP(pool->n, host_count);
+  while (caps_reach(map, pool, caps) < pool->n) caps.host++;
+  return caps;
+}
+
 static void place_partition(const struct cluster_map *map, const struct map_pool *pool,
                             struct caps caps, const uint64_t *seeds, unsigned partition,
                             uint16_t *slots) {
@@ -63,7 +93,7 @@ static void place_partition(const struct cluster_map *map, const struct map_pool
     ranked[i] = (struct ranked){mix64(seeds[i] ^ salt), pool->drives[i]};
   qsort(ranked, pool->drive_count, sizeof ranked[0], ranked_cmp);
 
-  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[ZONES_MAX] = {0}, taken = 0;
+  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0}, taken = 0;
   for (unsigned i = 0; i < pool->drive_count && taken < pool->n; i++) {
     unsigned drive = ranked[i].drive, host = map->drives[drive].host,
              zone = map->hosts[host].zone_index;

@@ -64,6 +64,13 @@ struct placement {
   unsigned holds; /* besides its maker's */
 };
 
+/* How many drives one zone and one host may give to a partition. */
+struct caps {
+  unsigned zone, host;
+};
+/* Returns the lowest caps that leave N drives. The pool must have that many. */
+struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool);
+
 _must_check_ int placement_build(const struct cluster_map *map, struct placement **ret_placement);
 /* Each hold, and the maker, end with one placement_free. */
 const struct placement *placement_hold(const struct placement *p);

@@ -79,10 +79,7 @@ static bool row_fields_ok(const struct row *row) {
                               !compress_len_is_valid(row->size, row->compressed_len)))
     return false;
   if (row->sealed && !row_may_be_sealed(row)) return false;
-  if (row->kind == ROW_KILLED) {
-    struct version named = version_of_id(&row->op_id);
-    if (version_cmp(&named, &row->ver) != 0) return false;
-  }
+  if (row->kind == ROW_KILLED && !version_is_first(&row->ver, &row->op_id)) return false;
   if (row_has_data(row) == id128_is_zero(&row->data_id)) return false;
   return row->etag.len <= ETAG_BYTES_MAX;
 }

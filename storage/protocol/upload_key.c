@@ -5,6 +5,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/invariant.h"
+#include "config/util/decimal.h"
 
 #define REGISTER_END 0x01
 #define SPACE_VERSION_REGISTERS 0xf3
@@ -67,17 +68,15 @@ void part_key(unsigned partition, const struct id128 *upload, unsigned number,
 int part_key_parse(struct slice key, unsigned *ret_partition, struct id128 *ret_upload,
                    unsigned *ret_number) {
   uint8_t partition[2];
-  unsigned number = 0;
+  uint64_t number = 0;
   if (key.len != PARTS_PREFIX_LEN && key.len != PART_KEY_LEN) return ERR_INVALID;
   if (hex_decode(slice_of(key.data, 4), partition, sizeof partition) < 0) return ERR_INVALID;
   if (hex_decode(slice_of(key.data + 4, UPLOAD_ID_TEXT_LEN), ret_upload->bytes, 16) < 0)
     return ERR_INVALID;
-  for (size_t i = PARTS_PREFIX_LEN; i < key.len; i++) {
-    if (key.data[i] < '0' || key.data[i] > '9') return ERR_INVALID;
-    number = number * 10 + (unsigned)(key.data[i] - '0');
-  }
+  const struct slice digits = slice_of(key.data + PARTS_PREFIX_LEN, key.len - PARTS_PREFIX_LEN);
+  if (digits.len && !parse_decimal(digits, &number)) return ERR_INVALID;
   *ret_partition = load_be16(partition);
-  *ret_number = number;
+  *ret_number = (unsigned)number;
   return 0;
 }
 

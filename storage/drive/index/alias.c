@@ -162,8 +162,7 @@ static unsigned row_names(const struct row *row, const struct version *ver,
     names[count++] = ALIAS_UNKNOWN;
     return count;
   }
-  struct version own = version_of_id(&row->op_id);
-  if (version_cmp(&own, ver) != 0) {
+  if (!version_is_first(ver, &row->op_id)) {
     names[count++] = row->op_id;
     names[count++] = ALIAS_MOVED;
   }
@@ -226,19 +225,6 @@ static int key_aliases_make(struct drive *d, const struct index_key *prefix,
   return batch_put(d, STORE_ALIAS, id_slice(&key_id), (struct slice){0});
 }
 
-static int key_aliases_drop(struct drive *d, const struct id128 *key_id) {
-  for (;;) {
-    struct index_key at;
-    struct slice v;
-    index_key_set(&at, id_slice(key_id));
-    int err = keys_seek(d->batch.txn, STORE_ALIAS, &at, &v);
-    if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
-    if (!slice_starts_with(index_key_slice(&at), id_slice(key_id))) return 0;
-    err = store_del(d->batch.txn, STORE_ALIAS, index_key_slice(&at));
-    if (err < 0) return batch_break(d, err);
-  }
-}
-
 /* Splits a row's key. Returns ERR_NOT_FOUND if its key has no aliases. */
 static int row_key_split(struct drive *d, const struct index_key *row_key,
                          struct index_key *ret_prefix, struct version *ret_ver,
@@ -279,7 +265,8 @@ int aliases_remove(struct drive *d, const struct index_key *row_key, const struc
   if (row_key->len <= KEYS_VERSION_BYTES) return 0; /* the key of a damaged entry */
   int err = row_key_split(d, row_key, &prefix, &ver, &key_id);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
-  if (rows_count(d->batch.txn, &prefix, 3) < 3) return key_aliases_drop(d, &key_id);
+  if (rows_count(d->batch.txn, &prefix, 3) < 3)
+    return batch_del_prefix(d, STORE_ALIAS, id_slice(&key_id));
   err = row ? row_aliases_set(d, &key_id, &ver, row, false) : 0;
   return err < 0 ? err : row_aliases_set(d, &key_id, &ver, nullptr, false);
 }

@@ -42,6 +42,13 @@ _must_check_ int key_rows_name(struct store_txn *txn, const struct index_key *pr
                                const struct key_ref *ref, const struct version *except,
                                bool (*names)(const struct row *row, const struct id128 *id),
                                const struct id128 *id, bool *ret_named);
+static inline bool row_names_data(const struct row *row, const struct id128 *data_id) {
+  return row_has_data(row) && id128_eq(&row->data_id, data_id);
+}
+static inline bool row_names_upload(const struct row *row, const struct id128 *upload) {
+  const struct id128 its = upload_of_data(&row->data_id);
+  return row->manifest_len && id128_eq(&its, upload);
+}
 
 /* The writer calls the first after it has stored a row, and the second before it erases one. `row`
  * is NULL for a row that cannot be read. */

@@ -23,7 +23,7 @@ static int chunk_rows_find(struct store_txn *txn, const struct peer_request *req
   int err = named_rows_open(txn, prefix, *data_id, &it);
   while (err >= 0 && (err = named_rows_next(&it, &at)) > 0) {
     if (row_decode(at.value, &req->bucket, req->key, &row) < 0) continue;
-    if (!row_has_data(&row) || !id128_eq(&row.data_id, data_id)) continue;
+    if (!row_names_data(&row, data_id)) continue;
     keys_row(prefix, &at.ver, &row_key);
     if (heal_entry(txn, &row_key) >> req->slot & 1)
       rows->any_queued = true;
@@ -57,8 +57,7 @@ int damage_note(struct drive *d, const struct peer_request *req, struct peer_rep
 
 int damage_inherit(struct drive *d, const struct peer_request *req, const struct index_key *prefix,
                    const struct row *row) {
-  const struct version first = version_of_id(&row->op_id);
-  if (version_cmp(&first, &row->ver) == 0 || !row_has_data(row)) return 0;
+  if (version_is_first(&row->ver, &row->op_id) || !row_has_data(row)) return 0;
   if (store_count(d->batch.txn, STORE_HEAL) == 0 || MUTANT(DAMAGE_NOT_INHERITED)) return 0;
   struct chunk_rows rows = {0};
   const int err = chunk_rows_find(d->batch.txn, req, prefix, &row->data_id, &rows);

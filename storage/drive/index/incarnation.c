@@ -11,7 +11,7 @@
  * A drive may crash before it has recorded a loss. Until then, its serial must not displace the one
  * that proves the loss: see drive_serial_to_tell and drive_serial_to_remember. */
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/serial.h"
+#include "storage/drive/index/index.h"
 #include "storage/protocol/wire/wire.h"
 #include "storage/protocol/wire/work_local.h"
 

@@ -48,6 +48,7 @@ bool request_is_of_client(const struct peer_request *req);
 _must_check_ int batch_put(struct drive *d, enum store_table table, struct slice key,
                            struct slice value);
 _must_check_ int batch_del(struct drive *d, enum store_table table, struct slice key);
+_must_check_ int batch_del_prefix(struct drive *d, enum store_table table, struct slice prefix);
 int batch_break(struct drive *d, int err);
 int batch_put_counters(struct drive *d);
 /* Takes the counts from the transaction that is about to be committed. */
@@ -116,6 +117,8 @@ _must_check_ int incarnation_store(struct drive *d);
 /* The first shows other threads what was committed, and they read it with the second. */
 void incarnation_publish(struct drive *d);
 struct drive_incarnation incarnation_published(struct drive *d);
+/* Returns which transaction a reader sees, or the number 0. The published serial can lag behind. */
+struct drive_serial snapshot_serial(const struct drive *d, struct store_txn *txn);
 /* Returns ERR_NO_VOTE or ERR_STALE_EPOCH if the drive must not serve this request. */
 _must_check_ int incarnation_admits(const struct drive_incarnation *inc, struct drive *d,
                                     const struct peer_request *req, struct peer_reply *reply);
@@ -184,10 +187,9 @@ _must_check_ int blob_drop(struct drive *d, const struct id128 *data_id, unsigne
 /* Returns true if an entry of a segment has lost its record by now. What was read of it may then
  * have been a hole. This begins a transaction of its own. */
 bool blob_has_left(struct drive *d, const struct chunk_name *name);
-/* These make records and files agree (sweep.c). The first runs in the transaction of the start, and
- * leaves to the second what can wait. */
+/* Makes records and files agree (sweep.c). It runs in the transaction of the start, and leaves to
+ * drive_sweep what can wait. */
 _must_check_ int sweep_at_start(struct drive *d, bool checked);
-_must_check_ int sweep_beside(struct drive *d, const atomic_bool *stop);
 /* Returns true for the segments that this boot has made. */
 bool segment_is_new(const struct drive *d, uint64_t id);
 

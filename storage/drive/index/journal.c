@@ -73,18 +73,9 @@ int journal_put(struct drive *d, const struct journal *j) {
 }
 
 int journal_drop(struct drive *d, const struct id128 *instance) {
-  struct index_key prefix = {.len = instance ? HEAD_KEY_BYTES : NAME_BYTES};
-  struct slice v;
-  memcpy(prefix.bytes, SYS_WATCH, NAME_BYTES);
-  if (instance) memcpy(prefix.bytes + NAME_BYTES, instance->bytes, sizeof instance->bytes);
-  struct index_key at = prefix;
-  int err;
-  while ((err = keys_seek(d->batch.txn, STORE_SYS, &at, &v)) == 0 && at.len >= prefix.len &&
-         memcmp(at.bytes, prefix.bytes, prefix.len) == 0) {
-    err = batch_del(d, STORE_SYS, index_key_slice(&at));
-    if (err < 0) return err;
-  }
-  return err < 0 && err != ERR_NOT_FOUND ? batch_break(d, err) : 0;
+  uint8_t prefix[HEAD_KEY_BYTES] = SYS_WATCH;
+  if (instance) memcpy(prefix + NAME_BYTES, instance->bytes, sizeof instance->bytes);
+  return batch_del_prefix(d, STORE_SYS, slice_of(prefix, instance ? HEAD_KEY_BYTES : NAME_BYTES));
 }
 
 static void journal_append(struct drive *d, const struct key_ref *ref, const struct version *ver) {

@@ -165,7 +165,7 @@ static bool sweep_file_beside(void *arg, const struct chunk_name *name) {
   return s->err == 0 || s->err == ERR_CORRUPT; /* A damaged record keeps its chunk. */
 }
 
-int sweep_beside(struct drive *d, const atomic_bool *stop) {
+int drive_sweep(struct drive *d, const atomic_bool *stop) {
   struct sweep s = {.d = d, .stop = stop, .worked_ms = d->now_ms()};
   if (!d->sweep_owed) return 0;
   int err = d->store->ops->file_list(d->store, sweep_file_beside, &s);

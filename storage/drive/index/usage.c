@@ -51,9 +51,8 @@ static struct usage usage_negated(struct usage u) {
 
 /* A kept version that was proposed again has two rows, and counts at its original stamp. */
 static bool row_counts(const struct row *row) {
-  struct version named = version_of_id(&row->op_id);
   return row->kind == ROW_PUT &&
-         (!row->keep || MUTANT(USAGE_COUNTS_TWICE) || version_cmp(&named, &row->ver) == 0);
+         (!row->keep || MUTANT(USAGE_COUNTS_TWICE) || version_is_first(&row->ver, &row->op_id));
 }
 
 /* ---- the counters and their log ---- */
@@ -298,11 +297,6 @@ static void report_parts_gone(struct report *r, const struct key_ref *parts,
   }
 }
 
-static bool row_has_upload(const struct row *row, const struct id128 *upload) {
-  const struct id128 its = upload_of_data(&row->data_id);
-  return row->manifest_len && id128_eq(&its, upload);
-}
-
 /* The parts of a replaced row stay if another row names them, as after a change of tags. */
 static void report_upload_replaced(struct report *r, const struct index_key *prefix,
                                    const struct key_ref *ref, const struct row *row,
@@ -310,7 +304,7 @@ static void report_upload_replaced(struct report *r, const struct index_key *pre
   const struct id128 upload = upload_of_data(&row->data_id);
   uint8_t key[PARTS_PREFIX_LEN];
   bool named = false;
-  if (key_rows_name(r->txn, prefix, ref, &row->ver, row_has_upload, &upload, &named) < 0 || named)
+  if (key_rows_name(r->txn, prefix, ref, &row->ver, row_names_upload, &upload, &named) < 0 || named)
     return;
   const struct key_ref parts = parts_ref(ref, &upload, key);
   struct index_key queued;

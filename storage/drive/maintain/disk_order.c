@@ -225,8 +225,7 @@ static void serve_queued(struct order_page *p, struct peer_work *e, const struct
 
 static bool row_names_chunk(const struct peer_work *e, struct slice bytes, const struct id128 *id) {
   struct row row;
-  return bytes.len && row_decode(bytes, &e->bucket, e->key, &row) == 0 && row_has_data(&row) &&
-         id128_eq(&row.data_id, id);
+  return bytes.len && row_decode(bytes, &e->bucket, e->key, &row) == 0 && row_names_data(&row, id);
 }
 
 /* A later proposal of the version may have replaced the scanned row, and has the same chunk. */

@@ -163,8 +163,8 @@ static int segment_take(struct drive *d, const struct peer_request *req, const s
 /* Returns the pool whose rules for a full drive apply. A manifest that is proposed again may use
  * the reserve. It replaces the one in the upload's register, and an abort may depend on it. */
 static unsigned room_pool(const struct peer_request *req, const struct row *row) {
-  struct version named = version_of_id(&row->op_id);
-  return row->manifest_len && version_cmp(&named, &row->ver) != 0 ? MAP_POOL_SYSTEM : req->pool;
+  return row->manifest_len && !version_is_first(&row->ver, &row->op_id) ? MAP_POOL_SYSTEM
+                                                                        : req->pool;
 }
 
 /* One transaction swaps the records, so a damaged chunk stays until its successor is durable. */
@@ -211,9 +211,8 @@ static int accept_chunk(struct drive *d, const struct peer_request *req, const s
  * nothing, and deleting a bucket or a locked version writes registers in the system pool. */
 static bool accept_lacks_room(struct drive *d, const struct peer_request *req,
                               const struct row *row) {
-  struct version named = version_of_id(&row->op_id);
   if (row->kind != ROW_PUT || row_has_data(row) || req->pool == MAP_POOL_SYSTEM) return false;
-  return version_cmp(&named, &row->ver) == 0 &&
+  return version_is_first(&row->ver, &row->op_id) &&
          (drive_index_full(d) || drive_refuses_data(d, req->pool, true));
 }
 
@@ -439,12 +438,10 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
   if (version_cmp(&promised, &ks->floor) <= 0) return ERR_FLOOR;
   if (c == 0) return 0;
   int err = drive_clock_check(d, &promised);
-  if (err == 0 && !ks->known) {
-    err = keys_make(d->batch.txn, &req->bucket, req->key, &ks->prefix);
-    if (err < 0) return batch_break(d, err);
-    ks->known = true;
-  }
   if (err < 0) return err;
+  if (!ks->known) err = keys_make(d->batch.txn, &req->bucket, req->key, &ks->prefix);
+  if (err < 0) return batch_break(d, err);
+  ks->known = true;
   drive_note_version(d, &promised);
   return promised_put(d, &ks->prefix, &promised);
 }
@@ -545,12 +542,10 @@ int drive_promise(struct drive *d, const struct peer_request *req, struct peer_r
     return err;
   }
   /* Build the reply first: a drive that cannot read a key's rows must not promise. */
-  err = rows_reply(d, txn, req, reply);
+  err = drive_rows(d, txn, req, reply);
   if (err < 0) return err;
-  if (!ks.known) {
-    err = keys_make(txn, &req->bucket, req->key, &ks.prefix);
-    if (err < 0) return batch_break(d, err);
-  }
+  if (!ks.known) err = keys_make(txn, &req->bucket, req->key, &ks.prefix);
+  if (err < 0) return batch_break(d, err);
   drive_note_version(d, &req->ver);
   return MUTANT(PROMISE_FORGOTTEN) ? 0 : promised_put(d, &ks.prefix, &req->ver);
 }

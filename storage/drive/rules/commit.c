@@ -18,10 +18,8 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
   if (err == 0) err = key_rows_next(&it, &at);
   if (err > 0) {
     err = row_peek(at.value, &peek);
-    struct version named = version_of_id(&peek.op_id);
-    bool moved = err == 0 && version_cmp(&named, ver) != 0;
     *ret_kind = err == 0 ? peek.kind : 0;
-    older = err == 0 && peek.keep && moved;
+    older = err == 0 && peek.keep && !version_is_first(ver, &peek.op_id);
     if (err < 0 || !peek.keep) older = (err = key_rows_next(&it, &at)) > 0;
     /* A mark is stored whatever stands above it, so it may be superseded itself. */
     older = older || (*ret_kind == ROW_KILLED && !peek.keep);

@@ -11,7 +11,6 @@
 #include "storage/drive/rules/feed.h"
 
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/serial.h"
 
 #define GAP_BYTES_MAX 256
 /* A row that has been undecided for longer no longer holds up the gap of its bucket. */

@@ -44,11 +44,6 @@ int parts_check_object(struct store_txn *txn, const struct peer_request *req,
   return parts_over(txn, &bucket, slice_of(key, sizeof key));
 }
 
-static bool row_names_upload(const struct row *row, const struct id128 *upload) {
-  struct id128 its = upload_of_data(&row->data_id);
-  return row->manifest_len && id128_eq(&its, upload);
-}
-
 int parts_named(struct store_txn *txn, const struct index_key *prefix, const struct key_ref *ref,
                 const struct id128 *upload, bool *ret_named) {
   return key_rows_name(txn, prefix, ref, nullptr, row_names_upload, upload, ret_named);

@@ -247,8 +247,9 @@ static bool rows_has_chunk(struct store_txn *txn, const struct peer_request *req
   return chunk_present(txn, &data_id, req->slot) == 0;
 }
 
-int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+int drive_rows(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
+  if (!keys_valid(req->key)) return ERR_INVALID;
   _uninitialized_ struct peer_rows rows;
   _uninitialized_ struct inline_chunk chunk;
   struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
@@ -267,9 +268,4 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   byte_writer_free(&run.killed);
   free(run.long_room);
   return err;
-}
-
-int drive_rows(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-               struct peer_reply *reply) {
-  return keys_valid(req->key) ? rows_reply(d, txn, req, reply) : ERR_INVALID;
 }

@@ -9,10 +9,7 @@
 
 /* ---- read.c and list.c ---- */
 
-drive_reader drive_rows, drive_list;
-/* Builds the reply to a READ or a granted PROMISE. */
-_must_check_ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-                            struct peer_reply *reply);
+drive_reader drive_rows, drive_list; /* The first also builds the reply to a granted PROMISE. */
 
 /* ---- accept.c ---- */
 

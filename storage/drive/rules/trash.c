@@ -41,10 +41,6 @@ static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows foll
 
 /* ---- rows ---- */
 
-static bool row_names_data(const struct row *row, const struct id128 *data_id) {
-  return row_has_data(row) && id128_eq(&row->data_id, data_id);
-}
-
 static int trash_put(struct drive *d, const struct key_ref *ref, struct slice blob_key,
                      uint64_t gen, uint64_t delay_ms_min) {
   uint8_t key[TRASH_KEY_BYTES], buf[KEY_REF_BYTES_MAX];
@@ -145,11 +141,6 @@ struct superseded_by {
   unsigned reproposal_count;
 };
 
-static bool is_original(const struct row_peek *peek) {
-  struct version named = version_of_id(&peek->op_id);
-  return version_cmp(&named, &peek->ver) == 0;
-}
-
 static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, bool chosen) {
   if (MUTANT(KEEP_DROPPED) && s->null_chosen) return peek->kind != ROW_KILLED;
   if (!peek->keep && s->null_chosen) return true;
@@ -157,8 +148,8 @@ static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, 
   for (unsigned i = 0; i < s->reproposal_count; i++) {
     struct reproposal *m = &s->reproposals[i];
     if (!id128_eq(&m->op_id, &peek->op_id)) continue;
-    m->has_original = m->has_original || (chosen && is_original(peek));
-    return !peek->keep || !is_original(peek);
+    m->has_original = m->has_original || (chosen && version_is_first(&peek->ver, &peek->op_id));
+    return !peek->keep || !version_is_first(&peek->ver, &peek->op_id);
   }
   return false;
 }
@@ -166,7 +157,7 @@ static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, 
 static void superseded_note(struct superseded_by *s, const struct row_peek *peek,
                             struct named_rows *rows) {
   if (!peek->keep || MUTANT(KEEP_DROPPED)) s->null_chosen = true;
-  if (is_original(peek) || s->reproposal_count == REPROPOSALS_MAX) return;
+  if (version_is_first(&peek->ver, &peek->op_id) || s->reproposal_count == REPROPOSALS_MAX) return;
   for (unsigned i = 0; i < s->reproposal_count; i++)
     if (id128_eq(&s->reproposals[i].op_id, &peek->op_id)) return;
   s->reproposals[s->reproposal_count++] =

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/protocol/caps.h"
 #include "storage/protocol/outlook.h"
 
 #define N 6
