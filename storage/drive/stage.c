@@ -282,16 +282,12 @@ static int stage_seal(struct drive *d, struct stage *stage, const struct peer_re
   if (drive_failed(d)) return ERR_DRIVE_FAILED;
   if (!stage->file) err = stage_write(d, stage, req);
   if (err < 0) return err;
-  struct byte_writer w = {.max = CHUNK_TRAILER_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = CHUNK_TRAILER_BYTES_MAX};
   chunk_trailer_put(&w, &stage->info, &req->bucket, req->key);
-  if (w.failed) {
-    byte_writer_free(&w);
-    return -ENOMEM;
-  }
+  if (w.failed) return -ENOMEM;
   struct iovec iov = {w.data, w.len};
   uint64_t offset = CHUNK_HEADER_BYTES + stage->info.len;
   err = d->store->ops->file_write(stage->file, &iov, 1, offset);
-  byte_writer_free(&w);
   if (err == 0) err = d->store->ops->file_sync(stage->file);
   if (err < 0) return drive_store_err(d, "syncing a chunk file", err);
   if (d->store->rotates && d->direct_writes) d->store->ops->file_evict(stage->file, 0, 0);

@@ -168,7 +168,7 @@ void placement_discard(struct placement *p) {
 
 int placement_encode(const struct placement *p, const struct cluster_map *map, uint8_t **ret_bytes,
                      size_t *ret_len) {
-  struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
   put_u8(&w, PLACEMENT_FORMAT);
   put_u32(&w, p->epoch);
   put_u16(&w, (uint16_t)map->drive_count);
@@ -180,11 +180,8 @@ int placement_encode(const struct placement *p, const struct cluster_map *map, u
     size_t count = (size_t)p->partitions * p->n[i];
     for (size_t s = 0; s < count; s++) put_u16(&w, p->slots[i][s]);
   }
-  if (w.failed) {
-    byte_writer_free(&w);
-    return -ENOMEM;
-  }
-  *ret_bytes = w.data;
+  if (w.failed) return -ENOMEM;
+  *ret_bytes = TAKE(w.data);
   *ret_len = w.len;
   return 0;
 }

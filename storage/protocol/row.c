@@ -152,16 +152,13 @@ int row_encode(const struct row *row, const struct attr *attrs, unsigned attr_co
     if (!row_attr_ok(&attrs[i])) return ERR_INVALID;
   if (row_too_large(row, attrs, attr_count)) return ERR_TOO_LARGE;
 
-  struct byte_writer w = {.max = ROW_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = ROW_BYTES_MAX};
   row_put_fields(&w, row);
   row_put_attrs(&w, row, attrs, attr_count);
   if (row->note.len) put_str16(&w, row->note);
   if (!w.failed) put_u32(&w, row_crc(bucket, key, w.data, w.len));
-  if (w.failed) {
-    byte_writer_free(&w);
-    return -ENOMEM;
-  }
-  *ret_bytes = w.data;
+  if (w.failed) return -ENOMEM;
+  *ret_bytes = TAKE(w.data);
   *ret_len = w.len;
   return 0;
 }

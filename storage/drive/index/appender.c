@@ -198,7 +198,7 @@ bool appender_accepts(const struct drive *d, uint64_t len) {
 struct pending_entry *appender_write(struct drive *d, const struct chunk_info *info,
                                      const struct peer_request *req, const struct stage *stage) {
   struct chunk_name name = {.data_id = info->data_id, .index = info->index, .in_segment = true};
-  struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
+  _cleanup_(byte_writer_free) struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
   struct pending_entry *entry = nullptr;
   if (!appender_accepts(d, info->len)) return nullptr;
   segment_entry_put(&head, &name, info, &req->bucket, req->key);
@@ -215,7 +215,6 @@ struct pending_entry *appender_write(struct drive *d, const struct chunk_info *i
     pthread_mutex_unlock(&d->appender.write_mutex);
   }
   if (b) pthread_mutex_unlock(&b->mutex);
-  byte_writer_free(&head);
   return entry;
 }
 
@@ -285,11 +284,10 @@ struct extent_search {
 
 static void extent_search_run(void *arg) {
   struct extent_search *s = arg;
-  struct store_txn *txn;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   struct chunk_name first;
   if (store_begin(s->d->store, false, &txn) < 0) return;
   s->found_none = extent_next(txn, s->id, 0, &first) == ERR_NOT_FOUND;
-  store_abort(txn);
 }
 
 /* Frees a released entry, and adds the space that it leaves unused to `dead`. */
@@ -312,7 +310,7 @@ static void entry_free(struct drive *d, struct pending_entry *entry, struct byte
 
 static void entries_collect(struct drive *d) {
   struct appender *a = &d->appender;
-  struct byte_writer dead = {.max = PEER_BODY_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer dead = {.max = PEER_BODY_BYTES_MAX};
   struct list released;
   list_init(&released);
   pthread_mutex_lock(&a->mutex);
@@ -324,7 +322,6 @@ static void entries_collect(struct drive *d) {
   pthread_mutex_unlock(&a->mutex);
   list_foreach_safe(it, &released) entry_free(d, entry_of(it), &dead);
   if (!drive_failed(d)) chunks_free(d, &dead);
-  byte_writer_free(&dead);
 }
 
 void appender_collect(struct drive *d) {

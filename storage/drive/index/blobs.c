@@ -61,11 +61,10 @@ int blob_drop(struct drive *d, const struct id128 *data_id, unsigned index) {
 }
 
 bool blob_has_left(struct drive *d, const struct chunk_name *name) {
-  struct store_txn *txn;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   struct chunk_name now = {0};
   if (!name->in_segment || store_begin(d->store, false, &txn) < 0) return false;
   int err = blob_get(txn, &name->data_id, name->index, &now);
-  store_abort(txn);
   return err < 0 || now.gen != name->gen || now.offset != name->offset;
 }
 

@@ -86,12 +86,11 @@ static void journal_append(struct drive *d, const struct key_ref *ref, const str
     const struct id128 instance = bucket_instance(&ref->bucket);
     err = journal_drop(d, &instance);
   } else if (err == 0) {
-    struct byte_writer entry = {.max = 2 * KEY_REF_BYTES_MAX};
+    _cleanup_(byte_writer_free) struct byte_writer entry = {.max = 2 * KEY_REF_BYTES_MAX};
     entry_put(&entry, ref, ver);
     err = entry.failed ? -ENOMEM
                        : batch_put(d, STORE_SYS, journal_entry_key(&j, j.next++),
                                    slice_of(entry.data, entry.len));
-    byte_writer_free(&entry);
     if (err == 0) err = journal_put(d, &j);
   }
   if (err < 0) (void)batch_break(d, err);

@@ -288,16 +288,14 @@ static int entry_write(struct drive *d, const struct peer_request *req, const st
   static uint8_t zeros[SEGMENT_BLOCK_BYTES];
   uint32_t crcs[PEER_UNITS_MAX];
   struct iovec iov[PEER_UNITS_MAX + 2];
-  struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
+  _cleanup_(byte_writer_free) struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
   const struct chunk_info info = carried_chunk_info(req, row, crcs);
   for (unsigned i = 0; i < req->unit_count; i++)
     iov[1 + i] = (struct iovec){req->units[i].data, req->units[i].len};
   segment_entry_put(&head, name, &info, &req->bucket, req->key);
   iov[0] = (struct iovec){head.data, head.len};
   iov[1 + req->unit_count] = (struct iovec){zeros, (size_t)(name->span - head.len - info.len)};
-  int err = head.failed ? -ENOMEM : pieces_write(d, iov, req->unit_count + 2, name->span);
-  byte_writer_free(&head);
-  return err;
+  return head.failed ? -ENOMEM : pieces_write(d, iov, req->unit_count + 2, name->span);
 }
 
 int segment_append(struct drive *d, const struct peer_request *req, const struct row *row,

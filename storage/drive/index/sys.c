@@ -80,41 +80,32 @@ int sys_put_u64(struct store_txn *txn, const char *name, uint64_t v) {
 
 int drive_format_sys(struct store *store, const struct drive_identity *identity,
                      const char *canonical, struct slice table) {
-  struct store_txn *txn;
-  struct byte_writer w = {.max = 8192};
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 8192};
   struct slice id = identity_encode(identity, &w);
   int err = w.failed ? -ENOMEM : store_begin(store, true, &txn);
-  if (err < 0) {
-    byte_writer_free(&w);
-    return err;
-  }
-  err = store_put(txn, STORE_SYS, slice_str(SYS_IDENTITY), id);
+  if (err == 0) err = store_put(txn, STORE_SYS, slice_str(SYS_IDENTITY), id);
   if (err == 0) err = store_put(txn, STORE_SYS, slice_str(SYS_CANONICAL), slice_str(canonical));
   if (err == 0) err = store_put(txn, STORE_SYS, slice_str(SYS_TABLE), table);
   if (err == 0) err = sys_put_u64(txn, SYS_BOOT, 0);
   if (err == 0) err = sys_put_u64(txn, SYS_CLEAN, 1);
   if (err == 0 && identity->newcomer) err = incarnation_format_lost(txn);
-  byte_writer_free(&w);
-  if (err == 0) return store_commit(txn);
-  store_abort(txn);
-  return err;
+  return err < 0 ? err : store_commit(TAKE(txn));
 }
 
 int sys_read_identity(struct store *store, struct drive_identity *ret_identity) {
-  struct store_txn *txn = nullptr;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   struct slice value;
   int err = store_begin(store, false, &txn);
   if (err == 0) err = store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &value);
-  if (err == 0) err = identity_decode(value, ret_identity);
-  store_abort(txn);
-  return err;
+  return err < 0 ? err : identity_decode(value, ret_identity);
 }
 
 /* Copies a sys record and appends a NUL. */
 static int sys_copy(struct store_txn *txn, const char *name, uint8_t **ret_data, size_t *ret_len) {
   struct slice v;
   int err = store_get(txn, STORE_SYS, slice_str(name), &v);
-  if (err < 0) return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+  if (err < 0) return err;
   uint8_t *copy = malloc(v.len + 1);
   if (!copy) return -ENOMEM;
   if (v.len) memcpy(copy, v.data, v.len);
@@ -132,9 +123,8 @@ int sys_load(struct drive *d, struct store_txn *txn) {
   if (err == 0) err = identity_decode(v, &d->identity);
   if (err == 0) err = incarnation_load(d, txn);
   if (err == 0) err = sys_copy(txn, SYS_CANONICAL, &canonical, &canonical_len);
-  if (err < 0) return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
   d->canonical = (char *)canonical;
-  err = sys_copy(txn, SYS_TABLE, &d->table, &d->table_len);
+  if (err == 0) err = sys_copy(txn, SYS_TABLE, &d->table, &d->table_len);
   if (err == 0) err = store_get(txn, STORE_SYS, slice_str(SYS_BOOT), &v);
   if (err < 0) return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
   if (v.len != 8) return ERR_CORRUPT;
@@ -159,12 +149,10 @@ struct scrub_state scrub_get(struct store_txn *txn) {
 }
 
 static int scrub_put(struct drive *d, const struct scrub_state *s) {
-  struct byte_writer w = {.max = 2 * WORK_CURSOR_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 2 * WORK_CURSOR_BYTES_MAX};
   scrub_state_put(&w, s);
-  int err =
-      w.failed ? -ENOMEM : batch_put(d, STORE_SYS, SLICE_LIT(SYS_SCRUB), slice_of(w.data, w.len));
-  byte_writer_free(&w);
-  return err;
+  if (w.failed) return -ENOMEM;
+  return batch_put(d, STORE_SYS, SLICE_LIT(SYS_SCRUB), slice_of(w.data, w.len));
 }
 
 /* A scrub that begins again takes over the duties of the one that it replaces. */

@@ -191,7 +191,7 @@ static int walk_rows(struct drive *d, struct byte_writer *record, unsigned budge
 
 /* A walk that cannot go on must not break the batch, which may hold the deletes that make room. */
 void usage_walk(struct drive *d) {
-  struct byte_writer record = {.max = 2 * WORK_CURSOR_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer record = {.max = 2 * WORK_CURSOR_BYTES_MAX};
   struct slice v;
   d->usage_rests = true;
   int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
@@ -202,7 +202,6 @@ void usage_walk(struct drive *d) {
   if (d->batch.err == 0 && (left == 0 || record.len))
     (void)!batch_put(d, STORE_USAGE, WALK_KEY, slice_of(record.data, left ? record.len : 0));
   d->usage_rests = left <= 0;
-  byte_writer_free(&record);
 }
 
 int usage_forget(struct drive *d) {

@@ -150,13 +150,10 @@ static int step_fill(struct checkpoint *c, struct store_txn *txn) {
 }
 
 static int step_run(struct checkpoint *c) {
-  struct store_txn *txn;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   int err = store_begin(c->logged->options.tree, true, &txn);
-  if (err < 0) return err;
-  err = step_fill(c, txn);
-  if (err == 0) return store_commit(txn);
-  store_abort(txn);
-  return err;
+  if (err == 0) err = step_fill(c, txn);
+  return err < 0 ? err : store_commit(TAKE(txn));
 }
 
 /* The values come from the file, which the disk or another program may have changed since. */

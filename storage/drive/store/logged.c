@@ -158,11 +158,8 @@ static int reader_begin(struct logged *l, struct store_txn **ret_txn) {
 
 /* Only a write transaction of the tree notices every foreign file. A checkpoint begins its own. */
 static int tree_check(struct logged_txn *t) {
-  struct logged *l = t->logged;
-  struct store_txn *probe = nullptr;
-  int err = t->layers[LAYER_FROZEN] ? 0 : store_begin(l->options.tree, true, &probe);
-  store_abort(probe);
-  return err;
+  _cleanup_(store_abortp) struct store_txn *probe = nullptr;
+  return t->layers[LAYER_FROZEN] ? 0 : store_begin(t->logged->options.tree, true, &probe);
 }
 
 /* Returns the lowest number that a transaction names. The caller holds the mutex. */
@@ -445,14 +442,13 @@ int logged_commit(struct store_txn *txn) {
 /* ---- opening and closing ---- */
 
 static int mark_load(struct logged *l) {
-  struct store_txn *txn;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   struct slice value;
   int err = store_begin(l->options.tree, false, &txn);
   if (err < 0) return err;
   for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) l->counts[i] = store_count(txn, i);
   err = store_get(txn, STORE_SYS, SLICE_LIT(WAL_MARK_KEY), &value);
   if (err == 0) err = wal_mark_decode(value, &l->next);
-  store_abort(txn);
   l->on = err == 0;
   return err == ERR_NOT_FOUND ? 0 : err;
 }

@@ -196,6 +196,9 @@ static inline int store_commit(struct store_txn *t) {
 static inline void store_abort(struct store_txn *t) {
   if (t) t->store->ops->abort(t);
 }
+static inline void store_abortp(struct store_txn **t) {
+  store_abort(*t);
+}
 static inline int store_get(struct store_txn *t, enum store_table table, struct slice key,
                             struct slice *ret_value) {
   return t->store->ops->get(t, table, key, ret_value);

@@ -68,7 +68,7 @@ void lmdb_trim(struct store_lmdb *s) {
  * this commits once more, with an entry that stays the same. */
 static int trim_last_commit(struct store_lmdb *s) {
   struct pages_snapshot snapshot;
-  struct store_txn *txn = nullptr;
+  _cleanup_(store_abortp) struct store_txn *txn = nullptr;
   struct slice v;
   pages_snapshot(s->pages, &snapshot);
   if (snapshot.txn == s->idle_txn) return 0;
@@ -76,7 +76,6 @@ static int trim_last_commit(struct store_lmdb *s) {
   if (err == 0) err = store_get(txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), &v);
   if (err == 0) err = store_put(txn, STORE_SYS, SLICE_LIT(SYS_IDENTITY), v);
   if (err == 0 && (err = store_commit(TAKE(txn))) == 0) s->idle_txn = snapshot.txn + 1;
-  store_abort(txn);
   return err == ERR_NO_SPACE || err == ERR_NOT_FOUND || err == -ENOMEM ? 0 : err;
 }
 
