@@ -48,8 +48,7 @@ static const char *principal_check(const json_t *principal) {
 }
 
 static bool is_of_service(struct slice action, const char *prefix) {
-  size_t len = strlen(prefix);
-  return action.len > len && http_slice_is(slice_of(action.data, len), prefix);
+  return action.len > strlen(prefix) && http_slice_starts(action, prefix);
 }
 
 bool policy_action_is_outside_s3(struct slice action) {
@@ -213,7 +212,7 @@ static int policy_read(struct slice text, enum dialect dialect, bool identity,
   if (!json) return ERR_INVALID;
   const char *why = document_check(json, identity);
   const json_t *list = json_object_get(json, "Statement"), *one;
-  size_t count = json_is_array(list) ? json_array_size(list) : list ? 1 : 0;
+  size_t count = count_of(list);
   if (!why && (count == 0 || count > POLICY_STATEMENTS_MAX))
     why = "Missing required field Statement";
   struct policy *p = why ? nullptr : calloc(1, sizeof *p + count * sizeof p->statements[0]);
@@ -276,11 +275,9 @@ void policy_free(struct policy *p) {
 
 struct slice policy_arn_user(struct slice arn) {
   if (!slice_starts_with(arn, SLICE_LIT(ARN_IAM))) return (struct slice){nullptr, 0};
-  struct slice rest = slice_of(arn.data + strlen(ARN_IAM), arn.len - strlen(ARN_IAM));
-  const uint8_t *colon = rest.data ? memchr(rest.data, ':', rest.len) : nullptr;
-  if (!colon) return (struct slice){nullptr, 0};
-  struct slice who = slice_of(colon + 1, (size_t)(rest.data + rest.len - colon - 1));
-  if (slice_eq(who, SLICE_LIT("root"))) return slice_of(rest.data, (size_t)(colon - rest.data));
+  struct slice who = slice_of(arn.data + strlen(ARN_IAM), arn.len - strlen(ARN_IAM));
+  const struct slice account = http_cut(&who, ':');
+  if (slice_eq(who, SLICE_LIT("root"))) return account;
   if (!slice_starts_with(who, SLICE_LIT("user/"))) return (struct slice){nullptr, 0};
   const uint8_t *slash = memrchr(who.data, '/', who.len);
   return slice_of(slash + 1, (size_t)(who.data + who.len - slash - 1));
@@ -336,27 +333,26 @@ static bool resource_fits(const struct statement *s, struct slice arn,
   return false;
 }
 
+/* Returns whether a pattern matches that names the service of an action outside S3, or of kofn's
+ * own. Policies with "*" or NotAction are older than the latter, and must not gain it. */
+static bool names_action(const struct statement *s, struct slice action) {
+  const json_t *one;
+  for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++) {
+    const struct slice pattern = json_slice(one);
+    if ((policy_action_is_outside_s3(pattern) || is_of_service(pattern, "kofn:")) &&
+        policy_fits(pattern, action, nullptr, true))
+      return true;
+  }
+  return false;
+}
+
 /* An action outside S3 has no resource. A pattern that names its service therefore needs none, as
  * in MinIO, while "*" and NotAction reach it only together with the Resource "*", as in AWS. */
 static bool covers_outside_s3(const struct statement *s, const struct policy_request *r) {
-  const json_t *one;
-  for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
-    if (policy_action_is_outside_s3(json_slice(one)) &&
-        policy_fits(json_slice(one), r->action, nullptr, true))
-      return true;
+  if (names_action(s, r->action)) return true;
   if ((s->allow && r->by_service) || actions_match(s->action, r->action) == s->not_action)
     return false;
   return resource_fits(s, SLICE_LIT(ANY_RESOURCE), nullptr) != s->not_resource;
-}
-
-/* Policies with "*" or NotAction are older than kofn's own action, and must not gain it. */
-static bool names_own_action(const struct statement *s, struct slice action) {
-  const json_t *one;
-  for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
-    if (is_of_service(json_slice(one), "kofn:") &&
-        policy_fits(json_slice(one), action, nullptr, true))
-      return true;
-  return false;
 }
 
 /* Variables stand in resources and conditions; in an action they are text in every version. */
@@ -368,7 +364,7 @@ static bool statement_covers(const struct policy *p, const struct statement *s,
   } else if (policy_action_is_outside_s3(r->action)) {
     return covers_outside_s3(s, r);
   } else if (s->allow && is_of_service(r->action, "kofn:")) {
-    if (!names_own_action(s, r->action)) return false;
+    if (!names_action(s, r->action)) return false;
   } else if (actions_match(s->action, r->action) == s->not_action) {
     return false;
   }

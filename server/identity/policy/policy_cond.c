@@ -1,15 +1,17 @@
 /* policy_cond.c: see policy_cond.h: operators, keys, values, and patterns. */
 #include "server/identity/policy/policy_cond.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 
 #include "config/base/ip.h"
+#include "config/base/text.h"
 #include "server/http/token.h"
 #include "server/identity/policy/policy_bound.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/xml/read.h"
+
+#define IPV4_FIRST_BIT 96 /* of an IPv4 address in a struct ip */
 
 /* ---- patterns ---- */
 
@@ -118,10 +120,6 @@ bool policy_like(struct slice pattern, struct slice text) {
 
 /* ---- operators: one value of the request against one of the policy ---- */
 
-static bool op_like(struct slice want, struct slice got, const struct policy_request *r) {
-  return policy_fits(want, got, r, false);
-}
-
 /* Equal: wild cards are ordinary characters, variables are not. */
 static bool equal(struct slice want, struct slice got, const struct policy_request *r,
                   bool any_case) {
@@ -129,15 +127,6 @@ static bool equal(struct slice want, struct slice got, const struct policy_reque
   int n = pattern_expand(want, r, any_case, chars);
   for (int i = 0; i < n; i++) chars[i] |= POLICY_LITERAL;
   return n >= 0 && policy_chars_fit(chars, (size_t)n, got, any_case);
-}
-
-static bool op_equals(struct slice want, struct slice got, const struct policy_request *r) {
-  return equal(want, got, r, false);
-}
-
-static bool op_equals_any_case(struct slice want, struct slice got,
-                               const struct policy_request *r) {
-  return equal(want, got, r, true);
 }
 
 static bool number(struct slice text, double *ret) {
@@ -158,141 +147,99 @@ static bool date(struct slice text, double *ret) {
   return true;
 }
 
-static int compare(struct slice want, struct slice got, bool dates, bool *ret_valid) {
-  double w = 0, g = 0;
-  *ret_valid = dates ? date(want, &w) && date(got, &g) : number(want, &w) && number(got, &g);
-  return g < w ? -1 : g > w;
-}
-
-#define COMPARE_OP(name, dates, test)                                                     \
-  static bool name(struct slice want, struct slice got, const struct policy_request *r) { \
-    bool valid;                                                                           \
-    int c = compare(want, got, dates, &valid);                                            \
-    return valid && (test);                                                               \
-  }
-COMPARE_OP(op_num_eq, false, c == 0)
-COMPARE_OP(op_num_lt, false, c < 0)
-COMPARE_OP(op_num_le, false, c <= 0)
-COMPARE_OP(op_num_gt, false, c > 0)
-COMPARE_OP(op_num_ge, false, c >= 0)
-COMPARE_OP(op_date_eq, true, c == 0)
-COMPARE_OP(op_date_lt, true, c < 0)
-COMPARE_OP(op_date_le, true, c <= 0)
-COMPARE_OP(op_date_gt, true, c > 0)
-COMPARE_OP(op_date_ge, true, c >= 0)
-
-/* Only string and ARN operators take variables. */
-static bool op_bool(struct slice want, struct slice got, const struct policy_request *r) {
-  return equal(want, got, nullptr, true);
-}
-
-struct address {
-  int family;
-  uint8_t bytes[16];
-  unsigned bits;
-};
-
-/* Parses "10.0.0.0/8" or "::1". An IPv4-mapped IPv6 address counts as IPv4. */
-static bool address_parse(struct slice text, struct address *ret) {
-  static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-  char copy[64];
-  if (text.len == 0 || text.len >= sizeof copy) return false;
-  memcpy(copy, text.data, text.len);
-  copy[text.len] = 0;
-  char *slash = strchr(copy, '/');
-  if (slash) *slash++ = 0;
-  memset(ret, 0, sizeof *ret);
-  ret->family = strchr(copy, ':') ? AF_INET6 : AF_INET;
-  unsigned most = ret->family == AF_INET ? 32 : 128;
-  ret->bits = most;
-  if (inet_pton(ret->family, copy, ret->bytes) != 1) return false;
-  uint64_t bits;
-  if (slash) {
-    if (xml_number(slice_str(slash), most, &bits) < 0) return false;
-    ret->bits = (unsigned)bits;
-  }
-  if (ret->family == AF_INET6 && ret->bits >= 96 && memcmp(ret->bytes, mapped, 12) == 0) {
-    memmove(ret->bytes, ret->bytes + 12, 4);
-    ret->family = AF_INET;
-    ret->bits -= 96;
-  }
-  return true;
-}
-
-static bool op_ip(struct slice want, struct slice got, const struct policy_request *r) {
-  struct address net, who;
-  if (!address_parse(want, &net) || !address_parse(got, &who) || net.family != who.family)
-    return false;
-  unsigned whole = net.bits / 8, rest = net.bits % 8;
-  if (memcmp(net.bytes, who.bytes, whole) != 0) return false;
-  uint8_t mask = (uint8_t)(0xff00u >> rest);
-  return rest == 0 || ((net.bytes[whole] ^ who.bytes[whole]) & mask) == 0;
-}
-
 bool policy_cond_is_network(struct slice text) {
-  struct address net;
-  return address_parse(text, &net);
+  struct ip_net net;
+  return ip_net_parse(text, &net) == 0;
 }
 
 bool policy_cond_in_network(struct slice network, struct slice address) {
-  return op_ip(network, address, nullptr);
+  struct ip_net net, who;
+  return ip_net_parse(network, &net) == 0 && ip_net_parse(address, &who) == 0 &&
+         ip_net_contains(&net, &who.ip);
 }
 
-static const struct {
-  const char *name;
-  bool (*fits)(struct slice want, struct slice got, const struct policy_request *r);
-  bool negated;
-} operators[] = {{"StringEquals", op_equals, false},
-                 {"StringNotEquals", op_equals, true},
-                 {"StringEqualsIgnoreCase", op_equals_any_case, false},
-                 {"StringNotEqualsIgnoreCase", op_equals_any_case, true},
-                 {"StringLike", op_like, false},
-                 {"StringNotLike", op_like, true},
-                 {"NumericEquals", op_num_eq, false},
-                 {"NumericNotEquals", op_num_eq, true},
-                 {"NumericLessThan", op_num_lt, false},
-                 {"NumericLessThanEquals", op_num_le, false},
-                 {"NumericGreaterThan", op_num_gt, false},
-                 {"NumericGreaterThanEquals", op_num_ge, false},
-                 {"DateEquals", op_date_eq, false},
-                 {"DateNotEquals", op_date_eq, true},
-                 {"DateLessThan", op_date_lt, false},
-                 {"DateLessThanEquals", op_date_le, false},
-                 {"DateGreaterThan", op_date_gt, false},
-                 {"DateGreaterThanEquals", op_date_ge, false},
-                 {"Bool", op_bool, false},
-                 {"IpAddress", op_ip, false},
-                 {"NotIpAddress", op_ip, true},
-                 {"ArnEquals", op_like, false},
-                 {"ArnLike", op_like, false},
-                 {"ArnNotEquals", op_like, true},
-                 {"ArnNotLike", op_like, true}};
-
+enum { BELOW = 1, SAME = 2, ABOVE = 4 };
 enum quantifier { PLAIN, FOR_ALL, FOR_ANY };
 
-struct cond_op {
-  enum quantifier quantifier;
-  bool if_exists, is_null;
-  size_t index; /* in `operators` */
+static const struct cond_op {
+  const char *name;
+  enum { EQUAL, EQUAL_ANY_CASE, LIKE, NUMBER, DATE, BOOLEAN, ADDRESS, IS_NULL } kind;
+  unsigned outcomes; /* of a number or date: where the request's value may lie */
+  bool negated;
+  enum quantifier quantifier; /* cond_op_parse sets these two in its copy of a row. */
+  bool if_exists;
+} operators[] = {
+    {"StringEquals", EQUAL},
+    {"StringNotEquals", EQUAL, .negated = true},
+    {"StringEqualsIgnoreCase", EQUAL_ANY_CASE},
+    {"StringNotEqualsIgnoreCase", EQUAL_ANY_CASE, .negated = true},
+    {"StringLike", LIKE},
+    {"StringNotLike", LIKE, .negated = true},
+    {"NumericEquals", NUMBER, SAME},
+    {"NumericNotEquals", NUMBER, SAME, .negated = true},
+    {"NumericLessThan", NUMBER, BELOW},
+    {"NumericLessThanEquals", NUMBER, BELOW | SAME},
+    {"NumericGreaterThan", NUMBER, ABOVE},
+    {"NumericGreaterThanEquals", NUMBER, ABOVE | SAME},
+    {"DateEquals", DATE, SAME},
+    {"DateNotEquals", DATE, SAME, .negated = true},
+    {"DateLessThan", DATE, BELOW},
+    {"DateLessThanEquals", DATE, BELOW | SAME},
+    {"DateGreaterThan", DATE, ABOVE},
+    {"DateGreaterThanEquals", DATE, ABOVE | SAME},
+    {"Bool", BOOLEAN},
+    {"IpAddress", ADDRESS},
+    {"NotIpAddress", ADDRESS, .negated = true},
+    {"ArnEquals", LIKE},
+    {"ArnLike", LIKE},
+    {"ArnNotEquals", LIKE, .negated = true},
+    {"ArnNotLike", LIKE, .negated = true},
+    {"Null", IS_NULL},
 };
+
+static unsigned outcome_of(double value, double bound) {
+  if (value < bound) return BELOW;
+  return value > bound ? ABOVE : SAME;
+}
+
+/* It disregards `negated`. Only string and ARN operators take variables. */
+static bool op_fits(const struct cond_op *op, struct slice want, struct slice got,
+                    const struct policy_request *r) {
+  double w = 0, g = 0;
+  switch (op->kind) {
+    case EQUAL:
+    case EQUAL_ANY_CASE:
+      return equal(want, got, r, op->kind == EQUAL_ANY_CASE);
+    case LIKE:
+      return policy_fits(want, got, r, false);
+    case NUMBER:
+      return number(want, &w) && number(got, &g) && op->outcomes & outcome_of(g, w);
+    case DATE:
+      return date(want, &w) && date(got, &g) && op->outcomes & outcome_of(g, w);
+    case BOOLEAN:
+      return equal(want, got, nullptr, true);
+    case ADDRESS:
+      return policy_cond_in_network(want, got);
+    default:
+      return false;
+  }
+}
 
 static bool cond_op_parse(const char *name, struct cond_op *ret) {
   static const char all[] = "ForAllValues:", any[] = "ForAnyValue:", exists[] = "IfExists";
-  struct slice s = slice_str(name);
-  *ret = (struct cond_op){PLAIN};
-  if (slice_starts_with(s, slice_str(all))) ret->quantifier = FOR_ALL;
-  if (slice_starts_with(s, slice_str(any))) ret->quantifier = FOR_ANY;
-  size_t skip = ret->quantifier == FOR_ALL ? strlen(all) : ret->quantifier ? strlen(any) : 0;
-  s = slice_of(s.data + skip, s.len - skip);
-  ret->is_null = slice_eq(s, SLICE_LIT("Null"));
-  if (ret->is_null) return true;
-  size_t tail = strlen(exists);
-  if (s.len > tail && memcmp(s.data + s.len - tail, exists, tail) == 0) {
-    ret->if_exists = true;
-    s.len -= tail;
+  enum quantifier quantifier = PLAIN;
+  if (slice_starts_with(slice_str(name), slice_str(all))) quantifier = FOR_ALL;
+  if (slice_starts_with(slice_str(name), slice_str(any))) quantifier = FOR_ANY;
+  if (quantifier) name = strchr(name, ':') + 1;
+  const bool if_exists = ends_with(name, exists);
+  const struct slice plain = slice_of(name, strlen(name) - (if_exists ? strlen(exists) : 0));
+  for (size_t i = 0; i < ARRAY_LEN(operators); i++) {
+    if (!slice_eq(plain, slice_str(operators[i].name))) continue;
+    *ret = operators[i];
+    ret->quantifier = quantifier;
+    ret->if_exists = if_exists;
+    return !if_exists || ret->kind != IS_NULL;
   }
-  for (ret->index = 0; ret->index < ARRAY_LEN(operators); ret->index++)
-    if (slice_eq(s, slice_str(operators[ret->index].name))) return true;
   return false;
 }
 
@@ -337,7 +284,7 @@ uint64_t policy_cond_keys_in(const char *text) {
 
 /* Policies write true, 10 and "10" for the same. */
 static struct slice value_text(const json_t *value, char room[32]) {
-  if (json_is_string(value)) return slice_of(json_string_value(value), json_string_length(value));
+  if (json_is_string(value)) return json_slice(value);
   if (json_is_boolean(value)) return slice_str(json_is_true(value) ? "true" : "false");
   if (json_is_real(value))
     snprintf(room, 32, "%.15g", json_real_value(value));
@@ -355,16 +302,11 @@ static const char *values_check(const struct cond_op *op, const json_t *values) 
       return "A condition's value is a string, number or boolean";
     struct slice text = value_text(one, room);
     if (text.len > POLICY_PATTERN_MAX / 2) return "A condition's value is too long";
-    struct address a;
     double d;
-    if (op->is_null) continue;
-    bool (*fits)(struct slice, struct slice, const struct policy_request *) =
-        operators[op->index].fits;
-    if (fits == op_ip && !address_parse(text, &a)) return "Invalid IP address in a condition";
-    if (strncmp(operators[op->index].name, "Numeric", 7) == 0 && !number(text, &d))
-      return "Invalid number in a condition";
-    if (strncmp(operators[op->index].name, "Date", 4) == 0 && !date(text, &d))
-      return "Invalid date in a condition";
+    if (op->kind == ADDRESS && !policy_cond_is_network(text))
+      return "Invalid IP address in a condition";
+    if (op->kind == NUMBER && !number(text, &d)) return "Invalid number in a condition";
+    if (op->kind == DATE && !date(text, &d)) return "Invalid date in a condition";
   }
   return nullptr;
 }
@@ -391,7 +333,7 @@ static bool some_fits(const struct cond_op *op, const json_t *values, struct sli
   const json_t *one;
   char room[32];
   for (size_t i = 0; (one = one_or_many(values, i)); i++)
-    if (operators[op->index].fits(value_text(one, room), got, r)) return true;
+    if (op_fits(op, value_text(one, room), got, r)) return true;
   return false;
 }
 
@@ -402,11 +344,11 @@ static bool key_holds(const struct cond_op *op, struct slice key, const json_t *
   for (unsigned i = 0; i < r->value_count; i++) {
     if (!value_is_of(r, i, key)) continue;
     there++;
-    if (!op->is_null && some_fits(op, values, r->values[i].value, variables)) fit++;
+    if (some_fits(op, values, r->values[i].value, variables)) fit++;
   }
-  if (op->is_null)
+  if (op->kind == IS_NULL)
     return slice_eq(value_text(one_or_many(values, 0), room), SLICE_LIT("true")) == (there == 0);
-  bool negated = operators[op->index].negated;
+  const bool negated = op->negated;
   if (there == 0)
     return op->quantifier == FOR_ALL || (op->if_exists && !op->quantifier) ||
            (negated && !op->quantifier);
@@ -446,12 +388,11 @@ bool policy_cond_truth_ok(const char *name, const json_t *values) {
   struct cond_op op;
   const json_t *one;
   char room[32];
-  if (!cond_op_parse(name, &op) || (!op.is_null && operators[op.index].fits != op_bool))
-    return true;
+  if (!cond_op_parse(name, &op) || (op.kind != IS_NULL && op.kind != BOOLEAN)) return true;
   for (size_t i = 0; (one = one_or_many(values, i)); i++) {
     struct slice text = value_text(one, room);
     /* Null takes every spelling but "true" for false. */
-    bool yes = op.is_null ? slice_eq(text, SLICE_LIT("true")) : http_slice_is(text, "true");
+    bool yes = op.kind == IS_NULL ? slice_eq(text, SLICE_LIT("true")) : http_slice_is(text, "true");
     if (!yes && !http_slice_is(text, "false")) return false;
   }
   return true;
@@ -481,36 +422,32 @@ static const struct {
 static bool address_can_fit(const struct cond_op *op, struct slice want) {
   char text[IP_TEXT_BYTES];
   struct ip ip;
-  if (operators[op->index].fits == op_ip) return true;
-  if (ip_parse(want, &ip) == 0)
-    return operators[op->index].fits(want, slice_str(ip_format(&ip, text)), nullptr);
+  if (op->kind == ADDRESS) return true;
+  if (ip_parse(want, &ip) == 0) return op_fits(op, want, slice_str(ip_format(&ip, text)), nullptr);
   bool wild = memchr(want.data, '*', want.len) || memchr(want.data, '?', want.len);
-  return operators[op->index].fits == op_like && wild && !memchr(want.data, '/', want.len);
-}
-
-static const char *value_mismatch(const struct cond_op *op, struct slice key, struct slice want) {
-  if (memmem(want.data, want.len, "${", 2)) return nullptr;
-  if (http_slice_is(key, "aws:sourceip") && !address_can_fit(op, want))
-    return "needs the operator IpAddress or NotIpAddress to match";
-  for (size_t i = 0; i < ARRAY_LEN(worded_keys); i++) {
-    if (!http_slice_is(key, worded_keys[i].key)) continue;
-    for (const char *const *word = worded_keys[i].words; *word; word++)
-      if (operators[op->index].fits(want, slice_str(*word), nullptr)) return nullptr;
-    return worded_keys[i].why;
-  }
-  return nullptr;
+  return op->kind == LIKE && wild && !memchr(want.data, '/', want.len);
 }
 
 const char *policy_cond_mismatch(const char *name, const char *key, const json_t *value) {
   struct cond_op op;
   char room[32];
-  if (!cond_op_parse(name, &op) || op.is_null) return nullptr;
-  return value_mismatch(&op, slice_str(key), value_text(value, room));
+  if (!cond_op_parse(name, &op) || op.kind == IS_NULL) return nullptr;
+  const struct slice want = value_text(value, room);
+  if (memmem(want.data, want.len, "${", 2)) return nullptr;
+  if (strcasecmp(key, "aws:sourceip") == 0 && !address_can_fit(&op, want))
+    return "needs the operator IpAddress or NotIpAddress to match";
+  for (size_t i = 0; i < ARRAY_LEN(worded_keys); i++) {
+    if (strcasecmp(key, worded_keys[i].key) != 0) continue;
+    for (const char *const *word = worded_keys[i].words; *word; word++)
+      if (op_fits(&op, want, slice_str(*word), nullptr)) return nullptr;
+    return worded_keys[i].why;
+  }
+  return nullptr;
 }
 
 bool policy_cond_is_negated(const char *name) {
   struct cond_op op;
-  return cond_op_parse(name, &op) && !op.is_null && operators[op.index].negated;
+  return cond_op_parse(name, &op) && op.negated;
 }
 
 /* Returns whether the values have no wildcard and no network that covers all addresses. */
@@ -519,9 +456,10 @@ static bool values_narrow(const json_t *values) {
   char room[32];
   for (size_t i = 0; (one = one_or_many(values, i)); i++) {
     struct slice text = value_text(one, room);
-    struct address a;
+    struct ip_net net;
     if (memchr(text.data, '*', text.len) || memchr(text.data, '?', text.len)) return false;
-    if (address_parse(text, &a) && a.bits == 0) return false;
+    if (ip_net_parse(text, &net) < 0) continue;
+    if (net.bits == 0 || (ip_is_v4(&net.ip) && net.bits == IPV4_FIRST_BIT)) return false;
   }
   return true;
 }
@@ -533,8 +471,8 @@ bool policy_cond_ties(const json_t *conditions) {
   json_t *keys, *values;
   json_object_foreach((json_t *)(uintptr_t)conditions, name, keys) {
     struct cond_op op;
-    if (!cond_op_parse(name, &op) || op.is_null || op.if_exists || op.quantifier ||
-        operators[op.index].negated)
+    if (!cond_op_parse(name, &op) || op.kind == IS_NULL || op.if_exists || op.quantifier ||
+        op.negated)
       continue;
     json_object_foreach(keys, key, values) {
       uint8_t room[KEY_MAX];

@@ -5,6 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/log.h"
+#include "server/http/token.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_actions.h"
 #include "server/identity/policy/policy_claims.h"
@@ -23,13 +24,10 @@ static const char unknown_claim[] = "is not a claim that policies can use";
 /* Returns whether a key or variable is "jwt:CLAIM" with a claim that no session token carries. */
 static bool is_unknown_claim(struct slice key) {
   static const char *const claims[] = {POLICY_CLAIMS_OF_SOURCE, POLICY_CLAIMS_COPIED};
-  const char *text = (const char *)key.data;
-  const size_t skip = strlen(POLICY_KEY_CLAIM);
-  if (key.len < skip || strncasecmp(text, POLICY_KEY_CLAIM, skip) != 0) return false;
+  if (!http_slice_starts(key, POLICY_KEY_CLAIM)) return false;
+  http_cut(&key, ':');
   for (size_t i = 0; i < ARRAY_LEN(claims); i++)
-    if (key.len == skip + strlen(claims[i]) &&
-        strncasecmp(text + skip, claims[i], key.len - skip) == 0)
-      return false;
+    if (http_slice_is(key, claims[i])) return false;
   return true;
 }
 
