@@ -16,7 +16,7 @@ static struct policy_request request_of(const struct operator_asks *a, const cha
 enum policy_verdict operator_judge(const struct operator_asks *a, const char *action,
                                    bool only_reads, struct reason *reason) {
   const struct s3_identity *i = a->caller;
-  struct s3_values values = {nullptr};
+  _cleanup_(s3_values_free) struct s3_values values = {nullptr};
   struct reason why = {operator_is_root(i) ? REASON_ROOT : REASON_NO_POLICY, operator_is_root(i)};
   const struct policy_request r = request_of(a, action, &values);
   const bool reader = only_reads && i->policy.kind == KEY_POLICY_READONLY && !i->session;
@@ -26,17 +26,15 @@ enum policy_verdict operator_judge(const struct operator_asks *a, const char *ac
     verdict = POLICY_DENY;
     why = (struct reason){REASON_NO_POLICY};
   }
-  s3_values_free(&values);
   if (reason) *reason = why;
   return why.allowed ? POLICY_ALLOW : verdict;
 }
 
 bool operator_is_denied(const struct operator_asks *a, const char *action, struct reason *reason) {
-  struct s3_values values = {nullptr};
+  _cleanup_(s3_values_free) struct s3_values values = {nullptr};
   struct reason why = {REASON_NO_POLICY};
   const struct policy_request r = request_of(a, action, &values);
   const bool denied = values.err < 0 || s3_identity_denies(a->caller, &r, &why);
-  s3_values_free(&values);
   if (reason) *reason = why;
   return denied;
 }

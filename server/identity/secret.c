@@ -26,11 +26,9 @@ const struct config_cipher_key *secret_key_in_force(const struct config *s) {
 }
 
 const struct config_cipher_key *secret_key_find(const struct config *s, struct slice fingerprint) {
-  char is[SECRET_FINGERPRINT_LEN + 1];
-  for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    secret_fingerprint(s->encryption.keys[i].key, is);
-    if (slice_eq(fingerprint, slice_str(is))) return &s->encryption.keys[i];
-  }
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (slice_eq(fingerprint, slice_str(key_fingerprint_of(s->encryption.keys[i].key).hex)))
+      return &s->encryption.keys[i];
   return cipher_key_moved(fingerprint);
 }
 

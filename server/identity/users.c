@@ -8,6 +8,7 @@
 #include "config/base/log_limit.h"
 #include "config/config.h"
 #include "config/util/site_mutant.h"
+#include "config/words.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/identity/rights.h"
 #include "server/identity/users_admission.h"
@@ -138,16 +139,14 @@ const struct principal *users_configured_email(const struct users *u, struct sli
   return nullptr;
 }
 
-bool users_configured_key(const struct users *u, struct slice access_key) {
-  for (unsigned i = 0; i < u->configured_count; i++)
-    if (slice_eq(access_key, slice_str(u->configured[i]->access_key))) return true;
-  return false;
-}
-
 static struct s3_identity **configured_key_find(const struct users *u, struct slice access_key) {
   for (unsigned i = 0; i < u->configured_count; i++)
     if (slice_eq(access_key, slice_str(u->configured[i]->access_key))) return &u->configured[i];
   return nullptr;
+}
+
+bool users_configured_key(const struct users *u, struct slice access_key) {
+  return configured_key_find(u, access_key) != nullptr;
 }
 
 const char *users_configured_secret(const struct users *u, const char *access_key) {
@@ -302,6 +301,13 @@ _waits_ int await_users_doc(struct object_layer *o, const char *prefix, const ch
   return await_doc_read(o, &users_set, slice_str(key), ret_doc);
 }
 
+_waits_ int await_users_doc_write(struct object_layer *o, const char *prefix, const char *name,
+                                  struct slice text, const char *if_match) {
+  char key[USERS_KEY_BYTES_MAX];
+  users_key(prefix, name, key);
+  return await_doc_write(o, &users_set, slice_str(key), text, if_match);
+}
+
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret) {
   if (!user_name_valid(name)) return ERR_NOT_FOUND;
   struct principal *configured = configured_find(u, name);
@@ -310,14 +316,14 @@ _waits_ int await_users_principal(struct users *u, const char *name, struct prin
   return 0;
 }
 
-static bool links_of(const char *const *names, unsigned count, struct users_links *out) {
+static bool links_of(const char *words, struct users_links *out) {
   out->count = 0;
-  for (unsigned i = 0; i < count; i++) {
-    if (!link_name_valid(names[i])) continue;
+  for (struct slice name; words_next(&words, &name);) {
     if (out->count == USERS_LINKS_MAX) return false;
-    struct users_link *link = &out->items[out->count++];
-    snprintf(link->name, sizeof link->name, "%s", names[i]);
+    struct users_link *link = &out->items[out->count];
+    snprintf(link->name, sizeof link->name, "%.*s", (int)name.len, (const char *)name.data);
     link->id = RIGHTS_ANY_ID;
+    if (name.len < sizeof link->name && link_name_valid(link->name)) out->count++;
   }
   return true;
 }
@@ -325,9 +331,7 @@ static bool links_of(const char *const *names, unsigned count, struct users_link
 _waits_ int await_users_external(struct users *u, const struct users_external *who,
                                  struct principal **ret) {
   struct users_links policies, groups;
-  if (!links_of(who->policies, who->policy_count, &policies) ||
-      !links_of(who->groups, who->group_count, &groups))
-    return ERR_TOO_LARGE;
+  if (!links_of(who->policies, &policies) || !links_of(who->groups, &groups)) return ERR_TOO_LARGE;
   struct principal *p = principal_new(who->name, who->canonical_id);
   if (!p) return ERR_SLOW_DOWN;
   p->is_external = p->needs_policy = true;
@@ -487,11 +491,9 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
     wait_answer(u, w, ERR_UNAVAILABLE, nullptr);
     return;
   }
-  bool configured = false;
-  for (unsigned i = 0; i < u->configured_count && !configured; i++) {
-    configured = slice_eq(access_key, slice_str(u->configured[i]->access_key));
-    if (!configured || !is_admitted(u, i)) continue;
-    wait_answer(u, w, 0, u->configured[i]);
+  struct s3_identity **configured = configured_key_find(u, access_key);
+  if (configured && is_admitted(u, (unsigned)(configured - u->configured))) {
+    wait_answer(u, w, 0, *configured);
     return;
   }
   if (!u->o) {
@@ -537,20 +539,15 @@ struct users_refusal users_refusal_of(struct users *u, struct slice access_key) 
   return refusal;
 }
 
-struct find_wait {
-  struct users_wait users;
-  struct fiber_wait fiber;
-};
-
-static void find_done(struct users_wait *w, int err, struct s3_identity *identity) {
-  struct fiber_wait *wait = &container_of(w, struct find_wait, users)->fiber;
+void users_found_for_fiber(struct users_wait *w, int err, struct s3_identity *identity) {
+  struct fiber_wait *wait = &container_of(w, struct users_fiber_wait, users)->fiber;
   *(struct s3_identity **)wait->result = identity;
   fiber_done(wait, err);
 }
 
 _waits_ int await_users_find(struct users *u, struct slice access_key, bool stale_ok,
                              struct s3_identity **ret) {
-  struct find_wait wait = {{find_done, stale_ok}, FIBER_WAIT(ret)};
+  struct users_fiber_wait wait = {{users_found_for_fiber, stale_ok}, FIBER_WAIT(ret)};
   users_find(u, access_key, &wait.users);
   return fiber_await(&wait.fiber, 0);
 }

@@ -30,6 +30,13 @@ struct users_wait {
   struct list link;
 };
 
+/* For a fiber, whose result is the identity. users_found_for_fiber is its `found`. */
+struct users_fiber_wait {
+  struct users_wait users;
+  struct fiber_wait fiber;
+};
+void users_found_for_fiber(struct users_wait *w, int err, struct s3_identity *identity);
+
 /* Checks the configuration's JSON policies, which config/ cannot parse. Returns ERR_CONFIG with the
  * line to print. */
 _must_check_ int users_check_config(const struct config *s, struct config_error *err);
@@ -49,6 +56,14 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w);
 _waits_ int await_users_find(struct users *u, struct slice access_key, bool stale_ok,
                              struct s3_identity **ret);
 
+/* Why users_find has not found an access key. It is for logs, not for clients. */
+struct users_refusal {
+  const char *cause; /* a static text such as "is disabled"; NULL if there is no such key */
+  char user[CONFIG_NAME_BYTES_MAX + 1];
+};
+/* Call it from the callback that got ERR_NOT_FOUND. */
+struct users_refusal users_refusal_of(struct users *u, struct slice access_key);
+
 /* Finds a user by name, with the errors of users_wait. The caller owns a reference. Nothing caches
  * the principal: a caller that keeps it drops it USERS_CACHE_FRESH_MS after its `read_ms`. */
 _waits_ int await_users_principal(struct users *u, const char *name, struct principal **ret);
@@ -56,14 +71,16 @@ _waits_ int await_users_principal(struct users *u, const char *name, struct prin
 /* Reads the stored document of that name, with a prefix of users_record.h. */
 _waits_ int await_users_doc(struct object_layer *o, const char *prefix, const char *name,
                             struct doc_copy *ret_doc);
+/* Writes it as await_doc_write does. */
+_waits_ int await_users_doc_write(struct object_layer *o, const char *prefix, const char *name,
+                                  struct slice text, const char *if_match);
 
 /* A person or workload for which an identity provider vouches. */
 struct users_external {
   const char *name;         /* for logs and ${aws:username}; a bucket's policy cannot name it */
   const char *canonical_id; /* which no user may have */
-  const char *const *policies, *const *groups; /* Names that do not exist give nothing. */
-  unsigned policy_count, group_count;
-  struct json_t *claims; /* see principal.h; gets a reference; may be NULL */
+  const char *policies, *groups; /* config/words.h; names that do not exist give nothing */
+  struct json_t *claims;         /* see principal.h; gets a reference; may be NULL */
 };
 /* Makes its principal. More than USERS_LINKS_MAX policies or groups are ERR_TOO_LARGE. */
 _waits_ int await_users_external(struct users *u, const struct users_external *who,

@@ -6,19 +6,14 @@
 
 #include "config/base/cache.h"
 
-struct present {
-  struct s3_identity *identity; /* holds a reference */
-};
-
 struct users_cache {
-  struct cache *present, *absent;
-  uint64_t second; /* in which `reads` were counted */
+  struct cache *present, *absent; /* The first holds references to identities. */
+  uint64_t second;                /* in which `reads` were counted */
   unsigned reads;
 };
 
 static void present_release(void *value) {
-  struct present *p = value;
-  s3_identity_unref(p->identity);
+  s3_identity_unref(*(struct s3_identity **)value);
 }
 
 int users_cache_new(struct users_cache **ret_cache) {
@@ -26,7 +21,7 @@ int users_cache_new(struct users_cache **ret_cache) {
   if (!cache) return -ENOMEM;
   struct cache_args present = {.sets = USERS_CACHE_SETS,
                                .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX,
-                               .value_bytes = sizeof(struct present),
+                               .value_bytes = sizeof(struct s3_identity *),
                                .release = present_release};
   struct cache_args absent = {.sets = USERS_ABSENT_SETS,
                               .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX,
@@ -50,8 +45,8 @@ void users_cache_free(struct users_cache *cache) {
 
 struct s3_identity *users_cache_find(struct users_cache *cache, struct slice access_key,
                                      uint64_t now_ms, uint64_t age_max_ms) {
-  const struct present *p = cache_find(cache->present, access_key, now_ms, age_max_ms);
-  return p ? p->identity : nullptr;
+  struct s3_identity *const *p = cache_find(cache->present, access_key, now_ms, age_max_ms);
+  return p ? *p : nullptr;
 }
 
 bool users_cache_absent(const struct users_cache *cache, struct slice access_key, uint64_t now_ms) {
@@ -61,12 +56,12 @@ bool users_cache_absent(const struct users_cache *cache, struct slice access_key
 void users_cache_store(struct users_cache *cache, struct s3_identity *identity, uint64_t read_ms) {
   struct slice key = slice_str(identity->access_key);
   s3_identity_ref(identity); /* first: the entry that is replaced may hold the same identity */
-  struct present *p = cache_store(cache->present, key, read_ms);
+  struct s3_identity **p = cache_store(cache->present, key, read_ms);
   if (!p) {
     s3_identity_unref(identity);
     return;
   }
-  p->identity = identity;
+  *p = identity;
   cache_drop(cache->absent, key);
 }
 

@@ -7,7 +7,7 @@
 #ifndef KOFN_SERVER_IDENTITY_USERS_CACHE_H
 #define KOFN_SERVER_IDENTITY_USERS_CACHE_H
 
-#include "server/identity/users_refusal.h"
+#include "server/identity/users.h"
 #include "storage/object/caches.h"
 
 #define USERS_CACHE_SETS 2048

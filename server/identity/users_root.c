@@ -36,16 +36,16 @@ void key_record_random(struct env *env, struct key_record *r) {
   random_text(env, any, r->secret_key, SECRET_KEY_LEN);
 }
 
-static _waits_ int record_create(struct object_layer *o, const char *key, struct byte_writer *w) {
+static _waits_ int record_create(struct object_layer *o, const char *prefix, const char *name,
+                                 struct byte_writer *w) {
   if (fiber_cancelled()) return ERR_CANCELLED;
   if (w->failed) return -ENOMEM;
-  return await_doc_write(o, &users_set, slice_str(key), slice_of(w->data, w->len), nullptr);
+  return await_users_doc_write(o, prefix, name, slice_of(w->data, w->len), nullptr);
 }
 
 /* Returns ERR_CONFLICT if another host was first. After a failed write the stored record decides,
  * because only the reply may have been lost. */
 static _waits_ int root_claim(struct object_layer *o, const struct key_record *key) {
-  static const char name[] = USER_KEY_PREFIX S3_ROOT_NAME;
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = USERS_TEXT_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy stored = {0};
   struct user_record user = {.name = S3_ROOT_NAME,
@@ -54,9 +54,9 @@ static _waits_ int root_claim(struct object_layer *o, const struct key_record *k
                              .created_ms = key->created_ms};
   memcpy(user.canonical_id, key->canonical_id, sizeof user.canonical_id);
   user_record_write(&user, &text);
-  if (record_create(o, name, &text) == 0) return 0;
+  if (record_create(o, USER_KEY_PREFIX, S3_ROOT_NAME, &text) == 0) return 0;
   if (fiber_cancelled()) return ERR_CANCELLED;
-  int err = await_doc_read(o, &users_set, slice_str(name), &stored);
+  int err = await_users_doc(o, USER_KEY_PREFIX, S3_ROOT_NAME, &stored);
   if (err == 0) err = user_record_parse(stored.text, &user);
   if (err < 0) return err;
   return strcmp(user.canonical_id, key->canonical_id) == 0 ? 0 : ERR_CONFLICT;
@@ -68,7 +68,6 @@ static _waits_ int root_create(struct object_layer *o, const struct config *s) {
                                                       .policy = "readwrite",
                                                       .enabled = true,
                                                       .created_ms = env_wall_ms(o->env)};
-  char name[USERS_KEY_BYTES_MAX];
   uint8_t id[SHA256_LEN];
   env_random(o->env, id, sizeof id);
   hex_encode(id, sizeof id, key.canonical_id);
@@ -77,13 +76,12 @@ static _waits_ int root_create(struct object_layer *o, const struct config *s) {
   if (err == 0) err = key_record_seal(&key, s);
   if (err < 0) return err;
   key_record_write(&key, &text);
-  users_key(ACCESS_KEY_PREFIX, key.access_key, name);
-  err = record_create(o, name, &text);
+  err = record_create(o, ACCESS_KEY_PREFIX, key.access_key, &text);
   if (err < 0) return err;
 
   err = root_claim(o, &key);
   if (err == ERR_CONFLICT) {
-    if (await_doc_write(o, &users_set, slice_str(name), (struct slice){0}, "*") < 0)
+    if (await_users_doc_write(o, ACCESS_KEY_PREFIX, key.access_key, (struct slice){0}, "*") < 0)
       log_info("server", "a key without a user is left behind: %s", key.access_key);
     return 0;
   }
@@ -125,17 +123,19 @@ static const char *root_key_at(const struct users *users, unsigned k) {
   return nullptr;
 }
 
+_waits_ int tombstone_holder_write(struct object_layer *o, const char *name, struct slice id) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
+  const int err = await_users_doc(o, RETIRED_PREFIX, name, &doc);
+  if (err == 0 ? slice_eq(doc.text, id) : err != ERR_NO_SUCH_KEY) return err;
+  return await_users_doc_write(o, RETIRED_PREFIX, name, id, doc.etag);
+}
+
 static _waits_ int key_reserve(struct users *users, const char *access_key) {
   struct object_layer *o = users_layer(users);
   const struct slice id = slice_str(users_configured(users, S3_ROOT_NAME)->canonical_id);
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(RETIRED_PREFIX, access_key, key);
   for (unsigned retries = 0; retries <= RESERVE_RETRIES_MAX; retries++) {
-    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
     uint32_t random;
-    int err = await_doc_read(o, &users_set, slice_str(key), &doc);
-    if (err == ERR_NO_SUCH_KEY || (err == 0 && !slice_eq(doc.text, id)))
-      err = await_doc_write(o, &users_set, slice_str(key), id, doc.etag);
+    const int err = tombstone_holder_write(o, access_key, id);
     if (err != ERR_PRECONDITION && err != ERR_CONFLICT && err != ERR_UNKNOWN_OUTCOME) return err;
     env_random(o->env, &random, sizeof random);
     if (fiber_sleep(backoff_jitter(backoff_ms(RESERVE_RETRY_MS, RESERVE_RETRY_MS_MAX, retries),

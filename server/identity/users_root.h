@@ -32,6 +32,9 @@ void tombstone_pair_name(const char *access_key, const char *secret, char out[PA
 #define IMPORT_KEY_NAME "kofn import on "
 bool key_is_of_import(const char *user, const char *name);
 
+/* Makes retired/NAME hold this canonical id, by one compare-and-swap unless it does already. */
+_waits_ int tombstone_holder_write(struct object_layer *o, const char *name, struct slice id);
+
 struct users;
 
 /* Starts a fiber that retries until the cluster has a user, or the loop stops. */

@@ -56,15 +56,6 @@ static _waits_ int document_read(struct users *users, const char *prefix, const 
   return err == ERR_NO_SUCH_KEY ? 0 : err;
 }
 
-static _waits_ int document_replace(struct users *users, const char *prefix, const char *name,
-                                    const struct doc_copy *old, struct slice text) {
-  char key[USERS_KEY_BYTES_MAX];
-  users_key(prefix, name, key);
-  if (slice_eq(old->text, text)) return 0;
-  return await_doc_write(users_layer(users), &users_set, slice_str(key), text,
-                         old->etag[0] ? old->etag : nullptr);
-}
-
 static _waits_ int record_read(struct users *users, const char *name, struct record *r) {
   const int err = document_read(users, CONFIGURED_PREFIX, name, &r->doc);
   if (r->doc.text.len)
@@ -76,7 +67,9 @@ static _waits_ int record_write(struct users *users, const char *name, const str
                                 const json_t *json) {
   _cleanup_free_ char *text = json_dumps(json, JSON_COMPACT);
   if (!text) return -ENOMEM;
-  return document_replace(users, CONFIGURED_PREFIX, name, &old->doc, slice_str(text));
+  if (slice_eq(old->doc.text, slice_str(text))) return 0;
+  return await_users_doc_write(users_layer(users), CONFIGURED_PREFIX, name, slice_str(text),
+                               old->doc.etag);
 }
 
 static bool record_says(const struct record *r, const char *field, struct slice text) {
@@ -172,22 +165,17 @@ static _waits_ int candidate_check(struct candidate *c) {
 
 /* ---- recording ---- */
 
-static _waits_ int holder_write(const struct candidate *c, const char *name) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const int err = document_read(c->users, RETIRED_PREFIX, name, &doc);
-  return err < 0 ? err : document_replace(c->users, RETIRED_PREFIX, name, &doc, c->id);
-}
-
 static _waits_ int candidate_record(const struct candidate *c) {
   const struct slice removed = c->removed.text.len ? c->removed.text : SLICE_LIT("");
-  int err = holder_write(c, c->user->name);
+  struct object_layer *o = users_layer(c->users);
+  int err = tombstone_holder_write(o, c->user->name, c->id);
   for (unsigned k = 0; err == 0 && k <= c->user->key_count; k++)
     if (!users_configured(c->users, access_key_of(c->user, k))) /* The name is that user's. */
-      err = holder_write(c, access_key_of(c->user, k));
+      err = tombstone_holder_write(o, access_key_of(c->user, k), c->id);
   if (err < 0) return err;
   json_auto_t *json = json_pack("{s:s%, s:s, s:s%, s:i}", "id", c->id.data, c->id.len, "access_key",
                                 c->user->access_key, "predecessor", removed.data, removed.len,
-                                "host", (int)record_host(&c->record, users_layer(c->users)->map));
+                                "host", (int)record_host(&c->record, o->map));
   return record_write(c->users, c->user->name, &c->record, json);
 }
 

@@ -231,16 +231,14 @@ _waits_ bool tombstone_check_name(struct txn *t, const char *name, const char *c
 /* ---- users that an earlier release has removed ---- */
 
 static _waits_ int survey_name(struct users *users, const char *name) {
-  struct object_layer *o = users_layer(users);
-  char key[USERS_KEY_BYTES_MAX];
   if ((!user_name_valid(name) && !access_key_valid(slice_str(name))) || canonical_id_valid(name))
     return 0;
   int exists = users_configured(users, name) ? 1 : tombstone_exists(users, USER_KEY_PREFIX, name);
   if (!exists) exists = tombstone_exists(users, REMOVED_PREFIX, name);
   if (!exists) exists = tombstone_exists(users, RETIRED_PREFIX, name);
   if (exists) return MIN(exists, 0);
-  users_key(RETIRED_PREFIX, name, key);
-  const int err = await_doc_write(o, &users_set, slice_str(key), SLICE_LIT(UNKNOWN_ID), nullptr);
+  const int err = await_users_doc_write(users_layer(users), RETIRED_PREFIX, name,
+                                        SLICE_LIT(UNKNOWN_ID), nullptr);
   return err == ERR_PRECONDITION ? 0 : err;
 }
 

@@ -221,7 +221,6 @@ void txn_audit(struct txn *t, const char *operation, const char *subject, const 
 _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, const char *done,
                        json_t *answer) {
   const enum directory_verb verb = t->r.verb;
-  char key[USERS_KEY_BYTES_MAX];
   t->result->doc = answer;
   if (!answer || t->text.failed) txn_fail(t, -ENOMEM);
   if (t->result->error) return false;
@@ -231,9 +230,8 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
   const json_t *old = verb == DIRECTORY_CREATE ? nullptr : doc_find(t, prefix, name);
   const char *etag = json_string_value(json_object_get(old, "etag"));
   if (SITE_MUTANT(update_unconditional) && etag) etag = "*";
-  users_key(prefix, name, key);
   const int err =
-      await_doc_write(t->o, &users_set, slice_str(key), slice_of(t->text.data, t->text.len), etag);
+      await_users_doc_write(t->o, prefix, name, slice_of(t->text.data, t->text.len), etag);
   const bool lost = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_NO_SUCH_KEY;
   /* Concurrent writers may not learn who has won. A change does no harm if it is made twice. */
   t->retryable = lost || (err == ERR_UNKNOWN_OUTCOME && verb == DIRECTORY_CHANGE);
@@ -247,13 +245,11 @@ _waits_ bool txn_write(struct txn *t, const char *prefix, const char *name, cons
 
 _waits_ bool txn_write_ahead(struct txn *t, const char *prefix, const char *name,
                              struct slice text) {
-  char key[USERS_KEY_BYTES_MAX];
   struct slice stored;
   if (!txn_read(t, prefix, name, &stored)) return false;
   if (slice_eq(stored, text)) return true;
   const char *etag = json_string_value(json_object_get(doc_find(t, prefix, name), "etag"));
-  users_key(prefix, name, key);
-  const int err = await_doc_write(t->o, &users_set, slice_str(key), text, etag);
+  const int err = await_users_doc_write(t->o, prefix, name, text, etag);
   if (err == ERR_NO_SPACE && t->r.verb == DIRECTORY_REMOVE) {
     log_warn("admin", "the drives are too full to remember that %s is removed", t->r.name);
     t->too_full = true;

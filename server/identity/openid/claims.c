@@ -7,7 +7,7 @@
 #include "config/trim.h"
 #include "config/words.h"
 #include "server/identity/policy/policy.h"
-#include "server/identity/policy/policy_claims.h"
+#include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/identity/users_record.h"
 
@@ -27,8 +27,7 @@ static const json_t *claim_find(const json_t *at, const char *path) {
 }
 
 /* Returns an item as text, or NULL for one that has no such form. */
-static const char *item_text(const json_t *claim, size_t i, char number[32]) {
-  const json_t *item = json_is_array(claim) ? json_array_get(claim, i) : claim;
+static const char *item_text(const json_t *item, char number[32]) {
   if (json_is_boolean(item)) return json_is_true(item) ? "true" : "false";
   if (!json_is_integer(item)) return json_string_value(item);
   snprintf(number, 32, "%" JSON_INTEGER_FORMAT, json_integer_value(item));
@@ -39,7 +38,7 @@ static bool rule_holds(const struct config_claim_rule *rule, const json_t *claim
   const json_t *claim = claim_find(claims, rule->claim);
   for (size_t i = 0; one_or_many(claim, i); i++) {
     char number[32];
-    const char *text = item_text(claim, i, number);
+    const char *text = item_text(one_or_many(claim, i), number);
     if (text && policy_like(slice_str(rule->value), slice_str(text))) return true;
   }
   return false;
@@ -126,7 +125,7 @@ static json_t *variables_groups(const struct claims_caller *c, enum dialect dial
   bool whole = names && json_object_size(names) == json_object_size(c->groups);
   const char *name;
   for (size_t i = 0; one_or_many(claim, i); i++) {
-    name = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
+    name = json_string_value(one_or_many(claim, i));
     if (name) whole &= list_add(names, slice_str(name));
   }
   for (struct slice known; words_next(&known_groups, &known);)

@@ -81,12 +81,9 @@ static bool check_audience(struct check *c, const struct config_provider *p, boo
  * it has the client too. */
 static bool is_issued_to_client(const struct jwt *jwt, const struct config_provider *p) {
   const char *party = jwt_text(jwt, "azp");
-  struct slice audience;
   if (!party || !p->client_id || strcmp(party, p->client_id) != 0) return false;
   if (!json_object_get(jwt->claims, "aud")) return false;
-  for (const char *left = p->audiences; words_next(&left, &audience);)
-    if (slice_eq(audience, slice_str(party))) return true;
-  return !p->audiences;
+  return !p->audiences || words_have(p->audiences, slice_str(party));
 }
 
 /* Sets c->provider, or returns why there is none. A match of aud goes before one of azp. */

@@ -8,7 +8,6 @@
 #include "server/http/token.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_actions.h"
-#include "server/identity/policy/policy_claims.h"
 #include "server/identity/policy/policy_cond.h"
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"

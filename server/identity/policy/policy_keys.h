@@ -20,6 +20,14 @@
 #define POLICY_KEY_DISABLED_GROUPS "-aws:groups" /* No policy can name it; see policy_judge. */
 #define POLICY_KEY_CLAIM "jwt:"
 #define POLICY_KEY_ID_HEADER "x-amz-server-side-encryption-aws-kms-key-id"
+/* The claims that policies can use as "jwt:CLAIM" are those that MinIO offers. A session token
+ * carries no others, and has the first three in places of their own. */
+#define POLICY_CLAIMS_OF_SOURCE "iss", "sub", "groups"
+#define POLICY_CLAIMS_COPIED                                                                     \
+  "address", "aud", "birthdate", "client_id", "email", "family_name", "gender", "given_name",    \
+      "jti", "middle_name", "name", "nickname", "phone_number", "picture", "preferred_username", \
+      "profile", "scope", "upn", "website"
+
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)
 #define POLICY_WITH_ACL (POLICY_NEW_OBJECT | POLICY_NEW_BUCKET | POLICY_SETS_ACL)
 

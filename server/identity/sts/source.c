@@ -51,37 +51,28 @@ void source_names(const struct config_provider *provider, const struct token *to
   memcpy(ret_name, whole, strlen(whole) + 1);
 }
 
-/* Returns the words as a JSON list, which keeps the texts that `names` points at. */
-static json_t *names_of(const char *words, const char *names[USERS_LINKS_MAX]) {
-  json_t *list = json_array();
-  struct slice word;
-  for (unsigned i = 0; list && words_next(&words, &word); i++) {
-    if (i == USERS_LINKS_MAX ||
-        json_array_append_new(list, json_stringn((const char *)word.data, word.len)) < 0)
-      json_decref(TAKE(list));
-    else
-      names[i] = json_string_value(json_array_get(list, i));
-  }
-  return list;
+/* Returns the words as a JSON list, or NULL without memory. */
+static json_t *list_of(const char *words) {
+  json_auto_t *list = json_array();
+  for (struct slice word; words_next(&words, &word);)
+    if (json_array_append_new(list, json_stringn((const char *)word.data, word.len)) < 0)
+      return nullptr;
+  return TAKE(list);
 }
 
 _waits_ int source_principal(struct users *users, const struct config_provider *provider,
                              const struct token *token, struct principal **ret_principal) {
   char name[CONFIG_NAME_BYTES_MAX + 1], canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
-  const char *policy_names[USERS_LINKS_MAX], *group_names[USERS_LINKS_MAX];
-  json_auto_t *policies = names_of(token->fields[TOKEN_POLICIES], policy_names);
-  json_auto_t *groups = names_of(token->fields[TOKEN_GROUPS], group_names);
+  json_auto_t *groups = list_of(token->fields[TOKEN_GROUPS]);
   json_auto_t *claims = json_loads(token->fields[TOKEN_CLAIMS], 0, nullptr);
   source_names(provider, token, name, canonical_id);
   const struct users_external who = {.name = name,
                                      .canonical_id = canonical_id,
-                                     .policies = policy_names,
-                                     .groups = group_names,
-                                     .policy_count = (unsigned)json_array_size(policies),
-                                     .group_count = (unsigned)json_array_size(groups),
+                                     .policies = token->fields[TOKEN_POLICIES],
+                                     .groups = token->fields[TOKEN_GROUPS],
                                      .claims = claims};
   json_t *other_groups = json_object_get(claims, "groups");
-  if (policies && (!other_groups || json_array_extend(groups, other_groups) == 0) &&
+  if ((!other_groups || json_array_extend(groups, other_groups) == 0) &&
       json_object_set(claims, "groups", groups) == 0 &&
       json_object_set_new(claims, "iss", json_string(provider->issuer)) == 0 &&
       json_object_set_new(claims, "sub", json_string(token->fields[TOKEN_SUBJECT])) == 0)

@@ -7,11 +7,26 @@
 #include "config/base/cache.h"
 #include "config/base/invariant.h"
 #include "config/config.h"
-#include "server/identity/sts/keyring.h"
+#include "server/identity/seed.h"
 #include "server/identity/sts/revoked.h"
 #include "server/identity/sts/source.h"
 #include "server/identity/users_cache.h"
 #include "server/identity/users_record.h"
+
+/* The keys with which the cluster seals its tokens. A key is the HMAC of the cluster's secret under
+ * the stored seed (seed.h). A token therefore does not help to guess a weak secret, and a new
+ * secret ends all tokens once the old one is no longer the second. */
+struct keyring {
+  struct object_layer *o;
+  const struct config *config;
+  uint8_t stored[SHA256_LEN];
+  uint8_t keys[2][SHA256_LEN];          /* New tokens get the first. */
+  unsigned count;                       /* 0: they have not been read yet */
+  unsigned generation, generation_read; /* A reload raises the first to have them read again. */
+  bool loading;
+  int load_err; /* of the last attempt */
+  struct fiber_cond load_ended;
+};
 
 struct tokens {
   struct users *users;
@@ -59,6 +74,54 @@ static struct env *env_of(const struct tokens *t) {
 /* A change ends only the short trust. Without a quorum, reads may still use what is older. */
 static bool is_younger(const struct tokens *t, uint64_t read_ms, uint64_t age_ms) {
   return caches_now_ms(t->keyring.o, CACHED_USERS, USERS_CACHE_FRESH_MS) - read_ms <= age_ms;
+}
+
+/* ---- the keyring ---- */
+
+/* Computes the keys of a loaded keyring from the cluster's present secrets. */
+static void keyring_derive(struct keyring *k) {
+  const struct slice stored = slice_of(k->stored, sizeof k->stored);
+  const char *second = k->config->cluster.second_secret;
+  hmac_sha256(stored, slice_of(k->config->cluster.secret, k->config->cluster.secret_len),
+              k->keys[0]);
+  if (second) hmac_sha256(stored, slice_str(second), k->keys[1]);
+  k->count = second ? 2 : 1;
+}
+
+static bool keyring_has(const struct keyring *k, const uint8_t key[SHA256_LEN]) {
+  for (unsigned i = 0; i < k->count; i++)
+    if (digest_equal(k->keys[i], key, SHA256_LEN)) return true;
+  return false;
+}
+
+static _waits_ int keyring_read(struct keyring *k) {
+  uint8_t bytes[SECRETS_SEED_LEN];
+  static_assert(sizeof bytes == sizeof k->stored, "the keyring keeps the whole seed");
+  const unsigned generation = k->generation;
+  const int err = secrets_seed(k->o, k->config, bytes);
+  if (err < 0) return err;
+  memcpy(k->stored, bytes, sizeof bytes);
+  k->generation_read = generation;
+  keyring_derive(k);
+  explicit_bzero(bytes, sizeof bytes);
+  return 0;
+}
+
+static bool keyring_is_current(const struct keyring *k) {
+  return k->count > 0 && k->generation_read == k->generation;
+}
+
+/* Reads the keys unless they are current. Concurrent callers share one attempt. The errors are
+ * ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+static _waits_ int keyring_load(struct keyring *k) {
+  if (keyring_is_current(k)) return 0;
+  if (k->loading)
+    return fiber_cond_wait(&k->load_ended, FIBER_FOREVER) < 0 ? ERR_SLOW_DOWN : k->load_err;
+  k->loading = true;
+  k->load_err = keyring_read(k);
+  k->loading = false;
+  fiber_cond_broadcast(&k->load_ended);
+  return k->load_err;
 }
 
 /* ---- opened tokens ---- */
@@ -320,20 +383,9 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
     lookup_queue(l, &t->waits, keyring_main, t);
 }
 
-struct find_wait {
-  struct users_wait users;
-  struct fiber_wait fiber;
-};
-
-static void find_done(struct users_wait *w, int err, struct s3_identity *identity) {
-  struct fiber_wait *wait = &container_of(w, struct find_wait, users)->fiber;
-  *(struct s3_identity **)wait->result = identity;
-  fiber_done(wait, err);
-}
-
 _waits_ int await_tokens_find(struct tokens *t, const char *access_key, const char *text,
                               bool stale_ok, struct s3_identity **ret_identity) {
-  struct find_wait wait = {{find_done, stale_ok}, FIBER_WAIT(ret_identity)};
+  struct users_fiber_wait wait = {{users_found_for_fiber, stale_ok}, FIBER_WAIT(ret_identity)};
   tokens_find(t, slice_str(access_key), slice_str(text), &wait.users);
   return fiber_await(&wait.fiber, 0);
 }
@@ -379,12 +431,6 @@ static bool grant_is_minio(const struct principal_grant *grant) {
   return grant->policy && policy_dialect(grant->policy) == DIALECT_MINIO;
 }
 
-static enum dialect external_dialect(const struct principal *p) {
-  for (unsigned i = 0; i < p->grant_count; i++)
-    if (grant_is_minio(&p->grants[i])) return DIALECT_MINIO;
-  return p->dialect;
-}
-
 /* Only MinIO's policies can deny the exchange, and their conditions see only the duration. */
 static int issue_admit(const struct tokens_grant *grant, const struct principal *p,
                        struct tokens_issued *issued) {
@@ -425,7 +471,7 @@ static _waits_ int issue_from_provider(struct tokens *t, const struct tokens_gra
   struct principal *principal = nullptr;
   err = source_principal(t->users, provider, &token, &principal);
   if (err < 0) return err;
-  const enum dialect dialect = external_dialect(principal);
+  const enum dialect dialect = principal->has_minio_policy ? DIALECT_MINIO : principal->dialect;
   err = issue_admit(grant, principal, issued);
   principal_unref(principal);
   if (err < 0) return err;

@@ -14,7 +14,6 @@
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/identity/sts/tokens.h"
-#include "server/identity/users_refusal.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
