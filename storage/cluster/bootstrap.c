@@ -12,12 +12,12 @@
  * A new machine in a lost one's place starts here too. It waits until a member shows it the
  * order. A host that is to be added waits for a layout that names it, and starts over with it.
  * A host with data of an older level waits here for gate.c. */
-#include <sys/random.h>
 
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
+#include "config/base/random.h"
 #include "config/cluster_spread.h"
 #include "config/config.h"
 #include "storage/cluster/founding.h"
@@ -108,15 +108,14 @@ static int boot_check_others(struct boot *b) {
     if (hello->incarnation_count > own && hello->incarnations[own].mount_depth &&
         ++b->ticks * BOOT_TICK_MS < BOOT_ASK_MS)
       continue;
-    char hex[ID128_HEX_LEN + 1];
-    id128_hex(&hello->cluster_id, hex);
     return error_words(
         b->e, ERR_CONFIG,
         "the drives of this host (%s) are empty, but host %s was initialised before"
         " with cluster id %s, which this host does not remember: are its "
         "disks and state directory mounted? If they are lost, run `kofn host replace "
         "%s` on another host and start this one again",
-        host_id(b, b->c->map->self), host_id(b, i), hex, host_id(b, b->c->map->self));
+        host_id(b, b->c->map->self), host_id(b, i), id_words(&hello->cluster_id).text,
+        host_id(b, b->c->map->self));
   }
   return BOOT_WAITS;
 }
@@ -197,7 +196,7 @@ static _waits_ int coordinate(struct boot *b) {
     if (!all_are_empty(b)) return BOOT_WAITS;
     if (spread_check(b->c->map, nullptr, b->c->config, &why) < 0)
       return error_words(b->e, ERR_CONFIG, "%s", why.text);
-    if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return BOOT_WAITS;
+    random_fill(&id, sizeof id);
     founding_mark(&id);
     const int err = cluster_record_init(b->c, &id, b->e);
     if (err < 0) return err;

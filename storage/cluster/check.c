@@ -155,16 +155,12 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
 /* `id` is the cluster id. The caller holds the lock on `s`. A replaced disk gets its trouble. */
 static int check_id(struct own_drive *o, const struct state *s, const struct id128 *id,
                     struct drive_error *e) {
-  char theirs[ID128_HEX_LEN + 1], ours[ID128_HEX_LEN + 1];
-  if (!id128_eq(&o->identity.cluster_id, id)) {
-    id128_hex(&o->identity.cluster_id, theirs);
-    id128_hex(id, ours);
+  if (!id128_eq(&o->identity.cluster_id, id))
     return error_words(e, ERR_CONFIG,
                        "drive directory %s belongs to another cluster of the name %s: its id is "
                        "%s, this cluster's is %s%s",
-                       own_path(o), o->cluster->map->name, theirs, ours,
-                       next_step_words(NEXT_DISKS, nullptr).text);
-  }
+                       own_path(o), o->cluster->map->name, id_words(&o->identity.cluster_id).text,
+                       id_words(id).text, next_step_words(NEXT_DISKS, nullptr).text);
   const struct state_drive *known = state_drive((struct state *)s, own_first_name(o), false);
   const uint64_t term = term_of(&o->identity.drive_id);
   if (term < s->incarnations[o->drive].term ||

@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
+#include "config/base/random.h"
 #include "config/cluster_members.h"
 #include "config/config.h"
 #include "config/util/clock.h"
@@ -23,12 +23,12 @@
 
 /* ---- the first start of this host's own drives ---- */
 
-static int id_random(struct id128 *ret_id) {
-  do {
-    if (getrandom(ret_id->bytes, sizeof ret_id->bytes, 0) != (ssize_t)sizeof ret_id->bytes)
-      return -EIO;
-  } while (id128_is_zero(ret_id)); /* zero means none */
-  return 0;
+/* `step` is what has failed, such as "record the first start". */
+static int record_failed(const struct cluster *c, int err, const char *step,
+                         struct drive_error *e) {
+  const char *dir = c->config->server.state_dir;
+  return error_words(e, err, "cannot %s in state directory %s: %s", step, dir,
+                     next_file_error(err, dir).text);
 }
 
 int cluster_name_state(const struct cluster *c, struct state *s) {
@@ -43,19 +43,14 @@ int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_
   if (err == 0) s->init_id = *id;
   state_unlock(c->dir);
   if (err == 0) err = state_save(c->dir);
-  if (err < 0)
-    return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->config->server.state_dir,
-                       next_file_error(err, c->config->server.state_dir).text);
-  return 0;
+  return err < 0 ? record_failed(c, err, "record the first start", e) : 0;
 }
 
 int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, uint64_t term,
                          struct slice table, struct drive_error *e) {
   struct cluster *c = o->cluster;
   struct drive_identity id = {.cluster_id = *cluster_id, .epoch = PLACEMENT_EPOCH_FIRST};
-  int err = id_random(&id.drive_id);
-  if (err < 0) return error_words(e, err, "no randomness for a drive id: %s", err_words(err));
+  random_fill(&id.drive_id, sizeof id.drive_id);
   id.newcomer = term > 0;
   if (id.newcomer) term_put(&id.drive_id, term);
   snprintf(id.cluster_name, sizeof id.cluster_name, "%s", c->map->name);
@@ -63,7 +58,8 @@ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, ui
   snprintf(id.drive_name, sizeof id.drive_name, "%s", own_first_name(o));
   memcpy(id.map_digest, c->map_digest, SHA256_LEN);
   placement_digest(table, id.table_digest);
-  err = drive_format(own_path(o), &id, c->canonical, table, own_options(o).index_map_bytes, e);
+  const int err =
+      drive_format(own_path(o), &id, c->canonical, table, own_options(o).index_map_bytes, e);
   if (err < 0) {
     if (!e->text[0])
       error_words(e, err, "cannot format drive directory %s: %s", own_path(o), err_words(err));
@@ -117,13 +113,9 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
   s->initialising = c->map->self != COORDINATOR_HOST;
   state_unlock(c->dir);
   err = state_save(c->dir);
-  if (err < 0)
-    return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->config->server.state_dir,
-                       next_file_error(err, c->config->server.state_dir).text);
-  char hex[ID128_HEX_LEN + 1];
-  id128_hex(&id, hex);
-  log_info("cluster", "cluster %s is initialised on this host, id %s", c->map->name, hex);
+  if (err < 0) return record_failed(c, err, "record the first start", e);
+  log_info("cluster", "cluster %s is initialised on this host, id %s", c->map->name,
+           id_words(&id).text);
   return 0;
 }
 
@@ -266,11 +258,7 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
     err = state_save(c->dir);
     if (may_wait && err_is_full_disk(err)) err = 0;
   }
-  if (err < 0)
-    return error_words(e, err, "cannot record the boot counters in state directory %s: %s",
-                       c->config->server.state_dir,
-                       next_file_error(err, c->config->server.state_dir).text);
-  return 0;
+  return err < 0 ? record_failed(c, err, "record the boot counters", e) : 0;
 }
 
 static int open_drives(struct cluster *c, struct drive_error *e) {
@@ -310,7 +298,8 @@ static void start_without(struct own_drive *o) {
   log_error("cluster", "starting without %s: %s", own_name(o), o->trouble.text);
 }
 
-int cluster_serve(struct cluster *c, struct drive_error *e) {
+/* Opens the drives, remembers their boot counters durably, starts their lanes. */
+static int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   c->gated = false;
   s->upgrade_pending |= s->level < CLUSTER_LEVEL;
@@ -368,8 +357,7 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
     err = meet_hosts(c, stop, ret_error);
   } else {
     if (id128_is_zero(&id)) {
-      err = id_random(&id);
-      if (err < 0) return error_words(ret_error, err, "no randomness: %s", err_words(err));
+      random_fill(&id, sizeof id);
       founding_mark(&id);
       err = cluster_record_init(c, &id, ret_error);
     }
@@ -380,13 +368,10 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
 
 /* ---- open and close ---- */
 
-static int cluster_new(const struct config *s, const struct cluster_map *map,
-                       struct cluster **ret_cluster, struct drive_error *e) {
+static struct cluster *cluster_new(const struct config *s, const struct cluster_map *map) {
   struct cluster *c = xcalloc(1, sizeof *c);
-  if (uv_mutex_init(&c->layouts.mutex) < 0 || uv_cond_init(&c->layouts.wake) < 0) {
-    free(c);
-    return error_words(e, -ENOMEM, "out of memory");
-  }
+  if (uv_mutex_init(&c->layouts.mutex) < 0 || uv_cond_init(&c->layouts.wake) < 0)
+    alloc_checked(nullptr);
   c->config = s;
   c->file = map;
   c->own = xcalloc(MAP_DRIVES_MAX, sizeof *c->own);
@@ -395,8 +380,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   c->started_ms = monotonic_ms();
   cluster_policy_init(c);
   clones_init(c);
-  *ret_cluster = c;
-  return 0;
+  return c;
 }
 
 static void upgrade_warn(const char *words) {
@@ -405,12 +389,10 @@ static void upgrade_warn(const char *words) {
 
 int cluster_open(const struct config *s, const struct cluster_map *map, unsigned drive_readers,
                  struct cluster **ret_cluster, struct drive_error *ret_error) {
-  struct cluster *c = nullptr;
+  struct cluster *c = cluster_new(s, map);
   bool first_start = false;
+  int err = 0;
   ret_error->text[0] = 0;
-  int err = cluster_new(s, map, &c, ret_error);
-  if (err < 0) return err;
-  assert(c);
   c->drive_readers = drive_readers;
   if (!s->server.state_dir) err = error_words(ret_error, ERR_CONFIG, "server.state_dir is not set");
   if (err == 0) err = state_dir_open(s->server.state_dir, &c->dir, ret_error);
@@ -429,17 +411,14 @@ int cluster_open(const struct config *s, const struct cluster_map *map, unsigned
 
 int stored_check_start(const struct config *s, const struct cluster_map *file,
                        void (*warn)(const char *words), struct config_error *ret_error) {
-  struct cluster *c = nullptr;
+  struct cluster *c = cluster_new(s, file);
   struct drive_error e = {""};
   bool first_start = false;
-  int err = cluster_new(s, file, &c, &e);
-  if (c) {
-    c->dry_run = true;
-    err = state_dir_read(s->server.state_dir, &c->dir, &e);
-    if (err == 0 && members_open(c) < 0) err = error_words(&e, -ENOMEM, "out of memory");
-    if (err == 0) err = cluster_check(c, &first_start, &e);
-    if (err == 0 && !first_start) err = gate_check(c, warn, &e);
-  }
+  c->dry_run = true;
+  int err = state_dir_read(s->server.state_dir, &c->dir, &e);
+  if (err == 0 && members_open(c) < 0) err = error_words(&e, -ENOMEM, "out of memory");
+  if (err == 0) err = cluster_check(c, &first_start, &e);
+  if (err == 0 && !first_start) err = gate_check(c, warn, &e);
   cluster_close(c);
   if (err < 0)
     snprintf(ret_error->text, sizeof ret_error->text, "%.*s", (int)sizeof ret_error->text - 1,
@@ -493,7 +472,7 @@ const struct id128 *cluster_id(const struct cluster *c) {
   return &c->id;
 }
 
-struct own_drive *own_find(struct cluster *c, unsigned drive) {
+struct own_drive *own_find(const struct cluster *c, unsigned drive) {
   for (unsigned i = 0; i < c->own_count; i++)
     if (c->own[i].drive == drive) return &c->own[i];
   return nullptr;
@@ -522,9 +501,7 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
 }
 
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive) {
-  for (unsigned i = 0; i < c->own_count; i++) {
-    const struct file_system_risk *risk = c->own[i].risk;
-    if (c->own[i].drive == drive && risk) return risk->words;
-  }
-  return "";
+  const struct own_drive *o = own_find(c, drive);
+  const struct file_system_risk *risk = o ? o->risk : nullptr;
+  return risk ? risk->words : "";
 }

@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/config.h"
+#include "config/words.h"
 #include "storage/cluster/impl.h"
 #include "storage/net/peer_tcp.h"
 
@@ -57,22 +58,14 @@ int gate_check(struct cluster *c, void (*warn)(const char *words), struct drive_
   return 0;
 }
 
-static bool is_declared_stopped(const char *id) {
-  for (const char *at = getenv(STOPPED_VARIABLE); at && *(at += strspn(at, ", "));) {
-    const struct slice word = slice_of(at, strcspn(at, ", "));
-    if (slice_eq(word, slice_str(id))) return true;
-    at += word.len;
-  }
-  return false;
-}
-
 /* The handshake refuses an older release, so a connected host supports CLUSTER_LEVEL. */
 bool gate_opens(const struct cluster *c, struct peer_host *const *peers, bool says_why) {
   bool awaited[MAP_HOSTS_MAX] = {}, waits = false;
   for (unsigned h = 0; h < c->map->host_count; h++) {
     if (!peers[h]) continue;
     if (!peer_host_connected(peers[h])) {
-      awaited[h] = !peer_host_absent(peers[h]) || !is_declared_stopped(c->map->hosts[h].id);
+      awaited[h] = !peer_host_absent(peers[h]) ||
+                   !words_have(getenv(STOPPED_VARIABLE), slice_str(c->map->hosts[h].id));
     } else {
       const struct hello *hello = peer_host_hello(peers[h]);
       const bool is_member = id128_eq(&hello->cluster_id, &c->id);

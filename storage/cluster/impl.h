@@ -317,8 +317,6 @@ _must_check_ int cluster_record_init(struct cluster *c, const struct id128 *id,
                                      struct drive_error *e);
 /* Builds the first slot table again, and returns false if it cannot be that of `o`. */
 bool table_without_index(struct cluster *c, const struct own_drive *o);
-/* Opens the drives, remembers their boot counters durably, starts their lanes. */
-_must_check_ int cluster_serve(struct cluster *c, struct drive_error *e);
 
 /* own.c: own_open -> own_remember -> state_save -> own_serve */
 
@@ -341,7 +339,7 @@ void own_say_lost(const struct own_drive *o);
 void own_say_joining(struct own_drive *o);
 void own_say_gone(struct own_drive *o);
 /* Returns NULL for a drive of another host. */
-struct own_drive *own_find(struct cluster *c, unsigned drive);
+struct own_drive *own_find(const struct cluster *c, unsigned drive);
 
 /* keeper.c */
 

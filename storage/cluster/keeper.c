@@ -18,6 +18,7 @@
 #include "config/util/backoff.h"
 #include "config/util/clock.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/stored.h"
 #include "storage/cluster/trust_mark.h"
 #include "storage/drive/salvage/salvage.h"
 #include "storage/loop/cpu_lanes.h"
@@ -278,10 +279,8 @@ static int job_replace(struct own_drive *o, struct drive_error *e) {
 /* A drive that is added again may still have its old disk. */
 static bool job_finds_old_disk(struct own_drive *o) {
   struct drive_identity identity;
-  struct drive_error why;
-  enum drive_state state;
   if (!own_is_joining(o, cluster_incarnation(o->cluster, o->drive)) ||
-      drive_probe(own_path(o), &state, &identity, &why) < 0 || state != DRIVE_FORMATTED)
+      !stored_identity(own_path(o), &identity))
     return false;
   state_lock(o->cluster->dir);
   o->job.replace_due_ms = monotonic_ms() + FORMAT_PAUSE_MS;

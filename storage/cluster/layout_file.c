@@ -32,13 +32,14 @@ static int file_decode(struct layout_file *f) {
   struct byte_reader r = byte_reader_of(slice_of(f->bytes, f->len));
   uint8_t format = get_u8(&r);
   f->cluster_id = get_id(&r);
-  struct slice text = get_str32(&r), layout = get_str32(&r);
+  const struct slice text = get_str32(&r);
+  f->encoded = get_str32(&r);
   uint32_t crc = get_u32(&r);
   if (r.failed || byte_reader_left(&r) || format != FILE_FORMAT || !text.len ||
       text.data[text.len - 1] || crc != crc32c(0, f->bytes, f->len - sizeof crc))
     return ERR_CORRUPT;
   f->canonical = (const char *)text.data;
-  int err = layout_get(layout, &f->layout);
+  int err = layout_get(f->encoded, &f->layout);
   return err < 0 ? err : file_check(f);
 }
 
@@ -72,20 +73,10 @@ static struct byte_writer file_encode(const struct id128 *cluster_id, const char
   return w;
 }
 
-static struct slice encoded_layout(const struct layout_file *f) {
-  struct byte_reader r = byte_reader_of(slice_of(f->bytes, f->len));
-  get_u8(&r);
-  get_id(&r);
-  get_str32(&r);
-  return get_str32(&r);
-}
-
 int layout_file_make(const struct id128 *cluster_id, const char *canonical, struct slice layout,
                      struct layout_file **ret_file) {
-  struct byte_writer w = file_encode(cluster_id, canonical, layout, 0);
-  int err = w.failed ? -ENOMEM : layout_file_get(slice_of(w.data, w.len), ret_file);
-  byte_writer_free(&w);
-  return err;
+  _cleanup_(byte_writer_free) struct byte_writer w = file_encode(cluster_id, canonical, layout, 0);
+  return w.failed ? -ENOMEM : layout_file_get(slice_of(w.data, w.len), ret_file);
 }
 
 int layout_file_read(const char *dir, struct layout_file **ret_file) {
@@ -98,8 +89,7 @@ int layout_file_read(const char *dir, struct layout_file **ret_file) {
   struct layout_file *padded = nullptr;
   int err = len < 0 ? -errno : layout_file_get(slice_of(bytes, (size_t)len), &padded);
   if (padded)
-    err =
-        layout_file_make(&padded->cluster_id, padded->canonical, encoded_layout(padded), ret_file);
+    err = layout_file_make(&padded->cluster_id, padded->canonical, padded->encoded, ret_file);
   layout_file_free(padded);
   free(bytes);
   close(fd);
@@ -108,11 +98,9 @@ int layout_file_read(const char *dir, struct layout_file **ret_file) {
 
 /* The file fills its spare, so that it keeps all blocks for later layouts. */
 static bool file_exchange(const struct layout_file *f, int dir_fd) {
-  struct byte_writer w = file_encode(&f->cluster_id, f->canonical, encoded_layout(f),
-                                     state_file_spare_bytes(dir_fd, LAYOUT_FILE));
-  const bool done = !w.failed && state_file_exchange(dir_fd, LAYOUT_FILE, slice_of(w.data, w.len));
-  byte_writer_free(&w);
-  return done;
+  _cleanup_(byte_writer_free) struct byte_writer w = file_encode(
+      &f->cluster_id, f->canonical, f->encoded, state_file_spare_bytes(dir_fd, LAYOUT_FILE));
+  return !w.failed && state_file_exchange(dir_fd, LAYOUT_FILE, slice_of(w.data, w.len));
 }
 
 int layout_file_write(const struct layout_file *f, const char *dir, const char *beside) {

@@ -14,6 +14,7 @@
 struct layout_file {
   struct id128 cluster_id;
   const char *canonical;
+  struct slice encoded; /* the layout, in `bytes` */
   struct placement *layout;
   unsigned holds; /* besides its maker's */
   size_t len;

@@ -102,9 +102,7 @@ static void step_adopt(struct cluster *c, const struct layout_file *f) {
   if (f->layout->number <= c->placement->number) return;
   int err = members_adopt(c, f->layout);
   if (err < 0) layout_unusable(err);
-  uv_mutex_lock(&l->mutex);
-  if (l->adopted) l->adopted(l->adopted_arg);
-  uv_mutex_unlock(&l->mutex);
+  hello_stir(&c->policy);
   keeper_wake(c);
 }
 

@@ -17,6 +17,7 @@
 #include "config/config.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/stored.h"
 
 #define DIFFERENCE_BYTES_MAX 640
 #define DIFFERENCE_LINES_MAX 6
@@ -274,10 +275,8 @@ static char *recall_first(struct cluster *c) {
   for (struct own_drive *o = c->own; !begun && !canonical && o < c->own + c->own_count; o++) {
     struct drive_identity id;
     struct drive_error why;
-    enum drive_state state;
     struct drive *d = nullptr;
-    if (own_is_silent(o)) continue;
-    if (drive_probe(own_path(o), &state, &id, &why) < 0 || state != DRIVE_FORMATTED) continue;
+    if (own_is_silent(o) || !stored_identity(own_path(o), &id)) continue;
     c->id = id.cluster_id;
     if (memcmp(id.map_digest, c->map_digest, SHA256_LEN) == 0) break;
     if (memcmp(id.map_digest, c->older.digest, SHA256_LEN) == 0) return strdup(c->older.canonical);

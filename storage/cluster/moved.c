@@ -51,13 +51,10 @@ void moved_drives_recognise(struct config *s) {
   json_auto_t *moved = moved_load(s);
   for (struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++) {
     struct drive_identity id;
-    struct drive_error why;
-    enum drive_state state;
     if (!is_unknown(map, self, d)) continue;
     const char *name = json_string_value(json_object_get(moved, d->path));
     if (name && (name[0] != '/' || !is_member(map, self, name))) name = nullptr;
-    if (!name && drive_probe(d->path, &state, &id, &why) == 0 && state == DRIVE_FORMATTED)
-      name = strchr(id.drive_name, '/');
+    if (!name && stored_identity(d->path, &id)) name = strchr(id.drive_name, '/');
     if (name) drive_rename(self, d, name);
   }
   cluster_map_free(map);

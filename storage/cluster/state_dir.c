@@ -50,6 +50,12 @@ int error_words(struct drive_error *e, int err, const char *fmt, ...) {
   return err;
 }
 
+struct words id_words(const struct id128 *id) {
+  struct words hex;
+  id128_hex(id, hex.text);
+  return hex;
+}
+
 static int fail(struct drive_error *e, int err, const struct state_dir *dir, const char *what) {
   if (err == -EACCES || err == -EPERM)
     return error_words(
@@ -94,22 +100,22 @@ static char *json_text_get(const json_t *j) {
   return text;
 }
 
-static json_t *json_id(const struct id128 *id) {
-  char hex[ID128_HEX_LEN + 1];
-  id128_hex(id, hex);
-  return json_string(hex);
+/* Returns false unless `j` is a valid text that fits. */
+static bool json_text_copy(const json_t *j, char *out, size_t cap) {
+  _cleanup_free_ char *text = json_text_get(j);
+  if (!text || strlen(text) >= cap) return false;
+  memcpy(out, text, strlen(text) + 1);
+  return true;
 }
 
 /* An absent id reads as zero. */
 static bool json_id_get(const json_t *j, struct id128 *ret_id) {
   if (!j) return true;
-  const char *s = json_string_value(j);
-  return s && strlen(s) == ID128_HEX_LEN &&
-         hex_decode(slice_str(s), ret_id->bytes, sizeof ret_id->bytes) == 0;
+  return hex_decode(slice_str(json_string_value(j)), ret_id->bytes, sizeof ret_id->bytes) == 0;
 }
 
 static void put_id_unless_zero(json_t *root, const char *name, const struct id128 *id) {
-  if (!id128_is_zero(id)) json_object_set_new(root, name, json_id(id));
+  if (!id128_is_zero(id)) json_object_set_new(root, name, json_string(id_words(id).text));
 }
 
 static json_t *drive_to_json(const struct state_drive *d) {
@@ -175,10 +181,7 @@ static bool incarnations_from_json(const json_t *root, struct state *s) {
   json_array_foreach(json_object_get(root, "moves"), i, j) {
     struct host_move *m = &s->moves[number_get(j, "host", MAP_HOSTS_MAX - 1, &ok)];
     m->ordered_ms = number_get(j, "ordered_ms", TERM_MAX, &ok);
-    char *address = json_text_get(json_object_get(j, "address"));
-    ok = ok && address && strlen(address) <= MOVE_ADDRESS_BYTES_MAX;
-    if (ok) memcpy(m->address, address, strlen(address) + 1);
-    free(address);
+    ok = ok && json_text_copy(json_object_get(j, "address"), m->address, sizeof m->address);
   }
   return ok;
 }
@@ -239,14 +242,6 @@ static char *state_to_json(const struct state *s) {
   return text;
 }
 
-static bool name_get(const json_t *j, char out[CONFIG_NAME_BYTES_MAX + 1]) {
-  char *text = json_text_get(j);
-  bool ok = text && strlen(text) <= CONFIG_NAME_BYTES_MAX;
-  if (ok) memcpy(out, text, strlen(text) + 1);
-  free(text);
-  return ok;
-}
-
 static bool drive_from_json(const json_t *j, struct state *s) {
   char *name = json_text_get(json_object_get(j, "name"));
   const json_t *boot = json_object_get(j, "boot_counter"), *failed = json_object_get(j, "failed");
@@ -266,14 +261,10 @@ static bool drive_from_json(const json_t *j, struct state *s) {
   for (size_t i = 0; i < ARRAY_LEN(d->failed_ms); i++)
     d->failed_ms[i] = (uint64_t)json_integer_value(json_array_get(failures, i + 1));
   if (failed) {
-    char *text = json_text_get(failed);
-    if (!text || !text[0]) {
-      free(text);
-      return false;
-    }
+    _cleanup_free_ char *text = json_text_get(failed);
+    if (!text || !text[0]) return false;
     snprintf(d->failed, sizeof d->failed, "%s", text);
     d->denied = json_is_true(json_object_get(j, "denied"));
-    free(text);
   }
   return json_id_get(json_object_get(j, "id"), &d->id);
 }
@@ -282,8 +273,11 @@ static bool drive_from_json(const json_t *j, struct state *s) {
 static const char *state_from_json(const json_t *root, struct state *s) {
   if (json_integer_value(json_object_get(root, "format")) != STATE_FORMAT)
     return "its format is not 1";
-  if (!name_get(json_object_get(root, "cluster_name"), s->cluster_name)) return "cluster_name";
-  if (!name_get(json_object_get(root, "host_id"), s->host_id)) return "host_id";
+  if (!json_text_copy(json_object_get(root, "cluster_name"), s->cluster_name,
+                      sizeof s->cluster_name))
+    return "cluster_name";
+  if (!json_text_copy(json_object_get(root, "host_id"), s->host_id, sizeof s->host_id))
+    return "host_id";
   if (!json_id_get(json_object_get(root, "cluster_id"), &s->cluster_id)) return "cluster_id";
   if (!json_id_get(json_object_get(root, "init_id"), &s->init_id)) return "init_id";
   const json_t *initialising = json_object_get(root, "initialising");
@@ -392,8 +386,7 @@ static void *writer_main(void *arg) {
     writer_wait(dir);
     if (dir->stop || !dir->dirty) continue;
     pthread_mutex_unlock(&dir->lock);
-    int err = state_save(dir); /* logs its error */
-    (void)err;
+    (void)!state_save(dir); /* logs its error */
     pthread_mutex_lock(&dir->lock);
   }
   pthread_mutex_unlock(&dir->lock);
@@ -524,16 +517,13 @@ static json_t *state_peek(const char *path) {
 
 char *state_dir_canonical(const char *path) {
   json_auto_t *root = state_peek(path);
-  const json_t *canonical = json_object_get(root, "canonical");
-  return canonical ? json_text_get(canonical) : nullptr;
+  return json_text_get(json_object_get(root, "canonical"));
 }
 
 bool state_dir_is_of(const char *path, const struct id128 *cluster_id) {
-  char hex[ID128_HEX_LEN + 1];
-  id128_hex(cluster_id, hex);
   json_auto_t *root = state_peek(path);
   const char *named = json_string_value(json_object_get(root, "cluster_id"));
-  return named && strcmp(named, hex) == 0;
+  return named && strcmp(named, id_words(cluster_id).text) == 0;
 }
 
 void state_dir_close(struct state_dir *dir) {
@@ -544,10 +534,7 @@ void state_dir_close(struct state_dir *dir) {
     pthread_cond_signal(&dir->wake);
     pthread_mutex_unlock(&dir->lock);
     pthread_join(dir->thread, nullptr);
-    if (dir->dirty || dir->state.room_unsaved) {
-      int err = state_save(dir); /* logs its error */
-      (void)err;
-    }
+    if (dir->dirty || dir->state.room_unsaved) (void)!state_save(dir); /* logs its error */
   }
   state_clear(&dir->state);
   pthread_cond_destroy(&dir->wake);

@@ -7,6 +7,7 @@
 #ifndef KOFN_STORAGE_CLUSTER_STATE_DIR_H
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 
+#include "config/util/format.h"
 #include "storage/drive/drive.h"
 #include "storage/protocol/incarnation.h"
 
@@ -57,6 +58,9 @@ struct state {
 
 /* Formats the error message, truncating it to fit, and returns `err`. */
 int error_words(struct drive_error *e, int err, const char *fmt, ...) _printf_(3, 4);
+
+/* Returns the hex digits of an id. */
+struct words id_words(const struct id128 *id);
 
 struct state_dir;
 

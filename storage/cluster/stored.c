@@ -12,6 +12,12 @@
 #include "storage/cluster/layout_file.h"
 #include "storage/cluster/state_dir.h"
 
+bool stored_identity(const char *path, struct drive_identity *ret_identity) {
+  struct drive_error why;
+  enum drive_state state;
+  return drive_probe(path, &state, ret_identity, &why) == 0 && state == DRIVE_FORMATTED;
+}
+
 /* Returns the map if it is of this host's cluster, and otherwise frees it. It accepts NULL. */
 static struct cluster_map *if_ours(struct cluster_map *map, const struct config *s) {
   if (map && strcmp(map->name, s->cluster.name) == 0 &&
@@ -63,9 +69,7 @@ static struct cluster_map *if_on_drives(struct cluster_map *map, const struct co
   if (canonical) map_digest(canonical, digest);
   for (unsigned i = 0; canonical && !found && i < self->drive_count; i++) {
     struct drive_identity id;
-    struct drive_error why;
-    enum drive_state state;
-    found = drive_probe(self->drives[i].path, &state, &id, &why) == 0 && state == DRIVE_FORMATTED &&
+    found = stored_identity(self->drives[i].path, &id) &&
             memcmp(id.map_digest, digest, SHA256_LEN) == 0;
   }
   free(canonical);
@@ -79,9 +83,7 @@ static int first_table(const struct config *s, const struct cluster_map *map,
   const struct config_host *self = config_self(s);
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct drive_identity id;
-    struct drive_error why;
-    enum drive_state state;
-    if (drive_probe(self->drives[i].path, &state, &id, &why) == 0 && state == DRIVE_FORMATTED)
+    if (stored_identity(self->drives[i].path, &id))
       return founding_table(&id.cluster_id, map, ret_table);
   }
   return placement_build(map, ret_table);

@@ -6,6 +6,11 @@
 
 #include "storage/protocol/placement.h"
 
+struct drive_identity;
+
+/* Returns whether the directory can be probed, and holds a formatted drive. */
+bool stored_identity(const char *path, struct drive_identity *ret_identity);
+
 /* Returns the members and tables that the host of `s` would start with, for the caller to free.
  * ERR_NOT_FOUND means that neither its state directory nor its drives say so. */
 _must_check_ int stored_layout(const struct config *s, const struct cluster_map *file,
