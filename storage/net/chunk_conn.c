@@ -59,6 +59,13 @@ static void drop_done(struct peer_call *call) {
   conn_advance(c);
 }
 
+static void stage_forget(struct chunk_conn *c, struct chunk_stage *st) {
+  if (!st) return;
+  list_remove(&st->link);
+  c->stage_count--;
+  free(st);
+}
+
 /* Tells the drive to forget a stage. If memory runs out, the drive keeps it until it is opened
  * again. */
 static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
@@ -74,9 +81,7 @@ static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
     c->drops++;
     peer_send(peer, &drop->call);
   }
-  list_remove(&stage->link);
-  c->stage_count--;
-  free(stage);
+  stage_forget(c, stage);
 }
 
 static void stages_sweep(struct chunk_conn *c) {
@@ -151,13 +156,6 @@ static int stage_note(struct chunk_conn *c, const struct chunk_call *call) {
   list_push_back(stage_bucket(c, &req->chunk.data_id), &st->link);
   c->stage_count++;
   return 0;
-}
-
-static void stage_forget(struct chunk_conn *c, struct chunk_stage *st) {
-  if (!st) return;
-  list_remove(&st->link);
-  c->stage_count--;
-  free(st);
 }
 
 /* Updates the stage after an ACCEPT, which has either taken it or (if superseded) will never need
@@ -281,6 +279,10 @@ static void call_done(struct peer_call *pc) {
 }
 
 static void submit(struct chunk_call *call) {
+  if (call->refused) {
+    reply(call);
+    return;
+  }
   struct chunk_conn *c = call->conn;
   struct peer_request *req = &call->call.req;
   struct peer *peer = c->server->local[call->drive];
@@ -355,10 +357,7 @@ static void memory_settled(struct chunk_call *call) {
     return;
   }
   c->receiving = nullptr;
-  if (call->refused)
-    reply(call);
-  else
-    submit(call);
+  submit(call);
 }
 
 /* Returns false if the request must wait. */
@@ -430,10 +429,7 @@ static int rx_request(struct chunk_conn *c, const struct frame_header *head, str
 static int conn_bulk_done(struct stream *stream) {
   struct chunk_conn *c = stream->owner;
   struct chunk_call *call = TAKE(c->receiving);
-  if (call->refused)
-    reply(call);
-  else
-    submit(call);
+  submit(call);
   limit_calls(c);
   return 0;
 }
@@ -475,12 +471,7 @@ static int rx_control(struct chunk_conn *c, uint32_t stream, struct slice reques
   }
   if (w.failed) return -ENOMEM;
   store_be32(w.data + FRAME_HEADER_BYTES, (uint32_t)MIN(err, 0));
-  err = frame_end(&w, FRAME_CONTROL_REPLY, stream, 0);
-  if (err < 0)
-    byte_writer_free(&w);
-  else
-    stream_post(c->stream, &w);
-  return err;
+  return stream_post(c->stream, &w, FRAME_CONTROL_REPLY, stream);
 }
 
 static int conn_frame(struct stream *stream, const struct frame_header *head, struct slice meta) {

@@ -25,7 +25,6 @@
 #define CHUNK_SERVER_DROP_MS 10000
 
 struct chunk_server {
-  struct env_uv *env;
   uv_loop_t *loop;
   const struct cluster_map *map;
   struct peer *const *local;

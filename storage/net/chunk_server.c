@@ -75,12 +75,7 @@ int chunk_server_pong(struct chunk_conn *c) {
   frame_begin(&w, FRAME_PONG);
   hello_put_pong(&w, hello);
   free(hello);
-  int err = frame_end(&w, FRAME_PONG, 0, 0);
-  if (err < 0)
-    byte_writer_free(&w);
-  else
-    stream_post(c->stream, &w);
-  return err;
+  return stream_post(c->stream, &w, FRAME_PONG, 0);
 }
 
 void chunk_server_announce(struct chunk_server *s) {
@@ -134,12 +129,6 @@ static void listener_closed(struct listener *l) {
   part_closed(container_of(l, struct chunk_server, listener));
 }
 
-static void close_handles(struct chunk_server *s) {
-  s->handles_closing = true;
-  uv_close((uv_handle_t *)&s->tick, handle_closed);
-  uv_close((uv_handle_t *)&s->wake, handle_closed);
-}
-
 int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct peer *const *local,
                        struct hello_policy *policy, const char *listen,
                        struct chunk_server **ret_server) {
@@ -151,7 +140,6 @@ int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct
     free(s);
     return err;
   }
-  s->env = env;
   s->loop = env_uv_loop(env);
   s->map = map;
   s->local = local;
@@ -174,7 +162,10 @@ void chunk_server_follow(struct chunk_server *s, const struct cluster_map *map) 
 }
 
 void chunk_server_stop_advance(struct chunk_server *s) {
-  if (s->stopping && !s->handles_closing && list_empty(&s->conns)) close_handles(s);
+  if (!s->stopping || s->handles_closing || !list_empty(&s->conns)) return;
+  s->handles_closing = true;
+  uv_close((uv_handle_t *)&s->tick, handle_closed);
+  uv_close((uv_handle_t *)&s->wake, handle_closed);
 }
 
 void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void *arg) {

@@ -167,17 +167,12 @@ void flights_end_all(struct peer_host *h, int err) {
   }
 }
 
-/* Abandons a flight and tells the remote host to stop working on it. */
-static void flight_abandon(struct flight *f, int err) {
+void flight_abandon(struct flight *f, int err) {
   struct peer_host *h = f->host;
   uint32_t stream = f->stream;
   flight_end(f, err);
   if (h->stream && h->stream->state == STREAM_OPEN)
-    stream_post_empty(h->stream, FRAME_CANCEL, stream);
-}
-
-void flight_timeout(struct flight *f) {
-  flight_abandon(f, ERR_TIMEOUT);
+    stream_post_meta(h->stream, FRAME_CANCEL, stream, SLICE_LIT(""));
 }
 
 /* Appends the units to `bufs`, merging those that are adjacent in memory. Returns the new count. */
@@ -391,7 +386,6 @@ int peer_host_new_as(enum peer_role role, struct env_uv *env, const struct clust
   h->need =
       role == PEER_FOLLOWER && map->host_count > PEER_EAGER_HOSTS_MAX ? NEED_NONE : NEED_ALWAYS;
   h->slot_free = SLOT_NONE;
-  h->retries = 0;
   list_init(&h->waiting);
   list_init(&h->flights);
   list_init(&h->finished);

@@ -134,7 +134,8 @@ struct peer_host {
 struct drive_peer *drive_peer_of(struct peer *peer);
 /* Records the result of a flight. */
 void flight_end(struct flight *f, int err);
-void flight_timeout(struct flight *f);
+/* Ends a flight, and tells the remote host to stop working on it. */
+void flight_abandon(struct flight *f, int err);
 struct flight *flight_find(struct peer_host *h, uint32_t stream);
 /* Ends every unfinished flight with `err`. */
 void flights_end_all(struct peer_host *h, int err);
@@ -176,7 +177,7 @@ void link_ping(struct peer_host *h, uint64_t now);
 void link_drop(struct peer_host *h, const char *why);
 /* Ends the suspicion of the drives that the PONG does not name, unless a call is overdue. */
 void link_take_suspects(struct peer_host *h, struct hello *pong);
-void link_take_drives(struct peer_host *h, const struct hello *from);
+void link_take_drives(struct peer_host *h, struct hello *from);
 void tick_fired(uv_timer_t *timer);
 /* Shortens the tick after a call starts, so that deadlines are checked more often. */
 void tick_hurry(struct peer_host *h);

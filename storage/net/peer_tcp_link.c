@@ -165,12 +165,11 @@ static bool host_is_replaced(const struct hello_policy *p, const struct hello *h
   return h->drive_count > 0;
 }
 
-void link_take_drives(struct peer_host *h, const struct hello *from) {
-  struct hello *now = (struct hello *)from;
-  if (host_is_replaced(h->policy, now))
+void link_take_drives(struct peer_host *h, struct hello *from) {
+  if (host_is_replaced(h->policy, from))
     link_drop(h, "the machine that answers has only disks that were replaced");
   else
-    note_usable(h, now);
+    note_usable(h, from);
 }
 
 /* ---- the stream ---- */
@@ -288,7 +287,7 @@ void link_demand(struct peer_host *h) {
 void link_ping(struct peer_host *h, uint64_t now) {
   h->ping_out = true;
   h->ping_ms = now;
-  stream_post_empty(h->stream, FRAME_PING, 0);
+  stream_post_meta(h->stream, FRAME_PING, 0, SLICE_LIT("")); /* The loss of a PING is harmless. */
 }
 
 void link_hurry(struct peer_host *h) {
@@ -354,7 +353,7 @@ static bool tick_flights(struct peer_host *h, uint64_t now) {
       suspect_if_overdue(f, now);
       tick_latency(f, now);
     }
-    if (!f->ended && now - f->started_ms >= f->timeout_ms) flight_timeout(f);
+    if (!f->ended && now - f->started_ms >= f->timeout_ms) flight_abandon(f, ERR_TIMEOUT);
   }
   return silent;
 }

@@ -24,15 +24,19 @@ struct post {
   uint8_t *bytes;
 };
 
+void stream_txs_done(struct list *txs, int err) {
+  for (struct list *l; (l = list_pop_front(txs));) {
+    struct stream_tx *tx = container_of(l, struct stream_tx, link);
+    tx->done(tx, err);
+  }
+}
+
 static void handle_closed(uv_handle_t *handle) {
   struct stream *s = handle->data;
   if (--s->handles > 0) return;
   /* libuv completes every write that it accepted before it reports the handle as closed. */
   list_splice_back(&s->unsent, &s->outbox);
-  for (struct list *l; (l = list_pop_front(&s->unsent));) {
-    struct stream_tx *tx = container_of(l, struct stream_tx, link);
-    tx->done(tx, ERR_PEER_DOWN);
-  }
+  stream_txs_done(&s->unsent, ERR_PEER_DOWN);
   s->ops->closed(s);
   handshake_close(&s->hs);
   psk_tls_free(s->tls);
@@ -113,9 +117,12 @@ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
   struct stream *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
   err = handshake_open(&s->hs, policy, map, role, expect_host, challenge);
-  if (err < 0) goto fail;
-  err = uv_tcp_init(loop, &s->tcp);
-  if (err < 0) goto fail;
+  if (err == 0) err = uv_tcp_init(loop, &s->tcp);
+  if (err < 0) {
+    handshake_close(&s->hs);
+    free(s);
+    return err;
+  }
   uv_timer_init(loop, &s->timer);
   uv_prepare_init(loop, &s->flush);
   s->ops = ops;
@@ -130,10 +137,6 @@ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
   uv_timer_start(&s->timer, timer_fired, STREAM_HANDSHAKE_MS, 0);
   *ret_stream = s;
   return 0;
-fail:
-  handshake_close(&s->hs);
-  free(s);
-  return err;
 }
 
 static void note_address(struct stream *s) {
@@ -152,16 +155,8 @@ static int stream_start(struct stream *s) {
   if (err < 0) return err;
   s->state = STREAM_SHAKING;
   s->last_rx_ms = uv_now(s->loop);
-  struct byte_writer w = {0};
-  frame_begin(&w, FRAME_HELLO);
-  put_bytes(&w, slice_of(s->hs.ours.data, s->hs.ours.len));
-  err = frame_end(&w, FRAME_HELLO, 0, 0);
-  if (err < 0) {
-    byte_writer_free(&w);
-    return err;
-  }
-  stream_post(s, &w);
-  return stream_rx_start(s);
+  err = stream_post_meta(s, FRAME_HELLO, 0, slice_of(s->hs.ours.data, s->hs.ours.len));
+  return err < 0 ? err : stream_rx_start(s);
 }
 
 static void connected(uv_connect_t *req, int status) {
@@ -281,10 +276,7 @@ static void outbox_flush(uv_prepare_t *prepare) {
   }
   while (!list_empty(&s->outbox) && !s->closing) {
     bool more = outbox_write(s, &written);
-    for (struct list *l; (l = list_pop_front(&written));) {
-      struct stream_tx *tx = container_of(l, struct stream_tx, link);
-      tx->done(tx, 0);
-    }
+    stream_txs_done(&written, 0);
     if (!more) break;
   }
 }
@@ -333,24 +325,26 @@ static void post_done(struct stream_tx *tx, int err) {
   free(post);
 }
 
-void stream_post(struct stream *s, struct byte_writer *w) {
-  struct post *post = malloc(sizeof *post);
+int stream_post(struct stream *s, struct byte_writer *w, uint8_t type, uint32_t stream) {
+  const int err = frame_end(w, type, stream, 0);
+  struct post *post = err < 0 ? nullptr : malloc(sizeof *post);
   if (!post) {
     byte_writer_free(w);
-    if (s->state != STREAM_ENDED) fail_soon(s, -ENOMEM);
-    return;
+    if (err == 0 && s->state != STREAM_ENDED) fail_soon(s, -ENOMEM);
+    return err;
   }
   *post = (struct post){.tx = {.done = post_done}, .bytes = w->data};
   uv_buf_t buf = uv_buf_init((char *)w->data, (unsigned)w->len);
   *w = (struct byte_writer){0};
   stream_write(s, &post->tx, &buf, 1);
+  return 0;
 }
 
-void stream_post_empty(struct stream *s, uint8_t type, uint32_t stream) {
+int stream_post_meta(struct stream *s, uint8_t type, uint32_t stream, struct slice meta) {
   struct byte_writer w = {0};
   frame_begin(&w, type);
-  if (frame_end(&w, type, stream, 0) < 0) byte_writer_free(&w); /* the loss of a PING is harmless */
-  if (w.data) stream_post(s, &w);
+  put_bytes(&w, meta);
+  return stream_post(s, &w, type, stream);
 }
 
 static void shut(uv_shutdown_t *req, int status) {
@@ -360,16 +354,14 @@ static void shut(uv_shutdown_t *req, int status) {
 
 void stream_bye(struct stream *s, int err, const char *words) {
   if (s->closing || s->state == STREAM_ENDED) return;
-  struct byte_writer w = {0};
+  _cleanup_(byte_writer_free) struct byte_writer w = {0};
   frame_begin(&w, FRAME_BYE);
   hello_put_bye(&w, err, words);
-  if (s->state == STREAM_CONNECTING || frame_end(&w, FRAME_BYE, 0, 0) < 0) {
-    byte_writer_free(&w);
+  if (s->state == STREAM_CONNECTING || stream_post(s, &w, FRAME_BYE, 0) < 0) {
     close_handles(s, false);
     return;
   }
   stream_bulk_drop(s);
-  stream_post(s, &w);
   if (s->tls)
     stream_tls_flush_last(s);
   else
@@ -382,7 +374,7 @@ void stream_bye(struct stream *s, int err, const char *words) {
   uv_timer_start(&s->timer, timer_fired, STREAM_LINGER_MS, 0);
   /* Discard further input. Closing with unread bytes would reset the connection and lose the
    * BYE. */
-  stream_rx_drain(s);
+  (void)!stream_rx_start(s); /* If this fails, the linger timer closes. */
 }
 
 void stream_refuse(struct stream *s, enum stream_end end, int err) {

@@ -79,7 +79,7 @@ struct stream {
   char from[64];       /* the peer's address */
   struct handshake hs; /* hs.remote, hs.host, hs.version, hs.tls once ready */
   uint64_t last_rx_ms; /* uv_now of the last byte */
-  uint64_t rx_bytes, tx_bytes;
+  uint64_t tx_bytes;
   /* The following members are private to the stream. */
   const struct stream_ops *ops;
   uv_loop_t *loop;
@@ -89,7 +89,7 @@ struct stream {
   uv_connect_t connect;
   uv_shutdown_t shutdown;
   unsigned handles;
-  bool closing, paused, processing, reading;
+  bool closing, paused, processing;
   struct list outbox; /* stream_tx of this turn of the loop: written together before it polls */
   size_t outbox_bytes;
   uv_prepare_t flush; /* active while the outbox holds something */
@@ -132,9 +132,11 @@ void stream_write(struct stream *s, struct stream_tx *tx, const uv_buf_t *bufs, 
  * full. */
 bool stream_write_span(struct stream *s, struct stream_tx *tx, struct slice head,
                        struct span_bulk *bulk);
-/* Writes one small frame and takes ownership of `w`. If memory runs out, the stream ends. */
-void stream_post(struct stream *s, struct byte_writer *w);
-void stream_post_empty(struct stream *s, uint8_t type, uint32_t stream);
+/* Ends the small frame in `w`, takes ownership of `w` and writes it. The errors are those of
+ * frame_end. If memory runs out later, the stream ends. */
+int stream_post(struct stream *s, struct byte_writer *w, uint8_t type, uint32_t stream);
+/* Does the same for a frame whose meta is ready. */
+int stream_post_meta(struct stream *s, uint8_t type, uint32_t stream, struct slice meta);
 
 /* Records the protocol error that `frame` found, and returns ERR_PROTOCOL. */
 int stream_complain(struct stream *s, const char *fmt, ...) _printf_(2, 3);

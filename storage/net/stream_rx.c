@@ -20,10 +20,6 @@ static size_t inbox_len(const struct stream *s) {
   return s->inbox_end - s->inbox_at;
 }
 
-static bool bulk_finished(const struct stream *s) {
-  return s->bulk_left == 0;
-}
-
 /* Returns the next contiguous buffer for bulk, merging units that are adjacent in memory. */
 static uv_buf_t bulk_room(struct stream *s) {
   while (s->bulk_off == s->bulk[s->bulk_unit].len) {
@@ -82,17 +78,9 @@ static void take_bulk(struct stream *s) {
 
 static void send_proof(struct stream *s) {
   uint8_t proof[SHA256_LEN];
-  struct byte_writer w = {0};
   int err = handshake_prove(&s->hs, proof);
-  frame_begin(&w, FRAME_PROOF);
-  put_bytes(&w, slice_of(proof, sizeof proof));
-  if (err == 0) err = frame_end(&w, FRAME_PROOF, 0, 0);
-  if (err < 0) {
-    byte_writer_free(&w);
-    stream_fail(s, STREAM_GONE, err, err_words(err));
-    return;
-  }
-  stream_post(s, &w);
+  if (err == 0) err = stream_post_meta(s, FRAME_PROOF, 0, slice_of(proof, sizeof proof));
+  if (err < 0) stream_fail(s, STREAM_GONE, err, err_words(err));
 }
 
 /* Reports a failed handshake step to the peer and then to the owner. */
@@ -241,7 +229,7 @@ static bool step(struct stream *s) {
       return true;
     case STREAM_RX_BULK:
       take_bulk(s);
-      if (!bulk_finished(s)) return false;
+      if (s->bulk_left > 0) return false;
       s->rx = STREAM_RX_HEADER;
       s->bulk = nullptr;
       s->why[0] = 0;
@@ -321,23 +309,16 @@ static void rx_read(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf) {
     rx_room_filled(s, (size_t)n);
   if (n == 0) return; /* EAGAIN */
   s->last_rx_ms = uv_now(s->loop);
-  s->rx_bytes += (uint64_t)n;
   process(s);
 }
 
 int stream_rx_start(struct stream *s) {
-  s->reading = true;
   return uv_read_start((uv_stream_t *)&s->tcp, rx_alloc, rx_read);
-}
-
-void stream_rx_drain(struct stream *s) {
-  if (stream_rx_start(s) < 0) s->reading = false; /* the linger timer closes */
 }
 
 void stream_pause(struct stream *s) {
   if (s->paused || s->state == STREAM_ENDED) return;
   s->paused = true;
-  s->reading = false;
   uv_read_stop((uv_stream_t *)&s->tcp);
 }
 

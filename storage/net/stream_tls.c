@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/ip.h"
 #include "storage/net/stream_rx.h"
 
 /* A batch is one system call. It stays in the CPU's cache and holds a chunk of 256 KiB whole. */
@@ -31,19 +32,11 @@ struct record {
 
 /* ---- whether to encrypt ---- */
 
-/* Returns an address in IPv6's form, which a dual-stack socket also uses for IPv4. */
-static struct in6_addr address_of(const struct sockaddr *name) {
-  if (name->sa_family == AF_INET6) return ((const struct sockaddr_in6 *)name)->sin6_addr;
-  struct in6_addr mapped = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
-  memcpy(mapped.s6_addr + 12, &((const struct sockaddr_in *)name)->sin_addr, 4);
-  return mapped;
-}
-
-bool stream_tls_one_machine(const struct sockaddr *ours, const struct sockaddr *theirs) {
-  struct in6_addr here = address_of(ours), there = address_of(theirs);
-  if (IN6_IS_ADDR_V4MAPPED(&there) && there.s6_addr[12] == IN_LOOPBACKNET) return true;
+bool stream_tls_one_machine(const struct sockaddr_storage *ours,
+                            const struct sockaddr_storage *theirs) {
+  const struct ip here = ip_of_socket(ours), there = ip_of_socket(theirs);
   /* Linux connects to an address of its own from that same address. */
-  return IN6_IS_ADDR_LOOPBACK(&there) || IN6_ARE_ADDR_EQUAL(&here, &there);
+  return ip_is_loopback(&there) || memcmp(&here, &there, sizeof here) == 0;
 }
 
 bool stream_tls_wanted(const struct stream *s) {
@@ -52,7 +45,7 @@ bool stream_tls_wanted(const struct stream *s) {
   int our_len = sizeof ours, their_len = sizeof theirs;
   return uv_tcp_getsockname(&s->tcp, (struct sockaddr *)&ours, &our_len) < 0 ||
          uv_tcp_getpeername(&s->tcp, (struct sockaddr *)&theirs, &their_len) < 0 ||
-         !stream_tls_one_machine((struct sockaddr *)&ours, (struct sockaddr *)&theirs);
+         !stream_tls_one_machine(&ours, &theirs);
 }
 
 /* ---- writing ---- */
@@ -142,10 +135,7 @@ void stream_tls_flush(struct stream *s) {
       list_splice_back(&s->unsent, &finished);
       stream_fail(s, STREAM_GONE, err, err_words(err));
     }
-    for (struct list *l; (l = list_pop_front(&finished));) {
-      struct stream_tx *tx = container_of(l, struct stream_tx, link);
-      tx->done(tx, 0);
-    }
+    stream_txs_done(&finished, 0);
   }
 }
 

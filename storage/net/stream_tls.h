@@ -12,7 +12,8 @@
 #include "storage/net/stream.h"
 
 /* Returns true if a connection between these two addresses stays inside one machine. */
-bool stream_tls_one_machine(const struct sockaddr *ours, const struct sockaddr *theirs);
+bool stream_tls_one_machine(const struct sockaddr_storage *ours,
+                            const struct sockaddr_storage *theirs);
 /* Applies cluster.encrypt to the addresses of a connected stream. */
 bool stream_tls_wanted(const struct stream *s);
 

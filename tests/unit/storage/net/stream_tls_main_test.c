@@ -28,7 +28,7 @@ static bool one_machine(const char *ours, const char *theirs) {
   for (int i = 0; i < 2; i++)
     CHECK(uv_ip4_addr(texts[i], i, (struct sockaddr_in *)&names[i]) == 0 ||
           uv_ip6_addr(texts[i], i, (struct sockaddr_in6 *)&names[i]) == 0);
-  return stream_tls_one_machine((struct sockaddr *)&names[0], (struct sockaddr *)&names[1]);
+  return stream_tls_one_machine(&names[0], &names[1]);
 }
 
 static void test_addresses(void) {
