@@ -6,25 +6,21 @@
 #include "config/base/hex.h"
 #include "server/http/token.h"
 
+/* Behind a size, a name or a value: the next extension, or the end of the line. */
+static int chunk_extension_end(struct http_chunked *c, uint8_t b) {
+  if (b != ';' && b != '\r') return ERR_BODY_INVALID;
+  c->state = b == ';' ? HTTP_CHUNK_NAME_FIRST : HTTP_CHUNK_SIZE_LF;
+  return 0;
+}
+
 static int chunk_size_byte(struct http_chunked *c, uint8_t b) {
-  if (c->state == HTTP_CHUNK_SIZE && (b == ';' || b == '\r')) {
-    c->state = b == ';' ? HTTP_CHUNK_NAME_FIRST : HTTP_CHUNK_SIZE_LF;
-    return 0;
-  }
   int digit = hex_value(b);
-  if (digit < 0) return ERR_BODY_INVALID;
+  if (digit < 0) return c->state == HTTP_CHUNK_SIZE ? chunk_extension_end(c, b) : ERR_BODY_INVALID;
   /* Sixteen digits hold every size that is allowed; zeros in front of it are bounded as well. */
   if (++c->digits > 16) return ERR_BODY_INVALID;
   c->left = c->left << 4 | (unsigned)digit;
   if (c->left > HTTP_CHUNK_BYTES_MAX) return ERR_BODY_INVALID;
   c->state = HTTP_CHUNK_SIZE;
-  return 0;
-}
-
-/* Behind a name or a value: the next extension, or the end of the line. */
-static int chunk_extension_end(struct http_chunked *c, uint8_t b) {
-  if (b != ';' && b != '\r') return ERR_BODY_INVALID;
-  c->state = b == ';' ? HTTP_CHUNK_NAME_FIRST : HTTP_CHUNK_SIZE_LF;
   return 0;
 }
 

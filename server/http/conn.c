@@ -77,15 +77,13 @@ static size_t input_reserve(struct http_conn *conn) {
 /* How many bytes the connection takes into its input now. */
 static size_t input_room(const struct http_conn *conn) {
   const struct http_exchange *ex = conn->ex;
-  switch (conn->phase) {
-    case HTTP_PHASE_REQUEST:
-      if (http_body_is_awaited(ex))
-        return MIN(ex->wait.input_max - MIN(ex->wait.input_max, conn->in_len), HTTP_READ_BYTES);
-      if (ex->read.active && !ex->read.done) break;
+  if (conn->phase == HTTP_PHASE_REQUEST) {
+    if (http_body_is_awaited(ex))
+      return MIN(ex->wait.input_max - MIN(ex->wait.input_max, conn->in_len), HTTP_READ_BYTES);
+    if (!ex->read.active || ex->read.done) {
       if (!http_body_over(ex) || conn->in_len >= HTTP_AHEAD_BYTES_MAX) return 0;
       return HTTP_AHEAD_BYTES_MAX - conn->in_len;
-    default:
-      break;
+    }
   }
   return conn->in_len < HTTP_READ_BYTES ? HTTP_READ_BYTES - conn->in_len : 0;
 }
@@ -296,6 +294,11 @@ static int admit(struct http_conn *conn, struct http_refusal *ret_why) {
                                      "must remove the kind that it does not write."};
     return -1;
   }
+  if (conn->transport.tls_missing) {
+    *ret_why = (struct http_refusal){400, "InvalidRequest",
+                                     "This port speaks HTTPS, but the request was plain HTTP."};
+    return -1;
+  }
   return 0;
 }
 
@@ -320,12 +323,6 @@ static bool step_head(struct http_conn *conn) {
   }
   if (len < 0 || http_head_parse(conn->ex, slice_of(conn->in, (size_t)len), &why) < 0 ||
       admit(conn, &why) < 0) {
-    refuse(conn, &why);
-    return true;
-  }
-  if (conn->transport.tls_missing) {
-    why = (struct http_refusal){400, "InvalidRequest",
-                                "This port speaks HTTPS, but the request was plain HTTP."};
     refuse(conn, &why);
     return true;
   }

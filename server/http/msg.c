@@ -130,7 +130,6 @@ enum split_last { SPLIT_NAME, SPLIT_VALUE };
 struct split {
   struct http_request *req;
   enum split_last last;
-  bool over; /* more headers than we have room for, or a value without a name */
 };
 
 static int on_url(llhttp_t *p, const char *at, size_t len) {
@@ -145,10 +144,7 @@ static int on_header_field(llhttp_t *p, const char *at, size_t len) {
   struct split *split = p->data;
   struct http_request *req = split->req;
   if (split->last == SPLIT_VALUE) {
-    if (req->header_count == HTTP_HEADERS_MAX) {
-      split->over = true;
-      return -1;
-    }
+    if (req->header_count == HTTP_HEADERS_MAX) return -1;
     req->headers[req->header_count++] =
         (struct http_header){.name = slice_of(at, 0), .value = {(const uint8_t *)at + len, 0}};
   }
@@ -160,10 +156,7 @@ static int on_header_field(llhttp_t *p, const char *at, size_t len) {
 static int on_header_value(llhttp_t *p, const char *at, size_t len) {
   struct split *split = p->data;
   struct http_request *req = split->req;
-  if (req->header_count == 0) {
-    split->over = true;
-    return -1;
-  }
+  if (req->header_count == 0) return -1;
   struct slice *value = &req->headers[req->header_count - 1].value;
   if (split->last == SPLIT_NAME) *value = slice_of(at, 0);
   split->last = SPLIT_VALUE;
@@ -199,7 +192,7 @@ static int split_head(struct http_exchange *ex, size_t len, int count,
   llhttp_errno_t err = llhttp_execute(&parser, (const char *)ex->head, len);
   if (err == HPE_INVALID_METHOD)
     return refuse(ret_why, 501, "NotImplemented", "The method is not known.");
-  if (err != HPE_PAUSED || split.over || ex->req.header_count != (unsigned)count)
+  if (err != HPE_PAUSED || ex->req.header_count != (unsigned)count)
     return refuse_bad(ret_why, "The request's header section is malformed.");
   ex->http_1_0 = llhttp_get_http_minor(&parser) == 0;
   return 0;
@@ -263,18 +256,14 @@ static bool is_authority(struct slice text) {
 
 /* "http://authority" in front of a path is dropped: RFC 9112, 3.2.2. */
 static struct slice strip_authority(struct slice target) {
-  for (size_t scheme = 4; scheme <= 5; scheme++) {
-    struct slice head = {target.data, scheme};
-    if (target.len < scheme + 3 || !http_slice_is(head, scheme == 4 ? "http" : "https") ||
-        memcmp(target.data + scheme, "://", 3) != 0)
-      continue;
-    size_t i = scheme + 3;
-    while (i < target.len && target.data[i] != '/' && target.data[i] != '?') i++;
-    struct slice authority = {target.data + scheme + 3, i - scheme - 3};
-    if (host_end(authority) == 0 || !is_authority(authority)) return target; /* is no path */
-    return slice_of(target.data + i, target.len - i);
-  }
-  return target;
+  const bool secure = http_slice_starts(target, "https://");
+  if (!secure && !http_slice_starts(target, "http://")) return target;
+  const size_t start = strlen(secure ? "https://" : "http://");
+  size_t i = start;
+  while (i < target.len && target.data[i] != '/' && target.data[i] != '?') i++;
+  const struct slice authority = {target.data + start, i - start};
+  if (host_end(authority) == 0 || !is_authority(authority)) return target; /* is no path */
+  return slice_of(target.data + i, target.len - i);
 }
 
 static int read_target(struct http_request *req, struct http_refusal *ret_why) {

@@ -44,16 +44,14 @@ static bool add_extension(X509 *cert, int nid, const char *value) {
 }
 
 static bool add_names(X509 *cert, const char *const *names, unsigned count) {
-  struct byte_writer list = {.max = TLS_FILE_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer list = {.max = TLS_FILE_BYTES_MAX};
   for (unsigned i = 0; i < count; i++) {
     assert(tls_name_valid(names[i]));
     put_bytes(&list, slice_str(is_address(names[i]) ? "IP:" : "DNS:"));
     put_bytes(&list, slice_str(names[i]));
     put_u8(&list, i + 1 < count ? ',' : 0);
   }
-  bool ok = !list.failed && add_extension(cert, NID_subject_alt_name, (const char *)list.data);
-  byte_writer_free(&list);
-  return ok;
+  return !list.failed && add_extension(cert, NID_subject_alt_name, (const char *)list.data);
 }
 
 /* Clients look trusted certificates up by subject, so each gets a subject of its own. */
