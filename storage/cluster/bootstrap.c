@@ -12,7 +12,6 @@
  * A new machine in a lost one's place starts here too. It waits until a member shows it the
  * order. A host that is to be added waits for a layout that names it, and starts over with it.
  * A host with data of an older level waits here for gate.c. */
-
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/base/log.h"

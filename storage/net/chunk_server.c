@@ -129,6 +129,12 @@ static void listener_closed(struct listener *l) {
   part_closed(container_of(l, struct chunk_server, listener));
 }
 
+static void close_handles(struct chunk_server *s) {
+  s->handles_closing = true;
+  uv_close((uv_handle_t *)&s->tick, handle_closed);
+  uv_close((uv_handle_t *)&s->wake, handle_closed);
+}
+
 int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct peer *const *local,
                        struct hello_policy *policy, const char *listen,
                        struct chunk_server **ret_server) {
@@ -162,10 +168,7 @@ void chunk_server_follow(struct chunk_server *s, const struct cluster_map *map) 
 }
 
 void chunk_server_stop_advance(struct chunk_server *s) {
-  if (!s->stopping || s->handles_closing || !list_empty(&s->conns)) return;
-  s->handles_closing = true;
-  uv_close((uv_handle_t *)&s->tick, handle_closed);
-  uv_close((uv_handle_t *)&s->wake, handle_closed);
+  if (s->stopping && !s->handles_closing && list_empty(&s->conns)) close_handles(s);
 }
 
 void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void *arg) {

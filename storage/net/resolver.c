@@ -69,13 +69,17 @@ static void *lookup_run(void *arg) {
 /* The thread is detached, so it does not delay the exit of the process. It blocks signals, which
  * the main thread handles. */
 static int lookup_start(struct entry *e) {
+  pthread_attr_t attr;
   pthread_t thread;
   sigset_t all, old;
+  int err = pthread_attr_init(&attr);
+  if (err != 0) return -err;
+  pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &old);
-  const int err = pthread_create(&thread, nullptr, lookup_run, e);
+  err = pthread_create(&thread, &attr, lookup_run, e);
   pthread_sigmask(SIG_SETMASK, &old, nullptr);
-  if (err == 0) pthread_detach(thread);
+  pthread_attr_destroy(&attr);
   if (err == 0) e->begun++;
   return err == EAGAIN ? -ENOMEM : -err; /* -EAGAIN would mean "still running" */
 }
