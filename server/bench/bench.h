@@ -53,14 +53,13 @@ struct bench_option {
   const char *value, *help; /* for `kofn help bench`; a flag has no value */
 };
 
-/* Fills `into` from argv[1..]; the table ends with a NULL name. What is given replaces what
- * `into` held before. ERR_INVALID with words in `why`. The texts stay argv's, whose commas are
- * replaced by NULs. */
+/* Fills `into` from argv[1..]; the table ends with a NULL name. The lists in `into` begin empty.
+ * ERR_INVALID with words in `why`. The texts stay argv's, whose commas are replaced by NULs. */
 _must_check_ int bench_options_parse(const struct bench_option *table, int argc, char **argv,
                                      void *into, char why[BENCH_WHY_BYTES]);
 
-/* The first text of the list that is not one of `allowed` (NULL at its end), or NULL. */
-const char *bench_texts_stranger(const struct bench_texts *list, const char *const *allowed);
+/* The first text of the list that is not one of `allowed`, or NULL. */
+const char *bench_texts_stranger(const struct bench_texts *list, const struct bench_texts *allowed);
 bool bench_texts_has(const struct bench_texts *list, const char *name);
 
 /* ---- statistics (stats.c) ---- */
@@ -71,8 +70,16 @@ struct bench_spread {
 
 /* n >= 1; `values` are left as they are. */
 struct bench_spread bench_spread_of(const double *values, unsigned n);
-/* {"median", "min", "max"}. */
+/* The spread of a / base, round by round. */
+struct bench_spread bench_ratio(const double *a, const double *base, unsigned n);
+/* {"median", "min", "max"}, and back. */
 json_t *bench_spread_json(struct bench_spread s);
+struct bench_spread bench_spread_read(const json_t *spread);
+
+/* Advances a xorshift generator, whose numbers are the same in every run. */
+uint64_t bench_random(uint64_t *state);
+/* Fills whole words with such numbers. */
+void bench_fill(void *bytes, size_t len);
 
 /* The chance, two-sided, that of n fair coins at least `wins` (or at most n - wins) fall alike. */
 double bench_sign_test(unsigned wins, unsigned n);
@@ -100,7 +107,6 @@ void bench_verdict_words(const struct bench_verdict *v, unsigned n, const char *
 
 uint64_t bench_now_ns(void);    /* CLOCK_MONOTONIC */
 uint64_t bench_thread_ns(void); /* the calling thread's CPU time */
-void bench_pause_ms(unsigned ms);
 /* One line on standard error that replaces the last one; nothing unless that is a terminal. */
 void bench_progress(const char *fmt, ...) _printf_(1, 2);
 /* Writes what is wrong with an option into why[BENCH_WHY_BYTES]; returns ERR_INVALID. */
@@ -132,32 +138,31 @@ _must_check_ int bench_save_page(const char *path, const json_t *doc, const json
 /* A chart of up to BENCH_SERIES_MAX series over the same points. */
 struct bench_chart {
   const char *title, *unit;
-  const char *points[BENCH_POINTS_MAX]; /* labels along the x axis */
+  struct words points[BENCH_POINTS_MAX]; /* labels along the x axis */
   unsigned point_count;
   struct {
-    const char *name;
-    bool dashed;                                          /* of the other run */
-    double value[BENCH_POINTS_MAX];                       /* < 0: no figure */
-    double low[BENCH_POINTS_MAX], high[BENCH_POINTS_MAX]; /* whiskers where high > low */
+    struct words name;
+    bool dashed;                              /* of the other run */
+    struct bench_spread at[BENCH_POINTS_MAX]; /* A median below 0 is no figure. */
   } series[BENCH_SERIES_MAX];
   unsigned series_count;
 };
 
-/* The place of the series of this name, made where it is new; -1 where the chart is full. */
-int bench_chart_series(struct bench_chart *c, const char *name, bool dashed);
+/* Returns the place of a point, which it adds if it is new, or -1 if the chart is full. */
 int bench_chart_point(struct bench_chart *c, const char *label);
-void bench_chart_set(struct bench_chart *c, int series, int point, double value, double low,
-                     double high);
+/* Sets a figure, and adds its series and point if they are new. Bars show its range. */
+void bench_chart_set(struct bench_chart *c, const char *series, bool dashed, const char *label,
+                     struct bench_spread figure);
 void bench_svg_lines(FILE *out, const struct bench_chart *c);
 void bench_svg_bars(FILE *out, const struct bench_chart *c);
-/* Text with &, <, > and quotes escaped. */
-void bench_html_text(FILE *out, const char *text);
+/* Prints `text` with &, <, > and quotes escaped, between two pieces of HTML. */
+void bench_html(FILE *out, const char *before, const char *text, const char *after);
 
 /* The body of each kind's page. */
 void bench_page_codec(FILE *out, const json_t *doc, const json_t *against);
 void bench_page_system(FILE *out, const json_t *doc, const json_t *against);
 
 /* "4 KiB", "64 MiB". */
-const char *bench_size_words(uint64_t bytes, char out[32]);
+struct words bench_size_words(uint64_t bytes);
 
 #endif

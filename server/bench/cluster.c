@@ -12,14 +12,16 @@
 #include <stdlib.h>
 #include <sys/auxv.h>
 #include <sys/prctl.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "codec/sum/digest.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/base/random.h"
+#include "config/util/file.h"
 #include "server/bench/system.h"
 #include "server/fetch/fetch.h"
 
@@ -39,7 +41,7 @@
 static int random_port(uint16_t *ret_port) {
   for (int i = 0; i < PORT_TRIES; i++) {
     uint32_t r;
-    if (getrandom(&r, sizeof r, 0) != sizeof r) return -errno;
+    random_fill(&r, sizeof r);
     struct sockaddr_in at = {.sin_family = AF_INET,
                              .sin_port = htons((uint16_t)(PORT_FIRST + r % PORT_COUNT)),
                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -66,30 +68,26 @@ static int random_ports(uint16_t *ports, unsigned count) {
   return 0;
 }
 
-static int random_hex(char *out, size_t bytes) {
+static void random_hex(char *out, size_t bytes) {
   uint8_t raw[32];
-  if (bytes > sizeof raw || getrandom(raw, bytes, 0) != (ssize_t)bytes) return -EIO;
+  random_fill(raw, bytes);
   hex_encode(raw, bytes, out);
-  return 0;
 }
 
-static int write_file(const char *path, const char *text) {
-  int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return -errno;
-  size_t len = strlen(text);
-  int err = write(fd, text, len) == (ssize_t)len ? 0 : -EIO;
-  close(fd);
-  return err;
+static int write_file(const struct bench_cluster *c, const char *name, const char *text) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/%s", c->dir, name);
+  return file_replace(path, slice_str(text), 0600);
 }
 
 /* The configuration of host `self`; the same for all but its server section. */
 static int write_config(const struct bench_cluster *c, unsigned self, unsigned drives,
                         const struct bench_pool *pools, unsigned pool_count,
                         const uint16_t *ports) {
-  char *text = nullptr, path[PATH_MAX];
+  _cleanup_free_ char *text = nullptr;
+  char name[32];
   size_t len = 0;
-  FILE *out = open_memstream(&text, &len);
-  if (!out) return -ENOMEM;
+  FILE *out = alloc_checked(open_memstream(&text, &len));
   fprintf(out, "cluster: {name: bench, secret_file: %s/secret}\nhosts:\n", c->dir);
   for (unsigned h = 0; h < c->hosts; h++) {
     fprintf(out, "  - {id: n%u, address: \"127.0.0.1:%u\", drives: [", h + 1,
@@ -113,24 +111,19 @@ static int write_config(const struct bench_cluster *c, unsigned self, unsigned d
           "  allow_any_filesystem: true\n",
           (int)strcspn(c->user, ":"), c->user, c->dir, self + 1, ports[self * PORTS_EACH],
           ports[self * PORTS_EACH + 1], ports[self * PORTS_EACH + 2], c->dir, self + 1);
-  int err = fclose(out) == 0 && len < CONFIG_BYTES_MAX ? 0 : -ENOMEM;
-  snprintf(path, sizeof path, "%s/n%u/kofn.yaml", c->dir, self + 1);
-  if (err == 0) err = write_file(path, text);
-  free(text);
-  return err;
+  snprintf(name, sizeof name, "n%u/kofn.yaml", self + 1);
+  return fclose(out) == 0 && len < CONFIG_BYTES_MAX ? write_file(c, name, text) : -ENOMEM;
 }
 
 static int make_files(struct bench_cluster *c, unsigned drives, const struct bench_pool *pools,
                       unsigned pool_count, const uint16_t *ports) {
-  char path[PATH_MAX], secret[65], key[17];
-  int err = random_hex(secret, 32);
-  if (err == 0) err = random_hex(key, 8);
-  snprintf(path, sizeof path, "%s/secret", c->dir);
-  if (err == 0) err = write_file(path, secret);
-  if (err == 0) err = random_hex(secret, 20);
-  snprintf(path, sizeof path, "%s/secret_key", c->dir);
-  if (err == 0) err = write_file(path, secret);
-  snprintf(c->user, sizeof c->user, "BENCH%s:%s", key, secret);
+  char path[PATH_MAX], secret[65], secret_key[41], key[17];
+  random_hex(secret, 32);
+  random_hex(secret_key, 20);
+  random_hex(key, 8);
+  snprintf(c->user, sizeof c->user, "BENCH%s:%s", key, secret_key);
+  int err = write_file(c, "secret", secret);
+  if (err == 0) err = write_file(c, "secret_key", secret_key);
   for (unsigned h = 0; h < c->hosts && err == 0; h++) {
     snprintf(path, sizeof path, "%s/n%u", c->dir, h + 1);
     if (mkdir(path, 0700) < 0) err = -errno;
@@ -168,8 +161,8 @@ static void host_exec(const struct bench_cluster *c, unsigned h, pid_t parent, c
 static char **host_environment(void) {
   size_t count = 0, kept = 0;
   while (environ[count]) count++;
-  char **env = calloc(count + 1, sizeof *env);
-  for (size_t i = 0; env && i < count; i++)
+  char **env = xcalloc(count + 1, sizeof *env);
+  for (size_t i = 0; i < count; i++)
     if (strncmp(environ[i], "KOFN_", 5) != 0) env[kept++] = environ[i];
   return env;
 }
@@ -218,7 +211,7 @@ static int wait_ready(struct bench_cluster *c, bool may_retry) {
       say_log(c, host_ended(c, i) ? i : h);
       return ERR_UNAVAILABLE;
     }
-    bench_pause_ms(LOOK_MS);
+    usleep(LOOK_MS * 1000);
   }
   return 0;
 }
@@ -237,9 +230,9 @@ static int cluster_try(struct bench_cluster *c, const char *parent, unsigned hos
   c->hosts = hosts;
   int err = random_ports(ports, hosts * PORTS_EACH);
   if (err == 0) err = make_files(c, drives, pools, pool_count, ports);
-  char **env = host_environment();
+  _cleanup_free_ char **env = host_environment();
   pid_t self = getpid();
-  for (unsigned h = 0; h < hosts && err == 0 && env; h++) {
+  for (unsigned h = 0; h < hosts && err == 0; h++) {
     char text[32];
     snprintf(text, sizeof text, "127.0.0.1:%u", ports[h * PORTS_EACH]);
     err = http_address_parse(text, &c->s3[h]);
@@ -251,8 +244,6 @@ static int cluster_try(struct bench_cluster *c, const char *parent, unsigned hos
     if (pid < 0) err = -errno;
     c->pids[h] = MAX(pid, 0);
   }
-  if (!env) err = -ENOMEM;
-  free(env);
   if (err < 0)
     fprintf(stderr, "kofn bench: cannot start a cluster: %s\n", err_words(err));
   else
@@ -274,7 +265,7 @@ int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned ho
 static void wait_ended(struct bench_cluster *c, unsigned h) {
   for (unsigned ms = 0; ms < STOP_MS_MAX; ms += LOOK_MS) {
     if (host_ended(c, h)) return;
-    bench_pause_ms(LOOK_MS);
+    usleep(LOOK_MS * 1000);
   }
   kill(c->pids[h], SIGKILL);
   waitpid(c->pids[h], nullptr, 0);

@@ -55,7 +55,7 @@ static int sample_loop(struct sample *s) {
   unsigned step = cell->cold ? bench_ring_step(slots) : 0,
            at = cell->cold ? (unsigned)(s->first % slots) : 0;
   unsigned p = cell->pattern_count ? (unsigned)(s->first % cell->pattern_count) : 0;
-  struct bench_slot slot = {.len = 0};
+  struct bench_slot slot = {.patterns = cell->patterns};
   bench_slot_set(s->arena, &cell->shape, s->unit, at, &slot);
   int err = 0;
   for (uint64_t i = 0; i < s->iterations && err == 0; i++) {
@@ -123,23 +123,16 @@ static int sample_run(struct bench_bed *bed, const struct sample *model, double 
 
 /* ---- patterns ---- */
 
-static bool patterns_add(struct codec *codec, uint32_t all, uint32_t erased, uint32_t *patterns,
-                         unsigned *count) {
-  if (!codec_decodable(codec, all & ~erased)) return false;
-  patterns[(*count)++] = erased;
-  return true;
-}
-
 int bench_patterns(const struct bench_shape *shape, unsigned erasures, bool exhaustive,
                    unsigned count, uint32_t *ret_patterns, unsigned *ret_count) {
-  struct profile profile = {.k = (uint8_t)shape->k, .m = (uint8_t)shape->m, .unit_bytes = 65536};
+  struct profile profile;
   struct codec *codec;
+  char why[BENCH_WHY_BYTES];
   unsigned n = shape->k + shape->m, found = 0;
-  int technique = technique_find(shape->technique);
-  if (technique < 0 || erasures < 1 || erasures > n) return ERR_INVALID;
-  profile.technique = (uint8_t)technique;
-  int err = codec_new(&profile, &codec);
-  if (err < 0) return err;
+  if (erasures < 1 || erasures > n) return ERR_INVALID;
+  int err = bench_profile(shape->technique, shape->k, shape->m, &profile, why);
+  if (err == 0) err = codec_new(&profile, &codec);
+  if (err != 0) return err;
   uint32_t all = (uint32_t)((UINT64_C(1) << n) - 1);
   uint64_t x = PATTERN_SEED;
   if (exhaustive) {
@@ -149,18 +142,14 @@ int bench_patterns(const struct bench_shape *shape, unsigned erasures, bool exha
       up = mask + lowest;
       if (found == BENCH_PATTERNS_MAX) err = ERR_TOO_LARGE;
       if (err < 0) break;
-      patterns_add(codec, all, (uint32_t)mask, ret_patterns, &found);
+      if (codec_decodable(codec, all & ~(uint32_t)mask)) ret_patterns[found++] = (uint32_t)mask;
     }
   } else {
     for (unsigned tries = 0; found < count && tries < count * PATTERN_TRIES; tries++) {
       uint32_t mask = 0;
-      while ((unsigned)__builtin_popcount(mask) < erasures) {
-        x ^= x << 13;
-        x ^= x >> 7;
-        x ^= x << 17;
-        mask |= UINT32_C(1) << (x >> 32) % n;
-      }
-      patterns_add(codec, all, mask, ret_patterns, &found);
+      while ((unsigned)__builtin_popcount(mask) < erasures)
+        mask |= UINT32_C(1) << (bench_random(&x) >> 32) % n;
+      if (codec_decodable(codec, all & ~mask)) ret_patterns[found++] = mask;
     }
   }
   codec_free(codec);
@@ -182,7 +171,8 @@ static int plugin_open(const struct bench_plugin *plugin, const struct bench_cel
   void *self;
   int err = plugin->open(&cell->shape, &self, why);
   if (err < 0) return err;
-  if (cell->decode) err = plugin->patterns(self, cell->patterns, cell->pattern_count);
+  if (cell->decode && plugin->patterns)
+    err = plugin->patterns(self, cell->patterns, cell->pattern_count);
   if (err < 0) {
     snprintf(why, BENCH_WHY_BYTES, "%s cannot rebuild what was erased", plugin->name);
     plugin->close(self);
@@ -259,7 +249,7 @@ int bench_cell_verify(struct bench_bed *bed, const struct bench_cell *cell,
   void *self;
   int err = plugin_open(plugin, cell, &self, why);
   if (err < 0) return err;
-  struct bench_slot slot = {.len = 0};
+  struct bench_slot slot = {.patterns = cell->patterns};
   bench_slot_set(&bed->arenas[0], &cell->shape, plugin->unit(&cell->shape), 0, &slot);
   err = plugin->encode(self, &slot);
   for (unsigned p = 0; cell->decode && p < cell->pattern_count && err == 0; p++) {

@@ -43,8 +43,9 @@ struct bench_slot {
   uint8_t *units[MAP_SLOTS_MAX];
   uint8_t *out[MAP_SLOTS_MAX];
   size_t len; /* of a unit */
-  uint64_t size;
-  unsigned index; /* of the slot in its ring */
+  const struct bench_shape *shape;
+  unsigned index;           /* of the slot in its ring */
+  const uint32_t *patterns; /* for decode: the cell's masks of erased chunks */
 };
 
 struct bench_plugin {
@@ -54,7 +55,7 @@ struct bench_plugin {
   void (*close)(void *self);
   /* Length of a chunk of this shape. */
   size_t (*unit)(const struct bench_shape *shape);
-  /* Before decode: the patterns (masks of erased chunks) that will be asked for, by index. */
+  /* May be NULL. Before decode, it gets the patterns that will be asked for. */
   int (*patterns)(void *self, const uint32_t *erased, unsigned count);
   int (*encode)(void *self, struct bench_slot *slot);
   /* Rebuilds the chunks of pattern `p` into slot->out, lowest first. */
@@ -70,9 +71,17 @@ extern const struct bench_plugin *const bench_plugins[]; /* NULL at the end */
 const struct bench_plugin *bench_plugin_find(const char *name);
 /* ceil(size / k) rounded up to 64: as kofn cuts a small object. */
 size_t bench_unit_plain(const struct bench_shape *shape);
-/* Opens a library of a Debian package, or ERR_NOT_FOUND with words that name the package. */
-_must_check_ int bench_library(const char *file, const char *package, void **ret_library,
-                               char why[BENCH_WHY_BYTES]);
+/* Makes the checked profile of a code, or returns ERR_INVALID with a message. */
+_must_check_ int bench_profile(const char *technique, unsigned k, unsigned m,
+                               struct profile *ret_profile, char why[BENCH_WHY_BYTES]);
+
+struct bench_symbol {
+  const char *name; /* NULL ends a list */
+  void *into;       /* a pointer to a function */
+};
+/* Loads functions from a library of a Debian package, or returns ERR_NOT_FOUND with a message. */
+_must_check_ int bench_library(const char *file, const char *package,
+                               const struct bench_symbol *symbols, char why[BENCH_WHY_BYTES]);
 
 /* ---- buffers (codec_arena.c) ---- */
 
@@ -142,10 +151,9 @@ uint64_t bench_packet_size(const struct bench_shape *shape);
 
 /* Prints a heading and Ceph's columns; then rows. */
 void bench_row_head(bool decode, bool grid);
-void bench_row(const struct bench_cell *cell, const struct bench_figures *f,
-               const struct bench_figures *isa, bool grid);
-json_t *bench_row_json(const struct bench_cell *cell, const struct bench_figures *f,
-                       const struct bench_figures *isa);
+/* Prints a row for each plugin's figures, and appends it to `cells`. */
+void bench_rows_add(const struct bench_cell *cell, const struct bench_figures *figures,
+                    unsigned count, bool grid, json_t *cells);
 
 /* Each adds to `doc` and prints; 0 or the command's exit status. */
 int bench_codec_grid(const struct bench_codec_options *o, json_t *doc);

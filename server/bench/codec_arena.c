@@ -18,13 +18,7 @@ int bench_arena_open(struct bench_arena *a, size_t bytes) {
   void *at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (at == MAP_FAILED) return -errno;
   madvise(at, bytes, MADV_HUGEPAGE); /* advice: without it the figures are a little lower */
-  uint64_t x = UINT64_C(0x9e3779b97f4a7c15);
-  for (size_t i = 0; i + 8 <= bytes; i += 8) {
-    x ^= x << 13;
-    x ^= x >> 7;
-    x ^= x << 17;
-    memcpy((uint8_t *)at + i, &x, 8);
-  }
+  bench_fill(at, bytes);
   *a = (struct bench_arena){at, bytes};
   return 0;
 }
@@ -42,7 +36,7 @@ void bench_slot_set(const struct bench_arena *a, const struct bench_shape *shape
                     unsigned i, struct bench_slot *slot) {
   uint8_t *at = a->at + i * bench_slot_bytes(shape, unit);
   slot->len = unit;
-  slot->size = shape->size;
+  slot->shape = shape;
   slot->index = i;
   for (unsigned u = 0; u < shape->k + shape->m; u++, at += unit) slot->units[u] = at;
   for (unsigned u = 0; u < shape->m; u++, at += unit) slot->out[u] = at;

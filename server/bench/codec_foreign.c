@@ -6,7 +6,6 @@
  * liberasurecode_reconstruct_fragment. jerasure works on our buffers: reed_sol_van by
  * jerasure_matrix_encode (w = 8, as in Ceph), cauchy as Ceph's cauchy_good by schedules of packets.
  */
-#include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -14,23 +13,6 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
-
-struct symbol {
-  const char *name;
-  void *into;
-};
-
-static int symbols_load(void *library, const char *file, const struct symbol *symbols, size_t count,
-                        char *why) {
-  for (size_t i = 0; i < count; i++) {
-    void *at = dlsym(library, symbols[i].name);
-    if (!at)
-      return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES, "%s has no %s", file,
-                          symbols[i].name);
-    memcpy(symbols[i].into, &at, sizeof at);
-  }
-  return 0;
-}
 
 /* ---- liberasurecode (erasurecode.h of 1.6) ---- */
 
@@ -44,7 +26,6 @@ struct libec_args {
 };
 
 static struct {
-  void *loaded;
   int (*create)(int backend, struct libec_args *args);
   int (*destroy)(int desc);
   int (*encode)(int desc, const char *data, uint64_t size, char ***ret_data, char ***ret_parity,
@@ -66,36 +47,26 @@ struct libec_object {
 
 struct libec_self {
   int desc;
-  unsigned k, m;
-  uint64_t size, fragment_len;
-  uint32_t erased[BENCH_PATTERNS_MAX];
+  uint64_t fragment_len;
   struct libec_object ring[LIBEC_RING_MAX];
   unsigned ring_count, ring_wanted;
   pthread_mutex_t lock;
 };
 
-static int libec_load(char *why) {
-  static const char file[] = "liberasurecode.so.1";
-  const struct symbol symbols[] = {
-      {"liberasurecode_instance_create", &libec.create},
-      {"liberasurecode_instance_destroy", &libec.destroy},
-      {"liberasurecode_encode", &libec.encode},
-      {"liberasurecode_encode_cleanup", &libec.encode_cleanup},
-      {"liberasurecode_decode", &libec.decode},
-      {"liberasurecode_decode_cleanup", &libec.decode_cleanup},
-      {"liberasurecode_reconstruct_fragment", &libec.reconstruct},
-  };
-  void *library;
-  if (libec.loaded) return 0;
-  int err = bench_library(file, "liberasurecode1", &library, why);
-  if (err == 0) err = symbols_load(library, file, symbols, ARRAY_LEN(symbols), why);
-  if (err == 0) libec.loaded = library;
-  return err;
-}
+static const struct bench_symbol libec_symbols[] = {
+    {"liberasurecode_instance_create", &libec.create},
+    {"liberasurecode_instance_destroy", &libec.destroy},
+    {"liberasurecode_encode", &libec.encode},
+    {"liberasurecode_encode_cleanup", &libec.encode_cleanup},
+    {"liberasurecode_decode", &libec.decode},
+    {"liberasurecode_decode_cleanup", &libec.decode_cleanup},
+    {"liberasurecode_reconstruct_fragment", &libec.reconstruct},
+    {nullptr},
+};
 
 static int libec_open(const struct bench_shape *shape, void **ret_self, char *why) {
   bool cauchy = strcmp(shape->technique, "cauchy") == 0;
-  int err = libec_load(why);
+  int err = bench_library("liberasurecode.so.1", "liberasurecode1", libec_symbols, why);
   if (err < 0) return err;
   if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0)
     return bench_refuse(why, "liberasurecode has no %.40s", shape->technique);
@@ -113,9 +84,6 @@ static int libec_open(const struct bench_shape *shape, void **ret_self, char *wh
     return ERR_INVALID;
   }
   pthread_mutex_init(&self->lock, nullptr);
-  self->k = shape->k;
-  self->m = shape->m;
-  self->size = shape->size;
   self->ring_wanted = (unsigned)MIN(MAX(LIBEC_RING_BYTES_MAX / shape->size, 1), LIBEC_RING_MAX);
   *ret_self = self;
   return 0;
@@ -130,69 +98,61 @@ static void libec_close(void *arg) {
   free(self);
 }
 
-static int libec_patterns(void *arg, const uint32_t *erased, unsigned count) {
-  struct libec_self *self = arg;
-  memcpy(self->erased, erased, count * sizeof *erased);
-  return 0;
-}
-
 static int libec_encode(void *arg, struct bench_slot *slot) {
   struct libec_self *self = arg;
   char **data, **parity;
   uint64_t len;
-  if (libec.encode(self->desc, (char *)slot->units[0], slot->size, &data, &parity, &len) != 0)
+  if (libec.encode(self->desc, (char *)slot->units[0], slot->shape->size, &data, &parity, &len) !=
+      0)
     return ERR_INVALID;
   libec.encode_cleanup(self->desc, data, parity);
   return 0;
 }
 
 /* An object is encoded when its slot is first used, in a sample that does not count. */
-static int libec_object_of(struct libec_self *self, struct bench_slot *slot,
-                           struct libec_object **ret_object) {
+static struct libec_object *libec_object_of(struct libec_self *self, struct bench_slot *slot) {
   unsigned at = slot->index % self->ring_wanted;
-  struct libec_object *object = &self->ring[at];
   if (__atomic_load_n(&self->ring_count, __ATOMIC_ACQUIRE) <= at) {
     int err = 0;
     pthread_mutex_lock(&self->lock);
     while (self->ring_count <= at && err == 0) {
       struct libec_object *next = &self->ring[self->ring_count];
-      err = libec.encode(self->desc, (char *)slot->units[0], slot->size, &next->data, &next->parity,
-                         &self->fragment_len);
+      err = libec.encode(self->desc, (char *)slot->units[0], slot->shape->size, &next->data,
+                         &next->parity, &self->fragment_len);
       if (err == 0) __atomic_store_n(&self->ring_count, self->ring_count + 1, __ATOMIC_RELEASE);
     }
     pthread_mutex_unlock(&self->lock);
-    if (err != 0) return ERR_INVALID;
+    if (err != 0) return nullptr;
   }
-  *ret_object = object;
-  return 0;
+  return &self->ring[at];
 }
 
-/* If `check` is not NULL, the result is compared with that slot. */
+/* With `check`, the result is compared with the slot. */
 static int libec_rebuild(struct libec_self *self, unsigned p, struct bench_slot *slot, bool check) {
-  struct libec_object *object;
+  const struct libec_object *object = libec_object_of(self, slot);
   char *fragments[MAP_SLOTS_MAX], *data = nullptr;
-  int count = 0, err = libec_object_of(self, slot, &object);
-  if (err < 0) return err;
-  uint32_t erased = self->erased[p], data_mask = (uint32_t)((UINT64_C(1) << self->k) - 1);
-  for (unsigned i = 0; i < self->k + self->m; i++)
-    if (!(erased >> i & 1))
-      fragments[count++] = i < self->k ? object->data[i] : object->parity[i - self->k];
+  const unsigned k = slot->shape->k;
+  int count = 0, err = 0;
+  if (!object) return ERR_INVALID;
+  uint32_t erased = slot->patterns[p], data_mask = (uint32_t)((UINT64_C(1) << k) - 1);
+  for (unsigned i = 0; i < k + slot->shape->m; i++)
+    if (!(erased >> i & 1)) fragments[count++] = i < k ? object->data[i] : object->parity[i - k];
   if (erased & data_mask) {
     uint64_t size;
     if (libec.decode(self->desc, fragments, count, self->fragment_len, 0, &data, &size) != 0)
       return ERR_INVALID;
-    if (check && (size != slot->size || memcmp(data, slot->units[0], size) != 0)) err = ERR_CORRUPT;
+    if (check && (size != slot->shape->size || memcmp(data, slot->units[0], size) != 0))
+      err = ERR_CORRUPT;
     libec.decode_cleanup(self->desc, data);
   }
   for (uint32_t left = erased & ~data_mask; left && err == 0; left &= left - 1) {
     int index = __builtin_ctz(left);
-    char *out = malloc(self->fragment_len);
+    _cleanup_free_ char *out = malloc(self->fragment_len);
     if (!out) return -ENOMEM;
     if (libec.reconstruct(self->desc, fragments, count, self->fragment_len, index, out) != 0)
       err = ERR_INVALID;
-    else if (check && memcmp(out, object->parity[index - (int)self->k], self->fragment_len) != 0)
+    else if (check && memcmp(out, object->parity[index - (int)k], self->fragment_len) != 0)
       err = ERR_CORRUPT;
-    free(out);
   }
   return err;
 }
@@ -207,14 +167,13 @@ static int libec_verify(void *arg, unsigned p, struct bench_slot *slot) {
 
 const struct bench_plugin bench_plugin_liberasurecode = {
     "liberasurecode", libec_open,   libec_close,  bench_unit_plain,
-    libec_patterns,   libec_encode, libec_decode, libec_verify};
+    nullptr,          libec_encode, libec_decode, libec_verify};
 
 /* ---- jerasure 2 (jerasure.h, reed_sol.h, cauchy.h) ---- */
 
 #define JERASURE_W 8
 
 static struct {
-  void *loaded;
   int *(*vandermonde)(int k, int m, int w);
   int *(*cauchy_good)(int k, int m, int w);
   int *(*to_bitmatrix)(int k, int m, int w, int *matrix);
@@ -233,29 +192,20 @@ struct jerasure_self {
   int k, m, packet;
   bool cauchy;
   int *matrix, *bitmatrix, **schedule;
-  uint32_t erased[BENCH_PATTERNS_MAX];
 };
 
-static int jerasure_load(char *why) {
-  static const char file[] = "libJerasure.so.2";
-  const struct symbol symbols[] = {
-      {"reed_sol_vandermonde_coding_matrix", &jerasure.vandermonde},
-      {"cauchy_good_general_coding_matrix", &jerasure.cauchy_good},
-      {"jerasure_matrix_to_bitmatrix", &jerasure.to_bitmatrix},
-      {"jerasure_smart_bitmatrix_to_schedule", &jerasure.smart_schedule},
-      {"jerasure_free_schedule", &jerasure.free_schedule},
-      {"jerasure_matrix_encode", &jerasure.matrix_encode},
-      {"jerasure_matrix_decode", &jerasure.matrix_decode},
-      {"jerasure_schedule_encode", &jerasure.schedule_encode},
-      {"jerasure_schedule_decode_lazy", &jerasure.schedule_decode},
-  };
-  void *library;
-  if (jerasure.loaded) return 0;
-  int err = bench_library(file, "libjerasure2", &library, why);
-  if (err == 0) err = symbols_load(library, file, symbols, ARRAY_LEN(symbols), why);
-  if (err == 0) jerasure.loaded = library;
-  return err;
-}
+static const struct bench_symbol jerasure_symbols[] = {
+    {"reed_sol_vandermonde_coding_matrix", &jerasure.vandermonde},
+    {"cauchy_good_general_coding_matrix", &jerasure.cauchy_good},
+    {"jerasure_matrix_to_bitmatrix", &jerasure.to_bitmatrix},
+    {"jerasure_smart_bitmatrix_to_schedule", &jerasure.smart_schedule},
+    {"jerasure_free_schedule", &jerasure.free_schedule},
+    {"jerasure_matrix_encode", &jerasure.matrix_encode},
+    {"jerasure_matrix_decode", &jerasure.matrix_decode},
+    {"jerasure_schedule_encode", &jerasure.schedule_encode},
+    {"jerasure_schedule_decode_lazy", &jerasure.schedule_decode},
+    {nullptr},
+};
 
 static void jerasure_close(void *arg) {
   struct jerasure_self *self = arg;
@@ -279,7 +229,7 @@ static size_t jerasure_unit(const struct bench_shape *shape) {
 
 static int jerasure_open(const struct bench_shape *shape, void **ret_self, char *why) {
   bool cauchy = strcmp(shape->technique, "cauchy") == 0;
-  int err = jerasure_load(why);
+  int err = bench_library("libJerasure.so.2", "libjerasure2", jerasure_symbols, why);
   if (err < 0) return err;
   if (!cauchy && strcmp(shape->technique, "reed_sol_van") != 0)
     return bench_refuse(why, "jerasure has no %.40s", shape->technique);
@@ -302,12 +252,6 @@ static int jerasure_open(const struct bench_shape *shape, void **ret_self, char 
   return 0;
 }
 
-static int jerasure_patterns(void *arg, const uint32_t *erased, unsigned count) {
-  struct jerasure_self *self = arg;
-  memcpy(self->erased, erased, count * sizeof *erased);
-  return 0;
-}
-
 static int jerasure_encode(void *arg, struct bench_slot *slot) {
   struct jerasure_self *self = arg;
   char **data = (char **)slot->units;
@@ -325,7 +269,7 @@ static int jerasure_decode(void *arg, unsigned p, struct bench_slot *slot) {
   char *units[MAP_SLOTS_MAX];
   int erasures[MAP_SLOTS_MAX + 1], count = 0;
   memcpy(units, slot->units, (size_t)(self->k + self->m) * sizeof *units);
-  for (uint32_t left = self->erased[p]; left; left &= left - 1) {
+  for (uint32_t left = slot->patterns[p]; left; left &= left - 1) {
     int index = __builtin_ctz(left);
     units[index] = (char *)slot->out[count];
     erasures[count++] = index;
@@ -339,6 +283,6 @@ static int jerasure_decode(void *arg, unsigned p, struct bench_slot *slot) {
   return ret == 0 ? 0 : ERR_INVALID;
 }
 
-const struct bench_plugin bench_plugin_jerasure = {
-    "jerasure",        jerasure_open,   jerasure_close,  jerasure_unit,
-    jerasure_patterns, jerasure_encode, jerasure_decode, nullptr};
+const struct bench_plugin bench_plugin_jerasure = {"jerasure",      jerasure_open, jerasure_close,
+                                                   jerasure_unit,   nullptr,       jerasure_encode,
+                                                   jerasure_decode, nullptr};

@@ -3,8 +3,8 @@
  * The time that is left is shared by the samples that are left, so that --seconds is kept: a
  * machine that is slow, or other work on it, makes samples shorter rather than the run longer. */
 #include <inttypes.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
 
@@ -40,7 +40,7 @@ struct grid {
   unsigned cells, done;
   bool counting;
   json_t *out;
-  struct bench_figures *figures;
+  struct bench_figures figures[BENCH_PLUGINS_MAX];
   uint32_t patterns[BENCH_PATTERNS_MAX];
 };
 
@@ -61,16 +61,12 @@ static unsigned grid_plugins(const struct grid *g, const struct bench_cell *cell
 }
 
 static bool grid_takes(const char *technique, unsigned shape) {
-  struct profile p = {
-      .k = (uint8_t)grid_shapes[shape].k, .m = (uint8_t)grid_shapes[shape].m, .unit_bytes = 65536};
+  const unsigned k = grid_shapes[shape].k, m = grid_shapes[shape].m;
+  struct profile p;
   char why[BENCH_WHY_BYTES];
-  int found = technique_find(technique);
-  if (found < 0) return false;
-  p.technique = (uint8_t)found;
-  bool ceph = shape < GRID_SHAPES_CEPH;
-  if (strcmp(technique, "xor") == 0) return p.m == 1 && p.k > 1;
-  if (strcmp(technique, "xor3p") == 0) return p.m == p.k && codec_check(&p, why, sizeof why) == 0;
-  return (ceph || (p.m == 1 && p.k > 1)) && codec_check(&p, why, sizeof why) == 0;
+  if (strcmp(technique, "xor") == 0) return m == 1;
+  const bool fits = strcmp(technique, "xor3p") == 0 ? m == k : shape < GRID_SHAPES_CEPH || m == 1;
+  return fits && bench_profile(technique, k, m, &p, why) == 0;
 }
 
 /* `over`: how many times its share of the time a cell has taken. */
@@ -82,7 +78,7 @@ static void grid_note_slowness(struct grid *g, double over) {
 static int grid_cell(struct grid *g, struct bench_cell *cell) {
   const struct bench_plugin *plugins[BENCH_PLUGINS_MAX];
   unsigned count = grid_plugins(g, cell, plugins), used = 0;
-  char why[BENCH_WHY_BYTES] = "", size[32];
+  char why[BENCH_WHY_BYTES] = "";
   if (g->counting) {
     g->cells++;
     return BENCH_OK;
@@ -99,7 +95,7 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
   bench_progress("%u of %u cells, %" PRIu64 " s left: %s %s %u+%u %s", g->done, g->cells,
                  (g->end_ns - now) / 1000000000u, cell->shape.technique,
                  cell->decode ? "decode" : "encode", cell->shape.k, cell->shape.m,
-                 bench_size_words(cell->shape.size, size));
+                 bench_size_words(cell->shape.size).text);
   g->done++;
   if (cell->decode && bench_patterns(&cell->shape, cell->erasures, false, GRID_PATTERNS,
                                      g->patterns, &cell->pattern_count) < 0)
@@ -114,24 +110,16 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
   }
   int err =
       bench_cell_run(&g->bed, cell, plugins, count, rounds, 0, sample, g->figures, &used, why);
-  if (err < 0) used = 0;
   if (err == ERR_CORRUPT) return BENCH_FAILED;
   grid_note_slowness(g, (double)(bench_now_ns() - now) / (double)MAX(share, 1u));
   bench_progress_end();
-  const struct bench_figures *isa = nullptr;
-  for (unsigned i = 0; i < used; i++)
-    if (g->figures[i].plugin == &bench_plugin_isa) isa = &g->figures[i];
-  for (unsigned i = 0; i < used && !bench_stop; i++) {
-    bench_row(cell, &g->figures[i], isa, true);
-    json_array_append_new(g->out, bench_row_json(cell, &g->figures[i], isa));
-  }
+  if (!bench_stop) bench_rows_add(cell, g->figures, used, true, g->out);
   return BENCH_OK;
 }
 
 /* All shapes of one technique, workload, size, number of threads and state of the caches: a table
  * as Ceph's change has them. */
 static int grid_section(struct grid *g, struct bench_cell *model) {
-  char size[32];
   unsigned shapes = g->o->quick ? GRID_SHAPES_QUICK : GRID_SHAPES_CEPH;
   bool headed = g->counting;
   for (unsigned s = 0; s < ARRAY_LEN(grid_shapes); s++) {
@@ -146,7 +134,7 @@ static int grid_section(struct grid *g, struct bench_cell *model) {
       cell.erasures = cell.decode ? e : 0;
       if (!headed && bench_now_ns() < g->end_ns && !bench_stop) {
         printf("\n%s %s, %s objects, %u thread%s, %s\n", cell.decode ? "Decode" : "Encode",
-               cell.shape.technique, bench_size_words(cell.shape.size, size), cell.threads,
+               cell.shape.technique, bench_size_words(cell.shape.size).text, cell.threads,
                cell.threads > 1 ? "s" : "", cell.cold ? "cold" : "warm");
         bench_row_head(cell.decode, true);
         headed = true;
@@ -197,12 +185,9 @@ static void grid_say_missing(struct grid *g) {
 }
 
 int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
-  struct grid *g = calloc(1, sizeof *g);
+  _cleanup_free_ struct grid *g = xcalloc(1, sizeof *g);
   size_t bytes = bench_cold_bytes();
   unsigned threads = 1;
-  int result = BENCH_FAILED;
-  if (g) g->figures = calloc(BENCH_PLUGINS_MAX, sizeof *g->figures);
-  if (!g || !g->figures) goto out;
   g->o = o;
   g->slowness = 1;
   g->end_ns = bench_now_ns() + o->seconds * 1000000000u;
@@ -215,21 +200,18 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
   json_object_set_new(doc, "cells", g->out);
   grid_say_missing(g);
   g->counting = true;
-  if (grid_all(g) != BENCH_OK) goto out;
+  grid_all(g);
   g->counting = false;
   if (bench_bed_open(&g->bed, threads, bytes) < 0) {
     fprintf(stderr, "kofn bench codec: no memory for %u times %zu bytes\n", threads, bytes);
-    goto out;
+    return BENCH_FAILED;
   }
-  result = grid_all(g);
+  const int result = grid_all(g);
   bench_bed_close(&g->bed);
   if (result == BENCH_OK && g->done < g->cells && !bench_stop) {
     printf("\nThe time limit (--seconds %" PRIu64 ") was reached after %u of %u cells.\n",
            o->seconds, g->done, g->cells);
     json_object_set_new(doc, "cells_left_out", json_integer(g->cells - g->done));
   }
-out:
-  if (g) free(g->figures);
-  free(g);
   return result;
 }

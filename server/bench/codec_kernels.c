@@ -45,15 +45,12 @@ static void race_run(struct race *r) {
     }
 }
 
-static double race_median(const struct race *r, unsigned v) {
-  return bench_spread_of(r->ns[v], r->rounds).median;
-}
-
-/* How often `v` fits into the time of `base`: its relative speed, round by round. */
-static struct bench_spread race_speed(const struct race *r, unsigned v, unsigned base) {
-  double ratios[BENCH_ROUNDS_MAX];
-  for (unsigned i = 0; i < r->rounds; i++) ratios[i] = r->ns[base][i] / r->ns[v][i];
-  return bench_spread_of(ratios, r->rounds);
+/* Prints the median of a variant's figures as a column, and sets their spread in `figures`. */
+static void figure_add(json_t *figures, const char *name, const double *values, unsigned rounds,
+                       int digits) {
+  const struct bench_spread s = bench_spread_of(values, rounds);
+  printf("\t%.*f", digits, s.median);
+  json_object_set_new(figures, name, bench_spread_json(s));
 }
 
 static struct race *race_new(const struct bench_codec_options *o,
@@ -101,11 +98,8 @@ int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
     race_run(r);
     json_t *ns = json_object();
     printf("%zu", b->len);
-    for (unsigned v = 0; v < r->variants; v++) {
-      const char *name = v < b->implementations ? crc32c_at(v) : "crc32c()";
-      printf("\t%.1f", race_median(r, v));
-      json_object_set_new(ns, name, bench_spread_json(bench_spread_of(r->ns[v], r->rounds)));
-    }
+    for (unsigned v = 0; v < r->variants; v++)
+      figure_add(ns, v < b->implementations ? crc32c_at(v) : "crc32c()", r->ns[v], r->rounds, 1);
     printf("%s%s\n", "\t= ", crc32c_name(b->len));
     json_array_append_new(rows, json_pack("{s:I, s:o, s:s}", "bytes", (json_int_t)b->len, "ns", ns,
                                           "chosen", crc32c_name(b->len)));
@@ -163,9 +157,8 @@ static void pass_once(void *arg, unsigned v, uint64_t i) {
 
 /* Prints and returns what the server's encoding with sums costs over `base`, which only encodes. */
 static json_t *pass_cost(const struct race *r, unsigned base) {
-  double ratios[BENCH_ROUNDS_MAX];
-  for (unsigned i = 0; i < r->rounds; i++) ratios[i] = r->ns[PASS_CHOSEN][i] / r->ns[base][i] - 1;
-  struct bench_spread cost = bench_spread_of(ratios, r->rounds);
+  const struct bench_spread ratio = bench_ratio(r->ns[PASS_CHOSEN], r->ns[base], r->rounds);
+  const struct bench_spread cost = {ratio.median - 1, ratio.min - 1, ratio.max - 1};
   printf("\t%+.1f %% (%+.1f..%+.1f)", 100 * cost.median, 100 * cost.min, 100 * cost.max);
   return bench_spread_json(cost);
 }
@@ -175,7 +168,6 @@ static int pass_row(struct pass_bench *b, struct race *r, size_t s, bool cold, j
                       .k = (uint8_t)pass_shapes[s].k,
                       .m = (uint8_t)pass_shapes[s].m,
                       .unit_bytes = (uint32_t)pass_shapes[s].unit};
-  char size[32];
   int err = codec_new(&p, &b->codec);
   if (err < 0) return err;
   b->unit = pass_shapes[s].unit;
@@ -184,11 +176,8 @@ static int pass_row(struct pass_bench *b, struct race *r, size_t s, bool cold, j
   b->step = bench_ring_step(b->slots);
   race_run(r);
   json_t *ns = json_object();
-  printf("%u+%u\t%s\t%s", p.k, p.m, bench_size_words(b->unit, size), cold ? "cold" : "warm");
-  for (unsigned v = 0; v < PASS_COUNT; v++) {
-    printf("\t%.0f", race_median(r, v));
-    json_object_set_new(ns, pass_names[v], bench_spread_json(bench_spread_of(r->ns[v], r->rounds)));
-  }
+  printf("%u+%u\t%s\t%s", p.k, p.m, bench_size_words(b->unit).text, cold ? "cold" : "warm");
+  for (unsigned v = 0; v < PASS_COUNT; v++) figure_add(ns, pass_names[v], r->ns[v], r->rounds, 0);
   json_t *over_isal = pass_cost(r, PASS_ISAL), *over_encode = pass_cost(r, PASS_ENCODE);
   putchar('\n');
   json_array_append_new(
@@ -251,7 +240,7 @@ int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
   json_object_set_new(doc, "md5", rows);
   printf("\nMD5 on one core (warm)\nstreams\tGB/s\n");
   for (unsigned v = 0; v < variants && !bench_stop; v++) {
-    double rate = (double)(MD5_STREAM_BYTES << v) / race_median(r, v);
+    double rate = (double)(MD5_STREAM_BYTES << v) / bench_spread_of(r->ns[v], r->rounds).median;
     printf("%u\t%.2f\n", 1u << v, rate);
     json_array_append_new(rows, json_pack("{s:i, s:f}", "streams", 1 << v, "gb_s", rate));
   }
@@ -290,7 +279,6 @@ static const char *xor_name(const struct xor_bench *b, unsigned v) {
 
 static void xor_row(struct xor_bench *b, struct race *r, bool cold, json_t *rows) {
   unsigned isal = 0;
-  char size[32];
   for (unsigned v = 0; v < b->kernels; v++)
     if (strcmp(xor_kernel_at(v), "isal") == 0) isal = v;
   b->stride = (b->n + 1) * b->len;
@@ -300,16 +288,14 @@ static void xor_row(struct xor_bench *b, struct race *r, bool cold, json_t *rows
   json_t *rates = json_object();
   const char *kernel =
       (b->n + 1) * b->len > XOR_LARGE_BYTES ? xor_kernel_large_name() : xor_kernel_name();
-  printf("%u\t%s\t%s", b->n, bench_size_words(b->len, size), cold ? "cold" : "warm");
+  printf("%u\t%s\t%s", b->n, bench_size_words(b->len).text, cold ? "cold" : "warm");
   for (unsigned v = 0; v < r->variants; v++) {
     /* GB/s of source bytes; memcpy copies one of them. */
     double gb[BENCH_ROUNDS_MAX], bytes = (double)b->len * (v <= b->kernels ? b->n : 1);
     for (unsigned i = 0; i < r->rounds; i++) gb[i] = bytes / r->ns[v][i];
-    struct bench_spread s = bench_spread_of(gb, r->rounds);
-    printf("\t%.2f", s.median);
-    json_object_set_new(rates, xor_name(b, v), bench_spread_json(s));
+    figure_add(rates, xor_name(b, v), gb, r->rounds, 2);
   }
-  struct bench_spread speed = race_speed(r, b->kernels, isal);
+  struct bench_spread speed = bench_ratio(r->ns[isal], r->ns[b->kernels], r->rounds);
   printf("\t%.3f (%.3f..%.3f) %s\n", speed.median, speed.min, speed.max, kernel);
   json_array_append_new(
       rows, json_pack("{s:i, s:I, s:s, s:o, s:s, s:o}", "sources", (int)b->n, "bytes",

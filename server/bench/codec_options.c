@@ -76,22 +76,15 @@ static int options_parameters(struct bench_codec_options *o, char *why) {
   return 0;
 }
 
-static void texts_default(struct bench_texts *list, const char *const *names) {
-  if (list->count > 0) return;
-  for (; *names; names++) list->at[list->count++] = *names;
-}
+static const struct bench_texts every_plugin = {
+    {"isa", "isal-direct", "liberasurecode", "jerasure"}, 4};
+static const struct bench_texts every_technique = {{"reed_sol_van", "cauchy", "xor", "xor3p"}, 4};
 
 static void options_defaults(struct bench_codec_options *o) {
-  static const char *const every_plugin[] = {"isa", "isal-direct", "liberasurecode", "jerasure",
-                                             nullptr};
-  static const char *const every_technique[] = {"reed_sol_van", "cauchy", "xor", "xor3p", nullptr};
-  static const char *const one_plugin[] = {"isa", nullptr}, *const one[] = {"reed_sol_van",
-                                                                            nullptr};
   unsigned cores = MIN(machine_cpus_now(), (unsigned)BENCH_THREADS_MAX);
-  texts_default(&o->plugins, o->grid ? every_plugin : one_plugin);
-  texts_default(&o->techniques, o->grid ? every_technique : one);
-  if (!o->workload) o->workload = "encode";
-  if (!o->generation) o->generation = "random";
+  if (!o->plugins.count) o->plugins = o->grid ? every_plugin : (struct bench_texts){{"isa"}, 1};
+  if (!o->techniques.count)
+    o->techniques = o->grid ? every_technique : (struct bench_texts){{"reed_sol_van"}, 1};
   if (!o->rounds) o->rounds = o->grid ? ROUNDS_GRID : 1;
   if (!o->seconds) o->seconds = o->quick ? SECONDS_QUICK : SECONDS_GRID;
   if (!o->grid) {
@@ -101,7 +94,6 @@ static void options_defaults(struct bench_codec_options *o) {
     if (!o->m) o->m = xor? 1 : xor3p ? 3 : 2;
     if (!o->sizes.count) o->sizes = (struct bench_numbers){{1 << 20}, 1};
     if (!o->threads.count) o->threads = (struct bench_numbers){{1}, 1};
-    if (!o->iterations) o->iterations = 1;
     return;
   }
   if (o->sizes.count == 0 && o->quick) o->sizes = (struct bench_numbers){{4 << 10, 1 << 20}, 2};
@@ -133,20 +125,17 @@ static int options_check_decode(const struct bench_codec_options *o, char *why) 
 
 static int options_check_shape(const struct bench_codec_options *o, char *why) {
   for (unsigned i = 0; i < o->techniques.count; i++) {
-    char words[BENCH_WHY_BYTES];
-    int technique = technique_find(o->techniques.at[i]);
-    struct profile p = {.k = (uint8_t)o->k, .m = (uint8_t)o->m, .unit_bytes = 65536};
-    if (technique < 0 || technique == TECHNIQUE_NONE)
-      return bench_refuse(why, "there is no technique `%.60s`", o->techniques.at[i]);
-    p.technique = (uint8_t)technique;
-    if (codec_check(&p, words, sizeof words) < 0) return bench_refuse(why, "%.200s", words);
+    const char *name = o->techniques.at[i];
+    struct profile p;
+    if (technique_find(name) == TECHNIQUE_NONE)
+      return bench_refuse(why, "there is no technique `%.60s`", name);
+    if (bench_profile(name, (unsigned)o->k, (unsigned)o->m, &p, why) < 0) return ERR_INVALID;
   }
   return strcmp(o->workload, "decode") == 0 ? options_check_decode(o, why) : 0;
 }
 
 static int options_check(const struct bench_codec_options *o, char *why) {
-  static const char *const parts[] = {"table", "crc", "passes", "xor", "md5", nullptr};
-  static const char *const techniques[] = {"reed_sol_van", "cauchy", "xor", "xor3p", nullptr};
+  static const struct bench_texts parts = {{"table", "crc", "passes", "xor", "md5"}, 5};
   for (unsigned i = 0; i < o->plugins.count; i++) {
     if (!bench_plugin_find(o->plugins.at[i]))
       return bench_refuse(why,
@@ -156,7 +145,7 @@ static int options_check(const struct bench_codec_options *o, char *why) {
       if (strcmp(o->plugins.at[i], o->plugins.at[j]) == 0)
         return bench_refuse(why, "--plugin names %.40s twice", o->plugins.at[i]);
   }
-  const char *stranger = bench_texts_stranger(&o->only, parts);
+  const char *stranger = bench_texts_stranger(&o->only, &parts);
   if (stranger)
     return bench_refuse(why, "--only: `%.40s` is not one of table, crc, passes, xor, md5",
                         stranger);
@@ -170,7 +159,7 @@ static int options_check(const struct bench_codec_options *o, char *why) {
     if (o->only.count) return bench_refuse(why, "--only needs --grid");
     return options_check_shape(o, why);
   }
-  stranger = bench_texts_stranger(&o->techniques, techniques);
+  stranger = bench_texts_stranger(&o->techniques, &every_technique);
   if (stranger) return bench_refuse(why, "there is no technique `%.60s`", stranger);
   if ((o->k != 0) != (o->m != 0))
     return bench_refuse(why, "with --grid, give both -k and -m or neither");
@@ -179,7 +168,8 @@ static int options_check(const struct bench_codec_options *o, char *why) {
 
 int bench_codec_options(int argc, char **argv, struct bench_codec_options *ret_o,
                         char why[BENCH_WHY_BYTES]) {
-  struct bench_codec_options o = {.erasures = 1};
+  struct bench_codec_options o = {
+      .iterations = 1, .erasures = 1, .workload = "encode", .generation = "random"};
   int err = bench_options_parse(bench_codec_table, argc, argv, &o, why);
   if (err == 0) err = options_parameters(&o, why);
   if (err < 0) return err;

@@ -5,7 +5,6 @@
  * under xor and xor3p xor_gen. It is loaded at run time as the other libraries are; the codec's
  * folder alone may include its headers. */
 #include <dlfcn.h>
-#include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/alloc.h"
@@ -15,14 +14,29 @@
 #define UNIT_ALIGN 64
 #define GF_TABLE_BYTES_EACH 32 /* ISA-L, erasure_code.h: of one coefficient */
 
-int bench_library(const char *file, const char *package, void **ret_library,
+int bench_library(const char *file, const char *package, const struct bench_symbol *symbols,
                   char why[BENCH_WHY_BYTES]) {
+  /* It stays open, because some libraries leave threads and tables behind. */
   void *library = dlopen(file, RTLD_NOW | RTLD_LOCAL);
   if (!library)
     return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES,
                         "%s is not installed (Debian package %s)", file, package);
-  *ret_library = library; /* stays open: some libraries leave threads and tables behind */
+  for (const struct bench_symbol *s = symbols; s->name; s++) {
+    void *at = dlsym(library, s->name);
+    if (!at)
+      return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES, "%s has no %s", file, s->name);
+    memcpy(s->into, &at, sizeof at);
+  }
   return 0;
+}
+
+int bench_profile(const char *technique, unsigned k, unsigned m, struct profile *ret_profile,
+                  char why[BENCH_WHY_BYTES]) {
+  const int found = technique_find(technique);
+  *ret_profile = (struct profile){
+      .technique = (uint8_t)found, .k = (uint8_t)k, .m = (uint8_t)m, .unit_bytes = 65536};
+  if (found < 0) return bench_refuse(why, "there is no technique `%.60s`", technique);
+  return codec_check(ret_profile, why, BENCH_WHY_BYTES);
 }
 
 size_t bench_unit_plain(const struct bench_shape *shape) {
@@ -31,75 +45,47 @@ size_t bench_unit_plain(const struct bench_shape *shape) {
 
 /* ---- isa: kofn's API ---- */
 
-struct isa {
-  struct codec *codec;
-  unsigned k, m;
-  uint32_t all;
-  uint32_t erased[BENCH_PATTERNS_MAX];
-};
-
 static int isa_open(const struct bench_shape *shape, void **ret_self, char *why) {
-  int technique = technique_find(shape->technique);
-  struct profile p = {.k = (uint8_t)shape->k, .m = (uint8_t)shape->m, .unit_bytes = 65536};
-  if (technique < 0) return bench_refuse(why, "there is no technique `%.40s`", shape->technique);
-  p.technique = (uint8_t)technique;
-  int err = codec_check(&p, why, BENCH_WHY_BYTES);
-  if (err < 0) return err;
-  struct isa *self = xcalloc(1, sizeof *self);
-  err = codec_new(&p, &self->codec);
-  if (err < 0) {
-    free(self);
-    return err;
-  }
-  self->k = shape->k;
-  self->m = shape->m;
-  self->all = (uint32_t)((UINT64_C(1) << (shape->k + shape->m)) - 1);
-  *ret_self = self;
-  return 0;
+  struct profile p;
+  struct codec *codec = nullptr;
+  int err = bench_profile(shape->technique, shape->k, shape->m, &p, why);
+  if (err == 0) err = codec_new(&p, &codec);
+  *ret_self = codec;
+  return err;
 }
 
-static void isa_close(void *arg) {
-  struct isa *self = arg;
-  codec_free(self->codec);
-  free(self);
+static void isa_close(void *codec) {
+  codec_free(codec);
 }
 
-static int isa_patterns(void *arg, const uint32_t *erased, unsigned count) {
-  struct isa *self = arg;
-  memcpy(self->erased, erased, count * sizeof *erased);
-  return 0;
-}
-
-static int isa_encode(void *arg, struct bench_slot *slot) {
-  struct isa *self = arg;
-  codec_encode(self->codec, (const uint8_t *const *)slot->units, slot->units + self->k, slot->len);
+static int isa_encode(void *codec, struct bench_slot *slot) {
+  codec_encode(codec, (const uint8_t *const *)slot->units, slot->units + slot->shape->k, slot->len);
   return 0;
 }
 
 /* The codec decodes into the lost unit's place. That unit still exists here, so its pointer is
  * swapped for the call. */
-static int isa_decode(void *arg, unsigned p, struct bench_slot *slot) {
-  struct isa *self = arg;
-  uint32_t want = self->erased[p];
+static int isa_decode(void *codec, unsigned p, struct bench_slot *slot) {
+  const uint32_t all = (uint32_t)((UINT64_C(1) << (slot->shape->k + slot->shape->m)) - 1);
+  const uint32_t want = slot->patterns[p];
   uint8_t *kept[MAP_SLOTS_MAX];
   unsigned out = 0;
   for (uint32_t left = want; left; left &= left - 1, out++) {
     kept[out] = slot->units[__builtin_ctz(left)];
     slot->units[__builtin_ctz(left)] = slot->out[out];
   }
-  int err = codec_decode(self->codec, self->all & ~want, want, slot->units, slot->len);
+  int err = codec_decode(codec, all & ~want, want, slot->units, slot->len);
   out = 0;
   for (uint32_t left = want; left; left &= left - 1) slot->units[__builtin_ctz(left)] = kept[out++];
   return err;
 }
 
-const struct bench_plugin bench_plugin_isa = {
-    "isa", isa_open, isa_close, bench_unit_plain, isa_patterns, isa_encode, isa_decode, nullptr};
+const struct bench_plugin bench_plugin_isa = {"isa",   isa_open,   isa_close, bench_unit_plain,
+                                              nullptr, isa_encode, isa_decode};
 
 /* ---- isal-direct ---- */
 
 static struct {
-  void *loaded;
   void (*encode_data)(int len, int k, int rows, unsigned char *tables, unsigned char **data,
                       unsigned char **coding);
   void (*init_tables)(int k, int rows, unsigned char *matrix, unsigned char *tables);
@@ -128,33 +114,16 @@ struct direct {
   unsigned plan_count;
 };
 
-static int isal_load(char *why) {
-  if (isal.loaded) return 0;
-  void *library;
-  int err = bench_library("libisal.so.2", "libisal2", &library, why);
-  if (err < 0) return err;
-  const struct {
-    const char *name;
-    void *into;
-  } symbols[] = {
-      {"ec_encode_data", &isal.encode_data},
-      {"ec_init_tables", &isal.init_tables},
-      {"gf_gen_rs_matrix", &isal.rs_matrix},
-      {"gf_gen_cauchy1_matrix", &isal.cauchy_matrix},
-      {"gf_invert_matrix", &isal.invert},
-      {"gf_mul", &isal.mul},
-      {"xor_gen", &isal.xor_gen},
-  };
-  for (size_t i = 0; i < ARRAY_LEN(symbols); i++) {
-    void *at = dlsym(library, symbols[i].name);
-    if (!at)
-      return reason_write(ERR_NOT_FOUND, why, BENCH_WHY_BYTES, "libisal.so.2 has no %s",
-                          symbols[i].name);
-    memcpy(symbols[i].into, &at, sizeof at);
-  }
-  isal.loaded = library;
-  return 0;
-}
+static const struct bench_symbol isal_symbols[] = {
+    {"ec_encode_data", &isal.encode_data},
+    {"ec_init_tables", &isal.init_tables},
+    {"gf_gen_rs_matrix", &isal.rs_matrix},
+    {"gf_gen_cauchy1_matrix", &isal.cauchy_matrix},
+    {"gf_invert_matrix", &isal.invert},
+    {"gf_mul", &isal.mul},
+    {"xor_gen", &isal.xor_gen},
+    {nullptr},
+};
 
 /* In each group of three, parity i is the XOR of data i and the next (codec/xor3p.h). */
 static void direct_xor3p_matrix(struct direct *self) {
@@ -164,18 +133,13 @@ static void direct_xor3p_matrix(struct direct *self) {
       self->matrix[(self->k + i) * self->k + i / 3 * 3 + j] = j != (i + 2) % 3;
 }
 
-static int direct_plan_tables(const struct direct *self, struct direct_plan *plan,
-                              uint8_t *coefficients) {
-  plan->tables = malloc((size_t)GF_TABLE_BYTES_EACH * MAX(plan->source_count, 1u) *
-                        MAX(plan->wanted_count, 1u));
-  if (!plan->tables) return -ENOMEM;
-  (void)self;
+static void direct_plan_tables(struct direct_plan *plan, uint8_t *coefficients) {
+  plan->tables = xcalloc((size_t)plan->source_count * plan->wanted_count, GF_TABLE_BYTES_EACH);
   isal.init_tables((int)plan->source_count, (int)plan->wanted_count, coefficients, plan->tables);
-  return 0;
 }
 
 static int direct_open(const struct bench_shape *shape, void **ret_self, char *why) {
-  int err = isal_load(why);
+  int err = bench_library("libisal.so.2", "libisal2", isal_symbols, why);
   if (err < 0) return err;
   struct direct *self = xcalloc(1, sizeof *self);
   unsigned k = self->k = shape->k, n = k + shape->m;
@@ -195,25 +159,15 @@ static int direct_open(const struct bench_shape *shape, void **ret_self, char *w
       plan->terms[plan->wanted_count] |= (uint32_t)(self->matrix[i * k + j] != 0) << j;
     plan->wanted[plan->wanted_count++] = (uint8_t)i;
   }
-  if (!self->is_xor) err = direct_plan_tables(self, plan, self->matrix + k * k);
-  if (err < 0) {
-    free(self);
-    return err;
-  }
+  if (!self->is_xor) direct_plan_tables(plan, self->matrix + k * k);
   *ret_self = self;
   return 0;
 }
 
-static void direct_plans_free(struct direct *self) {
-  for (unsigned i = 0; i < self->plan_count; i++) free(self->plans[i].tables);
-  free(self->plans);
-  self->plans = nullptr;
-  self->plan_count = 0;
-}
-
 static void direct_close(void *arg) {
   struct direct *self = arg;
-  direct_plans_free(self);
+  for (unsigned i = 0; i < self->plan_count; i++) free(self->plans[i].tables);
+  free(self->plans);
   free(self->encode.tables);
   free(self);
 }
@@ -241,7 +195,8 @@ static int direct_plan_general(struct direct *self, uint32_t erased, struct dire
       coefficients[w * k + j] = sum;
     }
   }
-  return direct_plan_tables(self, plan, coefficients);
+  direct_plan_tables(plan, coefficients);
+  return 0;
 }
 
 /* Each lost chunk as the XOR of the fewest others that are there: found by trying the sums of all
@@ -267,9 +222,7 @@ static int direct_plan_xor(struct direct *self, uint32_t erased, struct direct_p
 
 static int direct_patterns(void *arg, const uint32_t *erased, unsigned count) {
   struct direct *self = arg;
-  direct_plans_free(self);
-  self->plans = calloc(count, sizeof *self->plans);
-  if (!self->plans) return -ENOMEM;
+  self->plans = xcalloc(count, sizeof *self->plans);
   self->plan_count = count;
   for (unsigned i = 0; i < count; i++) {
     int err = self->is_xor ? direct_plan_xor(self, erased[i], &self->plans[i])

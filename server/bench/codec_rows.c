@@ -15,18 +15,9 @@ void bench_row_head(bool decode, bool grid) {
          decode ? "\tErasures" : "", grid ? "\tGB/s\tisa/it" : "");
 }
 
-/* isa's speed over this plugin's, round by round. */
-static struct bench_spread row_ratio(const struct bench_figures *f,
-                                     const struct bench_figures *isa) {
-  double ratios[BENCH_ROUNDS_MAX];
-  unsigned n = MIN(f->rounds, isa->rounds);
-  for (unsigned i = 0; i < n; i++) ratios[i] = isa->gb_s[i] / f->gb_s[i];
-  return bench_spread_of(ratios, n);
-}
-
 /* TotalSize is in KiB, as in Ceph: the size of what was coded, once for each iteration. */
-void bench_row(const struct bench_cell *cell, const struct bench_figures *f,
-               const struct bench_figures *isa, bool grid) {
+static void row_print(const struct bench_cell *cell, const struct bench_figures *f,
+                      const struct bench_figures *isa, bool grid) {
   uint64_t iterations = f->iterations * cell->threads;
   printf("%s\t%s\t%.6f\t%" PRIu64 "\t%u\t%u\t%" PRIu64 "\t%" PRIu64, f->plugin->name,
          cell->shape.technique, bench_spread_of(f->seconds, f->rounds).median,
@@ -35,14 +26,14 @@ void bench_row(const struct bench_cell *cell, const struct bench_figures *f,
   if (cell->decode) printf("\t%u", cell->erasures);
   if (grid) printf("\t%.3f", bench_spread_of(f->gb_s, f->rounds).median);
   if (grid && isa && isa != f) {
-    struct bench_spread r = row_ratio(f, isa);
+    struct bench_spread r = bench_ratio(isa->gb_s, f->gb_s, f->rounds);
     printf("\t%.3f (%.3f..%.3f)", r.median, r.min, r.max);
   }
   putchar('\n');
 }
 
-json_t *bench_row_json(const struct bench_cell *cell, const struct bench_figures *f,
-                       const struct bench_figures *isa) {
+static json_t *row_json(const struct bench_cell *cell, const struct bench_figures *f,
+                        const struct bench_figures *isa) {
   json_t *row = json_pack(
       "{s:s, s:s, s:s, s:i, s:i, s:i, s:I, s:i, s:s, s:I, s:I, s:i, s:o, s:o, s:o}", "plugin",
       f->plugin->name, "technique", cell->shape.technique, "workload",
@@ -55,14 +46,20 @@ json_t *bench_row_json(const struct bench_cell *cell, const struct bench_figures
       bench_spread_json(bench_spread_of(f->cpu, f->rounds)), "gb_s",
       bench_spread_json(bench_spread_of(f->gb_s, f->rounds)));
   if (isa && isa != f)
-    json_object_set_new(row, "isa_over_this", bench_spread_json(row_ratio(f, isa)));
+    json_object_set_new(row, "isa_over_this",
+                        bench_spread_json(bench_ratio(isa->gb_s, f->gb_s, f->rounds)));
   return row;
 }
 
-static const struct bench_figures *figures_isa(const struct bench_figures *f, unsigned count) {
+void bench_rows_add(const struct bench_cell *cell, const struct bench_figures *figures,
+                    unsigned count, bool grid, json_t *cells) {
+  const struct bench_figures *isa = nullptr;
   for (unsigned i = 0; i < count; i++)
-    if (f[i].plugin == &bench_plugin_isa) return &f[i];
-  return nullptr;
+    if (figures[i].plugin == &bench_plugin_isa) isa = &figures[i];
+  for (unsigned i = 0; i < count; i++) {
+    row_print(cell, &figures[i], isa, grid);
+    json_array_append_new(cells, row_json(cell, &figures[i], isa));
+  }
 }
 
 /* ---- `kofn bench codec` without --grid ---- */
@@ -83,15 +80,18 @@ static int plain_patterns(const struct bench_codec_options *o, struct bench_cell
                         &cell->pattern_count);
 }
 
-static int plain_verify(struct bench_bed *bed, const struct bench_cell *cell,
-                        const struct bench_plugin *plugin, bool quiet) {
-  char why[BENCH_WHY_BYTES] = "";
-  int err = bench_cell_verify(bed, cell, plugin, why);
-  if (err < 0) {
+/* Refuses a plugin that cannot do the cell, and verifies it if that is asked for. */
+static int plain_check(const struct bench_codec_options *o, struct bench_bed *bed,
+                       const struct bench_cell *cell, const struct bench_plugin *plugin) {
+  char why[BENCH_WHY_BYTES] = "no memory";
+  void *self;
+  const int err = plugin->open(&cell->shape, &self, why);
+  if (err == 0) plugin->close(self);
+  if (err < 0 || (o->verify && bench_cell_verify(bed, cell, plugin, why) < 0)) {
     fprintf(stderr, "kofn bench codec: %s\n", why);
-    return BENCH_FAILED;
+    return err == ERR_INVALID ? BENCH_REFUSED : BENCH_FAILED;
   }
-  if (!quiet)
+  if (o->verify && o->verbose)
     fprintf(stderr, "%s %s %u+%u: %u patterns verified\n", plugin->name, cell->shape.technique,
             cell->shape.k, cell->shape.m, cell->pattern_count);
   return BENCH_OK;
@@ -102,37 +102,21 @@ static int plain_cell(const struct bench_codec_options *o, const struct bench_ce
                       struct bench_bed *bed, json_t *cells) {
   _cleanup_free_ struct bench_figures *figures = xcalloc(BENCH_PLUGINS_MAX, sizeof *figures);
   const struct bench_plugin *plugins[BENCH_PLUGINS_MAX];
+  char why[BENCH_WHY_BYTES];
   unsigned count = 0;
-  int result = BENCH_OK;
-  for (unsigned i = 0; i < o->plugins.count && i < BENCH_PLUGINS_MAX; i++)
+  for (unsigned i = 0; i < o->plugins.count; i++) {
     plugins[i] = bench_plugin_find(o->plugins.at[i]);
-  for (unsigned i = 0; i < o->plugins.count && result == BENCH_OK; i++) {
-    char why[BENCH_WHY_BYTES] = "no memory";
-    void *self;
-    int err = plugins[i]->open(&cell->shape, &self, why);
-    if (err == 0) {
-      plugins[i]->close(self);
-      if (o->verify) result = plain_verify(bed, cell, plugins[i], !o->verbose);
-      continue;
-    }
-    fprintf(stderr, "kofn bench codec: %s\n", why);
-    result = err == ERR_INVALID ? BENCH_REFUSED : BENCH_FAILED;
+    const int result = plain_check(o, bed, cell, plugins[i]);
+    if (result != BENCH_OK) return result;
   }
-  if (result == BENCH_OK) {
-    char why[BENCH_WHY_BYTES] = "interrupted";
-    int err = bench_cell_run(bed, cell, plugins, o->plugins.count, (unsigned)o->rounds,
-                             o->iterations, 0, figures, &count, why);
-    if (err < 0 || bench_stop) {
-      fprintf(stderr, "kofn bench codec: %s\n", bench_stop ? "interrupted" : err_words(err));
-      result = BENCH_FAILED;
-    }
+  const int err = bench_cell_run(bed, cell, plugins, o->plugins.count, (unsigned)o->rounds,
+                                 o->iterations, 0, figures, &count, why);
+  if (err < 0 || bench_stop) {
+    fprintf(stderr, "kofn bench codec: %s\n", bench_stop ? "interrupted" : err_words(err));
+    return BENCH_FAILED;
   }
-  const struct bench_figures *isa = figures_isa(figures, count);
-  for (unsigned i = 0; i < count && result == BENCH_OK; i++) {
-    bench_row(cell, &figures[i], isa, false);
-    json_array_append_new(cells, bench_row_json(cell, &figures[i], isa));
-  }
-  return result;
+  bench_rows_add(cell, figures, count, false, cells);
+  return BENCH_OK;
 }
 
 static int plain_run(const struct bench_codec_options *o, json_t *doc) {

@@ -1,4 +1,4 @@
-/* load.c: single requests of a benchmark, and a fixed load over many connections.
+/* load.c: a fixed load over many connections.
  *
  * Each connection of the load has a thread and a plain socket. libcurl would nearly triple the CPU
  * time of a small request, and take that from the hosts under test. An answer that is not 2xx, or
@@ -11,28 +11,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/bench/system.h"
-#include "server/fetch/fetch.h"
 
 #define PATTERN_BYTES (256u << 10)
 #define LOAD_ERRORS_MAX 16 /* of all connections: then the load ends */
-#define ANSWER_BYTES_MAX (64u << 20)
 #define LATENCIES_MAX (1u << 20)
-
-int bench_http(const struct http_address *to, const char *method, const char *path,
-               const char *head, const void *body, size_t len, char *answer, size_t cap) {
-  char url[sizeof "http://127.0.0.1" + sizeof to->text];
-  snprintf(url, sizeof url, "http://%s%s", to->text[0] == ':' ? "127.0.0.1" : "", to->text);
-  const struct fetch_request request = {
-      url, path, method, head, .body = slice_of(body, len), .answer_bytes_max = ANSWER_BYTES_MAX};
-  _cleanup_(fetch_answer_free) struct fetch_answer got = {0};
-  const int status = fetch_blocking(&request, &bench_stop, &got);
-  snprintf(answer, cap, "%.*s", (int)got.body.len, got.body.len ? (const char *)got.body.data : "");
-  return status;
-}
-
-/* ---- the load ---- */
 
 struct load_shared {
   const struct bench_load *load;
@@ -40,8 +25,7 @@ struct load_shared {
   uint64_t end_ns;
   uint64_t next, requests, errors; /* atomic */
   uint32_t *latency_us;            /* one for each request */
-  pthread_mutex_t lock;
-  char error[160];
+  char error[160];                 /* Only the first to fail writes it. */
 };
 
 struct load_thread {
@@ -55,10 +39,8 @@ struct load_thread {
 _printf_(2, 3) static void load_failed(struct load_shared *s, const char *fmt, ...) {
   va_list ap;
   va_start(ap, fmt);
-  pthread_mutex_lock(&s->lock);
-  if (s->errors == 0) vsnprintf(s->error, sizeof s->error, fmt, ap);
-  __atomic_fetch_add(&s->errors, 1, __ATOMIC_RELAXED);
-  pthread_mutex_unlock(&s->lock);
+  if (__atomic_fetch_add(&s->errors, 1, __ATOMIC_RELAXED) == 0)
+    vsnprintf(s->error, sizeof s->error, fmt, ap);
   va_end(ap);
 }
 
@@ -175,18 +157,6 @@ static int compare_latency(const void *a, const void *b) {
   return (x > y) - (x < y);
 }
 
-static uint8_t *load_pattern(void) {
-  uint8_t *p = malloc(PATTERN_BYTES);
-  uint64_t x = UINT64_C(0x9e3779b97f4a7c15);
-  for (size_t i = 0; p && i < PATTERN_BYTES; i += 8) {
-    x ^= x << 13;
-    x ^= x >> 7;
-    x ^= x << 17;
-    memcpy(p + i, &x, 8);
-  }
-  return p;
-}
-
 static void load_finish(struct load_shared *s, uint64_t ns, struct bench_load_result *ret) {
   struct bench_load_result r = {.seconds = (double)MAX(ns, 1u) / 1e9,
                                 .requests = s->requests,
@@ -205,16 +175,16 @@ static void load_finish(struct load_shared *s, uint64_t ns, struct bench_load_re
 
 int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_result) {
   unsigned count = (unsigned)MIN(load->connections, load->objects), started = 0;
-  struct load_shared s = {.load = load};
-  struct load_thread *threads = calloc(count, sizeof *threads);
-  uint8_t *pattern = load_pattern();
+  _cleanup_free_ struct load_thread *threads = calloc(count, sizeof *threads);
+  _cleanup_free_ uint8_t *pattern = malloc(PATTERN_BYTES);
+  _cleanup_free_ uint32_t *latency_us =
+      calloc(MIN(load->objects * load->passes, LATENCIES_MAX), sizeof *latency_us);
+  if (!threads || !pattern || !latency_us) return -ENOMEM;
+  bench_fill(pattern, PATTERN_BYTES);
+  struct load_shared s = {load, pattern, .latency_us = latency_us};
   int err = 0;
-  s.pattern = pattern;
-  s.latency_us = calloc(MIN(load->objects * load->passes, LATENCIES_MAX), sizeof *s.latency_us);
-  pthread_mutex_init(&s.lock, nullptr);
   uint64_t begin = bench_now_ns();
   s.end_ns = begin + (uint64_t)(load->seconds * 1e9);
-  if (!threads || !pattern || !s.latency_us) err = -ENOMEM;
   for (unsigned i = 0; i < count && err == 0; i++) {
     threads[i].shared = &s;
     threads[i].to = &load->addresses[i % load->address_count];
@@ -226,9 +196,5 @@ int bench_load_run(const struct bench_load *load, struct bench_load_result *ret_
   for (unsigned i = 0; i < started; i++) pthread_join(threads[i].thread, nullptr);
   uint64_t ns = bench_now_ns() - begin;
   if (err == 0) load_finish(&s, ns, ret_result);
-  pthread_mutex_destroy(&s.lock);
-  free(s.latency_us);
-  free(pattern);
-  free(threads);
   return err;
 }

@@ -37,7 +37,7 @@ static int option_add(const struct bench_option *o, const char *text, void *at, 
   return err;
 }
 
-static int option_set(const struct bench_option *o, char *text, void *into, bool first, char *why) {
+static int option_set(const struct bench_option *o, char *text, void *into, char *why) {
   uint8_t *at = (uint8_t *)into + o->offset;
   switch (o->kind) {
     case BENCH_FLAG:
@@ -49,12 +49,7 @@ static int option_set(const struct bench_option *o, char *text, void *into, bool
     case BENCH_TEXT:
       *(const char **)(void *)at = text;
       return 0;
-    case BENCH_TEXTS:
-      if (first) ((struct bench_texts *)(void *)at)->count = 0;
-      break;
-    case BENCH_NUMBERS:
-    case BENCH_SIZES:
-      if (first) ((struct bench_numbers *)(void *)at)->count = 0;
+    default: /* a list */
       break;
   }
   for (char *comma; (comma = strchr(text, ',')) != nullptr; text = comma + 1) {
@@ -79,7 +74,7 @@ static const struct bench_option *option_find(const struct bench_option *table, 
     *ret_value = equals + 1;
   }
   for (const struct bench_option *o = table; o->name; o++) {
-    bool hit = letter ? len == 1 && (o->letter == name[0] || (!o->name[1] && o->name[0] == name[0]))
+    bool hit = letter ? len == 1 && o->letter == name[0]
                       : strlen(o->name) == len && memcmp(o->name, name, len) == 0;
     if (hit) return o;
   }
@@ -88,7 +83,6 @@ static const struct bench_option *option_find(const struct bench_option *table, 
 
 int bench_options_parse(const struct bench_option *table, int argc, char **argv, void *into,
                         char why[BENCH_WHY_BYTES]) {
-  bool seen[BENCH_LIST_MAX] = {false};
   for (int i = 1; i < argc; i++) {
     char *value;
     const struct bench_option *o = option_find(table, argv[i], &value);
@@ -97,9 +91,8 @@ int bench_options_parse(const struct bench_option *table, int argc, char **argv,
       return bench_refuse(why, "--%s needs %s", o->name,
                           o->kind == BENCH_FLAG ? "no value" : "a value");
     if (o->kind != BENCH_FLAG && !value) value = argv[++i];
-    int err = option_set(o, value, into, !seen[o - table], why);
+    int err = option_set(o, value, into, why);
     if (err < 0) return err;
-    seen[o - table] = true;
   }
   return 0;
 }
@@ -110,11 +103,9 @@ bool bench_texts_has(const struct bench_texts *list, const char *name) {
   return false;
 }
 
-const char *bench_texts_stranger(const struct bench_texts *list, const char *const *allowed) {
-  for (unsigned i = 0; i < list->count; i++) {
-    bool known = false;
-    for (const char *const *a = allowed; *a && !known; a++) known = strcmp(*a, list->at[i]) == 0;
-    if (!known) return list->at[i];
-  }
+const char *bench_texts_stranger(const struct bench_texts *list,
+                                 const struct bench_texts *allowed) {
+  for (unsigned i = 0; i < list->count; i++)
+    if (!bench_texts_has(allowed, list->at[i])) return list->at[i];
   return nullptr;
 }

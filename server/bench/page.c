@@ -12,18 +12,12 @@
 int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
                     char why[BENCH_WHY_BYTES]) {
   json_error_t error;
-  json_t *doc = json_load_file(path, 0, &error);
-  const char *found = text_or_null(doc, "kofn_bench");
-  if (doc && found && strcmp(found, kind) == 0) {
-    *ret_doc = doc;
-    return 0;
-  }
-  if (!doc)
-    snprintf(why, BENCH_WHY_BYTES, "%.120s: %.120s", path, error.text);
-  else
-    snprintf(why, BENCH_WHY_BYTES, "%.120s was not written by `kofn bench %s --json`", path, kind);
-  json_decref(doc);
-  return ERR_INVALID;
+  json_auto_t *doc = json_load_file(path, 0, &error);
+  if (!doc) return bench_refuse(why, "%.120s: %.120s", path, error.text);
+  if (strcmp(text_of(doc, "kofn_bench"), kind) != 0)
+    return bench_refuse(why, "%.120s was not written by `kofn bench %s --json`", path, kind);
+  *ret_doc = TAKE(doc);
+  return 0;
 }
 
 static int save(const char *path, const char *text) {
@@ -41,15 +35,12 @@ int bench_save_json(const char *path, const json_t *doc) {
 
 static void page_machine(FILE *out, const json_t *doc, const char *what) {
   const json_t *m = json_object_get(doc, "machine");
-  const char *cpu = text_or_null(m, "cpu");
-  const char *kernel = text_or_null(m, "kernel");
-  const char *version = text_or_null(doc, "version");
-  fprintf(out, "<p><b>%s</b>: kofn ", what);
-  bench_html_text(out, version ? version : "?");
-  fprintf(out, " on %lld cores of ", number_of(m, "cores"));
-  bench_html_text(out, cpu ? cpu : "?");
-  fprintf(out, ", last-level cache %lld MiB, Linux ", number_of(m, "cache_l3") >> 20);
-  bench_html_text(out, kernel ? kernel : "?");
+  fprintf(out, "<p><b>%s</b>", what);
+  bench_html(out, ": kofn ", text_or_null(doc, "version") ?: "?", "");
+  fprintf(out, " on %lld cores", number_of(m, "cores"));
+  bench_html(out, " of ", text_or_null(m, "cpu") ?: "?", "");
+  fprintf(out, ", last-level cache %lld MiB", number_of(m, "cache_l3") >> 20);
+  bench_html(out, ", Linux ", text_or_null(m, "kernel") ?: "?", "");
   fprintf(out, ", load %.1f at the start, %lld rounds.</p>\n", real_of(m, "load"),
           number_of(doc, "rounds"));
 }

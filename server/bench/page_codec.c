@@ -1,149 +1,95 @@
 /* page_codec.c: the page of `kofn bench codec`: for each technique and (k,m) the speed over
  * the object's size, and the tables of the kernels. */
-#include "config/base/alloc.h"
 #include "server/bench/bench.h"
 #include "server/json/member.h"
 
-#define LABEL_BYTES 64
-#define NAMES_MAX 512
-
-/* Strings that charts borrow. */
-struct names {
-  char text[NAMES_MAX][LABEL_BYTES];
-  unsigned count;
-};
-
-static const char *names_add(struct names *n, const char *text) {
-  for (unsigned i = 0; i < n->count; i++)
-    if (strcmp(n->text[i], text) == 0) return n->text[i];
-  if (n->count == NAMES_MAX) return "";
-  snprintf(n->text[n->count], LABEL_BYTES, "%s", text);
-  return n->text[n->count++];
+/* These say which group of charts a cell belongs to, and which chart. */
+static struct words group_title(const json_t *cell) {
+  struct words w;
+  snprintf(w.text, sizeof w.text, "%.16s %lld+%lld", text_of(cell, "technique"),
+           number_of(cell, "k"), number_of(cell, "m"));
+  return w;
 }
 
-static double part(const json_t *o, const char *spread, const char *name) {
-  return real_of(json_object_get(o, spread), name);
-}
-
-/* Which group of charts a cell belongs to, and which chart. */
-static void group_title(const json_t *cell, char out[LABEL_BYTES]) {
-  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld", text_of(cell, "technique"), number_of(cell, "k"),
-           number_of(cell, "m"));
-}
-static void chart_title(const json_t *cell, char out[LABEL_BYTES]) {
+static struct words chart_title(const json_t *cell) {
+  struct words w;
   char lost[24] = "";
   if (strcmp(text_of(cell, "workload"), "decode") == 0)
     snprintf(lost, sizeof lost, ", %lld lost", number_of(cell, "erasures"));
-  snprintf(out, LABEL_BYTES, "%.16s %lld+%lld %.8s%s, %.8s", text_of(cell, "technique"),
-           number_of(cell, "k"), number_of(cell, "m"), text_of(cell, "workload"), lost,
-           text_of(cell, "cache"));
+  snprintf(w.text, sizeof w.text, "%.24s %.8s%s, %.8s", group_title(cell).text,
+           text_of(cell, "workload"), lost, text_of(cell, "cache"));
+  return w;
+}
+
+/* Returns the lists of the cells that have one title, by that title and as the cells come. */
+static json_t *cells_by(const json_t *cells, struct words (*title_of)(const json_t *cell)) {
+  json_t *lists = json_object(), *cell;
+  size_t i;
+  json_array_foreach(cells, i, cell) {
+    const struct words title = title_of(cell);
+    if (!json_object_get(lists, title.text)) json_object_set_new(lists, title.text, json_array());
+    json_array_append(json_object_get(lists, title.text), cell);
+  }
+  return lists;
 }
 
 /* Sizes along the axis in rising order, whatever the order of the cells. */
-static void chart_points(struct bench_chart *c, const json_t *cells, const char *title,
-                         struct names *names) {
-  for (uint64_t size = 1; size <= UINT64_C(1) << 40;) {
-    uint64_t next = 0;
-    size_t i;
-    json_t *cell;
-    json_array_foreach(cells, i, cell) {
-      char words[32], found[LABEL_BYTES];
-      uint64_t bytes = (uint64_t)number_of(cell, "size");
-      chart_title(cell, found);
-      if (strcmp(found, title) != 0) continue;
-      if (bytes == size) bench_chart_point(c, names_add(names, bench_size_words(bytes, words)));
+static void chart_points(struct bench_chart *c, const json_t *cells) {
+  for (long long size = 0;;) {
+    long long next = 0;
+    for (size_t i = 0; i < json_array_size(cells); i++) {
+      const long long bytes = number_of(json_array_get(cells, i), "size");
       if (bytes > size && (!next || bytes < next)) next = bytes;
     }
-    if (!next) break;
+    if (!next) return;
     size = next;
+    bench_chart_point(c, bench_size_words((uint64_t)size).text);
   }
 }
 
-static void chart_fill(struct bench_chart *c, const json_t *cells, const char *title, bool other,
-                       struct names *names) {
+static void chart_fill(struct bench_chart *c, const json_t *cells, bool other) {
   size_t i;
   json_t *cell;
   json_array_foreach(cells, i, cell) {
-    char found[LABEL_BYTES], words[32], series[LABEL_BYTES];
-    chart_title(cell, found);
-    if (strcmp(found, title) != 0) continue;
+    struct words series;
     /* The other run: kofn's own lines are what is compared. */
     if (other && strcmp(text_of(cell, "plugin"), "isa") != 0) continue;
-    snprintf(series, sizeof series, "%.24s, %lld thr.", text_of(cell, "plugin"),
+    snprintf(series.text, sizeof series.text, "%.24s, %lld thr.", text_of(cell, "plugin"),
              number_of(cell, "threads"));
-    bench_size_words((uint64_t)number_of(cell, "size"), words);
-    bench_chart_set(c, bench_chart_series(c, names_add(names, series), other),
-                    bench_chart_point(c, names_add(names, words)), part(cell, "gb_s", "median"),
-                    part(cell, "gb_s", "min"), part(cell, "gb_s", "max"));
+    bench_chart_set(c, series.text, other, bench_size_words((uint64_t)number_of(cell, "size")).text,
+                    bench_spread_read(json_object_get(cell, "gb_s")));
   }
-}
-
-static void page_chart(FILE *out, const json_t *cells, const json_t *other, const char *title) {
-  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
-  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
-  c->title = title;
-  c->unit = "GB/s";
-  chart_points(c, cells, title, names);
-  chart_fill(c, cells, title, false, names);
-  chart_fill(c, other, title, true, names);
-  bench_svg_lines(out, c);
-}
-
-/* Those of one group: every chart looks through its cells several times. */
-static json_t *group_cells(const json_t *cells, const char *group) {
-  json_t *found = json_array(), *cell;
-  size_t i;
-  json_array_foreach(cells, i, cell) {
-    char title[LABEL_BYTES];
-    group_title(cell, title);
-    if (strcmp(title, group) == 0) json_array_append(found, cell);
-  }
-  return found;
 }
 
 /* Encoding, then decoding with more and more lost, as the cells come. */
-static void page_group(FILE *out, const json_t *all, const json_t *all_others, const char *group) {
-  _cleanup_free_ struct names *titles = xcalloc(1, sizeof *titles);
-  json_t *cells = group_cells(all, group), *other = group_cells(all_others, group), *cell;
-  size_t i;
-  fputs("<h3 id=\"", out);
-  bench_html_text(out, group);
-  fputs("\">", out);
-  bench_html_text(out, group);
-  fputs("</h3><section>\n", out);
-  json_array_foreach(cells, i, cell) {
-    char title[LABEL_BYTES];
-    unsigned before = titles->count;
-    chart_title(cell, title);
-    const char *name = names_add(titles, title);
-    if (titles->count > before) page_chart(out, cells, other, name);
+static void page_group(FILE *out, const char *group, const json_t *all, const json_t *others) {
+  json_auto_t *charts = cells_by(all, chart_title);
+  const char *title;
+  json_t *cells;
+  bench_html(out, "<h3 id=\"", group, "\">");
+  bench_html(out, "", group, "</h3><section>\n");
+  json_object_foreach(charts, title, cells) {
+    struct bench_chart c = {title, "GB/s"};
+    chart_points(&c, cells);
+    chart_fill(&c, cells, false);
+    chart_fill(&c, json_object_get(others, title), true);
+    bench_svg_lines(out, &c);
   }
   fputs("</section>\n", out);
-  json_decref(cells);
-  json_decref(other);
 }
 
 static void page_charts(FILE *out, const json_t *doc, const json_t *against) {
-  const json_t *cells = json_object_get(doc, "cells");
-  _cleanup_free_ struct names *groups = xcalloc(1, sizeof *groups);
-  size_t i;
-  json_t *cell;
+  json_auto_t *groups = cells_by(json_object_get(doc, "cells"), group_title);
+  json_auto_t *others = cells_by(json_object_get(against, "cells"), chart_title);
+  const char *group;
+  json_t *cells;
   fputs("<h2>Encode and decode, GB/s of object bytes by the CPU clock</h2>\n<p>", out);
-  json_array_foreach(cells, i, cell) {
-    char title[LABEL_BYTES];
-    unsigned before = groups->count;
-    group_title(cell, title);
-    const char *name = names_add(groups, title);
-    if (groups->count == before) continue;
-    fputs("<a href=\"#", out);
-    bench_html_text(out, name);
-    fputs("\">", out);
-    bench_html_text(out, name);
-    fputs("</a> \n", out);
+  json_object_foreach(groups, group, cells) {
+    bench_html(out, "<a href=\"#", group, "\">");
+    bench_html(out, "", group, "</a> \n");
   }
   fputs("</p>\n", out);
-  for (unsigned g = 0; g < groups->count; g++)
-    page_group(out, cells, json_object_get(against, "cells"), groups->text[g]);
+  json_object_foreach(groups, group, cells) page_group(out, group, cells, others);
 }
 
 /* Four digits, never as a power of ten. */
@@ -152,9 +98,9 @@ static void table_number(FILE *out, double value) {
 }
 
 static void table_ratio(FILE *out, const json_t *row, const char *ratio) {
-  if (ratio)
-    fprintf(out, "<td>%.3f (%.3f to %.3f)</td>", part(row, ratio, "median"),
-            part(row, ratio, "min"), part(row, ratio, "max"));
+  if (!ratio) return;
+  const struct bench_spread s = bench_spread_read(json_object_get(row, ratio));
+  fprintf(out, "<td>%.3f (%.3f to %.3f)</td>", s.median, s.min, s.max);
 }
 
 /* A table whose columns are the members of each row's object `figures`. */
@@ -166,11 +112,8 @@ static void page_table(FILE *out, const json_t *rows, const char *const *columns
   if (json_array_size(rows) == 0) return;
   fputs("<table><tr>", out);
   for (const char *const *c = columns; *c; c++) fprintf(out, "<th>%s</th>", *c);
-  json_object_foreach(json_object_get(json_array_get(rows, 0), figures), name, figure) {
-    fputs("<th>", out);
-    bench_html_text(out, name);
-    fputs("</th>", out);
-  }
+  json_object_foreach(json_object_get(json_array_get(rows, 0), figures), name, figure)
+      bench_html(out, "<th>", name, "</th>");
   if (ratio) fprintf(out, "<th>%s</th>", ratio);
   if (other_ratio) fprintf(out, "<th>%s</th>", other_ratio);
   fputs("</tr>\n", out);
@@ -178,12 +121,10 @@ static void page_table(FILE *out, const json_t *rows, const char *const *columns
     fputs("<tr>", out);
     for (const char *const *c = columns; *c; c++) {
       const json_t *value = json_object_get(row, *c);
-      fputs("<td>", out);
       if (json_is_string(value))
-        bench_html_text(out, json_string_value(value));
+        bench_html(out, "<td>", json_string_value(value), "</td>");
       else
-        fprintf(out, "%lld", (long long)json_integer_value(value));
-      fputs("</td>", out);
+        fprintf(out, "<td>%lld</td>", (long long)json_integer_value(value));
     }
     json_object_foreach(json_object_get(row, figures), name, figure)
         table_number(out, real_of(figure, "median"));
@@ -195,55 +136,38 @@ static void page_table(FILE *out, const json_t *rows, const char *const *columns
 }
 
 static void page_crc_chart(FILE *out, const json_t *rows) {
-  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
-  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
+  struct bench_chart c = {"CRC32C: time of one call", "ns"};
   size_t i;
   json_t *row, *figure;
   const char *name;
   if (json_array_size(rows) == 0) return;
-  c->title = "CRC32C: time of one call";
-  c->unit = "ns";
   json_array_foreach(rows, i, row) {
-    char words[32];
-    int point = bench_chart_point(
-        c, names_add(names, bench_size_words((uint64_t)number_of(row, "bytes"), words)));
     json_object_foreach(json_object_get(row, "ns"), name, figure) {
       if (strcmp(name, "table") == 0) continue; /* ten times slower: it would hide the others */
-      bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                      real_of(figure, "median"), 0, 0);
+      bench_chart_set(&c, name, false, bench_size_words((uint64_t)number_of(row, "bytes")).text,
+                      (struct bench_spread){real_of(figure, "median")});
     }
   }
   fputs("<section>", out);
-  bench_svg_lines(out, c);
+  bench_svg_lines(out, &c);
   fputs("</section>\n", out);
-}
-
-static double median_of(const json_t *spread) {
-  return real_of(spread, "median");
 }
 
 /* Kernels over the block's length, for one count of sources and one state of the caches. */
 static void page_xor_chart(FILE *out, const json_t *rows, long long sources, const char *cache) {
-  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
-  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
-  char title[LABEL_BYTES];
+  char title[64];
+  struct bench_chart c = {title, "GB/s"};
   size_t i;
   json_t *row, *figure;
   const char *name;
   snprintf(title, sizeof title, "XOR of %lld sources, %.8s", sources, cache);
-  c->title = title;
-  c->unit = "GB/s";
   json_array_foreach(rows, i, row) {
-    char words[32];
     if (number_of(row, "sources") != sources || strcmp(text_of(row, "cache"), cache) != 0) continue;
-    int point = bench_chart_point(
-        c, names_add(names, bench_size_words((uint64_t)number_of(row, "bytes"), words)));
     json_object_foreach(json_object_get(row, "gb_s"), name, figure)
-        bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                        median_of(figure), part(json_object_get(row, "gb_s"), name, "min"),
-                        part(json_object_get(row, "gb_s"), name, "max"));
+        bench_chart_set(&c, name, false, bench_size_words((uint64_t)number_of(row, "bytes")).text,
+                        bench_spread_read(figure));
   }
-  if (c->point_count > 0) bench_svg_lines(out, c);
+  if (c.point_count > 0) bench_svg_lines(out, &c);
 }
 
 static void page_xor_charts(FILE *out, const json_t *rows) {
@@ -256,27 +180,23 @@ static void page_xor_charts(FILE *out, const json_t *rows) {
 
 /* A group of bars for each shape: encoding alone, and with the sums in each order. */
 static void page_passes_chart(FILE *out, const json_t *rows, const char *cache) {
-  _cleanup_free_ struct bench_chart *c = xcalloc(1, sizeof *c);
-  _cleanup_free_ struct names *names = xcalloc(1, sizeof *names);
-  char title[LABEL_BYTES];
+  char title[64], label[64];
+  struct bench_chart c = {title, "GB/s"};
   size_t i;
   json_t *row, *figure;
   const char *name;
   snprintf(title, sizeof title, "Encode and CRC32C of a stripe, %.8s", cache);
-  c->title = title;
-  c->unit = "GB/s";
   json_array_foreach(rows, i, row) {
-    char label[LABEL_BYTES], words[32];
     if (strcmp(text_of(row, "cache"), cache) != 0) continue;
     double bytes = (double)number_of(row, "k") * (double)number_of(row, "unit");
-    snprintf(label, sizeof label, "%lld+%lld %s", number_of(row, "k"), number_of(row, "m"),
-             bench_size_words((uint64_t)number_of(row, "unit"), words));
-    int point = bench_chart_point(c, names_add(names, label));
-    json_object_foreach(json_object_get(row, "ns"), name, figure) if (median_of(figure) > 0)
-        bench_chart_set(c, bench_chart_series(c, names_add(names, name), false), point,
-                        bytes / median_of(figure), 0, 0);
+    snprintf(label, sizeof label, "%lld+%lld %.20s", number_of(row, "k"), number_of(row, "m"),
+             bench_size_words((uint64_t)number_of(row, "unit")).text);
+    json_object_foreach(json_object_get(row, "ns"), name, figure) {
+      const double ns = real_of(figure, "median");
+      if (ns > 0) bench_chart_set(&c, name, false, label, (struct bench_spread){bytes / ns});
+    }
   }
-  if (c->point_count > 0) bench_svg_bars(out, c);
+  if (c.point_count > 0) bench_svg_bars(out, &c);
 }
 
 void bench_page_codec(FILE *out, const json_t *doc, const json_t *against) {

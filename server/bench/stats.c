@@ -9,6 +9,7 @@
 
 #include "config/util/clock.h"
 #include "server/bench/bench.h"
+#include "server/json/member.h"
 
 volatile int bench_stop;
 
@@ -26,8 +27,31 @@ struct bench_spread bench_spread_of(const double *values, unsigned n) {
   return (struct bench_spread){median, sorted[0], sorted[n - 1]};
 }
 
+struct bench_spread bench_ratio(const double *a, const double *base, unsigned n) {
+  double ratios[BENCH_ROUNDS_MAX];
+  for (unsigned i = 0; i < n; i++) ratios[i] = base[i] > 0 ? a[i] / base[i] : 1;
+  return bench_spread_of(ratios, n);
+}
+
 json_t *bench_spread_json(struct bench_spread s) {
   return json_pack("{s:f, s:f, s:f}", "median", s.median, "min", s.min, "max", s.max);
+}
+
+struct bench_spread bench_spread_read(const json_t *spread) {
+  return (struct bench_spread){real_of(spread, "median"), real_of(spread, "min"),
+                               real_of(spread, "max")};
+}
+
+uint64_t bench_random(uint64_t *state) {
+  *state ^= *state << 13;
+  *state ^= *state >> 7;
+  return *state ^= *state << 17;
+}
+
+void bench_fill(void *bytes, size_t len) {
+  uint64_t state = UINT64_C(0x9e3779b97f4a7c15);
+  for (size_t i = 0; i + 8 <= len; i += 8)
+    memcpy((uint8_t *)bytes + i, &(uint64_t){bench_random(&state)}, 8);
 }
 
 double bench_sign_test(unsigned wins, unsigned n) {
@@ -42,17 +66,12 @@ double bench_sign_test(unsigned wins, unsigned n) {
 }
 
 struct bench_verdict bench_compare(const double *a, const double *base, unsigned n) {
-  struct bench_verdict v = {.ratio = 1, .chance = 1, .overlap = true};
-  double ratios[BENCH_ROUNDS_MAX];
-  n = MIN(n, (unsigned)BENCH_ROUNDS_MAX);
-  if (n == 0) return v;
+  struct bench_verdict v = {.ratio = bench_ratio(a, base, n).median};
   for (unsigned i = 0; i < n; i++) {
-    ratios[i] = base[i] > 0 ? a[i] / base[i] : 1;
     v.higher += a[i] > base[i];
     v.lower += a[i] < base[i];
   }
   struct bench_spread of_a = bench_spread_of(a, n), of_base = bench_spread_of(base, n);
-  v.ratio = bench_spread_of(ratios, n).median;
   v.chance = bench_sign_test(MAX(v.higher, v.lower), v.higher + v.lower);
   v.overlap = of_a.min <= of_base.max && of_base.min <= of_a.max;
   bool outside = of_a.median > of_base.max || of_a.median < of_base.min ||
@@ -81,11 +100,6 @@ uint64_t bench_thread_ns(void) {
   return clock_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
-void bench_pause_ms(unsigned ms) {
-  struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-  nanosleep(&t, nullptr);
-}
-
 static bool progress_shown;
 
 void bench_progress(const char *fmt, ...) {
@@ -110,7 +124,6 @@ static void on_signal(int sig) {
 
 void bench_catch_signals(void) {
   struct sigaction action = {.sa_handler = on_signal}; /* no SA_RESTART: waits end early */
-  sigemptyset(&action.sa_mask);
   sigaction(SIGINT, &action, nullptr);
   sigaction(SIGTERM, &action, nullptr);
   sigaction(SIGHUP, &action, nullptr);
@@ -148,12 +161,11 @@ json_t *bench_machine(void) {
                    "load", load[0]);
 }
 
-const char *bench_size_words(uint64_t bytes, char out[32]) {
-  if (bytes >= 1 << 20 && bytes % (1 << 20) == 0)
-    snprintf(out, 32, "%llu MiB", (unsigned long long)bytes >> 20);
-  else if (bytes >= 1 << 10 && bytes % (1 << 10) == 0)
-    snprintf(out, 32, "%llu KiB", (unsigned long long)bytes >> 10);
-  else
-    snprintf(out, 32, "%llu B", (unsigned long long)bytes);
-  return out;
+struct words bench_size_words(uint64_t bytes) {
+  static const char *const units[] = {"B", "KiB", "MiB"};
+  struct words w;
+  size_t unit = 0;
+  for (; bytes && bytes % 1024 == 0 && unit + 1 < ARRAY_LEN(units); unit++) bytes /= 1024;
+  snprintf(w.text, sizeof w.text, "%llu %s", (unsigned long long)bytes, units[unit]);
+  return w;
 }

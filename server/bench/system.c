@@ -18,6 +18,7 @@
 #define KERNELS_MAX 16
 #define VARIANTS_MAX (KERNELS_MAX + BENCH_POOLS_MAX)
 #define ANSWER_BYTES (4u << 20)
+#define S3_ANSWER_BYTES_MAX (64u << 20)
 #define SETTLE_MS 300u
 #define FILL_SECONDS 600.0
 #define CPU_SECONDS_TO_JUDGE 0.1 /* the kernel counts hundredths */
@@ -61,13 +62,30 @@ static int fail(const char *what, const char *why) {
   return BENCH_FAILED;
 }
 
-/* Returns the status or an error, and leaves the body in b->answer. */
+/* Leaves the body in b->answer, and frees `got`. */
+static void answer_keep(struct bench *b, struct fetch_answer *got) {
+  snprintf(b->answer, ANSWER_BYTES, "%.*s", (int)got->body.len,
+           got->body.len ? (const char *)got->body.data : "");
+  fetch_answer_free(got);
+}
+
+/* These two return the status or an error. */
 static int admin_ask(struct bench *b, unsigned host, const char *method, const char *path,
                      const char *body) {
-  _cleanup_(fetch_answer_free) struct fetch_answer got = {};
+  struct fetch_answer got = {};
   const int status = b->o->admin_fetch(b->admin[host], method, path, body, &got);
-  snprintf(b->answer, ANSWER_BYTES, "%.*s", (int)got.body.len,
-           got.body.len ? (const char *)got.body.data : "");
+  answer_keep(b, &got);
+  return status;
+}
+
+static int s3_ask(struct bench *b, const char *method, const char *path, const char *head) {
+  char url[sizeof "http://127.0.0.1" + sizeof b->s3->text];
+  snprintf(url, sizeof url, "http://%s%s", b->s3->text[0] == ':' ? "127.0.0.1" : "", b->s3->text);
+  const struct fetch_request request = {url, path, method, head,
+                                        .answer_bytes_max = S3_ANSWER_BYTES_MAX};
+  struct fetch_answer got = {};
+  const int status = fetch_blocking(&request, &bench_stop, &got);
+  answer_keep(b, &got);
   return status;
 }
 
@@ -120,7 +138,8 @@ static int remember_kernels(struct bench *b) {
 
 static int read_pools(struct bench *b) {
   int status = admin_ask(b, 0, "GET", "/admin/v1/status", nullptr);
-  json_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr, *pool;
+  json_auto_t *doc = status == 200 ? json_loads(b->answer, 0, nullptr) : nullptr;
+  const json_t *pool;
   size_t i;
   if (!doc) return fail(b->admin[0], status < 0 ? err_words(status) : "gives no status");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) {
@@ -135,34 +154,29 @@ static int read_pools(struct bench *b) {
     p.is_xor = p.k > 1 && (p.m == 1 || strcmp(technique, "xor3p") == 0);
     b->pools[b->pool_count++] = p;
   }
-  json_decref(doc);
   if (b->pool_count == 0) return fail("--pool", "the cluster has none of these pools");
   return BENCH_OK;
 }
 
 /* The pools of a cluster of our own: what was asked for, or each technique where it fits. */
-static int own_pools(struct bench *b, struct bench_pool *pools, unsigned *ret_count) {
-  static const char *const wide[] = {"reed_sol_van:4+2", "cauchy:4+2", "xor:2+1", "xor3p:3+3"};
-  static const char *const three[] = {"reed_sol_van:2+1", "cauchy:2+1", "xor:2+1"};
-  static const char *const two[] = {"reed_sol_van:1+1", "cauchy:1+1"};
+static int own_pools(struct bench *b) {
+  static const struct bench_texts wide = {
+      {"reed_sol_van:4+2", "cauchy:4+2", "xor:2+1", "xor3p:3+3"}, 4};
+  static const struct bench_texts three = {{"reed_sol_van:2+1", "cauchy:2+1", "xor:2+1"}, 3};
+  static const struct bench_texts two = {{"reed_sol_van:1+1", "cauchy:1+1"}, 2};
   const struct bench_system_options *o = b->o;
-  uint64_t n = o->hosts * o->drives;
-  const char *const *names = n >= 6 ? wide : n >= 3 ? three : two;
-  unsigned count = n >= 6 ? ARRAY_LEN(wide) : n >= 3 ? ARRAY_LEN(three) : ARRAY_LEN(two), kept = 0;
+  const uint64_t n = o->hosts * o->drives;
+  const struct bench_texts *usual = n >= 6 ? &wide : n >= 3 ? &three : &two;
+  const struct bench_texts *names = o->pools.count ? &o->pools : usual;
   char why[BENCH_WHY_BYTES];
-  if (o->pools.count > 0) {
-    names = o->pools.at;
-    count = o->pools.count;
-  }
-  for (unsigned i = 0; i < count; i++) {
-    if (bench_pool_parse(names[i], &pools[kept], why) < 0) continue;
+  for (unsigned i = 0; i < names->count; i++) {
+    struct bench_pool *p = &b->pools[b->pool_count];
+    if (bench_pool_parse(names->at[i], p, why) < 0) continue;
     /* A host may hold m chunks of an object. */
-    unsigned wide_n = pools[kept].k + pools[kept].m;
-    if (!o->pools.count && o->hosts > 1 && DIV_UP(wide_n, o->hosts) > pools[kept].m) continue;
-    kept++;
+    if (!o->pools.count && o->hosts > 1 && DIV_UP(p->k + p->m, o->hosts) > p->m) continue;
+    b->pool_count++;
   }
-  *ret_count = kept;
-  if (kept == 0) {
+  if (b->pool_count == 0) {
     fail("--hosts, --drives", "too few drives for the default pools; choose one with --pool");
     return BENCH_REFUSED;
   }
@@ -170,13 +184,11 @@ static int own_pools(struct bench *b, struct bench_pool *pools, unsigned *ret_co
 }
 
 static int open_own(struct bench *b) {
-  struct bench_pool pools[BENCH_POOLS_MAX];
-  unsigned count;
-  int result = own_pools(b, pools, &count);
+  const int result = own_pools(b);
   if (result != BENCH_OK) return result;
   bench_progress("starting %u hosts", (unsigned)b->o->hosts);
-  if (bench_cluster_start(&b->own, b->o->dir, (unsigned)b->o->hosts, (unsigned)b->o->drives, pools,
-                          count) < 0)
+  if (bench_cluster_start(&b->own, b->o->dir, (unsigned)b->o->hosts, (unsigned)b->o->drives,
+                          b->pools, b->pool_count) < 0)
     return BENCH_FAILED;
   for (unsigned h = 0; h < b->own.hosts; h++) {
     b->s3[b->s3_count++] = b->own.s3[h];
@@ -212,7 +224,7 @@ static int make_buckets(struct bench *b) {
   for (unsigned p = 0; p < b->pool_count; p++) {
     bucket_path(b, p, "", path);
     snprintf(head, sizeof head, "%sx-kofn-pool: %s\r\n", b->auth, b->pools[p].name);
-    int status = bench_http(&b->s3[0], "PUT", path, head, nullptr, 0, b->answer, ANSWER_BYTES);
+    int status = s3_ask(b, "PUT", path, head);
     if (status == 200) {
       b->buckets = p + 1;
       continue;
@@ -266,8 +278,7 @@ static void remove_buckets(struct bench *b) {
   for (unsigned p = 0; p < b->buckets; p++) {
     int result = load(b, "DELETE", p, 1, FILL_SECONDS, &r);
     bucket_path(b, p, "", path);
-    int status =
-        bench_http(&b->s3[0], "DELETE", path, b->auth, nullptr, 0, b->answer, ANSWER_BYTES);
+    int status = s3_ask(b, "DELETE", path, b->auth);
     if (result != BENCH_OK || status != 204)
       fprintf(stderr, "kofn bench system: the bucket %s could not be removed\n", path + 1);
   }
@@ -300,33 +311,24 @@ static int restore_kernels(struct bench *b) {
   return result;
 }
 
-static void add_variant(struct bench *b, const char *kind, const char *name, const char *kernel,
-                        unsigned pool, unsigned base) {
-  struct variant *v = &b->variants[b->variant_count++];
-  v->kind = kind;
-  v->name = name;
-  v->kernel = kernel;
-  v->pool = pool;
-  v->base = base;
-}
-
 /* Kernels on the first pool whose parity is XOR; the base is the one that calibration chose. */
 static void make_variants(struct bench *b) {
   unsigned pool = 0;
   while (pool < b->pool_count && !b->pools[pool].is_xor) pool++;
   if (pool < b->pool_count && b->kernel_count > 0) {
-    unsigned base = b->variant_count;
-    for (unsigned k = 0; k < b->kernel_count; k++) {
-      if (strcmp(b->kernels[k], b->kernel_first) == 0) base = b->variant_count + k;
-    }
+    unsigned base = 0;
     for (unsigned k = 0; k < b->kernel_count; k++)
-      add_variant(b, "kernel", b->kernels[k], b->kernels[k], pool, base);
+      if (strcmp(b->kernels[k], b->kernel_first) == 0) base = k;
+    for (unsigned k = 0; k < b->kernel_count; k++)
+      b->variants[b->variant_count++] =
+          (struct variant){"kernel", b->kernels[k], b->kernels[k], pool, base};
   } else if (b->kernel_count > 0) {
     fprintf(stderr, "kofn bench system: no pool has XOR parity (m = 1): no kernels to compare\n");
   }
   unsigned first = b->variant_count;
   for (unsigned p = 0; p < b->pool_count; p++)
-    add_variant(b, "pool", b->pools[p].name, b->kernel_first, p, first);
+    b->variants[b->variant_count++] =
+        (struct variant){"pool", b->pools[p].name, b->kernel_first, p, first};
 }
 
 static void server_times(const struct bench *b, double *ret_user, double *ret_system) {
@@ -389,7 +391,6 @@ static void judge(const struct variant *v, const struct variant *base, bool cpu,
   const char *what = cpu ? "CPU time" : "real time";
   char words[512];
   struct bench_verdict verdict = bench_compare(of_v, of_base, n);
-  verdict.different = verdict.different && n >= BENCH_ROUNDS_TO_JUDGE;
   bench_verdict_words(&verdict, n, base->name, what, words, sizeof words);
   if (cpu && bench_spread_of(of_base, n).median < CPU_SECONDS_TO_JUDGE) {
     verdict.different = false;
@@ -466,7 +467,7 @@ static int degrade(struct bench *b) {
   for (unsigned h = 0; h < last; h++) {
     int status = 0;
     for (unsigned i = 0; i < 100 && status != 200 && !bench_stop; i++) {
-      bench_pause_ms(SETTLE_MS);
+      usleep(SETTLE_MS * 1000);
       status = admin_ask(b, h, "GET", "/health/ready?for=read", nullptr);
     }
     if (status != 200) return fail("degraded", "the others cannot read without the last host");
@@ -475,15 +476,15 @@ static int degrade(struct bench *b) {
 }
 
 static int measure(struct bench *b, json_t *doc) {
-  static const char *const order[] = {"put", "get", "degraded"};
   json_t *rows = json_array();
   json_object_set_new(doc, "rows", rows);
   int result = make_buckets(b);
   if (result == BENCH_OK) result = fill(b);
-  for (size_t i = 0; i < ARRAY_LEN(order) && result == BENCH_OK; i++) {
-    if (!bench_texts_has(&b->o->workloads, order[i])) continue;
-    if (strcmp(order[i], "degraded") == 0) result = degrade(b);
-    if (result == BENCH_OK) result = workload_run(b, order[i], rows);
+  for (unsigned i = 0; i < bench_workloads.count && result == BENCH_OK; i++) {
+    const char *workload = bench_workloads.at[i];
+    if (!bench_texts_has(&b->o->workloads, workload)) continue;
+    if (strcmp(workload, "degraded") == 0) result = degrade(b);
+    if (result == BENCH_OK) result = workload_run(b, workload, rows);
   }
   if (b->cut)
     printf("\nSome steps were ended by --seconds %llu: their times are scaled to the whole work.\n",
@@ -503,12 +504,9 @@ static int open_all(struct bench *b) {
   const char *pair = b->o->urls.count ? b->o->user : b->own.user;
   base64_encode(pair, strlen(pair), user);
   snprintf(b->auth, sizeof b->auth, "Authorization: Basic %s\r\n", user);
-  if (result == BENCH_OK) result = read_kernels(b);
+  result = read_kernels(b);
   if (result == BENCH_OK && b->o->urls.count) result = remember_kernels(b);
   if (result == BENCH_OK && b->o->urls.count) result = read_pools(b);
-  if (result == BENCH_OK && !b->o->urls.count) {
-    result = own_pools(b, b->pools, &b->pool_count);
-  }
   if (result == BENCH_OK) make_variants(b);
   return result;
 }
@@ -520,7 +518,7 @@ int bench_system_run(const struct bench_system_options *o) {
     fprintf(stderr, "kofn bench system: %s\n", why);
     return BENCH_REFUSED;
   }
-  struct bench *b = xcalloc(1, sizeof *b);
+  _cleanup_free_ struct bench *b = xcalloc(1, sizeof *b);
   b->o = o;
   bench_catch_signals();
   json_auto_t *doc =
@@ -542,6 +540,5 @@ int bench_system_run(const struct bench_system_options *o) {
   if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
   if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
     result = BENCH_FAILED;
-  free(b);
   return result;
 }

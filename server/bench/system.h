@@ -32,18 +32,12 @@ struct bench_system_options {
 };
 
 extern const struct bench_option bench_system_table[];
+extern const struct bench_texts bench_workloads; /* in the order in which they run */
 _must_check_ int bench_system_options(int argc, char **argv, struct bench_system_options *ret_o,
                                       char why[BENCH_WHY_BYTES]);
 int bench_system_run(const struct bench_system_options *o);
 
-/* ---- HTTP (load.c) ---- */
-
-/* One request on a connection of its own. `head` is whole header lines, may be "". The body of the
- * answer (at most `cap` - 1 bytes, the rest is dropped, NUL-terminated) into `answer`. The status
- * or an error. */
-_must_check_ int bench_http(const struct http_address *to, const char *method, const char *path,
-                            const char *head, const void *body, size_t len, char *answer,
-                            size_t cap);
+/* ---- the load (load.c) ---- */
 
 struct bench_load {
   const struct http_address *addresses; /* connections take them in turn */

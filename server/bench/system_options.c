@@ -1,6 +1,6 @@
 /* system_options.c: what `kofn bench system` may be told. */
 
-#include "codec/codec.h"
+#include "server/bench/codec.h"
 #include "server/bench/system.h"
 
 #define AT(field) offsetof(struct bench_system_options, field)
@@ -46,11 +46,8 @@ int bench_pool_parse(const char *text, struct bench_pool *ret_pool, char why[BEN
   int end = 0;
   if (sscanf(text, "%31[a-z0-9_]:%2u+%2u%n", p.technique, &p.k, &p.m, &end) != 3 || text[end])
     return bench_refuse(why, "--pool: `%.60s` is not TECHNIQUE:K+M", text);
-  int technique = technique_find(p.technique);
-  struct profile profile = {.k = (uint8_t)p.k, .m = (uint8_t)p.m, .unit_bytes = 65536};
-  if (technique < 0) return bench_refuse(why, "--pool: there is no technique `%s`", p.technique);
-  profile.technique = (uint8_t)technique;
-  if (codec_check(&profile, words, sizeof words) < 0)
+  struct profile profile;
+  if (bench_profile(p.technique, p.k, p.m, &profile, words) < 0)
     return bench_refuse(why, "--pool: %.200s", words);
   snprintf(p.name, sizeof p.name, "%s-%u-%u", p.technique, p.k, p.m);
   for (char *c = p.name; *c; c++)
@@ -60,9 +57,10 @@ int bench_pool_parse(const char *text, struct bench_pool *ret_pool, char why[BEN
   return 0;
 }
 
+const struct bench_texts bench_workloads = {{"put", "get", "degraded"}, 3};
+
 static int options_check(struct bench_system_options *o, char *why) {
-  static const char *const workloads[] = {"put", "get", "degraded", nullptr};
-  const char *stranger = bench_texts_stranger(&o->workloads, workloads);
+  const char *stranger = bench_texts_stranger(&o->workloads, &bench_workloads);
   struct http_address address;
   struct bench_pool pool;
   if (stranger)
@@ -104,18 +102,16 @@ static int options_check(struct bench_system_options *o, char *why) {
 
 int bench_system_options(int argc, char **argv, struct bench_system_options *ret_o,
                          char why[BENCH_WHY_BYTES]) {
-  struct bench_system_options o = {.rounds = BENCH_ROUNDS_TO_JUDGE};
+  struct bench_system_options o = {
+      .size = 1 << 20, .connections = 8, .rounds = BENCH_ROUNDS_TO_JUDGE};
   int err = bench_options_parse(bench_system_table, argc, argv, &o, why);
   if (err == 0) err = options_check(&o, why);
   if (err < 0) return err;
-  if (!o.size) o.size = 1 << 20;
   if (!o.objects) o.objects = o.quick ? 16 : 128;
   if (!o.passes) o.passes = o.quick ? 1 : 4;
-  if (!o.connections) o.connections = 8;
   if (!o.seconds) o.seconds = o.quick ? 5 : 30;
-  if (o.workloads.count == 0) {
-    o.workloads = (struct bench_texts){{"put", "get", "degraded"}, o.urls.count ? 2 : 3};
-  }
+  if (!o.workloads.count)
+    o.workloads = o.urls.count ? (struct bench_texts){{"put", "get"}, 2} : bench_workloads;
   if (o.urls.count == 0) {
     if (!o.hosts) o.hosts = 3;
     if (!o.drives) o.drives = 2;

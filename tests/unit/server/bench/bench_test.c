@@ -345,8 +345,8 @@ Test(bench_codec, a_cell_samples_each_plugin_in_each_round) {
 
 Test(bench_codec, a_library_that_is_missing_is_named_with_its_package) {
   char why[BENCH_WHY_BYTES] = "";
-  void *library;
-  cr_assert_eq(bench_library("libnosuch.so.9", "libnosuch9", &library, why), ERR_NOT_FOUND);
+  const struct bench_symbol none = {nullptr};
+  cr_assert_eq(bench_library("libnosuch.so.9", "libnosuch9", &none, why), ERR_NOT_FOUND);
   cr_assert_not_null(strstr(why, "libnosuch.so.9 is not installed (Debian package libnosuch9)"));
 }
 
