@@ -40,8 +40,8 @@ int cmd_answer_fail(int status, const json_t *doc, const char *advice);
 int cmd_answer_fail_at(const char *address, int status, const json_t *doc);
 /* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
-/* catalog_job.c: has a host export, plan or apply a catalog, and waits for the job's end. Returns
- * its report, or NULL after a printed error. */
+/* Has a host export, plan or apply a catalog, and waits for the job's end. Returns its report, or
+ * NULL after a printed error. */
 json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
                         const char *body);
 /* Appends `text` percent-encoded; false where it does not fit. */

@@ -1,4 +1,4 @@
-/* cluster.c: `kofn cluster plan`, `apply` and `status`, and `kofn drive destroyed`. */
+/* cluster.c: `kofn cluster plan`, `apply`, `show` and `status`, and `kofn drive destroyed`. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -6,7 +6,7 @@
 #include "config/topology.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
-#include "server/cmd/grow.h"
+#include "server/cmd/cmd.h"
 
 #define WAIT_LINE_POLLS 10 /* between two lines of progress */
 #define MOVES_PATH "/admin/v1/cluster"
@@ -336,6 +336,18 @@ int cmd_plan_and_add(const struct cmd_args *a, const char *topology) {
 int cmd_cluster_status(const struct cmd_args *a) {
   if (a->wait && wait_for_moves(a->address, 0, a->json) != CMD_OK) return CMD_FAILED;
   return cluster_status(a->address, a->json);
+}
+
+int cmd_cluster_show(const struct cmd_args *a) {
+  json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
+  if (!doc) return CMD_FAILED;
+  const char *topology = text_of(doc, "topology");
+  if (!topology[0]) return cmd_answer_fail(200, doc, "");
+  printf(
+      "# The current hosts and pools, for `kofn cluster plan` and `kofn cluster apply`.\n"
+      "# The file that a host starts with also needs its secrets, users and `server`.\n%s",
+      topology);
+  return fflush(stdout) == 0 ? CMD_OK : CMD_FAILED;
 }
 
 int cmd_drive_destroyed(const struct cmd_args *a) {

@@ -60,6 +60,14 @@ cmd_fn cmd_policy_explain, cmd_policy_set, cmd_user_set;
 cmd_fn cmd_bucket_move, cmd_bucket_status, cmd_quota, cmd_log, cmd_support, cmd_rescue, cmd_cert;
 cmd_fn cmd_catalog_export, cmd_catalog_change, cmd_minio_check, cmd_minio_remove;
 cmd_fn cmd_trace, cmd_drive_list, cmd_heal_status;
+cmd_fn cmd_encryption_list, cmd_encryption_move, cmd_cluster_grow, cmd_cluster_show;
+cmd_fn cmd_bucket_list, cmd_bucket_info, cmd_bucket_create, cmd_bucket_remove, cmd_bucket_set;
+cmd_fn cmd_bucket_restore;
+cmd_fn cmd_init, cmd_host_invite, cmd_join, cmd_config_adopt, cmd_config_import, cmd_config_export;
+cmd_fn cmd_replicate_add, cmd_replicate_remove, cmd_replicate_status, cmd_replicate_wait;
+cmd_fn cmd_replicate_verify, cmd_replicate_failed, cmd_replicate_resync;
+cmd_fn cmd_replicate_add_all, cmd_replicate_remove_all;
+cmd_fn cmd_site_prepare, cmd_site_connect, cmd_site_restore, cmd_site_resume;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 
 /* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
@@ -90,6 +98,10 @@ void print_heal(const json_t *status);
 void print_moves(const json_t *moves);
 /* Prints the status' "undecided", or nothing if it names no key. */
 void print_undecided(const json_t *undecided);
+/* Applies a topology, prints the changes, and returns the exit status once all data has moved. */
+int cmd_apply_and_wait(const char *address, const char *topology);
+/* Shows the plan for a topology that only adds drives, asks unless a->yes, and applies it. */
+int cmd_plan_and_add(const struct cmd_args *a, const char *topology);
 /* Shows the progress until the cluster is whole, and returns the exit status. */
 int heal_watch(const char *address, uint64_t timeout_ms);
 

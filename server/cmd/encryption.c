@@ -1,9 +1,9 @@
-/* encryption.c: see encryption.h. */
-#include "server/cmd/encryption.h"
+/* encryption.c: `kofn encryption` counts what needs each key, and moves keys. */
 
 #include <unistd.h>
 
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 
 #define COUNT_PATH "/admin/v1/encryption/count"
 #define POLLS_PER_LINE 50

@@ -4,7 +4,6 @@
  *     -> wait for the copies of buckets and users -> move the buckets -> remove the old pool
  *
  * Each step follows from the running topology, so the command can be repeated at any time. */
-#include "server/cmd/grow.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +19,7 @@
 #include "config/topology.h"
 #include "server/client/advice.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "server/minio/files/minio_files.h"
 #include "server/minio/files/move_record.h"
 #include "server/volumes/volumes.h"

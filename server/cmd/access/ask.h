@@ -29,4 +29,10 @@ void print_names(const char *before, const json_t *names);
 /* Warns of each bucket that a key's or a named policy names, and that does not exist. */
 void warn_of_missing_buckets(const char *address, const char *policy);
 
+/* client_config.c: checks --for and --endpoint before a key is made. Returns CMD_OK, also without
+ * them, or CMD_REFUSED after a printed usage error. */
+_must_check_ int client_config_check(const struct cmd_args *a);
+/* Prints the configuration alone on standard output, and where it belongs on standard error. */
+void client_config_print(const struct cmd_args *a, const char *access_key, const char *secret_key);
+
 #endif

@@ -11,7 +11,6 @@
 #include "config/trim.h"
 #include "server/client/moment.h"
 #include "server/cmd/access/ask.h"
-#include "server/cmd/client_config.h"
 
 #define SECRET_FILE_BYTES_MAX 4096
 

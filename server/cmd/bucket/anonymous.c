@@ -1,7 +1,10 @@
-/* anonymous.c: see anonymous.h. */
-#include "server/cmd/bucket/anonymous.h"
+/* anonymous.c: checks which buckets anonymous callers can reach, and prints the result.
+ *
+ * A bucket is "private" only if its settings and the ACLs of all its versions have been checked. */
 
 #include <stdio.h>
+
+#include "server/cmd/bucket/shared.h"
 
 #define PAGE_VERSIONS 1000
 /* Without --scan, the buckets share a budget of versions. Each gets at least the minimum. */

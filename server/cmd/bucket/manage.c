@@ -4,9 +4,7 @@
 
 #include "config/dialect.h"
 #include "server/client/moment.h"
-#include "server/cmd/bucket/anonymous.h"
-#include "server/cmd/bucket/commands.h"
-#include "server/cmd/bucket/space.h"
+#include "server/cmd/bucket/shared.h"
 
 #define BUCKETS "/admin/v1/buckets"
 #define OWNER_ID_SHOWN 12

@@ -3,7 +3,7 @@
 
 #include "config/util/clock.h"
 #include "server/client/moment.h"
-#include "server/cmd/bucket/commands.h"
+#include "server/cmd/bucket/shared.h"
 #include "storage/protocol/row.h"
 
 struct restore {

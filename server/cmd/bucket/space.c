@@ -1,8 +1,8 @@
-/* space.c: see space.h. */
-#include "server/cmd/bucket/space.h"
+/* space.c: what takes a bucket's space, for `kofn bucket info`. */
 
 #include <stdio.h>
 
+#include "server/cmd/bucket/shared.h"
 #include "storage/protocol/row.h"
 
 #define PAGES_MAX 50 /* of each list, without --scan or --prefix */

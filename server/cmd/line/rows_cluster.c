@@ -1,9 +1,6 @@
 /* rows_cluster.c: the commands that set up, run and repair a cluster. See table.h. */
 #include "server/cmd/change.h"
-#include "server/cmd/encryption.h"
-#include "server/cmd/grow.h"
 #include "server/cmd/line/rows.h"
-#include "server/cmd/setup/commands.h"
 
 #define DRIVE {"DRIVE", WORD_DASHED, "a name that `kofn status` shows, such as n3/data/d1"}
 #define CONFIG_FILE {"FILE", WORD_OPTIONAL | WORD_DASHED, CMD_CONFIG_PATH " unless given"}

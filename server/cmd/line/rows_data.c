@@ -1,9 +1,6 @@
 /* rows_data.c: the commands that manage, import and replicate buckets. See table.h. */
-#include "server/cmd/bucket/commands.h"
 #include "server/cmd/import/import.h"
 #include "server/cmd/line/rows.h"
-#include "server/cmd/replicate/commands.h"
-#include "server/cmd/site/commands.h"
 
 /* clang-format off */
 const struct cmd cmd_rows_data[] = {

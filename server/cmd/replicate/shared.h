@@ -4,7 +4,6 @@
 
 #include "server/client/answer.h"
 #include "server/cmd/cmd.h"
-#include "server/cmd/replicate/commands.h"
 
 #define CHECK_MS 600000 /* The check of a backup makes up to 30 requests to the remote. */
 #define ROUTE "/admin/v1/replication"

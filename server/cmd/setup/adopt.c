@@ -8,7 +8,6 @@
 #include "config/util/clock.h"
 #include "server/client/answer.h"
 #include "server/cmd/change.h"
-#include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
 #include "server/managed/serve.h"
 

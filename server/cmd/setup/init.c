@@ -12,7 +12,6 @@
 #include "server/client/answer.h"
 #include "server/cmd/change.h"
 #include "server/cmd/preflight.h"
-#include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
 #include "server/cmd/setup/offer.h"
 #include "server/managed/invitation.h"

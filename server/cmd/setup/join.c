@@ -10,8 +10,6 @@
 #include "server/client/advice.h"
 #include "server/client/answer.h"
 #include "server/cmd/change.h"
-#include "server/cmd/grow.h"
-#include "server/cmd/setup/commands.h"
 #include "server/cmd/setup/install.h"
 #include "server/cmd/setup/sketch.h"
 #include "server/fetch/connect.h"

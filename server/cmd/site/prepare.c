@@ -14,7 +14,6 @@
 #include "server/catalog/write.h"
 #include "server/client/advice.h"
 #include "server/cmd/change.h"
-#include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
 #include "server/managed/tree.h"
 #include "server/s3/meta/import.h"

@@ -7,7 +7,6 @@
 #include "server/client/advice.h"
 #include "server/client/moment.h"
 #include "server/cmd/import/import.h"
-#include "server/cmd/site/commands.h"
 #include "server/cmd/site/config_file.h"
 
 static int restore_run(const struct cmd_args *a, struct import_hooks *hooks,

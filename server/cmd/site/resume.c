@@ -3,7 +3,6 @@
 #include "server/client/advice.h"
 #include "server/client/moment.h"
 #include "server/cmd/replicate/shared.h"
-#include "server/cmd/site/commands.h"
 
 static void time_print(const char *lead, long long ms) {
   if (ms)

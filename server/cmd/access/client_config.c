@@ -1,11 +1,10 @@
-/* client_config.c: see client_config.h. */
-#include "server/cmd/client_config.h"
+/* client_config.c: prints a new key as a client's configuration, for `kofn key create --for`. */
 
 #include <stdio.h>
 #include <strings.h>
 
 #include "config/url.h"
-#include "server/client/answer.h"
+#include "server/cmd/access/ask.h"
 
 #define USUAL_ENDPOINT "http://127.0.0.1:9000"
 #define USUAL_REGION "us-east-1"
