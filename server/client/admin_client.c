@@ -191,7 +191,7 @@ static void bearer_complete(void *arg, int fd) {
 static int request_repeat(const struct url *t, struct fetch_request request,
                           struct fetch_answer *answer) {
   json_auto_t *doc = json_loadb((const char *)answer->body.data, answer->body.len, 0, nullptr);
-  const char *file = json_string_value(json_object_get(doc, "token_file"));
+  const char *file = text_or_null(doc, "token_file");
   const bool may_sign = !t->https && target_is_local(t);
   struct bearer bearer = {.header = BEARER};
   const int err = local_token_find(doc, t->address, bearer.token);
@@ -228,6 +228,13 @@ bool cmd_path_append(char *path, size_t cap, const char *text) {
   if (w.failed) return false;
   memcpy(path + at, w.data, w.len);
   return true;
+}
+
+bool cmd_path_add(char *path, size_t cap, const char *name, const char *value) {
+  if (!value) return true;
+  const size_t at = strlen(path);
+  const int len = snprintf(path + at, cap - at, "%c%s=", strchr(path, '?') ? '&' : '?', name);
+  return (size_t)len < cap - at && cmd_path_append(path, cap, value);
 }
 
 void cmd_set_timeout(uint64_t timeout_ms) {

@@ -46,6 +46,8 @@ json_t *cmd_catalog_job(const char *address, const char *method, const char *pat
                         const char *body);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
+/* Does the same with a parameter of the query, which it leaves out if `value` is NULL. */
+bool cmd_path_add(char *path, size_t cap, const char *name, const char *value);
 
 /* Prints "kofn NAME: what is wrong" and where to look, returns CMD_REFUSED. */
 int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);

@@ -10,6 +10,13 @@
 
 #include "config/util/file.h"
 
+int cmd_ask_about(const char *address, const char *path, const char *name, json_t **ret_doc) {
+  char whole[ADMIN_PATH_BYTES_MAX];
+  snprintf(whole, sizeof whole, "%s", path);
+  if (!cmd_path_append(whole, sizeof whole, name)) return -1;
+  return cmd_ask(address, "GET", whole, nullptr, ret_doc);
+}
+
 int cmd_file_write(const char *path, const char *text) {
   struct stat is;
   if (lstat(path, &is) < 0 || S_ISREG(is.st_mode)) return file_replace(path, slice_str(text), 0600);
@@ -22,6 +29,26 @@ int cmd_file_write(const char *path, const char *text) {
 void print_json(json_t *doc) {
   json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
   putchar('\n');
+}
+
+int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc)) {
+  if (!doc) return CMD_FAILED;
+  if (json)
+    print_json(doc);
+  else
+    print(doc);
+  return CMD_OK;
+}
+
+void print_sentence(const char *lead, const char *text) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s", text);
+  if (text[0]) sentence_print(lead, &s);
+}
+
+void print_sentences(const char *lead, const json_t *texts) {
+  for (size_t i = 0; i < json_array_size(texts); i++)
+    print_sentence(lead, json_string_value(json_array_get(texts, i)) ?: "");
 }
 
 bool cmd_confirmed(const char *command) {

@@ -10,6 +10,10 @@
 #define ADMIN_PATH_BYTES_MAX 8192
 #define ANSWER_POLL_US 200000
 
+/* Like cmd_ask for a GET of `path` with `name` encoded behind it. Returns -1 without a message if
+ * that is too long. */
+int cmd_ask_about(const char *address, const char *path, const char *name, json_t **ret_doc);
+
 /* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
 bool cmd_confirmed(const char *command);
 
@@ -18,6 +22,11 @@ bool cmd_confirmed(const char *command);
 _must_check_ int cmd_file_write(const char *path, const char *text);
 
 void print_json(json_t *doc);
+/* Prints an answer as JSON or with `print`. Returns CMD_OK, or CMD_FAILED if `doc` is NULL. */
+int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc));
+/* These print a text, or each text of a list, as sentence_print does, unless it is empty. */
+void print_sentence(const char *lead, const char *text);
+void print_sentences(const char *lead, const json_t *texts);
 /* Prints a text so that a shell reads it as one word. */
 void print_shell_word(FILE *out, const char *text);
 /* Prints a user's text with its control characters escaped. */

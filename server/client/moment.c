@@ -270,12 +270,7 @@ bool moment_is_split(const char *address) {
 }
 
 struct words moment_utc(int64_t ms) {
-  struct words w = {""};
-  struct tm tm = {0};
-  gmtime_r(&(time_t){ms / 1000}, &tm);
-  const size_t len = strftime(w.text, sizeof w.text, "%Y-%m-%dT%H:%M:%S", &tm);
-  snprintf(w.text + len, sizeof w.text - len, ms % 1000 ? ".%03dZ" : "Z", (int)(ms % 1000));
-  return w;
+  return ms % 1000 ? time_iso_ms((uint64_t)ms) : time_iso((uint64_t)ms);
 }
 
 struct words moment_local(int64_t ms) {

@@ -136,21 +136,19 @@ void print_status_detail(const json_t *doc) {
   printf("cluster %s, asked of host %s (kofn %s, epoch %lld)\n", text_of(doc, "cluster"),
          text_of(doc, "host"), text_of(doc, "version"), number_of(doc, "epoch"));
   json_array_foreach(json_object_get(doc, "hosts"), i, host) {
-    bool connected = json_is_true(json_object_get(host, "connected"));
+    bool connected = flag_of(host, "connected");
     printf("host %-12s %s%s%s%s\n", text_of(host, "id"), connected ? "in sight" : "NOT in sight",
-           json_is_true(json_object_get(host, "encrypted")) ? ", under TLS" : "",
-           text_of(host, "trouble")[0] ? ": " : "", text_of(host, "trouble"));
+           flag_of(host, "encrypted") ? ", under TLS" : "", text_of(host, "trouble")[0] ? ": " : "",
+           text_of(host, "trouble"));
     json_array_foreach(json_object_get(host, "drives"), j, drive) {
-      bool up = json_is_true(json_object_get(drive, "up"));
+      bool up = flag_of(drive, "up");
       printf("  drive %-30s %s%s%s", text_of(drive, "name"), up ? "up" : "DOWN",
              text_of(drive, "trouble")[0] ? ": " : "", text_of(drive, "trouble"));
-      if (up && (json_is_true(json_object_get(drive, "suspect")) ||
-                 json_is_true(json_object_get(drive, "slow"))))
+      if (up && (flag_of(drive, "suspect") || flag_of(drive, "slow")))
         printf(" but slow to answer");
       if (!up && connected && !text_of(drive, "trouble")[0])
-        printf(json_is_true(json_object_get(drive, "suspect"))
-                   ? " (it or its host does not answer)"
-                   : " (`kofn status` on its host says why)");
+        printf(flag_of(drive, "suspect") ? " (it or its host does not answer)"
+                                         : " (`kofn status` on its host says why)");
       if (json_object_get(drive, "rows"))
         printf(", %lld rows, %lld to be healed, %lld undecided", number_of(drive, "rows"),
                number_of(drive, "heal_entries"), number_of(drive, "undecided"));
@@ -166,7 +164,7 @@ void print_status_detail(const json_t *doc) {
     }
   }
   status_print_releases(json_object_get(doc, "hosts"));
-  if (json_is_true(json_object_get(doc, "removed")))
+  if (flag_of(doc, "removed"))
     printf("this host has been removed and its data has moved: it may be stopped\n");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
   printf("heal: ");
@@ -199,9 +197,9 @@ int cmd_ready(const struct cmd_args *a) {
   }
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   if (text_of(doc, "warning")[0]) fprintf(stderr, "warning: %s\n", text_of(doc, "warning"));
-  if (json_is_true(json_object_get(doc, "after_heal"))) return READY_AFTER_HEAL;
-  if (json_is_true(json_object_get(doc, "needs_space"))) return READY_NEEDS_SPACE;
-  if (json_is_true(json_object_get(doc, "always_needed"))) return READY_ALWAYS_NEEDED;
+  if (flag_of(doc, "after_heal")) return READY_AFTER_HEAL;
+  if (flag_of(doc, "needs_space")) return READY_NEEDS_SPACE;
+  if (flag_of(doc, "always_needed")) return READY_ALWAYS_NEEDED;
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 
@@ -237,8 +235,7 @@ static void where_print(const json_t *doc) {
     json_array_foreach(rows, j, row) printf(
         "%s %s %s of %lld bytes%s, chunk %s%s (%lld bytes)", j ? ";" : "",
         text_of(row, flag_of(row, "imported") ? "version_id" : "version"), text_of(row, "kind"),
-        number_of(row, "size"),
-        json_is_true(json_object_get(row, "chosen")) ? "" : ", not yet chosen",
+        number_of(row, "size"), flag_of(row, "chosen") ? "" : ", not yet chosen",
         text_of(row, "chunk"), flag_of(row, "unverified") ? " by the index, NOT verified" : "",
         number_of(row, "chunk_bytes"));
     putchar('\n');
@@ -247,15 +244,9 @@ static void where_print(const json_t *doc) {
 
 int cmd_where(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/where?bucket=";
-  bool fits = cmd_path_append(path, sizeof path - 8, a->words[0]);
-  if (fits) memcpy(path + strlen(path), "&key=", sizeof "&key=");
-  if (!fits || !cmd_path_append(path, sizeof path, a->words[1]))
+  if (!cmd_path_append(path, sizeof path - 8, a->words[0]) ||
+      !cmd_path_add(path, sizeof path, "key", a->words[1]))
     return cmd_misused("where", "the key is too long");
   json_auto_t *doc = cmd_ask_ok(a->address, "GET", path);
-  if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    where_print(doc);
-  return CMD_OK;
+  return print_answer(doc, a->json, where_print);
 }

@@ -52,16 +52,6 @@ static void print_progress(const json_t *b, long long seconds_left) {
   fflush(stdout);
 }
 
-static void print_bucket(const json_t *b) {
-  print_progress(b, 0);
-}
-
-static bool path_add(char path[ADMIN_PATH_BYTES_MAX], const char *name, const char *value) {
-  size_t len = strlen(path);
-  snprintf(path + len, ADMIN_PATH_BYTES_MAX - len, "%c%s=", strchr(path, '?') ? '&' : '?', name);
-  return cmd_path_append(path, ADMIN_PATH_BYTES_MAX, value);
-}
-
 /* Asks again after a 503. Returns the status or an error that it has printed. */
 static int ask(const struct order *o, const char *method, const char *path, unsigned tries,
                json_t **ret_doc) {
@@ -80,7 +70,8 @@ static bool bucket_path(char path[ADMIN_PATH_BYTES_MAX], const char *bucket, con
            !pool   ? ""
            : force ? "/move?force=true"
                    : "/move");
-  return path_add(path, "bucket", bucket) && (!pool || path_add(path, "pool", pool));
+  return cmd_path_add(path, ADMIN_PATH_BYTES_MAX, "bucket", bucket) &&
+         cmd_path_add(path, ADMIN_PATH_BYTES_MAX, "pool", pool);
 }
 
 static void print_warning(const struct order *o, const char *words) {
@@ -148,7 +139,7 @@ static int bucket_one(const struct order *o) {
   if (o->json)
     print_json(doc);
   else
-    print_bucket(first_of(doc));
+    print_progress(first_of(doc), 0);
   if (o->pool && !o->json && !has_phase(first_of(doc), "none"))
     printf("The move is scheduled; `kofn bucket status %s` shows its progress.\n", o->bucket);
   if (o->pool && !o->json && has_phase(first_of(doc), "copying"))
@@ -167,8 +158,8 @@ static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
   json_auto_t *list = json_array(), *page = nullptr;
   do {
     char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets";
-    bool fits = path_add(path, "from", text_of(page, "next")) &&
-                (!o->pool || path_add(path, "pool", o->pool));
+    bool fits = cmd_path_add(path, sizeof path, "from", text_of(page, "next")) &&
+                cmd_path_add(path, sizeof path, "pool", o->pool);
     json_decref(TAKE(page));
     const int status = fits ? ask(o, "GET", path, tries, &page) : -1;
     if (status != 200 || !page)
@@ -183,17 +174,11 @@ static int buckets_read(const struct order *o, unsigned tries, json_t **all) {
   return CMD_OK;
 }
 
-static int buckets_status(const struct order *o) {
-  json_t *all = nullptr, *b;
+static void status_print(const json_t *all) {
+  const json_t *b;
   size_t i;
-  if (buckets_read(o, 1, &all) != CMD_OK) return CMD_FAILED;
-  if (o->json) print_json(all);
-  if (!o->json && !first_of(all)) printf("There are no buckets.\n");
-  json_array_foreach(json_object_get(all, "buckets"), i, b) {
-    if (!o->json) print_bucket(b);
-  }
-  json_decref(all);
-  return CMD_OK;
+  if (!first_of(all)) printf("There are no buckets.\n");
+  json_array_foreach(json_object_get(all, "buckets"), i, b) print_progress(b, 0);
 }
 
 static bool is_bound_for(const json_t *bucket, const char *pool) {
@@ -243,7 +228,8 @@ static void buckets_print(const json_t *all, const char *pool) {
   printf("%zu of %zu buckets are in pool %s", t.arrived, t.count, pool);
   printf(t.moving ? ", and %zu on their way\n" : "\n", t.moving);
   json_array_foreach(json_object_get(all, "buckets"), i, b) {
-    if (is_bound_for(b, pool) && !has_phase(b, "none") && !flag_of(b, "queued")) print_bucket(b);
+    if (is_bound_for(b, pool) && !has_phase(b, "none") && !flag_of(b, "queued"))
+      print_progress(b, 0);
   }
   fflush(stdout);
 }
@@ -319,5 +305,7 @@ int cmd_bucket_move(const struct cmd_args *a) {
 int cmd_bucket_status(const struct cmd_args *a) {
   const struct order o = {a->address, a->words[0], nullptr, a->json, a->wait};
   if (o.wait && !o.bucket) return cmd_misused("bucket", "--wait needs a BUCKET");
-  return o.bucket ? bucket_one(&o) : buckets_status(&o);
+  if (o.bucket) return bucket_one(&o);
+  json_auto_t *all = nullptr;
+  return buckets_read(&o, 1, &all) == CMD_OK ? print_answer(all, o.json, status_print) : CMD_FAILED;
 }

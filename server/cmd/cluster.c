@@ -30,16 +30,6 @@ static struct words losses_words(const json_t *l, bool has_zones) {
   return w;
 }
 
-static void print_each(const json_t *doc, const char *name, const char *lead) {
-  size_t i;
-  json_t *line;
-  json_array_foreach(json_object_get(doc, name), i, line) {
-    struct sentence s = {""};
-    sentence_add(&s, "%s", json_is_string(line) ? json_string_value(line) : "");
-    sentence_print(lead, &s);
-  }
-}
-
 /* The members of a plan's or a status' drives, now and afterwards. */
 struct share_names {
   const char *slots[2], *bytes[2];
@@ -165,7 +155,7 @@ static void print_plan(const json_t *plan) {
   size_t i;
   json_t *item;
   bool guessed = false;
-  print_each(plan, "changes", "");
+  print_sentences("", json_object_get(plan, "changes"));
   if (json_array_size(json_object_get(plan, "changes"))) putchar('\n');
   print_shares_head("      size", counted);
   json_array_foreach(drives, i, item) {
@@ -186,7 +176,7 @@ static void print_plan(const json_t *plan) {
     print_plan_caution(item);
   }
   if (json_array_size(json_object_get(plan, "warnings"))) putchar('\n');
-  print_each(plan, "warnings", "WARNING: ");
+  print_sentences("WARNING: ", json_object_get(plan, "warnings"));
   print_system_disks(plan);
   print_plan_total(plan, counted);
 }
@@ -218,16 +208,15 @@ void add_moves(struct sentence *s, const json_t *moves) {
 }
 
 void print_moves(const json_t *moves) {
-  struct sentence s = {""}, stranded = {""};
+  struct sentence s = {""};
   add_moves(&s, moves);
   if (s.text[0]) sentence_print("", &s);
   if (number_of(moves, "copies") != number_of(moves, "copies_target"))
     printf("  the copies of buckets and users go from %lld to %lld\n", number_of(moves, "copies"),
            number_of(moves, "copies_target"));
-  print_each(moves, "waits", "  waiting: ");
-  print_each(moves, "warnings", "WARNING: ");
-  sentence_add(&stranded, "%s", text_of(moves, "stranded"));
-  if (stranded.text[0]) sentence_print("WARNING: ", &stranded);
+  print_sentences("  waiting: ", json_object_get(moves, "waits"));
+  print_sentences("WARNING: ", json_object_get(moves, "warnings"));
+  print_sentence("WARNING: ", text_of(moves, "stranded"));
 }
 
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
@@ -250,28 +239,25 @@ static int wait_for_moves(const char *address, long long layout, bool quiet) {
   return CMD_FAILED;
 }
 
-static int cluster_status(const char *address, bool json) {
+static void print_status(const json_t *doc) {
   static const struct share_names names = {{"slots", "target"}, {"bytes", "bytes_target"}};
+  const json_t *drives = json_object_get(doc, "drives"), *drive;
+  const bool counted = json_is_integer(json_object_get(doc, "bytes_left"));
   size_t i;
-  json_t *doc = cmd_ask_ok(address, "GET", ESTIMATE_PATH), *drive;
-  if (!doc) return CMD_FAILED;
-  if (json) {
-    print_json(doc);
-  } else {
-    const json_t *drives = json_object_get(doc, "drives");
-    const bool counted = json_is_integer(json_object_get(doc, "bytes_left"));
-    print_shares_head("state", counted);
-    json_array_foreach(drives, i, drive) {
-      print_share(drives, drive, &names, counted);
-      printf("  %s\n", text_of(drive, "state"));
-    }
-    const long long copies = number_of(doc, "copies");
-    if (copies) printf("Buckets and users have %lld cop%s.\n", copies, copies == 1 ? "y" : "ies");
-    if (!number_of(doc, "slots_left")) printf("No data has to move.\n");
-    print_moves(doc);
+  print_shares_head("state", counted);
+  json_array_foreach(drives, i, drive) {
+    print_share(drives, drive, &names, counted);
+    printf("  %s\n", text_of(drive, "state"));
   }
-  json_decref(doc);
-  return CMD_OK;
+  const long long copies = number_of(doc, "copies");
+  if (copies) printf("Buckets and users have %lld cop%s.\n", copies, copies == 1 ? "y" : "ies");
+  if (!number_of(doc, "slots_left")) printf("No data has to move.\n");
+  print_moves(doc);
+}
+
+static int cluster_status(const char *address, bool json) {
+  json_auto_t *doc = cmd_ask_ok(address, "GET", ESTIMATE_PATH);
+  return print_answer(doc, json, print_status);
 }
 
 /* ---- the commands ---- */
@@ -298,10 +284,7 @@ int cmd_cluster_change(const struct cmd_args *a) {
   int result = ask_plan(a->address, "POST", path, body, &plan);
   free(body);
   if (result != CMD_OK) return result;
-  if (a->json)
-    print_json(plan);
-  else
-    print_plan(plan);
+  print_answer(plan, a->json, print_plan);
   if (number_of(plan, "layout")) return follow(a, number_of(plan, "layout"));
   if (!text_of(plan, "refusal")[0]) return CMD_OK;
   return cmd_fail(CAUSE_CONFLICT, "kofn: `kofn cluster apply` would refuse this: %s",
@@ -312,8 +295,8 @@ int cmd_apply_and_wait(const char *address, const char *topology) {
   json_auto_t *plan = nullptr;
   const int result = ask_plan(address, "POST", MOVES_PATH "/apply?file=grow", topology, &plan);
   if (result != CMD_OK) return result;
-  print_each(plan, "changes", "");
-  print_each(plan, "warnings", "WARNING: ");
+  print_sentences("", json_object_get(plan, "changes"));
+  print_sentences("WARNING: ", json_object_get(plan, "warnings"));
   print_system_disks(plan);
   return wait_for_moves(address, number_of(plan, "layout"), false);
 }

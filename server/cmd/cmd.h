@@ -74,8 +74,11 @@ cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
  * this CPU has the XOR kernel. It fills `err` as config_load does. */
 _must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);
 
-/* Returns the name of one of the status' drives that is not up, or NULL. */
-const char *drive_down(const json_t *status);
+/* Walks the drives of a status. */
+#define foreach_drive(doc, host, drive)                                                   \
+  for (size_t h_ = 0; ((host) = json_array_get(json_object_get(doc, "hosts"), h_)); h_++) \
+    for (size_t d_ = 0; ((drive) = json_array_get(json_object_get(host, "drives"), d_)); d_++)
+
 bool repair_is_paused(const json_t *status);
 /* Appends the limit of `kofn heal bandwidth`, if there is one. */
 void add_limit(struct sentence *s, const json_t *status);

@@ -66,11 +66,11 @@ static json_t *status_drive(const json_t *status, const char *name) {
   struct slice wanted = slice_str(name);
   while (wanted.len > 1 && name[wanted.len - 1] == '/') wanted.len--;
   json_t *host, *drive;
-  for (size_t h = 0; (host = json_array_get(json_object_get(status, "hosts"), h)); h++)
-    for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
-      if (slice_eq(slice_str(text_of(drive, "name")), wanted) ||
-          slice_eq(slice_str(text_of(drive, "path")), wanted))
-        return drive;
+  foreach_drive(status, host, drive) {
+    if (slice_eq(slice_str(text_of(drive, "name")), wanted) ||
+        slice_eq(slice_str(text_of(drive, "path")), wanted))
+      return drive;
+  }
   return nullptr;
 }
 

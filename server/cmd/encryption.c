@@ -41,11 +41,7 @@ int cmd_encryption_list(const struct cmd_args *a) {
     json_decref(doc);
     doc = cmd_ask_ok(a->address, "GET", COUNT_PATH);
   }
-  if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    count_print(doc);
+  if (print_answer(doc, a->json, count_print) != CMD_OK) return CMD_FAILED;
   if (flag_of(doc, "complete")) return CMD_OK;
   return cmd_fail(CAUSE_FAILED, "kofn encryption: the count is incomplete: %s; see `kofn status`",
                   text_of(doc, "obstacle"));

@@ -10,13 +10,11 @@
 #define BAR_WIDTH 20
 #define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */
 
-const char *drive_down(const json_t *status) {
-  size_t i, j;
-  json_t *host, *drive;
-  json_array_foreach(json_object_get(status, "hosts"), i, host) {
-    json_array_foreach(json_object_get(host, "drives"), j, drive) {
-      if (!flag_of(drive, "up")) return text_of(drive, "name");
-    }
+/* Returns the name of one of the status' drives that is not up, or NULL. */
+static const char *drive_down(const json_t *status) {
+  const json_t *host, *drive;
+  foreach_drive(status, host, drive) {
+    if (!flag_of(drive, "up")) return text_of(drive, "name");
   }
   return nullptr;
 }
@@ -148,9 +146,15 @@ static json_t *list_all(const char *address) {
   return page;
 }
 
+static void print_unheard(const json_t *doc) {
+  const json_t *drives = json_object_get(doc, "drives_not_heard");
+  for (size_t i = 0; i < json_array_size(drives); i++)
+    printf("not heard: %s\n", json_string_value(json_array_get(drives, i)));
+}
+
 static void list_print(const json_t *doc) {
   size_t i, j;
-  json_t *entry, *slot, *drive;
+  json_t *entry, *slot;
   const json_t *entries = json_object_get(doc, "entries");
   json_array_foreach(entries, i, entry) {
     printf("%s/", text_of(entry, "bucket"));
@@ -164,9 +168,7 @@ static void list_print(const json_t *doc) {
   }
   printf("%zu to be healed%s\n", json_array_size(entries),
          flag_of(doc, "truncated") ? " (the list is truncated)" : "");
-  json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
-    printf("not heard: %s\n", json_string_value(drive));
-  }
+  print_unheard(doc);
 }
 
 int cmd_heal_list(const struct cmd_args *a) {
@@ -175,8 +177,7 @@ int cmd_heal_list(const struct cmd_args *a) {
   if (!doc) return CMD_FAILED;
   json_t *heal = json_object_get(status, "heal");
   if (heal) json_object_set(doc, "progress", heal);
-  if (a->json) print_json(doc);
-  if (!a->json) list_print(doc);
+  print_answer(doc, a->json, list_print);
   if (!a->json && heal && !flag_of(heal, "whole")) {
     print_heal(status);
     putchar('\n');
@@ -232,16 +233,12 @@ int cmd_heal_watch(const struct cmd_args *a) {
 int cmd_heal_bandwidth(const struct cmd_args *a) {
   const char *size = a->words[0];
   char path[256] = "/admin/v1/repair-bandwidth?bytes=";
-  size_t i;
-  json_t *drive;
   if (strchr(size, ':') || !cmd_path_append(path, sizeof path, size))
     return cmd_misused("heal", "that is not a size");
   json_auto_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
   cmd_report(doc);
   printf("the bandwidth of heal and scrub is now %s\n", size);
-  json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
-    printf("not heard: %s\n", json_string_value(drive));
-  }
+  print_unheard(doc);
   return CMD_OK;
 }

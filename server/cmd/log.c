@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "server/cmd/cmd.h"
+#include "server/json/member.h"
 
 static const struct {
   const char *option, *param, *values[4], *words;
@@ -23,22 +24,16 @@ static const char *switch_value(size_t index, const char *typed) {
 int cmd_log(const struct cmd_args *a) {
   const char *const typed[ARRAY_LEN(switches)] = {a->level, a->format, a->access_format};
   char path[128] = "/admin/v1/log";
-  bool changes = false;
   for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
     if (!typed[i]) continue;
     const char *value = switch_value(i, typed[i]);
     if (!value) return cmd_misused("log", "%s is %s", switches[i].option, switches[i].words);
-    size_t len = strlen(path);
-    snprintf(path + len, sizeof path - len, "%c%s=%s", changes ? '&' : '?', switches[i].param,
-             value);
-    changes = true;
+    cmd_path_add(path, sizeof path, switches[i].param, value);
   }
-  json_auto_t *doc = cmd_ask_ok(a->address, changes ? "PUT" : "GET", path);
+  json_auto_t *doc = cmd_ask_ok(a->address, strchr(path, '?') ? "PUT" : "GET", path);
   if (!doc) return CMD_FAILED;
   cmd_report(doc);
-  for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
-    const char *value = json_string_value(json_object_get(doc, switches[i].param));
-    printf("%s: %s\n", switches[i].option + 2, value ? value : "unknown");
-  }
+  for (size_t i = 0; i < ARRAY_LEN(switches); i++)
+    printf("%s: %s\n", switches[i].option + 2, text_or_null(doc, switches[i].param) ?: "unknown");
   return CMD_OK;
 }

@@ -131,8 +131,7 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
   cmd_report_new(json_pack("{s:I, s:I, s:I, s:I, s:I}", "lost", t->lost, "waiting", t->waiting,
                            "forgotten", t->forgotten, "outdated", t->outdated, "mended",
                            t->mended));
-  if (strcmp(method, "POST") == 0) return true;
-  tally_print(t, json);
+  if (strcmp(method, "POST") != 0) tally_print(t, json);
   return true;
 }
 

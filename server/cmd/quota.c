@@ -41,33 +41,23 @@ static void print_table(const json_t *entries, const char *title) {
   }
 }
 
-static int quota_ask(const char *address, const char *method, const char *path, bool json) {
-  json_auto_t *doc = cmd_ask_ok(address, method, path);
-  if (!doc) return CMD_FAILED;
-  if (json)
-    print_json(doc);
-  else
-    print_table(json_object_get(doc, "buckets"), "BUCKET");
-  if (!json && json_array_size(json_object_get(doc, "users"))) {
-    printf("\n");
-    print_table(json_object_get(doc, "users"), "USER");
-  }
-  return CMD_OK;
+static void print_tables(const json_t *doc) {
+  print_table(json_object_get(doc, "buckets"), "BUCKET");
+  if (!json_array_size(json_object_get(doc, "users"))) return;
+  printf("\n");
+  print_table(json_object_get(doc, "users"), "USER");
 }
 
 int cmd_quota(const struct cmd_args *a) {
   static const char *const names[] = {"bucket", "user", "bytes", "objects"};
   const char *const values[ARRAY_LEN(names)] = {a->bucket, a->user, a->bytes, a->objects};
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota";
-  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-    if (!values[i]) continue;
-    size_t len = strlen(path);
-    snprintf(path + len, sizeof path - len, "%c%s=", strchr(path, '?') ? '&' : '?', names[i]);
-    if (!cmd_path_append(path, sizeof path, values[i]))
+  for (size_t i = 0; i < ARRAY_LEN(names); i++)
+    if (!cmd_path_add(path, sizeof path, names[i], values[i]))
       return cmd_misused("quota", "the value of --%s is too long", names[i]);
-  }
   const bool set = strcmp(a->verb, "set") == 0, list = strcmp(a->verb, "list") == 0;
   if (set && !a->bytes && !a->objects)
     return cmd_misused("quota", "`set` needs --bytes SIZE, --objects N or both");
-  return quota_ask(a->address, list ? "GET" : set ? "PUT" : "DELETE", path, a->json);
+  json_auto_t *doc = cmd_ask_ok(a->address, list ? "GET" : set ? "PUT" : "DELETE", path);
+  return print_answer(doc, a->json, print_tables);
 }

@@ -8,22 +8,18 @@
 
 /* Returns each drive's name with its scrub, which is null if the drive does not answer. */
 static json_t *scrubs_get(const char *address) {
-  size_t i, j;
-  json_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status"), *host, *drive;
-  json_t *scrubs = status ? json_object() : nullptr;
-  json_array_foreach(json_object_get(status, "hosts"), i, host) {
-    json_array_foreach(json_object_get(host, "drives"), j, drive) {
-      json_t *scrub = json_object_get(drive, "scrub");
-      if (flag_of(scrub, "runs") && repair_is_paused(status))
-        json_object_set_new(scrub, "paused", json_true());
-      /* A drive that is up but late with its answer is false. */
-      json_object_set(scrubs, text_of(drive, "name"),
-                      !flag_of(drive, "up") ? json_null()
-                      : scrub               ? scrub
-                                            : json_false());
-    }
+  json_auto_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status");
+  json_t *scrubs = status ? json_object() : nullptr, *host, *drive;
+  foreach_drive(status, host, drive) {
+    json_t *scrub = json_object_get(drive, "scrub");
+    if (flag_of(scrub, "runs") && repair_is_paused(status))
+      json_object_set_new(scrub, "paused", json_true());
+    /* A drive that is up but late with its answer is false. */
+    json_object_set(scrubs, text_of(drive, "name"),
+                    !flag_of(drive, "up") ? json_null()
+                    : scrub               ? scrub
+                                          : json_false());
   }
-  json_decref(status);
   return scrubs;
 }
 

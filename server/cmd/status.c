@@ -20,10 +20,6 @@
 /* What monitoring plugins exit with. */
 enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL };
 
-#define foreach_drive(doc, host, drive)                                                   \
-  for (size_t h_ = 0; ((host) = json_array_get(json_object_get(doc, "hosts"), h_)); h_++) \
-    for (size_t d_ = 0; ((drive) = json_array_get(json_object_get(host, "drives"), d_)); d_++)
-
 static bool is(const json_t *o, const char *name, const char *value) {
   return strcmp(text_of(o, name), value) == 0;
 }
@@ -165,12 +161,6 @@ static void print_bucket_moves(const json_t *moves) {
   }
 }
 
-static void print_list(const char *label, const json_t *texts) {
-  for (size_t i = 0; i < json_array_size(texts); i++)
-    if (json_is_string(json_array_get(texts, i)))
-      print_plain(label, json_string_value(json_array_get(texts, i)));
-}
-
 /* An error tells something only while work is left, and no absent drive explains it. */
 static void print_task_errors(const json_t *doc) {
   const json_t *tasks = json_object_get(doc, "tasks"), *task;
@@ -196,7 +186,7 @@ static void print_work(const json_t *doc, const json_t *summary) {
   print_labelled("work", &heal);
   add_moves(&move, moves);
   print_labelled("work", &move);
-  print_list("waiting", json_object_get(moves, "waits"));
+  print_sentences("waiting: ", json_object_get(moves, "waits"));
   print_bucket_moves(json_object_get(doc, "bucket_moves"));
   print_scrubs(doc);
   print_task_errors(doc);
@@ -249,12 +239,6 @@ static void print_minio_files(const json_t *files) {
   print_labelled("note", &s);
 }
 
-static void print_configuration_notes(const json_t *configuration) {
-  const json_t *notes = json_object_get(configuration, "notes");
-  for (size_t i = 0; json_is_string(json_array_get(notes, i)); i++)
-    print_plain("note", json_string_value(json_array_get(notes, i)));
-}
-
 static void print_source(const json_t *configuration) {
   const char *source = text_of(configuration, "source");
   if (strcmp(source, "cluster") == 0)
@@ -268,7 +252,7 @@ static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = nullptr;
   bool shares = false, mixed = false;
   print_slow_drives(doc);
-  print_configuration_notes(json_object_get(doc, "configuration"));
+  print_sentences("   note: ", json_object_get(json_object_get(doc, "configuration"), "notes"));
   print_paused_hosts(json_object_get(json_object_get(doc, "heal"), "paused_hosts"));
   print_minio_files(json_object_get(doc, "minio_files"));
   foreach_drive(doc, host, drive) {
@@ -422,7 +406,7 @@ static void print_copies(const json_t *replication) {
     sentence_add_point(&s, json_array_get(points, i), flag_of(replication, "cached"));
     print_labelled("backup", &s);
   }
-  if (text_of(replication, "note")[0]) print_plain("note", text_of(replication, "note"));
+  print_plain("note", text_of(replication, "note"));
 }
 
 /* Without it, the advised commands would go to whichever host has the default address. */
@@ -442,7 +426,7 @@ static void print_glance(const struct cmd_args *a, const json_t *doc, const json
   print_work(doc, summary);
   print_copies(json_object_get(doc, "replication"));
   print_uncopied(json_object_get(json_object_get(doc, "replication"), "uncopied"));
-  print_list("warning", warnings);
+  print_sentences("warning: ", warnings);
   print_notes(doc);
   putchar('\n');
   print_table(doc);
@@ -492,8 +476,9 @@ int cmd_status(const struct cmd_args *a) {
     print_glance(a, doc, summary, warnings);
   } else {
     print_verdict(summary);
-    print_list("warning", json_object_get(json_object_get(doc, "configuration"), "warnings"));
-    print_configuration_notes(json_object_get(doc, "configuration"));
+    print_sentences("warning: ",
+                    json_object_get(json_object_get(doc, "configuration"), "warnings"));
+    print_sentences("   note: ", json_object_get(json_object_get(doc, "configuration"), "notes"));
     print_status_detail(doc);
     print_source(json_object_get(doc, "configuration"));
   }

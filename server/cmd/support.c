@@ -2,10 +2,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/util/format.h"
 #include "server/client/answer.h"
@@ -43,10 +43,9 @@ static void tar_add(FILE *f, const char *folder, const char *name, const char *t
 
 /* Closes `fd`. */
 static int support_pack(int fd, const char *folder, const json_t *status, const json_t *texts) {
-  char *status_text = json_dumps(status, JSON_INDENT(2) | JSON_SORT_KEYS);
+  _cleanup_free_ char *status_text = json_dumps(status, JSON_INDENT(2) | JSON_SORT_KEYS);
   FILE *f = status_text ? fdopen(fd, "w") : nullptr;
   if (!f) {
-    free(status_text);
     close(fd);
     return -ENOMEM;
   }
@@ -58,7 +57,6 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
   fwrite(zeros, sizeof zeros, 1, f);
   int err = ferror(f) ? -errno : 0;
   if (fclose(f) != 0) err = -errno;
-  free(status_text);
   return err;
 }
 

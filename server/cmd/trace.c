@@ -89,11 +89,8 @@ static void records_print(struct trace *t, const json_t *all) {
 /* ---- what is missing ---- */
 
 static const char *state_words(const char *state) {
-  static const char *const words[][2] = {{"offline", "it is offline"},
-                                         {"busy", "too many other traces are running"}};
-  for (size_t i = 0; i < ARRAY_LEN(words); i++)
-    if (strcmp(state, words[i][0]) == 0) return words[i][1];
-  return "it does not answer";
+  if (strcmp(state, "offline") == 0) return "it is offline";
+  return strcmp(state, "busy") == 0 ? "too many other traces are running" : "it does not answer";
 }
 
 /* Compares a host's entry with its previous one, and returns true if the host is being traced. */
@@ -142,20 +139,17 @@ static int refusal_print(const struct trace *t, int status, const json_t *doc) {
 }
 
 /* A misspelled filter would look like an idle cluster. */
-static void note_if_unknown(const struct trace *t, const char *route, const char *what,
+static void note_if_unknown(const struct trace *t, const char *path, const char *what,
                             const char *name) {
-  char path[ADMIN_PATH_BYTES_MAX];
   json_auto_t *doc = nullptr;
-  snprintf(path, sizeof path, "/admin/v1/%s", route);
-  if (name && cmd_path_append(path, sizeof path, name) &&
-      cmd_ask(t->a->address, "GET", path, nullptr, &doc) == 404)
+  if (name && cmd_ask_about(t->a->address, path, name, &doc) == 404)
     fprintf(stderr, "kofn trace: note: `kofn %s list` has no %s `%s`\n", what, what, name);
 }
 
 static void note_unknown_names(const struct trace *t) {
-  note_if_unknown(t, "buckets?bucket=", "bucket", t->a->bucket);
+  note_if_unknown(t, "/admin/v1/buckets?bucket=", "bucket", t->a->bucket);
   if (!t->a->user || !strchr(t->a->user, ':')) /* as in kofn:lifecycle, or a provider's user */
-    note_if_unknown(t, "users?name=", "user", t->a->user);
+    note_if_unknown(t, "/admin/v1/users?name=", "user", t->a->user);
 }
 
 static int trace_poll(struct trace *t, bool last) {
@@ -285,10 +279,7 @@ static int search_run(struct trace *t) {
 /* ---- the command line ---- */
 
 static bool filter_append(struct trace *t, const char *name, const char *value) {
-  const size_t len = strlen(t->path);
-  if (!value) return true;
-  snprintf(t->path + len, sizeof t->path - len, "&%s=", name);
-  if (value[0] && cmd_path_append(t->path, sizeof t->path, value)) return true;
+  if (!value || (value[0] && cmd_path_add(t->path, sizeof t->path, name, value))) return true;
   cmd_misused("trace", "--%s is %s", strcmp(name, "access_key") ? name : "access-key",
               value[0] ? "too long" : "empty");
   return false;

@@ -93,6 +93,13 @@ bool access_dialect(const struct cmd_args *a, enum dialect *ret_dialect) {
   return false;
 }
 
+int access_change(const struct cmd_args *a, const char *route) {
+  bool remove = strcmp(a->verb, "rm") == 0;
+  json_t *body = remove ? nullptr : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
+  return access_finish(a, access_ask(a, remove ? "DELETE" : "PUT", route, a->words[0], body),
+                       a->command, a->words[0]);
+}
+
 int access_change_dialect(const struct cmd_args *a, const char *route) {
   enum dialect dialect;
   if (!access_dialect(a, &dialect)) return CMD_REFUSED;
@@ -122,14 +129,12 @@ void print_names(const char *before, const json_t *names) {
 
 /* `asked` holds the names that need no second look. */
 static void warn_if_missing(const char *address, struct slice bucket, json_t *asked) {
-  char name[KEY_POLICY_BUCKET_BYTES_MAX + 1],
-      path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets?bucket=";
+  char name[KEY_POLICY_BUCKET_BYTES_MAX + 1];
   json_auto_t *doc = nullptr;
   snprintf(name, sizeof name, "%.*s", (int)bucket.len, (const char *)bucket.data);
   if (!name[0] || strpbrk(name, "*?$") || json_object_get(asked, name)) return;
   json_object_set_new(asked, name, json_true());
-  if (cmd_path_append(path, sizeof path, name) &&
-      cmd_ask(address, "GET", path, nullptr, &doc) == 404 &&
+  if (cmd_ask_about(address, "/admin/v1/buckets?bucket=", name, &doc) == 404 &&
       strcmp(text_of(doc, "code"), "NoSuchBucket") == 0)
     fprintf(stderr,
             "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "

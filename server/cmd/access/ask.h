@@ -18,7 +18,8 @@ bool access_set_text(const struct cmd_args *a, json_t *body, const char *field, 
 /* Reads --dialect, which is DIALECT_UNSET if absent. Otherwise it prints a usage error, and returns
  * false. */
 bool access_dialect(const struct cmd_args *a, enum dialect *ret_dialect);
-/* Runs `set NAME --dialect` for a route, and returns the exit status. */
+/* These run `enable`, `disable` or `rm`, and `set --dialect`, and return the exit status. */
+int access_change(const struct cmd_args *a, const char *route);
 int access_change_dialect(const struct cmd_args *a, const char *route);
 /* Prints the warnings of an entry or answer to stderr, behind `name` unless that is NULL. */
 void access_print_warnings(const json_t *entry, const char *name);

@@ -61,9 +61,5 @@ int cmd_group_list(const struct cmd_args *a) {
 }
 
 int cmd_group_change(const struct cmd_args *a) {
-  const bool remove = strcmp(a->verb, "rm") == 0;
-  json_t *body = remove ? nullptr : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
-  json_t *doc =
-      access_ask(a, remove ? "DELETE" : "PUT", "groups?existing=true&name=", a->words[0], body);
-  return access_finish(a, doc, "group", a->words[0]);
+  return access_change(a, "groups?existing=true&name=");
 }

@@ -1,7 +1,7 @@
 /* policies.c: `kofn policy ...`: named policies, to whom they are attached, and what they allow. */
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/cmd/access/ask.h"
@@ -11,7 +11,7 @@
 
 /* Returns the document of a file, or NULL after a printed error. */
 static json_t *document_read(const char *path, enum dialect dialect) {
-  char *text = nullptr;
+  _cleanup_free_ char *text = nullptr;
   size_t len = 0;
   json_error_t where;
   int err = value_read_text(strcmp(path, "-") == 0 ? "/dev/stdin" : path, POLICY_FILE_BYTES_MAX,
@@ -26,7 +26,6 @@ static json_t *document_read(const char *path, enum dialect dialect) {
     cmd_misused("policy", "%s, line %d, column %d: %s%s", path, where.line, where.column,
                 where.text,
                 json_error_code(&where) == json_error_invalid_utf8 ? "; save it as UTF-8" : "");
-  free(text);
   return doc;
 }
 
@@ -38,11 +37,10 @@ int cmd_policy_create(const struct cmd_args *a) {
   if (!access_dialect(a, &dialect)) return CMD_REFUSED;
   json_t *document = document_read(a->words[1], dialect);
   if (!document) return CMD_REFUSED;
-  char *text = json_dumps(document, JSON_COMPACT);
+  _cleanup_free_ char *text = json_dumps(document, JSON_COMPACT);
   json_t *doc = access_ask(a, "PUT", routes[dialect], a->words[0], document);
   const int result = access_finish(a, doc, "policy", a->words[0]);
   if (result == CMD_OK && text) warn_of_missing_buckets(a->address, text);
-  free(text);
   return result;
 }
 
@@ -112,12 +110,6 @@ int cmd_policy_attach(const struct cmd_args *a) {
   return CMD_OK;
 }
 
-static bool route_add(char *route, size_t cap, const char *param, const char *value) {
-  const size_t len = strlen(route);
-  return !value || (snprintf(route + len, cap - len, "&%s=", param) < (int)(cap - len) &&
-                    cmd_path_append(route, cap, value));
-}
-
 static void print_explanation(const json_t *doc) {
   printf("%s: %s\n", flag_of(doc, "allowed") ? "allowed" : "denied", text_of(doc, "reason"));
   if (!text_of(doc, "user_dialect")[0]) return;
@@ -130,18 +122,13 @@ static void print_explanation(const json_t *doc) {
 int cmd_policy_explain(const struct cmd_args *a) {
   char route[ADMIN_PATH_BYTES_MAX - 16] = "explain?user=";
   bool fits = cmd_path_append(route, sizeof route, a->words[0]) &&
-              route_add(route, sizeof route, "action", a->words[1]) &&
-              route_add(route, sizeof route, "resource", a->words[2]) &&
-              route_add(route, sizeof route, "key", a->access_key);
+              cmd_path_add(route, sizeof route, "action", a->words[1]) &&
+              cmd_path_add(route, sizeof route, "resource", a->words[2]) &&
+              cmd_path_add(route, sizeof route, "key", a->access_key);
   for (unsigned i = 0; i < a->given_count && fits; i++)
     if (a->given[i].option == CMD_AT(context))
-      fits = route_add(route, sizeof route, "context", a->given[i].value);
+      fits = cmd_path_add(route, sizeof route, "context", a->given[i].value);
   if (!fits) return cmd_misused("policy", "the arguments are too long");
   json_auto_t *doc = access_ask(a, "GET", route, nullptr, nullptr);
-  if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    print_explanation(doc);
-  return CMD_OK;
+  return print_answer(doc, a->json, print_explanation);
 }

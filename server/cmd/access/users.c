@@ -14,14 +14,6 @@
 
 #define SECRET_FILE_BYTES_MAX 4096
 
-/* PUT and DELETE, of a user or of a key. */
-static int change(const struct cmd_args *a, const char *route) {
-  bool remove = strcmp(a->verb, "rm") == 0;
-  json_t *body = remove ? nullptr : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
-  return access_finish(a, access_ask(a, remove ? "DELETE" : "PUT", route, a->words[0], body),
-                       a->command, a->words[0]);
-}
-
 /* Appends the entries of all buckets, with `names_user`. Returns false after a warning. */
 static bool buckets_fetch(const struct cmd_args *a, json_t *buckets) {
   json_auto_t *page = nullptr;
@@ -92,9 +84,9 @@ int cmd_user_list(const struct cmd_args *a) {
   json_array_foreach(json_object_get(doc, "users"), i, u) {
     if (a->json) break;
     printf("%-20s %-8s %s  %s%s%s (%s)", text_of(u, "name"),
-           json_is_true(json_object_get(u, "enabled")) ? "enabled" : "DISABLED",
-           text_of(u, "canonical_id"), text_of(u, "display_name"),
-           text_of(u, "email")[0] ? " " : "", text_of(u, "email"), text_of(u, "source"));
+           flag_of(u, "enabled") ? "enabled" : "DISABLED", text_of(u, "canonical_id"),
+           text_of(u, "display_name"), text_of(u, "email")[0] ? " " : "", text_of(u, "email"),
+           text_of(u, "source"));
     if (strcmp(text_of(u, "name"), "root") != 0) printf("  dialect: %s", text_of(u, "dialect"));
     print_names("  policies: ", json_object_get(u, "policies"));
     print_names("  groups: ", json_object_get(u, "groups"));
@@ -309,10 +301,7 @@ int cmd_user_info(const struct cmd_args *a) {
   }
   if (listed) json_object_set(u, "buckets", owned);
   if (keys) json_object_set(u, "keys", json_object_get(keys, "keys"));
-  if (a->json)
-    print_json(u);
-  else
-    user_print(u);
+  print_answer(u, a->json, user_print);
   return keys && listed ? CMD_OK : CMD_FAILED;
 }
 
@@ -328,7 +317,7 @@ static void warn_of_owned_buckets(const json_t *buckets, const char *id) {
 }
 
 int cmd_user_change(const struct cmd_args *a) {
-  if (strcmp(a->verb, "rm") != 0) return change(a, "users?name=");
+  if (strcmp(a->verb, "rm") != 0) return access_change(a, "users?name=");
   json_auto_t *user = access_ask(a, "DELETE", "users?name=", a->words[0], nullptr);
   json_auto_t *buckets = json_array();
   if (access_finish(a, json_incref(user), "user", a->words[0]) != CMD_OK) return CMD_FAILED;
@@ -339,5 +328,5 @@ int cmd_user_change(const struct cmd_args *a) {
 }
 
 int cmd_key_change(const struct cmd_args *a) {
-  return change(a, "keys?access_key=");
+  return access_change(a, "keys?access_key=");
 }

@@ -37,11 +37,10 @@ static json_t *page_fetch(const struct cmd_args *a, const char *bucket, size_t v
 
 /* Returns the first pages of the buckets that follow `after`, by name, or NULL. */
 static json_t *first_pages_fetch(const struct cmd_args *a, const char *after) {
-  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets/access?after=";
   json_auto_t *doc = nullptr;
-  const bool known = cmd_path_append(path, sizeof path, after) &&
-                     cmd_ask(a->address, "GET", path, nullptr, &doc) == 200;
-  return known ? json_incref(json_object_get(doc, "buckets")) : nullptr;
+  if (cmd_ask_about(a->address, "/admin/v1/buckets/access?after=", after, &doc) != 200)
+    return nullptr;
+  return json_incref(json_object_get(doc, "buckets"));
 }
 
 /* Returns whether the check is complete. The first page scans nothing, so that the result for the

@@ -1,7 +1,7 @@
 /* manage.c: `kofn bucket list`, `info`, `create`, `set` and `rm`. */
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/dialect.h"
 #include "server/client/moment.h"
 #include "server/cmd/bucket/shared.h"
@@ -94,55 +94,48 @@ static void print_table(const json_t *buckets) {
 }
 
 int cmd_bucket_list(const struct cmd_args *a) {
-  json_t *all = json_pack("{s:[]}", "buckets"), *buckets = json_object_get(all, "buckets");
-  json_auto_t *page = nullptr;
-  int result = CMD_OK;
+  json_auto_t *all = json_pack("{s:[]}", "buckets"), *page = nullptr;
+  json_t *buckets = json_object_get(all, "buckets");
   do {
     char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "?from=";
-    const bool fits = cmd_path_append(path, sizeof path, text_of(page, "next"));
+    if (!cmd_path_append(path, sizeof path, text_of(page, "next"))) return CMD_FAILED;
     json_decref(TAKE(page));
-    result = fits ? ask(a, "GET", path, nullptr, &page) : CMD_FAILED;
+    const int result = ask(a, "GET", path, nullptr, &page);
+    if (result != CMD_OK) return result;
     json_array_extend(buckets, json_object_get(page, "buckets"));
   } while (text_of(page, "next")[0]);
-  if (result == CMD_OK) name_owners(a, buckets);
-  const int checked = result == CMD_OK ? anonymous_check(a, buckets) : result;
-  if (result == CMD_OK && a->json)
+  name_owners(a, buckets);
+  const int checked = anonymous_check(a, buckets);
+  if (a->json)
     print_json(all);
-  else if (result == CMD_OK && json_array_size(buckets))
+  else if (json_array_size(buckets))
     print_table(buckets);
-  else if (result == CMD_OK)
+  else
     printf("There are no buckets; `kofn bucket create NAME` creates one.\n");
-  json_decref(all);
   return checked;
 }
 
 /* Adds the limits as `kofn quota list` has them, unless the cluster cannot tell. */
 static void add_quota(const struct cmd_args *a, json_t *b) {
-  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota?bucket=";
   json_auto_t *doc = nullptr;
-  if (cmd_path_append(path, sizeof path, a->words[0]) &&
-      cmd_ask(a->address, "GET", path, nullptr, &doc) == 200) {
-    const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
-    json_object_set(b, "saved_bytes", json_object_get(entry, "saved_bytes"));
-    json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
-    json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
-  }
+  if (cmd_ask_about(a->address, "/admin/v1/quota?bucket=", a->words[0], &doc) != 200) return;
+  const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
+  json_object_set(b, "saved_bytes", json_object_get(entry, "saved_bytes"));
+  json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
+  json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
 }
 
 /* Adds the bucket's `settings`, or null and a `settings_error`. */
 static void add_settings(const struct cmd_args *a, json_t *b) {
-  char path[ADMIN_PATH_BYTES_MAX] =
-      BUCKETS "/settings?slashes=true&encryption=true&compression=true&bucket=";
+  static const char *const lifted[] = {"slashes", "automatic_encryption", "compression_waits"};
+  const char *path = BUCKETS "/settings?slashes=true&encryption=true&compression=true&bucket=";
   json_auto_t *doc = nullptr;
-  const bool known = cmd_path_append(path, sizeof path, a->words[0]) &&
-                     cmd_ask(a->address, "GET", path, nullptr, &doc) == 200 && doc;
+  const bool known = cmd_ask_about(a->address, path, a->words[0], &doc) == 200 && doc;
   const char *why = doc ? text_of(doc, "error") : "the host does not answer";
-  json_object_set(b, "slashes", json_object_get(doc, "slashes"));
-  json_object_del(doc, "slashes");
-  json_object_set(b, "automatic_encryption", json_object_get(doc, "automatic_encryption"));
-  json_object_del(doc, "automatic_encryption");
-  json_object_set(b, "compression_waits", json_object_get(doc, "compression_waits"));
-  json_object_del(doc, "compression_waits");
+  for (size_t i = 0; i < ARRAY_LEN(lifted); i++) {
+    json_object_set(b, lifted[i], json_object_get(doc, lifted[i]));
+    json_object_del(doc, lifted[i]);
+  }
   const char *mode = text_of(doc, "compression");
   if (known) json_object_set_new(b, "compression", json_string(mode[0] ? mode : "on"));
   json_object_set(b, "settings", known ? doc : json_null());
@@ -150,9 +143,8 @@ static void add_settings(const struct cmd_args *a, json_t *b) {
 }
 
 static void print_value(const json_t *value) {
-  char *text = json_dumps(value, JSON_ENCODE_ANY);
+  _cleanup_free_ char *text = json_dumps(value, JSON_ENCODE_ANY);
   print_text(text ? text : "?");
-  free(text);
 }
 
 /* Prints one rule or statement on one line. */
@@ -288,10 +280,7 @@ int cmd_bucket_info(const struct cmd_args *a) {
   add_settings(a, b);
   const bool counted = bucket_space_add(a, b) == CMD_OK;
   const int checked = anonymous_check(a, buckets);
-  if (a->json)
-    print_json(b);
-  else
-    print_info(b);
+  print_answer(b, a->json, print_info);
   return a->scan && !counted ? CMD_FAILED : checked;
 }
 
@@ -305,11 +294,10 @@ int cmd_bucket_create(const struct cmd_args *a) {
       json_pack("{s:s, s:s, s:s, s:b, s:b, s:s*}", "name", a->words[0], "owner",
                 a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
                 a->versioning != nullptr, "lock", a->lock != nullptr, "dialect", a->dialect);
-  char *body = doc ? json_dumps(doc, JSON_COMPACT) : nullptr;
+  _cleanup_free_ char *body = doc ? json_dumps(doc, JSON_COMPACT) : nullptr;
   json_decref(TAKE(doc));
   if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
   const int result = ask(a, "POST", BUCKETS, body, &doc);
-  free(body);
   if (result != CMD_OK) return result;
   if (a->json)
     print_json(doc);

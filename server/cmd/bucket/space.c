@@ -56,8 +56,7 @@ static int list_add(const struct cmd_args *a, const char *query, json_t *space, 
              text_of(page, "next"));
     json_decref(TAKE(page));
     cmd_path_append(path, sizeof path, a->prefix ? a->prefix : ""); /* It is as short as a key. */
-    memcpy(path + strlen(path), "&bucket=", sizeof "&bucket=");
-    if (!cmd_path_append(path, sizeof path, a->words[0]))
+    if (!cmd_path_add(path, sizeof path, "bucket", a->words[0]))
       return cmd_misused("bucket", "the name is too long");
     const int status = cmd_ask(a->address, "GET", path, nullptr, &page);
     if (status != 200 || !page) {

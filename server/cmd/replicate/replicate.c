@@ -11,10 +11,7 @@
 
 /* A text that does not fit is cut, and the host then refuses it. */
 void path_add(struct path *p, const char *name, const char *value) {
-  const size_t len = strlen(p->text);
-  if (!value) return;
-  snprintf(p->text + len, sizeof p->text - len, "%c%s=", strchr(p->text, '?') ? '&' : '?', name);
-  cmd_path_append(p->text, sizeof p->text, value);
+  cmd_path_add(p->text, sizeof p->text, name, value);
 }
 
 /* Returns the exit status, and has printed the reason unless that is CMD_OK. */
@@ -68,10 +65,8 @@ int cmd_replicate_add(const struct cmd_args *a) {
   path_add(&p, "existing_objects", a->new_only ? "false" : nullptr);
   path_add(&p, "prefix", a->prefix);
   const int result = replicate_ask(a, "POST", &p, &doc);
-  if (result != CMD_OK || a->json) {
-    if (result == CMD_OK) print_json(doc);
-    return result;
-  }
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result != CMD_OK || a->json) return result;
   const char *to = text_of(doc, "to");
   if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
   printf("%s now replicates to %s. `kofn replicate status` shows its progress.\n",
@@ -122,14 +117,6 @@ int cmd_replicate_resync(const struct cmd_args *a) {
 
 /* ---- all buckets ---- */
 
-void replicate_sentences_print(const char *lead, const json_t *list) {
-  for (size_t i = 0; json_is_string(json_array_get(list, i)); i++) {
-    struct sentence s = {""};
-    sentence_add(&s, "%s", json_string_value(json_array_get(list, i)));
-    sentence_print(lead, &s);
-  }
-}
-
 static void backup_print(const char *remote, const json_t *plan) {
   printf("Every bucket, present and future, is replicated to %s/%sNAME.\n", remote,
          text_of(plan, "bucket_prefix"));
@@ -147,8 +134,8 @@ int cmd_replicate_add_all(const struct cmd_args *a) {
   const json_t *problems = json_object_get(doc, "problems");
   if (a->json && problems) print_json(doc);
   if (a->json || !problems) return result;
-  replicate_sentences_print(result == CMD_OK ? "warning: " : "problem: ", problems);
-  replicate_sentences_print("note: ", json_object_get(doc, "notes"));
+  print_sentences(result == CMD_OK ? "warning: " : "problem: ", problems);
+  print_sentences("note: ", json_object_get(doc, "notes"));
   fflush(stdout);
   if (result != CMD_OK) {
     advice_print("see `kofn help replicate`",

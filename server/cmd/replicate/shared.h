@@ -16,7 +16,6 @@ void path_add(struct path *p, const char *name, const char *value);
 int replicate_ask(const struct cmd_args *a, const char *method, const struct path *p,
                   json_t **ret_doc);
 int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t **ret_doc);
-void replicate_sentences_print(const char *lead, const json_t *list);
 void replicate_target_print(const json_t *t);
 void replicate_remote_print(const json_t *remote, const json_t *targets);
 

@@ -72,11 +72,11 @@ int cmd_reload(const struct cmd_args *a) {
     puts("The cluster keeps the configuration; `kofn config set` changes it on all hosts.");
   print_labels(doc, "restart", "warning: these changes need a restart");
   print_labels(doc, "certificate_refusals", "warning: the old certificate stays");
-  if (json_is_true(json_object_get(doc, "topology")))
+  if (flag_of(doc, "topology"))
     puts(
         "warning: a reload does not change hosts and pools; `kofn cluster plan` shows if any "
         "change is pending");
-  if (json_is_true(json_object_get(doc, "waiting_secret")))
+  if (flag_of(doc, "waiting_secret"))
     puts("The old cluster secret stays valid until all hosts have the new one; see `kofn status`.");
   if (text_of(doc, "key_problem")[0])
     printf("warning: this host %s; see `kofn status`\n", text_of(doc, "key_problem"));

@@ -204,7 +204,7 @@ bool sketch_choose_ports(struct sketch *s) {
   }
   s->s3_port = is_beside ? S3_PORT_BESIDE_MINIO : S3_PORT;
   json_array_foreach(s->hosts, i, host) {
-    if (!json_is_true(json_object_get(host, "has_port")))
+    if (!flag_of(host, "has_port"))
       json_object_set_new(host, "port", json_integer(s->s3_port + PEER_PORT - S3_PORT));
   }
   return is_beside;

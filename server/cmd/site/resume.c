@@ -41,7 +41,7 @@ static int resume_ask(const struct cmd_args *a, bool dry_run, json_t **ret_answe
   const json_t *problems = json_object_get(*ret_answer, "problems");
   if (a->json && problems && (result != CMD_OK || !dry_run)) print_json(*ret_answer);
   if (a->json || (result == CMD_OK && !dry_run)) return result;
-  replicate_sentences_print(result == CMD_OK ? "warning: " : "problem: ", problems);
+  print_sentences(result == CMD_OK ? "warning: " : "problem: ", problems);
   fflush(stdout);
   if (problems && result != CMD_OK)
     advice_print("fix that and try again, or accept it with --force", "kofn: nothing was changed");
