@@ -17,6 +17,7 @@ void secret_draw(char out[SECRET_HEX_BYTES]) {
   uint8_t bytes[SECRET_HEX_BYTES / 2];
   random_fill(bytes, sizeof bytes);
   hex_encode(bytes, sizeof bytes, out);
+  explicit_bzero(bytes, sizeof bytes);
 }
 
 void change_free(struct change *c) {

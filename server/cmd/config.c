@@ -10,6 +10,7 @@
 
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/next_step.h"
@@ -24,6 +25,7 @@
 #include "server/host/capacity.h"
 #include "server/identity/users.h"
 #include "server/tls/tls.h"
+#include "server/volumes/notes.h"
 #include "storage/cluster/file_system.h"
 #include "storage/cluster/moved.h"
 #include "storage/cluster/stored.h"
@@ -123,11 +125,9 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
     print_warning(warning.text);
     return;
   }
-  char *file = cluster_map_canonical(wanted), *runs = cluster_map_canonical(map);
+  _cleanup_free_ char *file = cluster_map_canonical(wanted), *runs = cluster_map_canonical(map);
   if (file && runs && strcmp(file, runs) != 0)
     printf("The file differs from it, and `kofn cluster plan` says what an apply would change.\n");
-  free(file);
-  free(runs);
   cluster_map_free(wanted);
 }
 
@@ -216,20 +216,16 @@ static int become_service(const struct config *s, const char *name, char who[WHO
                           struct config_error *e) {
   const struct passwd *user = nullptr;
   struct stat st = {.st_uid = geteuid()};
-  if (name && !(user = getpwnam(name))) {
-    snprintf(e->text, sizeof e->text, "there is no user `%s`; see `kofn help config`", name);
-    return ERR_CONFIG;
-  }
+  if (name && !(user = getpwnam(name)))
+    return start_refuse(e, "there is no user `%s`; see `kofn help config`", name);
   if (!name && geteuid() == 0 && stat(s->server.state_dir, &st) == 0) user = getpwuid(st.st_uid);
   const uid_t uid = user ? user->pw_uid : st.st_uid;
   const gid_t gid = user ? user->pw_gid : st.st_gid;
   if (uid == geteuid()) return 0;
   if ((user ? initgroups(user->pw_name, gid) : setgroups(0, nullptr)) < 0 || setgid(gid) < 0 ||
-      setuid(uid) < 0) {
-    snprintf(e->text, sizeof e->text, "cannot act as uid %u: %s; see `kofn help config`",
-             (unsigned)uid, err_words(-errno));
-    return ERR_CONFIG;
-  }
+      setuid(uid) < 0)
+    return start_refuse(e, "cannot act as uid %u: %s; see `kofn help config`", (unsigned)uid,
+                        err_words(-errno));
   snprintf(who, WHO_BYTES, "checked as user %s (uid %u)%s", user ? user->pw_name : "without a name",
            (unsigned)uid, name ? "" : ", who owns server.state_dir");
   return 0;

@@ -76,11 +76,12 @@ bool preflight_port_overlaps(const struct config *s, const char *address) {
   return false;
 }
 
-static struct next_text ca_fault(const char *path, const char *fault) {
-  struct next_text t;
-  if (path && access(path, R_OK) < 0) return next_file_error(-errno, path);
-  snprintf(t.text, sizeof t.text, "%s", fault);
-  return t;
+static int check_ca(const char *kind, const char *name, const char *path, struct config_error *e) {
+  const char *fault = fetch_check_ca(path);
+  if (!fault) return 0;
+  return start_refuse(e, "%s %s: cannot read a certificate from its ca_file %s: %s", kind, name,
+                      path,
+                      path && access(path, R_OK) < 0 ? next_file_error(-errno, path).text : fault);
 }
 
 int preflight_config(const struct config *s, struct config_error *ret_error) {
@@ -94,19 +95,10 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
 }
 
 int preflight_lists(const struct config *s, struct config_error *ret_error) {
-  for (unsigned i = 0; i < s->webhook_count; i++) {
-    const char *fault = fetch_check_ca(s->webhooks[i].ca_file);
-    if (fault)
-      return start_refuse(ret_error,
-                          "webhook %s: cannot read a certificate from its ca_file %s: %s",
-                          s->webhooks[i].name, s->webhooks[i].ca_file,
-                          ca_fault(s->webhooks[i].ca_file, fault).text);
-  }
+  for (const struct config_webhook *w = s->webhooks; w < s->webhooks + s->webhook_count; w++)
+    if (check_ca("webhook", w->name, w->ca_file, ret_error) < 0) return ERR_CONFIG;
   for (const struct config_remote *r = s->remotes; r < s->remotes + s->remote_count; r++) {
-    const char *fault = fetch_check_ca(r->ca_file);
-    if (fault)
-      return start_refuse(ret_error, "remote %s: cannot read a certificate from its ca_file %s: %s",
-                          r->name, r->ca_file, ca_fault(r->ca_file, fault).text);
+    if (check_ca("remote", r->name, r->ca_file, ret_error) < 0) return ERR_CONFIG;
     if (r->catalog_bucket && !s3_bucket_name_valid(slice_str(r->catalog_bucket)))
       return start_refuse(ret_error, "remote %s: catalog_bucket: no bucket can be called \"%s\"",
                           r->name, r->catalog_bucket);
@@ -118,11 +110,7 @@ int preflight_lists(const struct config *s, struct config_error *ret_error) {
           b->name);
   for (unsigned i = 0; i < s->provider_count; i++) {
     const struct config_provider *p = &s->providers[i];
-    const char *fault = fetch_check_ca(p->ca_file);
-    if (fault)
-      return start_refuse(ret_error,
-                          "provider %s: cannot read a certificate from its ca_file %s: %s", p->name,
-                          p->ca_file, ca_fault(p->ca_file, fault).text);
+    if (check_ca("provider", p->name, p->ca_file, ret_error) < 0) return ERR_CONFIG;
     if (p->token_file && access(p->token_file, R_OK) < 0)
       return start_refuse(ret_error, "provider %s: cannot read its token_file %s: %s", p->name,
                           p->token_file, next_file_error(-errno, p->token_file).text);

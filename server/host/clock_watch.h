@@ -42,7 +42,6 @@ struct clock_spread {
  * of the slowest clock. If the clocks differ by more, it takes the latest damage for new writes. */
 static inline uint64_t clock_spread_wait_ms(struct clock_spread spread) {
   return MIN(spread.apart_ms, 2000); /* A late report makes a clock look slow. */
-  ;
 }
 struct clock_spread clock_spread_of(const struct clocks *c, const struct cluster_map *map);
 /* Each of these returns a sentence for the operator, or "" if all is well. */

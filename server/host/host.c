@@ -28,6 +28,8 @@
 static void counters_add(void *to, const void *from, size_t bytes) {
   static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
   static_assert(sizeof(struct http_stats) % sizeof(uint64_t) == 0, "counters only");
+  static_assert(sizeof(struct s3_stats) % sizeof(uint64_t) == 0, "counters only");
+  static_assert(sizeof(struct env_uv_stats) % sizeof(uint64_t) == 0, "counters only");
   uint64_t *t = to;
   const uint64_t *f = from;
   for (size_t i = 0; i < bytes / sizeof *t; i++) t[i] += __atomic_load_n(&f[i], __ATOMIC_RELAXED);
@@ -64,18 +66,9 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
     counters_add(objects, &w->objects.stats, sizeof *objects);
     http_stats_get(w->s3_server, &http_one);
     counters_add(http, &http_one, sizeof *http);
-    s3->requests += __atomic_load_n(&w->s3.stats.requests, __ATOMIC_RELAXED);
-    s3->errors_4xx += __atomic_load_n(&w->s3.stats.errors_4xx, __ATOMIC_RELAXED);
-    s3->errors_5xx += __atomic_load_n(&w->s3.stats.errors_5xx, __ATOMIC_RELAXED);
-    s3->unauthorized += __atomic_load_n(&w->s3.stats.unauthorized, __ATOMIC_RELAXED);
+    counters_add(s3, &w->s3.stats, sizeof *s3);
     env_uv_stats_get(w->env, &env_one);
-    env->buffer_bytes += env_one.buffer_bytes;
-    env->buffer_bytes_max += env_one.buffer_bytes_max;
-    env->buffer_bytes_peak += env_one.buffer_bytes_peak;
-    env->buffer_waits += env_one.buffer_waits;
-    env->buffer_timeouts += env_one.buffer_timeouts;
-    env->works_lane += env_one.works_lane;
-    env->works_loop += env_one.works_loop;
+    counters_add(env, &env_one, sizeof *env);
   }
   env->buffer_bytes_max += h->buffer_reserve.bytes;
   env->buffer_bytes_peak += __atomic_load_n(&h->buffer_reserve.lent_max, __ATOMIC_RELAXED);

@@ -68,6 +68,8 @@ struct reload {
   struct key_keeper keeper;
 };
 
+#define refuse(c, ...) reason_write(ERR_CONFIG, (c)->error.text, sizeof(c)->error.text, __VA_ARGS__)
+
 static void candidate_free(struct candidate *c) {
   if (!c) return;
   config_unpin(&c->config);
@@ -152,9 +154,7 @@ _waits_ json_t *reload_ask_summary(struct worker *w, unsigned host, uint64_t tim
 _waits_ int reload_find_differing_host(struct worker *w, const char *kind, const char *name,
                                        uint64_t timeout_ms) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    if (!w->peer_hosts[h] || !peer_host_connected(w->peer_hosts[h]) ||
-        w->objects.map->hosts[h].gone)
-      continue;
+    if (!worker_reaches(w, h)) continue;
     json_auto_t *summary = reload_ask_summary(w, h, timeout_ms);
     json_auto_t *expected = reload_expected_items(w->config, summary);
     if (!fingerprints_same_item(expected, json_object_get(summary, "items"), kind, name))
@@ -171,7 +171,7 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, const char *member,
   bool all_told = true;
   for (unsigned h = 0; h < w->objects.map->host_count; h++) {
     if (h == w->objects.map->self || w->objects.map->hosts[h].gone) continue;
-    const bool online = w->peer_hosts[h] && peer_host_connected(w->peer_hosts[h]);
+    const bool online = worker_reaches(w, h);
     json_auto_t *summary = online ? reload_ask_summary(w, h, w->objects.peer_timeout_ms) : nullptr;
     json_t *told = json_object_get(json_object_get(summary, "keys"), member);
     all_told &= json_object_update(fingerprints, told) == 0;
@@ -182,11 +182,8 @@ static _waits_ bool keeper_ask_hosts(struct key_keeper *k, const char *member,
 static _waits_ struct key_poll keys_poll(struct worker *w, uint64_t connect_ms, uint64_t ask_ms) {
   json_auto_t *summaries = json_array();
   restart_await_hosts(w, connect_ms);
-  for (unsigned h = 0; h < w->objects.map->host_count; h++) {
-    const struct peer_host *peer = w->peer_hosts[h];
-    if (peer && peer_host_connected(peer) && !w->objects.map->hosts[h].gone)
-      json_array_append_new(summaries, reload_ask_summary(w, h, ask_ms));
-  }
+  for (unsigned h = 0; h < w->objects.map->host_count; h++)
+    if (worker_reaches(w, h)) json_array_append_new(summaries, reload_ask_summary(w, h, ask_ms));
   return restart_judge_keys(w->config, summaries);
 }
 
@@ -223,11 +220,11 @@ static int keys_check_limit(const struct reload *r, struct candidate *c) {
     if (known_keys_judge(&r->keeper.record, c->config, key) != KEY_SURPLUS ||
         cipher_key_verdict(key->key) == KEY_SURPLUS)
       continue;
-    snprintf(c->error.text, sizeof c->error.text,
-             "encryption.keys: the key %s would exceed the limit of %d keys, which includes the "
-             "retired ones",
-             key->name, CIPHER_KEYS_KNOWN_MAX);
-    return ERR_CONFIG;
+    return refuse(
+        c,
+        "encryption.keys: the key %s would exceed the limit of %d keys, which includes the "
+        "retired ones",
+        key->name, CIPHER_KEYS_KNOWN_MAX);
   }
   return 0;
 }
@@ -243,15 +240,15 @@ _waits_ int reload_check_proposal(struct reload *r, struct config *proposal, boo
     const bool has_bytes = key_place(proposal, &keys[i]) >= 0;
     const bool has_name = key_named(proposal, keys[i].name) != nullptr;
     if (has_bytes != has_name)
-      err = reason_write(ERR_CONFIG, c.error.text, sizeof c.error.text,
-                         "encryption.keys: the key %s must keep its name and its content; give a "
-                         "new key a new name",
-                         keys[i].name);
+      err = refuse(&c,
+                   "encryption.keys: the key %s must keep its name and its content; give a "
+                   "new key a new name",
+                   keys[i].name);
     else if (!has_name && !key_is_moved(&r->keeper, proposal, &keys[i]))
-      err = reason_write(ERR_CONFIG, c.error.text, sizeof c.error.text,
-                         "encryption.keys: objects may need the key %s; add a newer key, and run "
-                         "`kofn encryption move %s` first",
-                         keys[i].name, keys[i].name);
+      err = refuse(&c,
+                   "encryption.keys: objects may need the key %s; add a newer key, and run "
+                   "`kofn encryption move %s` first",
+                   keys[i].name, keys[i].name);
   }
   *ret_error = c.error;
   return err;
@@ -274,28 +271,24 @@ static _waits_ int keys_check(struct reload *r, const struct config *old, struct
     for (const char *left = drop_keys; words_next(&left, &word);)
       allowed |= slice_eq(word, slice_str(key->name));
     if (allowed) continue;
-    if (!has_bytes && !has_name && key_is_moved(&r->keeper, c->config, key)) {
-      snprintf(c->error.text, sizeof c->error.text,
-               "encryption.keys: the key %s has been moved; confirm its removal with "
-               "`kofn reload --drop-key %s`",
-               key->name, key->name);
-      return ERR_CONFIG;
-    }
-    snprintf(c->error.text, sizeof c->error.text,
-             "encryption.keys: the key %s %s; put it back and run `kofn encryption move`, "
-             "or if nothing needs it, run `kofn reload --drop-key %s`",
-             key->name,
-             has_bytes  ? "has another name, so writes that ask for this name would fail"
-             : has_name ? "has changed, so its objects would be unreadable"
-                        : "is missing, so its objects would be unreadable",
-             key->name);
-    return ERR_CONFIG;
+    if (!has_bytes && !has_name && key_is_moved(&r->keeper, c->config, key))
+      return refuse(c,
+                    "encryption.keys: the key %s has been moved; confirm its removal with "
+                    "`kofn reload --drop-key %s`",
+                    key->name, key->name);
+    return refuse(c,
+                  "encryption.keys: the key %s %s; put it back and run `kofn encryption move`, "
+                  "or if nothing needs it, run `kofn reload --drop-key %s`",
+                  key->name,
+                  has_bytes  ? "has another name, so writes that ask for this name would fail"
+                  : has_name ? "has changed, so its objects would be unreadable"
+                             : "is missing, so its objects would be unreadable",
+                  key->name);
   }
   struct key_message why;
   r->keeper.reload_waits = false;
   if (!drops || r->force || key_removal_check(&r->keeper, c->config, &why) == 0) return 0;
-  snprintf(c->error.text, sizeof c->error.text, "encryption.keys: %.400s", why.text);
-  return ERR_CONFIG;
+  return refuse(c, "encryption.keys: %.400s", why.text);
 }
 
 struct rekeying {
@@ -314,10 +307,8 @@ static _waits_ int root_pair_keep(const struct reload *r, const struct config *o
   struct rekeying job = {*old, c->config};
   const int err = await_work(rekeying_work, &job, SIZE_MAX);
   if (err == 0 || (r->drop_keys && r->force)) return 0;
-  snprintf(c->error.text, sizeof c->error.text,
-           "encryption.keys: cannot rewrite %.200s/" ROOT_FILE " for the new keys: %s",
-           old->server.state_dir, err_words(err));
-  return ERR_CONFIG;
+  return refuse(c, "encryption.keys: cannot rewrite %.200s/" ROOT_FILE " for the new keys: %s",
+                old->server.state_dir, err_words(err));
 }
 
 /* New objects keep getting the present default until every worker of every host could read them
@@ -428,10 +419,8 @@ static _waits_ int candidate_apply(struct reload *r, struct worker *w, struct ca
   const bool new_keys = !fingerprints_same_list(r->reloadable, c->reloadable, LABEL_KEY);
   const unsigned default_key = default_key_keep(w->config, c->config);
   struct replicator *replicator = nullptr;
-  if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0) {
-    snprintf(c->error.text, sizeof c->error.text, "a remote cannot be set up; the log says why");
-    return ERR_CONFIG;
-  }
+  if (new_remotes && replicator_new(&w->s3, c->config, &replicator) < 0)
+    return refuse(c, "a remote cannot be set up; the log says why");
   int err = 0;
   while (r->keeper.root_file_busy && err == 0) err = fiber_sleep(1);
   r->keeper.root_file_busy = true;

@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "server/host/reload.h"
 #include "server/identity/users_record.h"
+#include "server/json/member.h"
 #include "server/keys/retire.h"
 
 #define ASK_MS 2000
@@ -31,14 +32,14 @@ struct key_poll restart_judge_keys(const struct config *s, const json_t *summari
   return poll;
 }
 
-static bool is_connected(const struct worker *w, unsigned host) {
+bool worker_reaches(const struct worker *w, unsigned host) {
   return w->peer_hosts[host] && peer_host_connected(w->peer_hosts[host]) &&
          !w->objects.map->hosts[host].gone;
 }
 
 /* Returns the fingerprints of another host's keys, or NULL if it does not tell them. */
 static _waits_ json_t *keys_ask(struct worker *w, unsigned host) {
-  json_auto_t *summary = is_connected(w, host) ? reload_ask_summary(w, host, ASK_MS) : nullptr;
+  json_auto_t *summary = worker_reaches(w, host) ? reload_ask_summary(w, host, ASK_MS) : nullptr;
   return json_incref(json_object_get(json_object_get(summary, "keys"), "fingerprints"));
 }
 
@@ -63,7 +64,7 @@ _waits_ struct plaintext_rule restart_find_key_holder(struct key_keeper *k) {
 /* A start takes the secrets of the file at once, which is the step that a rotation waits with. */
 static _waits_ bool secret_would_be_refused(struct worker *w) {
   json_auto_t *own = reload_ask_summary(w, w->objects.map->self, ASK_MS);
-  return json_is_true(json_object_get(own, "waiting_secret"));
+  return flag_of(own, "waiting_secret");
 }
 
 static bool holds_all(const json_t *held, const struct config *s) {
@@ -80,7 +81,7 @@ _waits_ json_t *restart_obstacle(struct worker *w) {
   json_auto_t *held = json_object();
   bool alone = true;
   for (unsigned h = 0; h < w->objects.map->host_count && !holds_all(held, w->config); h++) {
-    alone &= !is_connected(w, h);
+    alone &= !worker_reaches(w, h);
     json_auto_t *told = keys_ask(w, h);
     if (told) json_object_update(held, told);
   }

@@ -8,6 +8,8 @@
 
 #define RESTART_CONNECT_MS 2000
 
+/* Returns whether `host` is another member, and connected. */
+bool worker_reaches(const struct worker *w, unsigned host);
 /* Waits until each other host is connected, or known to be offline. */
 _waits_ void restart_await_hosts(const struct worker *w, uint64_t timeout_ms);
 /* `summaries` lists those of other hosts (reload.h), with a null for a host that has none. */

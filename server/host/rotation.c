@@ -43,10 +43,8 @@ static int padding_check(struct slice secret, const char *what, const char *whos
   bool at_end;
   const char *found = trim_finds(secret, &at_end);
   if (!found) return 0;
-  snprintf(e->text, sizeof e->text,
-           "the new %s%s %s with %s, which would count as part of it; remove that", what, whose,
-           at_end ? "ends" : "begins", found);
-  return ERR_CONFIG;
+  return config_refuse(e, "the new %s%s %s with %s, which would count as part of it; remove that",
+                       what, whose, at_end ? "ends" : "begins", found);
 }
 
 /* A padded secret that is in use stays valid, because clients and hosts have agreed on it. */

@@ -157,9 +157,8 @@ static int start_adjust(struct raw *raw, void *arg) {
   int err = o->certs_dir ? put_certificate(raw, o->certs_dir, st->notes) : 0;
   if (err == 0 && st->container) err = put_container(raw);
   if (err == 0 && st->drives.count > 0) {
-    char *state_dir = volumes_state_dir(&st->dirs);
+    _cleanup_free_ char *state_dir = volumes_state_dir(&st->dirs);
     err = state_dir ? server_put(raw, "state_dir", state_dir) : -ENOMEM;
-    free(state_dir);
   }
   if (err == 0 && st->minio) err = minio_env_translate(raw, st->notes);
   if (err == 0) err = minio_stored_translate(&st->stored, raw);
@@ -243,10 +242,7 @@ int start_config(const struct start_options *options, struct start_notes *notes,
                                    ret_error);
   if (err == 0) err = start_finish(&st, *ret_config);
   if (options->ret_minio_variables) *options->ret_minio_variables = st.minio;
-  if (options->ret_stored)
-    *options->ret_stored = st.stored;
-  else
-    minio_stored_free(&st.stored);
+  *options->ret_stored = st.stored;
   dirs_free(&st.dirs);
   dirs_free(&st.drives);
   return err;

@@ -22,7 +22,7 @@ struct start_options {
   /* Returns MinIO's stored settings by the names of its variables, or NULL if it cannot read them.
    * It is called only if MinIO has used the directories. */
   json_t *(*read_stored)(const struct dirs *volumes);
-  struct minio_stored *ret_stored; /* It may be NULL. The caller saves and frees the result. */
+  struct minio_stored *ret_stored; /* The caller saves and frees the result. */
   /* Gets the directories if MinIO has used them, also after a failure. The caller frees them. */
   struct dirs *ret_minio_volumes;
   bool *ret_minio_variables; /* Gets whether MinIO's variables count. It may be NULL. */

@@ -7,7 +7,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -84,16 +83,15 @@ static void server_raise_files(void) {
              (unsigned long long)fd_limit(), err_words(err));
 }
 
-static int key_random(const char *alphabet, unsigned letters, char *out, size_t len) {
-  for (size_t i = 0; i < len; i++) {
+static void key_random(const char *alphabet, char *out, size_t len) {
+  const size_t letters = strlen(alphabet);
+  for (size_t i = 0; i < len;) {
     uint8_t byte;
-    do {
-      if (getrandom(&byte, 1, 0) != 1) return -errno;
-    } while (byte >= 256 - 256 % letters); /* no letter is likelier than another */
-    out[i] = alphabet[byte % letters];
+    random_fill(&byte, 1);
+    /* No letter is likelier than another. */
+    if (byte < 256 - 256 % letters) out[i++] = alphabet[byte % letters];
   }
   out[len] = 0;
-  return 0;
 }
 
 /* The key pair of a single host that was given none: made at the first start, printed once, read
@@ -123,10 +121,11 @@ static int server_local_keys(struct config *s) {
               path, pair.key_name);
   static const char upper[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
   static const char any[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-  if (temporary || err == -ENOENT)
-    err = key_random(upper, sizeof upper - 1, pair.access_key, sizeof pair.access_key - 1);
-  if (err == 0) err = key_random(any, sizeof any - 1, pair.secret_key, sizeof pair.secret_key - 1);
-  if (err == 0 && !temporary) err = root_file_write(s, &pair);
+  if (temporary || err == -ENOENT) {
+    key_random(upper, pair.access_key, sizeof pair.access_key - 1);
+    key_random(any, pair.secret_key, sizeof pair.secret_key - 1);
+    err = temporary ? 0 : root_file_write(s, &pair);
+  }
   if (err < 0) {
     advice_log("cannot write %s: %s", path, next_file_error(err, path).text);
     return err;

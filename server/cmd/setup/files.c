@@ -11,14 +11,13 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
-#include "config/base/hex.h"
 #include "config/base/random.h"
 #include "config/schema.h"
 #include "config/util/file.h"
 #include "config/util/format.h"
+#include "server/cmd/change.h"
 #include "storage/cluster/state_dir.h"
 
-#define SECRET_BYTES 20
 #define FORMER_MAX 1000
 
 static bool files_fail(struct files *f, const char *path, int err) {
@@ -52,6 +51,10 @@ bool files_name(struct files *f, const char *dir) {
   return true;
 }
 
+const char *files_state_dir(const struct files *f) {
+  return f->state_dir[0] ? f->state_dir : FILES_STATE_DIR;
+}
+
 /* ---- what is there ---- */
 
 /* The package keeps its sample in share/kofn, beside the program's bin. */
@@ -71,20 +74,18 @@ static bool is_sample(const char *path) {
 
 bool files_have_run(const struct files *f) {
   if (!f->state_dir[0] && strcmp(f->dir, FILES_DIR) != 0) return false;
-  _cleanup_free_ char *members =
-      state_dir_canonical(f->state_dir[0] ? f->state_dir : FILES_STATE_DIR);
+  _cleanup_free_ char *members = state_dir_canonical(files_state_dir(f));
   return members != nullptr;
 }
 
 bool files_need_consent(struct files *f) {
-  const char *state_dir = f->state_dir[0] ? f->state_dir : FILES_STATE_DIR;
   struct stat st;
   const bool has_run = files_have_run(f);
   if (has_run)
     snprintf(f->error.text, sizeof f->error.text,
              "this machine has been a host already, as %.300s shows, and will not start as part of "
              "a new cluster (`kofn help cluster` explains how to change the existing one)",
-             state_dir);
+             files_state_dir(f));
   else
     snprintf(f->error.text, sizeof f->error.text, "%.500s exists", f->config);
   return has_run || (lstat(f->config, &st) == 0 && !is_sample(f->config));
@@ -106,8 +107,7 @@ static int file_make(const struct files *f, const char *path, const char *text, 
 }
 
 static bool secret_write(struct files *f, const char *path) {
-  uint8_t random[SECRET_BYTES];
-  char text[2 * SECRET_BYTES + 2] = "";
+  char text[SECRET_HEX_BYTES];
   struct stat st;
   if (stat(path, &st) == 0) {
     printf("Kept the existing %s.\n", path);
@@ -116,11 +116,9 @@ static bool secret_write(struct files *f, const char *path) {
     return true;
   }
   if (!random_is_available()) return files_fail(f, path, -ENOSYS);
-  random_fill(random, sizeof random);
-  hex_encode(random, sizeof random, text);
-  text[2 * SECRET_BYTES] = '\n';
+  secret_draw(text);
+  memcpy(text + FILES_SECRET_LEN, "\n", sizeof "\n");
   const int err = file_make(f, path, text, f->for_service ? 0640 : 0600);
-  explicit_bzero(random, sizeof random);
   explicit_bzero(text, sizeof text);
   if (err == 0) printf("Wrote %s.\n", path);
   return err == 0 || files_fail(f, path, err);

@@ -11,6 +11,7 @@
 #define FILES_STATE_DIR "/var/lib/kofn"
 #define FILES_USER "kofn"
 #define FILES_ROOT_KEY "KOFNROOT"
+#define FILES_SECRET_LEN 40
 
 struct files {
   char dir[CONFIG_PATH_BYTES_MAX + 1];
@@ -25,6 +26,7 @@ struct files {
 
 /* Names the files, and touches none. `dir` may be relative. */
 _must_check_ bool files_name(struct files *f, const char *dir);
+const char *files_state_dir(const struct files *f);
 /* Returns true, with the reason in f->error, if a person must agree before the configuration is
  * replaced. The package's own is replaced without, unless a host has run with it. */
 bool files_need_consent(struct files *f);

@@ -17,7 +17,6 @@
 #include "server/managed/invitation.h"
 
 #define LINE_BYTES 8192
-#define SECRET_LEN 40
 #define TRIAL_SECRET "stands-in-for-a-secret"
 
 struct init {
@@ -144,15 +143,14 @@ static int init_choose_pool(struct init *in) {
 
 /* ---- the files ---- */
 
-/* Returns the file for the caller to free, or NULL. `server` comes last, so that lines can be
+/* Returns the file for the caller to free. `server` comes last, so that lines can be
  * appended to it. With `secret`, the text has that in place of the files of the secrets. */
 static char *init_text(const struct init *in, const char *host_id, const char *secret) {
   const struct files *f = &in->files;
   bool v6 = false;
   char *text = nullptr;
   size_t len = 0;
-  FILE *out = open_memstream(&text, &len);
-  if (!out) return nullptr;
+  FILE *out = alloc_checked(open_memstream(&text, &len));
   for (size_t i = 0; i < json_array_size(in->sketch.hosts); i++)
     v6 = v6 || strchr(text_of(json_array_get(in->sketch.hosts, i), "name"), ':');
   fputs(
@@ -175,18 +173,17 @@ static char *init_text(const struct init *in, const char *host_id, const char *s
     fputc('\n', out);
   }
   if (host_id) fprintf(out, "  host: '%s'\n", host_id);
-  if (fclose(out) != 0) free(TAKE(text));
-  return text;
+  return alloc_checked(fclose(out) == 0 ? text : nullptr);
 }
 
 /* Checks the file as `kofn config check` will on this host, before anything is written. */
 static int init_check_host(const struct init *in, const struct config_host *host) {
   struct config *c = nullptr;
   struct config_error e = {"out of memory"};
-  char *text = init_text(in, host->id, TRIAL_SECRET);
+  _cleanup_free_ char *text = init_text(in, host->id, TRIAL_SECRET);
   int result = CMD_OK;
   fflush(stdout);
-  if (!text || config_from_text(in->files.config, slice_str(text), &c, &e) < 0)
+  if (config_from_text(in->files.config, slice_str(text), &c, &e) < 0)
     result = refuse(&e);
   else if (preflight_config(c, &e) < 0)
     result = cmd_misused("init",
@@ -194,7 +191,6 @@ static int init_check_host(const struct init *in, const struct config_host *host
                          "not for clients; leave it out to get 9001",
                          host->address, e.text);
   config_free(c);
-  free(text);
   return result;
 }
 
@@ -206,15 +202,14 @@ static void print_warning(const char *words) {
 static bool init_write(struct init *in, const struct config *c) {
   struct files *f = &in->files;
   struct config *checked = nullptr;
-  char *trial = init_text(in, c->hosts[0].id, nullptr), *text = init_text(in, nullptr, nullptr);
+  _cleanup_free_ char *trial = init_text(in, c->hosts[0].id, nullptr);
+  _cleanup_free_ char *text = init_text(in, nullptr, nullptr);
   snprintf(f->error.text, sizeof f->error.text, "out of memory");
-  const bool ok = trial && text && files_write_secrets(f) &&
+  const bool ok = files_write_secrets(f) &&
                   config_from_text(f->config, slice_str(trial), &checked, &f->error) == 0 &&
                   preflight_secrets(checked, true, print_warning, &f->error) == 0 &&
                   files_write_config(f, text);
   config_free(checked);
-  free(trial);
-  free(text);
   return ok;
 }
 
@@ -282,7 +277,7 @@ static void print_next(const struct init *in, const struct config *c) {
 
 static bool start_install(struct init *in, const struct config_host *self) {
   struct files *f = &in->files;
-  _cleanup_free_ char *text = alloc_checked(init_text(in, nullptr, TRIAL_SECRET));
+  _cleanup_free_ char *text = init_text(in, nullptr, TRIAL_SECRET);
   json_auto_t *fields = tree_parse(f->config, slice_str(text), &f->error);
   json_auto_t *own = fields ? install_split(fields, f->dir, &f->error) : nullptr;
   unsigned formatted = 0;
@@ -290,7 +285,7 @@ static bool start_install(struct init *in, const struct config_host *self) {
     char drawn[SECRET_HEX_BYTES];
     secret_draw(drawn);
     if (leaf->field->type == FIELD_SECRET)
-      tree_put(leaf, json_stringn(drawn, SECRET_LEN));
+      tree_put(leaf, json_stringn(drawn, FILES_SECRET_LEN));
     else if (strcmp(json_string_value(leaf->value), leaf->field->def ?: "") == 0)
       json_object_del(leaf->item, leaf->field->name);
   }
@@ -302,7 +297,7 @@ static bool start_install(struct init *in, const struct config_host *self) {
         false, f->error.text, sizeof f->error.text,
         "this machine has the drives or the state (%.800s) of a cluster; empty them "
         "to start a new one",
-        install_state_dir(f));
+        files_state_dir(f));
   json_auto_t *version = own ? version_new(fields, realtime_ms()) : nullptr;
   if (!version || !install_version(f, version)) return false;
   return install_file(f, own, self->id) && install_start(f);
@@ -359,9 +354,8 @@ static int init_finish(struct init *in, const struct config *c) {
   for (unsigned i = 0; i < c->host_count; i++)
     if (init_check_host(in, &c->hosts[i]) != CMD_OK) return CMD_REFUSED;
   if (in->a->dry_run) {
-    char *text = init_text(in, nullptr, nullptr);
-    printf("A dry run writes nothing. %s would be:\n\n%s", in->files.config, text ? text : "");
-    free(text);
+    _cleanup_free_ char *text = init_text(in, nullptr, nullptr);
+    printf("A dry run writes nothing. %s would be:\n\n%s", in->files.config, text);
     return CMD_OK;
   }
   if (in->a->start) return init_start(in, c);

@@ -32,10 +32,6 @@ bool install_name(struct files *f, const char *dir) {
   return true;
 }
 
-const char *install_state_dir(const struct files *f) {
-  return f->state_dir[0] ? f->state_dir : FILES_STATE_DIR;
-}
-
 /* ---- the two parts ---- */
 
 /* A listener is the same on all hosts if it is on all addresses, or on the loopback of machines
@@ -92,13 +88,13 @@ static bool directory_make(struct files *f, const char *path) {
 
 bool install_check_disk(struct files *f, const char *drive) {
   struct stat state, data, file;
-  if (stat(install_state_dir(f), &state) < 0 || stat(drive, &data) < 0 || stat(f->dir, &file) < 0 ||
+  if (stat(files_state_dir(f), &state) < 0 || stat(drive, &data) < 0 || stat(f->dir, &file) < 0 ||
       state.st_dev != data.st_dev || state.st_dev == file.st_dev)
     return true;
   return refuse(f,
                 "the cluster's secrets would lie in %.400s, on the disk of the drive %.400s; keep "
                 "the state directory on the system disk",
-                install_state_dir(f), drive);
+                files_state_dir(f), drive);
 }
 
 static const struct passwd *new_owner; /* nftw passes no argument */
@@ -135,12 +131,11 @@ bool install_drive(struct files *f, const char *drive, unsigned *formatted) {
 /* Root writes there as the directory's owner, so that the host can read and replace the files. */
 static bool owner_become(struct files *f) {
   struct stat st;
-  if (!directory_make(f, f->dir) || !directory_make(f, install_state_dir(f))) return false;
+  if (!directory_make(f, f->dir) || !directory_make(f, files_state_dir(f))) return false;
   return geteuid() != 0 ||
-         (stat(install_state_dir(f), &st) == 0 && setegid(st.st_gid) == 0 &&
+         (stat(files_state_dir(f), &st) == 0 && setegid(st.st_gid) == 0 &&
           seteuid(st.st_uid) == 0) ||
-         refuse(f, "cannot act as the owner of %.800s: %s", install_state_dir(f),
-                err_words(-errno));
+         refuse(f, "cannot act as the owner of %.800s: %s", files_state_dir(f), err_words(-errno));
 }
 
 static void owner_leave(void) {
@@ -148,16 +143,15 @@ static void owner_leave(void) {
 }
 
 bool install_version(struct files *f, json_t *version) {
-  const bool ok =
-      owner_become(f) && version_store(install_state_dir(f), version, &f->error) == 0 &&
-      version_activate(install_state_dir(f), version_id_of(version).text, &f->error) == 0;
+  const bool ok = owner_become(f) && version_store(files_state_dir(f), version, &f->error) == 0 &&
+                  version_activate(files_state_dir(f), version_id_of(version).text, &f->error) == 0;
   owner_leave();
   return ok;
 }
 
 char *install_invite(struct files *f, const char *member, const char *host, uint64_t valid_ms) {
   char *token = owner_become(f)
-                    ? invitation_make(install_state_dir(f), member, host, valid_ms, &f->error)
+                    ? invitation_make(files_state_dir(f), member, host, valid_ms, &f->error)
                     : nullptr;
   owner_leave();
   return token;

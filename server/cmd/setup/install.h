@@ -12,7 +12,6 @@
 
 /* Works like files_name. With a `dir`, the host is not the service, and keeps its state there. */
 _must_check_ bool install_name(struct files *f, const char *dir);
-const char *install_state_dir(const struct files *f);
 
 /* Takes the host's own part out of a whole configuration, and returns it. What stays is the
  * cluster's part, which carries the files that lie in `folder`. Returns NULL with an error. */

@@ -118,7 +118,7 @@ static bool secrets_load(struct join *j) {
                                          {"second_secret", "second_secret_file"}};
   char path[PATH_MAX + 32];
   struct slice found[2];
-  snprintf(path, sizeof path, "%s/" MANAGED_CURRENT "/" MANAGED_FILE, install_state_dir(&j->files));
+  snprintf(path, sizeof path, "%s/" MANAGED_CURRENT "/" MANAGED_FILE, files_state_dir(&j->files));
   json_auto_t *fields = tree_load(path, &j->files.error);
   const json_t *cluster = json_object_get(fields, "cluster");
   for (size_t i = 0; i < ARRAY_LEN(names); i++) {
@@ -152,11 +152,11 @@ static int join_fetch(struct join *j) {
   struct id128 cluster = {0};
   if (files_have_run(&j->files) && (hex_decode(slice_str(text_of(j->answer, "cluster_id")),
                                                cluster.bytes, sizeof cluster.bytes) < 0 ||
-                                    !state_dir_is_of(install_state_dir(&j->files), &cluster)))
+                                    !state_dir_is_of(files_state_dir(&j->files), &cluster)))
     return cmd_fail(
         CAUSE_CONFLICT,
         "kofn: this machine is a host of another cluster; to give that up, stop it, and empty %s",
-        install_state_dir(&j->files));
+        files_state_dir(&j->files));
   if (!install_version(&j->files, version) || !secrets_load(j)) return cmd_refuse(&j->files.error);
   printf("Fetched the configuration from %s.\n", j->a.address);
   return CMD_OK;
