@@ -23,15 +23,6 @@ static unsigned count_of(uint32_t set) {
   return (unsigned)__builtin_popcount(set);
 }
 
-static uint32_t lowest(uint32_t set, unsigned count) {
-  uint32_t picked = 0;
-  for (; count > 0; count--) {
-    picked |= set & -set;
-    set &= set - 1;
-  }
-  return picked;
-}
-
 /* The `count` cheapest of a set, the lowest where the price is equal. */
 static uint32_t cheapest(uint32_t set, unsigned count, const uint32_t *cost) {
   uint32_t picked = 0;
@@ -47,17 +38,10 @@ static uint32_t cheapest(uint32_t set, unsigned count, const uint32_t *cost) {
 }
 
 int codec_minimum(const struct codec *c, uint32_t have, uint32_t want, uint32_t *ret_sources) {
-  unsigned k = c->profile.k;
-  have &= codec_all(c);
-  if ((want & ~have) == 0) {
-    *ret_sources = want;
-    return 0;
-  }
-  if ((want & ~codec_all(c)) != 0) return ERR_INVALID;
-  if (c->profile.technique == TECHNIQUE_XOR3P)
-    return xor3p_minimum(k, have, want, nullptr, ret_sources);
-  if (count_of(have) < k) return ERR_UNAVAILABLE;
-  *ret_sources = lowest(have, k);
+  static const uint32_t alike[MAP_SLOTS_MAX];
+  if (want & ~(have & codec_all(c)))
+    return codec_minimum_with_cost(c, have, want, alike, ret_sources);
+  *ret_sources = want;
   return 0;
 }
 
@@ -77,11 +61,7 @@ int codec_minimum_with_cost(const struct codec *c, uint32_t have, uint32_t want,
     *ret_sources = want;
     return 0;
   }
-  if (count_of(have) < k) {
-    if ((want & ~have) != 0) return ERR_UNAVAILABLE;
-    *ret_sources = want;
-    return 0;
-  }
+  if (count_of(have) < k) return ERR_UNAVAILABLE;
   *ret_sources = cheapest(have, k, cost);
   return 0;
 }

@@ -71,7 +71,7 @@ static uint64_t group_price(unsigned k, unsigned set, unsigned want, unsigned j,
                             const uint32_t *cost) {
   uint64_t priced = 0, sum = 0;
   for (unsigned i = 0; i < GROUP_N; i++) {
-    uint32_t price = cost ? cost[group_chunk(k, i, j)] : 1;
+    uint32_t price = cost[group_chunk(k, i, j)];
     if (!(set >> i & 1) || price == 0) continue;
     priced++;
     sum += price;

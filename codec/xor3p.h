@@ -25,7 +25,7 @@ void xor3p_fill(unsigned k, uint8_t *rows);
 
 bool xor3p_gives(unsigned k, uint32_t have, uint32_t want);
 
-/* codec_minimum_with_cost, where not all that is wanted is at hand. cost NULL: all alike. */
+/* codec_minimum_with_cost, where not all that is wanted is at hand. */
 _must_check_ int xor3p_minimum(unsigned k, uint32_t have, uint32_t want, const uint32_t *cost,
                                uint32_t *ret_sources);
 
