@@ -6,7 +6,6 @@
 #include "codec/codec.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "codec/plan.h"
@@ -14,6 +13,7 @@
 #include "codec/stripe.h"
 #include "codec/xor3p.h"
 #include "config/base/err.h"
+#include "config/util/format.h"
 
 #define LIMITS_MAX 2
 
@@ -44,51 +44,41 @@ static int check_limits(const struct profile *p, char *why, size_t why_cap) {
     m_most = MAX(m_most, t->limits[i].m_max);
     if (p->m > t->limits[i].m_max) continue;
     if (p->k <= t->limits[i].k_max) return 0;
-    snprintf(why, why_cap, "%s with m=%u is proven only up to k=%u", name, p->m,
-             t->limits[i].k_max);
-    return ERR_INVALID;
+    return reason_write(ERR_INVALID, why, why_cap, "%s with m=%u is proven only up to k=%u", name,
+                        p->m, t->limits[i].k_max);
   }
-  if (t->m_min == m_most) {
-    snprintf(why, why_cap, "%s needs m=%u, not %u", name, m_most, p->m);
-  } else {
-    snprintf(why, why_cap, "%s is proven only up to m=%u, not for m=%u", name, m_most, p->m);
-  }
-  return ERR_INVALID;
+  if (t->m_min == m_most)
+    return reason_write(ERR_INVALID, why, why_cap, "%s needs m=%u, not %u", name, m_most, p->m);
+  return reason_write(ERR_INVALID, why, why_cap, "%s is proven only up to m=%u, not for m=%u", name,
+                      m_most, p->m);
 }
 
 static int check_xor3p(const struct profile *p, char *why, size_t why_cap) {
-  if (p->k % XOR3P_GROUP != 0) {
-    snprintf(why, why_cap, "xor3p needs k to be a multiple of %d, not %u", XOR3P_GROUP, p->k);
-    return ERR_INVALID;
-  }
-  if (p->m != p->k) {
-    snprintf(why, why_cap, "xor3p needs m=%u for k=%u (three parity chunks for three data), not %u",
-             p->k, p->k, p->m);
-    return ERR_INVALID;
-  }
+  if (p->k % XOR3P_GROUP != 0)
+    return reason_write(ERR_INVALID, why, why_cap, "xor3p needs k to be a multiple of %d, not %u",
+                        XOR3P_GROUP, p->k);
+  if (p->m != p->k)
+    return reason_write(ERR_INVALID, why, why_cap,
+                        "xor3p needs m=%u for k=%u (three parity chunks for three data), not %u",
+                        p->k, p->k, p->m);
   return 0;
 }
 
 int codec_check(const struct profile *p, char *why, size_t why_cap) {
-  if (p->technique >= TECHNIQUE_COUNT) {
-    snprintf(why, why_cap, "technique number %u is unknown", p->technique);
-    return ERR_INVALID;
-  }
-  if (p->k < 1 || profile_n(p) > MAP_SLOTS_MAX) {
-    snprintf(why, why_cap, "k=%u with m=%u is out of range (k at least 1, k+m at most %d)", p->k,
-             p->m, MAP_SLOTS_MAX);
-    return ERR_INVALID;
-  }
-  if (p->unit_bytes == 0 || p->unit_bytes % STRIPE_ALIGN != 0) {
-    snprintf(why, why_cap, "a stripe unit of %u bytes is not a multiple of %d", p->unit_bytes,
-             STRIPE_ALIGN);
-    return ERR_INVALID;
-  }
+  if (p->technique >= TECHNIQUE_COUNT)
+    return reason_write(ERR_INVALID, why, why_cap, "technique number %u is unknown", p->technique);
+  if (p->k < 1 || profile_n(p) > MAP_SLOTS_MAX)
+    return reason_write(ERR_INVALID, why, why_cap,
+                        "k=%u with m=%u is out of range (k at least 1, k+m at most %d)", p->k, p->m,
+                        MAP_SLOTS_MAX);
+  if (p->unit_bytes == 0 || p->unit_bytes % STRIPE_ALIGN != 0)
+    return reason_write(ERR_INVALID, why, why_cap,
+                        "a stripe unit of %u bytes is not a multiple of %d", p->unit_bytes,
+                        STRIPE_ALIGN);
   const struct technique_row *t = &techniques[p->technique];
-  if (p->m < t->m_min) {
-    snprintf(why, why_cap, "%s needs m of at least %u", technique_name(p->technique), t->m_min);
-    return ERR_INVALID;
-  }
+  if (p->m < t->m_min)
+    return reason_write(ERR_INVALID, why, why_cap, "%s needs m of at least %u",
+                        technique_name(p->technique), t->m_min);
   if (p->technique == TECHNIQUE_XOR3P) return check_xor3p(p, why, why_cap);
   if (p->k == 1 && t->replicates) return 0;
   return check_limits(p, why, why_cap);

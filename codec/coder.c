@@ -43,7 +43,7 @@ int coder_open(struct coder *c, const uint8_t *coefficients, unsigned k, unsigne
   } else {
     coder.tables = malloc((size_t)GF_TABLE_BYTES * k * rows);
     if (!coder.tables) return -ENOMEM;
-    if (gf_kernel_usable()) {
+    if (codec_uses_gfni()) {
       coder.products = malloc(sizeof *coder.products * k * rows);
       if (coder.products) fill_products(coder.products, coefficients, k, rows);
     }
@@ -96,7 +96,7 @@ static void run_products(const struct coder *c, const uint8_t *const *in, uint8_
 }
 
 bool coder_can_sum(const struct coder *c) {
-  return c->products && c->rows <= GF_KERNEL_ROWS_MAX && gf_kernel_usable();
+  return c->products && c->rows <= GF_KERNEL_ROWS_MAX && codec_uses_gfni();
 }
 
 void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
@@ -123,7 +123,7 @@ void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *
     run_xor(c, in, out, len);
     return;
   }
-  if (c->products && gf_kernel_usable()) {
+  if (c->products && codec_uses_gfni()) {
     run_products(c, in, out, len);
     return;
   }

@@ -39,10 +39,6 @@ uint64_t gf_kernel_matrix(uint8_t coefficient) {
   return matrices[coefficient];
 }
 
-bool codec_uses_gfni(void) {
-  return gf_kernel_usable();
-}
-
 #if defined(__x86_64__)
 
 #include <immintrin.h>
@@ -61,7 +57,7 @@ static bool gf_supported(void) {
          __builtin_cpu_supports("gfni") && __builtin_cpu_supports("vpclmulqdq");
 }
 
-bool gf_kernel_usable(void) {
+bool codec_uses_gfni(void) {
   return gf_supported() && !atomic_load_explicit(&gf_forbidden, memory_order_relaxed);
 }
 
@@ -215,13 +211,13 @@ TARGET_GF void gf_kernel_run(const uint64_t *products, unsigned k, unsigned rows
 
 #else
 
-bool gf_kernel_usable(void) {
+bool codec_uses_gfni(void) {
   return false;
 }
 
 void gf_kernel_run(const uint64_t *products, unsigned k, unsigned rows, const uint8_t *const *in,
                    uint8_t *const *out, size_t len, struct gf_sums *sums) {
-  /* never called: see gf_kernel_usable */
+  /* never called: see codec_uses_gfni */
 }
 
 #endif

@@ -2,7 +2,8 @@
  *
  * ISA-L 2.30 multiplies by looking nibbles up; where the CPU has GFNI a product is one instruction.
  * Parity and checksums then come out of one pass over the units, whose bytes are loaded once: the
- * multiplications and the folding of sums share the time that either would take. */
+ * multiplications and the folding of sums share the time that either would take. The kernel may
+ * run only if codec_uses_gfni. */
 #ifndef KOFN_CODEC_GF_KERNEL_H
 #define KOFN_CODEC_GF_KERNEL_H
 
@@ -16,9 +17,6 @@ struct gf_sums {
   uint32_t in[MAP_SLOTS_MAX], out[GF_KERNEL_ROWS_MAX];
   uint32_t out_summed; /* bit mask: of the other outputs no sum is taken */
 };
-
-/* Returns whether this CPU has the instructions and codec_allow_gfni has not switched them off. */
-bool gf_kernel_usable(void);
 
 /* The 8 x 8 bits that multiply a byte by `coefficient`. */
 uint64_t gf_kernel_matrix(uint8_t coefficient);

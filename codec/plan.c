@@ -178,28 +178,17 @@ struct plan_seat {
 };
 
 static thread_local struct plan_seat seats[PLAN_SEATS];
-static thread_local bool seats_owned; /* this thread's end will clear them */
-static pthread_key_t seats_key;
-static pthread_once_t seats_once = PTHREAD_ONCE_INIT;
-static bool seats_usable;
+static pthread_key_t seats_key; /* Its destructor clears the seats of a thread that ends. */
 
 static void seats_clear(void *arg) {
   for (unsigned i = 0; i < PLAN_SEATS; i++) {
     if (seats[i].id) plan_unref(seats[i].plan);
     seats[i] = (struct plan_seat){.id = 0};
   }
-  seats_owned = false;
 }
 
-static void seats_open(void) {
-  seats_usable = pthread_key_create(&seats_key, seats_clear) == 0;
-}
-
-static bool seats_own(void) {
-  if (seats_owned) return true;
-  pthread_once(&seats_once, seats_open);
-  seats_owned = seats_usable && pthread_setspecific(seats_key, seats) == 0;
-  return seats_owned;
+[[gnu::constructor]] static void seats_key_create(void) {
+  if (pthread_key_create(&seats_key, seats_clear)) abort();
 }
 
 static struct plan_seat *seat_of(const struct codec *c, uint32_t have, uint32_t want) {
@@ -222,7 +211,7 @@ int codec_decode(struct codec *c, uint32_t have, uint32_t want, uint8_t *const *
   int err = codec_plan_get(c, have, want, &plan);
   if (err < 0) return err;
   codec_plan_run(plan, units, len);
-  if (!seats_own()) {
+  if (pthread_setspecific(seats_key, seats) != 0) {
     plan_unref(plan);
     return 0;
   }

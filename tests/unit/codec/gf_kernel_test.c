@@ -90,7 +90,7 @@ static void check(struct bed *b, unsigned k, unsigned rows, size_t len, size_t s
 }
 
 Test(gf_kernel, products_and_sums_are_those_of_plain_arithmetic) {
-  if (!gf_kernel_usable()) cr_skip_test("this CPU has no AVX-512 with GFNI");
+  if (!codec_uses_gfni()) cr_skip_test("this CPU has no AVX-512 with GFNI");
   struct bed b;
   bed_open(&b);
   static const size_t lengths[] = {0,   1,   7,   63,  64,  65,   128, 200,
@@ -103,7 +103,7 @@ Test(gf_kernel, products_and_sums_are_those_of_plain_arithmetic) {
 }
 
 Test(gf_kernel, every_coefficient_multiplies_every_byte) {
-  if (!gf_kernel_usable()) cr_skip_test("this CPU has no AVX-512 with GFNI");
+  if (!codec_uses_gfni()) cr_skip_test("this CPU has no AVX-512 with GFNI");
   uint8_t bytes[256], product[256], *out = product;
   const uint8_t *in = bytes;
   for (unsigned i = 0; i < 256; i++) bytes[i] = (uint8_t)i;
