@@ -6,7 +6,7 @@
 #include "server/admin/handlers.h"
 #include "server/console/access.h"
 #include "server/console/op.h"
-#include "server/minio/health.h"
+#include "server/minio/minio.h"
 #include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/authenticate.h"
 

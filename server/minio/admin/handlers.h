@@ -23,9 +23,8 @@ madmin_handler madmin_policy_add, madmin_policy_list, madmin_policy_info, madmin
 madmin_handler madmin_policy_attach, madmin_policy_detach, madmin_policy_set,
     madmin_policy_entities;
 /* keys.c */
-madmin_handler madmin_key_add, madmin_key_update, madmin_key_remove;
-/* keys_list.c */
-madmin_handler madmin_key_list, madmin_key_list_bulk, madmin_key_info;
+madmin_handler madmin_key_add, madmin_key_update, madmin_key_remove, madmin_key_list,
+    madmin_key_list_bulk, madmin_key_info;
 
 /* These stand in users.c. */
 

@@ -16,7 +16,7 @@
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/http/relay.h"
-#include "server/minio/health.h"
+#include "server/minio/minio.h"
 #include "server/minio/move/steps.h"
 #include "server/xml/write.h"
 #include "storage/loop/env_uv_fiber.h"
