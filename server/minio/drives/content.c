@@ -50,6 +50,11 @@ static int stage_gather(struct minio_content *c, stage_fn *stage, uint64_t offse
 
 /* ---- shards ---- */
 
+/* A shard is a series of rows, hash | piece, one for each block. */
+static uint64_t row_bytes(const struct minio_version *v, uint64_t block_len) {
+  return HIGHWAY_LEN + DIV_UP(block_len, v->k);
+}
+
 static const struct minio_drive *shard_drive(const struct minio_content *c, unsigned i) {
   return &c->volume->sets[c->version->set].drives[c->version->shards[i].drive];
 }
@@ -86,12 +91,11 @@ static int shard_read(struct minio_content *c, unsigned i, void *out, size_t len
   return 0;
 }
 
-/* Reads one drive's piece of the current block. A shard is a row of hash | piece. */
+/* Reads one drive's piece of the current block. */
 static int piece_read(struct minio_content *c, unsigned i, uint8_t *out, size_t len) {
   const struct minio_version *v = c->version;
   uint8_t stated[HIGHWAY_LEN], actual[HIGHWAY_LEN];
-  const uint64_t offset =
-      c->block.offset / v->block_size * (HIGHWAY_LEN + DIV_UP(v->block_size, v->k));
+  const uint64_t offset = c->block.offset / v->block_size * row_bytes(v, v->block_size);
   int err = shard_read(c, i, stated, sizeof stated, offset);
   if (err == 0) err = shard_read(c, i, out, len, offset + sizeof stated);
   if (err < 0) return err;
@@ -180,7 +184,7 @@ static unsigned pieces_wanted(const struct minio_content *c) {
 static void shards_prefetch(struct minio_content *c, uint64_t offset) {
   const struct minio_version *v = c->version;
   if (offset < c->prefetched) return;
-  const uint64_t row_len = HIGHWAY_LEN + DIV_UP(v->block_size, v->k);
+  const uint64_t row_len = row_bytes(v, v->block_size);
   const uint64_t window = MAX(WINDOW_BYTES, (uint64_t)v->k * SHARD_WINDOW_BYTES_MIN);
   const uint64_t blocks = DIV_UP(MIN(window, c->part->stored_size - offset), v->block_size);
   c->prefetched = offset + blocks * v->block_size;
@@ -356,4 +360,53 @@ void minio_content_close(struct minio_content *c) {
 size_t minio_content_memory(const struct minio_version *v) {
   return 2 * MIN(v->size, MAX(v->block_size, FILE_BLOCK_BYTES)) +
          (v->compressed ? MIN(2 * v->size, S2_BLOCK_BYTES_MAX) : 0);
+}
+
+/* ---- the sizes of the files ---- */
+
+static uint64_t shard_bytes(const struct minio_version *v, const struct minio_part *part) {
+  const uint64_t rest = part->stored_size % v->block_size;
+  return part->stored_size / v->block_size * row_bytes(v, v->block_size) +
+         (rest ? row_bytes(v, rest) : 0);
+}
+
+static bool shard_is_whole(const struct minio_drive *d, const struct minio_key *key,
+                           const struct minio_version *v, const struct minio_shard *shard,
+                           const struct minio_part *part, struct config_error *e) {
+  char path[PATH_MAX], data_dir[MINIO_ID_BYTES];
+  struct stat st;
+  if (part->stored_size == 0 || (shard->inline_offset && v->part_count == 1)) return true;
+  minio_id_format(&shard->data_dir, data_dir);
+  minio_path(path, "%s/%s/part.%u", key->dir, data_dir, part->number);
+  const int err = fstatat(d->fd, path, &st, 0) < 0              ? -errno
+                  : (uint64_t)st.st_size < shard_bytes(v, part) ? ERR_BODY_SHORT
+                                                                : 0;
+  if (err < 0)
+    minio_fail(e, err, "too few shards are intact; %s/%s: %s", d->path, path,
+               minio_drive_error(err));
+  return err == 0;
+}
+
+/* It looks at the data shards first, which are those that the copy will read. */
+static unsigned part_count_shards(const struct minio_set *set, const struct minio_key *key,
+                                  const struct minio_version *v, const struct minio_part *part,
+                                  unsigned wanted, struct config_error *e) {
+  unsigned found = 0;
+  for (unsigned index = 0; index < set->width && found < wanted; index++) {
+    bool is_whole = false;
+    for (const struct minio_shard *s = v->shards; !is_whole && s < v->shards + v->shard_count; s++)
+      is_whole = s->index == index && shard_is_whole(&set->drives[s->drive], key, v, s, part, e);
+    found += is_whole;
+  }
+  return found;
+}
+
+unsigned minio_shard_files_count(const struct minio_volume *volume, const struct minio_key *key,
+                                 const struct minio_version *v, unsigned wanted,
+                                 struct config_error *e) {
+  unsigned found = wanted;
+  minio_fail(e, 0, "it has too few different shards");
+  for (unsigned i = 0; !volume->fs_mode && v->size && i < v->part_count; i++)
+    found = part_count_shards(&volume->sets[v->set], key, v, &v->parts[i], found, e);
+  return found;
 }

@@ -50,5 +50,10 @@ _must_check_ int minio_content_read_all(struct minio_content *c, struct byte_wri
 void minio_content_close(struct minio_content *c);
 /* Estimates the memory that a reader of the version takes. */
 size_t minio_content_memory(const struct minio_version *v);
+/* Returns how many shards have their full size in every part, up to `wanted`. If that is fewer, `e`
+ * names a file. A version without files has all that are wanted. */
+unsigned minio_shard_files_count(const struct minio_volume *volume, const struct minio_key *key,
+                                 const struct minio_version *v, unsigned wanted,
+                                 struct config_error *e);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "config/config.h"
 #include "server/catalog/model.h"
-#include "server/minio/drives/shard_files.h"
+#include "server/minio/drives/content.h"
 #include "server/minio/drives/system.h"
 #include "server/minio/drives/walk.h"
 #include "server/minio/move/state.h"
