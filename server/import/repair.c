@@ -72,12 +72,6 @@ static int kept_load(struct version_repair *v) {
 
 /* ---- one version ---- */
 
-static struct copy_candidate candidate_of(const struct minio_key *key,
-                                          const struct minio_version *v) {
-  return (struct copy_candidate){key->name, slice_str(v->id), v->time_ns / 1000000,
-                                 .etag = remote_headers_find(written(&v->facts), "etag")};
-}
-
 static void version_report(const struct repair *p, const struct copy_redo *job,
                            enum import_finding_kind kind, const char *words, const char *reason) {
   char why[2 * CATALOG_WORDS_BYTES];
@@ -109,7 +103,7 @@ static void result_report(const struct repair *p, const struct copy_redo *job,
 
 static _waits_ void version_repair(struct repair *p, const struct minio_key *key,
                                    const struct minio_version *v) {
-  const struct copy_candidate candidate = candidate_of(key, v);
+  const struct copy_candidate candidate = minio_candidate(key, v);
   const bool had_arrived = ledger_has(&p->ledger, &candidate);
   const bool was_rejected =
       ledger_is_marked(&p->ledger, LEDGER_REJECTED, &(struct copy_candidate){key->name});
@@ -171,7 +165,7 @@ static int walk_step(void *arg) {
     p->keys++;
     bool has_affected = false;
     for (size_t i = 0; key && i < key->count; i++) {
-      const struct copy_candidate candidate = candidate_of(key, &key->versions[i]);
+      const struct copy_candidate candidate = minio_candidate(key, &key->versions[i]);
       const bool affected = is_affected(p, &key->versions[i]);
       p->unconfirmed += affected || !ledger_has(&ledger, &candidate);
       has_affected |= affected;

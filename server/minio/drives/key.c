@@ -398,6 +398,11 @@ struct minio_version *minio_key_version(const struct minio_key *key, struct slic
   return nullptr;
 }
 
+struct copy_candidate minio_candidate(const struct minio_key *key, const struct minio_version *v) {
+  return (struct copy_candidate){key->name, slice_str(v->id), v->time_ns / 1000000, v->marker,
+                                 .etag = minio_version_etag(v)};
+}
+
 void minio_key_unref(struct minio_key *key) {
   if (!key || --key->refs > 0) return;
   for (size_t i = 0; i < key->count; i++) minio_version_free(&key->versions[i]);

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_MINIO_DRIVES_KEY_H
 
 #include "config/base/list.h"
+#include "server/copy/copy.h"
 #include "server/minio/drives/drive.h"
 #include "server/minio/drives/format/version.h"
 
@@ -26,6 +27,8 @@ struct minio_key *minio_key_load(struct minio_volume *v, const char *path, const
 json_t *minio_key_data_dirs(const struct minio_volume *v, const char *dir, const bool *sets);
 /* Returns NULL if the key has no version with this id. */
 struct minio_version *minio_key_version(const struct minio_key *key, struct slice id);
+/* Returns the version as an import puts it into a ledger. It borrows from both arguments. */
+struct copy_candidate minio_candidate(const struct minio_key *key, const struct minio_version *v);
 void minio_key_unref(struct minio_key *key);
 
 static inline void minio_key_unrefp(struct minio_key **key) {

@@ -131,17 +131,13 @@ static _waits_ enum outcome source_survey(struct copy_store *store, struct slice
   return OUTCOME_OK;
 }
 
-static struct slice version_etag(const struct minio_version *v) {
-  return remote_headers_find(written(&v->facts), "etag");
-}
-
 static void page_add(struct page *page, const struct minio_key *key, size_t from, size_t end) {
   for (size_t i = from; i < end; i++) {
     const struct minio_version *v = &key->versions[i];
     struct copy_version *listed =
         alloc_checked(version_clone((struct copy_version){.key = key->name,
                                                           .id = slice_str(v->id),
-                                                          .etag = version_etag(v),
+                                                          .etag = minio_version_etag(v),
                                                           .size = v->size,
                                                           .time_ms = v->time_ns / 1000000,
                                                           .marker = v->marker}));
@@ -235,7 +231,8 @@ static enum outcome version_check(const struct copy_object *o, const struct mini
   if (v && v->problem)
     return v->state == MINIO_UNSUPPORTED ? explain(OUTCOME_UNSUPPORTED, why, "%s", v->problem)
                                          : damage_explain(o->store->arg, v->problem, why);
-  if (v && v->size == o->size && slice_eq(version_etag(v), o->listed->etag)) return OUTCOME_OK;
+  if (v && v->size == o->size && slice_eq(minio_version_etag(v), o->listed->etag))
+    return OUTCOME_OK;
   explain(OUTCOME_STALE, why, WHY_CHANGED);
   return OUTCOME_STALE;
 }

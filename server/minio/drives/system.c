@@ -10,7 +10,7 @@
 #include "server/minio/drives/walk.h"
 
 static bool etag_fits(const struct minio_version *v, struct slice bytes) {
-  const struct slice etag = remote_headers_find(written(&v->facts), "etag");
+  const struct slice etag = minio_version_etag(v);
   uint8_t stated[MD5_LEN], actual[MD5_LEN];
   struct digest md5;
   if (etag_parts(etag) || !etag_digest(etag, stated)) return true;

@@ -82,7 +82,7 @@ static bool key_judge(const struct count *c, const struct minio_key *key, bool n
 
 static void key_count(struct count *c, const struct minio_key *key) {
   for (const struct minio_version *v = key->versions; v && v < key->versions + key->count; v++) {
-    const struct copy_candidate version = move_candidate(key, v);
+    const struct copy_candidate version = minio_candidate(key, v);
     const bool is_new = !ledger_has(&c->ledger, &version);
     c->all.versions++;
     c->all.bytes += v->size;

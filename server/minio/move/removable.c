@@ -20,8 +20,8 @@ static struct comparison *comparison_of(struct import_hooks *hooks) {
   return container_of(hooks, struct comparison, hooks);
 }
 
-static struct slice key_path(const char *bucket, struct slice key, char room[PATH_MAX]) {
-  return slice_str(minio_path(room, "%s/%.*s", bucket, (int)key.len, (const char *)key.data));
+static const char *key_path(const char *bucket, struct slice key, char room[PATH_MAX]) {
+  return minio_path(room, "%s/%.*s", bucket, (int)key.len, (const char *)key.data);
 }
 
 static void on_bucket_began(struct import_hooks *hooks, const char *name) {
@@ -32,7 +32,7 @@ static void on_equal(struct import_hooks *hooks, const struct copy_candidate *ve
   const struct comparison *c = comparison_of(hooks);
   struct copy_candidate entry = *version;
   char path[PATH_MAX];
-  entry.key = key_path(c->bucket, version->key, path);
+  entry.key = slice_str(key_path(c->bucket, version->key, path));
   ledger_add(&c->removal->this_run, &entry);
 }
 
@@ -41,8 +41,7 @@ static bool on_screen(struct import_hooks *hooks, struct copy_finding *f) {
   struct comparison *c = comparison_of(hooks);
   char path[PATH_MAX];
   if (f->kind != COPY_FAILED && f->kind != COPY_UNSUPPORTED && !f->bytes_differ) return false;
-  const struct copy_candidate entry = removal_entry(key_path(c->bucket, f->key, path));
-  ledger_mark(&c->removal->this_run, LEDGER_DOUBTED, &entry);
+  path_mark(&c->removal->this_run, LEDGER_DOUBTED, key_path(c->bucket, f->key, path));
   c->has_failed |= f->key.len == 0;
   return true;
 }
@@ -86,13 +85,12 @@ static int objects_compare(struct removal *r) {
 
 /* The base tells what was never migrated from what an operator has changed in kofn since. */
 static void settings_compare(struct removal *r) {
-  const struct copy_candidate entry = removal_entry(SLICE_LIT(MINIO_SYSTEM));
   const struct import_options options = {
       .verify = true, .scope = IMPORT_PLAN_SETTINGS, .volume_flags = MINIO_RETIRED};
   struct comparison c = {{on_setting_finding}, r};
-  if (ledger_is_marked(&r->removable, LEDGER_REMOVABLE, &entry)) return;
+  if (set_has(&r->removable, LEDGER_REMOVABLE, SLICE_LIT(MINIO_SYSTEM))) return;
   if (comparison_run(&c, options) != CMD_OK) r->tally.has_unmigrated_settings = true;
-  if (!r->tally.has_unmigrated_settings) ledger_mark(&r->removable, LEDGER_REMOVABLE, &entry);
+  if (!r->tally.has_unmigrated_settings) path_mark(&r->removable, LEDGER_REMOVABLE, MINIO_SYSTEM);
 }
 
 /* ---- the keys ---- */
@@ -111,7 +109,7 @@ static bool parity_agrees(struct minio_volume *volume, const struct minio_key *k
 static const char *version_objection(struct removal *r, struct ledger *migrated,
                                      const struct minio_key *key, const struct minio_version *v,
                                      struct version_facts facts) {
-  const struct copy_candidate version = move_candidate(key, v);
+  const struct copy_candidate version = minio_candidate(key, v);
   struct copy_candidate compared = version;
   compared.key = slice_str(key->path);
   facts.is_unreadable = v->problem;
@@ -138,16 +136,6 @@ static const char *version_objection(struct removal *r, struct ledger *migrated,
       return "release 0.4.0 may have migrated wrong bytes, and kofn no longer has them to compare";
   }
   return nullptr;
-}
-
-static void path_mark(struct ledger *set, enum ledger_mark mark, const char *path) {
-  const struct copy_candidate entry = removal_entry(slice_str(path));
-  ledger_mark(set, mark, &entry);
-}
-
-static bool path_is_marked(struct ledger *set, enum ledger_mark mark, const char *path) {
-  const struct copy_candidate entry = removal_entry(slice_str(path));
-  return ledger_is_marked(set, mark, &entry);
 }
 
 /* Names the versions with a lock that was left out. Returns true if the key stays for them. */
@@ -196,7 +184,7 @@ static void parents_release(struct removal *r, const struct minio_key *key) {
 
 static void key_judge(struct removal *r, struct ledger *migrated, const struct minio_key *key) {
   const struct version_facts facts = {
-      .was_released = path_is_marked(&r->removable, LEDGER_REMOVABLE, key->dir),
+      .was_released = set_has(&r->removable, LEDGER_REMOVABLE, slice_str(key->dir)),
       .is_fs_file = r->reader->fs_mode && key->dir[strlen(key->dir) - 1] != '/'};
   if (r->reader->fs_mode) parents_release(r, key);
   for (size_t i = 0; i < key->count; i++) {
@@ -205,7 +193,7 @@ static void key_judge(struct removal *r, struct ledger *migrated, const struct m
     key_keep(r, key, key->versions[i].id, objection);
     return;
   }
-  if (path_is_marked(&r->this_run, LEDGER_DOUBTED, key->path)) {
+  if (set_has(&r->this_run, LEDGER_DOUBTED, slice_str(key->path))) {
     key_keep(r, key, nullptr, "kofn's copy cannot be read or differs; see above");
     return;
   }

@@ -30,8 +30,12 @@ struct removal {
 /* Compares, fills the sets, and reports what stays. Returns an exit status, after a message. */
 _must_check_ int removal_judge(struct removal *r);
 
-static inline struct copy_candidate removal_entry(struct slice path) {
-  return (struct copy_candidate){path};
+static inline void path_mark(struct ledger *set, enum ledger_mark mark, const char *path) {
+  ledger_mark(set, mark, &(struct copy_candidate){slice_str(path)});
+}
+
+static inline bool set_has(struct ledger *set, enum ledger_mark mark, struct slice path) {
+  return ledger_is_marked(set, mark, &(struct copy_candidate){path});
 }
 
 #endif

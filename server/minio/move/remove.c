@@ -144,11 +144,6 @@ static struct slice parent_of(struct slice path) {
   return slice_of(path.data, slash ? (size_t)(slash - path.data) : 0);
 }
 
-static bool set_has(struct ledger *set, enum ledger_mark mark, struct slice path) {
-  const struct copy_candidate entry = removal_entry(path);
-  return ledger_is_marked(set, mark, &entry);
-}
-
 static void leftover_name(struct sweep *s, const char *volume, struct slice dir, bool is_judged) {
   struct removal *r = s->removal;
   struct path path;

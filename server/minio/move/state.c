@@ -120,11 +120,6 @@ void move_ledger_open(const char *state_dir, const char *bucket, struct ledger *
   if (has_base(names)) ledger_open(l, path_in(work.text, name ? name : first).text);
 }
 
-struct copy_candidate move_candidate(const struct minio_key *key, const struct minio_version *v) {
-  return (struct copy_candidate){key->name, slice_str(v->id), v->time_ns / 1000000, v->marker,
-                                 .etag = remote_headers_find(written(&v->facts), "etag")};
-}
-
 void move_state_discard(const char *state_dir) {
   const struct path work = path_in(state_dir, WORK);
   files_remove(work.text, "", nullptr);

@@ -22,8 +22,6 @@ bool move_state_exists(const char *state_dir);
 /* The ledger goes by the bucket's name, so it outlasts a bucket that clients delete and create
  * again. l->err is -ENOENT unless the state exists. */
 void move_ledger_open(const char *state_dir, const char *bucket, struct ledger *l);
-/* Returns the version as the import has put it into a ledger. It borrows from both arguments. */
-struct copy_candidate move_candidate(const struct minio_key *key, const struct minio_version *v);
 
 /* Brings the record's files into `state_dir`, unless that has them or newer ones. Returns -ENOENT
  * if they are lost. */

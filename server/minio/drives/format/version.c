@@ -165,20 +165,16 @@ struct minio_version minio_version_of(const struct minio_record *r, const char *
 
 /* ---- evidence: this follows object_put and upload_prepare in server/copy ---- */
 
-static struct slice etag_of(const struct minio_version *v) {
-  return remote_headers_find(written(&v->facts), "etag");
-}
-
 static bool parts_are_kept(const struct minio_version *v) {
   for (unsigned i = 0; i < v->part_count; i++)
     if (v->parts[i].size > PUT_BYTES_MAX) return false;
-  return etag_parts(etag_of(v)) == v->part_count;
+  return etag_parts(minio_version_etag(v)) == v->part_count;
 }
 
 static bool checksum_is_checked(const struct minio_version *v) {
   const struct stated_checksum sum = facts_checksum(written(&v->facts));
   if (!sum.value.data || parts_are_kept(v)) return sum.value.data;
-  const bool in_one_put = !etag_parts(etag_of(v)) && v->size <= PUT_BYTES_MAX;
+  const bool in_one_put = !etag_parts(minio_version_etag(v)) && v->size <= PUT_BYTES_MAX;
   return !sum.composite && (in_one_put || checksum_combines(sum.kind));
 }
 
@@ -192,5 +188,6 @@ bool minio_version_proves_itself(const struct minio_version *v) {
   if (v->state != MINIO_READABLE) return false;
   if (v->k == 0 || minio_version_proves_itself_without_etag(v)) return true; /* 0: FS mode */
   if (v->stays_compressed) return false;
-  return etag_digest(etag_of(v), md5) && (!etag_parts(etag_of(v)) || parts_are_kept(v));
+  return etag_digest(minio_version_etag(v), md5) &&
+         (!etag_parts(minio_version_etag(v)) || parts_are_kept(v));
 }

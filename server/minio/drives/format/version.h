@@ -53,4 +53,8 @@ void minio_version_reject(struct minio_version *v, enum minio_state state, const
     _printf_(3, 4);
 void minio_version_free(struct minio_version *v);
 
+static inline struct slice minio_version_etag(const struct minio_version *v) {
+  return remote_headers_find(written(&v->facts), "etag");
+}
+
 #endif
