@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/trim.h"
 #include "server/catalog/shape.h"
+#include "server/http/token.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "server/import/policy.h"
@@ -74,13 +75,11 @@ static void policy_add(struct export *e, const char *name, json_t *policy) {
 /* Returns an entry with the policies of a mapping. MinIO passes over those that are gone. */
 static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) {
   json_t *links = json_array();
-  for (const char *at = text_of(mapping, "policy"); *at; at += *at == ',') {
-    const size_t len = strcspn(at, ",");
-    const struct slice word = trim(slice_of(at, len));
+  for (struct slice rest = slice_str(text_of(mapping, "policy")); rest.len;) {
+    const struct slice word = trim(http_cut(&rest, ','));
     json_auto_t *name = json_stringn((const char *)word.data, word.len);
     if (json_object_get(e->files[POLICIES], json_string_value(name)))
       import_put(e->f, links, nullptr, TAKE(name));
-    at += len;
   }
   return json_pack("{s:b, s:o}", "enabled", enabled, "policies", links);
 }

@@ -1,7 +1,7 @@
 /* attach.c: who has which policy: `mc admin policy attach`, `detach` and `entities`, and the `set`
  * of older clients. */
 #include "config/util/format.h"
-#include "server/json/member.h"
+#include "server/catalog/model.h"
 #include "server/minio/admin/handlers.h"
 
 static json_t *now_json(const struct madmin_call *call) {
@@ -29,12 +29,11 @@ static _waits_ bool links_change(struct madmin_call *call, bool attaches) {
     if (!policy || names_have(json_object_get(holder, "policies"), policy) != attaches)
       json_array_append(due, json_array_get(asked, i));
   }
-  const bool is_idle = json_array_size(due) == 0;
-  const char *field = attaches ? "add_policies" : "remove_policies";
-  if (!is_idle && !madmin_change(call, kind, name, json_pack("{s:O}", field, due))) return false;
-  if (is_idle)
+  if (json_array_size(due) == 0)
     return madmin_refuse(call, MADMIN_ALREADY_APPLIED,
                          "The specified policy change is already in effect.");
+  const char *field = attaches ? "add_policies" : "remove_policies";
+  if (!madmin_change(call, kind, name, json_pack("{s:O}", field, due))) return false;
   return madmin_answer_encrypted(
       call, json_pack("{s:O, s:o}", attaches ? "policiesAttached" : "policiesDetached", due,
                       "updatedAt", now_json(call)));
@@ -113,16 +112,15 @@ static void holders_add(json_t *by_policy, const json_t *entries, const char *ki
 
 /* With NULL for `names` it describes every policy that is attached. */
 static json_t *policy_mappings(const json_t *users, const json_t *groups, const json_t *names) {
-  json_auto_t *by_policy = json_object(), *found = json_array();
-  json_t *list = json_array();
+  json_auto_t *by_policy = json_object();
   holders_add(by_policy, users, "users");
   holders_add(by_policy, groups, "groups");
-  for (void *it = json_object_iter(by_policy); it; it = json_object_iter_next(by_policy, it))
-    if (!names || names_have(names, json_object_iter_key(it)))
-      json_array_append_new(found, json_string(json_object_iter_key(it)));
-  json_auto_t *sorted = names_sorted(found);
-  for (size_t i = 0; i < json_array_size(sorted); i++)
-    json_array_append(list, json_object_get(by_policy, names_at(sorted, i)));
+  _cleanup_free_ const char **sorted = catalog_sorted_keys(by_policy);
+  if (!sorted) return nullptr;
+  json_t *list = json_array();
+  for (const char **name = sorted; *name; name++)
+    if (!names || names_have(names, *name))
+      json_array_append(list, json_object_get(by_policy, *name));
   return list;
 }
 

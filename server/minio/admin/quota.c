@@ -55,9 +55,8 @@ _waits_ bool madmin_quota_set(struct madmin_call *call) {
   if (bytes < 0)
     return madmin_refuse(call, MADMIN_INVALID_ARGUMENT,
                          "a quota is a number of bytes up to 4096 PiB");
-  if ((type[0] && strcmp(type, "hard") != 0) ||
-      json_number_value(json_object_get(call->body, "rate")) > 0 ||
-      json_number_value(json_object_get(call->body, "requests")) > 0)
+  if ((type[0] && strcmp(type, "hard") != 0) || real_of(call->body, "rate") > 0 ||
+      real_of(call->body, "requests") > 0)
     return madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
                          "kofn offers only a hard quota of bytes here");
   if (!bucket_find(call)) return false;

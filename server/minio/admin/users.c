@@ -27,10 +27,6 @@ static bool is_stored(const json_t *entry) {
   return strcmp(text_of(entry, "source"), "stored") == 0;
 }
 
-static bool is_enabled(const json_t *entry) {
-  return json_is_true(json_object_get(entry, "enabled"));
-}
-
 /* ---- for all handlers ---- */
 
 _waits_ bool madmin_status_set(struct madmin_call *call, enum directory_kind kind,
@@ -44,7 +40,7 @@ _waits_ bool madmin_status_set(struct madmin_call *call, enum directory_kind kin
 }
 
 const char *madmin_status_of(const json_t *entry) {
-  return is_enabled(entry) ? "enabled" : "disabled";
+  return flag_of(entry, "enabled") ? "enabled" : "disabled";
 }
 
 const char *madmin_user_shown(const struct madmin_call *call, const char *name) {
@@ -131,7 +127,7 @@ static _waits_ bool add_check_request(struct madmin_call *call, const char *name
 static _waits_ bool add_set_user(struct madmin_call *call, const char *name, const json_t *user) {
   const bool enables = strcmp(text_of(call->body, "status"), "disabled") != 0;
   if (user)
-    return is_enabled(user) == enables ||
+    return flag_of(user, "enabled") == enables ||
            madmin_change(call, DIRECTORY_USERS, name, json_pack("{s:b}", "enabled", enables));
   json_t *in = json_pack("{s:s, s:b, s:s}", "name", name, "enabled", enables, "dialect",
                          dialect_name(DIALECT_MINIO));
@@ -156,22 +152,20 @@ static _waits_ bool add_create_key(struct madmin_call *call, const char *name, c
  * of the dialect minio may change its own secret, although it may not change its other keys. */
 static _waits_ bool add_change_key(struct madmin_call *call, const char *name, const json_t *key) {
   const char *secret = text_of(call->body, "secretKey");
-  if (is_enabled(key) && secret[0] && strcmp(text_of(key, "secret_key"), secret) == 0) return true;
+  if (flag_of(key, "enabled") && secret[0] && strcmp(text_of(key, "secret_key"), secret) == 0)
+    return true;
   const struct s3_identity *caller = call->op->identity;
   if (strcmp(name, caller->access_key) == 0 &&
       strcmp(text_of(key, "secret_key"), caller->secret_key) != 0)
     return madmin_deny(call, "your secret key has just been replaced");
-  const bool included = is_enabled(key) && strcmp(text_of(key, "policy"), "readwrite") == 0 &&
+  const bool included = flag_of(key, "enabled") &&
+                        strcmp(text_of(key, "policy"), "readwrite") == 0 &&
                         (!call->only_own || madmin_caller_is_minio(call));
   const struct directory_request r = {
       DIRECTORY_KEYS, DIRECTORY_CHANGE, name,
       .in = json_pack("{s:s, s:o*}", "secret_key", secret, "enabled",
-                      is_enabled(key) ? nullptr : json_true())};
+                      flag_of(key, "enabled") ? nullptr : json_true())};
   return included ? madmin_ask_as_root(call, r, nullptr) : madmin_ask(call, r, nullptr);
-}
-
-static json_int_t created_of(const json_t *entry) {
-  return json_integer_value(json_object_get(entry, "created"));
 }
 
 _waits_ bool madmin_user_add(struct madmin_call *call) {
@@ -188,7 +182,8 @@ _waits_ bool madmin_user_add(struct madmin_call *call) {
                          "this user is defined in the configuration file");
 
   /* A key that has outlasted its user never works for a later user of that name. */
-  const bool orphaned = key && (!user || (!call->only_own && created_of(key) < created_of(user)));
+  const bool orphaned =
+      key && (!user || (!call->only_own && number_of(key, "created") < number_of(user, "created")));
   const struct directory_request remove_key = {DIRECTORY_KEYS, DIRECTORY_REMOVE, name};
   if (orphaned && !madmin_ask_as_root(call, remove_key, nullptr)) return false;
   if (!add_set_user(call, name, user)) return false;

@@ -101,8 +101,7 @@ static int set_buckets_list(struct minio_volume *v, const struct minio_set *set,
   }
   for (size_t i = 0; i < json_array_size(seen); i++) {
     name = json_string_value(json_array_get(seen, i));
-    json_object_set_new(counts, name,
-                        json_integer(json_integer_value(json_object_get(counts, name)) + 1));
+    json_object_set_new(counts, name, json_integer(number_of(counts, name) + 1));
   }
   json_object_foreach(counts, name, count) {
     if (2 * (json_integer_value(count) + unknown) >= set->width)

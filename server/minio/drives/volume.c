@@ -132,8 +132,7 @@ static int drive_place(struct minio_volume *v, json_t *pools, const struct minio
     for (size_t i = 0; i < f->set_count; i++)
       v->sets[v->set_count++] = (struct minio_set){.width = f->width, .missing = f->width};
   }
-  struct minio_set *set =
-      &v->sets[(size_t)json_integer_value(json_object_get(pools, f->pool)) + f->set];
+  struct minio_set *set = &v->sets[(size_t)number_of(pools, f->pool) + f->set];
   struct minio_drive *d = &set->drives[f->position];
   if (d->path)
     return minio_fail(e, ERR_REFUSED, "%s and %s are the same drive of MinIO", d->path, dir);

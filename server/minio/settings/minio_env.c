@@ -14,6 +14,7 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "config/words.h"
 #include "server/access/exposure.h"
 #include "server/minio/settings/minio_value.h"
 #include "server/minio/settings/minio_variables.h"
@@ -82,10 +83,8 @@ static int bucket_add(struct translation *t, const char *name, const char *anony
 
 /* The value is like "photos:download,logs". */
 static bool bucket_is_valid(const char *name, const char *anonymous) {
-  static const char *const permissions[] = {"none", "download", "upload", "public"};
-  for (size_t i = 0; i < ARRAY_LEN(permissions); i++)
-    if (strcmp(anonymous, permissions[i]) == 0) return s3_bucket_name_valid(slice_str(name));
-  return false;
+  return words_have("none download upload public", slice_str(anonymous)) &&
+         s3_bucket_name_valid(slice_str(name));
 }
 
 /* MinIO itself ignores Bitnami's variable, so a mistake in it must not stop `minio server`. */
@@ -135,10 +134,6 @@ static const take_fn takers[MINIO_EFFECTS] = {
 
 /* ---- webhooks: WEBHOOK + a key + "_ID", or without an id for the one named "_" ---- */
 
-static const struct {
-  const char *key, *field;
-} webhook_keys[] = {{"ENABLE", nullptr}, {"ENDPOINT", "url"}, {"AUTH_TOKEN", "secret"}};
-
 static const char *webhook_text(const struct translation *t, const char *name) {
   const char *text = minio_env_text(name);
   return text ? text : json_string_value(json_object_get(t->stored, name));
@@ -157,23 +152,20 @@ static int webhook_add(struct translation *t, const char *enable, const char *su
   if (!item) return schema_no_memory(t->raw);
   int err = set(t, SECTION_WEBHOOKS, item, "name", suffix[0] ? suffix + 1 : "_", enable);
   if (err == 0) err = set(t, SECTION_WEBHOOKS, item, "format", "minio", enable);
-  for (size_t i = 1; err == 0 && i < ARRAY_LEN(webhook_keys); i++) {
-    snprintf(name, sizeof name, WEBHOOK "%s%.100s", webhook_keys[i].key, suffix);
-    const char *text = webhook_text(t, name);
-    if (text)
-      err = set(t, SECTION_WEBHOOKS, item, webhook_keys[i].field, text, name);
-    else if (i == 1)
-      err = start_refuse(t->raw->error, "environment: %s: %s is missing", enable, name);
-  }
-  return err;
+  if (err < 0) return err;
+  snprintf(name, sizeof name, WEBHOOK "ENDPOINT%.100s", suffix);
+  if (!webhook_text(t, name))
+    return start_refuse(t->raw->error, "environment: %s: %s is missing", enable, name);
+  err = set(t, SECTION_WEBHOOKS, item, "url", webhook_text(t, name), name);
+  snprintf(name, sizeof name, WEBHOOK "AUTH_TOKEN%.100s", suffix);
+  if (err < 0 || !webhook_text(t, name)) return err;
+  return set(t, SECTION_WEBHOOKS, item, "secret", webhook_text(t, name), name);
 }
 
-/* Returns what follows the key in the name of a webhook's variable, or NULL. */
-static const char *webhook_suffix(const char *name, const char *key) {
-  if (strncmp(name, WEBHOOK, strlen(WEBHOOK)) != 0) return nullptr;
-  name += strlen(WEBHOOK);
-  if (strncmp(name, key, strlen(key)) != 0) return nullptr;
-  name += strlen(key);
+/* Returns what follows ENABLE in the name of a webhook's switch, or NULL for any other name. */
+static const char *webhook_suffix(const char *name) {
+  if (strncmp(name, WEBHOOK "ENABLE", strlen(WEBHOOK "ENABLE")) != 0) return nullptr;
+  name += strlen(WEBHOOK "ENABLE");
   return !name[0] || name[0] == '_' ? name : nullptr;
 }
 
@@ -198,11 +190,11 @@ int minio_env_add_webhooks(struct raw *raw, json_t *stored, struct start_notes *
   json_t *unused;
   int err = 0;
   for (char *const *at = environ; err == 0 && minio_name_next(&at, name);) {
-    const char *suffix = webhook_suffix(name, "ENABLE");
+    const char *suffix = webhook_suffix(name);
     if (suffix) err = webhook_add(&t, name, suffix);
   }
   json_object_foreach(stored, key, unused) {
-    const char *suffix = webhook_suffix(key, "ENABLE");
+    const char *suffix = webhook_suffix(key);
     if (err == 0 && suffix && !minio_env_text(key)) err = webhook_add_stored(&t, key, suffix);
   }
   return err;
@@ -405,10 +397,9 @@ static int auto_encryption_set(struct config *s, struct config_error *e) {
 
 int minio_env_add_keys(struct config *s, struct start_notes *notes,
                        struct config_error *ret_error) {
-  struct minio_value key = {""};
+  _cleanup_(minio_value_free) struct minio_value key = {""};
   int err = root_add(s, notes, ret_error);
   if (err == 0) err = minio_value_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
   if (err == 0 && key.text) err = cipher_key_add(s, &key, ret_error);
-  minio_value_free(&key);
   return err < 0 ? err : auto_encryption_set(s, ret_error);
 }

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/util/base64.h"
+#include "server/catalog/model.h"
 #include "server/copy/format/facts.h"
 #include "server/identity/users_record.h"
 #include "server/minio/admin/envelope.h"
@@ -108,24 +109,16 @@ static void context_put_string(struct byte_writer *w, const char *text) {
   put_u8(w, '"');
 }
 
-static int name_cmp(const void *a, const void *b) {
-  return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static bool context_put(struct byte_writer *w, json_t *context) {
-  _cleanup_free_ const char **names = xcalloc(json_object_size(context), sizeof *names);
-  const char *name;
-  json_t *value;
+  _cleanup_free_ const char **names = alloc_checked(catalog_sorted_keys(context));
   size_t count = 0;
-  json_object_foreach(context, name, value) {
-    if (json_is_string(value)) names[count++] = name;
-  }
-  qsort(names, count, sizeof *names, name_cmp);
-  for (size_t i = 0; i < count; i++) {
-    put_u8(w, i ? ',' : '{');
-    context_put_string(w, names[i]);
+  for (const char **name = names; *name; name++) {
+    const char *value = text_or_null(context, *name);
+    if (!value) continue;
+    put_u8(w, count++ ? ',' : '{');
+    context_put_string(w, *name);
     put_u8(w, ':');
-    context_put_string(w, json_string_value(json_object_get(context, names[i])));
+    context_put_string(w, value);
   }
   put_u8(w, '}');
   return !w->failed;

@@ -135,7 +135,7 @@ void minio_config_variables(json_t *config, json_t *variables) {
   json_object_foreach(config, subsystem, targets) {
     json_object_foreach(targets, target, pairs) {
       json_array_foreach(pairs, i, pair) {
-        variable_add(variables, subsystem, json_string_value(json_object_get(pair, "key")), target,
+        variable_add(variables, subsystem, text_or_null(pair, "key"), target,
                      json_object_get(pair, "value"));
       }
     }
