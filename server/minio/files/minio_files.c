@@ -132,6 +132,12 @@ enum minio_files_state minio_files_state(const char *volume) {
   return format_is(format, MINIO_FORMAT_REMOVED) ? MINIO_FILES_RETIRED : MINIO_FILES_PRESENT;
 }
 
+bool minio_files_any_is(const struct dirs *volumes, enum minio_files_state state) {
+  for (unsigned i = 0; i < volumes->count; i++)
+    if (minio_files_state(volumes->paths[i]) == state) return true;
+  return false;
+}
+
 static bool starts_with(const char *text, const char *prefix) {
   return strncmp(text, prefix, strlen(prefix)) == 0;
 }

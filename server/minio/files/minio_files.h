@@ -18,6 +18,7 @@ enum minio_files_state {
   MINIO_FILES_RETIRED, /* Their removal has begun or ended. */
 };
 enum minio_files_state minio_files_state(const char *volume);
+bool minio_files_any_is(const struct dirs *volumes, enum minio_files_state state);
 bool minio_files_are_fs_mode(const char *volume);
 
 /* Returns a hash that changes whenever MinIO starts on the volume. It costs a few system calls. */

@@ -15,12 +15,6 @@
 #define SURVEYS_MS (5 * 60 * 1000)
 #define SURVEY_VERSIONS_MAX 10000
 
-static bool any_has_files(const struct dirs *volumes) {
-  for (unsigned i = 0; i < volumes->count; i++)
-    if (minio_files_state(volumes->paths[i]) == MINIO_FILES_PRESENT) return true;
-  return false;
-}
-
 static bool volume_matches(const struct minio_watch *w, const char *volume) {
   if (!hash_set_has(w->record.stamps, minio_files_stamp(volume))) return false;
   if (monotonic_ms() >= w->surveys_until_ms) return true;
@@ -82,7 +76,7 @@ static void *watch_run(void *arg) {
 }
 
 void minio_watch_start(struct minio_watch *w, const struct dirs *volumes, bool has_surveyed) {
-  if (!any_has_files(volumes)) return;
+  if (!minio_files_any_is(volumes, MINIO_FILES_PRESENT)) return;
   w->volumes = volumes;
   move_record_load(volumes, &w->record);
   if (has_surveyed && w->record.concluded && w->record.versions <= SURVEY_VERSIONS_MAX)

@@ -27,12 +27,6 @@ struct move_options move_options_from_env(void) {
 
 /* ---- what the volumes hold ---- */
 
-static bool any_volume_is(const struct dirs *volumes, enum minio_files_state state) {
-  for (unsigned i = 0; i < volumes->count; i++)
-    if (minio_files_state(volumes->paths[i]) == state) return true;
-  return false;
-}
-
 static bool has_been_formatted(const struct config *s) {
   const struct config_host *self = config_self(s);
   for (unsigned i = 0; i < self->drive_count; i++)
@@ -62,7 +56,7 @@ static bool record_store(struct attempt *a) {
 
 static enum move_original original_state_find(const struct attempt *a, struct path *ret_dir) {
   const struct move *m = a->move;
-  if (!any_volume_is(m->volumes, MINIO_FILES_PRESENT)) return ORIGINAL_NONE;
+  if (!minio_files_any_is(m->volumes, MINIO_FILES_PRESENT)) return ORIGINAL_NONE;
   return move_state_find_original(m->volumes, &a->record, m->config->server.state_dir,
                                   m->options.trusts_record, ret_dir);
 }
@@ -262,7 +256,7 @@ static int attempt_migrate(struct attempt *a) {
 static int attempt_run(struct attempt *a) {
   struct move_record *r = &a->record;
   const struct move_options *o = &a->move->options;
-  a->facts.has_source = any_volume_is(a->move->volumes, MINIO_FILES_PRESENT);
+  a->facts.has_source = minio_files_any_is(a->move->volumes, MINIO_FILES_PRESENT);
   if (!state_load(a)) return CMD_FAILED;
   const enum move_recheck recheck = move_recheck_decide(r, o, a->facts);
   if (recheck != RECHECK_NONE) attempt_recheck(a, recheck);
@@ -324,8 +318,8 @@ static void state_spread(struct attempt *a) {
 }
 
 static json_t *status_of(const struct dirs *volumes, const struct move_record *r) {
-  if (r->minio_disk_bytes == 0 ||
-      !(any_volume_is(volumes, MINIO_FILES_PRESENT) || any_volume_is(volumes, MINIO_FILES_RETIRED)))
+  if (r->minio_disk_bytes == 0 || !(minio_files_any_is(volumes, MINIO_FILES_PRESENT) ||
+                                    minio_files_any_is(volumes, MINIO_FILES_RETIRED)))
     return nullptr;
   json_t *paths = json_array();
   for (unsigned i = 0; i < volumes->count; i++) {
@@ -353,14 +347,14 @@ int move_run(struct move *m) {
         "=on uses the record "
         "that is left; otherwise that could bring back what was deleted or revoked");
   a.facts =
-      (struct move_facts){.has_source = any_volume_is(m->volumes, MINIO_FILES_PRESENT),
+      (struct move_facts){.has_source = minio_files_any_is(m->volumes, MINIO_FILES_PRESENT),
                           .matches_stamps = volumes_match_stamps(m->volumes, &a.record),
                           .state_is_back = a.record.state_is_lost && original == ORIGINAL_FOUND};
   a.facts.refusal_stands = !a.facts.state_is_back && refusal_stands(&a);
   const enum move_start start = move_start_decide(&a.record, &m->options, a.facts);
   const bool settled = start == MOVE_SERVE;
   if (settled) state_spread(&a);
-  if (m->options.again && any_volume_is(m->volumes, MINIO_FILES_RETIRED))
+  if (m->options.again && minio_files_any_is(m->volumes, MINIO_FILES_RETIRED))
     log_warn("move", MOVE_AGAIN
              " has no effect after `kofn minio remove`; `kofn import "
              "--from-drives DIR... --objects-only` fetches the objects that were kept");

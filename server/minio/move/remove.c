@@ -98,8 +98,7 @@ static void sets_close(struct removal *r, bool is_interrupted) {
 static int removal_check(struct removal *r) {
   struct config_error e;
   r->began_ns = file_clock_ns();
-  for (unsigned i = 0; i < r->volumes.count; i++)
-    r->resumes |= minio_files_state(r->volumes.paths[i]) == MINIO_FILES_RETIRED;
+  r->resumes = minio_files_any_is(&r->volumes, MINIO_FILES_RETIRED);
   if (!r->record.served || !r->record.concluded || r->record.code[0])
     return refuse(
         r,
