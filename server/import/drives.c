@@ -85,22 +85,6 @@ int import_drives_buckets_list(struct import_run *r, json_t *names) {
   return CMD_OK;
 }
 
-int import_drives_setting_read(struct import_run *r, const char *bucket, const char *file,
-                               struct byte_writer *text, bool *ret_known) {
-  struct config_error e;
-  const int err = minio_bucket_read(r->volume, slice_str(bucket), file, text, &e);
-  *ret_known = err == 0;
-  if (err == -ENOENT)
-    import_leave(&r->found, CATALOG_BUCKETS, bucket,
-                 "its settings are unknown, and older versions are copied only if it has "
-                 "versioning in kofn: %s",
-                 e.text);
-  if (err == 0 || err == -ENOENT) return CMD_OK;
-  return import_report_error(
-      r, CMD_FAILED, "cannot read the settings of the bucket %s%s: %s", bucket,
-      r->o->in_place ? "" : " (--bucket chooses others, and --objects-only needs none)", e.text);
-}
-
 /* A pair that MinIO refuses may be a well-known one. Any value but "on" disables it there. */
 static bool root_is_disabled(const struct import_run *r) {
   const char *access = text_of(r->needs.variables, "MINIO_API_ROOT_ACCESS");

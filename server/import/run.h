@@ -90,10 +90,6 @@ bool import_bucket_page_parse(struct slice xml, json_t *names, struct byte_write
 _must_check_ int import_drives_open(struct import_run *r);
 void import_drives_close(struct import_run *r);
 _must_check_ int import_drives_buckets_list(struct import_run *r, json_t *names);
-/* `file` is the setting's name in MinIO's export. */
-_must_check_ int import_drives_setting_read(struct import_run *r, const char *bucket,
-                                            const char *file, struct byte_writer *text,
-                                            bool *ret_known);
 _waits_ void import_drives_users_read(struct import_run *r);
 /* Fills r->needs.variables. */
 _must_check_ int import_drives_config_read(struct import_run *r);

@@ -24,7 +24,6 @@
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 #include "server/import/run.h"
-#include "server/minio/drives/source.h"
 
 #define OTHER_SOURCES_MAX 64
 
@@ -352,8 +351,7 @@ static bool others_have_stamps(struct others *o, json_t *stamps) {
 _waits_ bool import_is_of_other_sources(struct import_run *r, const char *bucket, json_t *stamps) {
   _cleanup_(others_close) struct others o = {0};
   if (!others_open(r, bucket, &o) || !others_have_stamps(&o, stamps)) return false;
-  const struct copy_source from =
-      r->drives ? copy_source_minio(r->drives) : copy_source_s3(r->source);
+  const struct copy_source from = import_copy_source(r);
   struct copy_store source = {from.ops, from.arg, .bucket = slice_str(bucket)};
   struct copy_store target = import_target_store(r, bucket);
   struct store_traits traits = {0};

@@ -23,19 +23,15 @@
 /* MinIO names this owner in every list, also through a proxy that hides its Server header. */
 #define MINIO_OWNER "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
 
-static struct remote_config import_source_config(const struct import_run *r) {
-  return (struct remote_config){.url = text_of(r->profile, "url"),
-                                .region = text_if_set(r->profile, "region"),
-                                .access_key = text_of(r->profile, "access_key"),
-                                .secret_key = text_of(r->profile, "secret_key"),
-                                .session_token = text_if_set(r->profile, "token"),
-                                .ca_file = text_if_set(r->profile, "ca_file"),
-                                .bytes_per_second = r->o->bytes_per_second};
-}
-
 static int source_open(struct import_run *r, uint64_t patience_ms) {
-  struct remote_config config = import_source_config(r);
-  config.patience_ms = patience_ms;
+  const struct remote_config config = {.url = text_of(r->profile, "url"),
+                                       .region = text_if_set(r->profile, "region"),
+                                       .access_key = text_of(r->profile, "access_key"),
+                                       .secret_key = text_of(r->profile, "secret_key"),
+                                       .session_token = text_if_set(r->profile, "token"),
+                                       .ca_file = text_if_set(r->profile, "ca_file"),
+                                       .bytes_per_second = r->o->bytes_per_second,
+                                       .patience_ms = patience_ms};
   char words[REMOTE_WORDS_BYTES];
   remote_close(TAKE(r->source));
   if (remote_open(fiber_env(), &config, words, &r->source) == 0) return CMD_OK;
@@ -146,10 +142,20 @@ static void setting_spare(const struct import_run *r, struct import_bucket *b, c
 static int document_load(struct import_run *r, struct import_bucket *b,
                          const struct import_document *d) {
   _cleanup_(byte_writer_free) struct byte_writer text = {0};
-  bool known;
-  if (import_drives_setting_read(r, b->name, d->file, &text, &known) != CMD_OK) return CMD_FAILED;
-  if (!known) setting_spare(r, b, d->field);
-  if (!known && strcmp(d->field, "object_lock") == 0) setting_spare(r, b, "retention");
+  struct config_error e;
+  const int err = minio_bucket_read(r->volume, slice_str(b->name), d->file, &text, &e);
+  if (err == -ENOENT) {
+    import_leave(&r->found, CATALOG_BUCKETS, b->name,
+                 "its settings are unknown, and older versions are copied only if it has "
+                 "versioning in kofn: %s",
+                 e.text);
+    setting_spare(r, b, d->field);
+    if (strcmp(d->field, "object_lock") == 0) setting_spare(r, b, "retention");
+  } else if (err != 0) {
+    return import_report_error(
+        r, CMD_FAILED, "cannot read the settings of the bucket %s%s: %s", b->name,
+        r->o->in_place ? "" : " (--bucket chooses others, and --objects-only needs none)", e.text);
+  }
   return document_take(r, b, d, slice_of(text.data, text.len));
 }
 
@@ -404,13 +410,11 @@ static _waits_ int drives_read(struct import_run *r, json_t *names) {
 }
 
 _waits_ int import_source_connect(struct import_run *r) {
+  REQUEST call = {.head_only = true};
   const int status = source_open(r, PATIENCE_FIRST_MS);
-  if (status == CMD_OK) {
-    REQUEST call = {.head_only = true};
-    if (!await_remote_read(r->source, &call) && call.err < 0)
-      return source_failed(r, nullptr, &call);
-  }
-  return status == CMD_OK ? source_open(r, 0) : status;
+  if (status != CMD_OK) return status;
+  if (!await_remote_read(r->source, &call) && call.err < 0) return source_failed(r, nullptr, &call);
+  return source_open(r, 0);
 }
 
 static _waits_ int server_read(struct import_run *r, json_t *names) {
