@@ -12,7 +12,6 @@
 
 #include "server/fetch/dial.h"
 #include "server/fetch/libcurl.h"
-#include "server/fetch/tcp_progress.h"
 #include "storage/loop/env_uv_fiber.h"
 
 #define TRANSFER_TIMED_OUT "it does not answer in time"
@@ -32,6 +31,12 @@ void http_client_close(struct http_client *client);
 /* Reads the certificates of `ca_file`, or the system's if that is NULL. It blocks. Returns NULL, or
  * what is wrong with the file. The caller frees *ret_trust in both cases. */
 const char *http_trust_load(const char *ca_file, X509_STORE **ret_trust);
+
+/* How many bytes have crossed a TCP connection, as the kernel counts them. */
+struct tcp_progress {
+  uint64_t acked, received;
+  bool sending; /* The socket holds bytes that the peer has not acknowledged. */
+};
 
 /* One request with its answer. */
 struct transfer {

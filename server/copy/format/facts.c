@@ -1,11 +1,11 @@
 /* facts.c: see facts.h. */
 #include "server/copy/format/facts.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "config/util/format.h"
-#include "server/copy/format/lineage.h"
 #include "server/http/query.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
@@ -15,6 +15,9 @@
 #define LINE_BYTES_MAX (64u << 10)
 #define DOCUMENT_ELEMENTS_MAX 1024
 #define GROUP_URI "http://acs.amazonaws.com/groups/global/"
+#define HEX_DIGITS "0123456789abcdef"
+#define LINEAGE_DIRECTIVE "kofn-replaces=\""
+#define LINEAGE_BYTES_MAX 216
 
 /* A name that ends in a dash stands for all that begin with it. */
 static const struct {
@@ -73,6 +76,38 @@ static void encoding_add(struct byte_writer *facts, struct slice name, struct sl
   if (kept.len) remote_headers_add(facts, name, slice_of(kept.data, kept.len));
   if (kept.failed) facts->failed = true;
   byte_writer_free(&kept);
+}
+
+/* Release 0.5.0 has added a lineage to some replicas: the text "WRITER/TIME/ID,ID", which names
+ * clusters. It stands in the metadata, or else in a last directive of Cache-Control. Any text of
+ * another form is the user's own. */
+static bool lineage_is_text(struct slice text) {
+  char copy[LINEAGE_BYTES_MAX], *end;
+  const char *time = copy + ID128_HEX_LEN + 1;
+  if (text.len <= ID128_HEX_LEN || text.len >= sizeof copy) return false;
+  memcpy(copy, text.data, text.len);
+  copy[text.len] = 0;
+  if (strspn(copy, HEX_DIGITS) != ID128_HEX_LEN || copy[ID128_HEX_LEN] != '/') return false;
+  (void)strtoll(time, &end, 10);
+  return end > time && *end == '/' && !end[1 + strspn(end + 1, HEX_DIGITS ",")];
+}
+
+/* Returns the text in a value of Cache-Control, and cuts it off. If that leaves no header at all,
+ * `data` is NULL. Without such a text, the result is empty. */
+static struct slice lineage_take(struct slice *cache_control) {
+  const struct slice all = *cache_control, none = SLICE_LIT("");
+  const size_t name = strlen(LINEAGE_DIRECTIVE);
+  if (all.len <= name || all.data[all.len - 1] != '"') return none;
+  size_t at = all.len - 1;
+  while (at > name && all.data[at - 1] != '"') at--;
+  const struct slice text = slice_of(all.data + at, all.len - 1 - at);
+  size_t before = at - name;
+  if (memcmp(all.data + before, LINEAGE_DIRECTIVE, name) != 0 || !lineage_is_text(text))
+    return none;
+  while (before && isblank(all.data[before - 1])) before--;
+  if (before && all.data[before - 1] != ',') return none;
+  *cache_control = before ? slice_of(all.data, before - 1) : (struct slice){0};
+  return text;
 }
 
 /* A lineage is about one replica, and is never passed on. Returns false if nothing else is left. */

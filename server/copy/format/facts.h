@@ -23,7 +23,7 @@
 #define FACT_REPLICATION "x-amz-replication-status"
 #define FACT_RIGHTS "x-kofn-import-rights"      /* see server/s3/meta/import.h */
 #define FACT_STAMP "x-amz-meta-kofn-source"     /* see align.h */
-#define FACT_LINEAGE "x-amz-meta-kofn-replaces" /* see lineage.h */
+#define FACT_LINEAGE "x-amz-meta-kofn-replaces" /* a lineage; see facts.c */
 /* What follows a space in a stamp: "none", "AES256", or "aws:kms:" and the name of a key. */
 #define FACT_ORIGINAL_SSE "kofn-original-encryption"
 #define ORIGINAL_PLAIN "none"

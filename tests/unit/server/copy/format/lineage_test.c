@@ -1,6 +1,4 @@
 /* lineage_test.c: the lineage in a replica of 0.5.0 is not passed on. */
-#include "server/copy/format/lineage.h"
-
 #include <criterion/criterion.h>
 
 #include "server/copy/format/facts.h"
