@@ -5,7 +5,6 @@
 #include "server/catalog/cluster/job.h"
 #include "server/replicate/manifest/compare.h"
 #include "server/replicate/shipper.h"
-#include "server/replicate/state/damage.h"
 #include "server/replicate/task.h"
 #include "server/replicate/writer.h"
 #include "storage/protocol/instance.h"
@@ -45,7 +44,7 @@ static bool target_refill(struct target *t) {
 _waits_ bool audit_refill(struct shipper *s) {
   const uint64_t refills = ++s->recorder.refills;
   size_t count = 0;
-  if (watch_refresh(s->recorder.watch) < 0) return false;
+  if (watch_refresh(s->site.watch) < 0) return false;
   targets_foreach(t, &s->targets) {
     if (!target_refill(t)) return false;
     t->refills = refills;
@@ -230,7 +229,7 @@ static struct target *target_of_entry(struct shipper *s, const json_t *entry) {
 
 /* A loss starts one full scan. If it outlasts that, the status reports it. */
 static _waits_ void copy_compare(struct shipper *s, const json_t *entry, bool paced) {
-  const struct point_place place = recorder_place(&s->recorder, &s->site);
+  const struct point_place place = site_point_place(&s->site);
   const char *bucket = text_of(entry, "target");
   struct search search = {{&place, json_object_get(entry, "manifest"), place.remote,
                            slice_str(bucket), point_get(entry, "cut_ms"), true, nullptr,
@@ -329,10 +328,6 @@ struct retirement {
   const char *target;
 };
 
-static _waits_ int retirement_damaged_since(struct copy *copy, uint64_t time_ms) {
-  return damage_since(container_of(copy, struct retirement, copy)->s->site.o, time_ms);
-}
-
 /* A restore may create the bucket again, with the same target. */
 static bool retirement_goes_on(struct copy *copy, struct slice key) {
   struct retirement *r = container_of(copy, struct retirement, copy);
@@ -368,7 +363,6 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
   r.copy.complete = whole;
   r.copy.source.ops = &empty;
   r.copy.follows_losses = retirement_goes_on;
-  r.copy.damaged_since = retirement_damaged_since;
   copy_open(&r.copy);
   const bool done = copy_walk(&r.copy) == 0;
   copy_close(&r.copy);

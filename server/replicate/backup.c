@@ -195,16 +195,16 @@ static _waits_ bool was_made_before(struct site *site, const struct remote_call 
                                     const char *bucket) {
   REQUEST call = {.timeout_ms = BACKUP_REQUEST_MS};
   bool versioned;
-  return strcmp(creation->code, "BucketAlreadyOwnedByYou") == 0 ||
-         (strcmp(creation->code, "BucketAlreadyExists") == 0 &&
+  return code_is(creation, "BucketAlreadyOwnedByYou") ||
+         (code_is(creation, "BucketAlreadyExists") &&
           site_probe(site, &call, bucket, nullptr, &versioned));
 }
 
 _waits_ bool backup_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
                                 bool lock) {
-  bool versioned = false, made = site_make_backup_bucket(site, call, bucket, lock);
+  bool versioned = false, made = site_make_bucket(site, call, bucket, lock, true);
   if (!made && lock && site_lacks_feature(call))
-    made = site_make_backup_bucket(site, call, bucket, false);
+    made = site_make_bucket(site, call, bucket, false, true);
   if (!made && !was_made_before(site, call, bucket)) return false;
   if (site_probe(site, call, bucket, nullptr, &versioned) && versioned) return true;
   return site_enable_versioning(site, call, bucket) || site_lacks_feature(call);
@@ -253,8 +253,8 @@ static _waits_ int target_create(struct job *j, bool lock) {
   const bool ours = err == 0;
   bool versioned = false;
   const bool exists = site_probe(p->site, &call, j->to.bucket, &j->bucket, &versioned);
-  const bool bad_key = strcmp(call.code, "InvalidAccessKeyId") == 0 ||
-                       strcmp(call.code, "SignatureDoesNotMatch") == 0;
+  const bool bad_key =
+      code_is(&call, "InvalidAccessKeyId") || code_is(&call, "SignatureDoesNotMatch");
   if (!exists && (call_is_silent(&call) || bad_key)) return call_failed(j, &call);
   if ((!ours && call.status != 404) || is_target_of_another(j, j->to.name) ||
       slice_eq(slice_str(j->to.bucket), slice_str(p->site->config->catalog_bucket))) {
@@ -265,8 +265,8 @@ static _waits_ int target_create(struct job *j, bool lock) {
     if (err == 0) err = reservation_set(p->site->o, &j->bucket, p->remote, j->to.name);
     if (err < 0 || backup_make_bucket(p->site, &call, j->to.bucket, lock)) return err;
     /* Backblaze B2 refuses a name of fewer than six characters. */
-    const bool bad_name = strcmp(call.code, "BucketAlreadyExists") == 0 ||
-                          strcmp(call.code, "InvalidBucketName") == 0;
+    const bool bad_name =
+        code_is(&call, "BucketAlreadyExists") || code_is(&call, "InvalidBucketName");
     if (exists || !bad_name) return call_failed(j, &call);
     j->to = unique;
   }

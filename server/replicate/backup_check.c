@@ -14,7 +14,6 @@
 #include "server/xml/write.h"
 
 #define TRIAL_KEY "kofn-check"
-#define SSE_HEADER "x-amz-server-side-encryption"
 #define ANSWER_ELEMENTS_MAX 64
 #define RETENTION_MS 3600000
 #define TAGS_XML "<Tagging xmlns=\"" XML_S3_NAMESPACE "\"><TagSet></TagSet></Tagging>"
@@ -32,7 +31,7 @@ struct check {
 };
 
 static bool is_denied(const struct remote_call *call) {
-  return strcmp(call->code, "AccessDenied") == 0;
+  return code_is(call, "AccessDenied");
 }
 
 static void call_begin(struct check *c, const char *bucket) {
@@ -46,7 +45,7 @@ static bool fail(struct check *c, const char *doing, const char *bucket, const c
   const char *advice = denied ? "give the remote's key " : "";
   if (c->call.err < 0 || !c->call.code[0] || (c->call.status == 403 && !denied))
     advice = "`kofn config print` shows the remote's url and key";
-  if (strcmp(c->call.code, "BucketAlreadyExists") == 0)
+  if (code_is(&c->call, "BucketAlreadyExists"))
     advice = "choose a catalog_bucket and a --bucket-prefix that are not taken there";
   json_array_append_new(
       c->found->problems,
@@ -82,7 +81,7 @@ static void upload_request(const struct check *c, struct remote_call *call, cons
 
 static void kind_headers(enum write_kind kind, struct remote_call *call) {
   char until[S3_LOCK_DATE_BYTES];
-  if (kind == WRITE_ENCRYPTED) remote_call_header(call, SSE_HEADER, SLICE_LIT("AES256"));
+  if (kind == WRITE_ENCRYPTED) remote_call_header(call, FACT_SSE, SLICE_LIT("AES256"));
   if (kind != WRITE_RETAINED) return;
   s3_lock_date(env_date_ms(fiber_env()) + RETENTION_MS, until);
   remote_call_header(call, FACT_LOCK_MODE, SLICE_LIT("GOVERNANCE"));
@@ -115,7 +114,7 @@ static _waits_ bool write_try(struct check *c, const char *bucket, enum write_ki
 static _waits_ void encryption_check(struct check *c, const char *bucket) {
   if (c->site->s3->config->encryption.key_count == 0) return;
   const bool written = write_try(c, bucket, WRITE_ENCRYPTED);
-  if (written && remote_call_answer(&c->call, SSE_HEADER).len) return;
+  if (written && remote_call_answer(&c->call, FACT_SSE).len) return;
   json_array_append_new(
       c->found->problems,
       catalog_words("encrypted objects would be copied unencrypted, or not at all if their request "
@@ -186,7 +185,7 @@ static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
   const bool has_own = await_bucket_lookup_anew(c->site->o, slice_str(bucket), &own) == 0;
   const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : nullptr, &versioned);
   *ret_prepared = remote_call_answer(&c->call, S3_BACKUP_HEADER).len > 0;
-  if (!exists && strcmp(c->call.code, "NoSuchBucket") != 0)
+  if (!exists && !code_is(&c->call, "NoSuchBucket"))
     return fail(c, "read", bucket, "s3:Get* and s3:List*");
   if (!exists && !backup_make_bucket(c->site, &c->call, bucket, false))
     return fail(c, "create", bucket, "s3:CreateBucket and s3:PutBucketVersioning");

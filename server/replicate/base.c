@@ -71,7 +71,7 @@ struct listing {
 
 static _waits_ int part_upload(const struct listing *l, struct byte_writer *text, char *why) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = SIZE_MAX};
-  const struct point_place place = recorder_place(l->recorder, l->target->site);
+  const struct point_place place = site_point_place(l->target->site);
   json_t *parts = json_object_get(l->base, "parts");
   const struct point_key key =
       manifest_base_key(&place, point_get(l->base, "slot"), json_array_size(parts));

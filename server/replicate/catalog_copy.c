@@ -16,12 +16,6 @@
 #define RETRY_MS 10000
 #define LOOK_EVERY_ROUNDS 5 /* An idle round asks for the last copy only now and then. */
 
-struct s3_target_key catalog_copy_key(const struct config_remote *remote) {
-  struct s3_target_key key;
-  snprintf(key.text, sizeof key.text, CATALOG_RECORD_PREFIX "%s", remote->name);
-  return key;
-}
-
 void catalog_copy_name(const struct object_layer *o, uint64_t wall_ms,
                        char out[CATALOG_COPY_NAME_BYTES]) {
   snprintf(out, CATALOG_COPY_NAME_BYTES, "%.63s/%.23s.%03uZ.catalog", o->map->name,
@@ -145,7 +139,7 @@ static _waits_ void remote_update(struct catalog_copy *c, struct catalog_record 
 
 /* Returns 0 if the remote has the catalog, and the record says so. */
 static _waits_ int catalog_replicate(struct catalog_copy *c) {
-  const struct s3_target_key key = catalog_copy_key(c->site->config);
+  const struct s3_target_key key = record_key_of(RECORD_CATALOG, c->site->config->name);
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const uint64_t generation = watch_read_generation(c->site->o, c->site->config->name);

@@ -10,9 +10,6 @@
 
 #include "server/replicate/site.h"
 
-/* Returns the name of the remote's struct catalog_record. */
-struct s3_target_key catalog_copy_key(const struct config_remote *remote);
-
 #define CATALOG_COPY_NAME_BYTES (CONFIG_NAME_BYTES_MAX + 48)
 /* Writes the key of the copy that was made at this time. */
 void catalog_copy_name(const struct object_layer *o, uint64_t wall_ms,

@@ -59,7 +59,7 @@ static void entry_add(json_t *all, const struct bucket_info *bucket, const char 
 
 /* Returns an entry without a cut for each bucket that the backup must have. */
 static json_t *entries_new(const struct shipper *s) {
-  const struct watched_buckets *known = &s->recorder.watch->buckets;
+  const struct watched_buckets *known = &s->site.watch->buckets;
   json_t *all = alloc_checked(json_object());
   for (size_t i = 0; i < known->count; i++) {
     const struct s3_replication_target *to =
@@ -157,7 +157,7 @@ static _waits_ int catalog_add(struct draft *d) {
   catalog_copy_name(c->site->o, c->copied_ms, name);
   json_object_set_new(d->point, "catalog", json_string(name));
   point_set(d->point, "catalog_ms", c->copied_ms);
-  return c->copied_ms == point_get(d->last, "catalog_ms") ? 0 : watch_refresh(d->s->recorder.watch);
+  return c->copied_ms == point_get(d->last, "catalog_ms") ? 0 : watch_refresh(d->s->site.watch);
 }
 
 /* The catalog's copy creates the bucket. If the store refuses versioning, --at finds no point. */
@@ -225,7 +225,6 @@ _waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, j
   json_auto_t *point =
       alloc_checked(json_pack("{s:I, s:{}}", "number", (json_int_t)number, "deleted"));
   json_auto_t *ready = json_object();
-  const struct point_place place = recorder_place(&s->recorder, &s->site);
   if (fiber_cancelled()) return ERR_CANCELLED;
   struct draft d = {s, last, point};
   d.why = why;
@@ -233,7 +232,7 @@ _waits_ int draft_make(struct shipper *s, const json_t *last, uint64_t number, j
   if (err == 0) err = cut_describe(&d, ready);
   cut_release(&s->site);
   if (err == 0) err = catalog_add(&d);
-  if (err == 0) err = journal_upload(&s->site, &place, last, point, why);
+  if (err == 0) err = journal_upload(&s->site, last, point, why);
   if (err < 0) return err;
 
   const char *hex;

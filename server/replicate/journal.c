@@ -206,11 +206,11 @@ static bool delta_add(struct delta *d, uint64_t position, struct slice doc) {
   return !r.failed;
 }
 
-static _waits_ int delta_upload(struct delta *d, struct site *site, const struct point_place *place,
-                                char *why) {
+static _waits_ int delta_upload(struct delta *d, struct site *site, char *why) {
+  const struct point_place place = site_point_place(site);
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = SIZE_MAX};
   for (struct section *s = d->sections; s < d->sections + json_object_size(d->indexes); s++) {
-    const uint64_t offset = w.len, hash = manifest_seal(place, &s->text, &w);
+    const uint64_t offset = w.len, hash = manifest_seal(&place, &s->text, &w);
     const struct section_link link = {d->number,
                                       d->part,
                                       offset,
@@ -221,11 +221,10 @@ static _waits_ int delta_upload(struct delta *d, struct site *site, const struct
     json_object_set_new(d->links, s->bucket, section_link_json(link));
   }
   delta_clear(d);
-  return site_point_put(site, manifest_delta_key(place, d->number, d->part++), &w, nullptr, why);
+  return site_point_put(site, manifest_delta_key(&place, d->number, d->part++), &w, nullptr, why);
 }
 
-_waits_ int journal_upload(struct site *site, const struct point_place *place, const json_t *last,
-                           json_t *point, char *why) {
+_waits_ int journal_upload(struct site *site, const json_t *last, json_t *point, char *why) {
   _cleanup_(doc_copy_free) struct doc_copy doc = {};
   json_auto_t *indexes = alloc_checked(json_object()), *links = alloc_checked(json_object());
   _cleanup_(delta_clear) struct delta d = {links, indexes, .number = point_get(point, "number")};
@@ -240,7 +239,7 @@ _waits_ int journal_upload(struct site *site, const struct point_place *place, c
     if (SITE_MUTANT(lines_lost_in_crash) && position < site->journal.opened) doc.text.len = 1;
     if (err < 0 || !delta_add(&d, position, doc.text)) from = position + 1;
     const bool is_due = d.bytes > manifest_limits.part_bytes || (d.bytes && position + 1 == end);
-    err = is_due ? delta_upload(&d, site, place, why) : 0;
+    err = is_due ? delta_upload(&d, site, why) : 0;
   }
   json_object_set(point, "deltas", links);
   point_set(point, "lines_from", from);

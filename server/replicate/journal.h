@@ -31,8 +31,7 @@ void journal_line_put(struct byte_writer *w, const struct id128 *bucket,
 _waits_ int journal_store(struct site *site, struct slice lines, uint64_t *ret_position);
 /* Uploads the lines from the "journal" position of the `last` point up to that of the new `point`,
  * and gives that its "deltas" and its "lines_from". A refusal by the remote is ERR_REFUSED. */
-_waits_ int journal_upload(struct site *site, const struct point_place *place, const json_t *last,
-                           json_t *point, char *why);
+_waits_ int journal_upload(struct site *site, const json_t *last, json_t *point, char *why);
 /* Deletes the documents before a position. */
 _waits_ void journal_trim(struct site *site, uint64_t position);
 

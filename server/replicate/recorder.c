@@ -24,24 +24,12 @@
 
 /* ---- the record ---- */
 
-struct s3_target_key recorder_key(const struct config_remote *remote) {
-  struct s3_target_key key;
-  snprintf(key.text, sizeof key.text, POINT_RECORD_PREFIX "%s", remote->name);
-  return key;
-}
-
-struct point_place recorder_place(const struct recorder *r, const struct site *site) {
-  struct point_place place = site_point_place(site);
-  place.key = &r->key;
-  return place;
-}
-
 uint64_t recorder_check_ms(const struct site *site) {
   return MIN(site->config->catalog_every_ms, CHECK_MS_MAX);
 }
 
 static _waits_ int record_read(struct site *site, struct doc_copy *doc, struct point_record *ret) {
-  const struct s3_target_key key = recorder_key(site->config);
+  const struct s3_target_key key = record_key_of(RECORD_POINT, site->config->name);
   const int err = await_doc_read(site->o, &record_docs, slice_str(key.text), doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY && err != ERR_CORRUPT) return err;
   *ret = err == 0 ? point_record_decode(doc->text) : (struct point_record){0};
@@ -59,7 +47,7 @@ enum store { STORE_ROUND, STORE_LINES_FROM, STORE_REQUEST };
  * STORE_REQUEST changes only the former, and returns the rest. */
 static _waits_ int record_store(struct site *site, struct point_record *record, enum store what) {
   const bool asks = what == STORE_REQUEST;
-  const struct s3_target_key key = recorder_key(site->config);
+  const struct s3_target_key key = record_key_of(RECORD_POINT, site->config->name);
   int err = ERR_CONFLICT;
   for (unsigned i = 0; i < RECORD_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++) {
     _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
@@ -90,7 +78,7 @@ _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket) {
 static _waits_ int record_mark(struct shipper *s, uint64_t since_ms) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = DOC_BYTES_MAX};
   _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-  const struct s3_target_key key = recorder_key(s->site.config);
+  const struct s3_target_key key = record_key_of(RECORD_POINT, s->site.config->name);
   struct recorder *r = &s->recorder;
   r->outdated_ms = time_earlier(r->outdated_ms, env_now_ms(fiber_env()));
   r->record.outdated_ms = time_earlier(r->record.outdated_ms, since_ms);
@@ -133,7 +121,7 @@ static _waits_ int last_point_check(struct shipper *s, char *why) {
     return 0;
   const bool found = await_remote_read(place.remote, &get);
   if (!found && get.status != 404) return call_error(&get, why);
-  if (found && catalog_key_unseal(get.answer.data, get.answer.len, &s->recorder.key, &text) == 0)
+  if (found && catalog_key_unseal(get.answer.data, get.answer.len, place.key, &text) == 0)
     point = json_loadb((const char *)text.data, text.len, 0, nullptr);
   last_set(&s->recorder, point_get(point, "number") >= record->number ? point : nullptr);
   if (s->recorder.last) return 0;
@@ -168,7 +156,7 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
   json_object_set_new(point, "key", json_string(key.text));
   _cleanup_free_ char *text = alloc_checked(json_dumps(point, JSON_COMPACT));
   env_random(fiber_env(), &salt, sizeof salt);
-  int err = catalog_key_seal(slice_str(text), &s->recorder.key, &salt, &encrypted);
+  int err = catalog_key_seal(slice_str(text), place.key, &salt, &encrypted);
   if (err == 0) err = site_point_put(&s->site, key, &encrypted, &record->etag_hash, why);
   if (err < 0) return err;
   last_set(&s->recorder, point);
@@ -187,7 +175,8 @@ static _waits_ int point_store(struct shipper *s, json_t *point, char *why) {
 static bool is_outdated(const struct shipper *s) {
   const struct recorder *r = &s->recorder;
   const uint64_t catalog_ms =
-      watch_record(r->watch, catalog_copy_key(s->site.config))->catalog.copied_ms;
+      watch_record(s->site.watch, record_key_of(RECORD_CATALOG, s->site.config->name))
+          ->catalog.copied_ms;
   return !r->changed || json_object_size(r->changed) || s->site.cut.changes || !r->record.time_ms ||
          catalog_ms > r->record.catalog_ms || env_now_ms(s->site.o->env) >= r->again_ms;
 }
@@ -293,7 +282,7 @@ static _waits_ int round_steps(struct shipper *s, bool asked, char *why) {
   struct recorder *r = &s->recorder;
   REQUEST call = {0};
   /* Another host may just have copied the catalog. */
-  if (asked && !is_outdated(s) && watch_refresh(r->watch) < 0) return ERR_BUSY;
+  if (asked && !is_outdated(s) && watch_refresh(s->site.watch) < 0) return ERR_BUSY;
   const uint64_t now_ms = env_now_ms(fiber_env());
   const bool due = asked ? is_outdated(s) || r->record.behind : point_is_due(s, now_ms);
   if ((due || r->outdated_ms) && !r->record.outdated_ms)
@@ -332,7 +321,7 @@ static int key_derive(void *arg) {
   struct shipper *s = arg;
   const struct point_place place = site_point_place(&s->site);
   return catalog_key_derive(slice_str(s->site.config->catalog_key), slice_str(place.cluster),
-                            &s->recorder.key);
+                            &s->site.point_key);
 }
 
 /* A request waits for the comparison that shows whether a loss is repaired. */
@@ -342,7 +331,6 @@ static bool is_asked(struct shipper *s, uint64_t ticket, uint64_t now_ms) {
 }
 
 static _waits_ void round_run(void *arg) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct shipper *s = arg;
   struct recorder *r = &s->recorder;
   struct point_record *record = &r->record;
@@ -350,7 +338,7 @@ static _waits_ void round_run(void *arg) {
   const uint64_t began_ms = env_now_ms(fiber_env());
   r->retry_ms = began_ms + RETRY_MS;
   if (!r->has_key) r->has_key = await_work(key_derive, s, POINT_BYTES_MAX) == 0;
-  if (!r->has_key || record_read(&s->site, &doc, record) < 0) return;
+  if (!r->has_key || recorder_read(&s->site, record) < 0) return;
   const uint64_t ticket = record->asked;
   const bool asked = is_asked(s, ticket, began_ms);
   const int err = round_steps(s, asked, why);
@@ -389,13 +377,14 @@ void recorder_tick(struct shipper *s) {
   struct env *env = s->site.o->env;
   const uint64_t now_ms = env_now_ms(env);
   /* A point needs the watch's buckets, which come with its plans. */
-  if (!s->serves || !s->site.has_points || !r->watch->buckets.plans ||
+  if (!s->serves || !s->site.has_points || !s->site.watch->buckets.plans ||
       writer_refusal(&s->site, true)) {
     recorder_cancel(s);
     return;
   }
   if (r->round.count) return;
-  const uint64_t ticket = watch_record(r->watch, recorder_key(s->site.config))->point.asked;
+  const uint64_t ticket =
+      watch_record(s->site.watch, record_key_of(RECORD_POINT, s->site.config->name))->point.asked;
   const bool asked = is_asked(s, ticket, now_ms);
   if (asked && ticket != r->ticket) { /* The operator may have fixed the cause of a pause. */
     r->ticket = ticket;

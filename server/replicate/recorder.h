@@ -14,13 +14,11 @@
 struct shipper;
 struct target;
 
-/* The owner sets `watch`, and zeroes the rest. Times are those of the loop's clock. */
+/* All zero is valid. Times are those of the loop's clock. */
 struct recorder {
-  struct watch *watch;
   struct fiber_group round, audit, recheck;
-  unsigned lists; /* for bases, which run in their targets' fibers */
-  struct catalog_key key;
-  bool has_key;
+  unsigned lists;             /* for bases, which run in their targets' fibers */
+  bool has_key;               /* The site's point_key has been derived. */
   struct point_record record; /* as this host has last read it */
   json_t *last;               /* the last point, or NULL if this host has not read it */
   json_t *changed; /* the buckets that have changed since the last point; NULL if that is unknown */
@@ -52,9 +50,6 @@ _waits_ int recorder_ask(struct shipper *s, uint64_t *ret_ticket);
 /* Records that the last point lacks a change of that date. */
 _waits_ int recorder_mark_outdated(struct shipper *s, uint64_t since_ms);
 _waits_ int recorder_read(struct site *site, struct point_record *ret);
-struct s3_target_key recorder_key(const struct config_remote *remote);
-/* Is site_point_place with the key. */
-struct point_place recorder_place(const struct recorder *r, const struct site *site);
 /* Returns the time between two checks of the remote. */
 uint64_t recorder_check_ms(const struct site *site);
 

@@ -105,8 +105,7 @@ int replicator_new(struct s3 *s3, const struct config *config, struct replicator
   int err = 0;
   for (; err == 0 && r->remote_count < config->remote_count; r->remote_count++)
     err = remote_prepare(&r->remotes[r->remote_count], s3, &config->remotes[r->remote_count]);
-  for (unsigned i = 0; i < r->remote_count; i++)
-    r->remotes[i].recorder.watch = r->remotes[i].site.watch = &r->watch;
+  for (unsigned i = 0; i < r->remote_count; i++) r->remotes[i].site.watch = &r->watch;
   if (err < 0)
     replicator_free(r);
   else

@@ -16,7 +16,9 @@
 #define TEXT_BYTES_MAX 16384
 
 const struct catalog_record *report_catalog(const struct replicator *r, unsigned remote) {
-  return &watch_record(&r->watch, catalog_copy_key(&r->s3->config->remotes[remote]))->catalog;
+  return &watch_record(&r->watch,
+                       record_key_of(RECORD_CATALOG, r->s3->config->remotes[remote].name))
+              ->catalog;
 }
 
 uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
@@ -27,7 +29,7 @@ uint64_t report_age(const struct replicator *r, uint64_t wall_ms) {
 const struct point_record *report_point(const struct replicator *r, unsigned remote) {
   const struct site *site = &r->remotes[remote].site;
   if (!site->has_points || !r->watch.buckets.plans || writer_refusal(site, true)) return nullptr;
-  return &watch_record(&r->watch, recorder_key(site->config))->point;
+  return &watch_record(&r->watch, record_key_of(RECORD_POINT, site->config->name))->point;
 }
 
 uint64_t report_point_age(const struct replicator *r, unsigned remote) {

@@ -144,8 +144,8 @@ static int call_refuse(struct site *site, struct rule_change *c, const struct re
 
 static _waits_ int target_create(struct site *site, struct rule_change *c, bool lock) {
   REQUEST call = {.timeout_ms = REQUEST_MS};
-  c->made = site_make_bucket(site, &call, c->to.bucket, lock);
-  if (strcmp(call.code, "AccessDenied") == 0)
+  c->made = site_make_bucket(site, &call, c->to.bucket, lock, false);
+  if (code_is(&call, "AccessDenied"))
     return refuse(
         c, ERR_REFUSED,
         "%s has no bucket %s, and the key of the remote %s may not make it; make it there, "
@@ -166,8 +166,8 @@ static _waits_ int target_prepare(struct site *site, struct rule_change *c) {
   const bool lock = settings->text[S3_SECTION_OBJECT_LOCK].len > 0;
   s3_settings_unref(settings);
   if (!site_probe(site, &call, c->to.bucket, &c->bucket, &c->versioned))
-    return strcmp(call.code, "NoSuchBucket") == 0 ? target_create(site, c, lock)
-                                                  : call_refuse(site, c, &call, "use");
+    return code_is(&call, "NoSuchBucket") ? target_create(site, c, lock)
+                                          : call_refuse(site, c, &call, "use");
   c->loses_locks = lock && site_lacks_lock(site, c->to.bucket);
   return 0;
 }

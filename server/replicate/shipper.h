@@ -11,7 +11,7 @@
 #include "server/replicate/catalog_copy.h"
 #include "server/replicate/recorder.h"
 
-/* The caller fills in `site` and the recorder's watch, and zeroes the rest. */
+/* The caller fills in `site`, and zeroes the rest. */
 struct shipper {
   struct site site;
   struct catalog_copy catalog;

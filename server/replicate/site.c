@@ -6,6 +6,7 @@
 #include "config/config.h"
 #include "server/copy/format/facts.h"
 #include "server/copy/store/request.h"
+#include "server/replicate/state/damage.h"
 #include "server/s3/meta/import.h"
 #include "server/xml/write.h"
 #include "storage/protocol/instance.h"
@@ -24,6 +25,11 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   return s3_replication_selects(rules, target, &object);
 }
 
+static _waits_ int source_damaged_since(struct copy *copy, uint64_t time_ms) {
+  const struct s3 *s3 = copy->source.arg;
+  return damage_since(s3->objects, time_ms);
+}
+
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode) {
   return (struct copy){.source = copy_source_local(site->s3),
@@ -34,11 +40,13 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .keys_max = DIV_UP(site->config->connections, 2),
                        .replica = true,
                        .catalog_bucket = site->config->catalog_bucket,
+                       .damaged_since = source_damaged_since,
                        .stamps_encryption = true};
 }
 
 struct point_place site_point_place(const struct site *site) {
-  struct point_place place = {remote_of(site->remote), slice_str(site->config->catalog_bucket)};
+  struct point_place place = {remote_of(site->remote), slice_str(site->config->catalog_bucket),
+                              &site->point_key};
   id128_hex(&site->s3->cluster_id, place.cluster);
   return place;
 }
@@ -108,8 +116,8 @@ _waits_ bool site_put(struct site *site, struct remote_call *call, const char *b
   return site_send(site, call, bucket, body);
 }
 
-static _waits_ bool bucket_put(struct site *site, struct remote_call *call, const char *bucket,
-                               bool lock) {
+_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
+                              bool lock, bool for_backup) {
   char body[256] = "";
   const char *region = remote_region(remote_of(site->remote));
   if (strcmp(region, "us-east-1") != 0)
@@ -117,28 +125,18 @@ static _waits_ bool bucket_put(struct site *site, struct remote_call *call, cons
              "<CreateBucketConfiguration xmlns=\"" XML_S3_NAMESPACE
              "\"><LocationConstraint>%.63s</LocationConstraint></CreateBucketConfiguration>",
              region);
+  call_reuse(call);
+  if (for_backup)
+    remote_call_header(call, S3_BACKUP_HEADER, slice_str(site->config->catalog_bucket ?: "-"));
   if (lock) remote_call_header(call, "x-amz-bucket-object-lock-enabled", SLICE_LIT("true"));
   return site_send(site, call, bucket, slice_str(body));
 }
 
-_waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
-                              bool lock) {
-  call_reuse(call);
-  return bucket_put(site, call, bucket, lock);
-}
-
 /* Several hosts may try this at once. */
 _waits_ bool site_make_catalog_bucket(struct site *site, struct remote_call *call) {
-  return strcmp(call->code, "NoSuchBucket") == 0 &&
-         (site_make_bucket(site, call, site->config->catalog_bucket, false) || call->status == 409);
-}
-
-_waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
-                                     const char *bucket, bool lock) {
-  const char *catalogs = site->config->catalog_bucket;
-  call_reuse(call);
-  remote_call_header(call, S3_BACKUP_HEADER, slice_str(catalogs ? catalogs : "-"));
-  return bucket_put(site, call, bucket, lock);
+  return code_is(call, "NoSuchBucket") &&
+         (site_make_bucket(site, call, site->config->catalog_bucket, false, false) ||
+          call->status == 409);
 }
 
 bool site_lacks_feature(const struct remote_call *call) {

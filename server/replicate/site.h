@@ -28,7 +28,8 @@ struct site {
   struct cut cut;
   struct line_journal journal;
   struct watch *watch;
-  bool has_points; /* All buckets are backed up, and all hosts know recovery points. */
+  struct catalog_key point_key; /* The recorder derives it before its first round. */
+  bool has_points;              /* All buckets are backed up, and all hosts know recovery points. */
   struct {
     /* By the loop's clock: until when the backup counts as having no later generation, and when to
      * look again. */
@@ -54,7 +55,7 @@ static inline _waits_ void group_stop(struct fiber_group *group) {
 /* Returns whether a version goes to a target. Those before `since_ms` are existing objects. */
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version);
-/* Returns a copier between two buckets, without hooks. It borrows the names. */
+/* Returns a copier between two buckets, with no hook but `damaged_since`. It borrows the names. */
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode);
 
@@ -85,13 +86,11 @@ _waits_ bool site_send(struct site *site, struct remote_call *call, const char *
  * every comparison. `source` may be NULL. */
 _waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
                         const struct bucket_info *source, bool *ret_versioned);
+/* With `for_backup`, a kofn that is prepared for a backup chooses the settings itself. */
 _waits_ bool site_make_bucket(struct site *site, struct remote_call *call, const char *bucket,
-                              bool lock);
+                              bool lock, bool for_backup);
 /* Creates the catalog_bucket if `call` has failed for lack of it. Otherwise it returns false. */
 _waits_ bool site_make_catalog_bucket(struct site *site, struct remote_call *call);
-/* A kofn that is prepared for a backup chooses the settings of this bucket itself. */
-_waits_ bool site_make_backup_bucket(struct site *site, struct remote_call *call,
-                                     const char *bucket, bool lock);
 _waits_ bool site_enable_lock(struct site *site, struct remote_call *call, const char *bucket);
 _waits_ bool site_enable_versioning(struct site *site, struct remote_call *call,
                                     const char *bucket);

@@ -77,10 +77,6 @@ static struct plan_checks checks_of(const struct target *t, const struct task *t
   return plan_checks(&offer);
 }
 
-static _waits_ int damaged_since(struct copy *copy, uint64_t time_ms) {
-  return damage_since(container_of(copy, struct target, copy)->site->o, time_ms);
-}
-
 static _waits_ int is_being_restored(struct copy *copy) {
   const struct target *t = container_of(copy, struct target, copy);
   return restore_is_filling(t->site->o, t->bucket.name);
@@ -88,7 +84,7 @@ static _waits_ int is_being_restored(struct copy *copy) {
 
 /* Returns whether a key that a bucket without versions lacks may have been lost by damage. */
 static _waits_ bool may_be_damage(struct target *t, const struct copy_candidate *marker) {
-  const int result = damaged_since(&t->copy, marker->hides.time_ms);
+  const int result = damage_since(t->site->o, marker->hides.time_ms);
   if (!result || tracker_may_hide(&t->tracker, marker->key, HIDES_ANYTHING, false)) return false;
   if (result < 0)
     t->copy.found(&t->copy,
@@ -280,20 +276,16 @@ static void health_set(struct target *t, enum target_health health) {
   t->health = health;
 }
 
-static bool is_backup(const struct target *t) {
-  return t->settings->replication->targets[t->index].backup;
-}
-
 static bool backup_needs_lock(const struct target *t) {
-  return is_backup(t) && t->settings->lock.on && !t->lock_passed_on;
+  return t->copy.backup && t->settings->lock.on && !t->lock_passed_on;
 }
 
 /* A backup that has gone is created and filled again. */
 static _waits_ bool bucket_probe(struct target *t, struct remote_call *call) {
-  if (!writer_confirm(t->site, is_backup(t), call)) return false;
+  if (!writer_confirm(t->site, t->copy.backup, call)) return false;
   bool ok = site_probe(t->site, call, t->to.bucket, &t->bucket, &t->versioned);
-  t->missing |= strcmp(call->code, "NoSuchBucket") == 0;
-  if (t->missing && is_backup(t)) {
+  t->missing |= code_is(call, "NoSuchBucket");
+  if (t->missing && t->copy.backup) {
     tracker_add_scan(&t->tracker, t->settings->replication->written_ms, false);
     ok = tracker_sync(&t->tracker) &&
          backup_make_bucket(t->site, call, t->to.bucket, t->settings->lock.on) &&
@@ -417,17 +409,13 @@ _waits_ bool task_run(struct target *t, struct task *task) {
 
 static _waits_ bool change_apply(struct target *t, const struct feed_change *c) {
   struct task task = {c->key, c};
-  if (is_of_replica(c) && !is_backup(t)) return true;
+  if (is_of_replica(c) && !t->copy.backup) return true;
   if (t->health == TARGET_UNKNOWN) fiber_cond_wait(&t->probed, PROBE_PAUSE_MS_MAX);
   if (t->health == TARGET_UNKNOWN) return false;
   if (c->kind == FEED_GAP || t->health == TARGET_BROKEN) return change_leave_to_scan(t, c);
   if (t->health == TARGET_OFFLINE) return false;
   if (order_holds_change(t, c)) return false;
-  if (c->version.id[0] || c->version.is_null)
-    snprintf(task.version_id, sizeof task.version_id, "%s",
-             c->version.id[0] ? c->version.id : "null");
-  else
-    id128_hex(&c->version.op_id, task.version_id);
+  s3_version_text(&c->version, task.version_id);
   const uint64_t hash = version_hash(c->key, slice_str(task.version_id));
   uint64_t *ahead = ahead_find(t, hash, hash);
   if (ahead) *ahead = 0; /* A restore may add the version again. */
@@ -538,7 +526,7 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
   s3_settings_unref(t->settings);
   t->settings = settings;
   t->index = index;
-  t->copy.backup = is_backup(t);
+  t->copy.backup = settings->replication->targets[index].backup;
   t->copy.passes_replicas = s3_replication_passes_replicas(settings->replication, index);
   t->bucket = *bucket;
   target_tick(t);
@@ -562,7 +550,6 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
   t->copy.created_ms = bucket->created_ms;
   t->copy.follows_losses = loss_wanted;
   t->copy.follows_current = has_backup_rule;
-  t->copy.damaged_since = damaged_since;
   t->copy.is_being_restored = is_being_restored;
   t->copy.defers_deletion = order_defers_deletion;
   t->copy.found = finding_record;

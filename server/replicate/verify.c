@@ -2,7 +2,6 @@
 #include "server/replicate/verify.h"
 
 #include "config/util/site_mutant.h"
-#include "server/replicate/state/damage.h"
 #include "server/s3/meta/replication.h"
 #include "storage/object/origin.h"
 #include "storage/protocol/instance.h"
@@ -42,10 +41,6 @@ static bool verify_wants_loss(struct copy *copy, struct slice key) {
   return s3_replication_follows(v->of.settings->replication, v->index, FEED_KILLED, key);
 }
 
-static _waits_ int verify_damaged_since(struct copy *copy, uint64_t time_ms) {
-  return damage_since(container_of(copy, struct verify, copy)->replicator->s3->objects, time_ms);
-}
-
 static void verify_found(struct copy *copy, const struct copy_finding *f) {
   struct verify *v = container_of(copy, struct verify, copy);
   const bool note = f->kind == COPY_NOTE; /* Notes leave room for differences. */
@@ -73,7 +68,6 @@ static _waits_ void verify_compare(void *arg) {
   v->copy.wanted = verify_wants;
   v->copy.sender = bucket_identity(&v->of.bucket.uuid);
   v->copy.follows_losses = verify_wants_loss;
-  v->copy.damaged_since = verify_damaged_since;
   v->copy.found = verify_found;
   copy_open(&v->copy);
   const bool ok = site_probe(site, &call, to->bucket, &v->of.bucket, &versioned);

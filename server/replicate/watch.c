@@ -136,11 +136,11 @@ static _waits_ int record_read(struct object_layer *o, struct watched_record *r,
   const struct slice key = slice_str(r->key.text);
   const int err = await_doc_read(o, &record_docs, key, &doc);
   memcpy(r->etag, doc.etag, sizeof r->etag);
-  if (err == 0 && slice_starts_with(key, SLICE_LIT(CATALOG_RECORD_PREFIX)))
+  if (err == 0 && slice_starts_with(key, SLICE_LIT(RECORD_CATALOG)))
     catalog_load(o, r, doc.text);
-  else if (err == 0 && slice_starts_with(key, SLICE_LIT(POINT_RECORD_PREFIX)))
+  else if (err == 0 && slice_starts_with(key, SLICE_LIT(RECORD_POINT)))
     r->point = point_record_decode(doc.text);
-  else if (err == 0 && slice_starts_with(key, SLICE_LIT(GATE_RECORD_PREFIX)))
+  else if (err == 0 && slice_starts_with(key, SLICE_LIT(RECORD_GATE)))
     r->gate = site_gate_decode(doc.text);
   else if (err == 0)
     record_from_doc(&doc, &r->record, &named);

@@ -12,9 +12,6 @@
 #include "server/replicate/state/gate.h"
 #include "server/s3/request/front.h"
 
-#define CATALOG_RECORD_PREFIX "catalog:" /* The name of the remote follows. */
-#define POINT_RECORD_PREFIX "point:"
-
 /* The buckets that have rules, in the order of their names. */
 struct watched_buckets {
   struct watched {

@@ -23,7 +23,7 @@ static const char *gate_refusal(const struct site_gate *gate, bool backup) {
 }
 
 const struct site_gate *writer_gate(const struct site *site) {
-  return &watch_record(site->watch, site_gate_key(site->config->name))->gate;
+  return &watch_record(site->watch, record_key_of(RECORD_GATE, site->config->name))->gate;
 }
 
 const char *writer_refusal(const struct site *site, bool backup) {

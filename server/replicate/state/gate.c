@@ -8,12 +8,6 @@
 
 #define CREATED SLICE_LIT("created") /* Any other text is that of a restore. */
 
-struct s3_target_key site_gate_key(const char *remote) {
-  struct s3_target_key key;
-  snprintf(key.text, sizeof key.text, GATE_RECORD_PREFIX "%s", remote);
-  return key;
-}
-
 struct site_gate site_gate_decode(struct slice bytes) {
   json_auto_t *stored = json_loadb((const char *)bytes.data, bytes.len, 0, nullptr);
   struct site_gate gate = {true, .whole_ms = point_get(stored, "whole_ms")};
@@ -35,7 +29,8 @@ void site_gate_pause(struct site_gate *gate, const char *remote, const char *cau
 
 _waits_ int site_gate_read(struct object_layer *o, const char *remote, struct doc_copy *doc,
                            struct site_gate *ret) {
-  const int err = await_doc_read(o, &record_docs, slice_str(site_gate_key(remote).text), doc);
+  const int err =
+      await_doc_read(o, &record_docs, slice_str(record_key_of(RECORD_GATE, remote).text), doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   *ret = err == 0 ? site_gate_decode(doc->text) : (struct site_gate){false};
   return 0;
@@ -48,8 +43,8 @@ _waits_ int site_gate_write(struct object_layer *o, const char *remote, const ch
                                   "origin", g->origin, "origin_point", (json_int_t)g->origin_point,
                                   "whole_ms", (json_int_t)gate->whole_ms, "paused", gate->paused);
   _cleanup_free_ char *text = alloc_checked(json_dumps(stored, JSON_COMPACT));
-  return await_doc_write(o, &record_docs, slice_str(site_gate_key(remote).text), slice_str(text),
-                         etag);
+  return await_doc_write(o, &record_docs, slice_str(record_key_of(RECORD_GATE, remote).text),
+                         slice_str(text), etag);
 }
 
 /* ---- whole buckets ---- */

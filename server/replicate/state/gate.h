@@ -12,8 +12,6 @@
 #include "server/replicate/state/generation.h"
 #include "server/replicate/state/rows.h"
 
-#define GATE_RECORD_PREFIX "gate:" /* The name of the remote follows. */
-
 struct site_gate {
   bool exists;
   struct generation generation;    /* It stays while the gate is paused. */
@@ -21,7 +19,6 @@ struct site_gate {
   char paused[RECORD_ERROR_BYTES]; /* why, and what to do, or "" */
 };
 
-struct s3_target_key site_gate_key(const char *remote);
 /* Damaged bytes give a paused gate. */
 struct site_gate site_gate_decode(struct slice bytes);
 /* Sets `paused` to the cause, followed by the command that ends the pause. */

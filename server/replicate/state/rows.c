@@ -16,6 +16,12 @@ const struct id128 record_docs = {
 static const struct id128 row_docs = {
     {'k', 'o', 'f', 'n', ' ', 't', 'a', 'r', 'g', 'e', 't', ' ', 'k', 'e', 'y', 's'}};
 
+struct s3_target_key record_key_of(const char *kind, const char *remote) {
+  struct s3_target_key key;
+  snprintf(key.text, sizeof key.text, "%s%s", kind, remote);
+  return key;
+}
+
 int record_from_doc(const struct doc_copy *doc, struct record *ret, struct failure_page *named) {
   uint8_t sum[SHA256_LEN];
   const int err = record_decode(doc->text, ret, named);

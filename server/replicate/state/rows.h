@@ -13,6 +13,11 @@
 
 /* The documents that are the records of targets and of catalogs. */
 extern const struct id128 record_docs;
+/* A remote has these records there. The key is the kind, followed by the remote's name. */
+#define RECORD_CATALOG "catalog:"
+#define RECORD_POINT "point:"
+#define RECORD_GATE "gate:"
+struct s3_target_key record_key_of(const char *kind, const char *remote);
 
 /* Decodes a stored record. One of 0.3.0 gets the set into which its `named` keys will be migrated,
  * and a pending scan, which finds the keys that it has only hashed or counted. */
