@@ -239,7 +239,7 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
     send_mark_import(t, &call);
     amended = check_amend(t, group, &call);
     transfer_wrote(t, &call);
-    if (remote_call_may_pass(&call) || call.err < 0 || call.status == 404)
+    if (call_is_silent(&call) || call.status == 404)
       return request_outcome(t->target.store, &call, t->why);
     if (!amended) transfer_report(t, amendment_refusal(t, group, &call), t->why);
   }

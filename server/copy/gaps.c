@@ -16,8 +16,7 @@ static _waits_ enum outcome rules_read(struct transfer *t) {
   if (env_now_ms(fiber_env()) < l->valid_ms) return OUTCOME_OK;
   remote_call_param(&call, "lifecycle", SLICE_LIT(""));
   const bool found = request_send(t->target.store, REMOTE_GET, &call);
-  if (!found && (call.err < 0 || remote_call_may_pass(&call)))
-    return request_failure(t->target.store, &call, t->why);
+  if (!found && call_is_silent(&call)) return request_failure(t->target.store, &call, t->why);
   s3_lifecycle_free(l->rules);
   *l =
       (struct target_lifecycle){found ? s3_lifecycle_parse_foreign(written(&call.answer)) : nullptr,

@@ -16,8 +16,7 @@ static _waits_ enum outcome parents_check(struct transfer *t) {
       transfer_report(t, OUTCOME_UNLISTED, WHY_HIDDEN);
       break;
     }
-    if (call.err < 0 || remote_call_may_pass(&call))
-      return request_outcome(t->target.store, &call, t->why);
+    if (call_is_silent(&call)) return request_outcome(t->target.store, &call, t->why);
   }
   return OUTCOME_OK;
 }

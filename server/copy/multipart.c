@@ -232,7 +232,7 @@ static _waits_ bool upload_abort(const struct multipart *u) {
   REQUEST call = upload_request(u, 0);
   send_mark_import(u->t, &call);
   graceful_send((struct graceful_request){u->t->target.store, REMOTE_DELETE, &call});
-  return call.err == 0 && !remote_call_may_pass(&call);
+  return !call_is_silent(&call);
 }
 
 /* Aborts the upload of a note, which may be empty. Returns false if the target was unavailable. */

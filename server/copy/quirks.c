@@ -136,8 +136,7 @@ static _waits_ enum outcome probe_write(struct probe *p) {
     remote_call_header(&call, FACT_STAMP, slice_str(refusal == 403 ? TAGS_DENIED : "probe"));
     if (!refusal) remote_call_header(&call, FACT_TAGS, SLICE_LIT("kofn=probe"));
     if (request_send(&p->store, REMOTE_PUT, &call)) return OUTCOME_OK;
-    if (refusal || call.err < 0 || remote_call_may_pass(&call))
-      return request_outcome(&p->store, &call, p->why);
+    if (refusal || call_is_silent(&call)) return request_outcome(&p->store, &call, p->why);
     refusal = call.status;
   }
 }
@@ -149,8 +148,7 @@ static _waits_ enum outcome probe_shapes(struct probe *p) {
         probe_name(shape_infos[i].before, p->folder, shape_infos[i].alias);
     REQUEST call = {.key = written(&alias)};
     request_send(&p->store, REMOTE_HEAD, &call);
-    if (call.err < 0 || remote_call_may_pass(&call))
-      return request_outcome(&p->store, &call, p->why);
+    if (call_is_silent(&call)) return request_outcome(&p->store, &call, p->why);
     if (call.status != 404) p->folds |= 1u << i;
   }
   return OUTCOME_OK;
@@ -230,9 +228,7 @@ static _waits_ enum outcome twin_check(struct transfer *t) {
   history_init(&listed, t->target.store, t->target.key);
   if (!request_send(t->target.store, REMOTE_HEAD, &call) &&
       !slice_eq(remote_call_answer(&call, "x-amz-delete-marker"), SLICE_LIT("true")))
-    return call.err < 0 || remote_call_may_pass(&call)
-               ? request_outcome(t->target.store, &call, t->why)
-               : OUTCOME_OK;
+    return call_is_silent(&call) ? request_outcome(t->target.store, &call, t->why) : OUTCOME_OK;
   const enum outcome outcome = history_read_newest(&listed, t->why);
   if (outcome) return outcome;
   if (listed.versions.count) return explain(OUTCOME_STALE, t->why, WHY_CHANGED);
@@ -262,7 +258,7 @@ static _waits_ enum outcome path_check(struct transfer *t) {
     REQUEST call = {.key = slice_of(key.data, len)};
     if (request_send(t->target.store, REMOTE_HEAD, &call))
       outcome = path_clash_check(t, call.key, true);
-    else if (call.err < 0 || remote_call_may_pass(&call))
+    else if (call_is_silent(&call))
       outcome = request_outcome(t->target.store, &call, t->why);
   }
   return outcome;

@@ -22,8 +22,7 @@ struct redo {
 };
 
 static _waits_ void redo_free(struct redo *r) {
-  copy_object_clear(&r->t.source);
-  copy_object_clear(&r->t.target);
+  transfer_free(&r->t);
   versions_free(&r->source.newest);
   versions_free(&r->target.newest);
 }

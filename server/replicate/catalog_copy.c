@@ -161,8 +161,7 @@ static _waits_ int catalog_replicate(struct catalog_copy *c) {
   catalog_record_encode(&now, &w);
   if (w.failed) return -ENOMEM;
   if (now.copied_ms != old.copied_ms || !error_repeats(old.error, now.error))
-    err = await_doc_write(c->site->o, &record_docs, slice_str(key.text), slice_of(w.data, w.len),
-                          doc.etag);
+    err = await_doc_write(c->site->o, &record_docs, slice_str(key.text), written(&w), doc.etag);
   if (err == 0 && !now.error[0]) c->copied_ms = now.copied_ms;
   return err == 0 && now.error[0] ? ERR_UNAVAILABLE : err;
 }

@@ -78,14 +78,13 @@ static int rules_write(const struct edit *e, const struct s3_replication *old,
 static int rules_edit(void *arg, struct slice document, struct byte_writer *ret) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
   const struct edit *e = arg;
-  struct s3_settings *old = nullptr;
+  _cleanup_(s3_settings_unrefp) struct s3_settings *old = nullptr;
   rule_change_free(e->change);
   if (e->verb == ADD && env_now_ms(e->s3->objects->env) + WRITE_MS >= e->claimed_ms + CLAIM_MS)
     return refuse(e->change, ERR_TIMEOUT,
                   "reading the rules of all buckets took too long; try again");
   int err = document.len ? s3_settings_parse(document, e->change->bucket.dialect, &old) : 0;
   if (err == 0) err = rules_write(e, old ? old->replication : nullptr, &text);
-  s3_settings_unref(old);
   if (err < 0 || text.failed) return err < 0 ? err : ERR_TOO_LARGE;
   return s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len), ret);
 }

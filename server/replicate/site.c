@@ -51,10 +51,6 @@ struct point_place site_point_place(const struct site *site) {
   return place;
 }
 
-bool call_is_silent(const struct remote_call *call) {
-  return call->err < 0 || remote_call_may_pass(call);
-}
-
 int call_error(const struct remote_call *call, char *why) {
   explain(OUTCOME_FAILED, why, "%s", call->words);
   return call_is_silent(call) ? ERR_PEER_DOWN : ERR_REFUSED;
@@ -95,9 +91,8 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
   remote_call_param(call, "versioning", SLICE_LIT(""));
   if (!await_remote_read(remote_of(site->remote), call) && !(call->status == 501 && call->code[0]))
     return false;
-  *ret_versioned =
-      xml_read(slice_of(call->answer.data, call->answer.len), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
-      slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
+  *ret_versioned = xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
+                   slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
   return true;
 }
 

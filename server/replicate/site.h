@@ -65,8 +65,6 @@ struct point_place site_point_place(const struct site *site);
 _waits_ int site_point_put(struct site *site, struct point_key key, const struct byte_writer *body,
                            uint64_t *ret_etag_hash, char *why);
 
-/* Returns whether a failed call may succeed later, unlike one that the remote has refused. */
-bool call_is_silent(const struct remote_call *call);
 /* Explains a failed call in `why`, and returns ERR_PEER_DOWN if it is silent, or ERR_REFUSED. */
 int call_error(const struct remote_call *call, char *why);
 /* Makes `call` describe a local result, and returns whether that is a success. */

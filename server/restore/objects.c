@@ -57,8 +57,6 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
   const uint64_t clients_ms = container_of(s->ops, struct view, stamped.ops)->history.clients_ms;
   const bool takes_folders = container_of(s->ops, struct view, stamped.ops)->takes_folders;
   const enum outcome outcome = copy_store_s3.list(s, prefix, from, count_max, ret_page, why);
-  _cleanup_(versions_free) struct list later;
-  list_init(&later);
   if (outcome || !at_ms) return outcome;
   list_foreach_safe(it, &ret_page->versions) {
     const struct copy_version *v = version_of(it);
@@ -68,9 +66,7 @@ static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
       page_free(ret_page);
       return OUTCOME_FAILED;
     }
-    if (!is_replica) continue;
-    list_remove(it);
-    list_push_back(&later, it);
+    if (is_replica) version_drop(version_of(it));
   }
   return OUTCOME_OK;
 }

@@ -66,7 +66,7 @@ static unsigned group_of(struct slice name) {
 
 /* Leaves out aws-chunked, which some stores keep although it describes only the request. */
 static void encoding_add(struct byte_writer *facts, struct slice name, struct slice value) {
-  struct byte_writer kept = {.max = LINE_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer kept = {.max = LINE_BYTES_MAX};
   for (struct slice left = value; left.len > 0;) {
     const struct slice one = http_trim(http_cut(&left, ','));
     if (!one.len || http_slice_is(one, "aws-chunked")) continue;
@@ -75,7 +75,6 @@ static void encoding_add(struct byte_writer *facts, struct slice name, struct sl
   }
   if (kept.len) remote_headers_add(facts, name, slice_of(kept.data, kept.len));
   if (kept.failed) facts->failed = true;
-  byte_writer_free(&kept);
 }
 
 /* Release 0.5.0 has added a lineage to some replicas: the text "WRITER/TIME/ID,ID", which names
@@ -155,7 +154,7 @@ static int tag_cmp(const void *a, const void *b) {
 }
 
 bool facts_add_tag_set(struct byte_writer *facts, struct fact_tag *tags, size_t count) {
-  struct byte_writer text = {.max = LINE_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = LINE_BYTES_MAX};
   if (count == 0) return true;
   qsort(tags, count, sizeof *tags, tag_cmp);
   for (size_t i = 0; i < count; i++) {
@@ -165,7 +164,6 @@ bool facts_add_tag_set(struct byte_writer *facts, struct fact_tag *tags, size_t 
     put_url(&text, tags[i].value, false);
   }
   remote_headers_add(facts, SLICE_LIT(FACT_TAGS), slice_of(text.data, text.len));
-  byte_writer_free(&text);
   return !text.failed;
 }
 
@@ -192,7 +190,7 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
 }
 
 bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
-  struct xml_doc doc = {nullptr};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct fact_tag tags[TAGS_MAX];
   size_t count = 0;
   bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0 && xml_is(doc.root, "Tagging");
@@ -203,9 +201,7 @@ bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
     good = name && count < TAGS_MAX;
     if (good) tags[count++] = (struct fact_tag){name->text, value ? value->text : SLICE_LIT("")};
   }
-  good = good && facts_add_tag_set(facts, tags, count);
-  xml_doc_free(&doc);
-  return good;
+  return good && facts_add_tag_set(facts, tags, count);
 }
 
 static void put_decoded(struct byte_writer *w, const char *element, struct slice raw) {
@@ -262,19 +258,17 @@ bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml) {
       {"public-read-write", "x-amz-grant-read:uri=\"" GROUP_URI "AllUsers\"\n"
                             "x-amz-grant-write:uri=\"" GROUP_URI "AllUsers\"\n"},
       {"authenticated-read", "x-amz-grant-read:uri=\"" GROUP_URI "AuthenticatedUsers\"\n"}};
-  struct xml_doc doc = {nullptr};
-  struct byte_writer grants = {nullptr};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
+  _cleanup_(byte_writer_free) struct byte_writer grants = {nullptr};
   bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0;
   const struct xml_node *list = good ? xml_child(doc.root, "AccessControlList") : nullptr;
   const struct xml_node *owner = good ? xml_child(doc.root, "Owner") : nullptr;
   for (size_t i = 0; list && i < ARRAY_LEN(permissions); i++) {
-    struct byte_writer w = {.max = LINE_BYTES_MAX};
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = LINE_BYTES_MAX};
     grantees_put(&w, list, owner ? xml_child_text(owner, "ID") : SLICE_LIT(""),
                  permissions[i].permission);
-    if (w.len)
-      remote_headers_add(&grants, slice_str(permissions[i].header), slice_of(w.data, w.len));
+    if (w.len) remote_headers_add(&grants, slice_str(permissions[i].header), written(&w));
     good = good && !w.failed;
-    byte_writer_free(&w);
   }
   struct slice lines = slice_of(grants.data, grants.len);
   for (size_t i = 0; i < ARRAY_LEN(canned); i++) {
@@ -283,8 +277,6 @@ bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml) {
     lines.len = 0;
   }
   facts_put(lines, FACTS_ACL, facts);
-  byte_writer_free(&grants);
-  xml_doc_free(&doc);
   return good && list && !grants.failed;
 }
 
@@ -385,8 +377,7 @@ struct stated_checksum facts_checksum(struct slice facts) {
 }
 
 struct slice stamp_bare(struct slice header) {
-  const uint8_t *space = header.len ? memchr(header.data, ' ', header.len) : nullptr;
-  return space ? slice_of(header.data, (size_t)(space - header.data)) : header;
+  return header.len ? http_cut(&header, ' ') : header;
 }
 
 unsigned etag_parts(struct slice etag) {

@@ -9,7 +9,7 @@
 #define SEALED_OVERHEAD_BYTES 32
 
 int layout_parse(struct slice xml, enum checksum_kind kind, struct layout *layout, unsigned known) {
-  struct xml_doc doc = {nullptr};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   unsigned count = known;
   bool good = xml_read(xml, ATTRIBUTES_ELEMENTS_MAX, &doc) == 0;
   const struct xml_node *parts = good ? xml_child(doc.root, "ObjectParts") : nullptr;
@@ -28,7 +28,6 @@ int layout_parse(struct slice xml, enum checksum_kind kind, struct layout *layou
     if (sum.len == checksum_text_len(kind))
       part->checksum = strndup((const char *)sum.data, sum.len);
   }
-  xml_doc_free(&doc);
   return good && count > known ? (int)count : -1;
 }
 

@@ -37,7 +37,7 @@ static size_t forbidden_at(struct slice s, unsigned *ret_value) {
 }
 
 static int read_mended(struct slice xml, struct xml_doc *ret_doc) {
-  struct byte_writer w = {.max = PAGE_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = PAGE_BYTES_MAX};
   for (size_t at = 0; at < xml.len;) {
     unsigned value = 0;
     const size_t len = forbidden_at(slice_of(xml.data + at, xml.len - at), &value);
@@ -45,10 +45,7 @@ static int read_mended(struct slice xml, struct xml_doc *ret_doc) {
     put_u8(&w, len ? (uint8_t)(0x80 | value) : xml.data[at]);
     at += MAX(len, 1);
   }
-  const int err =
-      w.failed ? ERR_INVALID : xml_read(slice_of(w.data, w.len), PAGE_ELEMENTS_MAX, ret_doc);
-  byte_writer_free(&w);
-  return err;
+  return w.failed ? ERR_INVALID : xml_read(written(&w), PAGE_ELEMENTS_MAX, ret_doc);
 }
 
 /* Returns the length of the key in `out`, or an error. Blanks at its ends belong to it. */
@@ -121,7 +118,7 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
       (!v.marker && xml_number(xml_child_text(node, "Size"), INT64_MAX, &v.size) < 0))
     return ERR_INVALID;
 
-  struct byte_writer facts = {nullptr};
+  _cleanup_(byte_writer_free) struct byte_writer facts = {nullptr};
   const struct xml_node *listed = xml_child(node, "UserMetadata");
   for (const struct xml_node *n = listed ? listed->child : nullptr; n; n = n->next)
     facts_add(&facts, n->name, n->text);
@@ -131,7 +128,6 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
   if (has_facts) v.facts = facts.len ? written(&facts) : SLICE_LIT("");
   struct copy_version *made = version_clone(v);
   if (made) list_push_back(to, &made->link);
-  byte_writer_free(&facts);
   return made ? 0 : -ENOMEM;
 }
 
@@ -215,7 +211,7 @@ static int page_read(struct reader *r, const struct xml_node *root, bool ordered
 }
 
 int page_parse(struct slice xml, bool ordered, struct page *ret_page) {
-  struct xml_doc doc = {nullptr};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct reader r = {false, false};
   *ret_page = (struct page){.truncated = false};
   list_init(&ret_page->versions);
@@ -224,15 +220,17 @@ int page_parse(struct slice xml, bool ordered, struct page *ret_page) {
   if (r.mended) err = read_mended(xml, &doc);
   if (err == 0) err = page_read(&r, doc.root, ordered, ret_page);
   if (err < 0) page_free(ret_page);
-  xml_doc_free(&doc);
   return err;
 }
 
+void version_drop(struct copy_version *v) {
+  list_remove(&v->link);
+  free(v->stamp);
+  free(v);
+}
+
 void versions_free(struct list *versions) {
-  for (struct list *link; (link = list_pop_front(versions));) {
-    free(version_of(link)->stamp);
-    free(version_of(link));
-  }
+  for (struct list *link; (link = list_pop_front(versions));) version_drop(version_of(link));
 }
 
 void versions_move(struct list *from, const struct list *last, struct list *to) {

@@ -46,6 +46,8 @@ void page_free(struct page *page);
 
 /* Returns a deep copy, or NULL without memory. */
 struct copy_version *version_clone(struct copy_version v);
+/* Takes a version out of its list, and frees it. */
+void version_drop(struct copy_version *v);
 /* Frees the versions of a list. */
 void versions_free(struct list *versions);
 /* Moves the first versions of a list, up to and with `last`, to the end of another. */

@@ -42,7 +42,7 @@ static void call_explain_redirect(struct remote_call *call, struct slice region,
 
 /* Fills in `code` and `words`. Returns true if the call is to be signed anew. */
 static bool call_read_error(struct remote_call *call) {
-  struct xml_doc doc = {nullptr};
+  _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct slice code = remote_call_answer(call, "x-minio-error-code"), message = {nullptr, 0};
   struct slice region = remote_call_answer(call, "x-amz-bucket-region");
   /* The completion of an upload can fail after it has answered 200. */
@@ -60,9 +60,7 @@ static bool call_read_error(struct remote_call *call) {
            code.len ? " " : "", call->code, message.len ? ": " : "", (int)MIN(message.len, 200),
            message.len ? (const char *)message.data : "");
   if (call->status / 100 == 3 && region.len) call_explain_redirect(call, region, doc.root);
-  const bool again = call->status == 400 && call_learn_region(call, region);
-  xml_doc_free(&doc);
-  return again;
+  return call->status == 400 && call_learn_region(call, region);
 }
 
 static bool call_was_not_done(const struct remote_call *call) {

@@ -108,6 +108,10 @@ const char *remote_method_name(enum remote_method method);
 bool remote_call_ok(const struct remote_call *call);
 /* Returns true if the call has failed in a way that may pass: no answer, a 5xx, or throttling. */
 bool remote_call_may_pass(const struct remote_call *call);
+/* Returns whether a failed call may succeed later, unlike one that the store has refused. */
+static inline bool call_is_silent(const struct remote_call *call) {
+  return call->err < 0 || remote_call_may_pass(call);
+}
 static inline bool code_is(const struct remote_call *call, const char *code) {
   return strcmp(call->code, code) == 0;
 }

@@ -26,7 +26,8 @@ static void put_names(struct byte_writer *w, const struct sigv4_request *r) {
 
 static bool signature_of(struct signer *signer, const struct sigv4_request *r,
                          const struct sigv4 *a, struct slice payload, char *ret_hex) {
-  struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX}, text = {.max = 1024};
+  _cleanup_(byte_writer_free) struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = 1024};
   uint8_t key[SHA256_LEN], signature[SHA256_LEN];
   const bool made = sigv4_canonical(r, a, payload, 0, &canonical) && !canonical.failed;
   sigv4_string_to_sign(a, slice_of(canonical.data, canonical.len), &text);
@@ -34,8 +35,6 @@ static bool signature_of(struct signer *signer, const struct sigv4_request *r,
                  slice_str(signer->region), key);
   hmac_sha256(slice_of(key, sizeof key), slice_of(text.data, text.len), signature);
   hex_encode(signature, sizeof signature, ret_hex);
-  byte_writer_free(&canonical);
-  byte_writer_free(&text);
   return made;
 }
 
@@ -63,14 +62,13 @@ bool sign_request(struct signer *signer, const char *method, struct slice target
     if (r.header_count == SIGNED_MAX) return false;
     headers[r.header_count++] = h;
   }
-  struct byte_writer names = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer names = {.max = SIGV4_CANONICAL_BYTES_MAX};
   put_names(&names, &r);
   a.signed_headers = slice_of(names.data, names.len);
   const bool made = !names.failed && signature_of(signer, &r, &a, payload, hex) &&
                     asprintf(&authorization,
                              "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%.*s, Signature=%s",
                              signer->access_key, scope, (int)names.len, names.data, hex) > 0;
-  byte_writer_free(&names);
   if (!made) return false;
   remote_headers_add(lines, SLICE_LIT("authorization"), slice_str(authorization));
   free(authorization);

@@ -23,7 +23,7 @@ static _waits_ enum outcome version_check(struct copy_store *s, const struct cop
   REQUEST call = request_for(&(struct copy_object){s, v->key, v->id});
   *ret_is_fence = request_send(s, REMOTE_HEAD, &call) ? !remote_call_answer(&call, FACT_STAMP).len
                                                       : call.status == 404;
-  return call.err < 0 || remote_call_may_pass(&call) ? request_failure(s, &call, why) : OUTCOME_OK;
+  return call_is_silent(&call) ? request_failure(s, &call, why) : OUTCOME_OK;
 }
 
 /* A delete marker has no stamp, so all versions of a key get the same answer. */

@@ -47,9 +47,7 @@ static struct remote_call list_request(const struct copy_store *s, enum list_for
 
 static void probes_drop(struct page *page) {
   list_foreach_safe(it, &page->versions) {
-    if (!name_is_probe(version_of(it)->key)) continue;
-    list_remove(it);
-    free(version_of(it));
+    if (name_is_probe(version_of(it)->key)) version_drop(version_of(it));
   }
 }
 
@@ -277,7 +275,7 @@ static _waits_ enum outcome part_sizes_read(struct copy_object *o, char *why) {
     known = request_send(o->store, REMOTE_HEAD, &call) &&
             xml_number(remote_call_answer(&call, "content-length"), LAYOUT_PART_BYTES_MAX,
                        &part->size) == 0;
-    if (call.err < 0 || remote_call_may_pass(&call)) return request_outcome(o->store, &call, why);
+    if (call_is_silent(&call)) return request_outcome(o->store, &call, why);
     if (!part->number) part->number = i + 1;
   }
   if (!known || !layout_settle(&o->layout, o->size)) layout_free(&o->layout);

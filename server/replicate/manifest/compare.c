@@ -60,12 +60,6 @@ static _waits_ struct copy_version *cursor_peek(struct run *run, struct cursor *
   return list_empty(&at->page) || run->outcome ? nullptr : version_of(at->page.next);
 }
 
-static void cursor_skip(struct cursor *at) {
-  struct copy_version *v = version_of(list_pop_front(&at->page));
-  free(v->stamp);
-  free(v);
-}
-
 /* A bucket with a history leaves such versions out itself. */
 static bool is_later(const struct run *run, const struct copy_version *v) {
   const struct store_traits *traits = &run->store.traits;
@@ -114,7 +108,7 @@ static _waits_ void key_list(struct key *k, bool with_stamps) {
   _cleanup_(cursor_free) struct cursor at = {{&run->store, k->name, .one_key = true}};
   list_init(&at.page);
   for (struct copy_version *v; !match_is_settled(&k->match) && (v = cursor_peek(run, &at));
-       cursor_skip(&at)) {
+       version_drop(v)) {
     struct match_copy copy = copy_of(k, v);
     if (is_visible(run, v) && (!with_stamps || v->marker || stamp_read(run, v, &copy)))
       match_add_copy(&k->match, &copy);
@@ -168,7 +162,7 @@ static _waits_ void key_take_copies(struct key *k, struct cursor *at) {
   struct run *run = k->run;
   struct comparison *c = run->c;
   for (struct copy_version *v; (v = cursor_peek(run, at)) && slice_cmp(v->key, k->name) <= 0;
-       cursor_skip(at)) {
+       version_drop(v)) {
     const struct match_copy copy = copy_of(k, v);
     const bool is_own = slice_eq(v->key, k->name);
     c->later += is_later(run, v);
