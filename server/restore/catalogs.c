@@ -359,9 +359,8 @@ static void unchecked_report(struct restore *r, bool fails, const char *why) {
   json_t *key;
   json_object_foreach(catalog_entries(r->run.cluster, CATALOG_KEYS), name, key) {
     if (import_key_is_temporary(key)) continue;
-    restore_report(
-        r, fails && !r->run.o->force ? IMPORT_MISSING : IMPORT_NOTE, "*",
-        catalog_words("cannot check for access keys that an earlier cluster has revoked: %s", why));
+    REPORT(r, fails && !r->run.o->force ? IMPORT_MISSING : IMPORT_NOTE, "*",
+           "cannot check for access keys that an earlier cluster has revoked: %s", why);
     return;
   }
 }

@@ -40,39 +40,33 @@ bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
 static void deletions_block(struct restore *r, const json_t *source) {
   if (!r->run.o->deletes || restore_fills(r, source)) return;
   r->has_failures = true;
-  restore_report(r, IMPORT_NOTE, text_of(source, "bucket"),
-                 json_string("--delete would also delete the objects that its backup lacks"));
+  REPORT(r, IMPORT_NOTE, text_of(source, "bucket"),
+         "--delete would also delete the objects that its backup lacks");
 }
 
 static void entry_report(struct restore *r, const json_t *entry, const struct comparison *t) {
   const char *bucket = text_of(entry, "name");
   const long long time_ms = number_of(entry, "time_ms");
   if (!point_can_cut(&t->traits))
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("its copy keeps no history, so later changes may come back too; %s",
-                      t->traits.versioned
-                          ? "it is checked for the point's versions, not for their order"
-                          : "it is checked only for the point's current objects"));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "its copy keeps no history, so later changes may come back too; %s",
+           t->traits.versioned ? "it is checked for the point's versions, not for their order"
+                               : "it is checked only for the point's current objects");
   if (time_ms != number_of(r->point, "time_ms"))
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("it was behind, and has the earlier recovery point %s (@%lld.%03lld)",
-                      moment_utc(time_ms).text, time_ms / 1000, time_ms % 1000));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "it was behind, and has the earlier recovery point %s (@%lld.%03lld)",
+           moment_utc(time_ms).text, time_ms / 1000, time_ms % 1000);
   if (number_of(entry, "ahead"))
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("keys that kept changing may have a later state: at most %lld, "
-                                 "such as %s",
-                                 number_of(entry, "ahead"), text_of(entry, "ahead_key")));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "keys that kept changing may have a later state: at most %lld, such as %s",
+           number_of(entry, "ahead"), text_of(entry, "ahead_key"));
   if (number_of(entry, "stripped"))
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("versions whose tags or metadata the store has not kept: at most %lld",
-                      number_of(entry, "stripped")));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "versions whose tags or metadata the store has not kept: at most %lld",
+           number_of(entry, "stripped"));
   if (number_of(entry, "refused"))
-    restore_report(r, IMPORT_MISSING, bucket,
-                   catalog_words("keys that could not be replicated: %lld (data, tags or ACL)",
-                                 number_of(entry, "refused")));
+    REPORT(r, IMPORT_MISSING, bucket, "keys that could not be replicated: %lld (data, tags or ACL)",
+           number_of(entry, "refused"));
 }
 
 /* `kofn site resume` marks later changes as deleted. Then only an earlier --at shows them. */
@@ -90,7 +84,7 @@ static void later_report(struct restore *r, const json_t *source, const struct c
   else if (point_can_cut(&t->traits))
     sentence_add(&s, "; `--bucket %s --latest --at @%lld.%03lld --delete` takes %s", bucket,
                  ms / 1000, ms % 1000, which);
-  restore_report(r, IMPORT_NOTE, bucket, json_string(s.text));
+  REPORT(r, IMPORT_NOTE, bucket, "%s", s.text);
 }
 
 /* ---- comparing ---- */
@@ -134,8 +128,8 @@ static void check_init(struct check *k, struct restore *r, json_t *source, const
 static _waits_ bool copy_compare(struct check *k, char *why) {
   const enum outcome outcome = comparison_run(&k->c, why);
   if (outcome != OUTCOME_GONE) return !outcome;
-  restore_report(k->r, IMPORT_MISSING, text_of(k->source, "bucket"),
-                 catalog_words("its list of versions cannot be checked: %s", why));
+  REPORT(k->r, IMPORT_MISSING, text_of(k->source, "bucket"),
+         "its list of versions cannot be checked: %s", why);
   check_init(k, k->r, k->source, nullptr, k->c.cut_ms);
   k->faults++;
   return !comparison_run(&k->c, why);
@@ -149,9 +143,8 @@ static _waits_ bool counts_compare(struct check *k, const json_t *summary, char 
   const bool can_count =
       json_object_get(summary, "objects") && (!is_older || point_can_cut(&k->c.traits));
   struct check then = *k;
-  restore_report(k->r, IMPORT_NOTE, bucket,
-                 catalog_words("its recovery point is from 0.5.0 and lists no versions, so %s",
-                               can_count ? "only their numbers are checked" : "it is not checked"));
+  REPORT(k->r, IMPORT_NOTE, bucket, "its recovery point is from 0.5.0 and lists no versions, so %s",
+         can_count ? "only their numbers are checked" : "it is not checked");
   if (!can_count) return true;
   if (is_older) check_init(&then, k->r, k->source, nullptr, point_get(summary, "cut_ms"));
   if (is_older && comparison_run(&then.c, why)) return false;
@@ -160,10 +153,10 @@ static _waits_ bool counts_compare(struct check *k, const json_t *summary, char 
   if (then.c.traits.versioned)
     k->faults = MAX(k->faults, versions - MIN(versions, then.c.versions));
   if (k->faults)
-    restore_report(k->r, IMPORT_MISSING, bucket,
-                   catalog_words("%s lacks at least %llu of the versions that the bucket had at %s",
-                                 text_of(k->source, "target"), (unsigned long long)k->faults,
-                                 moment_utc(number_of(summary, "time_ms")).text));
+    REPORT(k->r, IMPORT_MISSING, bucket,
+           "%s lacks at least %llu of the versions that the bucket had at %s",
+           text_of(k->source, "target"), (unsigned long long)k->faults,
+           moment_utc(number_of(summary, "time_ms")).text);
   return true;
 }
 
@@ -174,20 +167,16 @@ static void copy_report(const struct check *k) {
   json_object_set(k->source, "has_later", json_boolean(c->later));
   json_object_set(k->source, "takes_folders", json_boolean(c->needs_folders));
   if (c->needs_folders)
-    restore_report(
-        k->r, IMPORT_NOTE, bucket,
-        json_string(
-            "its copy keeps one version of each folder, so later empty folders come back too"));
+    REPORT(k->r, IMPORT_NOTE, bucket,
+           "its copy keeps one version of each folder, so later empty folders come back too");
   if (k->faults) deletions_block(k->r, k->source);
   if (k->faults || !c->manifest) return;
   if (c->surplus && point_can_cut(&c->traits))
-    restore_report(k->r, IMPORT_NOTE, bucket,
-                   catalog_words("%s has versions that the bucket did not have then", target));
+    REPORT(k->r, IMPORT_NOTE, bucket, "%s has versions that the bucket did not have then", target);
   const json_t *wanted = catalog_entry(k->r->wanted, CATALOG_BUCKETS, bucket);
   if (!c->traits.versioned && json_object_get(wanted, "versioning"))
-    restore_report(
-        k->r, IMPORT_NOTE, bucket,
-        catalog_words("%s has no versioning, so no noncurrent version comes back", target));
+    REPORT(k->r, IMPORT_NOTE, bucket, "%s has no versioning, so no noncurrent version comes back",
+           target);
   if (text_of(k->source, "prefix")[0]) return;
   if (!point_can_cut(&c->traits) && k->r->at_ms) return; /* That selects versions by their dates. */
   const bool is_alone = !c->has_client_writes && (c->traits.history || !c->later);
@@ -216,8 +205,7 @@ _waits_ bool restore_point_check(struct restore *r, json_t *source) {
              point_get(entry, "cut_ms"));
   if (!copy_compare(&k, why) ||
       (!manifest && !counts_compare(&k, json_object_get(entry, "summary"), why))) {
-    restore_report(r, IMPORT_FAILED, bucket,
-                   catalog_words("cannot read %s: %s", text_of(source, "target"), why));
+    REPORT(r, IMPORT_FAILED, bucket, "cannot read %s: %s", text_of(source, "target"), why);
     return false;
   }
   entry_report(r, entry, &k.c);
@@ -243,8 +231,7 @@ _waits_ void restore_result_check(struct restore *r, json_t *source, bool with_n
   k.c.restored = &rules;
   k.c.keeps_one_folder = flag_of(result, "keeps_one_folder");
   if (!comparison_run(&k.c, why)) return;
-  restore_report(r, IMPORT_FAILED, text_of(source, "bucket"),
-                 catalog_words("cannot check the restored bucket: %s", why));
+  REPORT(r, IMPORT_FAILED, text_of(source, "bucket"), "cannot check the restored bucket: %s", why);
   r->has_failures = true;
 }
 

@@ -89,12 +89,11 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
   char why[WHY_BYTES];
   copy->prefix = slice_str(text_of(source, "prefix"));
   if (store.ops->survey(&store, copy->prefix, &store.traits, why)) {
-    restore_report(r, IMPORT_FAILED, bucket, catalog_words("cannot read %s: %s", target, why));
+    REPORT(r, IMPORT_FAILED, bucket, "cannot read %s: %s", target, why);
     return false;
   }
   if (r->at_ms && !store.traits.versioned) {
-    restore_report(r, IMPORT_FAILED, bucket,
-                   catalog_words("%s has no versioning, so it has no state for --at", target));
+    REPORT(r, IMPORT_FAILED, bucket, "%s has no versioning, so it has no state for --at", target);
     return false;
   }
   *v = (struct view){{copy_stamped_ops(), view_list},
@@ -113,7 +112,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
               : text_of(json_object_get(restore_remote_find(r, target), "catalog"), "bucket");
   if (!store.traits.kofn) v->stamped.tombstones.bucket = slice_of(catalog, strcspn(catalog, "/"));
   if (tombstones_load(&v->stamped.tombstones, &store, why)) {
-    restore_report(r, IMPORT_FAILED, bucket, catalog_words("cannot list its deletions: %s", why));
+    REPORT(r, IMPORT_FAILED, bucket, "cannot list its deletions: %s", why);
     return false;
   }
   r->has_history |= store.traits.history;
@@ -141,34 +140,30 @@ static void view_report(struct restore *r, const json_t *source, const struct vi
   const json_t *entry = entry_of(r, source);
   const bool has_tombstones = v->stamped.tombstones.filter != nullptr;
   if (has_tombstones && !v->versioned)
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("deleted objects are left out; `kofn import` can get them from %s",
-                                 text_of(source, "target")));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "deleted objects are left out; `kofn import` can get them from %s",
+           text_of(source, "target"));
   if (!v->history.recorded && !has_tombstones && (v->of_kofn || !r->point) &&
       json_object_get(entry, "versioning"))
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("%s has not recorded permanent deletions, so these are undone%s",
-                                 text_of(source, "target"),
-                                 flag_of(entry, "object_lock")
-                                     ? "; object locks are restored as they are in the backup"
-                                     : ""));
+    REPORT(r, IMPORT_NOTE, bucket, "%s has not recorded permanent deletions, so these are undone%s",
+           text_of(source, "target"),
+           flag_of(entry, "object_lock") ? "; object locks are restored as they are in the backup"
+                                         : "");
   const char *ownership = text_of(entry, "ownership");
   if (ownership[0] ? strcmp(ownership, "BucketOwnerEnforced") != 0 : flag_of(r->run.s3, "acls"))
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("replicas have no object ACLs or owners%s objects are "
-                      "private and belong to the bucket's owner",
-                      v->defaults.rights ? " if they date from 0.4.0; such" : ", so restored"));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "replicas have no object ACLs or owners%s objects are private and belong to the "
+           "bucket's owner",
+           v->defaults.rights ? " if they date from 0.4.0; such" : ", so restored");
   if (!v->versioned && !has_tombstones && !json_object_get(entry, "versioning"))
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("%s has no versioning and no record of a deletion, so any deleted "
-                                 "objects come back",
-                                 text_of(source, "target")));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "%s has no versioning and no record of a deletion, so any deleted objects come back",
+           text_of(source, "target"));
   if (v->history.late_ms && !v->history.clients_ms)
-    restore_report(r, IMPORT_NOTE, bucket,
-                   catalog_words("versions with a date before --at are left out, because they "
-                                 "arrived after it, the last one at %s",
-                                 moment_utc((int64_t)v->history.late_ms).text));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "versions with a date before --at are left out, because they arrived after it, the last "
+           "one at %s",
+           moment_utc((int64_t)v->history.late_ms).text);
 }
 
 static const char *client_write_protect(struct copy *copy, const struct copy_version *v) {
@@ -215,16 +210,15 @@ static _waits_ int source_walk(struct restore *r, json_t *source, struct copy co
   if (copy.repair && copy.mode != COPY_WRITE && !copy.progress.keys && !copy.progress.findings) {
     /* A time before the first copy must not empty the bucket. */
     r->has_failures |= copy.repair->counts[COPY_DELETE] > deletions;
-    restore_report(r, IMPORT_MISSING, bucket,
-                   catalog_words("%s has no key%s %s", text_of(source, "target"),
-                                 copy.prefix.len ? " with that prefix" : "",
-                                 r->at_ms ? "at that time" : "now; --at chooses an earlier time"));
+    REPORT(r, IMPORT_MISSING, bucket, "%s has no key%s %s", text_of(source, "target"),
+           copy.prefix.len ? " with that prefix" : "",
+           r->at_ms ? "at that time" : "now; --at chooses an earlier time");
   }
   return CMD_OK;
 }
 
-static _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source,
-                                          uint32_t if_unknown) {
+/* Returns UINT32_MAX if old versions do not expire, or if the store does not tell. */
+static _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *source) {
   REQUEST call = {.bucket = bucket_of(source)};
   const struct slice prefix = slice_str(text_of(source, "prefix"));
   uint32_t days = UINT32_MAX;
@@ -233,11 +227,10 @@ static _waits_ uint32_t restore_kept_days(struct restore *r, const json_t *sourc
   struct s3_lifecycle *rules = found ? s3_lifecycle_parse_foreign(written(&call.answer)) : nullptr;
   if (!rules) {
     if (code_is(&call, "NoSuchLifecycleConfiguration")) return days;
-    restore_report(
-        r, IMPORT_NOTE, text_of(source, "bucket"),
-        catalog_words("cannot tell whether old versions expire in %s: %s",
-                      text_of(source, "target"), found ? "its rules are not XML" : call.words));
-    return call.status == 501 ? days : if_unknown;
+    REPORT(r, IMPORT_NOTE, text_of(source, "bucket"),
+           "cannot tell whether old versions expire in %s: %s", text_of(source, "target"),
+           found ? "its rules are not XML" : call.words);
+    return days;
   }
   for (unsigned i = 0; i < s3_lifecycle_count(rules); i++) {
     const struct s3_lifecycle_rule *rule = s3_lifecycle_rule(rules, i);
@@ -255,13 +248,13 @@ _waits_ int restore_expiry_check(struct restore *r) {
   json_t *source;
   size_t i;
   json_array_foreach(age_days ? r->sources : nullptr, i, source) {
-    const uint32_t days = restore_kept_days(r, source, UINT32_MAX);
+    const uint32_t days = restore_kept_days(r, source);
     if (age_days < days) continue;
     expired = true;
     json_object_set(source, "has_expired", json_true());
-    restore_report(r, IMPORT_MISSING, text_of(source, "bucket"),
-                   catalog_words("%s keeps deleted and overwritten versions only for %u day%s",
-                                 text_of(source, "target"), days, days == 1 ? "" : "s"));
+    REPORT(r, IMPORT_MISSING, text_of(source, "bucket"),
+           "%s keeps deleted and overwritten versions only for %u day%s", text_of(source, "target"),
+           days, days == 1 ? "" : "s");
   }
   if (!expired || r->run.o->force) return CMD_OK;
   return REFUSE(
@@ -307,15 +300,14 @@ static _waits_ int strays_report(struct restore *r) {
   }
   json_object_foreach(strays, name, entry) {
     if (json_object_get(catalog_entry(r->catalog, CATALOG_BUCKETS, name), "replication")) {
-      restore_report(r, IMPORT_NOTE, name,
-                     json_string("its copy has another name; the second site's bucket of this name "
-                                 "is not used"));
+      REPORT(r, IMPORT_NOTE, name,
+             "its copy has another name; the second site's bucket of this name is not used");
       continue;
     }
-    restore_report(r, IMPORT_NOTE, name,
-                   json_string("it is at the second site but not in the catalog, so it is not "
-                               "restored. If it was deleted or lost, use --bucket with an earlier "
-                               "--at; if it is newer than the catalog, use `kofn import`"));
+    REPORT(r, IMPORT_NOTE, name,
+           "it is at the second site but not in the catalog, so it is not restored. If it was "
+           "deleted or lost, use --bucket with an earlier --at; if it is newer than the catalog, "
+           "use `kofn import`");
   }
   return status;
 }

@@ -48,12 +48,11 @@ static void buckets_match(struct restore *r) {
       if (point_get(entry, "created_ms") > point_get(r->point, "time_ms") &&
           (!catalog_is_named(r) || restore_catalog_order(r) <= 0) &&
           json_object_del(buckets, name) == 0)
-        restore_report(r, IMPORT_NOTE, name,
-                       json_string("it was created after the recovery point"));
+        REPORT(r, IMPORT_NOTE, name, "it was created after the recovery point");
     } else if (!r->run.o->buckets && !json_object_get(buckets, name)) {
-      restore_report(r, catalog_is_named(r) ? IMPORT_NOTE : IMPORT_MISSING, name,
-                     json_string("the recovery point has it, but this catalog does not; restore it "
-                                 "with --bucket and another --at"));
+      REPORT(r, catalog_is_named(r) ? IMPORT_NOTE : IMPORT_MISSING, name,
+             "the recovery point has it, but this catalog does not; restore it with --bucket and "
+             "another --at");
     }
   }
 }
@@ -72,10 +71,10 @@ static _waits_ int catalog_follow(struct restore *r) {
   if (!r->copy || !order || catalog_is_named(r) || restore_is_own(r, r->copy)) return CMD_OK;
   if (r->at_ms && (order < 0 || r->o->new_secrets)) return CMD_OK;
   if (order > 0)
-    restore_report(r, IMPORT_NOTE, "*",
-                   catalog_words("later changes of users, access keys and buckets are left out, "
-                                 "including revocations; --catalog %s takes them",
-                                 text_of(r->copy, "name")));
+    REPORT(r, IMPORT_NOTE, "*",
+           "later changes of users, access keys and buckets are left out, including revocations; "
+           "--catalog %s takes them",
+           text_of(r->copy, "name"));
   return catalog_take(r);
 }
 
@@ -150,8 +149,7 @@ _waits_ int restore_point_find(struct restore *r, const json_t *choice) {
 }
 
 void restore_unfinished_report(struct restore *r, const char *bucket, const char *cause) {
-  restore_report(r, IMPORT_MISSING, bucket,
-                 catalog_words("%s, so only what had arrived comes back", cause));
+  REPORT(r, IMPORT_MISSING, bucket, "%s, so only what had arrived comes back", cause);
 }
 
 void restore_point_print(struct restore *r) {
@@ -170,10 +168,9 @@ void restore_point_print(struct restore *r) {
              moment_utc(number_of(r->point, "stored_ms")).text,
              r->rebuilds ? "--new-secrets" : "--latest");
     if (number_of(r->point, "unreadable"))
-      restore_report(
-          r, IMPORT_NOTE, "*",
-          catalog_words("later recovery points that are damaged or have another key: %lld",
-                        number_of(r->point, "unreadable")));
+      REPORT(r, IMPORT_NOTE, "*",
+             "later recovery points that are damaged or have another key: %lld",
+             number_of(r->point, "unreadable"));
   } else if (r->lacks_point) {
     restore_unfinished_report(r, "*",
                               r->at_ms ? "the backup had not reached a recovery point by --at"

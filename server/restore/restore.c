@@ -102,11 +102,9 @@ static _waits_ int record_end(struct restore *r) {
     names_add(r->record, "done", buckets_of(r->wanted));
     printf("Buckets still to restore: %zu. A run without --bucket does that.\n", left);
   } else {
-    if (left)
-      restore_report(r, IMPORT_MISSING, "*", catalog_words("buckets that are given up: %zu", left));
+    if (left) REPORT(r, IMPORT_MISSING, "*", "buckets that are given up: %zu", left);
     if (earlier)
-      restore_report(r, IMPORT_MISSING, "*",
-                     catalog_words("things that earlier runs could not restore: %lld", earlier));
+      REPORT(r, IMPORT_MISSING, "*", "things that earlier runs could not restore: %lld", earlier);
     json_object_del(r->record, "done_findings");
     json_object_del(r->record, "unfinished");
     json_object_del(r->record, "done");
@@ -258,8 +256,8 @@ static int work_choose(struct restore *r, const json_t *names) {
   else if (r->o->new_secrets && !(r->rebuilds && flag_of(r->record, "new_secrets")))
     return REFUSE(r, "this run restores no access keys, so --new-secrets would replace nothing");
   if (r->rebuilds && flag_of(r->copy, "incomplete"))
-    restore_report(r, IMPORT_MISSING, "*",
-                   json_string("the catalog lacks records that the lost cluster could not read"));
+    REPORT(r, IMPORT_MISSING, "*",
+           "the catalog lacks records that the lost cluster could not read");
   for (size_t i = 0; status == CMD_OK && sorted[i]; i++) status = bucket_choose(r, sorted[i]);
   if (!r->rebuilds) restore_names_want(r);
   if (!r->rebuilds && r->copy && !restore_is_own(r, r->copy)) restore_rules_drop(r);
@@ -292,9 +290,9 @@ static void unreadable_report(struct restore *r) {
     count += number_of(pool, "unreadable");
   }
   if (count)
-    restore_report(r, IMPORT_MISSING, "*",
-                   json_string("this cluster has unreadable objects, which a repair brings back "
-                               "only after `kofn lost forget`"));
+    REPORT(r, IMPORT_MISSING, "*",
+           "this cluster has unreadable objects, which a repair brings back only after "
+           "`kofn lost forget`");
 }
 
 static _waits_ void repair_begin(struct restore *r) {

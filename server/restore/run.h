@@ -113,13 +113,15 @@ _must_check_ _waits_ int restore_repair(struct restore *r, enum copy_mode mode,
  * except in a cluster in use, which scans them again. */
 _must_check_ int restore_copies_record(struct restore *r);
 
-/* Reports a finding about a bucket, or about the whole cluster if that is "*". It takes `why`. */
+/* It takes `why`. */
 static inline void restore_report(struct restore *r, enum import_finding_kind kind,
                                   const char *bucket, json_t *why) {
   import_report_finding(&r->run, (struct import_finding){kind, "bucket", bucket,
                                                          json_string_value(alloc_checked(why))});
   json_decref(why);
 }
+/* Reports a finding about a bucket, or about the whole cluster if that is "*". */
+#define REPORT(r, kind, bucket, ...) restore_report(r, kind, bucket, catalog_words(__VA_ARGS__))
 
 static inline bool restore_fills(const struct restore *r, const json_t *source) {
   return catalog_entry(r->wanted, CATALOG_BUCKETS, text_of(source, "bucket"));

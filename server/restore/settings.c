@@ -135,8 +135,8 @@ _waits_ int restore_revived_check(struct restore *r) {
     return REFUSE(r,
                   "this cluster has accounts that were revoked before the backup; revoke them as "
                   "shown above, or restore to empty drives before you set server.catalog_file");
-  restore_report(r, keys ? IMPORT_DIFFERS : IMPORT_NOTE, "*",
-                 json_string("the accounts above were revoked before the backup, but exist here"));
+  REPORT(r, keys ? IMPORT_DIFFERS : IMPORT_NOTE, "*",
+         "the accounts above were revoked before the backup, but exist here");
   return CMD_OK;
 }
 
@@ -145,10 +145,9 @@ static void stale_webhooks_drop(struct restore *r, const char *bucket, json_t *e
   for (size_t i = json_array_size(rules); i-- > 0;) {
     const struct slice name = catalog_rule_webhook(json_array_get(rules, i));
     if (import_list_has(json_object_get(r->run.s3, "webhooks"), name)) continue;
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("a notification rule is left out, because the webhook %.*s is not configured",
-                      (int)name.len, (const char *)name.data));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "a notification rule is left out, because the webhook %.*s is not configured",
+           (int)name.len, (const char *)name.data);
     json_array_remove(rules, i);
   }
   if (!json_array_size(rules)) json_object_del(entry, "notifications");
@@ -166,8 +165,7 @@ static void stale_logging_drop(struct restore *r, const char *bucket, json_t *en
   else if (json_object_get(logs, "retention"))
     why = "has a default retention";
   if (!name[0] || !why) return;
-  restore_report(r, IMPORT_NOTE, bucket,
-                 catalog_words("its logging is left out, because the bucket %s %s", name, why));
+  REPORT(r, IMPORT_NOTE, bucket, "its logging is left out, because the bucket %s %s", name, why);
   json_object_del(entry, "logging");
 }
 
@@ -192,10 +190,8 @@ static void stale_denials_rename(struct restore *r, const char *bucket, const js
       const struct slice user = policy_arn_user(slice_str(json_string_value(arn)));
       _cleanup_free_ char *name = user.len ? xmemdup(user.data, user.len) : nullptr;
       if (!name || !user_is_gone(r, name)) continue;
-      restore_report(
-          r, IMPORT_NOTE, bucket,
-          catalog_words("its policy denies the deleted user %s, now by name instead of by ARN",
-                        name));
+      REPORT(r, IMPORT_NOTE, bucket,
+             "its policy denies the deleted user %s, now by name instead of by ARN", name);
       json_string_set((json_t *)arn, name);
     }
   }
@@ -207,17 +203,15 @@ static void stale_key_drop(struct restore *r, const char *bucket, json_t *entry)
   const json_t *keys = json_object_get(r->run.s3, "encryption_keys");
   const char *id = text_of(rule, "key");
   if (rule && !json_array_size(keys) && r->run.o->force) {
-    restore_report(
-        r, IMPORT_MISSING, bucket,
-        json_string("its default encryption is left out, because encryption.keys is empty"));
+    REPORT(r, IMPORT_MISSING, bucket,
+           "its default encryption is left out, because encryption.keys is empty");
     json_object_del(entry, "encryption");
     return;
   }
   if (!id[0] || !json_array_size(keys) || import_list_has(keys, s3_sse_key_name(slice_str(id))))
     return;
-  restore_report(
-      r, IMPORT_NOTE, bucket,
-      catalog_words("it encrypts with the current key, because the key %s is not configured", id));
+  REPORT(r, IMPORT_NOTE, bucket,
+         "it encrypts with the current key, because the key %s is not configured", id);
   json_object_del(rule, "key");
 }
 
@@ -229,8 +223,7 @@ static void stale_pool_drop(struct restore *r, const char *bucket, json_t *entry
     if (strcmp(text_of(pool, "name"), name) == 0) return;
   }
   if (!name[0] || i == 0) return;
-  restore_report(r, IMPORT_NOTE, bucket,
-                 catalog_words("it goes to the default pool, because there is no pool %s", name));
+  REPORT(r, IMPORT_NOTE, bucket, "it goes to the default pool, because there is no pool %s", name);
   json_object_del(entry, "pool");
 }
 
@@ -240,10 +233,8 @@ void restore_bucket_want(struct restore *r, const char *bucket) {
   for (size_t i = json_array_size(rules); i-- > 0;) {
     const char *to = text_of(json_array_get(rules, i), "to");
     if (restore_remote_find(r, to)) continue;
-    restore_report(
-        r, IMPORT_NOTE, bucket,
-        catalog_words("it will not be replicated to %s, because that remote is not configured",
-                      to));
+    REPORT(r, IMPORT_NOTE, bucket,
+           "it will not be replicated to %s, because that remote is not configured", to);
     json_array_remove(rules, i);
   }
   if (!json_array_size(rules)) json_object_del(entry, "replication");
@@ -261,10 +252,9 @@ void restore_rules_drop(struct restore *r) {
   size_t i;
   json_object_foreach(catalog_entries(r->wanted, CATALOG_BUCKETS), bucket, entry) {
     json_array_foreach(json_object_get(entry, "replication"), i, rule) {
-      restore_report(
-          r, IMPORT_NOTE, bucket,
-          catalog_words("its rule for %s is left out, because another cluster made that copy",
-                        text_of(rule, "to")));
+      REPORT(r, IMPORT_NOTE, bucket,
+             "its rule for %s is left out, because another cluster made that copy",
+             text_of(rule, "to"));
     }
     json_object_del(entry, "replication");
   }

@@ -119,8 +119,8 @@ static void source_add(struct restore *r, const char *bucket, json_t *rule, bool
   const enum flaw flaw = flaw_of(rule);
   if (strncmp(prefix, chosen, MIN(strlen(prefix), strlen(chosen))) != 0) return;
   if (flaw != FLAW_NONE)
-    restore_report(r, flaw <= FLAW_TAGS ? IMPORT_MISSING : IMPORT_NOTE, bucket,
-                   catalog_words("its rule for %s %s", to, words[flaw]));
+    REPORT(r, flaw <= FLAW_TAGS ? IMPORT_MISSING : IMPORT_NOTE, bucket, "its rule for %s %s", to,
+           words[flaw]);
   json_array_append_new(
       r->sources, json_pack("{s:s, s:s, s:s, s:b, s:b}", "bucket", bucket, "target", to, "prefix",
                             strlen(chosen) > strlen(prefix) ? chosen : prefix, "complete",
@@ -148,17 +148,16 @@ int restore_sources_add(struct restore *r, const char *bucket, const json_t *ent
     sentence_add(&prefixes, "%s\"%s\"", prefixes.text[0] ? " or " : "", text_of(rule, "prefix"));
     source_add(r, bucket, rule, !has_plain_rule(rules, text_of(rule, "to")));
     if (is_backup(rule) && has_plain_rule(rules, text_of(rule, "to")))
-      restore_report(r, IMPORT_NOTE, bucket,
-                     catalog_words("another rule also names %s, so replicas that the bucket had "
-                                   "received from elsewhere are not there",
-                                   text_of(rule, "to")));
+      REPORT(r, IMPORT_NOTE, bucket,
+             "another rule also names %s, so replicas that the bucket had received from elsewhere "
+             "are not there",
+             text_of(rule, "to"));
   }
   if (!json_array_size(rules))
-    restore_report(
-        r, IMPORT_MISSING, bucket,
-        catalog_words("it has no replica at %s, so no object comes back", r->run.o->from));
+    REPORT(r, IMPORT_MISSING, bucket, "it has no replica at %s, so no object comes back",
+           r->run.o->from);
   else if (!whole)
-    restore_report(r, IMPORT_MISSING, bucket,
-                   catalog_words("only the keys that begin with %s have a replica", prefixes.text));
+    REPORT(r, IMPORT_MISSING, bucket, "only the keys that begin with %s have a replica",
+           prefixes.text);
   return CMD_OK;
 }
