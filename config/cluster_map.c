@@ -38,6 +38,10 @@ const char *technique_name(unsigned technique) {
   return technique < TECHNIQUE_COUNT ? technique_names[technique] : "unknown";
 }
 
+const char *technique_usual(unsigned m) {
+  return technique_names[m == 0 ? TECHNIQUE_NONE : m == 1 ? TECHNIQUE_XOR : TECHNIQUE_REED_SOL_VAN];
+}
+
 int technique_find(const char *name) {
   for (unsigned i = 0; i < TECHNIQUE_COUNT; i++) {
     if (strcmp(name, technique_names[i]) == 0) return (int)i;
@@ -250,10 +254,7 @@ static int add_pool(struct cluster_map *map, const struct config *s, const struc
     return map_refuse(e, s, sp->line, "pools[%s]: k + m = %u is out of range (1 to %d)", sp->name,
                       sp->k + sp->m, MAP_SLOTS_MAX);
   }
-  const char *name = sp->technique ? sp->technique
-                                   : technique_names[sp->m == 0   ? TECHNIQUE_NONE
-                                                     : sp->m == 1 ? TECHNIQUE_XOR
-                                                                  : TECHNIQUE_REED_SOL_VAN];
+  const char *name = sp->technique ? sp->technique : technique_usual(sp->m);
   int technique = technique_find(name);
   if (technique < 0) {
     return map_refuse(e, s, sp->line, "pools[%s].technique: \"%s\" is unknown", sp->name, name);

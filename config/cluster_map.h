@@ -167,6 +167,8 @@ int cluster_map_find_host(const struct cluster_map *map, const char *id);
 int cluster_map_find_drive(const struct cluster_map *map, const char *name);
 int cluster_map_find_pool(const struct cluster_map *map, struct slice name);
 const char *technique_name(unsigned technique);
+/* Returns the name of the technique that a pool with `m` parity chunks has by default. */
+const char *technique_usual(unsigned m);
 int technique_find(const char *name); /* enum technique or ERR_NOT_FOUND */
 
 #endif

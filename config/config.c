@@ -38,7 +38,7 @@ static int config_from_raw(struct raw *raw, struct config **ret_config) {
   return 0;
 }
 
-static int refuse_file(struct config_error *e, const char *path, const char *words) {
+int config_refuse_file(struct config_error *e, const char *path, const char *words) {
   snprintf(e->text, sizeof e->text, "%s: %.700s", path, words);
   return ERR_CONFIG;
 }
@@ -70,8 +70,8 @@ int config_from_shared_text(const char *path, struct slice text, struct config *
 int config_read_text(const char *path, char **ret_text, size_t *ret_len,
                      struct config_error *ret_error) {
   int err = value_read_file(path, CONFIG_FILE_BYTES_MAX, ret_text, ret_len);
-  if (err == ERR_TOO_LARGE) return refuse_file(ret_error, path, "larger than 1 MiB");
-  return err < 0 ? refuse_file(ret_error, path, next_file_error(err, path).text) : 0;
+  if (err == ERR_TOO_LARGE) return config_refuse_file(ret_error, path, "larger than 1 MiB");
+  return err < 0 ? config_refuse_file(ret_error, path, next_file_error(err, path).text) : 0;
 }
 
 int config_load_proposal(const char *path, const char *proposal, struct config **ret_config,
@@ -137,7 +137,7 @@ static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, nullptr);
   for (unsigned i = 0; err == 0 && i < dir_count; i++) {
     err = absolute_path(dirs[i], path);
-    if (err < 0) return refuse_file(raw->error, dirs[i], next_file_error(err, dirs[i]).text);
+    if (err < 0) return config_refuse_file(raw->error, dirs[i], next_file_error(err, dirs[i]).text);
     struct raw_item *drive = raw_list_add(&host->sub, 0);
     err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, nullptr) : -ENOMEM;
   }
@@ -247,56 +247,28 @@ static void fields_free(enum section section, void *base) {
   }
 }
 
-static void provider_free(struct config_provider *p) {
-  for (unsigned i = 0; i < p->rule_count; i++) fields_free(SECTION_CLAIM_RULES, &p->rules[i]);
-  free(p->rules);
-  fields_free(SECTION_OPENID, p);
+/* Frees the strings and lists of a section. The calls nest as deep as the schema. */
+static void section_free(enum section section, void *base) {
+  fields_free(section, base);
+  for (enum section inner = SECTION_TOP + 1; inner < SECTION_COUNT; inner++) {
+    const struct section_row *row = &schema_sections[inner];
+    if (row->parent != section) continue;
+    if (!row->is_list) {
+      section_free(inner, base);
+      continue;
+    }
+    void *item;
+    for (unsigned i = 0; (item = schema_item_at(inner, base, i)); i++) {
+      section_free(inner, item);
+      explicit_bzero(item, row->item_bytes); /* It may hold an encryption key. */
+    }
+    free(*(void **)(void *)((char *)base + row->array_offset));
+  }
 }
 
 void config_free(struct config *s) {
   if (!s) return;
-  for (unsigned i = 0; i < s->host_count; i++) {
-    struct config_host *h = &s->hosts[i];
-    for (unsigned j = 0; j < h->drive_count; j++) fields_free(SECTION_HOST_DRIVES, &h->drives[j]);
-    free(h->drives);
-    fields_free(SECTION_HOSTS, h);
-  }
-  for (unsigned i = 0; i < s->pool_count; i++) {
-    for (unsigned j = 0; j < s->pools[i].drive_count; j++) free(s->pools[i].drives[j]);
-    free(s->pools[i].drives);
-    fields_free(SECTION_POOLS, &s->pools[i]);
-  }
-  for (unsigned i = 0; i < s->user_count; i++) {
-    struct config_user *u = &s->users[i];
-    for (unsigned j = 0; j < u->key_count; j++) fields_free(SECTION_USER_KEYS, &u->keys[j]);
-    free(u->keys);
-    fields_free(SECTION_USERS, u);
-  }
-  for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    fields_free(SECTION_CIPHER_KEYS, &s->encryption.keys[i]);
-    explicit_bzero(s->encryption.keys[i].key, CONFIG_CIPHER_KEY_LEN);
-  }
-  free(s->encryption.keys);
-  for (unsigned i = 0; i < s->server.tls_count; i++) fields_free(SECTION_TLS, &s->server.tls[i]);
-  free(s->server.tls);
-  for (unsigned i = 0; i < s->webhook_count; i++) fields_free(SECTION_WEBHOOKS, &s->webhooks[i]);
-  free(s->webhooks);
-  for (unsigned i = 0; i < s->remote_count; i++) fields_free(SECTION_REMOTES, &s->remotes[i]);
-  free(s->remotes);
-  for (unsigned i = 0; i < s->provider_count; i++) provider_free(&s->providers[i]);
-  free(s->providers);
-  for (unsigned i = 0; i < s->bucket_count; i++) fields_free(SECTION_BUCKETS, &s->buckets[i]);
-  free(s->buckets);
-  free(s->hosts);
-  free(s->pools);
-  free(s->users);
-  fields_free(SECTION_TOP, s);
-  fields_free(SECTION_CLUSTER, s);
-  fields_free(SECTION_SERVER, s);
-  fields_free(SECTION_DRIVE, s);
-  fields_free(SECTION_REPAIR, s);
-  fields_free(SECTION_CODEC, s);
-  fields_free(SECTION_ENCRYPTION, s);
+  section_free(SECTION_TOP, s);
   free(s->file);
   explicit_bzero(s, sizeof *s); /* the struct contains the cluster secret */
   free(s);

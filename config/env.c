@@ -60,14 +60,9 @@ static bool env_index(const char *text, unsigned *ret_index, const char **ret_re
 
 /* Splits `name` into a section and the text after the section's "_". */
 static int env_section(const char *name, const char **ret_rest) {
-  for (unsigned s = SECTION_TOP + 1; s < SECTION_COUNT; s++) {
-    size_t len = strlen(schema_sections[s].name);
-    if (schema_sections[s].parent != SECTION_TOP) continue;
-    if (strncmp(name, schema_sections[s].name, len) != 0 || name[len] != '_') continue;
-    *ret_rest = name + len + 1;
-    return (int)s;
-  }
-  return ERR_NOT_FOUND;
+  const size_t len = strcspn(name, "_");
+  *ret_rest = name + len + 1;
+  return name[len] ? schema_section_find(slice_of(name, len)) : ERR_NOT_FOUND;
 }
 
 /* Only the cluster's part has neither a line nor a variable (managed.h). */
@@ -85,40 +80,29 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   if (at < 0) return schema_refuse(raw, p, "there is no such field");
   const struct field *f = schema_field_at(section, (unsigned)at);
   if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list can be set only in the file");
-  const struct raw_value *v = &item->values[at];
-  const struct raw_value *twin_given =
-      v + (f->type == FIELD_SECRET) - (f->type == FIELD_SECRET_FILE);
-  if (raw->proposal && (is_the_clusters(v) || is_the_clusters(twin_given)))
+  struct raw_value *v = &item->values[at];
+  /* A secret and its file are twins. Any other field is its own. */
+  struct raw_value *twin = v + (f->type == FIELD_SECRET) - (f->type == FIELD_SECRET_FILE);
+  if (raw->proposal && (is_the_clusters(v) || is_the_clusters(twin)))
     return schema_refuse(raw, p, "it would override the cluster's value; remove one of the two");
   const struct slice meant = field_trim(f, slice_str(text));
-  if (raw_set(&item->values[at], (const char *)meant.data, meant.len, 0, p->env) < 0)
-    return schema_no_memory(raw);
+  if (raw_set(v, (const char *)meant.data, meant.len, 0, p->env) < 0) return schema_no_memory(raw);
   /* A secret in the environment replaces a secret_file in the file, and vice versa. */
-  unsigned other = (unsigned)at + 1;
-  if (f->type == FIELD_SECRET_FILE) other = (unsigned)at - 1;
-  if (f->type == FIELD_SECRET || f->type == FIELD_SECRET_FILE) {
-    struct raw_value *twin = &item->values[other];
-    if (!twin->env && raw_set(twin, nullptr, 0, 0, nullptr) < 0) return schema_no_memory(raw);
-  }
+  if (!twin->env && raw_set(twin, nullptr, 0, 0, nullptr) < 0) return schema_no_memory(raw);
   return 0;
-}
-
-static bool user_is_root(const struct raw_item *user) {
-  int name = schema_field_find(SECTION_USERS, "name", 4);
-  return user->values[name].text && strcmp(user->values[name].text, ROOT_USER) == 0;
 }
 
 static int env_root(struct raw *raw, const struct place *p, const char *field, const char *text) {
   struct raw_list *users = &raw->lists[SECTION_USERS];
   struct raw_item *root = nullptr;
   for (unsigned i = 0; i < users->count; i++) {
-    if (user_is_root(&users->items[i])) root = &users->items[i];
+    const char *name = raw_get(&users->items[i], SECTION_USERS, "name")->text;
+    if (name && strcmp(name, ROOT_USER) == 0) root = &users->items[i];
   }
   if (!root) {
     if (users->count == CONFIG_USERS_MAX) return schema_refuse(raw, p, "too many users");
     root = raw_list_add(users, 0);
-    int name = schema_field_find(SECTION_USERS, "name", 4);
-    if (!root || raw_set(&root->values[name], ROOT_USER, strlen(ROOT_USER), 0, nullptr) < 0) {
+    if (!root || raw_put(root, SECTION_USERS, "name", ROOT_USER, nullptr) < 0) {
       return schema_no_memory(raw);
     }
   }
@@ -160,14 +144,9 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
   unsigned index;
   struct raw_list *list = &raw->lists[section];
   if (!env_index(field, &index, &field)) {
-    return schema_refuse(raw, &p, "there is no such field (KOFN_%s_NUMBER_FIELD)",
-                         section == SECTION_USERS      ? "USERS"
-                         : section == SECTION_HOSTS    ? "HOSTS"
-                         : section == SECTION_WEBHOOKS ? "WEBHOOKS"
-                         : section == SECTION_REMOTES  ? "REMOTES"
-                         : section == SECTION_OPENID   ? "OPENID"
-                         : section == SECTION_BUCKETS  ? "BUCKETS"
-                                                       : "POOLS");
+    char upper[ENV_NAME_BYTES_MAX] = "";
+    for (size_t i = 0; name[i] != '_'; i++) upper[i] = (char)toupper((unsigned char)name[i]);
+    return schema_refuse(raw, &p, "there is no such field (KOFN_%s_NUMBER_FIELD)", upper);
   }
   if (index >= list->count) {
     return schema_refuse(raw, &p, "%u is out of range (the file has %u, counted from 0)", index,

@@ -11,25 +11,13 @@
 #include "config/key_policy.h"
 #include "config/schema.h"
 
-struct fill {
-  struct raw *raw;
-  struct config *config;
-};
-
 /* Writes the error message. It quotes the value, truncated, unless the value is a secret. */
-static int refuse_value(struct fill *fl, const struct field *f, const struct place *p,
+static int refuse_value(struct raw *raw, const struct field *f, const struct place *p,
                         const char *text, const char *what) {
   char range[SCHEMA_RANGE_BYTES_MAX];
   schema_range(f, range);
-  if (f->type == FIELD_SECRET) return schema_refuse(fl->raw, p, "%s (%s)", what, range);
-  return schema_refuse(fl->raw, p, "\"%.64s\" %s (%s)", text, what, range);
-}
-
-static int refuse_number(struct fill *fl, const struct field *f, const struct place *p,
-                         const char *text) {
-  char range[SCHEMA_RANGE_BYTES_MAX];
-  schema_range(f, range);
-  return schema_refuse(fl->raw, p, "%.64s is out of range (%s)", text, range);
+  if (f->type == FIELD_SECRET) return schema_refuse(raw, p, "%s (%s)", what, range);
+  return schema_refuse(raw, p, "\"%.64s\" %s (%s)", text, what, range);
 }
 
 static bool is_access_key(const struct field *f, const char *text) {
@@ -59,8 +47,9 @@ static bool is_hex(const char *text) {
   return text[strspn(text, "0123456789abcdef")] == 0;
 }
 
-static int fill_number(struct fill *fl, const struct field *f, const struct place *p,
+static int fill_number(struct raw *raw, const struct field *f, const struct place *p,
                        const char *text, void *at) {
+  char range[SCHEMA_RANGE_BYTES_MAX];
   uint64_t value = 0;
   int err;
   const char *what;
@@ -82,12 +71,13 @@ static int fill_number(struct fill *fl, const struct field *f, const struct plac
     *(unsigned *)at = 0;
     return 0;
   }
-  if (err < 0) return refuse_value(fl, f, p, text, what);
-  if (value < f->min || value > f->max) return refuse_number(fl, f, p, text);
+  if (err < 0) return refuse_value(raw, f, p, text, what);
+  if (value < f->min || value > f->max)
+    return schema_refuse(raw, p, "%.64s is out of range (%s)", text, schema_range(f, range));
   if (f->type == FIELD_POWER && (value & (value - 1)))
-    return refuse_value(fl, f, p, text, "is not a power of two");
+    return refuse_value(raw, f, p, text, "is not a power of two");
   if (f->type == FIELD_SIZE32 && value % 64 != 0) {
-    return refuse_value(fl, f, p, text, "is not a multiple of 64");
+    return refuse_value(raw, f, p, text, "is not a multiple of 64");
   }
   if (f->type == FIELD_UINT || f->type == FIELD_POWER) {
     *(unsigned *)at = (unsigned)value;
@@ -162,23 +152,23 @@ const char *schema_text_fault(enum section section, const char *field, const cha
   return f->type == FIELD_SECRET ? bytes_fault(f, slice_str(text)) : text_fault(f, text);
 }
 
-static int fill_text(struct fill *fl, const struct field *f, const struct place *p,
+static int fill_text(struct raw *raw, const struct field *f, const struct place *p,
                      const char *text, void *at) {
   char path[CONFIG_PATH_BYTES_MAX + 1];
   if (f->type == FIELD_PATH) {
     if (value_clean_path(text, path) < 0)
-      return refuse_value(fl, f, p, text, "is not a valid path");
+      return refuse_value(raw, f, p, text, "is not a valid path");
     text = path;
   }
   char *copy = strdup(text);
-  if (!copy) return schema_no_memory(fl->raw);
+  if (!copy) return schema_no_memory(raw);
   if (f->type == FIELD_KEY_POLICY) key_policy_trim(copy);
   *(char **)at = copy;
   const char *fault = text_fault(f, copy);
-  return fault ? refuse_value(fl, f, p, text, fault) : 0;
+  return fault ? refuse_value(raw, f, p, text, fault) : 0;
 }
 
-static int fill_switch(struct fill *fl, const struct field *f, const struct place *p,
+static int fill_switch(struct raw *raw, const struct field *f, const struct place *p,
                        const char *text, enum config_switch *at) {
   bool on;
   if (strcasecmp(text, "auto") == 0)
@@ -186,20 +176,20 @@ static int fill_switch(struct fill *fl, const struct field *f, const struct plac
   else if (value_parse_bool(text, &on) == 0)
     *at = on ? CONFIG_ON : CONFIG_OFF;
   else
-    return refuse_value(fl, f, p, text, "is not one of the choices");
+    return refuse_value(raw, f, p, text, "is not one of the choices");
   return 0;
 }
 
-static int fill_level(struct fill *fl, const struct field *f, const struct place *p,
+static int fill_level(struct raw *raw, const struct field *f, const struct place *p,
                       const char *text, enum log_level *at) {
   char lower[16] = "";
   for (size_t i = 0; text[i] && i + 1 < sizeof lower; i++)
     lower[i] = (char)tolower((unsigned char)text[i]);
   int err = log_level_parse(strcmp(lower, "warning") == 0 ? "warn" : lower, at);
-  return err < 0 ? refuse_value(fl, f, p, text, "is not a level") : 0;
+  return err < 0 ? refuse_value(raw, f, p, text, "is not a level") : 0;
 }
 
-static int fill_field(struct fill *fl, const struct field *f, const struct place *p,
+static int fill_field(struct raw *raw, const struct field *f, const struct place *p,
                       const char *text, void *at) {
   switch (f->type) {
     case FIELD_LIST:
@@ -207,45 +197,44 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
       return 0; /* the callers handle these types */
     case FIELD_BOOL:
       return value_parse_bool(text, at) < 0
-                 ? refuse_value(fl, f, p, text, "is not one of the choices")
+                 ? refuse_value(raw, f, p, text, "is not one of the choices")
                  : 0;
     case FIELD_DIALECT:
       return dialect_parse(slice_str(text), at) < 0
-                 ? refuse_value(fl, f, p, text, "is not one of the choices")
+                 ? refuse_value(raw, f, p, text, "is not one of the choices")
                  : 0;
     case FIELD_SWITCH:
-      return fill_switch(fl, f, p, text, at);
+      return fill_switch(raw, f, p, text, at);
     case FIELD_NETWORKS:
-      return networks_parse(fl->raw, p, text, at);
+      return networks_parse(raw, f, p, text, at);
     case FIELD_LEVEL:
-      return fill_level(fl, f, p, text, at);
+      return fill_level(raw, f, p, text, at);
     case FIELD_UINT:
     case FIELD_POWER:
     case FIELD_SIZE:
     case FIELD_SIZE32:
     case FIELD_SIZE_AUTO:
     case FIELD_TIME:
-      return fill_number(fl, f, p, text, at);
+      return fill_number(raw, f, p, text, at);
     default:
-      return fill_text(fl, f, p, text, at);
+      return fill_text(raw, f, p, text, at);
   }
 }
 
 /* Reads a secret from the field itself or from the file that the next field names; giving both is
  * an error. Writes the bytes and a NUL to `out` and returns the length, or 0 if neither is set. */
-static int fill_secret(struct fill *fl, const struct field *f, struct place p,
+static int fill_secret(struct raw *raw, const struct field *f, struct place p,
                        const struct raw_value *given, const struct raw_value *in_file,
                        uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
   char path[CONFIG_PATH_BYTES_MAX + 1];
-  p.field = f->name;
   p.line = given->text ? given->line : in_file->line;
   p.env = given->text ? given->env : in_file->env;
   if (given->text && in_file->text) {
-    return schema_refuse(fl->raw, &p, "give it or %s_file, not both", f->name);
+    return schema_refuse(raw, &p, "give it or %s_file, not both", f->name);
   }
   if (given->text) {
     const char *fault = bytes_fault(f, slice_str(given->text));
-    if (fault) return refuse_value(fl, f, &p, "", fault);
+    if (fault) return refuse_value(raw, f, &p, "", fault);
     memcpy(out, given->text, strlen(given->text) + 1);
     return (int)strlen(given->text);
   }
@@ -254,46 +243,45 @@ static int fill_secret(struct fill *fl, const struct field *f, struct place p,
   const struct field *file_field = f + 1; /* the table puts them next to each other */
   p.field = file_field->name;
   if (value_clean_path(in_file->text, path) < 0) {
-    return refuse_value(fl, file_field, &p, in_file->text, "is not a valid path");
+    return refuse_value(raw, file_field, &p, in_file->text, "is not a valid path");
   }
   int len = value_read_secret(path, out);
   if (len < 0 && len != ERR_TOO_LARGE) {
-    return schema_refuse(fl->raw, &p, "%s: %s", path, next_file_error(len, path).text);
+    return schema_refuse(raw, &p, "%s: %s", path, next_file_error(len, path).text);
   }
   const char *fault =
       len < 0 ? "has too many characters" : bytes_fault(f, slice_of(out, (size_t)len));
   if (fault) {
     char range[SCHEMA_RANGE_BYTES_MAX];
-    schema_range(f, range);
     explicit_bzero(out, CONFIG_SECRET_BYTES_MAX + 1);
-    return schema_refuse(fl->raw, &p, "%s: %s (%s)", path, fault, range);
+    return schema_refuse(raw, &p, "%s: %s (%s)", path, fault, schema_range(f, range));
   }
   return len;
 }
 
-static int fill_section_secret(struct fill *fl, const struct field *f, struct place p,
+static int fill_section_secret(struct raw *raw, const struct field *f, struct place p,
                                const struct raw_item *item, unsigned at, void *base) {
   uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
-  int len = fill_secret(fl, f, p, &item->values[at], &item->values[at + 1], secret);
+  int len = fill_secret(raw, f, p, &item->values[at], &item->values[at + 1], secret);
   if (len < 0) return len;
   int err = 0;
   if (field_is_cluster_secret(f)) {
-    memcpy(fl->config->cluster.secret, secret, (size_t)len);
-    fl->config->cluster.secret_len = (size_t)len;
+    struct config *s = base;
+    memcpy(s->cluster.secret, secret, (size_t)len);
+    s->cluster.secret_len = (size_t)len;
   } else if (len > 0) {
     *(char **)(void *)((char *)base + f->offset) = alloc_checked(strdup((char *)secret));
   } else if (f->required) {
     char range[SCHEMA_RANGE_BYTES_MAX];
-    schema_range(f, range);
-    p.field = f->name;
-    err = schema_refuse(fl->raw, &p, "is missing (%s; or give %s_file)", range, f->name);
+    err =
+        schema_refuse(raw, &p, "is missing (%s; or give %s_file)", schema_range(f, range), f->name);
   }
   explicit_bzero(secret, sizeof secret);
   return err;
 }
 
 /* Stores all fields of one mapping in the struct at `base`. */
-static int fill_item(struct fill *fl, struct place p, const struct raw_item *item, void *base) {
+static int fill_item(struct raw *raw, struct place p, const struct raw_item *item, void *base) {
   char range[SCHEMA_RANGE_BYTES_MAX];
   const struct field *f;
   for (unsigned i = 0; (f = schema_field_at(p.section, i)) != nullptr; i++) {
@@ -306,240 +294,128 @@ static int fill_item(struct fill *fl, struct place p, const struct raw_item *ite
     if (f->type == FIELD_SECRET) {
       p.line = item->line;
       p.env = nullptr;
-      err = fill_section_secret(fl, f, p, item, i, base);
+      err = fill_section_secret(raw, f, p, item, i, base);
     } else if (text) {
-      err = fill_field(fl, f, &p, text, (char *)base + f->offset);
+      err = fill_field(raw, f, &p, text, (char *)base + f->offset);
     } else if (f->required && f->type != FIELD_LIST) {
-      schema_range(f, range);
-      err = schema_refuse(fl->raw, &p, "is missing (%s)", range);
+      err = schema_refuse(raw, &p, "is missing (%s)", schema_range(f, range));
     }
     if (err < 0) return err;
   }
   return 0;
 }
 
-static int list_missing(struct fill *fl, struct place p, const struct raw_list *list) {
+static int list_missing(struct raw *raw, struct place p, const struct raw_list *list) {
   const struct section_row *row = &schema_sections[p.section];
   if (list->line > 0) p.line = list->line;
-  return schema_refuse(fl->raw, &p, "%s (a list of 1 to %u)",
+  return schema_refuse(raw, &p, "%s (a list of 1 to %u)",
                        list->line > 0 ? "is empty" : "is missing", row->items_max);
 }
 
-static int fill_host(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct config_host *h = &fl->config->hosts[index];
-  struct place p = {SECTION_HOSTS, (int)index, -1, nullptr, item->line, nullptr};
-  h->line = item->line;
-  int err = fill_item(fl, p, item, h);
-  if (err < 0) return err;
-  p.section = SECTION_HOST_DRIVES;
-  if (item->sub.count == 0) return list_missing(fl, p, &item->sub);
-  h->drives = xcalloc(item->sub.count, sizeof *h->drives);
-  h->drive_count = item->sub.count;
-  for (unsigned i = 0; i < h->drive_count; i++) {
-    p.sub_index = (int)i;
-    p.line = item->sub.items[i].line;
-    err = fill_item(fl, p, &item->sub.items[i], &h->drives[i]);
-    if (err < 0) return err;
-    struct config_drive *d = &h->drives[i];
-    if (!d->name) d->name = alloc_checked(strdup(d->path));
-  }
-  if (!h->zone) h->zone = alloc_checked(strdup(h->id));
-  return 0;
-}
-
-static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct config_pool *pool = &fl->config->pools[index];
-  struct place p = {SECTION_POOLS, (int)index, -1, nullptr, item->line, nullptr};
-  pool->line = item->line;
-  int err = fill_item(fl, p, item, pool);
-  if (err < 0) return err;
-  if (!pool->technique) {
-    unsigned technique = pool->m == 0   ? TECHNIQUE_NONE
-                         : pool->m == 1 ? TECHNIQUE_XOR
-                                        : TECHNIQUE_REED_SOL_VAN;
-    pool->technique = alloc_checked(strdup(technique_name(technique)));
-  }
-  p.section = SECTION_POOL_DRIVES;
-  if (item->sub.line > 0 && item->sub.count == 0) return list_missing(fl, p, &item->sub);
-  if (item->sub.count == 0) return 0;
-  pool->drives = xcalloc(item->sub.count, sizeof *pool->drives);
-  pool->drive_count = item->sub.count;
-  for (unsigned i = 0; i < pool->drive_count; i++) {
-    p.sub_index = (int)i;
-    p.line = item->sub.items[i].line;
-    err = fill_item(fl, p, &item->sub.items[i], &pool->drives[i]);
-    if (err < 0) return err;
-  }
-  return 0;
-}
-
-static int fill_user_keys(struct fill *fl, struct config_user *u, unsigned index,
-                          const struct raw_list *keys) {
-  struct place p = {SECTION_USER_KEYS, (int)index, -1, nullptr, 0, nullptr};
-  p.line = keys->line;
-  if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
-  if (keys->count == 0) return 0;
-  u->keys = xcalloc(keys->count, sizeof *u->keys);
-  u->key_count = keys->count;
-  for (unsigned i = 0; i < u->key_count; i++) {
-    p.sub_index = (int)i;
-    p.line = u->keys[i].line = keys->items[i].line;
-    int err = fill_item(fl, p, &keys->items[i], &u->keys[i]);
-    if (err < 0) return err;
-  }
-  return 0;
-}
-
-static int fill_user(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct config_user *u = &fl->config->users[index];
-  struct place p = {SECTION_USERS, (int)index, -1, nullptr, item->line, nullptr};
-  u->line = item->line;
-  int err = fill_item(fl, p, item, u);
-  if (err == 0) err = fill_user_keys(fl, u, index, &item->sub);
-  if (err < 0) return err;
+/* A user's name is stored in bucket rows and printed, so an access key can serve as the default
+ * name only if it is a valid name. */
+static int user_finish(struct raw *raw, struct place p, struct config_user *u) {
+  char range[SCHEMA_RANGE_BYTES_MAX];
   if (u->name) return 0;
-  /* A user's name is stored in bucket rows and printed, so an access key can serve as the default
-   * name only if it is a valid name. */
-  if (!value_is_name(u->access_key, CONFIG_NAME_BYTES_MAX)) {
-    char range[SCHEMA_RANGE_BYTES_MAX];
-    p.field = "name";
-    schema_range(
-        schema_field_at(SECTION_USERS, (unsigned)schema_field_find(SECTION_USERS, p.field, 4)),
-        range);
-    return schema_refuse(fl->raw, &p,
-                         "is missing, and the access key is not a valid user name (%s)", range);
+  if (value_is_name(u->access_key, CONFIG_NAME_BYTES_MAX)) {
+    u->name = alloc_checked(strdup(u->access_key));
+    return 0;
   }
-  u->name = alloc_checked(strdup(u->access_key));
-  return 0;
+  p.field = "name";
+  const int at = schema_field_find(SECTION_USERS, p.field, strlen(p.field));
+  return schema_refuse(raw, &p, "is missing, and the access key is not a valid user name (%s)",
+                       schema_range(schema_field_at(SECTION_USERS, (unsigned)at), range));
 }
 
-static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigned index,
-                           const struct raw_item *item) {
-  struct place p = {SECTION_CIPHER_KEYS, (int)index, -1, nullptr, item->line, nullptr};
-  k->line = item->line;
-  int err = fill_item(fl, p, item, k);
-  if (err < 0) return err;
+static int cipher_key_read(struct raw *raw, struct place p, const struct raw_item *item,
+                           struct config_cipher_key *k) {
   p.field = "file";
-  p.line = item->values[schema_field_find(SECTION_CIPHER_KEYS, p.field, strlen(p.field))].line;
-  err = value_read_cipher_key(k->file, k->key);
+  p.line = raw_get(item, SECTION_CIPHER_KEYS, p.field)->line;
+  const int err = value_read_cipher_key(k->file, k->key);
   if (err == ERR_REFUSED)
-    return schema_refuse(fl->raw, &p, "%s: users other than its owner can read it%s", k->file,
+    return schema_refuse(raw, &p, "%s: users other than its owner can read it%s", k->file,
                          next_step_words(NEXT_MAKE_PRIVATE, k->file).text);
   if (err == ERR_INVALID)
-    return schema_refuse(fl->raw, &p, "%s: holds no key (32 bytes, as base64 or 64 hex digits)",
+    return schema_refuse(raw, &p, "%s: holds no key (32 bytes, as base64 or 64 hex digits)",
                          k->file);
-  return err < 0 ? schema_refuse(fl->raw, &p, "%s: %s", k->file, next_file_error(err, k->file).text)
+  return err < 0 ? schema_refuse(raw, &p, "%s: %s", k->file, next_file_error(err, k->file).text)
                  : 0;
 }
 
-static int fill_cipher_keys(struct fill *fl) {
-  const struct raw_list *keys = &fl->raw->lists[SECTION_CIPHER_KEYS];
-  struct place p = {SECTION_CIPHER_KEYS, -1, -1, nullptr, keys->line, nullptr};
-  struct config *s = fl->config;
-  if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
-  s->encryption.keys = xcalloc(keys->count, sizeof *s->encryption.keys);
-  s->encryption.key_count = keys->count;
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < keys->count; i++)
-    err = fill_cipher_key(fl, &s->encryption.keys[i], i, &keys->items[i]);
-  return err;
-}
-
-static int fill_tls(struct fill *fl) {
-  const struct raw_list *pairs = &fl->raw->lists[SECTION_TLS];
-  struct place p = {SECTION_TLS, -1, -1, nullptr, pairs->line, nullptr};
-  struct config *s = fl->config;
-  if (pairs->count == 0) return pairs->line > 0 ? list_missing(fl, p, pairs) : 0;
-  s->server.tls = xcalloc(pairs->count, sizeof *s->server.tls);
-  s->server.tls_count = pairs->count;
-  int err = 0;
-  for (unsigned i = 0; err == 0 && i < pairs->count; i++) {
-    p.index = (int)i;
-    s->server.tls[i].line = pairs->items[i].line;
-    err = fill_item(fl, p, &pairs->items[i], &s->server.tls[i]);
+/* Sets what follows from the other fields of an item. */
+static int item_finish(struct raw *raw, struct place p, const struct raw_item *item, void *base) {
+  if (p.section == SECTION_USERS) return user_finish(raw, p, base);
+  if (p.section == SECTION_CIPHER_KEYS) return cipher_key_read(raw, p, item, base);
+  if (p.section == SECTION_HOSTS) {
+    struct config_host *h = base;
+    if (!h->zone) h->zone = alloc_checked(strdup(h->id));
+  } else if (p.section == SECTION_HOST_DRIVES) {
+    struct config_drive *d = base;
+    if (!d->name) d->name = alloc_checked(strdup(d->path));
+  } else if (p.section == SECTION_POOLS) {
+    struct config_pool *pool = base;
+    if (!pool->technique) pool->technique = alloc_checked(strdup(technique_usual(pool->m)));
   }
-  return err;
+  return 0;
 }
 
-/* Fills the array of a list whose items have only plain fields. */
-static int fill_plain_list(struct fill *fl, enum section section, void *items, size_t item_bytes) {
-  const struct raw_list *list = &fl->raw->lists[section];
-  int err = 0;
+/* Gives `owner` the array of a list. The calls nest as deep as the lists of the schema. */
+static int fill_list(struct raw *raw, struct place p, const struct raw_list *list, void *owner) {
+  const struct section_row *row = &schema_sections[p.section];
+  const enum section inner = schema_inner_list(p.section);
+  const bool takes_empty = row->parent == SECTION_TOP || p.section == SECTION_CLAIM_RULES;
+  if (list->count == 0 && (row->required || (list->line > 0 && !takes_empty)))
+    return list_missing(raw, p, list);
+  if (list->count == 0 && p.section == SECTION_POOL_DRIVES) return 0; /* NULL stands for all. */
+  char *array = xcalloc(list->count, row->item_bytes);
+  memcpy((char *)owner + row->array_offset, &array, sizeof array);
+  memcpy((char *)owner + row->count_offset, &list->count, sizeof list->count);
+  int *index = p.index < 0 ? &p.index : &p.sub_index, err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
-    struct place p = {section, (int)i, -1, nullptr, list->items[i].line, nullptr};
-    err = fill_item(fl, p, &list->items[i], (char *)items + i * item_bytes);
+    const struct raw_item *item = &list->items[i];
+    char *base = array + i * row->item_bytes;
+    *index = (int)i;
+    p.line = item->line;
+    if (row->line_offset) memcpy(base + row->line_offset, &item->line, sizeof item->line);
+    err = fill_item(raw, p, item, base);
+    if (err == 0 && inner != SECTION_TOP)
+      err = fill_list(raw, (struct place){inner, p.index, -1, nullptr, p.line}, &item->sub, base);
+    if (err == 0) err = item_finish(raw, p, item, base);
   }
   return err;
 }
 
-static int fill_provider(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct config_provider *provider = &fl->config->providers[index];
-  struct place p = {SECTION_OPENID, (int)index, -1, nullptr, item->line, nullptr};
-  provider->rules = xcalloc(item->sub.count, sizeof *provider->rules);
-  provider->rule_count = item->sub.count;
-  int err = fill_item(fl, p, item, provider);
-  for (unsigned i = 0; err == 0 && i < item->sub.count; i++) {
-    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, nullptr,
-                       item->sub.items[i].line, nullptr};
-    err = fill_item(fl, p, &item->sub.items[i], &provider->rules[i]);
-  }
-  return err;
-}
-
-static int fill_lists(struct fill *fl) {
-  struct config *s = fl->config;
-  struct raw *raw = fl->raw;
-  const int root_line = raw->singles[SECTION_TOP].line;
-  for (unsigned section = SECTION_TOP + 1; section < SECTION_COUNT; section++) {
-    struct place p = {(enum section)section, -1, -1, nullptr, root_line, nullptr};
-    const struct section_row *row = &schema_sections[section];
-    if (row->is_list && row->parent == SECTION_TOP && row->required &&
-        raw->lists[section].count == 0) {
-      return list_missing(fl, p, &raw->lists[section]);
-    }
-  }
-  const struct raw_list *hosts = &raw->lists[SECTION_HOSTS], *pools = &raw->lists[SECTION_POOLS];
-  const struct raw_list *users = &raw->lists[SECTION_USERS];
-  s->hosts = xcalloc(hosts->count, sizeof *s->hosts);
-  s->pools = xcalloc(pools->count, sizeof *s->pools);
-  s->users = xcalloc(users->count, sizeof *s->users);
-  s->host_count = hosts->count;
-  s->pool_count = pools->count;
-  s->user_count = users->count;
-  s->webhook_count = raw->lists[SECTION_WEBHOOKS].count;
-  s->webhooks = xcalloc(s->webhook_count, sizeof *s->webhooks);
-  s->remote_count = raw->lists[SECTION_REMOTES].count;
-  s->remotes = xcalloc(s->remote_count, sizeof *s->remotes);
-  s->provider_count = raw->lists[SECTION_OPENID].count;
-  s->providers = xcalloc(s->provider_count, sizeof *s->providers);
-  s->bucket_count = raw->lists[SECTION_BUCKETS].count;
-  s->buckets = xcalloc(s->bucket_count, sizeof *s->buckets);
+/* A list that is missing is reported before the faults of any other. */
+static int fill_lists(struct raw *raw, struct config *s, int root_line) {
+  static const enum section order[] = {SECTION_HOSTS,  SECTION_POOLS,    SECTION_USERS,
+                                       SECTION_TLS,    SECTION_WEBHOOKS, SECTION_REMOTES,
+                                       SECTION_OPENID, SECTION_BUCKETS,  SECTION_CIPHER_KEYS};
+  struct place p = {SECTION_TOP, -1, -1, nullptr, root_line};
   int err = 0;
-  for (unsigned i = 0; err == 0 && i < hosts->count; i++) err = fill_host(fl, i, &hosts->items[i]);
-  for (unsigned i = 0; err == 0 && i < pools->count; i++) err = fill_pool(fl, i, &pools->items[i]);
-  for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
-  if (err == 0) err = fill_tls(fl);
-  if (err == 0) err = fill_plain_list(fl, SECTION_WEBHOOKS, s->webhooks, sizeof *s->webhooks);
-  if (err == 0) err = fill_plain_list(fl, SECTION_REMOTES, s->remotes, sizeof *s->remotes);
-  for (unsigned i = 0; err == 0 && i < s->provider_count; i++)
-    err = fill_provider(fl, i, &raw->lists[SECTION_OPENID].items[i]);
-  if (err == 0) err = fill_plain_list(fl, SECTION_BUCKETS, s->buckets, sizeof *s->buckets);
-  return err < 0 ? err : fill_cipher_keys(fl);
+  for (size_t i = 0; i < ARRAY_LEN(order); i++) {
+    p.section = order[i];
+    if (schema_sections[p.section].required && raw->lists[p.section].count == 0)
+      return list_missing(raw, p, &raw->lists[p.section]);
+  }
+  for (size_t i = 0; err == 0 && i < ARRAY_LEN(order); i++) {
+    p.section = order[i];
+    err = fill_list(raw, p, &raw->lists[p.section], s);
+  }
+  return err;
 }
 
 int raw_fill(struct raw *raw, struct config *s) {
-  struct fill fl = {raw, s};
   const int root_line = raw->singles[SECTION_TOP].line;
   for (unsigned section = 0; section < SECTION_COUNT; section++) {
     if (schema_sections[section].is_list) continue;
     struct raw_item *item = &raw->singles[section];
     if (item->line == 0) item->line = root_line;
     struct place p = {(enum section)section, -1, -1, nullptr, item->line, nullptr};
-    int err = fill_item(&fl, p, item, s);
+    int err = fill_item(raw, p, item, s);
     if (err < 0) return err;
   }
-  const int at = schema_field_find(SECTION_CODEC, "xor_kernel", strlen("xor_kernel"));
-  const struct raw_value *kernel = &raw->singles[SECTION_CODEC].values[at];
+  const struct raw_value *kernel =
+      raw_get(&raw->singles[SECTION_CODEC], SECTION_CODEC, "xor_kernel");
   s->codec.xor_kernel_line = kernel->text && !kernel->env ? kernel->line : 0;
-  return fill_lists(&fl);
+  return fill_lists(raw, s, root_line);
 }

@@ -46,25 +46,16 @@ void key_policy_trim(char *text) {
 
 int key_policy_parse(const char *text, struct key_policy *ret_policy) {
   struct key_policy p = {.kind = KEY_POLICY_BUCKETS};
-  size_t len = strlen(text);
-  if (len > KEY_POLICY_BYTES_MAX) return ERR_TOO_LARGE;
-  bool readonly = strcmp(text, "readonly") == 0;
-  if (readonly || strcmp(text, "readwrite") == 0) {
-    *ret_policy =
-        (struct key_policy){.kind = readonly ? KEY_POLICY_READONLY : KEY_POLICY_READWRITE};
-    return 0;
-  }
-  if (text[0] == '{') {
-    *ret_policy = (struct key_policy){.kind = KEY_POLICY_JSON};
-    return 0;
-  }
-  struct slice left = slice_str(text);
-  for (;;) {
-    const uint8_t *comma = left.len ? memchr(left.data, ',', left.len) : nullptr;
-    int err = bucket_parse(slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len), &p);
+  if (strlen(text) > KEY_POLICY_BYTES_MAX) return ERR_TOO_LARGE;
+  if (strcmp(text, "readonly") == 0) p.kind = KEY_POLICY_READONLY;
+  if (strcmp(text, "readwrite") == 0) p.kind = KEY_POLICY_READWRITE;
+  if (text[0] == '{') p.kind = KEY_POLICY_JSON;
+  while (p.kind == KEY_POLICY_BUCKETS) {
+    const size_t len = strcspn(text, ",");
+    const int err = bucket_parse(slice_of(text, len), &p);
     if (err < 0) return err;
-    if (!comma) break;
-    left = slice_of(comma + 1, left.len - (size_t)(comma + 1 - left.data));
+    if (!text[len]) break;
+    text += len + 1;
   }
   *ret_policy = p;
   return 0;

@@ -90,8 +90,8 @@ char *field_text(const struct field *f, const void *base, size_t *ret_len) {
   return alloc_checked(text);
 }
 
-static bool is_secret_set(const struct config *s, const struct field *fd, const void *base) {
-  if (field_is_cluster_secret(fd)) return s->cluster.secret_len > 0;
+static bool is_secret_set(const struct field *fd, const void *base) {
+  if (field_is_cluster_secret(fd)) return ((const struct config *)base)->cluster.secret_len > 0;
   return *(char *const *)(const void *)((const char *)base + fd->offset) != nullptr;
 }
 
@@ -102,22 +102,22 @@ static bool is_optional_text(const struct field *fd, const void *base) {
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 
-/* Prints one mapping, with `first` before its first field and `indent` before the others. */
-static void print_fields(FILE *f, const struct config *s, enum section section, const void *base,
-                         const char *first, const char *indent) {
+/* Prints one mapping. That of a list's item begins with a dash. */
+static void print_fields(FILE *f, enum section section, const void *base, int indent) {
+  const char *dash = schema_sections[section].is_list ? "- " : "";
   const struct field *fd;
   for (unsigned i = 0; (fd = schema_field_at(section, i)) != nullptr; i++) {
     if (fd->type == FIELD_LIST || fd->type == FIELD_SECRET_FILE) continue;
-    if (fd->type == FIELD_SECRET && !is_secret_set(s, fd, base)) continue;
+    if (fd->type == FIELD_SECRET && !is_secret_set(fd, base)) continue;
     if (is_optional_text(fd, base)) continue;
-    fprintf(f, "%s%s: ", first, fd->name);
+    fprintf(f, "%*s%s: ", indent, dash, fd->name);
     if (fd->type == FIELD_SECRET) {
       fputs("(set)", f);
     } else if (!print_value(f, fd, base)) {
       print_quoted(f, text_at(fd, base));
     }
     fputc('\n', f);
-    first = indent;
+    dash = "";
   }
 }
 
@@ -141,85 +141,48 @@ static void print_drive(FILE *f, const struct config_drive *d) {
   if (braced) fputc('}', f);
 }
 
-static void print_hosts(FILE *f, const struct config *s) {
-  fputs("hosts:\n", f);
-  for (unsigned i = 0; i < s->host_count; i++) {
-    const struct config_host *h = &s->hosts[i];
-    print_fields(f, s, SECTION_HOSTS, h, "  - ", "    ");
-    fputs("    drives:\n", f);
-    for (unsigned j = 0; j < h->drive_count; j++) {
-      fputs("      - ", f);
-      print_drive(f, &h->drives[j]);
+/* An empty list is left out. The calls nest as deep as the lists of the schema. */
+static void print_list(FILE *f, enum section section, const void *owner, int indent) {
+  const enum section inner = schema_inner_list(section);
+  const void *item;
+  for (unsigned i = 0; (item = schema_item_at(section, owner, i)); i++) {
+    if (i == 0) fprintf(f, "%*s%s:\n", indent, "", schema_sections[section].name);
+    if (section == SECTION_HOST_DRIVES || section == SECTION_POOL_DRIVES) {
+      fprintf(f, "%*s  - ", indent, "");
+      if (section == SECTION_HOST_DRIVES)
+        print_drive(f, item);
+      else
+        print_quoted(f, *(char *const *)item);
       fputc('\n', f);
+    } else {
+      print_fields(f, section, item, indent + 4);
+      if (inner != SECTION_TOP) print_list(f, inner, item, indent + 4);
     }
   }
 }
 
-static void print_pools(FILE *f, const struct config *s) {
-  fputs("pools:\n", f);
-  for (unsigned i = 0; i < s->pool_count; i++) {
-    const struct config_pool *p = &s->pools[i];
-    print_fields(f, s, SECTION_POOLS, p, "  - ", "    ");
-    if (p->drive_count > 0) fputs("    drives:\n", f);
-    for (unsigned j = 0; j < p->drive_count; j++) {
-      fputs("      - ", f);
-      print_quoted(f, p->drives[j]);
-      fputc('\n', f);
-    }
-  }
-}
-
-static void print_providers(FILE *f, const struct config *s) {
-  if (s->provider_count > 0) fputs("openid:\n", f);
-  for (unsigned i = 0; i < s->provider_count; i++) {
-    const struct config_provider *p = &s->providers[i];
-    print_fields(f, s, SECTION_OPENID, p, "  - ", "    ");
-    if (p->rule_count > 0) fputs("    rules:\n", f);
-    for (unsigned j = 0; j < p->rule_count; j++)
-      print_fields(f, s, SECTION_CLAIM_RULES, &p->rules[j], "      - ", "        ");
-  }
+static void print_mapping(FILE *f, enum section section, const struct config *s) {
+  const enum section inner = schema_inner_list(section);
+  fprintf(f, "%s:\n", schema_sections[section].name);
+  print_fields(f, section, s, 2);
+  if (inner != SECTION_TOP) print_list(f, inner, s, 2);
 }
 
 void config_print(const struct config *s, void *stdio_file) {
   FILE *f = stdio_file;
-  fputs("cluster:\n", f);
-  print_fields(f, s, SECTION_CLUSTER, s, "  ", "  ");
-  print_hosts(f, s);
-  print_pools(f, s);
-  print_fields(f, s, SECTION_TOP, s, "", "");
-  fputs(s->user_count ? "users:\n" : "users: []\n", f);
-  for (unsigned i = 0; i < s->user_count; i++) {
-    print_fields(f, s, SECTION_USERS, &s->users[i], "  - ", "    ");
-    if (s->users[i].key_count > 0) fputs("    keys:\n", f);
-    for (unsigned j = 0; j < s->users[i].key_count; j++)
-      print_fields(f, s, SECTION_USER_KEYS, &s->users[i].keys[j], "      - ", "        ");
-  }
-  fputs("server:\n", f);
-  print_fields(f, s, SECTION_SERVER, s, "  ", "  ");
-  if (s->server.tls_count > 0) fputs("  tls:\n", f);
-  for (unsigned i = 0; i < s->server.tls_count; i++)
-    print_fields(f, s, SECTION_TLS, &s->server.tls[i], "    - ", "      ");
-  fputs("drive:\n", f);
-  print_fields(f, s, SECTION_DRIVE, s, "  ", "  ");
-  fputs("repair:\n", f);
-  print_fields(f, s, SECTION_REPAIR, s, "  ", "  ");
-  if (s->encryption.key_count > 0) {
-    fputs("encryption:\n", f);
-    print_fields(f, s, SECTION_ENCRYPTION, s, "  ", "  ");
-    fputs("  keys:\n", f);
-  }
-  for (unsigned i = 0; i < s->encryption.key_count; i++)
-    print_fields(f, s, SECTION_CIPHER_KEYS, &s->encryption.keys[i], "    - ", "      ");
-  if (s->webhook_count > 0) fputs("webhooks:\n", f);
-  for (unsigned i = 0; i < s->webhook_count; i++)
-    print_fields(f, s, SECTION_WEBHOOKS, &s->webhooks[i], "  - ", "    ");
-  if (s->remote_count > 0) fputs("remotes:\n", f);
-  for (unsigned i = 0; i < s->remote_count; i++)
-    print_fields(f, s, SECTION_REMOTES, &s->remotes[i], "  - ", "    ");
-  print_providers(f, s);
-  if (s->bucket_count > 0) fputs("buckets:\n", f);
-  for (unsigned i = 0; i < s->bucket_count; i++)
-    print_fields(f, s, SECTION_BUCKETS, &s->buckets[i], "  - ", "    ");
-  fputs("codec:\n", f);
-  print_fields(f, s, SECTION_CODEC, s, "  ", "  ");
+  print_mapping(f, SECTION_CLUSTER, s);
+  print_list(f, SECTION_HOSTS, s, 0);
+  print_list(f, SECTION_POOLS, s, 0);
+  print_fields(f, SECTION_TOP, s, 0);
+  print_list(f, SECTION_USERS, s, 0);
+  if (s->user_count == 0) fputs("users: []\n", f);
+  print_mapping(f, SECTION_SERVER, s);
+  print_mapping(f, SECTION_DRIVE, s);
+  print_mapping(f, SECTION_REPAIR, s);
+  if (s->encryption.key_count > 0) print_mapping(f, SECTION_ENCRYPTION, s);
+  print_list(f, SECTION_WEBHOOKS, s, 0);
+  print_list(f, SECTION_REMOTES, s, 0);
+  print_list(f, SECTION_OPENID, s, 0);
+  print_list(f, SECTION_BUCKETS, s, 0);
+  print_mapping(f, SECTION_CODEC, s);
 }

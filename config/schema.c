@@ -29,30 +29,6 @@
 static_assert(ACCESS_KEY_BYTES_MAX == CONFIG_ACCESS_KEY_BYTES_MAX, "the longest access key");
 #define THREADS_MAX 256
 
-const struct section_row schema_sections[SECTION_COUNT] = {
-    [SECTION_TOP] = {"", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_CLUSTER] = {"cluster", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_HOSTS] = {"hosts", true, true, CONFIG_HOSTS_MAX, SECTION_TOP, nullptr},
-    [SECTION_HOST_DRIVES] = {"drives", true, true, CONFIG_DRIVES_MAX, SECTION_HOSTS, "path"},
-    [SECTION_POOLS] = {"pools", true, true, CONFIG_POOLS_MAX, SECTION_TOP, nullptr},
-    [SECTION_POOL_DRIVES] = {"drives", true, false, CONFIG_DRIVES_MAX, SECTION_POOLS, "drive"},
-    [SECTION_USERS] = {"users", true, false, CONFIG_USERS_MAX, SECTION_TOP, nullptr},
-    [SECTION_USER_KEYS] = {"keys", true, false, CONFIG_USER_KEYS_MAX, SECTION_USERS, nullptr},
-    [SECTION_SERVER] = {"server", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_TLS] = {"tls", true, false, CONFIG_TLS_PAIRS_MAX, SECTION_SERVER, nullptr},
-    [SECTION_DRIVE] = {"drive", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_REPAIR] = {"repair", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_CODEC] = {"codec", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, nullptr},
-    [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION,
-                             nullptr},
-    [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, nullptr},
-    [SECTION_REMOTES] = {"remotes", true, false, CONFIG_REMOTES_MAX, SECTION_TOP, nullptr},
-    [SECTION_OPENID] = {"openid", true, false, CONFIG_PROVIDERS_MAX, SECTION_TOP, nullptr},
-    [SECTION_CLAIM_RULES] = {"rules", true, false, CONFIG_CLAIM_RULES_MAX, SECTION_OPENID, nullptr},
-    [SECTION_BUCKETS] = {"buckets", true, false, CONFIG_BUCKETS_MAX, SECTION_TOP, "name"},
-};
-
 #define IN_CONFIG(member) offsetof(struct config, member)
 #define IN_HOST(member) offsetof(struct config_host, member)
 #define IN_DRIVE(member) offsetof(struct config_drive, member)
@@ -71,6 +47,46 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define NAME_MAX_ CONFIG_NAME_BYTES_MAX
 #define PATH_MAX_ CONFIG_PATH_BYTES_MAX
 #define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
+
+#define ARRAY(owner, array, count) \
+  offsetof(struct owner, array), offsetof(struct owner, count), sizeof *((struct owner *)0)->array
+
+const struct section_row schema_sections[SECTION_COUNT] = {
+    [SECTION_TOP] = {""},
+    [SECTION_CLUSTER] = {"cluster"},
+    [SECTION_HOSTS] = {"hosts", true, true, CONFIG_HOSTS_MAX, SECTION_TOP, nullptr,
+                       ARRAY(config, hosts, host_count), IN_HOST(line)},
+    [SECTION_HOST_DRIVES] = {"drives", true, true, CONFIG_DRIVES_MAX, SECTION_HOSTS, "path",
+                             ARRAY(config_host, drives, drive_count)},
+    [SECTION_POOLS] = {"pools", true, true, CONFIG_POOLS_MAX, SECTION_TOP, nullptr,
+                       ARRAY(config, pools, pool_count), IN_POOL(line)},
+    [SECTION_POOL_DRIVES] = {"drives", true, false, CONFIG_DRIVES_MAX, SECTION_POOLS, "drive",
+                             ARRAY(config_pool, drives, drive_count)},
+    [SECTION_USERS] = {"users", true, false, CONFIG_USERS_MAX, SECTION_TOP, nullptr,
+                       ARRAY(config, users, user_count), IN_USER(line)},
+    [SECTION_USER_KEYS] = {"keys", true, false, CONFIG_USER_KEYS_MAX, SECTION_USERS, nullptr,
+                           ARRAY(config_user, keys, key_count), IN_KEY(line)},
+    [SECTION_SERVER] = {"server"},
+    [SECTION_TLS] = {"tls", true, false, CONFIG_TLS_PAIRS_MAX, SECTION_SERVER, nullptr,
+                     ARRAY(config, server.tls, server.tls_count), IN_TLS(line)},
+    [SECTION_DRIVE] = {"drive"},
+    [SECTION_REPAIR] = {"repair"},
+    [SECTION_CODEC] = {"codec"},
+    [SECTION_ENCRYPTION] = {"encryption"},
+    [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION,
+                             nullptr, ARRAY(config, encryption.keys, encryption.key_count),
+                             IN_CIPHER_KEY(line)},
+    [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, nullptr,
+                          ARRAY(config, webhooks, webhook_count)},
+    [SECTION_REMOTES] = {"remotes", true, false, CONFIG_REMOTES_MAX, SECTION_TOP, nullptr,
+                         ARRAY(config, remotes, remote_count)},
+    [SECTION_OPENID] = {"openid", true, false, CONFIG_PROVIDERS_MAX, SECTION_TOP, nullptr,
+                        ARRAY(config, providers, provider_count)},
+    [SECTION_CLAIM_RULES] = {"rules", true, false, CONFIG_CLAIM_RULES_MAX, SECTION_OPENID, nullptr,
+                             ARRAY(config_provider, rules, rule_count)},
+    [SECTION_BUCKETS] = {"buckets", true, false, CONFIG_BUCKETS_MAX, SECTION_TOP, "name",
+                         ARRAY(config, buckets, bucket_count)},
+};
 
 const struct field schema_fields[] = {
     {SECTION_TOP, "default_pool", FIELD_NAME, IN_CONFIG(default_pool), false, 1, NAME_MAX_, nullptr,
@@ -449,6 +465,27 @@ int schema_field_find(enum section section, const char *name, size_t len) {
   return ERR_NOT_FOUND;
 }
 
+int schema_section_find(struct slice name) {
+  for (enum section s = SECTION_TOP + 1; s < SECTION_COUNT; s++) {
+    const struct section_row *row = &schema_sections[s];
+    if (row->parent == SECTION_TOP && slice_eq(slice_str(row->name), name)) return (int)s;
+  }
+  return ERR_NOT_FOUND;
+}
+
+enum section schema_inner_list(enum section section) {
+  for (enum section s = 0; section != SECTION_TOP && s < SECTION_COUNT; s++)
+    if (schema_sections[s].parent == section) return s;
+  return SECTION_TOP;
+}
+
+void *schema_item_at(enum section list, const void *owner, unsigned i) {
+  const struct section_row *row = &schema_sections[list];
+  const void *array = (const char *)owner + row->array_offset;
+  const void *count = (const char *)owner + row->count_offset;
+  return i < *(const unsigned *)count ? *(char *const *)array + i * row->item_bytes : nullptr;
+}
+
 bool schema_field_is_removed(enum section section, const char *name) {
   if (section == SECTION_ENCRYPTION && strcmp(name, "automatic") == 0)
     log_warn("config", "remove encryption.automatic: a key encrypts every new object");
@@ -463,91 +500,55 @@ bool schema_field_is_removed(enum section section, const char *name) {
   return true;
 }
 
-void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
-  char min[32], max[32];
-  const size_t cap = SCHEMA_RANGE_BYTES_MAX;
-  switch (f->type) {
-    case FIELD_NAME:
-      snprintf(out, cap, "%" PRIu64 " to %" PRIu64 " of A-Z a-z 0-9 . _ -", f->min, f->max);
-      return;
-    case FIELD_ACCESS_KEY:
-      snprintf(out, cap,
-               "%" PRIu64 " to %" PRIu64 " printable characters without space : / , =", f->min,
-               f->max);
-      return;
-    case FIELD_TEXT:
-      snprintf(out, cap, "%" PRIu64 " to %" PRIu64 " bytes without control characters", f->min,
-               f->max);
-      return;
-    case FIELD_CANONICAL_ID:
-      snprintf(out, cap, "%" PRIu64 " lower-case hex digits", f->max);
-      return;
-    case FIELD_KEY_POLICY:
-      snprintf(out, cap, "readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or JSON");
-      return;
-    case FIELD_SECRET:
-      snprintf(out, cap, "%" PRIu64 " to %" PRIu64 " printable characters", f->min, f->max);
-      return;
-    case FIELD_SECRET_FILE:
-    case FIELD_PATH:
-      snprintf(out, cap, "an absolute path of at most %" PRIu64 " bytes", f->max);
-      return;
-    case FIELD_DRIVE_REF:
-      snprintf(out, cap, "host id/drive name of at most %" PRIu64 " bytes", f->max);
-      return;
-    case FIELD_ADDRESS:
-    case FIELD_LISTEN:
-      snprintf(out, cap, "host:port, the port %" PRIu64 " to %" PRIu64, f->min, f->max);
-      return;
-    case FIELD_BOOL:
-      snprintf(out, cap, "true or false");
-      return;
-    case FIELD_POWER:
-      snprintf(out, cap, "auto, or a power of two from %" PRIu64 " to %" PRIu64, f->min, f->max);
-      return;
-    case FIELD_UINT:
-      snprintf(out, cap, "%" PRIu64 " to %" PRIu64, f->min, f->max);
-      return;
-    case FIELD_SIZE:
-    case FIELD_SIZE32:
-    case FIELD_SIZE_AUTO:
-      value_print_size(f->min, min);
-      value_print_size(f->max, max);
-      snprintf(out, cap, "%s%s to %s%s", f->type == FIELD_SIZE_AUTO ? "auto, or " : "", min, max,
-               f->type == FIELD_SIZE32 ? ", a multiple of 64" : "");
-      return;
-    case FIELD_TIME:
-      value_print_time(f->min, min);
-      value_print_time(f->max, max);
-      snprintf(out, cap, "%s to %s", min, max);
-      return;
-    case FIELD_DIALECT:
-      snprintf(out, cap, "aws or minio");
-      return;
-    case FIELD_SWITCH:
-      snprintf(out, cap, "auto, on or off");
-      return;
-    case FIELD_LEVEL:
-      snprintf(out, cap, "debug, info, warn or error");
-      return;
-    case FIELD_TECHNIQUE:
-      snprintf(out, cap, "none, reed_sol_van, cauchy, xor or xor3p");
-      return;
-    case FIELD_NETWORKS:
-      snprintf(out, cap, NETWORKS_RANGE, IP_NETS_MAX);
-      return;
-    case FIELD_DOMAINS:
-      snprintf(out, cap, "host names with commas between them, at most %" PRIu64 " bytes", f->max);
-      return;
-    case FIELD_WORDS:
-      snprintf(out, cap, "a list, or words with commas between them, at most %" PRIu64 " bytes",
-               f->max);
-      return;
-    case FIELD_LIST:
-      snprintf(out, cap, "a list of %" PRIu64 " to %" PRIu64, f->min, f->max);
-      return;
-  }
-  out[0] = 0;
+static void limit_print(const struct field *f, uint64_t limit, char out[32]) {
+  if (f->type == FIELD_SIZE || f->type == FIELD_SIZE32 || f->type == FIELD_SIZE_AUTO)
+    value_print_size(limit, out);
+  else if (f->type == FIELD_TIME)
+    value_print_time(limit, out);
+  else
+    snprintf(out, 32, "%" PRIu64, limit);
+}
+
+const char *schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
+  /* A limit is shown if the row has the words that follow it. */
+  static const struct range {
+    const char *start, *after_min, *after_max;
+  } ranges[FIELD_LIST + 1] = {
+      [FIELD_NAME] = {"", " to ", " of A-Z a-z 0-9 . _ -"},
+      [FIELD_ACCESS_KEY] = {"", " to ", " printable characters without space : / , ="},
+      [FIELD_TEXT] = {"", " to ", " bytes without control characters"},
+      [FIELD_CANONICAL_ID] = {"", nullptr, " lower-case hex digits"},
+      [FIELD_KEY_POLICY] = {"readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or JSON"},
+      [FIELD_SECRET] = {"", " to ", " printable characters"},
+      [FIELD_SECRET_FILE] = {"an absolute path of at most ", nullptr, " bytes"},
+      [FIELD_PATH] = {"an absolute path of at most ", nullptr, " bytes"},
+      [FIELD_DRIVE_REF] = {"host id/drive name of at most ", nullptr, " bytes"},
+      [FIELD_ADDRESS] = {"host:port, the port ", " to ", ""},
+      [FIELD_LISTEN] = {"host:port, the port ", " to ", ""},
+      [FIELD_BOOL] = {"true or false"},
+      [FIELD_SWITCH] = {"auto, on or off"},
+      [FIELD_DIALECT] = {"aws or minio"},
+      [FIELD_UINT] = {"", " to ", ""},
+      [FIELD_POWER] = {"auto, or a power of two from ", " to ", ""},
+      [FIELD_SIZE] = {"", " to ", ""},
+      [FIELD_SIZE32] = {"", " to ", ", a multiple of 64"},
+      [FIELD_SIZE_AUTO] = {"auto, or ", " to ", ""},
+      [FIELD_TIME] = {"", " to ", ""},
+      [FIELD_LEVEL] = {"debug, info, warn or error"},
+      [FIELD_TECHNIQUE] = {"none, reed_sol_van, cauchy, xor or xor3p"},
+      [FIELD_DOMAINS] = {"host names with commas between them, at most ", nullptr, " bytes"},
+      [FIELD_NETWORKS] = {"a list of up to ", nullptr,
+                          " such as 10.0.0.0/8, 192.0.2.7 or fd00::/8"},
+      [FIELD_WORDS] = {"a list, or words with commas between them, at most ", nullptr, " bytes"},
+      [FIELD_LIST] = {"a list of ", " to ", ""},
+  };
+  const struct range *r = &ranges[f->type];
+  char min[32] = "", max[32] = "";
+  if (r->after_min) limit_print(f, f->min, min);
+  if (r->after_max) limit_print(f, f->max, max);
+  snprintf(out, SCHEMA_RANGE_BYTES_MAX, "%s%s%s%s%s", r->start, min, r->after_min ?: "", max,
+           r->after_max ?: "");
+  return out;
 }
 
 static void raw_value_free(struct raw_value *v) {
@@ -593,6 +594,11 @@ int raw_set(struct raw_value *v, const char *text, size_t len, int line, const c
   raw_value_free(v);
   *v = next;
   return 0;
+}
+
+const struct raw_value *raw_get(const struct raw_item *item, enum section section,
+                                const char *field) {
+  return &item->values[schema_field_find(section, field, strlen(field))];
 }
 
 struct slice field_trim(const struct field *f, struct slice text) {

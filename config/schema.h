@@ -12,7 +12,6 @@
 #define SCHEMA_SECTION_FIELDS_MAX 56
 #define SCHEMA_PATH_BYTES_MAX 160
 #define SCHEMA_RANGE_BYTES_MAX 160
-#define SCHEMA_VALUE_BYTES_MAX 2048
 
 enum section {
   SECTION_TOP, /* fields of the file itself */
@@ -45,6 +44,9 @@ struct section_row {
   unsigned items_max;    /* of a list */
   enum section parent;   /* SECTION_TOP, or what holds this list: a mapping, or a list's items */
   const char *shorthand; /* the field that a scalar item of the list stands for, or NULL */
+  /* A list's array and its count lie in its owner, which is the config or an item of its parent. */
+  size_t array_offset, count_offset, item_bytes;
+  size_t line_offset; /* of an item's line number; 0: it keeps none */
 };
 
 enum field_type {
@@ -96,11 +98,18 @@ extern const unsigned schema_field_count;
 const struct field *schema_field_at(enum section section, unsigned i);
 /* Returns the field's index within the section, or ERR_NOT_FOUND. */
 int schema_field_find(enum section section, const char *name, size_t len);
+/* Returns the section at the top of the file that has this name, or ERR_NOT_FOUND. */
+int schema_section_find(struct slice name);
+/* Returns the list that a section holds, or SECTION_TOP if it has none. */
+enum section schema_inner_list(enum section section);
+/* Returns the struct of a list's i-th item, or NULL past the last. */
+void *schema_item_at(enum section list, const void *owner, unsigned i);
 /* Returns whether only earlier releases have the field, and then logs what to do. Such a field is
  * no error, because the package restarts the host when it is upgraded. */
 bool schema_field_is_removed(enum section section, const char *name);
-/* Describes the allowed values: "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false". */
-void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
+/* Describes the allowed values: "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false".
+ * Returns `out`. */
+const char *schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
 
 /* Returns a field's value without quotes, even a secret's. It is empty if the field is unset. The
  * caller wipes and frees it (print.c). */
@@ -149,6 +158,9 @@ _must_check_ int raw_set(struct raw_value *v, const char *text, size_t len, int 
 /* Does the same for the field of an item that has this name. `env` may be NULL. */
 _must_check_ int raw_put(struct raw_item *item, enum section section, const char *field,
                          const char *text, const char *env);
+/* Returns the value of the field that has this name, which must exist. */
+const struct raw_value *raw_get(const struct raw_item *item, enum section section,
+                                const char *field);
 /* Returns why a field for a name, a text or a secret would refuse `text`, or NULL. */
 const char *schema_text_fault(enum section section, const char *field, const char *text);
 /* Returns a value without what surrounds it and cannot be meant, such as a final line break. */
@@ -169,6 +181,9 @@ void place_path(const struct place *p, char out[SCHEMA_PATH_BYTES_MAX]);
 int schema_refuse(struct raw *raw, const struct place *p, const char *fmt, ...) _printf_(3, 4);
 /* Writes an out-of-memory message and returns -ENOMEM. */
 int schema_no_memory(struct raw *raw);
+
+/* Writes "PATH: words" and returns ERR_CONFIG (config.c). */
+int config_refuse_file(struct config_error *e, const char *path, const char *words);
 
 /* These are the two steps of config_load (config.c). The caller wipes and frees the text. */
 _must_check_ int config_read_text(const char *path, char **ret_text, size_t *ret_len,
@@ -196,9 +211,8 @@ _must_check_ int raw_check(struct raw *raw, struct config *s);
 _must_check_ int raw_check_topology(struct raw *raw, struct config *s);
 
 /* Reads a FIELD_NETWORKS, or refuses it at `p` and names the bad item (values.c). */
-#define NETWORKS_RANGE "a list of up to %d such as 10.0.0.0/8, 192.0.2.7 or fd00::/8"
-_must_check_ int networks_parse(struct raw *raw, const struct place *p, const char *text,
-                                struct ip_nets *ret_nets);
+_must_check_ int networks_parse(struct raw *raw, const struct field *f, const struct place *p,
+                                const char *text, struct ip_nets *ret_nets);
 void networks_print(const struct ip_nets *nets, void *stdio_file);
 
 /* The parsers of values.c return ERR_INVALID unless the whole text is valid. */

@@ -114,11 +114,6 @@ static void put_topology(struct byte_writer *w, const struct raw *raw) {
   put_bytes(w, SLICE_LIT("}}\0"));
 }
 
-static int refuse(struct config_error *e, const char *path, const char *words) {
-  snprintf(e->text, sizeof e->text, "%s: %.700s", path, words);
-  return ERR_CONFIG;
-}
-
 /* Standard input is read through its descriptor, because a container's user may not open it
  * again. */
 static int read_whole(const char *path, struct byte_writer *w) {
@@ -138,12 +133,14 @@ int topology_load(const char *path, char **ret_text, struct config_error *ret_er
   struct config *checked = nullptr;
   int err = read_whole(path, &in);
   if (err < 0 || in.failed)
-    return refuse(ret_error, path, err < 0 ? next_file_error(err, path).text : "larger than 1 MiB");
+    return config_refuse_file(ret_error, path,
+                              err < 0 ? next_file_error(err, path).text : "larger than 1 MiB");
   err = topology_read(&raw, slice_of(in.data, in.len), environ, &checked);
   if (err == 0) put_topology(&out, &raw);
   config_free(checked);
   raw_free(&raw);
-  if (out.failed) return refuse(ret_error, path, "its hosts and pools take more than 128 KiB");
+  if (out.failed)
+    return config_refuse_file(ret_error, path, "its hosts and pools take more than 128 KiB");
   if (err == 0) *ret_text = (char *)TAKE(out.data);
   return err;
 }

@@ -20,6 +20,7 @@
 #include "config/schema.h"
 #include "config/trim.h"
 #include "config/util/base64.h"
+#include "config/util/decimal.h"
 
 /* This fits "18446744073709551615" and a unit. Longer texts are refused. */
 #define NUMBER_BYTES_MAX 32
@@ -52,16 +53,12 @@ static const struct unit time_units[] = {
 /* Parses digits followed by one of the units. */
 static int parse_with_units(const char *text, const struct unit *units, unsigned count,
                             uint64_t *ret_value) {
-  uint64_t value = 0;
-  const char *at = text;
-  for (; *at >= '0' && *at <= '9'; at++) {
-    if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*at - '0'))) {
-      return ERR_INVALID;
-    }
-  }
-  if (at == text || at - text > NUMBER_BYTES_MAX) return ERR_INVALID;
+  const size_t digits = strspn(text, "0123456789");
+  uint64_t value;
+  if (digits > NUMBER_BYTES_MAX || !parse_decimal(slice_of(text, digits), &value))
+    return ERR_INVALID;
   for (unsigned i = 0; i < count; i++) {
-    if (strcmp(at, units[i].name) != 0) continue;
+    if (strcmp(text + digits, units[i].name) != 0) continue;
     if (ckd_mul(&value, value, units[i].factor)) return ERR_INVALID;
     *ret_value = value;
     return 0;
@@ -289,23 +286,23 @@ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]
 
 #define SEPARATORS ", \t\n"
 
-int networks_parse(struct raw *raw, const struct place *p, const char *text,
+int networks_parse(struct raw *raw, const struct field *f, const struct place *p, const char *text,
                    struct ip_nets *ret_nets) {
   struct ip_nets nets = {0};
   const char *end = text + strlen(text);
-  if (text == end && !p->env)
-    return schema_refuse(raw, p, "is empty (" NETWORKS_RANGE ")", IP_NETS_MAX);
+  char range[SCHEMA_RANGE_BYTES_MAX];
+  schema_range(f, range);
+  if (text == end && !p->env) return schema_refuse(raw, p, "is empty (%s)", range);
   if (text[0] == '[' && end[-1] == ']') text++, end--; /* a list in a variable */
   while ((text += strspn(text, SEPARATORS)) < end) {
     struct slice item = slice_of(text, MIN(strcspn(text, SEPARATORS), (size_t)(end - text)));
     text += item.len;
     if (item.len > 2 && item.data[0] == '"' && item.data[item.len - 1] == '"')
       item = slice_of(item.data + 1, item.len - 2);
-    if (nets.count == IP_NETS_MAX)
-      return schema_refuse(raw, p, "is too long (" NETWORKS_RANGE ")", IP_NETS_MAX);
+    if (nets.count == IP_NETS_MAX) return schema_refuse(raw, p, "is too long (%s)", range);
     if (ip_net_parse(item, &nets.items[nets.count++]) < 0)
-      return schema_refuse(raw, p, "\"%.*s\" is not an IP address or network (" NETWORKS_RANGE ")",
-                           (int)MIN(item.len, 64), (const char *)item.data, IP_NETS_MAX);
+      return schema_refuse(raw, p, "\"%.*s\" is not an IP address or network (%s)",
+                           (int)MIN(item.len, 64), (const char *)item.data, range);
   }
   *ret_nets = nets;
   return 0;

@@ -99,7 +99,7 @@ static int set_networks(struct walk *w, const struct field *f, struct place p,
     struct ip_nets checked;
     int err = set_scalar(w, f, p, yaml_document_get_node(w->doc, *it), value);
     p.line = value->line;
-    if (err == 0) err = networks_parse(w->raw, &p, value->text, &checked);
+    if (err == 0) err = networks_parse(w->raw, f, &p, value->text, &checked);
     if (err < 0) return err;
     put_bytes(&text, slice_str(value->text));
     put_u8(&text, ',');
@@ -191,37 +191,11 @@ static int list_check(struct walk *w, const struct place *p, const yaml_node_t *
   return 0;
 }
 
-/* Reads a nested list: the drives of a host or pool, or the keys of a user. */
-static int read_sub_list(struct walk *w, struct place p, const yaml_node_t *node,
-                         struct raw_list *list) {
+/* The calls nest as deep as the lists of the schema. */
+static int read_list(struct walk *w, struct place p, const yaml_node_t *node,
+                     struct raw_list *list) {
   p.line = list->line = node_line(node);
-  int err = list_check(w, &p, node);
-  if (err < 0) return err;
-  for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
-       it++) {
-    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *none = nullptr;
-    struct raw_item *item = raw_list_add(list, node_line(child));
-    if (!item) return schema_no_memory(w->raw);
-    p.sub_index = (int)list->count - 1;
-    err = read_item(w, p, child, item, &none);
-    if (err < 0) return err;
-  }
-  return 0;
-}
-
-static enum section sub_section(enum section section) {
-  return section == SECTION_HOSTS        ? SECTION_HOST_DRIVES
-         : section == SECTION_POOLS      ? SECTION_POOL_DRIVES
-         : section == SECTION_OPENID     ? SECTION_CLAIM_RULES
-         : section == SECTION_SERVER     ? SECTION_TLS
-         : section == SECTION_ENCRYPTION ? SECTION_CIPHER_KEYS
-                                         : SECTION_USER_KEYS;
-}
-
-static int read_list(struct walk *w, enum section section, const yaml_node_t *node) {
-  struct raw_list *list = &w->raw->lists[section];
-  struct place p = {section, -1, -1, nullptr, node_line(node), nullptr};
-  list->line = p.line;
+  int *index = p.index < 0 ? &p.index : &p.sub_index;
   int err = list_check(w, &p, node);
   if (err < 0) return err;
   for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
@@ -229,33 +203,25 @@ static int read_list(struct walk *w, enum section section, const yaml_node_t *no
     const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *sub = nullptr;
     struct raw_item *item = raw_list_add(list, node_line(child));
     if (!item) return schema_no_memory(w->raw);
-    p.index = (int)list->count - 1;
+    *index = (int)list->count - 1;
     err = read_item(w, p, child, item, &sub);
-    if (err < 0) return err;
-    if (!sub) continue;
-    struct place inner = {sub_section(section), p.index, -1, nullptr, 0, nullptr};
-    err = read_sub_list(w, inner, sub, &item->sub);
+    if (err == 0 && sub)
+      err =
+          read_list(w, (struct place){schema_inner_list(p.section), p.index, -1}, sub, &item->sub);
     if (err < 0) return err;
   }
   return 0;
 }
 
 static int read_section(struct walk *w, enum section section, const yaml_node_t *node) {
-  if (schema_sections[section].is_list) return read_list(w, section, node);
   struct place p = {section, -1, -1, nullptr, node_line(node), nullptr};
+  if (schema_sections[section].is_list) return read_list(w, p, node, &w->raw->lists[section]);
   if (node->type != YAML_MAPPING_NODE) return refuse_no_mapping(w, &p, node);
   const yaml_node_t *list = nullptr;
   w->raw->singles[section].line = p.line;
   int err = read_mapping(w, p, node, &w->raw->singles[section], &list);
-  return err == 0 && list ? read_list(w, sub_section(section), list) : err;
-}
-
-static int find_section(const char *name, size_t len) {
-  for (unsigned s = SECTION_TOP + 1; s < SECTION_COUNT; s++) {
-    if (schema_sections[s].parent != SECTION_TOP) continue;
-    if (slice_eq(slice_str(schema_sections[s].name), slice_of(name, len))) return (int)s;
-  }
-  return ERR_NOT_FOUND;
+  p.section = schema_inner_list(section);
+  return err == 0 && list ? read_list(w, p, list, &w->raw->lists[p.section]) : err;
 }
 
 static int read_root(struct walk *w, const yaml_node_t *root) {
@@ -277,7 +243,8 @@ static int read_root(struct walk *w, const yaml_node_t *root) {
     }
     p.field = (const char *)key->data.scalar.value;
     size_t len = key->data.scalar.length;
-    int section = find_section(p.field, len), field = schema_field_find(SECTION_TOP, p.field, len);
+    int section = schema_section_find(slice_of(p.field, len));
+    int field = schema_field_find(SECTION_TOP, p.field, len);
     if (section < 0 && field < 0) return refuse_unknown(w, &p);
     int *line = section >= 0 ? &seen[section] : &seen[SECTION_TOP]; /* the top has one field */
     if (*line) return schema_refuse(w->raw, &p, "given twice (first in line %d)", *line);
@@ -305,12 +272,8 @@ static int read_documents(struct raw *raw, yaml_parser_t *parser, struct slice f
   if (!yaml_parser_load(parser, &doc)) return refuse_yaml(raw, parser, file);
   const yaml_node_t *root = yaml_document_get_root_node(&doc);
   struct place p = {SECTION_TOP, -1, -1, nullptr, 1, nullptr};
-  if (!root) {
-    yaml_document_delete(&doc);
-    return schema_refuse(raw, &p, "the file is empty");
-  }
   struct walk w = {raw, &doc};
-  int err = read_root(&w, root);
+  int err = root ? read_root(&w, root) : schema_refuse(raw, &p, "the file is empty");
   yaml_document_delete(&doc);
   if (err < 0) return err;
 
