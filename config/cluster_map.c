@@ -94,10 +94,6 @@ int map_refuse(struct config_error *e, const struct config *s, int line, const c
   return ERR_CONFIG;
 }
 
-static const char *host_zone(const struct config_host *h) {
-  return h->zone ? h->zone : h->id;
-}
-
 static int host_order(const void *a, const void *b) {
   const struct config_host *const *x = a, *const *y = b;
   return strcmp((*x)->id, (*y)->id);
@@ -179,22 +175,16 @@ static void add_drives(struct cluster_map *map, const struct config_host *h, uin
   }
 }
 
-static int add_hosts(struct cluster_map *map, const struct config *s, struct config_error *e) {
+static int add_hosts(struct cluster_map *map, const struct config *s) {
   const struct config_host *sorted[MAP_HOSTS_MAX];
-  if (s->host_count == 0) return map_refuse(e, s, 0, "hosts: no host is given");
-  if (s->host_count > MAP_HOSTS_MAX) {
-    return map_refuse(e, s, 0, "hosts: %u hosts are more than %d", s->host_count, MAP_HOSTS_MAX);
-  }
+  assert(s->host_count > 0 && s->host_count <= MAP_HOSTS_MAX);
   for (unsigned i = 0; i < s->host_count; i++) sorted[i] = &s->hosts[i];
   qsort(sorted, s->host_count, sizeof(struct config_host *), host_order);
 
   for (unsigned i = 0; i < s->host_count; i++) {
     const struct config_host *h = sorted[i];
-    if (map->drive_count + h->drive_count > MAP_DRIVES_MAX) {
-      return map_refuse(e, s, h->line, "hosts[%s].drives: more than %d drives altogether", h->id,
-                        MAP_DRIVES_MAX);
-    }
-    map->hosts[i] = (struct map_host){h->id, h->address, host_zone(h), 0, (uint16_t)h->drive_count};
+    assert(map->drive_count + h->drive_count <= MAP_DRIVES_MAX);
+    map->hosts[i] = (struct map_host){h->id, h->address, h->zone, 0, (uint16_t)h->drive_count};
     map->host_count++;
     add_drives(map, h, (uint16_t)i);
   }
@@ -304,10 +294,7 @@ static void set_system_pool(struct cluster_map *map) {
 
 static int add_pools(struct cluster_map *map, const struct config *s, struct config_error *e) {
   const struct config_pool *sorted[CONFIG_POOLS_MAX];
-  if (s->pool_count == 0) return map_refuse(e, s, 0, "pools: no pool is given");
-  if (s->pool_count > CONFIG_POOLS_MAX) {
-    return map_refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, CONFIG_POOLS_MAX);
-  }
+  assert(s->pool_count > 0 && s->pool_count <= CONFIG_POOLS_MAX);
   for (unsigned i = 0; i < s->pool_count; i++) sorted[i] = &s->pools[i];
   qsort(sorted, s->pool_count, sizeof(struct config_pool *), pool_order);
 
@@ -341,7 +328,7 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                       struct config_error *ret_error) {
   struct cluster_map *map = cluster_map_new();
   map->name = s->cluster.name;
-  int err = add_hosts(map, s, ret_error);
+  int err = add_hosts(map, s);
   if (err >= 0) err = add_pools(map, s, ret_error);
   if (err >= 0 && !(s->server.host == nullptr && map->host_count == 1)) {
     int self = s->server.host ? cluster_map_find_host(map, s->server.host) : ERR_NOT_FOUND;

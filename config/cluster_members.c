@@ -169,7 +169,7 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
   struct config anywhere = *wanted; /* The file may leave this host out. */
   uint8_t *bytes = nullptr;
   size_t len = 0;
-  if (wanted->host_count) anywhere.server.host = wanted->hosts[0].id;
+  anywhere.server.host = wanted->hosts[0].id;
   int err = merge_precheck(&m);
   if (err == 0) err = cluster_map_build(&anywhere, &m.file, ret_error);
   explicit_bzero(&anywhere, sizeof anywhere);

@@ -38,11 +38,9 @@ static unsigned host_share(const struct spread *sp, unsigned host) {
   return MIN(MIN(sp->host_drives[host], sp->host_cap), sp->zone_cap);
 }
 
-unsigned spread_host_max(const struct cluster_map *map, const struct map_pool *p) {
-  struct spread sp = spread_of(map, p);
-  unsigned most = 0;
-  for (unsigned h = 0; h < map->host_count; h++) most = MAX(most, host_share(&sp, h));
-  return most;
+/* Returns the most chunks of one partition on any host. The pool must have at least N drives. */
+static unsigned spread_host_max(const struct cluster_map *map, const struct map_pool *p) {
+  return spread_lost_max(map, p, 1);
 }
 
 bool spread_is_safe(const struct cluster_map *map, const struct map_pool *p) {

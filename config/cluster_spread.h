@@ -7,9 +7,6 @@
 
 #include "config/cluster_map.h"
 
-/* Returns the most chunks of one partition on any host. The pool must have at least N drives. */
-unsigned spread_host_max(const struct cluster_map *map, const struct map_pool *p);
-
 /* Returns true if the loss of one host leaves enough chunks of every object. */
 bool spread_is_safe(const struct cluster_map *map, const struct map_pool *p);
 /* Returns false if `s` takes unsafe pools, because it has one host or allows them. */

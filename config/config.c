@@ -225,7 +225,7 @@ static void fields_free(enum section section, void *base) {
   for (unsigned i = 0; (f = schema_field_at(section, i)) != nullptr; i++) {
     switch (f->type) {
       case FIELD_SECRET:
-        if (!field_is_cluster_secret(f)) secret_free(*(char **)(void *)((char *)base + f->offset));
+        if (!field_is_cluster_secret(f)) secret_free(field_string(f, base));
         break;
       case FIELD_NAME:
       case FIELD_TEXT:
@@ -239,7 +239,7 @@ static void fields_free(enum section section, void *base) {
       case FIELD_TECHNIQUE:
       case FIELD_DOMAINS:
       case FIELD_WORDS:
-        free(*(char **)(void *)((char *)base + f->offset));
+        free(field_string(f, base));
         break;
       default:
         break;

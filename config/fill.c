@@ -370,7 +370,8 @@ static int fill_list(struct raw *raw, struct place p, const struct raw_list *lis
   char *array = xcalloc(list->count, row->item_bytes);
   memcpy((char *)owner + row->array_offset, &array, sizeof array);
   memcpy((char *)owner + row->count_offset, &list->count, sizeof list->count);
-  int *index = p.index < 0 ? &p.index : &p.sub_index, err = 0;
+  int *index = p.index < 0 ? &p.index : &p.sub_index;
+  int err = 0;
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
     const struct raw_item *item = &list->items[i];
     char *base = array + i * row->item_bytes;

@@ -72,11 +72,6 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
   }
 }
 
-static const char *text_at(const struct field *fd, const void *base) {
-  const char *text = *(char *const *)(const void *)((const char *)base + fd->offset);
-  return text ? text : "";
-}
-
 char *field_text(const struct field *f, const void *base, size_t *ret_len) {
   char *text = nullptr;
   FILE *out = alloc_checked(open_memstream(&text, ret_len));
@@ -84,7 +79,7 @@ char *field_text(const struct field *f, const void *base, size_t *ret_len) {
     const struct config *s = base;
     fwrite(s->cluster.secret, 1, s->cluster.secret_len, out);
   } else if (!print_value(out, f, base)) {
-    fputs(text_at(f, base), out);
+    fputs(field_string(f, base) ?: "", out);
   }
   fclose(out);
   return alloc_checked(text);
@@ -92,14 +87,14 @@ char *field_text(const struct field *f, const void *base, size_t *ret_len) {
 
 static bool is_secret_set(const struct field *fd, const void *base) {
   if (field_is_cluster_secret(fd)) return ((const struct config *)base)->cluster.secret_len > 0;
-  return *(char *const *)(const void *)((const char *)base + fd->offset) != nullptr;
+  return field_string(fd, base) != nullptr;
 }
 
 /* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
   return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_PATH ||
           fd->type == FIELD_LISTEN || fd->type == FIELD_NAME || fd->type == FIELD_WORDS) &&
-         !*(char *const *)(const void *)((const char *)base + fd->offset);
+         !field_string(fd, base);
 }
 
 /* Prints one mapping. That of a list's item begins with a dash. */
@@ -114,7 +109,7 @@ static void print_fields(FILE *f, enum section section, const void *base, int in
     if (fd->type == FIELD_SECRET) {
       fputs("(set)", f);
     } else if (!print_value(f, fd, base)) {
-      print_quoted(f, text_at(fd, base));
+      print_quoted(f, field_string(fd, base) ?: "");
     }
     fputc('\n', f);
     dash = "";

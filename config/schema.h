@@ -242,6 +242,11 @@ _must_check_ int value_read_text(const char *path, size_t max, char **ret_text, 
  * what came from there, and a reload must not wait for more. */
 void value_refuse_pipes(void);
 
+/* Returns the value of a field that is stored as a string, or NULL if it is unset. */
+static inline char *field_string(const struct field *f, const void *base) {
+  return *(char *const *)(const void *)((const char *)base + f->offset);
+}
+
 /* The config holds the bytes of cluster.secret itself, and points at every other secret. */
 static inline bool field_is_cluster_secret(const struct field *f) {
   return f->section == SECTION_CLUSTER && strcmp(f->name, "secret") == 0;

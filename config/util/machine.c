@@ -17,11 +17,15 @@ struct hierarchy {
 
 /* ---- the files of one cgroup ---- */
 
-/* The first line of a file without its newline; false where there is none. */
-static bool read_line(const char *dir, const char *name, char *out, size_t cap) {
+static FILE *file_open(const char *dir, const char *name) {
   char path[PATH_MAX];
   int len = snprintf(path, sizeof path, "%s/%s", dir, name);
-  FILE *f = len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : nullptr;
+  return len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : nullptr;
+}
+
+/* The first line of a file without its newline; false where there is none. */
+static bool read_line(const char *dir, const char *name, char *out, size_t cap) {
+  FILE *f = file_open(dir, name);
   if (!f) return false;
   bool ok = fgets(out, (int)cap, f) != nullptr;
   fclose(f);
@@ -161,12 +165,6 @@ static void walk_up(const char *root, const char *point, const char *below,
   }
 }
 
-static FILE *proc_open(const char *root, const char *name) {
-  char path[PATH_MAX];
-  int len = snprintf(path, sizeof path, "%s/proc/%s", root, name);
-  return len > 0 && (size_t)len < sizeof path ? fopen(path, "re") : nullptr;
-}
-
 static void read_hierarchy(const char *root, FILE *cgroup, FILE *mounts, const struct hierarchy *h,
                            struct machine *m) {
   char *own = nullptr, *line = nullptr;
@@ -190,7 +188,7 @@ static void read_hierarchy(const char *root, FILE *cgroup, FILE *mounts, const s
 static uint64_t memory_total(const char *root) {
   uint64_t kib = 0;
   char line[128];
-  FILE *f = proc_open(root, "meminfo");
+  FILE *f = file_open(root, "proc/meminfo");
   if (!f) return MACHINE_NO_LIMIT;
   while (kib == 0 && fgets(line, sizeof line, f)) (void)sscanf(line, "MemTotal: %" SCNu64, &kib);
   fclose(f);
@@ -201,7 +199,8 @@ void machine_read(const char *root, unsigned affinity, struct machine *ret) {
   *ret = (struct machine){.affinity = MAX(affinity, 1u),
                           .quota_milli = MACHINE_NO_LIMIT,
                           .memory_bytes = memory_total(root)};
-  FILE *cgroup = proc_open(root, "self/cgroup"), *mounts = proc_open(root, "self/mountinfo");
+  FILE *cgroup = file_open(root, "proc/self/cgroup"),
+       *mounts = file_open(root, "proc/self/mountinfo");
   for (size_t i = 0; cgroup && mounts && i < ARRAY_LEN(hierarchies); i++)
     read_hierarchy(root, cgroup, mounts, &hierarchies[i], ret);
   if (cgroup) fclose(cgroup);
