@@ -350,7 +350,7 @@ static void owner_note(struct planner *p, const char *bucket, const json_t *is) 
 static void section_prune(struct planner *p) {
   struct catalog_case *c = &p->c;
   const json_t *entries = catalog_entries(c->ground->stored->catalog, c->section);
-  const char **names = catalog_sorted_keys(entries);
+  _cleanup_free_ const char **names = catalog_sorted_keys(entries);
   const bool root_keys_go = c->section == CATALOG_KEYS && has_root_key(c->wanted);
   if (!names) p->err = -ENOMEM;
   for (const char **name = names; name && *name; name++) {
@@ -366,16 +366,14 @@ static void section_prune(struct planner *p) {
     else if (c->section == CATALOG_BUCKETS)
       owner_note(p, *name, is);
   }
-  free(names);
 }
 
 static void section_plan(struct planner *p) {
   const json_t *entries = catalog_entries(p->c.wanted, p->c.section);
-  const char **names = catalog_sorted_keys(entries);
+  _cleanup_free_ const char **names = catalog_sorted_keys(entries);
   if (!names) p->err = -ENOMEM;
   for (const char **name = names; name && *name; name++)
     entry_plan(p, *name, json_object_get(entries, *name));
-  free(names);
 }
 
 /* server.catalog_file may have created an access key before the cluster knew of its revocation. */

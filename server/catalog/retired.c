@@ -113,14 +113,20 @@ json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored) {
   return alloc_checked(json_pack("{s:o}", CATALOG_REVOKED, missing));
 }
 
-bool catalog_name_is_configured(const struct config *config, const char *name) {
+bool catalog_key_is_configured(const struct config *config, const char *access_key) {
   for (unsigned i = 0; config && i < config->user_count; i++) {
     const struct config_user *u = &config->users[i];
-    if (strcmp(u->name, name) == 0 || strcmp(u->access_key, name) == 0) return true;
+    if (strcmp(u->access_key, access_key) == 0) return true;
     for (unsigned k = 0; k < u->key_count; k++)
-      if (strcmp(u->keys[k].access_key, name) == 0) return true;
+      if (strcmp(u->keys[k].access_key, access_key) == 0) return true;
   }
   return false;
+}
+
+bool catalog_name_is_configured(const struct config *config, const char *name) {
+  for (unsigned i = 0; config && i < config->user_count; i++)
+    if (strcmp(config->users[i].name, name) == 0) return true;
+  return catalog_key_is_configured(config, name);
 }
 
 bool catalog_retired_is_marker(const char *name) {

@@ -29,6 +29,7 @@ json_t *catalog_revoked_mask(const json_t *catalog);
 /* Returns a new catalog with only those revocations of `wanted` that `stored` lacks. */
 json_t *catalog_revoked_missing(const json_t *wanted, const json_t *stored);
 
+bool catalog_key_is_configured(const struct config *config, const char *access_key);
 /* Returns whether a user or an access key of the configuration has this name. */
 bool catalog_name_is_configured(const struct config *config, const char *name);
 

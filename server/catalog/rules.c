@@ -198,18 +198,8 @@ static void user_check(const struct catalog_case *c) {
   links_check(c, CATALOG_POLICIES);
 }
 
-static bool key_is_configured(const struct config *config, const char *access_key) {
-  for (const struct config_user *u = config->users; u && u < config->users + config->user_count;
-       u++) {
-    if (strcmp(u->access_key, access_key) == 0) return true;
-    for (unsigned k = 0; k < u->key_count; k++)
-      if (strcmp(u->keys[k].access_key, access_key) == 0) return true;
-  }
-  return false;
-}
-
 static void key_check(const struct catalog_case *c) {
-  if (key_is_configured(c->ground->config, c->name))
+  if (catalog_key_is_configured(c->ground->config, c->name))
     refuse(c, nullptr, "this access key is defined in the configuration file");
   if (c->from && catalog_case_changes(c, "user"))
     refuse(
@@ -319,7 +309,7 @@ static void authors_check(const struct catalog_case *c) {
     const char *user = text_of(rule, "author"), *key = text_of(rule, "author_key");
     if (!user[0] && !key[0]) continue;
     if (!user_exists(c, user) || (key[0] && !entry_after(c, CATALOG_KEYS, key) &&
-                                  !key_is_configured(c->ground->config, key)))
+                                  !catalog_key_is_configured(c->ground->config, key)))
       warning(c, "replication",
               "a rule copies no object, because its author or author_key does not exist");
   }

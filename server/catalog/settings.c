@@ -30,7 +30,8 @@
 struct setting {
   enum s3_section section;
   const char *fields[2];
-  const char *root; /* of its XML; NULL: the text is none */
+  /* The root of its XML, or NULL. Without it and without steps, the section is the field's text. */
+  const char *root;
   /* Writes the section for an entry that has one of the fields. If it is NULL, the fields are
    * written by their paths. */
   int (*write)(const json_t *bucket, struct byte_writer *w, char *why);
@@ -373,15 +374,6 @@ static int lock_read(json_t *bucket, struct slice text, const struct xml_node *r
   return err < 0 ? err : catalog_xml_read(bucket, bucket_field("retention"), root);
 }
 
-static int ownership_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  put_bytes(w, slice_str(text_of(bucket, "ownership")));
-  return 0;
-}
-
-static int ownership_read(json_t *bucket, struct slice text, const struct xml_node *root) {
-  return set(bucket, "ownership", string_of(text));
-}
-
 static int policy_write(const json_t *bucket, struct byte_writer *w, char *why) {
   return catalog_document_write(json_object_get(bucket, "policy"), w);
 }
@@ -396,24 +388,6 @@ static int public_access_check(struct slice xml, struct byte_writer *w, char *wh
   int err = s3_public_access_parse(xml, &flags);
   if (err == 0) s3_public_access_write(&flags, w);
   return err;
-}
-
-static int compression_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  put_bytes(w, slice_str(text_of(bucket, "compression")));
-  return 0;
-}
-
-static int compression_read(json_t *bucket, struct slice text, const struct xml_node *root) {
-  return set(bucket, "compression", string_of(text));
-}
-
-static int slashes_write(const json_t *bucket, struct byte_writer *w, char *why) {
-  put_bytes(w, slice_str(text_of(bucket, "leading_slashes")));
-  return 0;
-}
-
-static int slashes_read(json_t *bucket, struct slice text, const struct xml_node *root) {
-  return set(bucket, "leading_slashes", string_of(text));
 }
 
 /* Unlike a request, a file may have the signs in its tags that earlier releases have stored. */
@@ -434,7 +408,7 @@ static int tags_write(const json_t *bucket, struct byte_writer *w, char *why) {
 /* clang-format off */
 static const struct setting settings[] = {
   {S3_SECTION_ACL, {"acl", "grants"}, nullptr, acl_write, nullptr, acl_read},
-  {S3_SECTION_COMPRESSION, {"compression"}, nullptr, compression_write, nullptr, compression_read},
+  {S3_SECTION_COMPRESSION, {"compression"}},
   {S3_SECTION_CORS, {"cors"}, "CORSConfiguration", nullptr, cors_check},
   {S3_SECTION_ENCRYPTION, {"encryption"}, "ServerSideEncryptionConfiguration", nullptr,
    encryption_check, encryption_read},
@@ -445,13 +419,13 @@ static const struct setting settings[] = {
   {S3_SECTION_LOGGING, {"logging"}, "BucketLoggingStatus", nullptr, logging_check},
   {S3_SECTION_OBJECT_LOCK, {"retention", "object_lock"}, "ObjectLockConfiguration", lock_write,
    lock_check, lock_read},
-  {S3_SECTION_OWNERSHIP, {"ownership"}, nullptr, ownership_write, nullptr, ownership_read},
+  {S3_SECTION_OWNERSHIP, {"ownership"}},
   {S3_SECTION_POLICY, {"policy"}, nullptr, policy_write, nullptr, policy_read},
   {S3_SECTION_PUBLIC_ACCESS, {"public_access_block"}, "PublicAccessBlockConfiguration", nullptr,
    public_access_check},
   {S3_SECTION_REPLICATION, {"replication"}, nullptr, replication_write, replication_check,
    replication_read},
-  {S3_SECTION_SLASHES, {"leading_slashes"}, nullptr, slashes_write, nullptr, slashes_read},
+  {S3_SECTION_SLASHES, {"leading_slashes"}},
   {S3_SECTION_TAGGING, {"tags"}, "Tagging", tags_write},
 };
 /* clang-format on */
@@ -475,6 +449,8 @@ static int setting_write(const struct setting *s, const json_t *bucket, struct b
   if (!setting_field_in(s, bucket)) return 0;
   if (s->write) {
     err = s->write(bucket, first, why);
+  } else if (!s->root) {
+    put_bytes(first, slice_str(text_of(bucket, s->fields[0])));
   } else {
     xml_open(first, s->root, nullptr);
     catalog_xml_write(first, bucket_field(s->fields[0]), json_object_get(bucket, s->fields[0]));
@@ -489,6 +465,7 @@ static int setting_write(const struct setting *s, const json_t *bucket, struct b
 static int setting_read(const struct setting *s, json_t *bucket, struct slice text) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   if (text.len == 0) return 0;
+  if (!s->root && !s->read) return set(bucket, s->fields[0], string_of(text));
   int err = s->root ? xml_read(text, ELEMENTS_MAX, &doc) : 0;
   if (err == 0)
     err = s->read ? s->read(bucket, text, doc.root)
@@ -561,10 +538,9 @@ int catalog_settings_store(const json_t *bucket, struct slice document, struct b
     if (err < 0) return err;
   }
   if (json_object_size(sections) == 0) return 0;
-  char *dump = json_dumps(sections, JSON_COMPACT | JSON_SORT_KEYS);
+  _cleanup_free_ char *dump = json_dumps(sections, JSON_COMPACT | JSON_SORT_KEYS);
   if (!dump) return -ENOMEM;
   put_bytes(ret, slice_str(dump));
-  free(dump);
   return 0;
 }
 

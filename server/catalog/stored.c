@@ -274,7 +274,7 @@ static void links_join(struct catalog_stored *s, json_t *entry, enum catalog_sec
 /* Gives each user its quota, and returns the names by canonical id. */
 static json_t *users_join(struct catalog_stored *s, int *err) {
   json_t *users = catalog_entries(s->catalog, CATALOG_USERS), *names = json_object();
-  const char **sorted = catalog_sorted_keys(s->ids);
+  _cleanup_free_ const char **sorted = catalog_sorted_keys(s->ids);
   if (!sorted) *err = -ENOMEM;
   for (const char **name = sorted; name && *name; name++) {
     const char *id = text_of(s->ids, *name);
@@ -288,7 +288,6 @@ static json_t *users_join(struct catalog_stored *s, int *err) {
     if (quota) put(entry, "quota", json_incref(quota), err);
     if (json_object_size(entry) == 0) json_object_del(users, *name);
   }
-  free(sorted);
   return names;
 }
 
@@ -375,7 +374,7 @@ int catalog_stored_need_secrets(struct catalog_stored *s) {
 }
 
 int catalog_stored_write(const struct catalog_stored *s, bool secrets, struct byte_writer *w) {
-  const char **damaged = catalog_sorted_keys(s->damaged);
+  _cleanup_free_ const char **damaged = catalog_sorted_keys(s->damaged);
   if (!damaged) return -ENOMEM;
   put_bytes(w, SLICE_LIT("# A catalog of kofn; see `kofn help catalog`.\n"));
   put_bytes(w, slice_str(secrets ? "# It holds secret keys.\n"
@@ -385,7 +384,6 @@ int catalog_stored_write(const struct catalog_stored *s, bool secrets, struct by
     for (const char *c = *path; *c; c++) put_u8(w, *c >= ' ' && *c < 0x7f ? (uint8_t)*c : '?');
     put_u8(w, '\n');
   }
-  free(damaged);
   put_u8(w, '\n');
   json_auto_t *catalog = alloc_checked(json_copy(s->catalog));
   int err = 0;

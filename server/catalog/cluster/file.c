@@ -51,7 +51,7 @@ static const char *file_unseal(char *file, const char *key_file, struct slice *t
   return words;
 }
 
-int catalog_file_read_sealed(const char *path, const char *key_file, struct catalog_parsed *ret) {
+int catalog_file_read(const char *path, const char *key_file, struct catalog_parsed *ret) {
   char *file = nullptr, words[CATALOG_WORDS_BYTES];
   size_t len = 0;
   int err = strcmp(path, "-") == 0 ? input_read(&file, &len)
@@ -74,10 +74,6 @@ int catalog_file_read_sealed(const char *path, const char *key_file, struct cata
   return err;
 }
 
-int catalog_file_read(const char *path, struct catalog_parsed *ret) {
-  return catalog_file_read_sealed(path, nullptr, ret);
-}
-
 bool catalog_file_is_pipe(const char *path) {
   struct stat st;
   return stat(path, &st) == 0 && S_ISFIFO(st.st_mode);
@@ -85,7 +81,8 @@ bool catalog_file_is_pipe(const char *path) {
 
 int catalog_file_check(const char *path, struct config_error *ret_error) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
-  if (!path || catalog_file_is_pipe(path) || catalog_file_read(path, &parsed) == 0) return 0;
+  if (!path || catalog_file_is_pipe(path) || catalog_file_read(path, nullptr, &parsed) == 0)
+    return 0;
   json_auto_t *words = catalog_problem_words(json_array_get(parsed.problems, 0), path);
   snprintf(ret_error->text, sizeof ret_error->text,
            "server.catalog_file: %.900s; see `kofn help catalog`",

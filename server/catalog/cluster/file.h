@@ -5,11 +5,10 @@
 #include "server/catalog/parse.h"
 
 /* Works like catalog_parse; a file that cannot be read is a problem too. "-" is standard input. The
- * relative path of a secret begins at the file's directory. */
-_must_check_ int catalog_file_read(const char *path, struct catalog_parsed *ret);
-/* Also takes an encrypted catalog (sealed.h), whose secret is in `key_file`. That may be NULL. */
-_must_check_ int catalog_file_read_sealed(const char *path, const char *key_file,
-                                          struct catalog_parsed *ret);
+ * relative path of a secret begins at the file's directory. `key_file` has the secret of an
+ * encrypted catalog (sealed.h), and may be NULL. */
+_must_check_ int catalog_file_read(const char *path, const char *key_file,
+                                   struct catalog_parsed *ret);
 /* A pipe can be read only once, and that is left to the job of the start. */
 bool catalog_file_is_pipe(const char *path);
 /* Checks server.catalog_file, which may be NULL. ERR_CONFIG comes with its first problem. */

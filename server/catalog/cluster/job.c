@@ -64,7 +64,7 @@ static void text_free(struct slice text) {
 
 static int request_parse(void *arg) {
   struct job *job = arg;
-  if (job->request.file) return catalog_file_read(job->request.file, &job->parsed);
+  if (job->request.file) return catalog_file_read(job->request.file, nullptr, &job->parsed);
   const int err = catalog_parse(job->request.text, nullptr, &job->parsed);
   text_free(job->request.text);
   return err;

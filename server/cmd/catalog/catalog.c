@@ -158,7 +158,7 @@ static int catalog_hold_back(json_t *catalog) {
 int cmd_catalog_change(const struct cmd_args *a) {
   _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
-  int err = catalog_file_read_sealed(a->words[0], a->key_file, &parsed);
+  int err = catalog_file_read(a->words[0], a->key_file, &parsed);
   if (err == ERR_INVALID) return problems_refuse(a, parsed.problems);
   if (err == 0 && a->before_import) err = catalog_hold_back(parsed.catalog);
   if (err == 0) err = catalog_write(parsed.catalog, true, &text);
