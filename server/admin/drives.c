@@ -102,27 +102,6 @@ static json_t *lines_of(struct slice text) {
   return lines;
 }
 
-_waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive) {
-  _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(o, POLL_PROBING);
-  const struct placement *p = c->placement;
-  for (unsigned pool = 0; pool < p->pool_count; pool++) {
-    for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
-      const uint16_t *slots = placement_slots(p, pool, part);
-      const uint32_t arriving = placement_arriving(p, pool, part);
-      unsigned sources = 0;
-      bool holds = false;
-      for (unsigned s = 0; s < p->n[pool]; s++) {
-        const unsigned d = slots[s];
-        const bool may_return = !c->drives[d].heard && p->drives[d].status != PLACED_DESTROYED;
-        holds = holds || d == drive;
-        sources += d != drive && !(arriving >> s & 1) && (may_return || state_poll_votes(c, d));
-      }
-      if (holds && sources < c->map->pools[pool].r) return true;
-    }
-  }
-  return false;
-}
-
 /* Why a trust could undo a write that other drives have (docs/internals/repair.md). */
 struct trust_risk {
   const char *name, *what; /* NULL if there is none */

@@ -45,7 +45,5 @@ admin_keyed_handler_fn admin_quota_own;
 /* Finds the drive that ?drive= names, or ALL_DRIVES without that parameter. */
 struct admin_reply admin_drive_param(struct worker *w, const struct http_request *req,
                                      unsigned *ret_drive);
-/* Returns true if the drive could not rejoin even if every silent drive came back. */
-_waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive);
 
 #endif

@@ -89,6 +89,8 @@ _waits_ enum stop_answer admin_check_stop(struct worker *w, json_t **ret_words);
 unsigned admin_stranded_count(const struct state_poll *c);
 /* Returns true if the drive has no vote, and too few drives are left to copy its rows from. */
 bool admin_drive_is_stranded(const struct state_poll *c, unsigned drive);
+/* Returns true if the drive could not rejoin even if every silent drive came back. */
+_waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive);
 /* Returns the names of the drives in use that neither serve nor have been given up. */
 json_t *admin_stranded_drives(const struct state_poll *c);
 /* Returns what to do about the first of those that may still have data, or NULL. */

@@ -1,4 +1,4 @@
-/* problem.c: finds the most pressing problem of a cluster. advice.c has the steps against it.
+/* problem.c: finds the most pressing problem of a cluster, and its verdict. advice.c has the steps.
  *
  * A clone comes first, then what is down, lost objects, full drives and missing chunks. The command
  * `drive destroyed` is named only after an absence of cluster.replace_after. */
@@ -359,7 +359,9 @@ static json_t *find_silence(const struct scene *s) {
   return nullptr;
 }
 
-json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m) {
+/* Returns the problem and its advice (advice.h), or NULL if nothing is wrong. */
+static json_t *problem_find(const struct worker *w, const struct health *health,
+                            const struct moves *m) {
   static json_t *(*const finders[])(const struct scene *) = {
       find_clone,    find_down,    find_only_copy, find_unreadable, find_missing_key, find_full,
       find_shortage, find_unsaved, find_lack,      find_doubt,      find_silence};
@@ -367,4 +369,26 @@ json_t *admin_problem(const struct worker *w, const struct health *health, const
   json_t *found = nullptr;
   for (size_t i = 0; !found && i < ARRAY_LEN(finders); i++) found = finders[i](&s);
   return found;
+}
+
+static const char *const verdicts[] = {[STATUS_HEALTHY] = "healthy",
+                                       [STATUS_DEGRADED] = "degraded",
+                                       [STATUS_READ_ONLY] = "read-only",
+                                       [STATUS_UNAVAILABLE] = "data unavailable"};
+
+json_t *admin_summary(const struct worker *w, const struct health *health, const struct moves *m,
+                      const struct space *space) {
+  const struct survived s = protection_of_cluster(&health->evidence, health->pools);
+  json_t *out = problem_find(w, health, m);
+  const char *verdict = verdicts[protection_verdict(s, out != nullptr)];
+  if (!out)
+    out = json_pack("{s:n, s:n, s:n, s:n, s:n, s:[]}", "problem", "code", "risk", "action", "next",
+                    "steps");
+  json_object_set_new(out, "verdict", json_string(verdict));
+  json_object_set_new(out, "hosts_may_fail", json_integer(s.reads.hosts));
+  json_object_set_new(out, "drives_may_fail", json_integer(MAX(s.reads.drives, 0)));
+  json_object_set_new(out, "hosts_may_fail_writes", json_integer(s.writes.hosts));
+  json_object_set_new(out, "drives_may_fail_writes", json_integer(MAX(s.writes.drives, 0)));
+  space_describe(health, &space->all, out);
+  return out;
 }

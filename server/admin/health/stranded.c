@@ -6,20 +6,25 @@
 
 #define ANY_DRIVE UINT_MAX
 
-static unsigned stranded_count(const struct state_poll *c, unsigned drive) {
+/* Counts the partitions of `drive` with fewer than R sources. With `is_lost`, that drive is no source,
+ * but every silent one that may return is. */
+static unsigned stranded_count(const struct state_poll *c, unsigned drive, bool is_lost) {
   const struct placement *p = c->placement;
   unsigned count = 0;
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
     for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
       const uint32_t arriving = placement_arriving(p, pool, part);
-      unsigned votes = 0;
+      unsigned sources = 0;
       bool counts = drive == ANY_DRIVE;
       for (unsigned s = 0; s < p->n[pool]; s++) {
         const unsigned d = placement_slots(p, pool, part)[s];
-        votes += state_poll_votes(c, d) && !(arriving >> s & 1);
+        const bool may_return = !c->drives[d].heard && p->drives[d].status != PLACED_DESTROYED;
+        const bool is_source =
+            is_lost ? d != drive && (may_return || state_poll_votes(c, d)) : state_poll_votes(c, d);
+        sources += is_source && !(arriving >> s & 1);
         counts = counts || d == drive;
       }
-      count += counts && votes < c->map->pools[pool].r;
+      count += counts && sources < c->map->pools[pool].r;
     }
   }
   return count;
@@ -30,11 +35,16 @@ static bool is_in_doubt(const struct state_poll *c, unsigned d) {
 }
 
 unsigned admin_stranded_count(const struct state_poll *c) {
-  return stranded_count(c, ANY_DRIVE);
+  return stranded_count(c, ANY_DRIVE, false);
 }
 
 bool admin_drive_is_stranded(const struct state_poll *c, unsigned drive) {
-  return is_in_doubt(c, drive) && stranded_count(c, drive) > 0;
+  return is_in_doubt(c, drive) && stranded_count(c, drive, false) > 0;
+}
+
+_waits_ bool admin_drive_lacks_sources(struct object_layer *o, unsigned drive) {
+  _cleanup_(state_poll_closep) struct state_poll *c = state_poll_take(o, POLL_PROBING);
+  return stranded_count(c, drive, true) > 0;
 }
 
 json_t *admin_stranded_obstacle(const struct state_poll *c) {

@@ -1,20 +1,13 @@
 /* summary.h: the cluster at one glance: a verdict, what may still fail, the most pressing problem
- * and the steps against it. Everything here needs a health that has its reports. */
+ * and the steps against it (problem.c). Everything here needs a health that has its reports. */
 #ifndef KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
 #define KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
 
 #include "server/admin/health/moves.h"
 #include "server/admin/health/space.h"
 
-/* ---- summary.c ---- */
-
 json_t *admin_summary(const struct worker *w, const struct health *health, const struct moves *m,
                       const struct space *space);
-
-/* ---- problem.c ---- */
-
-/* Returns the problem and its advice (advice.h), or NULL if nothing is wrong. */
-json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m);
 /* Returns the advice for one drive, or NULL unless it is down and the cluster needs it. */
 json_t *admin_drive_advice(const struct worker *w, const struct health *health,
                            const struct moves *m, unsigned drive);
