@@ -126,9 +126,8 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   metrics_pools(w, p, out);
   metrics_usage(w, p, out);
   metrics_free(w, p, out);
-  metric_head(out, "kofn_heal_whole", "gauge",
-              "1 when every drive has all its metadata and chunks");
-  metric_sample(out, "kofn_heal_whole", nullptr, nullptr, p->whole);
+  metric_single(out, "kofn_heal_whole", "gauge",
+                "1 when every drive has all its metadata and chunks", p->whole);
   metric_head(out, "kofn_task_stalled_seconds", "gauge",
               "How long background work that is due on this host has not advanced");
   for (enum work_kind kind = 0; kind < WORK_KINDS; kind++)

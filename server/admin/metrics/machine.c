@@ -3,10 +3,10 @@
  * Those of the process have the names that Prometheus' own client libraries use. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "config/base/fd_limit.h"
 #include "config/config.h"
+#include "config/util/clock.h"
 #include "server/admin/metrics/metrics.h"
 #include "server/host/clock_watch.h"
 
@@ -46,14 +46,12 @@ static void process_descriptors(struct byte_writer *out) {
 }
 
 static void machine_process(const struct host *h, struct byte_writer *out) {
-  struct timespec cpu = {0};
-  clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
   metric_head(out, "kofn_build_info", "gauge", "Always 1; the labels say what runs here");
   metric_labelled(out, "kofn_build_info",
                   LABELS("version", KOFN_VERSION, "host_id", config_self(h->config)->id), 1);
   metric_head(out, "process_cpu_seconds_total", "counter", "CPU time, the kernel's included");
-  metric_seconds(out, "process_cpu_seconds_total",
-                 (uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec);
+  metric_signed(out, "process_cpu_seconds_total", nullptr,
+                (double)clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1e9);
   metric_single(out, "process_start_time_seconds", "gauge",
                 "Start time of the process, in seconds since 1970", h->started_wall_ms / 1000);
   process_memory(out);

@@ -70,26 +70,12 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
     metric_single(out, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
 }
 
-static void metrics_stalls(struct worker *w, struct byte_writer *out) {
-  static const char *const rows[][3] = {
-      {"kofn_drive_busy_seconds", "gauge",
-       "How long the drive's oldest running operation has taken"},
-      {"kofn_drive_slow_operations_total", "counter", "Operations that took the drive 2 s or more"},
-      {"kofn_drive_loop_takeovers_total", "counter",
-       "Reads that blocked an event loop until another thread took it over"},
-  };
-  const struct cluster_map *map = w->objects.map;
-  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-    metric_head(out, rows[i][0], rows[i][1], rows[i][2]);
-    for (unsigned d = 0; d < map->drive_count; d++) {
-      struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
-      if (!lanes || map->drives[d].gone) continue;
-      const struct stall s = lanes_stall(lanes);
-      const uint64_t values[] = {s.busy_ms / 1000, s.slow_jobs, s.takeovers};
-      metric_sample(out, rows[i][0], "drive", map->drives[d].name, values[i]);
-    }
-  }
-}
+struct drive_figures {
+  uint64_t busy_s;
+  struct stall stall;
+  struct drive_stats stats;
+};
+#define FIGURE(member) offsetof(struct drive_figures, member)
 
 static void metrics_drives(struct worker *w, struct byte_writer *out) {
   const struct cluster_map *map = w->objects.map;
@@ -97,45 +83,51 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
   for (unsigned d = 0; d < map->drive_count; d++)
     if (!map->drives[d].gone)
       metric_sample(out, "kofn_drive_up", "drive", map->drives[d].name, admin_drive_up(w, d));
-  metrics_stalls(w, out);
   static const struct {
     const char *name, *type, *help;
-    size_t offset; /* in struct drive_stats */
+    size_t offset;
   } rows[] = {
+      {"kofn_drive_busy_seconds", "gauge",
+       "How long the drive's oldest running operation has taken", FIGURE(busy_s)},
+      {"kofn_drive_slow_operations_total", "counter", "Operations that took the drive 2 s or more",
+       FIGURE(stall.slow_jobs)},
+      {"kofn_drive_loop_takeovers_total", "counter",
+       "Reads that blocked an event loop until another thread took it over",
+       FIGURE(stall.takeovers)},
       {"kofn_drive_rows", "gauge", "Metadata records in the index of a drive of this host",
-       offsetof(struct drive_stats, rows)},
+       FIGURE(stats.rows)},
       {"kofn_drive_undecided_rows", "gauge", "Writes whose outcome the drive does not know yet",
-       offsetof(struct drive_stats, undecided)},
+       FIGURE(stats.undecided)},
       {"kofn_drive_heal_entries", "gauge", "Keys whose last write missed a drive",
-       offsetof(struct drive_stats, heal_entries)},
+       FIGURE(stats.heal_entries)},
       {"kofn_drive_free_bytes", "gauge", "Free space of the drive's file system",
-       offsetof(struct drive_stats, free_bytes)},
+       FIGURE(stats.free_bytes)},
       {"kofn_drive_index_used_bytes", "gauge", "Pages of the drive's index that are in use",
-       offsetof(struct drive_stats, index_used_bytes)},
+       FIGURE(stats.index_used_bytes)},
       {"kofn_drive_index_limit_bytes", "gauge",
        "Size limit of the drive's index; new objects are refused at nine tenths of it",
-       offsetof(struct drive_stats, index_limit_bytes)},
+       FIGURE(stats.index_limit_bytes)},
       {"kofn_heal_entries_total", "counter",
-       "Metadata records and chunks that the drive has healed",
-       offsetof(struct drive_stats, healed)},
+       "Metadata records and chunks that the drive has healed", FIGURE(stats.healed)},
       {"kofn_heal_bytes_total", "counter", "Bytes of the chunks that the drive has rebuilt",
-       offsetof(struct drive_stats, healed_bytes)},
+       FIGURE(stats.healed_bytes)},
       {"kofn_purge_waiting", "gauge", "Records of deletions that the drive still keeps",
-       offsetof(struct drive_stats, purge_entries)},
+       FIGURE(stats.purge_entries)},
       {"kofn_purge_rows_total", "counter", "Deletion records that the drive has purged",
-       offsetof(struct drive_stats, purged)},
+       FIGURE(stats.purged)},
       {"kofn_drive_batches_total", "counter", "Transactions of the drive's index",
-       offsetof(struct drive_stats, batches)},
+       FIGURE(stats.batches)},
       {"kofn_drive_batch_ops_total", "counter", "Changes in the transactions of the drive's index",
-       offsetof(struct drive_stats, batch_ops)},
+       FIGURE(stats.batch_ops)},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     metric_head(out, rows[i].name, rows[i].type, rows[i].help);
     for (unsigned d = 0; d < map->drive_count; d++) {
       struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
       if (!lanes || map->drives[d].gone) continue;
-      struct drive_stats s;
-      drive_stats_get(lanes_drive(lanes), &s);
+      struct drive_figures s = {.stall = lanes_stall(lanes)};
+      s.busy_s = s.stall.busy_ms / 1000;
+      drive_stats_get(lanes_drive(lanes), &s.stats);
       uint64_t value = *(const uint64_t *)(const void *)((const char *)&s + rows[i].offset);
       metric_sample(out, rows[i].name, "drive", map->drives[d].name, value);
     }

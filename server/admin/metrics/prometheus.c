@@ -89,11 +89,6 @@ void metric_single(struct byte_writer *out, const char *name, const char *type, 
   metric_labelled(out, name, nullptr, value);
 }
 
-void metric_seconds(struct byte_writer *out, const char *name, uint64_t ns) {
-  char number[NUMBER_BYTES];
-  put_sample(out, name, "", nullptr, nullptr, seconds_text(ns, number));
-}
-
 void metric_signed(struct byte_writer *out, const char *name, const char *const *labels,
                    double value) {
   char number[NUMBER_BYTES];

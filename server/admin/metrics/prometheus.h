@@ -17,7 +17,6 @@ void metric_sample(struct byte_writer *out, const char *name, const char *label,
                    uint64_t value);
 void metric_labelled(struct byte_writer *out, const char *name, const char *const *labels,
                      uint64_t value);
-void metric_seconds(struct byte_writer *out, const char *name, uint64_t ns);
 void metric_signed(struct byte_writer *out, const char *name, const char *const *labels,
                    double value);
 void metric_histogram(struct byte_writer *out, const char *name, const char *const *labels,

@@ -33,7 +33,6 @@ void admin_tls_metrics(struct worker *w, struct byte_writer *out) {
   metric_sample(out, "kofn_tls_handshakes_total", "result", "full", stats->full);
   metric_sample(out, "kofn_tls_handshakes_total", "result", "resumed", stats->resumed);
   metric_sample(out, "kofn_tls_handshakes_total", "result", "failed", stats->failed);
-  metric_head(out, "kofn_tls_kernel_connections_total", "counter",
-              "Connections whose responses the kernel encrypts");
-  metric_sample(out, "kofn_tls_kernel_connections_total", nullptr, nullptr, stats->kernel);
+  metric_single(out, "kofn_tls_kernel_connections_total", "counter",
+                "Connections whose responses the kernel encrypts", stats->kernel);
 }

@@ -1,6 +1,5 @@
 /* traffic.c: the metrics of requests, and of calls to drives and hosts, over all loops. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "server/admin/metrics/metrics.h"
 
@@ -42,15 +41,10 @@ static void traffic_statuses(const struct s3_counts *sum, struct byte_writer *ou
 }
 
 static void traffic_answers(const struct host *h, struct byte_writer *out) {
-  struct s3_counts *sum = calloc(1, sizeof *sum);
-  if (!sum) {
-    out->failed = true;
-    return;
-  }
+  _cleanup_free_ struct s3_counts *sum = xcalloc(1, sizeof *sum);
   for (unsigned i = 0; i < h->worker_count; i++) s3_counts_add(sum, &h->workers[i].report.counts);
   traffic_operations(sum, out);
   traffic_statuses(sum, out);
-  free(sum);
 }
 
 static void traffic_totals(const struct host *h, struct byte_writer *out) {
