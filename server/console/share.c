@@ -44,7 +44,8 @@ static bool share_sign(const struct share_request *s, struct slice path, const c
   const struct http_header host = {SLICE_LIT("host"), slice_of(s->host, s->host_len)};
   const struct sigv4_request r = {SLICE_LIT("GET"), path, slice_of(query->data, query->len), &host,
                                   1};
-  struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX}, to_sign = canonical;
+  _cleanup_(byte_writer_free) struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX},
+                                                 to_sign = canonical;
   struct sigv4 claim;
   uint8_t signing_key[SHA256_LEN], signature[SHA256_LEN];
   if (query->failed || sigv4_parse_query(&r, &claim) != SIGV4_OK ||
@@ -53,12 +54,9 @@ static bool share_sign(const struct share_request *s, struct slice path, const c
   sigv4_explain(&r, &claim, claim.payload, &canonical, &to_sign);
   sigv4_signing_key(slice_str(secret), claim.date, claim.region, signing_key);
   hmac_sha256(slice_of(signing_key, SHA256_LEN), slice_of(to_sign.data, to_sign.len), signature);
-  const bool whole = !canonical.failed && !to_sign.failed;
   query->len -= 2 * sizeof signature;
   for (size_t i = 0; i < sizeof signature; i++) put_hex_byte(query, signature[i], HEX_LOWER);
-  byte_writer_free(&canonical);
-  byte_writer_free(&to_sign);
-  return whole;
+  return !canonical.failed && !to_sign.failed;
 }
 
 struct admin_reply console_share(struct console *c, struct http_request *req,

@@ -17,7 +17,8 @@
 #include "server/admin/request/request.h"
 
 struct endpoint {
-  uint8_t address[16], port[2];
+  struct ip ip;
+  in_port_t port;
 };
 
 static struct local_token_path path_of(const char *dir, const char *address) {
@@ -93,17 +94,9 @@ int local_token_load(struct config *s) {
 
 /* A listener for both families sees IPv4 addresses in their mapped form, so both ends use that. */
 static struct endpoint endpoint_of(const struct sockaddr_storage *a) {
-  struct endpoint e = {{[10] = 0xff, 0xff}};
-  if (a->ss_family == AF_INET) {
-    const struct sockaddr_in *in = (const struct sockaddr_in *)a;
-    memcpy(e.address + 12, &in->sin_addr, sizeof in->sin_addr);
-    memcpy(e.port, &in->sin_port, sizeof e.port);
-  } else {
-    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)a;
-    memcpy(e.address, &in6->sin6_addr, sizeof e.address);
-    memcpy(e.port, &in6->sin6_port, sizeof e.port);
-  }
-  return e;
+  const in_port_t port = a->ss_family == AF_INET ? ((const struct sockaddr_in *)a)->sin_port
+                                                 : ((const struct sockaddr_in6 *)a)->sin6_port;
+  return (struct endpoint){ip_of_socket(a), port};
 }
 
 /* Writes the client's end of the connection first. */
@@ -133,7 +126,7 @@ bool local_token_applies(const struct http_request *req) {
   struct endpoint ends[2] = {};
   return req->origin.local ||
          (!req->origin.proxied && endpoints_of(http_socket(req), false, ends) == 0 &&
-          memcmp(ends[0].address, ends[1].address, sizeof ends[0].address) == 0);
+          memcmp(&ends[0].ip, &ends[1].ip, sizeof ends[0].ip) == 0);
 }
 
 bool local_token_admits(const struct config *s, const struct http_request *req,

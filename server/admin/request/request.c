@@ -69,11 +69,9 @@ void admin_body_free(struct slice *body) {
 }
 
 json_t *admin_text(const char *text) {
-  struct byte_writer utf8 = {.max = ADMIN_TEXT_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = ADMIN_TEXT_BYTES_MAX};
   put_text_utf8(&utf8, text);
-  json_t *string = json_stringn(utf8.data ? (const char *)utf8.data : "", utf8.len);
-  byte_writer_free(&utf8);
-  return string;
+  return json_stringn(utf8.data ? (const char *)utf8.data : "", utf8.len);
 }
 
 json_t *admin_words(const char *fmt, ...) {
