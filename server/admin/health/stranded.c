@@ -6,8 +6,8 @@
 
 #define ANY_DRIVE UINT_MAX
 
-/* Counts the partitions of `drive` with fewer than R sources. With `is_lost`, that drive is no source,
- * but every silent one that may return is. */
+/* Counts the partitions of `drive` with fewer than R sources. With `is_lost`, that drive is no
+ * source, but every silent one that may return is. */
 static unsigned stranded_count(const struct state_poll *c, unsigned drive, bool is_lost) {
   const struct placement *p = c->placement;
   unsigned count = 0;
