@@ -1,207 +1,15 @@
-/* error.c: the table of S3 errors. */
+/* error.c: see error.h. */
 #include "server/s3/format/error.h"
 
 #include "config/base/err.h"
 #include "server/xml/write.h"
 
+#define ERROR_ROW(name, code, status, message) [name] = {code, status, message},
 static const struct {
   const char *code;
   int status;
   const char *message;
-} errors[S3E_COUNT] = {
-    [S3E_ACCESS_DENIED] = {"AccessDenied", 403, "Access Denied"},
-    [S3E_ACCESS_FORBIDDEN] = {"AccessForbidden", 403, "CORSResponse: This request is not allowed."},
-    [S3E_BAD_REQUEST] = {"BadRequest", 400, "The request is malformed."},
-    [S3E_ACL_NOT_SUPPORTED] = {"AccessControlListNotSupported", 400,
-                               "The bucket does not allow ACLs. Grant access with a bucket policy, "
-                               "or change its ownership controls."},
-    [S3E_AUTH_HEADER_MALFORMED] = {"AuthorizationHeaderMalformed", 400,
-                                   "The authorization header that you provided is not valid."},
-    [S3E_AUTH_QUERY_PARAMETERS] = {"AuthorizationQueryParametersError", 400,
-                                   "The authorization query parameters are not valid."},
-    [S3E_AUTH_UNSUPPORTED] =
-        {"InvalidRequest", 400,
-         "The authorization mechanism you have provided is not supported. Please use "
-         "AWS4-HMAC-SHA256."},
-    [S3E_BAD_DIGEST] = {"BadDigest", 400,
-                        "The Content-MD5 or checksum value that you specified did not match what "
-                        "the server received."},
-    [S3E_BUCKET_EXISTS] =
-        {"BucketAlreadyExists", 409,
-         "The requested bucket name is not available. The bucket namespace is shared by all users "
-         "of the system. Please select a different name and try again."},
-    [S3E_BUCKET_NOT_EMPTY] = {"BucketNotEmpty", 409,
-                              "The bucket you tried to delete is not empty."},
-    [S3E_BUCKET_OWNED_BY_YOU] =
-        {"BucketAlreadyOwnedByYou", 409,
-         "Your previous request to create the named bucket succeeded and you already own it."},
-    [S3E_CHECKSUM_MISMATCH] =
-        {"XAmzContentChecksumMismatch", 400,
-         "The checksum that was sent does not match the body that was received."},
-    [S3E_CONFLICT] = {"ConditionalRequestConflict", 409,
-                      "The conditional request cannot succeed due to a conflicting operation "
-                      "against this resource."},
-    [S3E_CONTENT_SHA256_MISMATCH] =
-        {"XAmzContentSHA256Mismatch", 400,
-         "The provided 'x-amz-content-sha256' header does not match what was computed."},
-    [S3E_ENCRYPTION_NOT_FOUND] = {"ServerSideEncryptionConfigurationNotFoundError", 404,
-                                  "The server side encryption configuration was not found."},
-    [S3E_ENTITY_TOO_LARGE] = {"EntityTooLarge", 400,
-                              "Your proposed upload exceeds the maximum allowed size"},
-    [S3E_ENTITY_TOO_SMALL] = {"EntityTooSmall", 400,
-                              "Your proposed upload is smaller than the minimum allowed size"},
-    [S3E_EXPIRED_TOKEN] = {"ExpiredToken", 400, "The provided token has expired."},
-    [S3E_ILLEGAL_LOCATION] = {"IllegalLocationConstraintException", 400,
-                              "The location constraint is incompatible for the region specific "
-                              "endpoint this request was sent to."},
-    [S3E_ILLEGAL_VERSIONING] = {"IllegalVersioningConfigurationException", 400,
-                                "The Versioning element must be specified"},
-    [S3E_IMPORT_CONFLICT] =
-        {"ImportConflict", 412,
-         "A client has written or deleted this here, so the import leaves it alone."},
-    [S3E_INCOMPLETE_BODY] =
-        {"IncompleteBody", 400,
-         "You did not provide the number of bytes specified by the Content-Length HTTP header"},
-    [S3E_INSUFFICIENT_STORAGE] = {"InsufficientStorage", 507,
-                                  "Too many drives are full to store this object."},
-    [S3E_INTERNAL] = {"InternalError", 500, "We encountered an internal error. Please try again."},
-    [S3E_INVALID_ACCESS_KEY] =
-        {"InvalidAccessKeyId", 403,
-         "The AWS Access Key Id you provided does not exist in our records."},
-    [S3E_INVALID_ACL_OWNERSHIP] =
-        {"InvalidBucketAclWithObjectOwnership", 400,
-         "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting."},
-    [S3E_INVALID_ARGUMENT] = {"InvalidArgument", 400,
-                              "A parameter has a value that is not allowed."},
-    [S3E_INVALID_BUCKET_NAME] = {"InvalidBucketName", 400, "The specified bucket is not valid."},
-    [S3E_INVALID_BUCKET_STATE] = {"InvalidBucketState", 409,
-                                  "The request is not valid for the current state of the bucket."},
-    [S3E_INVALID_DIGEST] = {"InvalidDigest", 400, "The Content-MD5 you specified was invalid."},
-    [S3E_INVALID_ENCRYPTION] = {"InvalidEncryptionAlgorithmError", 400,
-                                "The encryption request you specified is not valid."},
-    [S3E_INVALID_LOCATION] = {"InvalidLocationConstraint", 400,
-                              "The specified location-constraint is not valid"},
-    [S3E_INVALID_PART] =
-        {"InvalidPart", 400,
-         "One or more of the specified parts could not be found.  The part may not have been "
-         "uploaded, or the specified entity tag may not match the part's entity tag."},
-    [S3E_INVALID_PART_NUMBER] = {"InvalidPartNumber", 416,
-                                 "The requested part number is not satisfiable."},
-    [S3E_INVALID_PART_ORDER] =
-        {"InvalidPartOrder", 400,
-         "The list of parts was not in ascending order. Parts must be ordered by part number."},
-    [S3E_INVALID_POLICY_DOCUMENT] =
-        {"InvalidPolicyDocument", 400,
-         "The content of the form does not meet the conditions of the policy document."},
-    [S3E_INVALID_RANGE] = {"InvalidRange", 416, "The requested range is not satisfiable"},
-    [S3E_INVALID_COPY_RANGE] = {"InvalidRange", 400,
-                                "The range extends beyond the end of the source object."},
-    [S3E_INVALID_REQUEST] = {"InvalidRequest", 400, "The request is malformed."},
-    [S3E_INVALID_RETENTION_PERIOD] =
-        {"InvalidRetentionPeriod", 400,
-         "Default retention period must be a positive integer value of at most 36500 days or 100 "
-         "years."},
-    [S3E_INVALID_STORAGE_CLASS] = {"InvalidStorageClass", 400,
-                                   "The storage class you specified is not valid"},
-    [S3E_INVALID_LOG_TARGET] = {"InvalidTargetBucketForLogging", 400,
-                                "The target bucket must exist and have the same owner."},
-    [S3E_INVALID_TAG] = {"InvalidTag", 400, "A tag is not allowed, or there are too many."},
-    [S3E_INVALID_TOKEN] = {"InvalidToken", 400,
-                           "The provided token is malformed or otherwise invalid."},
-    [S3E_INVALID_URI] = {"InvalidURI", 400, "Couldn't parse the specified URI."},
-    [S3E_KEY_TOO_LONG] = {"KeyTooLongError", 400, "Your key is too long"},
-    [S3E_KMS_NOT_FOUND] = {"KMS.NotFoundException", 400,
-                           "The key id names none of this server's encryption keys."},
-    [S3E_LIFECYCLE_NOT_FOUND] = {"NoSuchLifecycleConfiguration", 404,
-                                 "The lifecycle configuration does not exist"},
-    [S3E_MALFORMED_ACL] = {"MalformedACLError", 400,
-                           "The XML you provided was not well-formed or did not validate against "
-                           "our published schema."},
-    [S3E_MALFORMED_POLICY] = {"MalformedPolicy", 400, "The policy is not valid."},
-    [S3E_MALFORMED_POST] =
-        {"MalformedPOSTRequest", 400,
-         "The body of your POST request is not well-formed multipart/form-data."},
-    [S3E_MALFORMED_TRAILER] = {"MalformedTrailerError", 400,
-                               "The request contained trailing data that was not well-formed."},
-    [S3E_MALFORMED_XML] = {"MalformedXML", 400,
-                           "The XML you provided was not well-formed or did not validate against "
-                           "our published schema"},
-    [S3E_MAX_MESSAGE_LENGTH] = {"MaxMessageLengthExceeded", 400, "Your request was too big."},
-    [S3E_MAX_POST_FIELDS] = {"MaxPostPreDataLengthExceeded", 400,
-                             "Your POST request fields preceding the upload file were too large."},
-    [S3E_METADATA_TOO_LARGE] = {"MetadataTooLarge", 400,
-                                "Your metadata headers exceed the maximum allowed metadata size"},
-    [S3E_METHOD_NOT_ALLOWED] = {"MethodNotAllowed", 405,
-                                "The specified method is not allowed against this resource."},
-    [S3E_MISSING_LENGTH] = {"MissingContentLength", 411,
-                            "You must provide the Content-Length HTTP header."},
-    [S3E_MISSING_SECURITY_HEADER] = {"MissingSecurityHeader", 400,
-                                     "Your request was missing a required header."},
-    [S3E_NOT_IMPLEMENTED] = {"NotImplemented", 501,
-                             "This sub-resource or header is not offered by this server."},
-    [S3E_NO_OBJECT_LOCK] = {"NoSuchObjectLockConfiguration", 404,
-                            "The specified object does not have a ObjectLock configuration"},
-    [S3E_NO_SUCH_BUCKET] = {"NoSuchBucket", 404, "The specified bucket does not exist"},
-    [S3E_NO_SUCH_CORS] = {"NoSuchCORSConfiguration", 404, "The CORS configuration does not exist"},
-    [S3E_NO_SUCH_KEY] = {"NoSuchKey", 404, "The specified key does not exist."},
-    [S3E_NO_SUCH_POLICY] = {"NoSuchBucketPolicy", 404, "The bucket policy does not exist"},
-    [S3E_NO_SUCH_TAG_SET] = {"NoSuchTagSet", 404, "The TagSet does not exist."},
-    [S3E_NO_SUCH_UPLOAD] = {"NoSuchUpload", 404,
-                            "The specified upload does not exist. The upload ID may be invalid, or "
-                            "the upload may have been aborted or completed."},
-    [S3E_NO_SUCH_VERSION] = {"NoSuchVersion", 404, "The specified version does not exist."},
-    [S3E_NO_SUCH_WEBSITE] = {"NoSuchWebsiteConfiguration", 404,
-                             "The specified bucket does not have a website configuration."},
-    [S3E_OBJECT_LOCK_NOT_FOUND] = {"ObjectLockConfigurationNotFoundError", 404,
-                                   "Object Lock configuration does not exist for this bucket."},
-    [S3E_OPERATION_ABORTED] = {"OperationAborted", 409,
-                               "A conflicting conditional operation is currently in progress "
-                               "against this resource. Please try again."},
-    [S3E_OWNERSHIP_NOT_FOUND] = {"OwnershipControlsNotFoundError", 404,
-                                 "The bucket ownership controls were not found."},
-    [S3E_PRECONDITION] = {"PreconditionFailed", 412,
-                          "At least one of the pre-conditions you specified did not hold"},
-    [S3E_PUBLIC_ACCESS_NOT_FOUND] = {"NoSuchPublicAccessBlockConfiguration", 404,
-                                     "The public access block configuration was not found."},
-    [S3E_QUOTA_OF_BUCKET] = {"QuotaExceeded", 403,
-                             "This write would exceed the quota of the bucket."},
-    [S3E_QUOTA_OF_USER] = {"QuotaExceeded", 403,
-                           "This write would exceed the quota of the bucket's owner."},
-    [S3E_REPLICATION_NOT_FOUND] = {"ReplicationConfigurationNotFoundError", 404,
-                                   "The replication configuration was not found."},
-    [S3E_REQUEST_TIMEOUT] = {"RequestTimeout", 400,
-                             "Your socket connection to the server was not read from or written to "
-                             "within the timeout period. Idle connections will be closed."},
-    [S3E_SIGNATURE_MISMATCH] = {"SignatureDoesNotMatch", 403,
-                                "The request signature we calculated does not match the signature "
-                                "you provided. Check your "
-                                "key and signing method."},
-    [S3E_SLOW_DOWN] = {"SlowDown", 503, "Please reduce your request rate."},
-    [S3E_STS_EXPIRED_IDENTITY] = {"ExpiredTokenException", 400, "The token has expired."},
-    [S3E_STS_INVALID_ACTION] = {"InvalidAction", 400, "The action is not offered."},
-    [S3E_STS_INVALID_IDENTITY] = {"InvalidIdentityToken", 400, "The token is not valid."},
-    [S3E_STS_MALFORMED_POLICY] = {"MalformedPolicyDocument", 400, "The policy is not valid."},
-    [S3E_STS_POLICY_TOO_LARGE] = {"PackedPolicyTooLarge", 400, "The policy is too long."},
-    [S3E_STS_PROVIDER] = {"IDPCommunicationError", 400, "The provider cannot be reached."},
-    [S3E_STS_UNKNOWN_KEY] = {"InvalidClientTokenId", 403,
-                             "The access key or its token is not valid."},
-    [S3E_STS_UNSIGNED] = {"MissingAuthenticationToken", 403, "The request must be signed."},
-    [S3E_STS_VALIDATION] = {"ValidationError", 400, "A parameter is not valid."},
-    [S3E_TIME_TOO_SKEWED] =
-        {"RequestTimeTooSkewed", 403,
-         "The difference between the request time and the current time is too large."},
-    [S3E_UNAVAILABLE] = {"ServiceUnavailable", 503,
-                         "Too few drives are in reach to answer; try again."},
-    [S3E_CLOCKS_IN_DOUBT] = {"ServiceUnavailable", 503,
-                             "The clocks of the hosts are in doubt; try again when they are set."},
-    [S3E_UNEXPECTED_CONTENT] = {"UnexpectedContent", 400, "This request does not support content."},
-    [S3E_UNKNOWN_OUTCOME] =
-        {"ServiceUnavailable", 503,
-         "Too few drives acknowledged the write: it may or may not have taken effect; try again."},
-    [S3E_UNRESOLVABLE_EMAIL] =
-        {"UnresolvableGrantByEmailAddress", 400,
-         "The email address you provided does not match any account on record."},
-};
+} errors[S3E_COUNT] = {S3_ERROR_TABLE(ERROR_ROW)};
 
 int s3_error_status(enum s3_error e) {
   return errors[e].status;
@@ -214,59 +22,41 @@ const char *s3_error_message(enum s3_error e) {
 }
 
 enum s3_error s3_error_of(int err, bool for_bucket) {
-  switch (err) {
-    case ERR_NO_SUCH_KEY:
-      return S3E_NO_SUCH_KEY;
-    case ERR_NO_SUCH_VERSION:
-      return S3E_NO_SUCH_VERSION;
-    case ERR_DELETE_MARKER:
-      return S3E_METHOD_NOT_ALLOWED;
-    case ERR_NO_SUCH_BUCKET:
-      return S3E_NO_SUCH_BUCKET;
-    case ERR_PRECONDITION:
-      return S3E_PRECONDITION;
-    case ERR_CONFLICT:
-      return for_bucket ? S3E_OPERATION_ABORTED : S3E_CONFLICT;
-    case ERR_UPLOAD_OVER:
-      return S3E_NO_SUCH_UPLOAD;
-    case ERR_BUCKET_DELETING:
-      return S3E_OPERATION_ABORTED;
-    case ERR_BUCKET_NOT_EMPTY:
-      return S3E_BUCKET_NOT_EMPTY;
-    case ERR_BUCKET_EXISTS:
-      return S3E_BUCKET_EXISTS;
-    case ERR_UNKNOWN_OUTCOME:
-      return S3E_UNKNOWN_OUTCOME;
-    case ERR_SLOW_DOWN:
-      return S3E_SLOW_DOWN;
-    case ERR_BUCKET_QUOTA:
-      return S3E_QUOTA_OF_BUCKET;
-    case ERR_USER_QUOTA:
-      return S3E_QUOTA_OF_USER;
-    case ERR_NO_SPACE:
-      return S3E_INSUFFICIENT_STORAGE;
-    case ERR_BAD_DIGEST:
-      return S3E_BAD_DIGEST;
-    case ERR_BODY_SHORT:
-      return S3E_INCOMPLETE_BODY;
-    case ERR_BODY_INVALID:
-      return S3E_INVALID_REQUEST;
-    case ERR_BODY_LONG:
-      return S3E_ENTITY_TOO_LARGE;
-    case ERR_TOO_LARGE:
-      return S3E_METADATA_TOO_LARGE;
-    case ERR_TIMEOUT:
-      return S3E_REQUEST_TIMEOUT;
-    case ERR_CLOCK:
-      return S3E_CLOCKS_IN_DOUBT;
-    case ERR_UNAVAILABLE:
-    case ERR_BUCKET_MOVING:
-    case ERR_SHUTDOWN:
-    case ERR_PEER_DOWN:
-      return S3E_UNAVAILABLE;
-    default:
-      return S3E_INTERNAL;
-  }
+  static const struct {
+    int err;
+    enum s3_error e;
+  } meanings[] = {
+      {ERR_NO_SUCH_KEY, S3E_NO_SUCH_KEY},
+      {ERR_NO_SUCH_VERSION, S3E_NO_SUCH_VERSION},
+      {ERR_DELETE_MARKER, S3E_METHOD_NOT_ALLOWED},
+      {ERR_NO_SUCH_BUCKET, S3E_NO_SUCH_BUCKET},
+      {ERR_PRECONDITION, S3E_PRECONDITION},
+      {ERR_CONFLICT, S3E_CONFLICT},
+      {ERR_UPLOAD_OVER, S3E_NO_SUCH_UPLOAD},
+      {ERR_BUCKET_DELETING, S3E_OPERATION_ABORTED},
+      {ERR_BUCKET_NOT_EMPTY, S3E_BUCKET_NOT_EMPTY},
+      {ERR_BUCKET_EXISTS, S3E_BUCKET_EXISTS},
+      {ERR_UNKNOWN_OUTCOME, S3E_UNKNOWN_OUTCOME},
+      {ERR_SLOW_DOWN, S3E_SLOW_DOWN},
+      {ERR_BUCKET_QUOTA, S3E_QUOTA_OF_BUCKET},
+      {ERR_USER_QUOTA, S3E_QUOTA_OF_USER},
+      {ERR_NO_SPACE, S3E_INSUFFICIENT_STORAGE},
+      {ERR_BAD_DIGEST, S3E_BAD_DIGEST},
+      {ERR_BODY_SHORT, S3E_INCOMPLETE_BODY},
+      {ERR_BODY_INVALID, S3E_INVALID_REQUEST},
+      {ERR_BODY_LONG, S3E_ENTITY_TOO_LARGE},
+      {ERR_TOO_LARGE, S3E_METADATA_TOO_LARGE},
+      {ERR_TIMEOUT, S3E_REQUEST_TIMEOUT},
+      {ERR_CLOCK, S3E_CLOCKS_IN_DOUBT},
+      {ERR_UNAVAILABLE, S3E_UNAVAILABLE},
+      {ERR_BUCKET_MOVING, S3E_UNAVAILABLE},
+      {ERR_SHUTDOWN, S3E_UNAVAILABLE},
+      {ERR_PEER_DOWN, S3E_UNAVAILABLE},
+  };
+  if (err == ERR_CONFLICT && for_bucket) return S3E_OPERATION_ABORTED;
+  for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
+    if (meanings[i].err == err) return meanings[i].e;
+  return S3E_INTERNAL;
 }
 
 void s3_error_body(struct byte_writer *w, const char *code, const char *message,
