@@ -122,7 +122,7 @@ static enum sigv4_fault take_date(struct sigv4 *a, struct slice amz_date, struct
   return SIGV4_OK;
 }
 
-static bool is_signed(struct slice list, struct slice name) {
+bool sigv4_is_signed(struct slice list, struct slice name) {
   while (list.len > 0)
     if (slice_eq(http_cut(&list, ';'), name)) return true;
   return false;
@@ -141,7 +141,7 @@ static enum sigv4_fault check_signed_headers(struct sigv4 *a) {
       return fault(a, SIGV4_MALFORMED, "The list of signed headers is malformed.");
     before = name;
   }
-  if (!is_signed(a->signed_headers, SLICE_LIT("host")))
+  if (!sigv4_is_signed(a->signed_headers, SLICE_LIT("host")))
     return fault(a, SIGV4_HEADER_UNSIGNED, "The host header must be signed.");
   return SIGV4_OK;
 }
@@ -156,7 +156,7 @@ static bool lacks_signature(const struct sigv4 *a, struct slice name) {
   if (a->presigned && slice_eq(name, SLICE_LIT("x-amz-content-sha256"))) return false;
   if (slice_eq(name, SLICE_LIT("x-amz-cf-id"))) return false; /* CloudFront adds it on the way. */
   bool needs = sigv4_must_sign(name) || slice_eq(name, SLICE_LIT("host"));
-  return needs && !is_signed(a->signed_headers, name);
+  return needs && !sigv4_is_signed(a->signed_headers, name);
 }
 
 void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a,
@@ -176,7 +176,7 @@ static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv
   static const struct slice hash = SLICE_LIT("x-amz-content-sha256");
   /* Some clients send an unsigned x-amz-content-sha256 with a presigned URL. The signature does
    * not depend on it. */
-  bool hash_ignored = a->presigned && !is_signed(a->signed_headers, hash);
+  bool hash_ignored = a->presigned && !sigv4_is_signed(a->signed_headers, hash);
   unsigned count;
   enum sigv4_fault f = check_signed_headers(a);
   if (f != SIGV4_OK) return f;

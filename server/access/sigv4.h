@@ -79,6 +79,8 @@ _must_check_ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, s
 _must_check_ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now_wall_ms);
 /* Returns whether a signature of either version must cover a header with this name. */
 bool sigv4_must_sign(struct slice name);
+/* `list` is the value of SignedHeaders. */
+bool sigv4_is_signed(struct slice list, struct slice name);
 /* After SIGV4_HEADER_UNSIGNED, lists the headers that lack a signature in the empty writer `w`. */
 void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a,
                             struct byte_writer *w);

@@ -67,10 +67,7 @@ static void route_run(struct s3_op *op) {
   op->log.authorized = true;
   enum s3_error refused = s3_lenient_check(op);
   if (!refused) refused = s3_understood_in_bucket(op);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    s3_wait_for_keys(op, route_admit);
+  if (!s3_answer_if_refused(op, refused)) s3_wait_for_keys(op, route_admit);
 }
 
 static void route_authorize(struct s3_op *op) {
@@ -82,10 +79,7 @@ static void route_authorize(struct s3_op *op) {
 
 static void route_bucket_found(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (op->gone) {
-    s3_answer_error(op, S3E_INTERNAL); /* The client is gone; this only ends the op. */
-    return;
-  }
+  if (s3_answer_if_gone(op)) return;
   if (err < 0) {
     const bool hidden =
         err == ERR_NO_SUCH_BUCKET &&
@@ -129,10 +123,7 @@ static void route_request(struct s3_op *op, bool lenient) {
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
   enum s3_error refused = s3_payload_begin(op);
   if (!refused) refused = bad_path;
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   enum s3_error e = parsed ? s3_route_find(op) : S3E_INVALID_URI;
   if (!e && op->route->run) e = s3_import_read(op);
   if (e)
@@ -169,9 +160,8 @@ static void route_authenticate(struct s3_op *op, enum dialect dialect) {
 
 static void route_dialect_found(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL);
-  else if (err < 0 && err != ERR_NO_SUCH_BUCKET)
+  if (s3_answer_if_gone(op)) return;
+  if (err < 0 && err != ERR_NO_SUCH_BUCKET)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
     route_authenticate(op, err == 0 ? info->dialect : op->s3->config->server.dialect);
@@ -218,6 +208,7 @@ static struct s3_op *s3_op_begin(struct s3 *s3, struct http_request *req) {
   op->req = req;
   op->log.started_ns = s3_op_clock_ns();
   op->body.max = S3_XML_BODY_BYTES_MAX;
+  op->details.max = S3_ANSWER_BYTES_MAX;
   req->user = op;
   req->gone = s3_gone;
   op->source = &req->body;
@@ -238,10 +229,7 @@ static void given_route_authenticated(struct s3_op *op) {
   op->log.signed_in = true;
   if (!s3_limits_admit_user(op)) return;
   enum s3_error refused = s3_params_parse(op) < 0 ? S3E_INVALID_URI : s3_payload_begin(op);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    op->route->run(op);
+  if (!s3_answer_if_refused(op, refused)) op->route->run(op);
 }
 
 void s3_handle_route(struct s3 *s3, struct http_request *req, const struct s3_route *route) {

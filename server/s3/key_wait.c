@@ -52,10 +52,7 @@ static void wait_poll(struct env_timer *timer) {
     return;
   }
   free(w);
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL); /* This only ends the op. */
-  else
-    next(op);
+  if (!s3_answer_if_gone(op)) next(op);
 }
 
 void s3_wait_for_keys(struct s3_op *op, void (*next)(struct s3_op *op)) {

@@ -9,7 +9,6 @@
 #include "server/identity/policy/policy_keys.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/request/answer.h"
-#include "server/s3/request/signed_query.h"
 #include "server/s3/routes.h"
 
 /* In these lists, a name that ends in a hyphen is a prefix. */
@@ -96,10 +95,10 @@ static enum treatment treatment_of(const struct http_request *req, struct slice 
                                    const struct http_header *h) {
   if (slice_eq(h->name, SLICE_LIT("authorization")))
     return http_slice_starts(h->value, "aws") || http_slice_starts(h->value, "basic ") ||
-                   s3_header_is_signed(names, h->name)
+                   sigv4_is_signed(names, h->name)
                ? KEEP
                : DISCARD;
-  if (!names.data || !http_slice_starts(h->name, "x-amz-") || s3_header_is_signed(names, h->name))
+  if (!names.data || !http_slice_starts(h->name, "x-amz-") || sigv4_is_signed(names, h->name))
     return KEEP;
   if (is_among(h->name, without_effect)) return DISCARD;
   for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++)
@@ -113,7 +112,7 @@ static enum treatment treatment_of(const struct http_request *req, struct slice 
 
 static bool was_removed(const struct http_request *req, struct slice names, struct slice name) {
   if (req->has_body && slice_eq(name, SLICE_LIT("content-length"))) return false;
-  return !has_header(req, name) && s3_header_is_signed(names, name);
+  return !has_header(req, name) && sigv4_is_signed(names, name);
 }
 
 void s3_lenient_begin(struct s3_op *op) {
@@ -165,15 +164,6 @@ static bool param_is_header(const struct s3_op *op, struct s3_param p) {
   return is_upload(op->req) && p.value.len > 0 && is_among(p.name, headers_in_query);
 }
 
-static int param_to_header(struct s3_op *op, struct s3_param p) {
-  for (size_t i = 0; i < p.name.len; i++)
-    if (!http_is_token(p.name.data[i])) return ERR_INVALID;
-  for (size_t i = 0; i < p.value.len; i++)
-    if (!http_is_value(p.value.data[i])) return ERR_INVALID;
-  const struct http_header header = {p.name, http_trim(p.value)};
-  return s3_header_from_query(op, header) ? 0 : ERR_TOO_LARGE;
-}
-
 /* Returns the number of bytes that it has used at `at`, or an error. */
 static int param_add(struct s3_op *op, struct s3_param raw, uint8_t *at) {
   struct s3_params *params = &op->params;
@@ -193,7 +183,8 @@ static int param_add(struct s3_op *op, struct s3_param raw, uint8_t *at) {
   if (op->auth.scheme != S3_SCHEME_V2 &&
       (param_is_header(op, p) || http_slice_starts(p.name, "response-"))) {
     for (int i = 0; i < len; i++) at[i] = http_lower(at[i]);
-    const int err = param_is_header(op, p) && op->key.len > 0 ? param_to_header(op, p) : 0;
+    const int err =
+        param_is_header(op, p) && op->key.len > 0 ? s3_header_from_query(op, p.name, p.value) : 0;
     if (err < 0) return err;
   }
   if (params->count == S3_PARAMS_MAX) return ERR_TOO_LARGE;

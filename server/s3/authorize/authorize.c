@@ -303,10 +303,7 @@ static void authorize_done(void *arg, int err) {
     return;
   }
   enum s3_error refused = err < 0 ? s3_op_error(op, err, true) : authorize_further(op);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   op->authorize.hide_missing = op->key.len > 0 && op->route->lookup && !authorize_may_know(op);
   op->authorize.next(op);
 }

@@ -187,10 +187,7 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
     return;
   }
   enum s3_error refused = bucket_put_tags(op, &doc);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   int pool = bucket_put_pool(op, location);
   if (pool < 0 && s3_behaviour(s3_bucket_dialect_for(op))->takes_any_location) {
     location.len = 0;
@@ -244,10 +241,7 @@ void s3_bucket_put(struct s3_op *op) {
   }
   op->state = calloc(1, sizeof(struct bucket_put));
   enum s3_error refused = op->state ? bucket_put_headers(op) : S3E_SLOW_DOWN;
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   s3_body_read(op, S3_TAGS_XML_BYTES_MAX, bucket_put_body);
 }
 

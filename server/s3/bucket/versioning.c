@@ -56,10 +56,7 @@ static void versioning_set(struct s3_op *op);
 static void versioning_anew(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (err == 0 && !bucket_is_same(&info->uuid, &op->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
-  if (err < 0 || op->gone) {
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, true));
-    return;
-  }
+  if (s3_answer_if_gone(op) || s3_answer_failed(op, err, true)) return;
   op->bucket = *info;
   s3_settings_unref(TAKE(op->settings));
   s3_settings_need(op, versioning_set);
@@ -132,10 +129,7 @@ static enum s3_error versioning_parse(struct s3_op *op, struct slice xml,
 static void versioning_read(struct s3_op *op, struct slice body) {
   struct versioning_op *v = op->state = calloc(1, sizeof *v);
   enum s3_error refused = v ? versioning_parse(op, body, &v->to) : S3E_SLOW_DOWN;
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    versioning_set(op);
+  if (!s3_answer_if_refused(op, refused)) versioning_set(op);
 }
 
 void s3_bucket_versioning_put(struct s3_op *op) {

@@ -78,8 +78,7 @@ static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct sl
     if (!all && !slice_eq(value, SLICE_LIT(SIGNED_USERS))) return S3E_INVALID_ARGUMENT;
     value = all ? SLICE_LIT("*") : SLICE_LIT("+");
   } else if (!is_canonical_id(value)) {
-    op->refusal = "Invalid id";
-    return S3E_INVALID_ARGUMENT;
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, "Invalid id");
   }
   op->refusal = nullptr;
   *ret_to = value;
@@ -156,10 +155,9 @@ enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct h
     if (!acl.data && slice_eq(headers[i].name, SLICE_LIT("x-amz-acl"))) acl = headers[i].value;
   }
   if (grants && acls != S3_ACLS_ALL) return S3E_ACL_NOT_SUPPORTED;
-  if (grants && acl.data) {
-    op->refusal = "Specifying both Canned ACLs and Header Grants is not allowed";
-    return S3E_INVALID_REQUEST;
-  }
+  if (grants && acl.data)
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           "Specifying both Canned ACLs and Header Grants is not allowed");
   if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : S3E_NONE;
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
   enum s3_error refused = header_grants(op, headers, count, &w);

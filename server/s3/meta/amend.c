@@ -20,9 +20,7 @@
 #define AMEND_ROUNDS_MAX 6
 
 static void amend_fail(struct s3_op *op, int err) {
-  if (op->gone) /* The answer only ends the op. */
-    s3_answer_error(op, S3E_INTERNAL);
-  else
+  if (!s3_answer_if_gone(op))
     s3_answer_error(op, s3_op_error(op, err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
 }
 

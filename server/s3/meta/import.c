@@ -241,10 +241,10 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
     op->refusal = "The version that " HEADER_BENEATH " names is not here.";
     return S3E_NO_SUCH_VERSION;
   }
-  if (op->import.version.guarded && err == ERR_REFUSED) {
-    op->refusal = "The key has another null version, and object lock forbids replacing it.";
-    return S3E_ACCESS_DENIED;
-  }
+  if (op->import.version.guarded && err == ERR_REFUSED)
+    return s3_refuse_words(
+        op, S3E_ACCESS_DENIED,
+        "The key has another null version, and object lock forbids replacing it.");
   if (err != ERR_PRECONDITION || unmet < CONDITION_FOREIGN_KILLED) return usual;
   if (unmet == CONDITION_FOREIGN_KILLED) op->refusal = "A client has deleted this version here.";
   if (unmet == CONDITION_FOREIGN_NO_PLACE)

@@ -68,10 +68,10 @@ static enum s3_error lifecycle_parse(struct s3_op *op, struct slice body, struct
   enum s3_lifecycle_minimum minimum;
   const char *why;
   uint64_t seed;
-  if (s3_lifecycle_minimum_read(http_header_find(op->req, S3_LIFECYCLE_MINIMUM), &minimum) < 0) {
-    op->refusal = S3_LIFECYCLE_MINIMUM " is varies_by_storage_class or all_storage_classes_128K";
-    return S3E_INVALID_REQUEST;
-  }
+  if (s3_lifecycle_minimum_read(http_header_find(op->req, S3_LIFECYCLE_MINIMUM), &minimum) < 0)
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           S3_LIFECYCLE_MINIMUM
+                           " is varies_by_storage_class or all_storage_classes_128K");
   int err = s3_lifecycle_parse(body, &l, &why);
   op->refusal = why;
   if (err == -ENOTSUP) return S3E_NOT_IMPLEMENTED;

@@ -221,10 +221,8 @@ static enum s3_error read_lock(struct s3_op *op, const struct http_header *heade
   bool any = mode.data || until.data || hold.data;
   op->refusal = nullptr;
   if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED;
-  if (any && (!op->settings->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
-    op->refusal = S3_LOCK_MISSING;
-    return S3E_INVALID_REQUEST;
-  }
+  if (any && (!op->settings->lock.on || op->bucket.versioning != VERSIONING_ENABLED))
+    return s3_refuse_words(op, S3E_INVALID_REQUEST, S3_LOCK_MISSING);
   if (!mode.data != !until.data)
     op->refusal =
         "x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be supplied";

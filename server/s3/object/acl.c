@@ -42,10 +42,7 @@ static void acl_change(struct s3_op *op, const struct row *row) {
     return;
   }
   enum s3_error refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    s3_amend(op, row, acl);
+  if (!s3_answer_if_refused(op, refused)) s3_amend(op, row, acl);
 }
 
 static void acl_found(void *arg, struct object_get *get, int err, const struct row *row) {

@@ -4,8 +4,6 @@
  *                                  \-> only its attributes change: object_amend -> answer
  *
  * Source: Amazon S3 API reference, CopyObject. */
-#include <stdlib.h>
-
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
@@ -43,10 +41,8 @@ static enum s3_error copy_directive(struct s3_op *op, const char *header, unsign
                                     unsigned *replaced) {
   struct slice value = http_header_find(op->req, header);
   if (!value.data || slice_eq(value, SLICE_LIT("COPY"))) return S3E_NONE;
-  if (!slice_eq(value, SLICE_LIT("REPLACE"))) {
-    op->refusal = "A directive is COPY or REPLACE.";
-    return S3E_INVALID_ARGUMENT;
-  }
+  if (!slice_eq(value, SLICE_LIT("REPLACE")))
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, "A directive is COPY or REPLACE.");
   *replaced |= part;
   return S3E_NONE;
 }
@@ -127,10 +123,9 @@ static enum s3_error copy_prepare(struct s3_op *op, struct object_get *get, cons
   op->write.attr_count = 0; /* of an attempt to keep the chunks */
   enum s3_error refused = s3_copy_source_check(op, &c->source, get, row);
   if (refused) return refused;
-  if (row->size > OBJECT_BYTES_MAX) {
-    op->refusal = "One copy takes at most 5 GiB; larger objects are copied in parts.";
-    return S3E_INVALID_REQUEST;
-  }
+  if (row->size > OBJECT_BYTES_MAX)
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           "One copy takes at most 5 GiB; larger objects are copied in parts.");
   refused = copy_itself_check(op, c);
   if (!refused) refused = copy_tags_check(op, c, row);
   const struct slice sse = row_attr_find(row, S3_SSE_ATTR);
@@ -192,11 +187,10 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
   c->copy = nullptr;
-  if (refused) {
+  if (refused)
     s3_slow_error(op, refused, op->refusal);
-    return;
-  }
-  copy_answer(op, r);
+  else
+    copy_answer(op, r);
 }
 
 static void copy_rewrite(struct s3_op *op) {
@@ -320,9 +314,8 @@ static void copy_tags_judged(void *arg, int err) {
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
   c->tags_denied = err < 0;
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL);
-  else if (err == 0 || err == ERR_REFUSED)
+  if (s3_answer_if_gone(op)) return;
+  if (err == 0 || err == ERR_REFUSED)
     copy_begin(op);
   else
     s3_answer_error(op, s3_op_error(op, err, true));
@@ -353,18 +346,11 @@ static enum s3_error copy_read_headers(struct s3_op *op, struct copy_op *c) {
 }
 
 void s3_object_copy(struct s3_op *op) {
-  struct copy_op *c = calloc(1, sizeof *c);
-  if (!c) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
-  op->state = c;
+  struct copy_op *c = s3_op_state_new(op, sizeof *c);
+  if (!c) return;
   op->running.cancel = copy_cancel;
   c->replaced = S3_ATTRS_ACL; /* a copy is private unless the request says otherwise */
   enum s3_error refused = copy_read_headers(op, c);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   s3_copy_source_need(op, &c->source, c->replaced & S3_ATTRS_TAGS ? copy_begin : copy_tags_judge);
 }

@@ -199,10 +199,7 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
                                 .settings = settings,
                                 .key = source->key,
                                 .version = source->version};
-  if (err < 0 || op->gone) {
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, true));
-    return;
-  }
+  if (s3_answer_if_gone(op) || s3_answer_failed(op, err, true)) return;
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
   if (expected.data && !s3_behaviour(info->dialect)->has_no_owner &&
       !s3_identity_follows_minio(op->identity) && !slice_eq(expected, slice_str(info->owner))) {
@@ -261,10 +258,9 @@ enum s3_error s3_copy_source_check(struct s3_op *op, const struct s3_copy_source
   uint64_t now = env_wall_ms(op->s3->objects->env);
   const char *unmet = s3_copy_conditions(op->req, row->etag, row->mtime_ms, now);
   const char *in_doubt = unmet ? "x-amz-copy-source-if-match" : "x-amz-copy-source-if-none-match";
-  if (http_header_find(op->req, in_doubt).data && object_get_etag_is_unknown(get)) {
-    op->refusal = "This host lacks the key that the ETag is encrypted with.";
-    return S3E_UNAVAILABLE;
-  }
+  if (http_header_find(op->req, in_doubt).data && object_get_etag_is_unknown(get))
+    return s3_refuse_words(op, S3E_UNAVAILABLE,
+                           "This host lacks the key that the ETag is encrypted with.");
   if (unmet) {
     s3_detail(op, "Condition", slice_str(unmet));
     return S3E_PRECONDITION;

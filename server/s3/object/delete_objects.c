@@ -304,13 +304,9 @@ static void delete_read(struct s3_op *op, struct slice body) {
 }
 
 void s3_objects_delete(struct s3_op *op) {
-  struct delete_op *d = calloc(1, sizeof *d);
-  if (!d) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct delete_op *d = s3_op_state_new(op, sizeof *d);
+  if (!d) return;
   d->op = op;
   for (unsigned i = 0; i < DELETE_AT_ONCE; i++) d->slots[i].d = d;
-  op->state = d;
   s3_body_read(op, S3_DELETE_BODY_BYTES_MAX, delete_read);
 }

@@ -321,9 +321,7 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
     return;
   }
   if (op->gone) {
-    op->running.get = nullptr;
-    object_get_close(get);
-    s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
+    get_refuse(op, get, S3E_INTERNAL); /* The answer only ends the op. */
     return;
   }
   op->running.get = get;
@@ -370,10 +368,7 @@ void s3_object_get(struct s3_op *op) {
     op->refusal = "Request specific response headers cannot be used for anonymous GET requests.";
     refused = S3E_INVALID_REQUEST;
   }
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,
                                want_data, &get_ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);

@@ -168,10 +168,7 @@ void s3_object_attributes(struct s3_op *op) {
   struct attributes_op *a = op->state = calloc(1, sizeof *a);
   enum s3_error refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN;
   if (!refused) refused = s3_version_asked(op, &version, &named);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   a->asked = asked;
   /* Listing the parts needs the manifest, which is data. */
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,

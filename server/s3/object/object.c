@@ -1,6 +1,4 @@
 /* object.c: PutObject and DeleteObject. */
-#include <stdlib.h>
-
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/changes.h"
@@ -67,10 +65,7 @@ void s3_object_put(struct s3_op *op) {
   if (!refused && op->source->length != BODY_LENGTH_UNKNOWN &&
       op->source->length > OBJECT_BYTES_MAX)
     refused = S3E_ENTITY_TOO_LARGE;
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   struct object_put_args args = {.bucket = &op->bucket,
                                  .key = op->key,
                                  .kind = ROW_PUT,
@@ -153,16 +148,10 @@ void s3_object_delete(struct s3_op *op) {
   struct object_version version;
   bool named = false;
   if (!refused) refused = s3_version_asked(op, &version, &named);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   if (named) {
-    struct version_delete *d = op->state = malloc(sizeof *d);
-    if (!d) {
-      s3_answer_error(op, S3E_SLOW_DOWN);
-      return;
-    }
+    struct version_delete *d = s3_op_state_new(op, sizeof *d);
+    if (!d) return;
     version.withdrawn = op->import.on;
     *d = (struct version_delete){version, conditions};
     s3_lock_may_bypass(op, op->key, &version, delete_version, op);

@@ -63,7 +63,7 @@ static struct env *post_env(const struct post_op *p) {
 
 static void post_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   http_close_after(op->req); /* the rest of the form is not read */
-  s3_answer_error_words(op, e, words ? words : s3_error_message(e));
+  s3_answer_error_words(op, e, words);
 }
 
 /* ---- the file as a body ---- */
@@ -278,10 +278,8 @@ static enum s3_error post_checksum_read(struct post_op *p) {
   for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct slice text = form_field(&p->form, checksum_header(kind));
     if (!text.data) continue;
-    if (p->sum_sent || checksum_decode(kind, text, p->sum) < 0) {
-      p->op->refusal = "One checksum, in base64, may be sent.";
-      return S3E_INVALID_REQUEST;
-    }
+    if (p->sum_sent || checksum_decode(kind, text, p->sum) < 0)
+      return s3_refuse_words(p->op, S3E_INVALID_REQUEST, "One checksum, in base64, may be sent.");
     p->sum_sent = true;
     p->sum_kind = kind;
   }
@@ -315,10 +313,8 @@ static bool post_names_ok(const struct form *f) {
 static enum s3_error post_collect(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice field = form_field(&p->form, "acl"), acl = {nullptr, 0};
-  if (!post_names_ok(&p->form)) {
-    op->refusal = "A field's name is not a valid header name.";
-    return S3E_INVALID_ARGUMENT;
-  }
+  if (!post_names_ok(&p->form))
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, "A field's name is not a valid header name.");
   enum s3_error refused =
       field.data && !s3_acl_is_ignored(op) ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
   if (!refused)
@@ -388,10 +384,8 @@ static enum s3_error post_key(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice text = form_field(&p->form, "key"), file = p->form.file_name;
   size_t len = 0;
-  if (!text.data || text.len == 0) {
-    op->refusal = "The form has no field named 'key'.";
-    return S3E_INVALID_ARGUMENT;
-  }
+  if (!text.data || text.len == 0)
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, "The form has no field named 'key'.");
   while (text.len > 0) {
     bool here = slice_starts_with(text, slice_str(mark));
     struct slice part = here ? file : slice_of(text.data, 1);

@@ -81,7 +81,8 @@ void s3_op_note_reason(struct s3_op *op, const char *reason) {
   op->log.reason = strdup(reason);
 }
 
-void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
+void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words) {
+  if (!words) words = s3_error_message(e);
   if (e == S3E_NO_SUCH_KEY && op->authorize.hide_missing) {
     e = S3E_ACCESS_DENIED;
     words = s3_error_message(e);
@@ -100,7 +101,7 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
   op->log.error_code = s3_error_code(e);
-  if (more.len == 0) more = s3_details_finish(op, e);
+  const struct slice more = s3_details_finish(op, e);
   if (op->auth.for_sts)
     s3_error_body_of_sts(&w, e, words, op->req->id);
   else
@@ -111,12 +112,8 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
   byte_writer_free(&w);
 }
 
-void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words) {
-  s3_answer_error_more(op, e, words, (struct slice){nullptr, 0});
-}
-
 void s3_answer_error(struct s3_op *op, enum s3_error e) {
-  s3_answer_error_words(op, e, s3_error_message(e));
+  s3_answer_error_words(op, e, nullptr);
 }
 
 bool s3_answer_failed(struct s3_op *op, int err, bool for_bucket) {
@@ -146,8 +143,7 @@ void s3_answer_unread(struct s3_op *op, enum s3_error e, struct slice undecided)
 }
 
 void s3_answer_refusal(struct s3_op *op, enum s3_error refused) {
-  enum s3_error e = refused;
-  s3_answer_error_words(op, e, op->refusal ? op->refusal : s3_error_message(e));
+  s3_answer_error_words(op, refused, op->refusal);
 }
 
 enum s3_error s3_refuse(struct s3_op *op, enum s3_error e, const char *format, ...) {

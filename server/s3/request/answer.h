@@ -14,6 +14,7 @@ void s3_answer_error(struct s3_op *op, enum s3_error e);
 bool s3_answer_failed(struct s3_op *op, int err, bool for_bucket);
 /* Returns a zeroed op->state. Without memory it answers SlowDown, and returns NULL. */
 void *s3_op_state_new(struct s3_op *op, size_t size);
+/* If `words` is NULL, the message is the error's standard one. */
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
 /* Answers with an error. The message is op->refusal, or else the error's standard one. */
 void s3_answer_refusal(struct s3_op *op, enum s3_error refused);
@@ -25,10 +26,21 @@ __attribute__((format(printf, 3, 4))) enum s3_error s3_refuse(struct s3_op *op, 
 void s3_answer_unread(struct s3_op *op, enum s3_error e, struct slice undecided);
 /* Answers 501 with the name of the operation. */
 void s3_answer_not_offered(struct s3_op *op);
-/* Answers with an error whose document has the XML elements in `more` too. */
-void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more);
 /* After http_begin: ends the answer, or resets the connection where err < 0. */
 void s3_answer_done(struct s3_op *op, int err);
+
+/* These two answer if there is an error, or end the op if its client has gone away. They return
+ * whether they have. */
+static inline bool s3_answer_if_refused(struct s3_op *op, enum s3_error refused) {
+  if (refused) s3_answer_refusal(op, refused);
+  return refused != S3E_NONE;
+}
+
+static inline bool s3_answer_if_gone(struct s3_op *op) {
+  const bool gone = op->gone;
+  if (gone) s3_answer_error(op, S3E_INTERNAL);
+  return gone;
+}
 
 /* Returns whether a version id is too short for any store's. It is looked up like any other, but if
  * no version has it, the answer calls it invalid, as S3 does. */

@@ -18,47 +18,35 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
-#include "server/s3/request/signed_query.h"
-
-static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
-  op->refusal = words;
-  return e;
-}
 
 static void auth_detail_unsigned(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
-  struct byte_writer names = {.max = HTTP_HEAD_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer names = {.max = HTTP_HEAD_BYTES_MAX};
   sigv4_unsigned_headers(&r, &op->auth.v4, &names);
   if (!names.failed) s3_detail(op, "HeadersNotSigned", slice_of(names.data, names.len));
-  byte_writer_free(&names);
 }
 
 static enum s3_error auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words,
                                 bool in_query) {
+  if (f == SIGV4_OK) return S3E_NONE;
+  op->refusal = words;
+  if (f == SIGV4_HEADER_UNSIGNED) auth_detail_unsigned(op);
   switch (f) {
-    case SIGV4_OK:
-      return S3E_NONE;
     case SIGV4_MALFORMED:
       if (op->auth.scheme == S3_SCHEME_V2)
-        return auth_refuse(op, in_query ? S3E_ACCESS_DENIED : S3E_INVALID_ARGUMENT, words);
-      return auth_refuse(op, in_query ? S3E_AUTH_QUERY_PARAMETERS : S3E_AUTH_HEADER_MALFORMED,
-                         words);
+        return in_query ? S3E_ACCESS_DENIED : S3E_INVALID_ARGUMENT;
+      return in_query ? S3E_AUTH_QUERY_PARAMETERS : S3E_AUTH_HEADER_MALFORMED;
     case SIGV4_SKEWED:
-      return auth_refuse(op, S3E_TIME_TOO_SKEWED, words);
+      return S3E_TIME_TOO_SKEWED;
     case SIGV4_BAD_PAYLOAD_HASH:
-      return auth_refuse(op, S3E_INVALID_ARGUMENT, words);
+      return S3E_INVALID_ARGUMENT;
     case SIGV4_TOKEN:
-      return auth_refuse(op, S3E_INVALID_TOKEN, words);
+      return S3E_INVALID_TOKEN;
     case SIGV4_MISMATCH:
-      return auth_refuse(op, S3E_SIGNATURE_MISMATCH, words);
-    case SIGV4_NO_DATE:
-    case SIGV4_EXPIRED:
-      break;
-    case SIGV4_HEADER_UNSIGNED:
-      auth_detail_unsigned(op);
-      break;
+      return S3E_SIGNATURE_MISMATCH;
+    default:
+      return S3E_ACCESS_DENIED;
   }
-  return auth_refuse(op, S3E_ACCESS_DENIED, words);
 }
 
 static uint64_t auth_now(const struct s3_op *op) {
@@ -71,10 +59,10 @@ static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   struct s3_auth *a = &op->auth;
   a->scheme = S3_SCHEME_BASIC;
   const char *exposed = exposure_refuse_plain(&op->req->origin, op->s3->config);
-  if (exposed) return auth_refuse(op, S3E_ACCESS_DENIED, exposed);
+  if (exposed) return s3_refuse_words(op, S3E_ACCESS_DENIED, exposed);
   int len = base64_decode(credentials, a->basic.bytes, sizeof a->basic.bytes);
   const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : nullptr;
-  if (!colon) return auth_refuse(op, S3E_ACCESS_DENIED, nullptr);
+  if (!colon) return s3_refuse_words(op, S3E_ACCESS_DENIED, nullptr);
   size_t key_len = (size_t)(colon - a->basic.bytes);
   a->access_key = slice_of(a->basic.bytes, key_len);
   a->basic.secret = slice_of(colon + 1, (size_t)len - key_len - 1);
@@ -98,9 +86,6 @@ static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) 
   return auth_v4(op, &credentials);
 }
 
-static const char v2_refusal[] =
-    "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.";
-
 /* By default, only a caller that comes from MinIO may sign a header with version 2. */
 static bool auth_v2_is_refused(const struct s3_op *op) {
   const struct config *config = op->s3->config;
@@ -116,7 +101,7 @@ static enum s3_error auth_v2_header(struct s3_op *op, struct slice credentials) 
   enum sigv4_fault f = sigv2_parse_header(&r, credentials, op->s3->sub_resource, a);
   if (!op->s3->config->server.sigv2_header &&
       (f != SIGV4_OK || !op->s3->config->server.sigv2_minio))
-    return auth_refuse(op, S3E_INVALID_REQUEST, v2_refusal);
+    return s3_refuse_words(op, S3E_AUTH_UNSUPPORTED, nullptr);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
   return auth_fault(op, f, a->words, false);
@@ -131,20 +116,15 @@ static const struct {
     {"basic ", auth_basic},
 };
 
-static bool prefix_is(struct slice value, const char *prefix) {
-  size_t n = strlen(prefix);
-  return value.len >= n && http_slice_is(slice_of(value.data, n), prefix);
-}
-
 static enum s3_error auth_header(struct s3_op *op, struct slice value) {
   for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
-    if (!prefix_is(value, schemes[i].prefix)) continue;
+    if (!http_slice_starts(value, schemes[i].prefix)) continue;
     size_t skip = strlen(schemes[i].prefix);
     while (skip < value.len && value.data[skip] == ' ') skip++;
     return schemes[i].parse(op, slice_of(value.data + skip, value.len - skip));
   }
   /* An empty header is how some clients say that they sign nothing. */
-  return auth_refuse(op, value.len == 0 ? S3E_ACCESS_DENIED : S3E_AUTH_UNSUPPORTED, nullptr);
+  return s3_refuse_words(op, value.len == 0 ? S3E_ACCESS_DENIED : S3E_AUTH_UNSUPPORTED, nullptr);
 }
 
 /* ---- schemes of the query ---- */
@@ -160,9 +140,9 @@ static enum s3_error auth_v2_query(struct s3_op *op) {
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
   if (!op->s3->config->server.sigv2_query)
-    return auth_refuse(op, S3E_INVALID_REQUEST,
-                       "URLs signed with version 2 are not accepted here (server.sigv2_query); "
-                       "sign with AWS4-HMAC-SHA256.");
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           "URLs signed with version 2 are not accepted here (server.sigv2_query); "
+                           "sign with AWS4-HMAC-SHA256.");
   enum sigv4_fault f = sigv2_parse_query(&r, op->s3->sub_resource, a);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
@@ -177,14 +157,16 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
   op->auth.scheme = S3_SCHEME_NONE;
   op->auth.access_key = (struct slice){nullptr, 0};
   if (headers > 1)
-    return auth_refuse(op, S3E_INVALID_REQUEST, "There is more than one Authorization header.");
+    return s3_refuse_words(op, S3E_INVALID_REQUEST, "There is more than one Authorization header.");
   /* A browser also sends its site's own credentials, such as Basic, with a presigned URL. */
-  if ((v4 || v2) && !prefix_is(http_header_find(op->req, "authorization"), "aws")) headers = 0;
+  if ((v4 || v2) && !http_slice_starts(http_header_find(op->req, "authorization"), "aws"))
+    headers = 0;
   if (headers + v4 + v2 > 1)
-    return auth_refuse(op, S3E_INVALID_ARGUMENT,
-                       "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "
-                       "Signature query string parameter or the Authorization header should be "
-                       "specified");
+    return s3_refuse_words(
+        op, S3E_INVALID_ARGUMENT,
+        "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "
+        "Signature query string parameter or the Authorization header should be "
+        "specified");
   if (v4) return auth_v4(op, nullptr);
   if (v2) return auth_v2_query(op);
   if (headers) return auth_header(op, http_header_find(op->req, "authorization"));
@@ -193,49 +175,44 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
 
 /* ---- with the secret ---- */
 
-static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
+static void auth_answer(struct s3_op *op, enum s3_error e, const char *words) {
   STAT_ADD(op->s3->stats.unauthorized, 1);
   op->log.sign_in_failed = true;
   if (e == S3E_SIGNATURE_MISMATCH || e == S3E_INVALID_ACCESS_KEY) s3_limits_sign_in_failed(op);
-  s3_answer_error_more(op, e, words ? words : s3_error_message(e), more);
+  s3_answer_error_words(op, e, words);
 }
 
-static void put_hex_bytes(struct byte_writer *w, const char *name, struct slice text) {
-  xml_open(w, name, nullptr);
-  for (size_t i = 0; i < text.len; i++) {
+static void put_signed_text(struct byte_writer *w, const char *name, const char *hex_name,
+                            const struct byte_writer *text) {
+  xml_text(w, name, slice_of(text->data, text->len));
+  xml_open(w, hex_name, nullptr);
+  for (size_t i = 0; i < text->len; i++) {
     if (i > 0) put_u8(w, ' ');
-    put_hex_byte(w, text.data[i], HEX_LOWER);
+    put_hex_byte(w, text->data[i], HEX_LOWER);
   }
-  xml_close(w, name);
+  xml_close(w, hex_name);
 }
 
 /* Answers with what the server signed, so that a client's author can compare. */
 static void auth_mismatch(struct s3_op *op, struct slice payload, const char *words) {
   struct s3_auth *a = &op->auth;
   struct sigv4_request r = sigv4_request_of(op->req);
-  struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
-  struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
-  struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
-  xml_text(&more, "AWSAccessKeyId", a->access_key);
+  _cleanup_(byte_writer_free) struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  struct byte_writer *more = &op->details;
+  xml_text(more, "AWSAccessKeyId", a->access_key);
   if (a->scheme == S3_SCHEME_V4) {
-    char sent[2 * SHA256_LEN + 1];
-    hex_encode(a->v4.signature, SHA256_LEN, sent);
     sigv4_explain(&r, &a->v4, payload, &canonical, &to_sign);
-    xml_text(&more, "SignatureProvided", slice_str(sent));
-    xml_text(&more, "CanonicalRequest", slice_of(canonical.data, canonical.len));
-    put_hex_bytes(&more, "CanonicalRequestBytes", slice_of(canonical.data, canonical.len));
+    s3_detail_hex(op, "SignatureProvided", a->v4.signature, SHA256_LEN);
+    put_signed_text(more, "CanonicalRequest", "CanonicalRequestBytes", &canonical);
   } else {
     (void)sigv2_string_to_sign(&r, &a->v2, op->host_bucket, &to_sign);
   }
-  xml_text(&more, "StringToSign", slice_of(to_sign.data, to_sign.len));
-  put_hex_bytes(&more, "StringToSignBytes", slice_of(to_sign.data, to_sign.len));
-  bool whole = !more.failed && !canonical.failed && !to_sign.failed;
-  if (whole && memmem(more.data, more.len, S3_CONSOLE_COOKIE, strlen(S3_CONSOLE_COOKIE)))
-    whole = false;
-  auth_answer(op, S3E_SIGNATURE_MISMATCH, words, slice_of(more.data, whole ? more.len : 0));
-  byte_writer_free(&canonical);
-  byte_writer_free(&to_sign);
-  byte_writer_free(&more);
+  put_signed_text(more, "StringToSign", "StringToSignBytes", &to_sign);
+  if (more->failed || canonical.failed || to_sign.failed ||
+      memmem(more->data, more->len, S3_CONSOLE_COOKIE, strlen(S3_CONSOLE_COOKIE)))
+    more->len = 0;
+  auth_answer(op, S3E_SIGNATURE_MISMATCH, words);
 }
 
 static void unnamed_read(void *arg, int err, size_t n) {
@@ -264,11 +241,11 @@ static void unnamed_read(void *arg, int err, size_t n) {
 
 /* Handles curl, which sends no x-amz-content-sha256. With -T it signs the hash of nothing, which
  * leaves the body uncovered; otherwise it signs the body's own hash. */
-static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
+static void auth_unnamed(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct slice empty = slice_str(SIGV4_EMPTY_SHA256);
   if (sigv4_verify(&r, &op->auth.v4, empty, op->auth.signing_key)) {
-    next(op);
+    op->auth.next(op);
     return;
   }
   if (!op->req->has_body || !op->req->has_length ||
@@ -288,7 +265,6 @@ static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
     return;
   }
   op->s3->unnamed_bodies++;
-  op->auth.next = next;
   op->req->body.ops->read(&op->req->body, op->auth.unnamed_bytes, (size_t)op->req->body.length,
                           unnamed_read, op);
 }
@@ -326,12 +302,8 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
   if (value_len < 0) return false;
   struct slice text = slice_of(*at + len, (size_t)value_len);
   if (hoist_skips(decoded, op->auth.scheme == S3_SCHEME_V2)) return true;
-  for (size_t i = 0; i < decoded.len; i++)
-    if (!http_is_token(decoded.data[i])) return false;
-  for (size_t i = 0; i < text.len; i++)
-    if (!http_is_value(text.data[i])) return false;
   *at += room;
-  return s3_header_from_query(op, (struct http_header){decoded, http_trim(text)});
+  return s3_header_from_query(op, decoded, text) == 0;
 }
 
 /* SDKs put x-amz-* headers and conditions of a presigned request into its query, where they are
@@ -343,40 +315,37 @@ static enum s3_error auth_hoist(struct s3_op *op) {
   uint8_t *at = op->auth.hoisted;
   while (http_query_next(&left, &name, &value))
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
-      return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
-                         "An x-amz- parameter of the query is not a valid header.");
+      return s3_refuse_words(op, S3E_AUTH_QUERY_PARAMETERS,
+                             "An x-amz- parameter of the query is not a valid header.");
   return S3E_NONE;
 }
 
-static void auth_v4_done(struct s3_op *op, void (*next)(struct s3_op *op)) {
+static void auth_v4_done(struct s3_op *op) {
   enum s3_error refused = op->auth.v4.presigned ? auth_hoist(op) : 0;
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    next(op);
+  if (!s3_answer_if_refused(op, refused)) op->auth.next(op);
 }
 
 /* Version 2 signs those headers as such, wherever they stand. */
-static void auth_v2(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+static void auth_v2(struct s3_op *op, struct slice secret) {
   enum s3_error refused = op->auth.v2.presigned ? auth_hoist(op) : 0;
   struct sigv4_request r = sigv4_request_of(op->req);
   if (refused)
     s3_answer_refusal(op, refused);
   else if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
-    next(op);
+    op->auth.next(op);
   else
     auth_mismatch(op, (struct slice){nullptr, 0}, nullptr);
 }
 
 /* STS has no unsigned bodies, whatever the request says. */
-static void auth_v4_sts(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+static void auth_v4_sts(struct s3_op *op, struct slice secret) {
   struct s3_auth *a = &op->auth;
   struct sigv4_request r = sigv4_request_of(op->req);
   sigv4_signing_key_for_sts(secret, a->v4.date, a->v4.region, a->signing_key);
   if (sigv4_verify(&r, &a->v4, slice_str(a->sts_body_hash), a->signing_key))
-    next(op);
+    op->auth.next(op);
   else
-    auth_answer(op, S3E_SIGNATURE_MISMATCH, nullptr, (struct slice){nullptr, 0});
+    auth_answer(op, S3E_SIGNATURE_MISMATCH, nullptr);
 }
 
 static bool auth_verify_basic(const struct s3_op *op, struct slice secret) {
@@ -386,7 +355,9 @@ static bool auth_verify_basic(const struct s3_op *op, struct slice secret) {
   return digest_equal(got, want, SHA256_LEN);
 }
 
-void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+/* Calls op->auth.next, or answers with an error. It does so inside this call unless the body must
+ * be read first. */
+static void auth_verify(struct s3_op *op, struct slice secret) {
   struct s3_auth *a = &op->auth;
   struct sigv4_request r = sigv4_request_of(op->req);
   switch (a->scheme) {
@@ -394,29 +365,29 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
       break;
     case S3_SCHEME_BASIC:
       if (!auth_verify_basic(op, secret)) break;
-      next(op);
+      op->auth.next(op);
       return;
     case S3_SCHEME_V2:
       if (a->for_sts) break; /* It signs neither the action nor the body. */
-      auth_v2(op, secret, next);
+      auth_v2(op, secret);
       return;
     case S3_SCHEME_V4:
       if (a->for_sts) {
-        auth_v4_sts(op, secret, next);
+        auth_v4_sts(op, secret);
         return;
       }
       sigv4_keys_get(&op->s3->keys, secret, a->v4.date, a->v4.region, a->signing_key);
       if (!a->v4.payload.data)
-        auth_unnamed(op, next);
+        auth_unnamed(op);
       else if (sigv4_verify(&r, &a->v4, a->v4.payload, a->signing_key))
-        auth_v4_done(op, next);
+        auth_v4_done(op);
       else
         auth_mismatch(op, a->v4.payload, nullptr);
       return;
   }
   s3_limits_sign_in_failed(op);
   if (a->scheme == S3_SCHEME_BASIC) s3_op_note_reason(op, "the secret key is wrong");
-  auth_answer(op, S3E_ACCESS_DENIED, nullptr, (struct slice){nullptr, 0});
+  auth_answer(op, S3E_ACCESS_DENIED, nullptr);
 }
 
 /* ---- who it is ---- */
@@ -466,37 +437,31 @@ static void auth_note_unknown(struct s3_op *op) {
 }
 
 static void auth_unknown(struct s3_op *op) {
-  struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
-  xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
+  xml_text(&op->details, "AWSAccessKeyId", op->auth.access_key);
   auth_note_unknown(op);
-  auth_answer(op, S3E_INVALID_ACCESS_KEY, nullptr, slice_of(more.data, more.failed ? 0 : more.len));
-  byte_writer_free(&more);
+  auth_answer(op, S3E_INVALID_ACCESS_KEY, nullptr);
 }
 
 static void auth_found(struct users_wait *w, int err, struct s3_identity *identity) {
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   op->identity = identity;
-  if (!op->gone && !s3_limits_admit_sign_in(op)) return;
+  if (s3_answer_if_gone(op) || !s3_limits_admit_sign_in(op)) return;
   const char *exposed = err ? nullptr : exposure_refuse_key(&op->req->origin, identity->secret_key);
-  /* The client is gone; this only ends the op. */
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL);
-  else if ((err == 0 || err == ERR_NOT_FOUND) && auth_v2_is_refused(op))
-    auth_answer(op, S3E_INVALID_REQUEST, v2_refusal, (struct slice){nullptr, 0});
+  if ((err == 0 || err == ERR_NOT_FOUND) && auth_v2_is_refused(op))
+    auth_answer(op, S3E_AUTH_UNSUPPORTED, nullptr);
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
   else if (token_error(err))
-    auth_answer(op, token_error(err), nullptr, (struct slice){nullptr, 0});
+    auth_answer(op, token_error(err), nullptr);
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, false));
   else if (exposed)
-    auth_answer(op, S3E_ACCESS_DENIED, exposed, (struct slice){nullptr, 0});
+    auth_answer(op, S3E_ACCESS_DENIED, exposed);
   else
-    s3_auth_verify(op, slice_str(identity->secret_key), op->auth.next);
+    auth_verify(op, slice_str(identity->secret_key));
 }
 
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  static const struct slice none = {nullptr, 0};
   if (op->s3->config->server.anonymous) {
     op->identity = s3_identity_unchecked();
     if (op->identity)
@@ -507,7 +472,7 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
   }
   enum s3_error refused = s3_auth_parse(op);
   if (refused) {
-    auth_answer(op, refused, op->refusal, none);
+    auth_answer(op, refused, op->refusal);
     return;
   }
   if (!op->auth.access_key.data) {
@@ -523,7 +488,7 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
 /* The rest of the form is not read. */
 static void policy_answer(struct s3_op *op, enum s3_error e, const char *words) {
   http_close_after(op->req);
-  auth_answer(op, e, words, (struct slice){nullptr, 0});
+  auth_answer(op, e, words);
 }
 
 static void policy_found(struct users_wait *w, int err, struct s3_identity *identity) {

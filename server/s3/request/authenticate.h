@@ -2,7 +2,7 @@
  *
  *   s3_auth_parse   scheme and access key; needs no secret
  *   users_find      access key -> secret; may wait for the drives
- *   s3_auth_verify  with the secret
+ *   auth_verify     with the secret
  *
  * Its state is part of struct s3_op (op.h). */
 #ifndef KOFN_SERVER_S3_REQUEST_AUTHENTICATE_H
@@ -52,9 +52,6 @@ struct s3_auth {
 
 /* Parses the credentials. An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_auth_parse(struct s3_op *op);
-/* Calls `next`, or answers with an error. It does so inside this call unless the body must be read
- * first. `secret` need not live longer than this call. */
-void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op));
 /* Runs all three steps. `next` runs with op->identity set, which is NULL for a request without
  * credentials. It runs inside this call unless the key or the body must be read. */
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op));

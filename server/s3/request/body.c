@@ -38,10 +38,7 @@ static void body_whole(struct s3_op *op, struct slice body) {
     refused = s3_schema_check(body, op->refusal_text);
     if (refused) op->refusal = op->refusal_text;
   }
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    op->whole_body.next(op, body);
+  if (!s3_answer_if_refused(op, refused)) op->whole_body.next(op, body);
 }
 
 static void body_done(void *arg, int err, size_t n) {

@@ -87,14 +87,11 @@ enum s3_error s3_write_conditions(struct s3_op *op, struct write_conditions *ret
   if (match.data) ret->if_match = s3_etag_bare(match);
   ret->has_if_size = size.data;
   ret->has_if_mtime = time.data;
-  if (size.data && !parse_position(size, &ret->if_size)) {
-    op->refusal = "x-amz-if-match-size is a number of bytes.";
-    return S3E_INVALID_ARGUMENT;
-  }
-  if (time.data && http_date_parse(time, &ret->if_mtime_ms) < 0) {
-    op->refusal = "x-amz-if-match-last-modified-time is a date as in Last-Modified.";
-    return S3E_INVALID_ARGUMENT;
-  }
+  if (size.data && !parse_position(size, &ret->if_size))
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, "x-amz-if-match-size is a number of bytes.");
+  if (time.data && http_date_parse(time, &ret->if_mtime_ms) < 0)
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT,
+                           "x-amz-if-match-last-modified-time is a date as in Last-Modified.");
   /* The revision of an object is its time, which every change of its metadata renews. */
   if (parse_position(http_header_find(req, REVISION_HEADER), &ret->if_mtime_ms))
     ret->has_if_mtime = ret->if_mtime_is_exact = true;

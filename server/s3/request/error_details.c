@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 void s3_detail(struct s3_op *op, const char *element, struct slice value) {
-  op->details.max = S3_ANSWER_BYTES_MAX;
   if (value.len > 0) xml_text(&op->details, element, value);
 }
 

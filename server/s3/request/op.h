@@ -155,6 +155,12 @@ static inline enum s3_error s3_op_error(struct s3_op *op, int err, bool for_buck
   return e;
 }
 
+/* Works like s3_refuse (answer.h) for a text that outlives the op's answer, or NULL. */
+static inline enum s3_error s3_refuse_words(struct s3_op *op, enum s3_error e, const char *words) {
+  op->refusal = words;
+  return e;
+}
+
 static inline void s3_op_note_size(struct s3_op *op, uint64_t size) {
   op->log.has_size = true;
   op->log.size = size;

@@ -1,7 +1,9 @@
 /* params.c: what a request's query says, and which names a bucket may have. */
 #include "server/s3/request/params.h"
 
+#include "config/base/text.h"
 #include "server/http/query.h"
+#include "server/http/token.h"
 #include "server/s3/request/op.h"
 
 struct slice s3_param(const struct s3_op *op, const char *name) {
@@ -33,6 +35,27 @@ int s3_params_parse(struct s3_op *op) {
   return 0;
 }
 
+int s3_header_from_query(struct s3_op *op, struct slice name, struct slice value) {
+  struct http_request *req = op->req;
+  for (size_t i = 0; i < name.len; i++)
+    if (!http_is_token(name.data[i])) return ERR_INVALID;
+  for (size_t i = 0; i < value.len; i++)
+    if (!http_is_value(value.data[i])) return ERR_INVALID;
+  const bool replaces = op->auth.scheme == S3_SCHEME_V4 && !sigv4_must_sign(name) &&
+                        !sigv4_is_signed(op->auth.v4.signed_headers, name);
+  unsigned kept = 0;
+  for (unsigned i = 0; i < req->header_count; i++) {
+    if (!slice_eq(req->headers[i].name, name))
+      req->headers[kept++] = req->headers[i];
+    else if (!replaces)
+      return 0;
+  }
+  if (kept == HTTP_HEADERS_MAX) return ERR_TOO_LARGE;
+  req->headers[kept] = (struct http_header){name, http_trim(value)};
+  req->header_count = kept + 1;
+  return 0;
+}
+
 /* S3's rules for general purpose buckets. */
 bool s3_bucket_name_valid(struct slice name) {
   if (name.len < 3 || name.len > S3_BUCKET_NAME_MAX) return false;
@@ -48,7 +71,6 @@ bool s3_bucket_name_valid(struct slice name) {
     letters += letter || c == '-';
   }
   if (dots == 3 && letters == 0) return false; /* looks like an IPv4 address */
-  if (slice_starts_with(name, SLICE_LIT("xn--"))) return false;
-  struct slice tail = slice_of(name.data + name.len - MIN(name.len, 8), MIN(name.len, 8));
-  return !slice_eq(tail, SLICE_LIT("-s3alias"));
+  return !slice_starts_with(name, SLICE_LIT("xn--")) &&
+         !slice_ends_with(name, SLICE_LIT("-s3alias"));
 }

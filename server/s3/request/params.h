@@ -25,6 +25,11 @@ _must_check_ int s3_params_parse(struct s3_op *op);
 /* Returns the value of the first parameter of that name; data is NULL if there is none. */
 struct slice s3_param(const struct s3_op *op, const char *name);
 
+/* Adds a decoded parameter as a header, whose name is in lower case. An existing header stays in
+ * its place, unless a signature of version 4 omits it. Returns ERR_INVALID if no header can have
+ * that name or value, and ERR_TOO_LARGE if there are too many. */
+_must_check_ int s3_header_from_query(struct s3_op *op, struct slice name, struct slice value);
+
 bool s3_bucket_name_valid(struct slice name);
 /* That rule for a message, behind "a name has". */
 #define S3_BUCKET_NAME_RULE                                                                       \

@@ -14,11 +14,6 @@
 /* A checksum with its type, a lock, and the four marks of an upload that is being completed. */
 #define ATTRS_KEPT_FREE 7u
 
-static enum s3_error payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
-  op->refusal = words;
-  return e;
-}
-
 /* ---- what is said ---- */
 
 /* x-amz-content-sha256 as it was signed, or as it was sent where the signature leaves the body
@@ -34,12 +29,12 @@ static enum s3_error payload_length(struct s3_op *op, uint64_t *ret_length) {
   struct slice text = http_header_find(op->req, "x-amz-decoded-content-length");
   uint64_t value = 0;
   if (!text.data)
-    return payload_refuse(op, S3E_MISSING_LENGTH,
-                          "You must provide the x-amz-decoded-content-length HTTP header.");
+    return s3_refuse_words(op, S3E_MISSING_LENGTH,
+                           "You must provide the x-amz-decoded-content-length HTTP header.");
   if (text.len > 18 || !parse_decimal(text, &value))
-    return payload_refuse(op, S3E_INVALID_ARGUMENT,
-                          "x-amz-decoded-content-length is not a valid length.");
-  if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, nullptr);
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT,
+                           "x-amz-decoded-content-length is not a valid length.");
+  if (value > OBJECT_BYTES_MAX) return s3_refuse_words(op, S3E_ENTITY_TOO_LARGE, nullptr);
   *ret_length = value;
   return S3E_NONE;
 }
@@ -50,8 +45,8 @@ static enum s3_error payload_chunked(struct s3_op *op, enum aws_chunked_kind kin
   bool can_check = op->auth.scheme == S3_SCHEME_V4;
   uint64_t length;
   if (is_signed && !can_check && !op->s3->config->server.anonymous)
-    return payload_refuse(op, S3E_INVALID_REQUEST,
-                          "Signed chunks require a request that is signed with version 4.");
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           "Signed chunks require a request that is signed with version 4.");
   enum s3_error refused = payload_length(op, &length);
   if (refused) return refused;
   p->chunked = malloc(sizeof *p->chunked);
@@ -91,12 +86,12 @@ static enum s3_error payload_sha256(struct s3_op *op) {
     if (slice_eq(claim, slice_str(chunked_kinds[i].name)))
       return payload_chunked(op, chunked_kinds[i].kind);
   if (!slice_starts_with(claim, SLICE_LIT("STREAMING-")))
-    return payload_refuse(op, S3E_INVALID_ARGUMENT,
-                          "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "
-                          "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, or a valid sha256 value.");
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT,
+                           "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "
+                           "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, or a valid sha256 value.");
   snprintf(p->words, sizeof p->words, "The payload mode %.*s is not offered by this server.",
            (int)MIN(claim.len, (size_t)80), (const char *)claim.data);
-  return payload_refuse(op, S3E_NOT_IMPLEMENTED, p->words);
+  return s3_refuse_words(op, S3E_NOT_IMPLEMENTED, p->words);
 }
 
 /* The kind behind x-amz-checksum-, of a header or of what x-amz-trailer announces. */
@@ -120,8 +115,8 @@ static enum s3_error payload_sum_value(struct s3_op *op, struct slice text) {
   if (checksum_decode(p->sum_kind, text, p->sum) == 0) return S3E_NONE;
   snprintf(p->words, sizeof p->words, "Value for " CHECKSUM_PREFIX "%s is invalid.",
            checksum_name(p->sum_kind));
-  return payload_refuse(op, has_base64_letters(text) ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST,
-                        p->words);
+  return s3_refuse_words(op, has_base64_letters(text) ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST,
+                         p->words);
 }
 
 bool s3_checksum_is_unknown(struct slice name) {
@@ -144,7 +139,7 @@ static enum s3_error payload_sum(struct s3_op *op) {
     bool trailer = p->chunked && p->chunked->chunked.kind != AWS_CHUNKED_SIGNED &&
                    slice_eq(h->name, SLICE_LIT("x-amz-trailer"));
     if (s3_checksum_is_unknown(trailer ? h->value : h->name))
-      return payload_refuse(op, S3E_INVALID_REQUEST, S3_CHECKSUM_UNKNOWN);
+      return s3_refuse_words(op, S3E_INVALID_REQUEST, S3_CHECKSUM_UNKNOWN);
     if (!payload_kind(trailer ? h->value : h->name, &kind)) continue;
     p->has_sum = true;
     p->sum_in_trailer = trailer;
@@ -153,9 +148,9 @@ static enum s3_error payload_sum(struct s3_op *op) {
     count++;
   }
   if (count > 1)
-    return payload_refuse(op, S3E_INVALID_REQUEST,
-                          "Expecting a single x-amz-checksum- header. Multiple checksum Types are "
-                          "not allowed.");
+    return s3_refuse_words(op, S3E_INVALID_REQUEST,
+                           "Expecting a single x-amz-checksum- header. Multiple checksum Types are "
+                           "not allowed.");
   return p->has_sum && !p->sum_in_trailer ? payload_sum_value(op, value) : S3E_NONE;
 }
 
@@ -175,7 +170,7 @@ enum s3_error s3_payload_begin(struct s3_op *op) {
     return S3E_NONE;
   struct slice md5 = http_header_find(op->req, "content-md5");
   if (md5.data && base64_decode(md5, p->md5, MD5_LEN) != MD5_LEN)
-    return payload_refuse(op, S3E_INVALID_DIGEST, nullptr);
+    return s3_refuse_words(op, S3E_INVALID_DIGEST, nullptr);
   p->has_md5 = md5.data != nullptr;
   enum s3_error refused = payload_sha256(op);
   if (!refused && payload_sum_is_ours(op)) refused = payload_sum(op);
@@ -267,7 +262,7 @@ enum s3_error s3_payload_check(struct s3_op *op, struct slice whole) {
     digest_end(&d, md5);
     if (!digest_equal(md5, p->md5, MD5_LEN)) {
       s3_detail_md5(op, md5);
-      return payload_refuse(op, S3E_BAD_DIGEST, nullptr);
+      return s3_refuse_words(op, S3E_BAD_DIGEST, nullptr);
     }
   }
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
@@ -324,10 +319,10 @@ void s3_payload_answer(struct s3_op *op) {
 
 enum s3_error s3_payload_error(struct s3_op *op, int err) {
   struct s3_payload *p = &op->payload;
-  if (p->refused) return payload_refuse(op, p->error, p->words);
+  if (p->refused) return s3_refuse_words(op, p->error, p->words);
   if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)
-    return payload_refuse(op, S3E_SIGNATURE_MISMATCH,
-                          "The signature of a chunk of the body does not match.");
+    return s3_refuse_words(op, S3E_SIGNATURE_MISMATCH,
+                           "The signature of a chunk of the body does not match.");
   return s3_op_error(op, err, false);
 }
 

@@ -207,10 +207,7 @@ static void complete_done(void *arg, const struct upload_complete_result *result
 static void complete_listed(struct s3_op *op, struct slice body) {
   struct complete_op *c = op->state;
   enum s3_error refused = s3_parts_read(body, &c->list);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   struct upload_complete_args args = {.bucket = &op->bucket,
                                       .key = op->key,
                                       .upload = &c->id,
@@ -230,11 +227,10 @@ static enum s3_error complete_claim(struct s3_op *op, struct s3_parts_claim *cla
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct slice value = http_header_find(op->req, checksum_header((enum checksum_kind)kind));
     if (!value.data) continue;
-    if (claim->value.data) {
-      op->refusal =
-          "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.";
-      return S3E_INVALID_REQUEST;
-    }
+    if (claim->value.data)
+      return s3_refuse_words(
+          op, S3E_INVALID_REQUEST,
+          "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.");
     claim->value = value;
     claim->kind = (enum checksum_kind)kind;
   }
@@ -251,8 +247,5 @@ void s3_upload_complete(struct s3_op *op) {
   if (!refused) refused = s3_write_conditions(op, &c->conditions);
   if (!refused && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)
     refused = S3E_NO_SUCH_UPLOAD;
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    s3_body_read(op, S3_PARTS_BYTES_MAX, complete_listed);
+  if (!s3_answer_if_refused(op, refused)) s3_body_read(op, S3_PARTS_BYTES_MAX, complete_listed);
 }

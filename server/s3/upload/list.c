@@ -85,12 +85,11 @@ static int parts_max(const struct s3_op *op, unsigned *ret_max) {
 }
 
 void s3_upload_parts(struct s3_op *op) {
-  struct parts_op *p = op->state = calloc(1, sizeof *p);
+  struct parts_op *p = s3_op_state_new(op, sizeof *p);
   struct slice after = s3_param(op, "part-number-marker");
   uint64_t marker = 0;
-  if (!p)
-    s3_answer_error(op, S3E_SLOW_DOWN);
-  else if (parts_max(op, &p->max) < 0)
+  if (!p) return;
+  if (parts_max(op, &p->max) < 0)
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "max-parts is a number from 0 to 2147483647.");
   else if (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0)
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
@@ -276,10 +275,7 @@ void s3_bucket_uploads(struct s3_op *op) {
   if (!l) return;
   l->op = op;
   enum s3_error refused = uploads_query(l);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   if (l->max == 0) {
     uploads_end(l);
     return;

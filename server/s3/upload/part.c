@@ -114,10 +114,7 @@ static void part_put(struct s3_op *op) {
   struct object_put_args put = {.body = nullptr};
   enum s3_error refused = part_sum_check(op, p);
   if (!refused) refused = part_sse(op, p);
-  if (refused) {
-    s3_answer_refusal(op, refused);
-    return;
-  }
+  if (s3_answer_if_refused(op, refused)) return;
   s3_payload_put(op, &put);
   struct upload_part_args args = {.bucket = &op->bucket,
                                   .key = op->key,
@@ -182,12 +179,11 @@ static enum s3_error part_copy_found(void *arg, struct object_get *get, const st
   if (!refused) refused = part_sse(op, p);
   if (!refused) refused = part_range(op, row->size, offset, len);
   if (refused) return refused;
-  if (*len > OBJECT_BYTES_MAX) {
-    op->refusal =
+  if (*len > OBJECT_BYTES_MAX)
+    return s3_refuse_words(
+        op, S3E_INVALID_REQUEST,
         "The specified copy source is larger than the maximum allowable size for a copy source: "
-        "5368709120";
-    return S3E_INVALID_REQUEST;
-  }
+        "5368709120");
   put->bucket = &op->bucket;
   put->key = op->key;
   put->sums = part_sums(p);
@@ -254,8 +250,5 @@ void s3_upload_part_copy(struct s3_op *op) {
   if (!p) return;
   op->running.cancel = part_copy_cancel;
   enum s3_error refused = s3_copy_source_read(op, &p->source);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    s3_upload_need(op, &p->upload, part_copy_source);
+  if (!s3_answer_if_refused(op, refused)) s3_upload_need(op, &p->upload, part_copy_source);
 }
