@@ -122,6 +122,11 @@ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc) {
   return 0;
 }
 
+int xml_read_root(struct slice xml, unsigned elements_max, const char *root, struct xml_doc *doc) {
+  const int err = xml_read(xml, elements_max, doc);
+  return err == 0 && !xml_is(doc->root, root) ? ERR_INVALID : err;
+}
+
 void xml_doc_free(struct xml_doc *doc) {
   free(doc->nodes);
   free(doc->text);
@@ -249,39 +254,40 @@ int xml_timestamp_exact(struct slice text, uint64_t *ret_wall_ms) {
   return 0;
 }
 
-static void node_begin(struct byte_writer *w, const struct xml_node *node) {
-  put_u8(w, '<');
+static void tag_write(struct byte_writer *w, const char *begin, const struct xml_node *node,
+                      const char *end) {
+  put_bytes(w, slice_str(begin));
   put_bytes(w, node->name);
-  if (!node->parent) {
-    put_bytes(w, SLICE_LIT(" xmlns=\"" XML_S3_NAMESPACE "\""));
-  }
-  put_u8(w, '>');
-  if (!node->child) xml_escaped(w, xml_trimmed(node));
+  put_bytes(w, slice_str(end));
 }
 
-static void node_finish(struct byte_writer *w, const struct xml_node *node) {
-  put_bytes(w, SLICE_LIT("</"));
-  put_bytes(w, node->name);
-  put_u8(w, '>');
+void xml_write_element(struct byte_writer *w, const struct xml_node *top,
+                       void (*content)(struct byte_writer *w, const struct xml_node *node)) {
+  for (const struct xml_node *n = top;;) {
+    tag_write(w, "<", n, ">");
+    content(w, n);
+    if (n->child) {
+      n = n->child;
+      continue;
+    }
+    for (;; n = n->parent) {
+      tag_write(w, "</", n, ">");
+      if (n == top) return;
+      if (n->next) break;
+    }
+    n = n->next;
+  }
+}
+
+static void trimmed_write(struct byte_writer *w, const struct xml_node *node) {
+  xml_escaped(w, xml_trimmed(node));
 }
 
 void xml_write_tree(struct byte_writer *w, const struct xml_node *root) {
-  const struct xml_node *node = root;
   xml_prolog(w);
-  node_begin(w, node);
-  for (;;) {
-    if (node->child) {
-      node = node->child;
-      node_begin(w, node);
-      continue;
-    }
-    node_finish(w, node);
-    while (node != root && !node->next) {
-      node = node->parent;
-      node_finish(w, node);
-    }
-    if (node == root) return;
-    node = node->next;
-    node_begin(w, node);
-  }
+  tag_write(w, "<", root, " xmlns=\"" XML_S3_NAMESPACE "\">");
+  trimmed_write(w, root);
+  for (const struct xml_node *n = root->child; n; n = n->next)
+    xml_write_element(w, n, trimmed_write);
+  tag_write(w, "</", root, ">");
 }

@@ -28,6 +28,9 @@ struct xml_doc {
 /* Parses a document and copies what it needs. Returns ERR_INVALID if it is not well-formed, has a
  * DTD or exceeds a limit, or -ENOMEM. */
 _must_check_ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc);
+/* Also returns ERR_INVALID for a root of another name. The caller frees `doc` even after an error. */
+_must_check_ int xml_read_root(struct slice xml, unsigned elements_max, const char *root,
+                               struct xml_doc *doc);
 void xml_doc_free(struct xml_doc *doc);
 
 bool xml_is(const struct xml_node *node, const char *name);
@@ -51,6 +54,9 @@ _must_check_ int xml_timestamp(struct slice text, uint64_t *ret_wall_ms);
 _must_check_ int xml_timestamp_exact(struct slice text, uint64_t *ret_wall_ms);
 
 struct byte_writer;
+/* Writes an element with all that it holds. `content` writes what follows each start tag. */
+void xml_write_element(struct byte_writer *w, const struct xml_node *top,
+                       void (*content)(struct byte_writer *w, const struct xml_node *node));
 /* The tree as XML with S3's namespace and nothing but elements and text. */
 void xml_write_tree(struct byte_writer *w, const struct xml_node *root);
 

@@ -30,6 +30,11 @@ void xml_open(struct byte_writer *w, const char *name, const char *ns) {
   xml_raw(w, "\">");
 }
 
+void xml_begin(struct byte_writer *w, const char *root) {
+  xml_prolog(w);
+  xml_open(w, root, XML_S3_NAMESPACE);
+}
+
 void xml_close(struct byte_writer *w, const char *name) {
   xml_tag(w, SLICE_LIT("</"), name, '>');
 }

@@ -8,6 +8,8 @@
 #define XML_S3_NAMESPACE "http://s3.amazonaws.com/doc/2006-03-01/"
 
 void xml_prolog(struct byte_writer *w);
+/* Writes the prolog, and opens the root with S3's namespace. */
+void xml_begin(struct byte_writer *w, const char *root);
 /* Opens an element, with a namespace unless `ns` is NULL. */
 void xml_open(struct byte_writer *w, const char *name, const char *ns);
 void xml_close(struct byte_writer *w, const char *name);

@@ -8,6 +8,7 @@
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
 #include "server/s3/dialect/behaviour.h"
+#include "server/s3/format/schema.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/dialect.h"
@@ -143,16 +144,6 @@ static int bucket_put_pool(struct s3_op *op, struct slice location) {
   return here ? (int)map->pool_default : ERR_INVALID;
 }
 
-/* Finds the text of <LocationConstraint>, which lives in `doc`. */
-static int bucket_put_location(struct slice body, struct xml_doc *doc, struct slice *ret) {
-  if (body.len == 0) return 0;
-  int err = xml_read(body, S3_NEW_BUCKET_ELEMENTS_MAX, doc);
-  if (err < 0) return err;
-  if (!xml_is(doc->root, "CreateBucketConfiguration")) return ERR_INVALID;
-  *ret = xml_child_text(doc->root, "LocationConstraint");
-  return 0;
-}
-
 /* Reads <Tags> of the body into the form that GetBucketTagging returns. */
 static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   struct bucket_put *put = op->state;
@@ -176,18 +167,17 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
   struct bucket_put *put = op->state;
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct slice location = {nullptr, 0}, asked = http_header_find(op->req, "x-kofn-pool");
-  int err = bucket_put_location(body, &doc, &location);
-  if (err < 0) {
-    s3_answer_error(op, err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN);
-    return;
-  }
+  enum s3_error refused = S3E_NONE;
+  if (body.len > 0)
+    refused = s3_xml_read(body, S3_NEW_BUCKET_ELEMENTS_MAX, "CreateBucketConfiguration", &doc);
+  if (s3_answer_if_refused(op, refused)) return;
+  if (doc.root) location = xml_child_text(doc.root, "LocationConstraint");
   struct slice strange = bucket_put_strange_element(&doc);
   if (strange.data) {
     bucket_put_not_offered(op, strange);
     return;
   }
-  enum s3_error refused = bucket_put_tags(op, &doc);
-  if (s3_answer_if_refused(op, refused)) return;
+  if (s3_answer_if_refused(op, bucket_put_tags(op, &doc))) return;
   int pool = bucket_put_pool(op, location);
   if (pool < 0 && s3_behaviour(s3_bucket_dialect_for(op))->takes_any_location) {
     location.len = 0;
@@ -274,8 +264,7 @@ void s3_bucket_location(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   struct slice place = slice_str(op->bucket.location);
   if (place.len == 0) place = slice_str(op->s3->config->server.region);
-  xml_prolog(&w);
-  xml_open(&w, "LocationConstraint", XML_S3_NAMESPACE);
+  xml_begin(&w, "LocationConstraint");
   if (!slice_eq(place, SLICE_LIT(S3_REGION_FIRST))) xml_escaped(&w, place);
   xml_close(&w, "LocationConstraint");
   s3_answer_xml(op, &w);

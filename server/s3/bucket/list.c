@@ -157,8 +157,7 @@ static void list_head_v2(struct byte_writer *w, const struct list_answer *a,
 
 static void list_write(struct byte_writer *w, const struct list_answer *a,
                        const struct object_list_result *r) {
-  xml_prolog(w);
-  xml_open(w, "ListBucketResult", XML_S3_NAMESPACE);
+  xml_begin(w, "ListBucketResult");
   xml_text(w, "Name", slice_str(a->op->bucket_name));
   s3_list_text(w, a->q.url, "Prefix", a->q.prefix);
   if (a->q.delimiter.len > 0) s3_list_text(w, a->q.url, "Delimiter", a->q.delimiter);

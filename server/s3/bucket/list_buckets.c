@@ -108,8 +108,7 @@ void s3_service_list(struct s3_op *op) {
   *l = (struct service_list){.limit = limit, .prefix = prefix, .region = region};
   l->tells_region = max.len > 0 || token.len > 0 || prefix.len > 0 || region.len > 0;
   l->out.max = S3_ANSWER_BYTES_MAX;
-  xml_prolog(&l->out);
-  xml_open(&l->out, "ListAllMyBucketsResult", XML_S3_NAMESPACE);
+  xml_begin(&l->out, "ListAllMyBucketsResult");
   s3_owner_write(&l->out, op, "Owner", op->identity->principal->canonical_id);
   xml_open(&l->out, "Buckets", nullptr);
   bool sees_all = op->identity->principal->is_root && region.len == 0;

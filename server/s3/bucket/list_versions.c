@@ -93,8 +93,7 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
 static void versions_write(struct byte_writer *w, const struct versions_answer *a,
                            const struct object_versions_result *r) {
   const struct versions_query *q = &a->q;
-  xml_prolog(w);
-  xml_open(w, "ListVersionsResult", XML_S3_NAMESPACE);
+  xml_begin(w, "ListVersionsResult");
   xml_text(w, "Name", slice_str(a->op->bucket_name));
   s3_list_text(w, q->url, "Prefix", q->prefix);
   s3_list_marker_write(w, q->url, "KeyMarker", q->key_marker);

@@ -3,6 +3,7 @@
 
 #include "server/http/revision.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/format/schema.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
@@ -38,8 +39,7 @@ void s3_bucket_versioning_get(struct s3_op *op) {
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   revision_answer(op->req, revision_for(op->bucket.versioning));
-  xml_prolog(&w);
-  xml_open(&w, "VersioningConfiguration", XML_S3_NAMESPACE);
+  xml_begin(&w, "VersioningConfiguration");
   if (op->bucket.versioning != VERSIONING_OFF)
     xml_text(&w, "Status", slice_str(names[op->bucket.versioning]));
   xml_close(&w, "VersioningConfiguration");
@@ -105,25 +105,17 @@ static const struct xml_node *versioning_lacked(const struct xml_node *root) {
 
 static enum s3_error versioning_parse(struct s3_op *op, struct slice xml,
                                       enum bucket_versioning *ret_to) {
-  struct xml_doc doc = {0};
-  int err = xml_read(xml, VERSIONING_ELEMENTS_MAX, &doc);
-  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
-  struct slice status = xml_child_text(doc.root, "Status");
+  _cleanup_(xml_doc_free) struct xml_doc doc = {0};
+  const enum s3_error refused =
+      s3_xml_read(xml, VERSIONING_ELEMENTS_MAX, "VersioningConfiguration", &doc);
+  if (refused) return refused;
   const struct xml_node *lacked = versioning_lacked(doc.root);
-  enum s3_error refused = S3E_NONE;
-  if (!xml_is(doc.root, "VersioningConfiguration"))
-    refused = S3E_MALFORMED_XML;
-  else if (lacked)
-    refused = s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
-                        (int)lacked->name.len, (const char *)lacked->name.data);
-  else if (slice_eq(status, SLICE_LIT("Enabled")))
-    *ret_to = VERSIONING_ENABLED;
-  else if (slice_eq(status, SLICE_LIT("Suspended")))
-    *ret_to = VERSIONING_SUSPENDED;
-  else
-    refused = S3E_ILLEGAL_VERSIONING;
-  xml_doc_free(&doc);
-  return refused;
+  if (lacked)
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
+                     (int)lacked->name.len, (const char *)lacked->name.data);
+  const struct slice status = xml_child_text(doc.root, "Status");
+  *ret_to = slice_eq(status, SLICE_LIT("Enabled")) ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
+  return slice_eq(status, slice_str(names[*ret_to])) ? S3E_NONE : S3E_ILLEGAL_VERSIONING;
 }
 
 static void versioning_read(struct s3_op *op, struct slice body) {

@@ -95,25 +95,14 @@ static bool node_rewrite(struct xml_node *n, bool lifecycle) {
   return changed || missing_child(n, lifecycle)[0];
 }
 
-static void tag_write(struct byte_writer *w, const char *start, const struct xml_node *n) {
-  put_bytes(w, slice_str(start));
-  put_bytes(w, n->name);
-  put_u8(w, '>');
-}
-
 /* Unlike xml_write_tree, this keeps the blanks around a key. */
-static void tree_write(struct byte_writer *w, const struct xml_node *n, bool lifecycle) {
-  while (n) {
-    tag_write(w, "<", n);
-    if (n->child) {
-      put_bytes(w, slice_str(missing_child(n, lifecycle)));
-      n = n->child;
-      continue;
-    }
+static void content_write(struct byte_writer *w, const struct xml_node *n) {
+  const struct xml_node *root = n;
+  while (root->parent) root = root->parent;
+  if (n->child)
+    put_bytes(w, slice_str(missing_child(n, xml_is(root, "LifecycleConfiguration"))));
+  else
     xml_escaped(w, n->text);
-    for (tag_write(w, "</", n); !n->next && n->parent; n = n->parent) tag_write(w, "</", n->parent);
-    n = n->next;
-  }
 }
 
 int s3_lenient_xml(const char *operation, struct slice body, struct byte_writer *w,
@@ -138,6 +127,6 @@ int s3_lenient_xml(const char *operation, struct slice body, struct byte_writer 
     }
     changed |= node_rewrite(n, lifecycle);
   }
-  if (changed) tree_write(w, doc.root, lifecycle);
+  if (changed) xml_write_element(w, doc.root, content_write);
   return w->failed ? -ENOMEM : 0;
 }

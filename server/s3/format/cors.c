@@ -62,8 +62,7 @@ int s3_cors_parse(struct slice xml, struct s3_cors **ret_cors) {
   struct s3_cors *cors = calloc(1, sizeof *cors);
   unsigned count = 0;
   if (!cors) return -ENOMEM;
-  int err = xml_read(xml, S3_CORS_ELEMENTS_MAX, &cors->doc);
-  if (err == 0 && !xml_is(cors->doc.root, "CORSConfiguration")) err = ERR_INVALID;
+  int err = xml_read_root(xml, S3_CORS_ELEMENTS_MAX, "CORSConfiguration", &cors->doc);
   const struct xml_node *rule = err == 0 ? xml_child(cors->doc.root, nullptr) : nullptr;
   for (; rule && err == 0; rule = xml_next(rule, nullptr), count++)
     err = xml_is(rule, "CORSRule") ? rule_check(rule) : ERR_INVALID;

@@ -7,6 +7,7 @@
 
 #include "config/base/alloc.h"
 #include "config/base/err.h"
+#include "config/base/text.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -42,7 +43,7 @@ static bool read_tag(struct rule_reader *r, const struct xml_node *n) {
   if (key.len == 0 || !value.data || rule->tag_count == S3_OBJECT_TAGS_MAX) return false;
   for (unsigned i = 0; i < rule->tag_count; i++)
     if (slice_eq(rule->tags[i].key, key)) return false;
-  rule->tags[rule->tag_count++] = (struct s3_lifecycle_tag){key, value};
+  rule->tags[rule->tag_count++] = (struct s3_tag){key, value};
   return true;
 }
 
@@ -193,7 +194,6 @@ static int ids_unique(const struct s3_lifecycle *l) {
 
 static int read_rules(struct s3_lifecycle *l, const char **why) {
   unsigned count = 0;
-  if (!xml_is(l->doc.root, "LifecycleConfiguration")) return ERR_INVALID;
   for (const struct xml_node *n = xml_child(l->doc.root, nullptr); n; n = xml_next(n, nullptr))
     count++;
   if (count == 0 || count > S3_LIFECYCLE_RULES_MAX) return ERR_INVALID;
@@ -216,7 +216,7 @@ static int lifecycle_read(struct slice xml, bool stored, struct s3_lifecycle **r
   *ret_why = nullptr;
   if (!l) return -ENOMEM;
   l->stored = stored;
-  int err = xml_read(xml, S3_LIFECYCLE_ELEMENTS_MAX, &l->doc);
+  int err = xml_read_root(xml, S3_LIFECYCLE_ELEMENTS_MAX, "LifecycleConfiguration", &l->doc);
   if (err == 0) err = read_rules(l, ret_why);
   if (err < 0) {
     s3_lifecycle_free(l);
@@ -274,9 +274,9 @@ const struct s3_lifecycle_rule *s3_lifecycle_rule(const struct s3_lifecycle *l, 
 /* ---- writing ---- */
 
 static void write_number(struct byte_writer *w, const char *around, const char *name, uint64_t v) {
-  if (around) xml_open(w, around, nullptr);
+  xml_open(w, around, nullptr);
   xml_u64(w, name, v);
-  if (around) xml_close(w, around);
+  xml_close(w, around);
 }
 
 static void write_filter(struct byte_writer *w, const struct s3_lifecycle_rule *rule) {
@@ -285,12 +285,7 @@ static void write_filter(struct byte_writer *w, const struct s3_lifecycle_rule *
   if (many) xml_open(w, "And", nullptr);
   if (rule->prefix.len > 0 || (!rule->tag_count && !rule->has_larger && !rule->has_smaller))
     xml_text(w, "Prefix", rule->prefix);
-  for (unsigned i = 0; i < rule->tag_count; i++) {
-    xml_open(w, "Tag", nullptr);
-    xml_text(w, "Key", rule->tags[i].key);
-    xml_text(w, "Value", rule->tags[i].value);
-    xml_close(w, "Tag");
-  }
+  s3_tags_write(rule->tags, rule->tag_count, w);
   if (rule->has_larger) xml_u64(w, "ObjectSizeGreaterThan", rule->larger_than);
   if (rule->has_smaller) xml_u64(w, "ObjectSizeLessThan", rule->smaller_than);
   if (many) xml_close(w, "And");
@@ -319,8 +314,7 @@ static void write_actions(struct byte_writer *w, const struct s3_lifecycle_rule 
 }
 
 void s3_lifecycle_write(const struct s3_lifecycle *l, uint64_t seed, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "LifecycleConfiguration", XML_S3_NAMESPACE);
+  xml_begin(w, "LifecycleConfiguration");
   const struct xml_node *n = xml_child(l->doc.root, nullptr);
   for (unsigned i = 0; i < l->count; i++, n = xml_next(n, nullptr)) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
@@ -351,14 +345,9 @@ static const char *const minima[S3_LIFECYCLE_MINIMA] = {
 #define MINIMUM_BY_CLASS "<!--varies_by_storage_class-->"
 
 int s3_lifecycle_minimum_read(struct slice value, enum s3_lifecycle_minimum *ret) {
-  *ret = S3_LIFECYCLE_128K;
-  if (value.len == 0) return 0;
-  for (unsigned i = 0; i < S3_LIFECYCLE_MINIMA; i++) {
-    if (!slice_eq(value, slice_str(minima[i]))) continue;
-    *ret = (enum s3_lifecycle_minimum)i;
-    return 0;
-  }
-  return ERR_INVALID;
+  const bool by_class = slice_eq(value, slice_str(minima[S3_LIFECYCLE_BY_CLASS]));
+  *ret = by_class ? S3_LIFECYCLE_BY_CLASS : S3_LIFECYCLE_128K;
+  return value.len == 0 || slice_eq(value, slice_str(minima[*ret])) ? 0 : ERR_INVALID;
 }
 
 void s3_lifecycle_minimum_write(enum s3_lifecycle_minimum minimum, struct byte_writer *w) {
@@ -366,11 +355,8 @@ void s3_lifecycle_minimum_write(enum s3_lifecycle_minimum minimum, struct byte_w
 }
 
 const char *s3_lifecycle_minimum_take(struct slice *text) {
-  struct slice mark = SLICE_LIT(MINIMUM_BY_CLASS);
-  if (text->len < mark.len) return minima[S3_LIFECYCLE_128K];
-  struct slice tail = slice_of(text->data + text->len - mark.len, mark.len);
-  if (!slice_eq(tail, mark)) return minima[S3_LIFECYCLE_128K];
-  text->len -= mark.len;
+  if (!slice_ends_with(*text, SLICE_LIT(MINIMUM_BY_CLASS))) return minima[S3_LIFECYCLE_128K];
+  text->len -= strlen(MINIMUM_BY_CLASS);
   return minima[S3_LIFECYCLE_BY_CLASS];
 }
 
@@ -380,12 +366,8 @@ bool s3_lifecycle_fits(const struct s3_lifecycle_rule *rule, const struct s3_lif
   if (!rule->enabled || !slice_starts_with(o->key, rule->prefix)) return false;
   if (rule->has_larger && o->size <= rule->larger_than) return false;
   if (rule->has_smaller && o->size >= rule->smaller_than) return false;
-  for (unsigned i = 0; i < rule->tag_count && !o->any_tags; i++) {
-    if (!o->tags) return false;
-    struct slice value = s3_tags_find(o->tags, rule->tags[i].key);
-    if (!value.data || !slice_eq(value, rule->tags[i].value)) return false;
-  }
-  return true;
+  if (rule->tag_count == 0 || o->any_tags) return true;
+  return o->tags && s3_tags_include(o->tags, rule->tags, rule->tag_count);
 }
 
 bool s3_lifecycle_wants_tags(const struct s3_lifecycle *l) {

@@ -18,14 +18,10 @@
 #define S3_LIFECYCLE_DAYS_MAX 2147483647u
 #define DAY_MS 86400000ull
 
-struct s3_lifecycle_tag {
-  struct slice key, value;
-};
-
 struct s3_lifecycle_rule {
   struct slice id, prefix;
   bool enabled;
-  struct s3_lifecycle_tag tags[S3_OBJECT_TAGS_MAX];
+  struct s3_tag tags[S3_OBJECT_TAGS_MAX];
   unsigned tag_count;
   bool has_larger, has_smaller;
   uint64_t larger_than, smaller_than;

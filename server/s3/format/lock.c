@@ -6,6 +6,7 @@
 #include "config/base/err.h"
 #include "config/util/format.h"
 #include "server/http/token.h"
+#include "server/s3/format/schema.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -104,16 +105,10 @@ int s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint6
 
 /* ---- documents ---- */
 
-static enum s3_error read_doc(struct slice xml, const char *root, struct xml_doc *doc) {
-  int err = xml_read(xml, LOCK_ELEMENTS_MAX, doc);
-  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
-  return xml_is(doc->root, root) ? S3E_NONE : S3E_MALFORMED_XML;
-}
-
 enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
                                      const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  enum s3_error refused = read_doc(xml, "Retention", &doc);
+  enum s3_error refused = s3_xml_read(xml, LOCK_ELEMENTS_MAX, "Retention", &doc);
   if (refused) return refused;
   struct slice mode = xml_child_text(doc.root, "Mode");
   struct slice until = xml_child_text(doc.root, "RetainUntilDate");
@@ -128,8 +123,7 @@ enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s
 }
 
 void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "Retention", XML_S3_NAMESPACE);
+  xml_begin(w, "Retention");
   xml_text(w, "Mode", slice_str(modes[lock->mode]));
   xml_time(w, "RetainUntilDate", lock->until_ms);
   xml_close(w, "Retention");
@@ -137,15 +131,14 @@ void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) 
 
 enum s3_error s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  enum s3_error refused = read_doc(xml, "LegalHold", &doc);
+  enum s3_error refused = s3_xml_read(xml, LOCK_ELEMENTS_MAX, "LegalHold", &doc);
   if (refused) return refused;
   bool known = s3_lock_hold_parse(xml_child_text(doc.root, "Status"), &ret->hold) == 0;
   return known ? S3E_NONE : S3E_MALFORMED_XML;
 }
 
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "LegalHold", XML_S3_NAMESPACE);
+  xml_begin(w, "LegalHold");
   xml_text(w, "Status", slice_str(holds[lock->hold]));
   xml_close(w, "LegalHold");
 }
@@ -163,7 +156,7 @@ static enum s3_error read_period(const struct xml_node *node, struct s3_lock_rul
 
 enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  enum s3_error refused = read_doc(xml, "ObjectLockConfiguration", &doc);
+  enum s3_error refused = s3_xml_read(xml, LOCK_ELEMENTS_MAX, "ObjectLockConfiguration", &doc);
   if (refused) return refused;
   struct s3_lock_rule rule = {.on = true};
   const struct xml_node *given = xml_child(doc.root, "Rule");

@@ -1,11 +1,11 @@
 /* logging.c: see logging.h. */
 #include "server/s3/format/logging.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "config/util/format.h"
+#include "server/s3/format/schema.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -57,8 +57,7 @@ static enum s3_error read_enabled(const struct xml_node *on, struct s3_logging *
 /* The key format comes back only if it was sent, so that tools such as Terraform see no change. */
 static void logging_write(const struct s3_logging *l, const struct xml_node *format,
                           struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "BucketLoggingStatus", XML_S3_NAMESPACE);
+  xml_begin(w, "BucketLoggingStatus");
   xml_open(w, "LoggingEnabled", nullptr);
   xml_text(w, "TargetBucket", slice_str(l->target));
   xml_text(w, "TargetPrefix", slice_str(l->prefix));
@@ -79,10 +78,8 @@ enum s3_error s3_logging_read(struct slice xml, struct s3_logging *ret, struct b
                               const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   struct s3_logging l = {.keys = S3_LOGGING_SIMPLE};
-  int err = xml_read(xml, LOGGING_ELEMENTS_MAX, &doc);
-  if (err == -ENOMEM) return S3E_SLOW_DOWN;
-  if (err < 0 || !xml_is(doc.root, "BucketLoggingStatus")) return S3E_MALFORMED_XML;
-  enum s3_error refused = doc.root->child ? read_enabled(doc.root->child, &l, ret_words) : S3E_NONE;
+  enum s3_error refused = s3_xml_read(xml, LOGGING_ELEMENTS_MAX, "BucketLoggingStatus", &doc);
+  if (!refused && doc.root->child) refused = read_enabled(doc.root->child, &l, ret_words);
   if (refused) return refused;
   if (w && l.target[0]) logging_write(&l, xml_child(doc.root->child, "TargetObjectKeyFormat"), w);
   *ret = l;

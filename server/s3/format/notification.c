@@ -214,8 +214,7 @@ static void write_rule(struct byte_writer *w, const struct s3_notification_rule 
 }
 
 void s3_notification_write(const struct s3_notification *n, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "NotificationConfiguration", XML_S3_NAMESPACE);
+  xml_begin(w, "NotificationConfiguration");
   for (unsigned i = 0; i < n->rule_count; i++) write_rule(w, &n->rules[i]);
   xml_close(w, "NotificationConfiguration");
 }

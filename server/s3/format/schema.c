@@ -143,3 +143,10 @@ enum s3_error s3_schema_check(struct slice body, char words[S3_SCHEMA_WORDS_BYTE
   return reason_write(S3E_SLOW_DOWN, words, S3_SCHEMA_WORDS_BYTES, "%s",
                       s3_error_message(S3E_SLOW_DOWN));
 }
+
+enum s3_error s3_xml_read(struct slice xml, unsigned elements_max, const char *root,
+                          struct xml_doc *doc) {
+  const int err = xml_read_root(xml, elements_max, root, doc);
+  if (err == -ENOMEM) return S3E_SLOW_DOWN;
+  return err < 0 ? S3E_MALFORMED_XML : S3E_NONE;
+}

@@ -12,6 +12,10 @@
 #define S3_SCHEMA_WORDS_BYTES 256
 #define S3_SCHEMA_ELEMENTS_MAX (1u << 17) /* No parser takes more. */
 
+/* Works like xml_read_root, with S3's errors. */
+_must_check_ enum s3_error s3_xml_read(struct slice xml, unsigned elements_max, const char *root,
+                                       struct xml_doc *doc);
+
 /* Refuses an element that is unknown or repeated, and text in the place of elements. The error has
  * its message in `words`. Values, missing elements and unknown roots are left to the parsers. */
 _must_check_ enum s3_error s3_schema_check_tree(const struct xml_node *root,

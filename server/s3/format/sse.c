@@ -335,8 +335,7 @@ static void rule_write(const struct xml_node *node, const struct s3_sse_rule *ru
                        struct byte_writer *w) {
   const struct xml_node *blocked = xml_child(node, "BlockedEncryptionTypes");
   struct slice bucket_key = xml_child_text(node, "BucketKeyEnabled");
-  xml_prolog(w);
-  xml_open(w, "ServerSideEncryptionConfiguration", XML_S3_NAMESPACE);
+  xml_begin(w, "ServerSideEncryptionConfiguration");
   xml_open(w, "Rule", nullptr);
   /* A rule that only blocks SSE-C stays so, because it must also work without keys. */
   if (!rule->implied || !rule->blocks_client) {

@@ -33,11 +33,6 @@ static struct slice tags_keep(struct s3_tags *t, struct slice s) {
   return slice_of(at, s.len);
 }
 
-static int tag_order(struct slice a, struct slice b) {
-  int c = memcmp(a.data, b.data, MIN(a.len, b.len));
-  return c ? c : a.len < b.len ? -1 : a.len > b.len;
-}
-
 int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
   size_t key_chars = tag_chars(key), value_chars = tag_chars(value);
   t->too_many = t->count == t->max;
@@ -55,7 +50,7 @@ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
   struct s3_tag tag = {.key = tags_keep(t, key)};
   tag.value = tags_keep(t, value);
   unsigned at = t->count++; /* in the order of their keys, as they are shown */
-  for (; at > 0 && tag_order(t->tags[at - 1].key, tag.key) > 0; at--) t->tags[at] = t->tags[at - 1];
+  for (; at > 0 && slice_cmp(t->tags[at - 1].key, tag.key) > 0; at--) t->tags[at] = t->tags[at - 1];
   t->tags[at] = tag;
   return 0;
 }
@@ -64,6 +59,14 @@ struct slice s3_tags_find(const struct s3_tags *t, struct slice key) {
   for (unsigned i = 0; i < t->count; i++)
     if (slice_eq(t->tags[i].key, key)) return t->tags[i].value;
   return (struct slice){nullptr, 0};
+}
+
+bool s3_tags_include(const struct s3_tags *t, const struct s3_tag *wanted, unsigned count) {
+  for (unsigned i = 0; i < count; i++) {
+    const struct slice value = s3_tags_find(t, wanted[i].key);
+    if (!value.data || !slice_eq(value, wanted[i].value)) return false;
+  }
+  return true;
 }
 
 #define TAG_PART_BYTES_MAX (4 * S3_TAG_VALUE_CHARS_MAX) /* decoded */
@@ -116,12 +119,11 @@ int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
 }
 
 int s3_tags_from_xml(struct s3_tags *t, struct slice xml) {
-  struct xml_doc doc = {0};
-  int err = xml_read(xml, TAGS_ELEMENTS_MAX, &doc);
-  const struct xml_node *set = err == 0 ? xml_child(doc.root, "TagSet") : nullptr;
-  if (err == 0) err = xml_is(doc.root, "Tagging") && set ? s3_tags_from_set(t, set) : ERR_INVALID;
-  xml_doc_free(&doc);
-  return err;
+  _cleanup_(xml_doc_free) struct xml_doc doc = {0};
+  const int err = xml_read_root(xml, TAGS_ELEMENTS_MAX, "Tagging", &doc);
+  if (err < 0) return err;
+  const struct xml_node *set = xml_child(doc.root, "TagSet");
+  return set ? s3_tags_from_set(t, set) : ERR_INVALID;
 }
 
 enum s3_error s3_tags_error(const struct s3_tags *t) {
@@ -188,16 +190,19 @@ unsigned s3_tags_stored_count(struct slice stored) {
   return stored.len ? stored.data[0] : 0;
 }
 
-void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "Tagging", XML_S3_NAMESPACE);
-  xml_open(w, "TagSet", nullptr);
-  for (unsigned i = 0; i < t->count; i++) {
+void s3_tags_write(const struct s3_tag *tags, unsigned count, struct byte_writer *w) {
+  for (unsigned i = 0; i < count; i++) {
     xml_open(w, "Tag", nullptr);
-    xml_text(w, "Key", t->tags[i].key);
-    xml_text(w, "Value", t->tags[i].value);
+    xml_text(w, "Key", tags[i].key);
+    xml_text(w, "Value", tags[i].value);
     xml_close(w, "Tag");
   }
+}
+
+void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w) {
+  xml_begin(w, "Tagging");
+  xml_open(w, "TagSet", nullptr);
+  s3_tags_write(t->tags, t->count, w);
   xml_close(w, "TagSet");
   xml_close(w, "Tagging");
 }

@@ -73,6 +73,10 @@ void s3_tags_encode(const struct s3_tags *t, struct byte_writer *w);
 unsigned s3_tags_stored_count(struct slice stored);
 /* Returns a tag's value, or data == NULL. */
 struct slice s3_tags_find(const struct s3_tags *t, struct slice key);
+/* Returns whether the set has each of the wanted tags, with its value. */
+bool s3_tags_include(const struct s3_tags *t, const struct s3_tag *wanted, unsigned count);
+/* Writes a <Tag> element for each. */
+void s3_tags_write(const struct s3_tag *tags, unsigned count, struct byte_writer *w);
 /* The <Tagging> document, with its prolog. */
 void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w);
 

@@ -339,8 +339,7 @@ void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *own
   struct slice left =
       s3_grants_begin(s3_behaviour(op->bucket.dialect)->ignores_acls ? SLICE_LIT("") : acl);
   struct s3_grant grant;
-  xml_prolog(w);
-  xml_open(w, "AccessControlPolicy", XML_S3_NAMESPACE);
+  xml_begin(w, "AccessControlPolicy");
   s3_owner_write(w, op, "Owner", owner);
   xml_open(w, "AccessControlList", nullptr);
   while (s3_grants_next(&left, &grant)) grant_write(w, op, owner, &grant);
@@ -364,9 +363,8 @@ static bool *block_flag(const struct s3_settings *settings, size_t i) {
 
 int s3_public_access_parse(struct slice xml, struct s3_settings *settings) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  int err = xml_read(xml, ARRAY_LEN(block_flags) + 1, &doc);
+  int err = xml_read_root(xml, ARRAY_LEN(block_flags) + 1, "PublicAccessBlockConfiguration", &doc);
   if (err < 0) return err;
-  if (!xml_is(doc.root, "PublicAccessBlockConfiguration")) return ERR_INVALID;
   for (const struct xml_node *n = xml_child(doc.root, nullptr); n; n = xml_next(n, nullptr)) {
     err = ERR_INVALID;
     for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
@@ -378,8 +376,7 @@ int s3_public_access_parse(struct slice xml, struct s3_settings *settings) {
 }
 
 void s3_public_access_write(const struct s3_settings *settings, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "PublicAccessBlockConfiguration", XML_S3_NAMESPACE);
+  xml_begin(w, "PublicAccessBlockConfiguration");
   for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
     xml_bool(w, block_flags[i].name, *block_flag(settings, i));
   xml_close(w, "PublicAccessBlockConfiguration");

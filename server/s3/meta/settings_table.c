@@ -105,8 +105,7 @@ static void logging_write(const struct s3_op *op, struct slice text, struct byte
     put_bytes(w, text);
     return;
   }
-  xml_prolog(w);
-  xml_open(w, "BucketLoggingStatus", XML_S3_NAMESPACE);
+  xml_begin(w, "BucketLoggingStatus");
   xml_close(w, "BucketLoggingStatus");
 }
 
@@ -144,8 +143,7 @@ static enum s3_error ownership_parse(struct s3_op *op, struct slice body, struct
 }
 
 static void ownership_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "OwnershipControls", XML_S3_NAMESPACE);
+  xml_begin(w, "OwnershipControls");
   xml_open(w, "Rule", nullptr);
   xml_text(w, "ObjectOwnership", text);
   xml_close(w, "Rule");
@@ -186,8 +184,7 @@ static void policy_status_write(const struct s3_op *op, struct slice text, struc
   const struct s3_settings *c = op->settings;
   bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls &&
              !s3_behaviour(op->bucket.dialect)->ignores_acls;
-  xml_prolog(w);
-  xml_open(w, "PolicyStatus", XML_S3_NAMESPACE);
+  xml_begin(w, "PolicyStatus");
   xml_bool(w, "IsPublic", acl || (c->policy && policy_is_public(c->policy)));
   xml_close(w, "PolicyStatus");
 }
@@ -237,8 +234,7 @@ static enum s3_error off_parse(struct s3_op *op, struct slice body, struct byte_
 }
 
 static void empty_write(struct byte_writer *w, const char *root) {
-  xml_prolog(w);
-  xml_open(w, root, XML_S3_NAMESPACE);
+  xml_begin(w, root);
   xml_close(w, root);
 }
 
@@ -248,8 +244,7 @@ static void accelerate_write(const struct s3_op *op, struct slice text, struct b
 
 static void request_payment_write(const struct s3_op *op, struct slice text,
                                   struct byte_writer *w) {
-  xml_prolog(w);
-  xml_open(w, "RequestPaymentConfiguration", XML_S3_NAMESPACE);
+  xml_begin(w, "RequestPaymentConfiguration");
   xml_text(w, "Payer", SLICE_LIT("BucketOwner"));
   xml_close(w, "RequestPaymentConfiguration");
 }

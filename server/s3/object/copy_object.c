@@ -174,8 +174,7 @@ static void copy_answer(struct s3_op *op, const struct object_put_result *r) {
   if (s3_behaviour(op->bucket.dialect)->sends_etag_header)
     http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  xml_prolog(&w);
-  xml_open(&w, "CopyObjectResult", XML_S3_NAMESPACE);
+  xml_begin(&w, "CopyObjectResult");
   xml_time(&w, "LastModified", r->mtime_ms);
   xml_etag(&w, "ETag", slice_str(r->etag));
   for (unsigned i = 0; i < op->write.attr_count; i++) copy_sum_xml(&w, &op->write.attrs[i]);

@@ -74,8 +74,7 @@ static void delete_item_xml(const struct s3_delete_item *item, const struct dele
 static void delete_answer(struct delete_op *d) {
   struct s3_op *op = d->op;
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  xml_prolog(&w);
-  xml_open(&w, "DeleteResult", XML_S3_NAMESPACE);
+  xml_begin(&w, "DeleteResult");
   for (unsigned i = 0; i < d->list.count; i++) {
     delete_item_xml(&d->list.items[i], &d->outcomes[i], d->list.quiet, &w);
     free((void *)d->outcomes[i].sent_key.data);

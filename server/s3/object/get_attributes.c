@@ -98,8 +98,7 @@ static void attributes_xml(struct byte_writer *w, const struct attributes_op *a,
                            const struct upload_part *parts, unsigned count) {
   const struct row *row = a->row;
   struct slice class = row_attr_find(row, "x-amz-storage-class");
-  xml_prolog(w);
-  xml_open(w, "GetObjectAttributesResponse", XML_S3_NAMESPACE);
+  xml_begin(w, "GetObjectAttributesResponse");
   if (a->asked & ASK_ETAG) xml_text(w, "ETag", row->etag); /* without quotes, here alone */
   if (a->asked & ASK_CHECKSUM && s3_attrs_have_checksum(row)) {
     xml_open(w, "Checksum", nullptr);

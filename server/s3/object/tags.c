@@ -40,8 +40,7 @@ static void tags_show(struct s3_op *op, const struct row *row) {
 /* No object has annotations, but an SDK that copies them lists them first. */
 static void annotations_show(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  xml_prolog(&w);
-  xml_open(&w, "ListObjectAnnotationsOutput", XML_S3_NAMESPACE);
+  xml_begin(&w, "ListObjectAnnotationsOutput");
   xml_text(&w, "Annotations", SLICE_LIT(""));
   xml_text(&w, "AnnotationCount", SLICE_LIT("0"));
   xml_close(&w, "ListObjectAnnotationsOutput");

@@ -308,9 +308,9 @@ int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES
                          struct s3_replication **ret_rules) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
   unsigned count = 0;
-  int err = xml_read(xml, ELEMENTS_MAX, &doc);
+  int err = xml_read_root(xml, ELEMENTS_MAX, ROOT, &doc);
   if (err == -ENOMEM) return err;
-  bool shaped = err == 0 && xml_is(doc.root, ROOT);
+  bool shaped = err == 0;
   for (const struct xml_node *n = shaped ? doc.root->child : nullptr; n; n = n->next) {
     count += xml_is(n, "Rule");
     shaped &= xml_is(n, "Rule") || (xml_is(n, "Role") && !n->child);
@@ -333,27 +333,10 @@ int s3_replication_parse(struct slice xml, char words[S3_REPLICATION_WORDS_BYTES
 }
 
 /* Unlike xml_write_tree, this keeps the blanks at the ends of a prefix or a tag. */
-static void element_write(struct byte_writer *w, const struct xml_node *top) {
-  for (const struct xml_node *n = top;;) {
-    put_u8(w, '<');
-    put_bytes(w, n->name);
-    put_u8(w, '>');
-    const bool exact = xml_is(n, "Prefix") || xml_is(n, "Key") || xml_is(n, "Value");
-    xml_escaped(w, exact ? n->text : xml_trimmed(n));
-    if (is_unset_option(n)) put_bytes(w, SLICE_LIT("Disabled"));
-    if (n->child) {
-      n = n->child;
-      continue;
-    }
-    for (;; n = n->parent) {
-      put_bytes(w, SLICE_LIT("</"));
-      put_bytes(w, n->name);
-      put_u8(w, '>');
-      if (n == top) return;
-      if (n->next) break;
-    }
-    n = n->next;
-  }
+static void content_write(struct byte_writer *w, const struct xml_node *n) {
+  const bool exact = xml_is(n, "Prefix") || xml_is(n, "Key") || xml_is(n, "Value");
+  xml_escaped(w, exact ? n->text : xml_trimmed(n));
+  if (is_unset_option(n)) put_bytes(w, SLICE_LIT("Disabled"));
 }
 
 static void rule_rewrite(const struct s3_replication_rule *rule, bool stored,
@@ -361,7 +344,7 @@ static void rule_rewrite(const struct s3_replication_rule *rule, bool stored,
   if (rule->backup && !stored) return;
   xml_open(w, "Rule", nullptr);
   for (const struct xml_node *n = rule->node->child; n; n = n->next)
-    if (!xml_is(n, "Author") && !xml_is(n, "AuthorKey")) element_write(w, n);
+    if (!xml_is(n, "Author") && !xml_is(n, "AuthorKey")) xml_write_element(w, n, content_write);
   if (stored && rule->author.user.len) xml_text(w, "Author", rule->author.user);
   if (stored && rule->author.access_key.len) xml_text(w, "AuthorKey", rule->author.access_key);
   xml_close(w, "Rule");
@@ -370,14 +353,13 @@ static void rule_rewrite(const struct s3_replication_rule *rule, bool stored,
 void s3_replication_write(const struct s3_replication *r, uint64_t written_ms,
                           struct byte_writer *w) {
   char stamp[STAMP_LEN + 1];
-  xml_prolog(w);
-  xml_open(w, ROOT, XML_S3_NAMESPACE);
+  xml_begin(w, ROOT);
   const struct s3_replication_rule *rule = r->rules;
   for (const struct xml_node *n = r->doc.root->child; n; n = n->next) {
     if (xml_is(n, "Rule"))
       rule_rewrite(rule++, written_ms, w);
     else
-      element_write(w, n);
+      xml_write_element(w, n, content_write);
   }
   xml_close(w, ROOT);
   snprintf(stamp, sizeof stamp, STAMP, (unsigned long long)written_ms);
@@ -395,11 +377,7 @@ static bool rule_fits(const struct s3_replication_rule *rule,
                       const struct s3_replication_object *object) {
   if (!slice_starts_with(object->key, rule->prefix)) return false;
   if (object->marker) return rule->tag_count == 0;
-  for (unsigned i = 0; object->tags && i < rule->tag_count; i++) {
-    const struct slice value = s3_tags_find(object->tags, rule->tags[i].key);
-    if (!value.data || !slice_eq(value, rule->tags[i].value)) return false;
-  }
-  return true;
+  return !object->tags || s3_tags_include(object->tags, rule->tags, rule->tag_count);
 }
 
 bool s3_replication_selects(const struct s3_replication *r, unsigned target,
@@ -426,9 +404,9 @@ static void status_write(struct byte_writer *w, const char *name, bool enabled) 
 
 static void document_open(const struct s3_replication *like, struct byte_writer *w) {
   xml_open(w, ROOT, nullptr);
+  const struct xml_node *role = like ? xml_child(like->doc.root, "Role") : nullptr;
   if (!like) xml_text(w, "Role", SLICE_LIT(""));
-  if (like && xml_child(like->doc.root, "Role"))
-    element_write(w, xml_child(like->doc.root, "Role"));
+  if (role) xml_write_element(w, role, content_write);
 }
 
 static void document_close(unsigned rule_count, struct byte_writer *w) {
@@ -443,7 +421,7 @@ static unsigned rules_copy(const struct s3_replication *r, bool backups, const c
   for (unsigned i = 0; r && i < r->rule_count; i++) {
     const struct s3_replication_rule *rule = &r->rules[i];
     if (rule->backup != backups || strcmp(r->targets[rule->target].name, except) == 0) continue;
-    element_write(w, rule->node);
+    xml_write_element(w, rule->node, content_write);
     count++;
   }
   return count;

@@ -58,8 +58,7 @@ static void complete_answer(struct s3_op *op) {
   if (s3_behaviour(op->bucket.dialect)->sends_etag_header)
     http_header_addf(op->req, "ETag", "\"%s\"", c->result.etag);
   s3_location(op, &location);
-  xml_prolog(&w);
-  xml_open(&w, "CompleteMultipartUploadResult", XML_S3_NAMESPACE);
+  xml_begin(&w, "CompleteMultipartUploadResult");
   xml_text(&w, "Location", slice_of(location.data, location.failed ? 0 : location.len));
   xml_text(&w, "Bucket", slice_str(op->bucket_name));
   xml_text(&w, "Key", op->key);

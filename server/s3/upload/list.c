@@ -21,8 +21,7 @@ static void parts_write(struct byte_writer *w, const struct s3_op *op,
                         const struct upload_part *parts, unsigned count, bool truncated) {
   const struct parts_op *p = op->state;
   const struct s3_upload_sum *sum = &p->upload.sum;
-  xml_prolog(w);
-  xml_open(w, "ListPartsResult", XML_S3_NAMESPACE);
+  xml_begin(w, "ListPartsResult");
   xml_text(w, "Bucket", slice_str(op->bucket_name));
   s3_list_text(w, p->url, "Key", op->key);
   xml_text(w, "UploadId", s3_param(op, "uploadId"));
@@ -162,8 +161,7 @@ static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
 }
 
 static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
-  xml_prolog(w);
-  xml_open(w, "ListMultipartUploadsResult", XML_S3_NAMESPACE);
+  xml_begin(w, "ListMultipartUploadsResult");
   xml_text(w, "Bucket", slice_str(l->op->bucket_name));
   s3_list_marker_write(w, l->url, "KeyMarker", l->key_marker);
   xml_text(w, "UploadIdMarker", l->id_marker);

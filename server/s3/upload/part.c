@@ -209,8 +209,7 @@ static void part_copy_done(void *arg, enum s3_error refused, const struct object
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  xml_prolog(&w);
-  xml_open(&w, "CopyPartResult", XML_S3_NAMESPACE);
+  xml_begin(&w, "CopyPartResult");
   xml_time(&w, "LastModified", r->mtime_ms);
   xml_etag(&w, "ETag", slice_str(r->etag));
   if (p->upload.sum.on) xml_text(&w, checksum_element(p->upload.sum.kind), slice_str(p->note));

@@ -139,8 +139,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
   s3_lifecycle_abort_header(op, env_wall_ms(op->s3->objects->env));
   id128_hex(upload, id);
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  xml_prolog(&w);
-  xml_open(&w, "InitiateMultipartUploadResult", XML_S3_NAMESPACE);
+  xml_begin(&w, "InitiateMultipartUploadResult");
   xml_text(&w, "Bucket", slice_str(op->bucket_name));
   xml_text(&w, "Key", op->key);
   xml_text(&w, "UploadId", slice_str(id));
