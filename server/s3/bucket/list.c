@@ -5,29 +5,23 @@
  * ListObjects. */
 #include "server/s3/request/list.h"
 
-#include <stdlib.h>
-
 #include "config/config.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/list_metadata.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/owner.h"
 #include "storage/protocol/instance.h"
 
 #define TOKEN_MAC_LEN 16
 #define TOKEN_BYTES_MAX (TOKEN_MAC_LEN + OBJECT_KEY_BYTES_MAX)
 
-struct list_query {
-  bool v2, url, fetch_owner;
-  struct slice prefix, delimiter, start, token;
-  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
-  unsigned max_keys;
-};
-
 /* The state of one list request. */
 struct list_answer {
   struct s3_op *op;
-  struct list_query q;
+  struct s3_list_query q;
+  bool v2, fetch_owner;
+  struct slice token;
   uint8_t from[TOKEN_BYTES_MAX];
   size_t from_len;
   struct s3_list_metadata *metadata;
@@ -74,42 +68,23 @@ static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, 
   return 0;
 }
 
-/* Parses the query. An error comes with its message in `words`. */
-static enum s3_error list_query_parse(struct list_answer *a, const char **words) {
+/* Parses the query. An error has its message in op->refusal. */
+static enum s3_error list_query_parse(struct list_answer *a) {
   struct s3_op *op = a->op;
-  struct list_query *q = &a->q;
-  struct slice type = s3_param(op, "list-type");
-  if (type.data && !slice_eq(type, SLICE_LIT("2"))) {
-    *words = "list-type is 2, or absent for version 1.";
-    return S3E_INVALID_ARGUMENT;
-  }
-  if (s3_list_encoding(op, &q->url) < 0) {
-    *words = "encoding-type is url, or absent.";
-    return S3E_INVALID_ARGUMENT;
-  }
-  q->v2 = type.data != nullptr;
-  q->fetch_owner = slice_eq(s3_param(op, "fetch-owner"), SLICE_LIT("true"));
-  q->prefix = s3_param(op, "prefix");
-  q->delimiter = s3_param(op, "delimiter");
-  q->start = q->v2 ? s3_param(op, "start-after")
-                   : s3_list_marker_read(q->url, s3_param(op, "marker"), q->marker_bytes);
-  q->token = q->v2 ? s3_param(op, "continuation-token") : (struct slice){nullptr, 0};
-  if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) {
-    *words = "max-keys is a number from 0 to 2147483647.";
-    return S3E_INVALID_ARGUMENT;
-  }
-  if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
-      q->start.len > OBJECT_KEY_BYTES_MAX) {
-    *words = "prefix, delimiter, marker and start-after have at most 1024 bytes.";
-    return S3E_INVALID_ARGUMENT;
-  }
-  if (q->token.len > 0) { /* an empty one is echoed, and begins at the front */
-    if (token_read(op, q->token, a->from, &a->from_len) < 0) {
-      *words = "The continuation token is not valid for this bucket.";
-      return S3E_INVALID_ARGUMENT;
-    }
-  } else if (q->start.len > 0) {
-    struct slice from = s3_list_marker(q->start, q->prefix, q->delimiter);
+  const struct slice type = s3_param(op, "list-type");
+  if (type.data && !slice_eq(type, SLICE_LIT("2")))
+    return s3_refuse(op, S3E_INVALID_ARGUMENT, "list-type is 2, or absent for version 1.");
+  a->v2 = type.data != nullptr;
+  const enum s3_error refused = s3_list_query_read(op, a->v2 ? S3_LIST_V2 : S3_LIST_V1, &a->q);
+  if (refused) return refused;
+  a->fetch_owner = slice_eq(s3_param(op, "fetch-owner"), SLICE_LIT("true"));
+  if (a->v2) a->token = s3_param(op, "continuation-token");
+  if (a->token.len > 0) { /* an empty one is echoed, and begins at the front */
+    if (token_read(op, a->token, a->from, &a->from_len) < 0)
+      return s3_refuse(op, S3E_INVALID_ARGUMENT,
+                       "The continuation token is not valid for this bucket.");
+  } else if (a->q.marker.len > 0) {
+    struct slice from = s3_list_marker(a->q.marker, a->q.prefix, a->q.delimiter);
     memcpy(a->from, from.data, from.len);
     a->from_len = from.len;
   }
@@ -128,7 +103,7 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
     s3_list_sum(w, item->sum);
     xml_u64(w, "Size", item->size);
     s3_list_class(w, item->class);
-    if (!a->q.v2 || a->q.fetch_owner) s3_list_owner(w, a->op);
+    if (!a->v2 || a->fetch_owner) s3_owner_write(w, a->op, "Owner", a->op->bucket.owner);
     s3_list_metadata_mark(a->metadata, w, item->key, nullptr);
     xml_close(w, "Contents");
   }
@@ -138,7 +113,7 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
 
 static void list_head_v1(struct byte_writer *w, const struct list_answer *a,
                          const struct object_list_result *r) {
-  s3_list_marker_write(w, a->q.url, "Marker", a->q.start);
+  s3_list_marker_write(w, a->q.url, "Marker", a->q.marker);
   if (!r->truncated || r->count == 0) return;
   /* Without a NextMarker, clients continue from the last key. */
   struct slice last = r->items[r->count - 1].key;
@@ -150,8 +125,8 @@ static void list_head_v1(struct byte_writer *w, const struct list_answer *a,
 static void list_head_v2(struct byte_writer *w, const struct list_answer *a,
                          const struct object_list_result *r) {
   xml_u64(w, "KeyCount", r->count);
-  if (a->q.start.data) s3_list_text(w, a->q.url, "StartAfter", a->q.start);
-  if (a->q.token.data) xml_text(w, "ContinuationToken", a->q.token);
+  if (a->q.marker.data) s3_list_text(w, a->q.url, "StartAfter", a->q.marker);
+  if (a->token.data) xml_text(w, "ContinuationToken", a->token);
   if (r->truncated && r->count > 0) token_write(w, a->op, r->items[r->count - 1].key);
 }
 
@@ -160,11 +135,8 @@ static void list_write(struct byte_writer *w, const struct list_answer *a,
   xml_begin(w, "ListBucketResult");
   xml_text(w, "Name", slice_str(a->op->bucket_name));
   s3_list_text(w, a->q.url, "Prefix", a->q.prefix);
-  if (a->q.delimiter.len > 0) s3_list_text(w, a->q.url, "Delimiter", a->q.delimiter);
-  xml_u64(w, "MaxKeys", a->q.max_keys);
-  if (a->q.url) xml_text(w, "EncodingType", s3_param(a->op, "encoding-type"));
-  xml_bool(w, "IsTruncated", r->truncated);
-  if (a->q.v2)
+  s3_list_query_write(w, a->op, &a->q, r->truncated);
+  if (a->v2)
     list_head_v2(w, a, r);
   else
     list_head_v1(w, a, r);
@@ -177,7 +149,6 @@ static void list_done(void *arg, const struct object_list_result *r) {
   struct s3_op *op = a->op;
   op->running.list = nullptr;
   if (r->err < 0) {
-    free(a);
     s3_answer_unread(op, s3_op_error(op, r->err, true), r->undecided);
     return;
   }
@@ -185,24 +156,14 @@ static void list_done(void *arg, const struct object_list_result *r) {
   a->metadata = s3_list_metadata_new(op, r->count);
   list_write(&w, a, r);
   s3_list_metadata_answer(op, a->metadata, &w);
-  free(a);
 }
 
 void s3_bucket_list(struct s3_op *op) {
-  struct list_answer *a = calloc(1, sizeof *a);
-  const char *words = "";
-  if (!a) {
-    s3_answer_error(op, S3E_SLOW_DOWN);
-    return;
-  }
+  struct list_answer *a = s3_op_state_new(op, sizeof *a);
+  if (!a) return;
   a->op = op;
-  enum s3_error refused = list_query_parse(a, &words);
-  if (refused) {
-    free(a);
-    s3_answer_error_words(op, refused, words);
-    return;
-  }
-  if (a->q.max_keys == 0) {
+  if (s3_answer_if_refused(op, list_query_parse(a))) return;
+  if (a->q.max == 0) {
     list_done(a, &(struct object_list_result){.err = 0});
     return;
   }
@@ -210,9 +171,7 @@ void s3_bucket_list(struct s3_op *op) {
                                   .prefix = a->q.prefix,
                                   .delimiter = a->q.delimiter,
                                   .from = slice_of(a->from, a->from_len),
-                                  .limit = a->q.max_keys};
-  if (object_list_start(op->s3->objects, &args, list_done, a, &op->running.list) < 0) {
-    free(a);
+                                  .limit = a->q.max};
+  if (object_list_start(op->s3->objects, &args, list_done, a, &op->running.list) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
-  }
 }

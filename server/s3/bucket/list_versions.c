@@ -11,20 +11,16 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/list.h"
+#include "server/s3/request/owner.h"
 
 #define HISTORY_READS_MAX 16 /* at a time, for one list */
 
-struct versions_query {
-  bool url, imports;
-  struct slice prefix, delimiter, key_marker, id_marker;
-  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
-  struct object_version after;
-  unsigned max_keys;
-};
-
 struct versions_answer {
   struct s3_op *op;
-  struct versions_query q;
+  struct s3_list_query q;
+  bool imports;
+  struct slice id_marker;
+  struct object_version after;
   struct object_versions *list;
   struct s3_list_metadata *metadata;
   /* While the history of a page is read: a copy of the page, and an entry for each item. */
@@ -32,27 +28,17 @@ struct versions_answer {
   struct s3_history_entry *entries;
 };
 
-/* Parses the query. An error comes with its message in `words`. */
-static enum s3_error versions_query_parse(struct s3_op *op, struct versions_query *q,
-                                          const char **words) {
-  q->prefix = s3_param(op, "prefix");
-  q->delimiter = s3_param(op, "delimiter");
-  q->id_marker = s3_param(op, "version-id-marker");
-  q->imports = http_slice_is(http_header_find(op->req, S3_IMPORT_LIST), "true");
-  *words = "encoding-type is url, or absent.";
-  if (s3_list_encoding(op, &q->url) < 0) return S3E_INVALID_ARGUMENT;
-  q->key_marker = s3_list_marker_read(q->url, s3_param(op, "key-marker"), q->marker_bytes);
-  *words = "max-keys is a number from 0 to 2147483647.";
-  if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT;
-  *words = "prefix, delimiter and key-marker have at most 1024 bytes.";
-  if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
-      q->key_marker.len > OBJECT_KEY_BYTES_MAX)
-    return S3E_INVALID_ARGUMENT;
-  if (q->id_marker.len == 0) return S3E_NONE;
-  *words = "A version-id-marker cannot be specified without a key-marker.";
-  if (q->key_marker.len == 0) return S3E_INVALID_ARGUMENT;
-  *words = "Invalid version id specified.";
-  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT : S3E_NONE;
+/* Parses the query. An error has its message in op->refusal. */
+static enum s3_error versions_query_parse(struct s3_op *op, struct versions_answer *a) {
+  const enum s3_error refused = s3_list_query_read(op, S3_LIST_VERSIONS, &a->q);
+  a->id_marker = s3_param(op, "version-id-marker");
+  a->imports = http_slice_is(http_header_find(op->req, S3_IMPORT_LIST), "true");
+  if (refused || a->id_marker.len == 0) return refused;
+  if (a->q.marker.len == 0)
+    return s3_refuse(op, S3E_INVALID_ARGUMENT,
+                     "A version-id-marker cannot be specified without a key-marker.");
+  if (s3_version_parse(a->id_marker, &a->after) == 0) return S3E_NONE;
+  return s3_refuse(op, S3E_INVALID_ARGUMENT, "Invalid version id specified.");
 }
 
 static void versions_history(struct byte_writer *w, const struct object_version_item *item,
@@ -82,9 +68,9 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
     xml_u64(w, "Size", item->size);
     s3_list_class(w, item->class);
   }
-  s3_list_owner(w, a->op);
-  if (a->q.imports && item->foreign) xml_bool(w, "Imported", true);
-  if (a->q.imports && item->replica) xml_bool(w, "Replica", true);
+  s3_owner_write(w, a->op, "Owner", a->op->bucket.owner);
+  if (a->imports && item->foreign) xml_bool(w, "Imported", true);
+  if (a->imports && item->replica) xml_bool(w, "Replica", true);
   if (a->entries) versions_history(w, item, &a->entries[item - a->page.items]);
   if (!item->marker) s3_list_metadata_mark(a->metadata, w, item->key, &version);
   xml_close(w, element);
@@ -92,16 +78,13 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
 
 static void versions_write(struct byte_writer *w, const struct versions_answer *a,
                            const struct object_versions_result *r) {
-  const struct versions_query *q = &a->q;
+  const struct s3_list_query *q = &a->q;
   xml_begin(w, "ListVersionsResult");
   xml_text(w, "Name", slice_str(a->op->bucket_name));
   s3_list_text(w, q->url, "Prefix", q->prefix);
-  s3_list_marker_write(w, q->url, "KeyMarker", q->key_marker);
-  xml_text(w, "VersionIdMarker", q->id_marker);
-  if (q->delimiter.len > 0) s3_list_text(w, q->url, "Delimiter", q->delimiter);
-  xml_u64(w, "MaxKeys", q->max_keys);
-  if (q->url) xml_text(w, "EncodingType", s3_param(a->op, "encoding-type"));
-  xml_bool(w, "IsTruncated", r->truncated);
+  s3_list_marker_write(w, q->url, "KeyMarker", q->marker);
+  xml_text(w, "VersionIdMarker", a->id_marker);
+  s3_list_query_write(w, a->op, q, r->truncated);
   if (r->truncated && r->count > 0) {
     const struct object_version_item *last = &r->items[r->count - 1];
     s3_list_marker_write(w, q->url, "NextKeyMarker", last->key);
@@ -120,12 +103,11 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
 
 static void versions_answer(struct versions_answer *a, const struct object_versions_result *r) {
   struct s3_op *op = a->op;
-  if (a->q.imports) http_header_add(op->req, S3_IMPORT_LIST, "true");
-  if (a->q.imports && s3_import_keeps_history(op))
-    http_header_add(op->req, S3_HISTORY_KEPT, "true");
-  if (a->q.imports) http_header_add(op->req, S3_RIGHTS_HEADER, "true");
+  if (a->imports) http_header_add(op->req, S3_IMPORT_LIST, "true");
+  if (a->imports && s3_import_keeps_history(op)) http_header_add(op->req, S3_HISTORY_KEPT, "true");
+  if (a->imports) http_header_add(op->req, S3_RIGHTS_HEADER, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  a->metadata = a->q.imports ? nullptr : s3_list_metadata_new(op, r->count);
+  a->metadata = a->imports ? nullptr : s3_list_metadata_new(op, r->count);
   versions_write(&w, a, r);
   s3_list_metadata_answer(op, a->metadata, &w);
 }
@@ -175,7 +157,7 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
     s3_answer_unread(op, s3_op_error(op, r->err, true), r->undecided);
     return;
   }
-  if (r->marker_unknown && s3_version_is_odd(a->q.id_marker) && !a->q.imports) {
+  if (r->marker_unknown && s3_version_is_odd(a->id_marker) && !a->imports) {
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "Invalid version id specified.");
     return;
   }
@@ -193,32 +175,27 @@ static void versions_gone(struct s3_op *op) {
 
 void s3_bucket_versions(struct s3_op *op) {
   struct versions_answer *a = s3_op_state_new(op, sizeof *a);
-  const char *words = "";
   if (!a) return;
   a->op = op;
-  enum s3_error refused = versions_query_parse(op, &a->q, &words);
-  if (refused) {
-    s3_answer_error_words(op, refused, words);
-    return;
-  }
-  if (a->q.max_keys == 0) {
+  if (s3_answer_if_refused(op, versions_query_parse(op, a))) return;
+  if (a->q.max == 0) {
     versions_done(a, &(struct object_versions_result){.err = 0});
     return;
   }
-  struct slice marker = s3_list_marker(a->q.key_marker, a->q.prefix, a->q.delimiter);
-  bool inside = a->q.id_marker.len > 0 && marker.len == a->q.key_marker.len;
+  struct slice marker = s3_list_marker(a->q.marker, a->q.prefix, a->q.delimiter);
+  bool inside = a->id_marker.len > 0 && marker.len == a->q.marker.len;
   uint8_t place[sizeof(struct id128)];
   struct object_versions_args args = {
       .bucket = &op->bucket,
       .prefix = a->q.prefix,
       .delimiter = a->q.delimiter,
       .key_marker = marker,
-      .has_id_marker = inside && !a->q.after.is_null,
-      .id_marker = a->q.after.op_id,
-      .null_marker = inside && a->q.after.is_null,
+      .has_id_marker = inside && !a->after.is_null,
+      .id_marker = a->after.op_id,
+      .null_marker = inside && a->after.is_null,
       .marker_by_name = true,
-      .marker_is_place = hex_decode(a->q.id_marker, place, sizeof place) == 0,
-      .limit = a->q.max_keys,
+      .marker_is_place = hex_decode(a->id_marker, place, sizeof place) == 0,
+      .limit = a->q.max,
       .shows_undecided = true};
   if (object_versions_start(op->s3->objects, &args, versions_done, a, &a->list) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);

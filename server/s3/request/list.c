@@ -7,9 +7,17 @@
 #include "config/util/decimal.h"
 #include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
-#include "server/s3/request/owner.h"
+#include "server/s3/request/answer.h"
 
 #define MARKER_ESCAPE "[kofn-bytes:"
+
+static const struct {
+  const char *marker, *max, *max_element, *limited;
+} kinds[] = {
+    [S3_LIST_V1] = {"marker", "max-keys", "MaxKeys", "delimiter, marker and start-after"},
+    [S3_LIST_V2] = {"start-after", "max-keys", "MaxKeys", "delimiter, marker and start-after"},
+    [S3_LIST_VERSIONS] = {"key-marker", "max-keys", "MaxKeys", "delimiter and key-marker"},
+    [S3_LIST_UPLOADS] = {"key-marker", "max-uploads", "MaxUploads", "delimiter and key-marker"}};
 
 int s3_list_max_keys(struct slice text, unsigned *ret_max) {
   uint64_t v = 0;
@@ -42,7 +50,8 @@ void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slic
     xml_text_exact(w, name, text);
 }
 
-struct slice s3_list_marker_read(bool url, struct slice marker, uint8_t buf[OBJECT_KEY_BYTES_MAX]) {
+/* Returns the key that a client's marker stands for: `marker` itself, or a slice of `buf`. */
+static struct slice marker_read(bool url, struct slice marker, uint8_t buf[OBJECT_KEY_BYTES_MAX]) {
   if (url || marker.len == 0 || marker.data[marker.len - 1] != ']') return marker;
   const uint8_t *open = memrchr(marker.data, '[', marker.len);
   if (!open) return marker;
@@ -59,7 +68,7 @@ struct slice s3_list_marker_read(bool url, struct slice marker, uint8_t buf[OBJE
 
 bool s3_list_marker_needs_escape(bool url, struct slice key) {
   uint8_t buf[OBJECT_KEY_BYTES_MAX];
-  return !url && (!utf8_valid(key) || s3_list_marker_read(url, key, buf).data == buf);
+  return !url && (!utf8_valid(key) || marker_read(url, key, buf).data == buf);
 }
 
 void s3_list_marker_write(struct byte_writer *w, bool url, const char *name, struct slice key) {
@@ -81,6 +90,33 @@ void s3_list_marker_write(struct byte_writer *w, bool url, const char *name, str
   xml_text_exact(w, name, slice_of(text, len));
 }
 
+enum s3_error s3_list_query_read(struct s3_op *op, enum s3_list_kind kind,
+                                 struct s3_list_query *q) {
+  if (s3_list_encoding(op, &q->url) < 0)
+    return s3_refuse_words(op, S3E_INVALID_ARGUMENT, S3_LIST_ENCODINGS);
+  if (s3_list_max_keys(s3_param(op, kinds[kind].max), &q->max) < 0)
+    return s3_refuse(op, S3E_INVALID_ARGUMENT, "%s is a number from 0 to 2147483647.",
+                     kinds[kind].max);
+  q->kind = kind;
+  q->prefix = s3_param(op, "prefix");
+  q->delimiter = s3_param(op, "delimiter");
+  q->marker = s3_param(op, kinds[kind].marker);
+  if (kind != S3_LIST_V2) q->marker = marker_read(q->url, q->marker, q->marker_bytes);
+  if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
+      q->marker.len > OBJECT_KEY_BYTES_MAX)
+    return s3_refuse(op, S3E_INVALID_ARGUMENT, "prefix, %s have at most 1024 bytes.",
+                     kinds[kind].limited);
+  return S3E_NONE;
+}
+
+void s3_list_query_write(struct byte_writer *w, const struct s3_op *op,
+                         const struct s3_list_query *q, bool truncated) {
+  if (q->delimiter.len > 0) s3_list_text(w, q->url, "Delimiter", q->delimiter);
+  xml_u64(w, kinds[q->kind].max_element, q->max);
+  if (q->url) xml_text(w, "EncodingType", s3_param(op, "encoding-type"));
+  xml_bool(w, "IsTruncated", truncated);
+}
+
 void s3_list_prefix(struct byte_writer *w, bool url, struct slice prefix) {
   xml_open(w, "CommonPrefixes", nullptr);
   s3_list_text(w, url, "Prefix", prefix);
@@ -96,8 +132,4 @@ void s3_list_sum(struct byte_writer *w, struct row_sum sum) {
   const char *element = checksum_element((enum checksum_kind)sum.kind);
   xml_text(w, "ChecksumAlgorithm", slice_str(element + strlen("Checksum")));
   xml_text(w, "ChecksumType", slice_str(sum.composite ? "COMPOSITE" : "FULL_OBJECT"));
-}
-
-void s3_list_owner(struct byte_writer *w, const struct s3_op *op) {
-  s3_owner_write(w, op, "Owner", op->bucket.owner);
 }

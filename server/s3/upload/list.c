@@ -94,7 +94,7 @@ void s3_upload_parts(struct s3_op *op) {
     s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
                           "part-number-marker is a number from 0 to 2147483647.");
   else if (s3_list_encoding(op, &p->url) < 0)
-    s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "encoding-type is url, or absent.");
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT, S3_LIST_ENCODINGS);
   else {
     p->after = (unsigned)marker;
     s3_upload_need(op, &p->upload, parts_list);
@@ -115,11 +115,10 @@ struct upload_shown {
 
 struct uploads_op {
   struct s3_op *op;
-  struct slice prefix, delimiter, key_marker, id_marker;
-  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
+  struct s3_list_query q;
+  struct slice id_marker;
   struct id128 after;
-  unsigned max;
-  bool url, truncated;
+  bool truncated;
   struct upload_shown *items;
   uint8_t *keys; /* what the items' keys point into */
   unsigned count, next, running;
@@ -135,13 +134,13 @@ static void uploads_markers(struct byte_writer *w, const struct uploads_op *l) {
   const struct upload_shown *last = &l->items[l->count - 1];
   char id[ID128_HEX_LEN + 1];
   id128_hex(&last->upload.id, id);
-  s3_list_marker_write(w, l->url, "NextKeyMarker", last->key);
+  s3_list_marker_write(w, l->q.url, "NextKeyMarker", last->key);
   xml_text(w, "NextUploadIdMarker", slice_str(last->is_prefix ? "" : id));
 }
 
 /* A client that looks for the uploads of a key compares the answer with its own spelling. */
 static struct slice uploads_as_sent(const struct uploads_op *l, struct slice key) {
-  return l->op->sent_prefix.data && slice_eq(key, l->prefix) ? l->op->sent_prefix : key;
+  return l->op->sent_prefix.data && slice_eq(key, l->q.prefix) ? l->op->sent_prefix : key;
 }
 
 static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
@@ -149,7 +148,7 @@ static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
   char id[ID128_HEX_LEN + 1];
   id128_hex(&item->upload.id, id);
   xml_open(w, "Upload", nullptr);
-  s3_list_text(w, l->url, "Key", uploads_as_sent(l, item->key));
+  s3_list_text(w, l->q.url, "Key", uploads_as_sent(l, item->key));
   xml_text(w, "UploadId", slice_str(id));
   s3_upload_people(w, l->op, &item->upload);
   xml_text(w, "StorageClass", slice_str(item->upload.storage_class));
@@ -163,18 +162,15 @@ static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
 static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
   xml_begin(w, "ListMultipartUploadsResult");
   xml_text(w, "Bucket", slice_str(l->op->bucket_name));
-  s3_list_marker_write(w, l->url, "KeyMarker", l->key_marker);
+  s3_list_marker_write(w, l->q.url, "KeyMarker", l->q.marker);
   xml_text(w, "UploadIdMarker", l->id_marker);
   if (l->truncated && l->count > 0) uploads_markers(w, l);
-  s3_list_text(w, l->url, "Prefix", uploads_as_sent(l, l->prefix));
-  if (l->delimiter.len > 0) s3_list_text(w, l->url, "Delimiter", l->delimiter);
-  xml_u64(w, "MaxUploads", l->max);
-  if (l->url) xml_text(w, "EncodingType", s3_param(l->op, "encoding-type"));
-  xml_bool(w, "IsTruncated", l->truncated);
+  s3_list_text(w, l->q.url, "Prefix", uploads_as_sent(l, l->q.prefix));
+  s3_list_query_write(w, l->op, &l->q, l->truncated);
   for (unsigned i = 0; i < l->count; i++)
     if (!l->items[i].is_prefix && !l->items[i].over) uploads_item(w, l, &l->items[i]);
   for (unsigned i = 0; i < l->count; i++)
-    if (l->items[i].is_prefix) s3_list_prefix(w, l->url, l->items[i].key);
+    if (l->items[i].is_prefix) s3_list_prefix(w, l->q.url, l->items[i].key);
   xml_close(w, "ListMultipartUploadsResult");
 }
 
@@ -246,46 +242,31 @@ static void uploads_listed(void *arg, int err, const struct upload_item *items, 
 
 /* Parses the query. An error has its message in op->refusal. */
 static enum s3_error uploads_query(struct uploads_op *l) {
-  struct s3_op *op = l->op;
-  l->prefix = s3_param(op, "prefix");
-  l->delimiter = s3_param(op, "delimiter");
-  l->id_marker = s3_param(op, "upload-id-marker");
-  op->refusal = "encoding-type is url, or absent.";
-  if (s3_list_encoding(op, &l->url) < 0) return S3E_INVALID_ARGUMENT;
-  l->key_marker = s3_list_marker_read(l->url, s3_param(op, "key-marker"), l->marker_bytes);
-  op->refusal = "max-uploads is a number from 0 to 2147483647.";
-  if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT;
-  op->refusal = "prefix, delimiter and key-marker have at most 1024 bytes.";
-  if (l->prefix.len > OBJECT_KEY_BYTES_MAX || l->delimiter.len > OBJECT_KEY_BYTES_MAX ||
-      l->key_marker.len > OBJECT_KEY_BYTES_MAX)
-    return S3E_INVALID_ARGUMENT;
-  op->refusal = "Invalid uploadId marker";
+  const enum s3_error refused = s3_list_query_read(l->op, S3_LIST_UPLOADS, &l->q);
+  l->id_marker = s3_param(l->op, "upload-id-marker");
   /* An upload-id-marker without a key-marker is ignored. */
-  if (l->key_marker.len > 0 && l->id_marker.len > 0 &&
-      s3_upload_id_parse(l->id_marker, &l->after) < 0)
-    return S3E_INVALID_ARGUMENT;
-  op->refusal = nullptr;
-  return S3E_NONE;
+  if (refused || l->q.marker.len == 0 || l->id_marker.len == 0) return refused;
+  if (s3_upload_id_parse(l->id_marker, &l->after) == 0) return S3E_NONE;
+  return s3_refuse(l->op, S3E_INVALID_ARGUMENT, "Invalid uploadId marker");
 }
 
 void s3_bucket_uploads(struct s3_op *op) {
   struct uploads_op *l = s3_op_state_new(op, sizeof *l);
   if (!l) return;
   l->op = op;
-  enum s3_error refused = uploads_query(l);
-  if (s3_answer_if_refused(op, refused)) return;
-  if (l->max == 0) {
+  if (s3_answer_if_refused(op, uploads_query(l))) return;
+  if (l->q.max == 0) {
     uploads_end(l);
     return;
   }
-  struct slice marker = s3_list_marker(l->key_marker, l->prefix, l->delimiter);
-  bool inside = marker.len > 0 && marker.len == l->key_marker.len && l->id_marker.len > 0;
+  struct slice marker = s3_list_marker(l->q.marker, l->q.prefix, l->q.delimiter);
+  bool inside = marker.len > 0 && marker.len == l->q.marker.len && l->id_marker.len > 0;
   struct upload_list_args args = {.bucket = &op->bucket,
-                                  .prefix = l->prefix,
-                                  .delimiter = l->delimiter,
+                                  .prefix = l->q.prefix,
+                                  .delimiter = l->q.delimiter,
                                   .key_marker = marker,
                                   .upload_marker = inside ? &l->after : nullptr,
-                                  .limit = l->max};
+                                  .limit = l->q.max};
   if (upload_list_start(op->s3->objects, &args, uploads_listed, l) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
