@@ -8,6 +8,7 @@
 #include "server/identity/cipher_keys.h"
 #include "server/identity/secret.h"
 #include "server/s3/format/sse_seal.h"
+#include "server/s3/meta/stored_headers.h"
 #include "storage/object/digests.h"
 #include "storage/object/get/manifest.h"
 
@@ -111,9 +112,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   struct slice text = sse_attr(op);
   s3_seal_key(&op->sse, &op->bucket.uuid, op->key, text, &op->sse.object);
   s3_digest_key_choose(op->s3->objects, &op->sse, &op->sse.object.digests);
-  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
-  return S3E_NONE;
+  return s3_attrs_add(op, SLICE_LIT(S3_SSE_ATTR), text);
 }
 
 const struct object_key *s3_sse_key(const struct s3_op *op) {
@@ -144,8 +143,7 @@ static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *p
   if (!refused) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
-  if (refused != S3E_UNAVAILABLE) return refused;
-  sse_lacks(op, ret->name);
+  if (refused == S3E_UNAVAILABLE) sse_lacks(op, ret->name);
   return refused;
 }
 

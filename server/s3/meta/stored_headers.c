@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "codec/sum/checksum.h"
+#include "config/words.h"
 #include "server/http/encoded_word.h"
 #include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
@@ -27,9 +28,9 @@ static const char *const stored_headers[] = {"content-type",        "content-enc
 
 /* Names that S3 knows. All of them are kept in the bucket's own pool: the name is stored and
  * echoed. */
-static const char *const storage_classes[] = {
-    "STANDARD",   "REDUCED_REDUNDANCY",  "STANDARD_IA", "ONEZONE_IA",
-    "GLACIER_IR", "INTELLIGENT_TIERING", "GLACIER",     "DEEP_ARCHIVE"};
+static const char storage_classes[] =
+    "STANDARD REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA "
+    "GLACIER_IR INTELLIGENT_TIERING GLACIER DEEP_ARCHIVE";
 
 /* Headers whose meaning would be lost if they were ignored. */
 static const char *const refused_headers[] = {"x-amz-server-side-encryption-context",
@@ -40,10 +41,10 @@ static const char *const refused_headers[] = {"x-amz-server-side-encryption-cont
                                               "x-amz-object-lock-event-hold-duration-years",
                                               "x-minio-fanout-list"};
 
-static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
-  if (op->write.attr_count == ATTR_COUNT_MAX) return false;
+enum s3_error s3_attrs_add(struct s3_op *op, struct slice name, struct slice value) {
+  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = (struct attr){name, value};
-  return true;
+  return S3E_NONE;
 }
 
 /* op->body does not move: room for all of it is taken first. */
@@ -63,6 +64,19 @@ struct slice s3_attrs_keep(struct s3_op *op, struct slice s) {
   if (!room) return (struct slice){nullptr, 0};
   if (s.len) memcpy(room, s.data, s.len);
   return slice_of(room, s.len);
+}
+
+static enum s3_error attrs_add_copy(struct s3_op *op, struct slice name, struct slice value) {
+  const struct slice kept = s3_attrs_keep(op, value);
+  return kept.data ? s3_attrs_add(op, name, kept) : S3E_METADATA_TOO_LARGE;
+}
+
+enum s3_error s3_attrs_add_tags(struct s3_op *op, const struct s3_tags *tags) {
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
+  if (tags->count == 0) return S3E_NONE;
+  s3_tags_encode(tags, &w);
+  if (w.failed) return S3E_METADATA_TOO_LARGE;
+  return attrs_add_copy(op, SLICE_LIT(S3_TAGS_ATTR), slice_of(w.data, w.len));
 }
 
 bool s3_attr_is_header(struct slice name) {
@@ -116,7 +130,7 @@ static enum s3_error collect_stored(struct s3_op *op, const struct http_header *
     if (value.len == 0 && i == 0) value = default_type(op, value);
     if (!value.data) continue;
     if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
-    if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE;
+    if (s3_attrs_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE;
   }
   return S3E_NONE;
 }
@@ -158,7 +172,8 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
     for (unsigned j = first; j < op->write.attr_count && !same; j++)
       if (slice_eq(op->write.attrs[j].name, h->name)) same = &op->write.attrs[j];
     /* Repeated headers are joined by commas (RFC 9110, 5.2). */
-    if (same ? !meta_join(op, same, ',', h->value) : !attr_add(op, h->name, h->value))
+    if (same ? !meta_join(op, same, ',', h->value)
+             : s3_attrs_add(op, h->name, h->value) != S3E_NONE)
       return S3E_METADATA_TOO_LARGE;
   }
   enum s3_error refused = S3E_NONE;
@@ -172,35 +187,22 @@ static enum s3_error collect_tags(struct s3_op *op, const struct http_header *he
                                   unsigned count) {
   struct slice text = http_headers_find(headers, count, "x-amz-tagging");
   _uninitialized_ struct s3_tags tags;
-  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   if (!text.data) return S3E_NONE;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
-  if (s3_tags_from_query(&tags, text) < 0) {
-    op->refusal = tags.words;
-    return s3_tags_error(&tags);
-  }
-  if (tags.count == 0) return S3E_NONE;
-  s3_tags_encode(&tags, &w);
-  struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
-  bool added = !w.failed && kept.data && attr_add(op, SLICE_LIT(S3_TAGS_ATTR), kept);
-  byte_writer_free(&w);
-  return added ? S3E_NONE : S3E_METADATA_TOO_LARGE;
+  if (s3_tags_from_query(&tags, text) == 0) return s3_attrs_add_tags(op, &tags);
+  return s3_refuse_words(op, s3_tags_error(&tags), tags.words);
 }
 
 static enum s3_error collect_class(struct s3_op *op, const struct http_header *headers,
                                    unsigned count) {
   struct slice class = http_headers_find(headers, count, "x-amz-storage-class");
-  bool known = !class.data;
-  for (size_t i = 0; i < ARRAY_LEN(storage_classes) && !known; i++)
-    known = slice_eq(class, slice_str(storage_classes[i]));
-  if (!known) return S3E_INVALID_STORAGE_CLASS;
+  if (!class.data) return S3E_NONE;
+  if (!words_have(storage_classes, class)) return S3E_INVALID_STORAGE_CLASS;
   /* Clients do not even try to read objects of these two before a RestoreObject. Nothing lies in an
    * archive here, so what they are told is the class that says so. */
   if (slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE")))
     class = SLICE_LIT("GLACIER_IR");
-  if (class.data && !attr_add(op, SLICE_LIT("x-amz-storage-class"), class))
-    return S3E_METADATA_TOO_LARGE;
-  return S3E_NONE;
+  return s3_attrs_add(op, SLICE_LIT("x-amz-storage-class"), class);
 }
 
 static enum s3_error collect_acl(struct s3_op *op, const struct http_header *headers,
@@ -246,9 +248,7 @@ static enum s3_error collect_lock(struct s3_op *op, const struct http_header *he
   if (parts & S3_ATTRS_RETAIN && s3_import_retain(op, &lock) < 0)
     return s3_op_error(op, ERR_CLOCK, false);
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return S3E_NONE;
-  struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));
-  bool added = kept.data && attr_add(op, SLICE_LIT(S3_LOCK_ATTR), kept);
-  return added ? S3E_NONE : S3E_METADATA_TOO_LARGE;
+  return attrs_add_copy(op, SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&lock, text));
 }
 
 enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *headers, unsigned count,
@@ -295,7 +295,7 @@ enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned pa
     bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR)) ||
                    slice_starts_with(attr.name, SLICE_LIT(ATTR_FOREIGN));
     if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
-    if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
+    if (s3_attrs_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
   }
   return S3E_NONE;
 }

@@ -3,6 +3,7 @@
 #ifndef KOFN_SERVER_S3_META_STORED_HEADERS_H
 #define KOFN_SERVER_S3_META_STORED_HEADERS_H
 
+#include "server/s3/format/tags.h"
 #include "server/s3/request/op.h"
 
 enum s3_attr_parts {
@@ -27,6 +28,10 @@ _must_check_ enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_
 /* Adds those of another object (copied into the op). The storage class does not come along to data
  * that is written again; what is true of the bytes themselves always does. */
 _must_check_ enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts);
+/* Adds one attribute, whose texts must outlive the write. The error is S3E_METADATA_TOO_LARGE. */
+_must_check_ enum s3_error s3_attrs_add(struct s3_op *op, struct slice name, struct slice value);
+/* Adds the tags in their stored form, unless there are none. */
+_must_check_ enum s3_error s3_attrs_add_tags(struct s3_op *op, const struct s3_tags *tags);
 /* Returns a copy of `s` that lives as long as the op and does not move, or data == NULL if there is
  * no room. */
 struct slice s3_attrs_keep(struct s3_op *op, struct slice s);

@@ -92,10 +92,8 @@ static enum s3_error copy_sum_choose(struct s3_op *op, struct copy_op *c, const 
     if (!slice_starts_with(op->write.attrs[i].name, SLICE_LIT(CHECKSUM_PREFIX)))
       op->write.attrs[kept++] = op->write.attrs[i];
   op->write.attr_count = kept;
-  if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->write.attrs[op->write.attr_count++] = (struct attr){
-      slice_str(checksum_header(c->kind)), slice_of(c->sum_text, checksum_text_len(c->kind))};
-  return S3E_NONE;
+  return s3_attrs_add(op, slice_str(checksum_header(c->kind)),
+                      slice_of(c->sum_text, checksum_text_len(c->kind)));
 }
 
 static int copy_ended(void *arg, const struct object_put_sums *sums) {

@@ -20,14 +20,7 @@ static enum s3_error put_collect(struct s3_op *op) {
                                            S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
   if (!op->import.on) s3_payload_default_sum(op);
   if (refused || !s3_payload_attr(op, &sum)) return refused;
-  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->write.attrs[op->write.attr_count++] = sum;
-  return S3E_NONE;
-}
-
-static void put_want_body(void *arg) {
-  struct s3_op *op = arg;
-  http_continue(op->req);
+  return s3_attrs_add(op, sum.name, sum.value);
 }
 
 static void put_done(void *arg, const struct object_put_result *r) {
@@ -55,24 +48,18 @@ static void put_done(void *arg, const struct object_put_result *r) {
 }
 
 void s3_object_put(struct s3_op *op) {
-  const struct http_request *req = op->req;
   struct write_conditions conditions;
   enum s3_error refused = put_collect(op);
   if (!refused) refused = s3_write_conditions(op, &conditions);
-  if (!refused && !req->has_length && !req->chunked &&
-      !s3_behaviour(op->bucket.dialect)->length_is_optional)
-    refused = S3E_MISSING_LENGTH;
-  if (!refused && op->source->length != BODY_LENGTH_UNKNOWN &&
-      op->source->length > OBJECT_BYTES_MAX)
-    refused = S3E_ENTITY_TOO_LARGE;
+  if (!refused)
+    refused = s3_payload_check_length(op, s3_behaviour(op->bucket.dialect)->length_is_optional);
   if (s3_answer_if_refused(op, refused)) return;
   struct object_put_args args = {.bucket = &op->bucket,
                                  .key = op->key,
                                  .kind = ROW_PUT,
                                  .attrs = op->write.attrs,
                                  .attr_count = op->write.attr_count,
-                                 .conditions = conditions,
-                                 .want_body = put_want_body};
+                                 .conditions = conditions};
   s3_payload_put(op, &args);
   s3_sse_put(op, &args);
   refused = s3_import_put(op, &args);

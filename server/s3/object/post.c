@@ -6,7 +6,6 @@
  * anonymous. The file is the put's body (post_body_ops): its length is unknown until it has ended.
  * Source: Amazon S3 API reference, "POST Object". */
 #include <stdlib.h>
-#include <strings.h>
 
 #include "codec/sum/checksum.h"
 #include "server/http/token.h"
@@ -161,7 +160,7 @@ static bool post_redirects(struct slice url) {
 
 static void post_answer(struct post_op *p, const struct object_put_result *r) {
   struct s3_op *op = p->op;
-  struct byte_writer location = {.max = 4 * HTTP_HEAD_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer location = {.max = 4 * HTTP_HEAD_BYTES_MAX};
   struct slice url = form_field(&p->form, "success_action_redirect");
   struct slice status = form_field(&p->form, "success_action_status");
   if (!url.data) url = form_field(&p->form, "redirect");
@@ -193,7 +192,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
   if (url.data) {
     s3_answer(op, 303, (struct slice){nullptr, 0});
   } else if (slice_eq(status, SLICE_LIT("201"))) {
-    struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+    _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
     xml_prolog(&w);
     xml_open(&w, "PostResponse", nullptr);
     xml_text(&w, "Location", where);
@@ -203,11 +202,9 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
     xml_close(&w, "PostResponse");
     http_header_add(op->req, "Content-Type", "application/xml");
     s3_answer(op, 201, slice_of(w.data, w.failed ? 0 : w.len));
-    byte_writer_free(&w);
   } else {
     s3_answer(op, slice_eq(status, SLICE_LIT("200")) ? 200 : 204, (struct slice){nullptr, 0});
   }
-  byte_writer_free(&location);
 }
 
 static void post_done(void *arg, const struct object_put_result *r) {
@@ -241,29 +238,13 @@ static enum s3_error post_tags(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice xml = form_field(&p->form, "tagging");
   if (!xml.data) return S3E_NONE;
-  enum s3_error misfit = s3_schema_check(xml, op->refusal_text);
-  if (misfit) {
-    op->refusal = op->refusal_text;
-    return misfit;
-  }
-  struct s3_tags *tags = calloc(1, sizeof *tags);
-  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
-  enum s3_error refused = S3E_SLOW_DOWN;
-  if (tags) {
-    tags->max = S3_OBJECT_TAGS_MAX;
-    int err = s3_tags_from_xml(tags, xml);
-    op->refusal = tags->words;
-    refused = err == 0 ? S3E_NONE : s3_tags_error(tags);
-    if (err == 0) s3_tags_encode(tags, &w);
-  }
-  if (!refused && tags->count > 0) {
-    struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
-    if (w.failed || !kept.data || op->write.attr_count == ATTR_COUNT_MAX)
-      refused = S3E_METADATA_TOO_LARGE;
-    else
-      op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_TAGS_ATTR), kept};
-  }
-  byte_writer_free(&w);
+  enum s3_error refused = s3_schema_check(xml, op->refusal_text);
+  if (refused) return s3_refuse_words(op, refused, op->refusal_text);
+  struct s3_tags *tags = malloc(sizeof *tags);
+  if (!tags) return S3E_SLOW_DOWN;
+  s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
+  refused = s3_tags_from_xml(tags, xml) < 0 ? s3_tags_error(tags) : s3_attrs_add_tags(op, tags);
+  op->refusal = tags->words;
   free(tags);
   return refused;
 }
@@ -292,11 +273,8 @@ static enum s3_error post_checksum(struct post_op *p) {
   enum s3_error refused = post_checksum_read(p);
   p->has_sum = p->sum_sent || s3_checksum_default_wanted(op);
   if (refused || !p->has_sum) return refused;
-  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->write.attrs[op->write.attr_count++] =
-      (struct attr){slice_str(checksum_header(p->sum_kind)),
-                    slice_of(p->sum_text, checksum_text_len(p->sum_kind))};
-  return S3E_NONE;
+  return s3_attrs_add(op, slice_str(checksum_header(p->sum_kind)),
+                      slice_of(p->sum_text, checksum_text_len(p->sum_kind)));
 }
 
 /* Field names become header names, so they must be valid as such. */
@@ -460,13 +438,6 @@ static void post_read(struct post_op *p) {
   from->ops->read(from, p->piece, sizeof p->piece, post_was_read, p->op);
 }
 
-static bool post_is_form(const struct http_request *req) {
-  static const char type[] = "multipart/form-data";
-  struct slice is = http_header_find(req, "content-type");
-  return req->method == HTTP_M_POST && is.len >= strlen(type) &&
-         strncasecmp((const char *)is.data, type, strlen(type)) == 0;
-}
-
 void s3_object_post(struct s3_op *op) {
   struct post_op *p = calloc(1, sizeof *p);
   if (!p) {
@@ -475,8 +446,7 @@ void s3_object_post(struct s3_op *op) {
   }
   p->op = op;
   op->state = p;
-  if (!post_is_form(op->req) ||
-      form_begin(&p->form, http_header_find(op->req, "content-type")) < 0) {
+  if (form_begin(&p->form, http_header_find(op->req, "content-type")) < 0) {
     s3_detail(op, "Condition", SLICE_LIT("Content-Type"));
     post_refuse(op, S3E_PRECONDITION, "POST of an object is multipart/form-data with a boundary.");
   } else if (!op->req->has_body) {

@@ -89,15 +89,14 @@ static enum s3_error payload_sha256(struct s3_op *op) {
     return s3_refuse_words(op, S3E_INVALID_ARGUMENT,
                            "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "
                            "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, or a valid sha256 value.");
-  snprintf(p->words, sizeof p->words, "The payload mode %.*s is not offered by this server.",
-           (int)MIN(claim.len, (size_t)80), (const char *)claim.data);
-  return s3_refuse_words(op, S3E_NOT_IMPLEMENTED, p->words);
+  return s3_refuse(op, S3E_NOT_IMPLEMENTED, "The payload mode %.*s is not offered by this server.",
+                   (int)MIN(claim.len, (size_t)80), (const char *)claim.data);
 }
 
 /* The kind behind x-amz-checksum-, of a header or of what x-amz-trailer announces. */
 static bool payload_kind(struct slice name, enum checksum_kind *ret_kind) {
   size_t skip = strlen(CHECKSUM_PREFIX);
-  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), CHECKSUM_PREFIX)) return false;
+  if (!http_slice_starts(name, CHECKSUM_PREFIX)) return false;
   return checksum_kind_of(slice_of(name.data + skip, name.len - skip), ret_kind) == 0;
 }
 
@@ -123,7 +122,7 @@ bool s3_checksum_is_unknown(struct slice name) {
   static const char *const others[] = {"algorithm", "type", "mode"};
   size_t skip = strlen(CHECKSUM_PREFIX);
   enum checksum_kind kind;
-  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), CHECKSUM_PREFIX)) return false;
+  if (!http_slice_starts(name, CHECKSUM_PREFIX)) return false;
   for (size_t i = 0; i < ARRAY_LEN(others); i++)
     if (http_slice_is(slice_of(name.data + skip, name.len - skip), others[i])) return false;
   return !payload_kind(name, &kind);
@@ -192,7 +191,6 @@ bool s3_payload_has_body(const struct s3_op *op) {
 
 static int payload_wrong(struct s3_op *op, enum s3_error e, const char *words) {
   struct s3_payload *p = &op->payload;
-  p->refused = true;
   p->error = e;
   if (words != p->words) snprintf(p->words, sizeof p->words, "%s", words);
   return ERR_BAD_DIGEST;
@@ -276,11 +274,24 @@ enum s3_error s3_payload_check(struct s3_op *op, struct slice whole) {
   return err < 0 ? s3_payload_error(op, err) : S3E_NONE;
 }
 
+enum s3_error s3_payload_check_length(const struct s3_op *op, bool is_optional) {
+  const uint64_t length = op->source->length;
+  if (!op->req->has_length && !op->req->chunked && !is_optional) return S3E_MISSING_LENGTH;
+  return length != BODY_LENGTH_UNKNOWN && length > OBJECT_BYTES_MAX ? S3E_ENTITY_TOO_LARGE
+                                                                    : S3E_NONE;
+}
+
+static void payload_wanted(void *arg) {
+  struct s3_op *op = arg;
+  http_continue(op->req);
+}
+
 void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
   struct s3_payload *p = &op->payload;
   args->body = s3_payload_has_body(op) ? op->source : nullptr;
   args->content_md5 = p->has_md5 ? p->md5 : nullptr;
   args->sums = payload_sums(p);
+  args->want_body = payload_wanted;
   args->body_ended = s3_payload_ended;
 }
 
@@ -319,7 +330,7 @@ void s3_payload_answer(struct s3_op *op) {
 
 enum s3_error s3_payload_error(struct s3_op *op, int err) {
   struct s3_payload *p = &op->payload;
-  if (p->refused) return s3_refuse_words(op, p->error, p->words);
+  if (p->error) return s3_refuse_words(op, p->error, p->words);
   if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)
     return s3_refuse_words(op, S3E_SIGNATURE_MISMATCH,
                            "The signature of a chunk of the body does not match.");

@@ -37,9 +37,8 @@ struct s3_payload {
   enum checksum_kind sum_kind;
   uint8_t sha256[SHA256_LEN], md5[MD5_LEN], sum[CHECKSUM_LEN_MAX];
   char sum_text[CHECKSUM_TEXT_MAX + 1]; /* base64: what is stored and answered */
-  bool refused;                         /* the body is not what was said: */
-  enum s3_error error;
-  char words[192]; /* of a refusal */
+  enum s3_error error;                  /* if the body is not what was said */
+  char words[192];                      /* of a refusal */
 };
 
 /* Sets op->source. The dispatch calls it after authentication and before routing. */
@@ -50,7 +49,9 @@ bool s3_payload_has_body(const struct s3_op *op);
 
 /* Gives a body that came without a checksum the default one. Call it before the functions below. */
 void s3_payload_default_sum(struct s3_op *op);
-/* Sets body, content_md5, sums and body_ended of a put whose arg is the op. */
+/* Refuses the body of an object or part if it is too long, or lacks a length that it needs. */
+_must_check_ enum s3_error s3_payload_check_length(const struct s3_op *op, bool is_optional);
+/* Sets body, content_md5, sums, want_body and body_ended of a put whose arg is the op. */
 void s3_payload_put(struct s3_op *op, struct object_put_args *args);
 /* Does the work of object_put_args.body_ended, for a PUT whose arg is not the op. */
 int s3_payload_ended(void *op, const struct object_put_sums *sums);

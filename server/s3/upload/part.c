@@ -4,8 +4,7 @@
  *
  * The gateway computes a checksum of each part, with the upload's algorithm or the default one, and
  * verifies the one that the client sent. Source: Amazon S3 API reference. */
-#include <stdio.h>
-
+#include "server/http/token.h"
 #include "server/s3/meta/compression.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/object/copy.h"
@@ -20,7 +19,6 @@ struct part_op {
   struct s3_upload upload;
   unsigned number;
   char note[CHECKSUM_TEXT_MAX + 1]; /* the part's checksum, once the body has ended */
-  char words[160];
   /* Only a copy uses the rest. */
   struct s3_copy_source source;
   struct s3_copy_part part;
@@ -64,11 +62,6 @@ static int part_ended(void *arg, const struct object_put_sums *sums) {
   return err;
 }
 
-static void part_want_body(void *arg) {
-  struct s3_op *op = arg;
-  http_continue(op->req);
-}
-
 static void part_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   const struct part_op *p = op->state;
@@ -96,11 +89,10 @@ static enum s3_error part_sum_check(struct s3_op *op, struct part_op *p) {
   /* A presigned URL carries the checksum in its query, where kofn ignores the value (payload.h). */
   bool may_omit = !sum->demanded || s3_param(op, checksum_header(sum->kind)).data;
   if (!sum->on || (sent ? op->payload.sum_kind == sum->kind : may_omit)) return S3E_NONE;
-  snprintf(p->words, sizeof p->words,
-           "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
-           checksum_name(sum->kind), sent ? checksum_name(op->payload.sum_kind) : "null");
-  op->refusal = p->words;
-  return S3E_INVALID_REQUEST;
+  return s3_refuse(
+      op, S3E_INVALID_REQUEST,
+      "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
+      checksum_name(sum->kind), sent ? checksum_name(op->payload.sum_kind) : "null");
 }
 
 /* A part is encrypted like the upload, whose key a client must send again. */
@@ -122,7 +114,7 @@ static void part_put(struct s3_op *op) {
                                   .number = p->number,
                                   .body = put.body,
                                   .content_md5 = put.content_md5,
-                                  .want_body = part_want_body,
+                                  .want_body = put.want_body,
                                   .sums = put.sums | part_sums(p),
                                   .body_ended = part_ended,
                                   .note = part_note(p),
@@ -135,11 +127,7 @@ static void part_put(struct s3_op *op) {
 void s3_upload_part(struct s3_op *op) {
   struct part_op *p = part_begin(op);
   if (!p) return;
-  if (!op->req->has_length && !op->req->chunked)
-    s3_answer_error(op, S3E_MISSING_LENGTH);
-  else if (op->source->length != BODY_LENGTH_UNKNOWN && op->source->length > OBJECT_BYTES_MAX)
-    s3_answer_error(op, S3E_ENTITY_TOO_LARGE);
-  else
+  if (!s3_answer_if_refused(op, s3_payload_check_length(op, false)))
     s3_upload_need(op, &p->upload, part_put);
 }
 
@@ -155,11 +143,8 @@ static enum s3_error part_range(struct s3_op *op, uint64_t size, uint64_t *offse
       "are the zero-based offsets of the first and last bytes to copy";
   if (!slice_starts_with(text, SLICE_LIT("bytes="))) return S3E_INVALID_ARGUMENT;
   text = slice_of(text.data + 6, text.len - 6);
-  const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : nullptr;
-  if (!dash) return S3E_INVALID_ARGUMENT;
-  size_t at = (size_t)(dash - text.data);
-  if (xml_number(slice_of(text.data, at), UINT64_MAX, &first) < 0 ||
-      xml_number(slice_of(dash + 1, text.len - at - 1), UINT64_MAX, &last) < 0 || last < first)
+  if (xml_number(http_cut(&text, '-'), UINT64_MAX, &first) < 0 ||
+      xml_number(text, UINT64_MAX, &last) < 0 || last < first)
     return S3E_INVALID_ARGUMENT;
   op->refusal = nullptr;
   if (last >= size) {
