@@ -139,10 +139,21 @@ static void marked_soon(void *arg, int err, const struct bucket_info *info) {
 
 /* ---- in the row ---- */
 
-static void amend_again(void *arg) {
+static void amend_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   const struct s3_amend *a = op->state;
-  if (latch_take_to_read(op->latch, amend_again, op)) a->again(op);
+  op->running.get = nullptr;
+  if (s3_answer_failed(op, err, false)) return;
+  op->body.len = 0; /* of an earlier round */
+  if (!s3_answer_if_gone(op)) a->change(op, row);
+  object_get_close(get);
+}
+
+static const struct object_get_ops amend_get_ops = {amend_found, s3_version_unread};
+
+static void amend_again(void *arg) {
+  struct s3_op *op = arg;
+  if (latch_take_to_read(op->latch, amend_again, op)) s3_version_look(op, &amend_get_ops);
 }
 
 static void amend_done(void *arg, int err) {
@@ -197,9 +208,8 @@ static void amend_row(struct s3_op *op, const struct row *row) {
 }
 
 void s3_amend_begin(struct s3_op *op) {
-  const struct s3_amend *a = op->state;
   op->latch = latch_try_exclusive(op->s3->objects, op->bucket.pool, &op->bucket.uuid, op->key);
-  a->again(op);
+  s3_version_look(op, &amend_get_ops);
 }
 
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {

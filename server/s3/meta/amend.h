@@ -15,11 +15,12 @@
 
 /* The handler's op->state must begin with this struct, and the handler fills its first members. */
 struct s3_amend {
-  const char *name;                /* of the attribute */
-  unsigned keeps;                  /* S3_ATTRS_*: what else of the row stays */
-  int status;                      /* of the answer */
-  void (*again)(struct s3_op *op); /* the version has to be looked for anew */
-  struct slice value;              /* none where it is empty */
+  const char *name; /* of the attribute */
+  unsigned keeps;   /* S3_ATTRS_*: what else of the row stays */
+  int status;       /* of the answer */
+  /* Gets the version in each round, and calls s3_amend or answers. */
+  void (*change)(struct s3_op *op, const struct row *row);
+  struct slice value; /* none where it is empty */
   struct object_version version;
   struct revision in_row;
   bool older, foreign;
@@ -29,10 +30,10 @@ struct s3_amend {
 /* Returns the revision of one attribute of a version. */
 struct revision s3_amend_revision(const struct object_version *version, struct slice value);
 
-/* Tries the key's latch, and calls `again` for the first look. */
+/* Tries the key's latch, and looks for the version that the request names. */
 void s3_amend_begin(struct s3_op *op);
 /* Sets the attribute of the found version to `value`, which lives as long as the op. It then
- * answers, or calls `again`. It does not need `row` after it returns. */
+ * answers, or looks again. It does not need `row` after it returns. */
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value);
 
 #endif

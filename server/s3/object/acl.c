@@ -36,7 +36,6 @@ static void acl_change(struct s3_op *op, const struct row *row) {
   const struct acl_op *a = op->state;
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct slice acl;
-  op->body.len = 0; /* of an earlier round */
   if (s3_rights_sent(op).data) {
     s3_amend(op, row, s3_rights_attr(op).value);
     return;
@@ -47,22 +46,7 @@ static void acl_change(struct s3_op *op, const struct row *row) {
 
 static void acl_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  if (!op->state || err < 0) {
-    s3_version_now(op->s3, &op->bucket, op->key, get, err, row, acl_known, op);
-    return;
-  }
-  op->running.get = nullptr;
-  /* The answer only ends the op. */
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL);
-  else
-    acl_change(op, row);
-  object_get_close(get);
-}
-
-static void acl_begin(struct s3_op *op) {
-  static const struct object_get_ops ops = {acl_found, s3_version_unread};
-  s3_version_look(op, &ops);
+  s3_version_now(op->s3, &op->bucket, op->key, get, err, row, acl_known, op);
 }
 
 static void acl_read(struct s3_op *op, struct slice body) {
@@ -73,12 +57,13 @@ static void acl_read(struct s3_op *op, struct slice body) {
       .name = s3_rights_sent(op).data ? (const char *)s3_rights_attr(op).name.data : S3_ACL_ATTR,
       .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_TAGS | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
       .status = 200,
-      .again = acl_begin};
+      .change = acl_change};
   s3_amend_begin(op);
 }
 
 void s3_get_object_acl(struct s3_op *op) {
-  acl_begin(op);
+  static const struct object_get_ops ops = {acl_found, s3_version_unread};
+  s3_version_look(op, &ops);
 }
 
 void s3_put_object_acl(struct s3_op *op) {

@@ -59,51 +59,36 @@ static void tags_known(void *arg, struct object_get *get, int err, const struct 
   object_get_close(get);
 }
 
-static void tags_found(void *arg, struct object_get *get, int err, const struct row *row) {
-  struct s3_op *op = arg;
-  const struct tags_op *t = op->state;
-  if (!t || err < 0) {
-    s3_version_as_asked(op, get, err, row, tags_known);
-    return;
-  }
-  op->running.get = nullptr;
-  if (op->gone) {
-    s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
-  } else {
-    op->body.len = 0; /* of an earlier round */
-    s3_amend(op, row, slice_of(t->stored, t->stored_len));
-  }
-  object_get_close(get);
+static void tags_found(void *op, struct object_get *get, int err, const struct row *row) {
+  s3_version_as_asked(op, get, err, row, tags_known);
 }
 
-static void tags_begin(struct s3_op *op) {
-  static const struct object_get_ops ops = {tags_found, s3_version_unread};
-  s3_version_look(op, &ops);
+static void tags_change(struct s3_op *op, const struct row *row) {
+  const struct tags_op *t = op->state;
+  s3_amend(op, row, slice_of(t->stored, t->stored_len));
 }
 
 static void tags_read(struct s3_op *op, struct slice body) {
   struct tags_op *t = op->state;
-  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   int err = s3_tags_from_xml(&t->tags, body);
   if (err < 0) {
-    enum s3_error e = s3_tags_error(&t->tags);
     op->refusal = t->tags.words;
-    s3_answer_refusal(op, err == ERR_INVALID ? e : S3E_SLOW_DOWN);
+    s3_answer_refusal(op, err == ERR_INVALID ? s3_tags_error(&t->tags) : S3E_SLOW_DOWN);
     return;
   }
   if (t->tags.count > 0) s3_tags_encode(&t->tags, &w);
   if (w.len > 0) memcpy(t->stored, w.data, w.len);
   t->stored_len = w.len;
-  bool failed = w.failed;
-  byte_writer_free(&w);
-  if (failed)
+  if (w.failed)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else
     s3_amend_begin(op);
 }
 
 void s3_object_tagging_get(struct s3_op *op) {
-  tags_begin(op);
+  static const struct object_get_ops ops = {tags_found, s3_version_unread};
+  s3_version_look(op, &ops);
 }
 
 void s3_object_annotations(struct s3_op *op) {
@@ -111,7 +96,7 @@ void s3_object_annotations(struct s3_op *op) {
     s3_answer_error_words(op, S3E_NOT_IMPLEMENTED,
                           "GetObjectAnnotation is not offered by this server.");
   else
-    tags_begin(op);
+    s3_object_tagging_get(op);
 }
 
 static bool tags_state(struct s3_op *op, int status) {
@@ -122,7 +107,7 @@ static bool tags_state(struct s3_op *op, int status) {
       .name = S3_TAGS_ATTR,
       .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_ACL | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
       .status = status,
-      .again = tags_begin};
+      .change = tags_change};
   return true;
 }
 
