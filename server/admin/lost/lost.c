@@ -53,7 +53,7 @@ static _waits_ int lost_note(struct lost_scan *scan, const struct bucket_info *b
                              struct slice key, struct byte_writer *ret) {
   struct s3 *s3 = &container_of(scan, struct lost_search, scan)->worker->s3;
   _cleanup_(s3_settings_unrefp) struct s3_settings *settings = nullptr;
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   struct slice bytes = {0};
   if (await_settings(s3, bucket, &settings) < 0) return 0;
   struct s3_settings local = *settings;

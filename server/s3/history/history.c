@@ -23,7 +23,7 @@ _waits_ int s3_history_read(struct object_layer *o, const struct bucket_info *bu
   err = await_doc_read(o, &set, slice_of(name, upload_key(key, &row->op_id, name)), &ret->said);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
   ret->entry = s3_history_entry_at(row, ret->said.text, at_ms);
-  const struct slice lock = row_attr_find(&(struct row){.attrs_raw = ret->said.text}, S3_LOCK_ATTR);
+  const struct slice lock = s3_attr_find(ret->said.text, S3_LOCK_ATTR);
   return s3_lock_decode(lock.data ? lock : row_attr_find(row, S3_LOCK_ATTR), &ret->lock);
 }
 

@@ -20,11 +20,11 @@ struct undo {
   size_t offset, end;
 };
 
-static struct slice attr_find(struct slice attrs, const char *name) {
+struct slice s3_attr_find(struct slice attrs, const char *name) {
   return row_attr_find(&(struct row){.attrs_raw = attrs}, name);
 }
 
-static void attr_put(struct byte_writer *w, struct slice name, struct slice value) {
+void s3_attr_put(struct byte_writer *w, struct slice name, struct slice value) {
   put_str16(w, name);
   put_str16(w, value);
 }
@@ -70,26 +70,26 @@ static bool journal_thin(struct byte_writer *w) {
 void s3_journal_set(struct slice attrs, const char *name, struct slice value, uint64_t now_ms,
                     struct byte_writer *w) {
   _cleanup_(byte_writer_free) struct byte_writer journal = {.max = UINT16_MAX};
-  const struct slice old = attr_find(attrs, name);
+  const struct slice old = s3_attr_find(attrs, name);
   struct attr attr;
-  put_bytes(&journal, attr_find(attrs, JOURNAL_ATTR));
+  put_bytes(&journal, s3_attr_find(attrs, JOURNAL_ATTR));
   for (unsigned field = 0; field < FIELDS; field++)
     if (strcmp(name, field_names[field]) == 0 && !(old.data && slice_eq(old, value)))
       undo_put(&journal, (struct undo){now_ms, (uint8_t)field, old});
   while (journal.len > S3_JOURNAL_BYTES_MAX && journal_thin(&journal)) continue;
   for (size_t at = 0; row_attr(&(struct row){.attrs_raw = attrs}, &at, &attr);)
     if (!slice_eq(attr.name, slice_str(name)) && !slice_eq(attr.name, SLICE_LIT(JOURNAL_ATTR)))
-      attr_put(w, attr.name, attr.value);
-  attr_put(w, slice_str(name), value);
-  if (journal.len) attr_put(w, SLICE_LIT(JOURNAL_ATTR), slice_of(journal.data, journal.len));
+      s3_attr_put(w, attr.name, attr.value);
+  s3_attr_put(w, slice_str(name), value);
+  if (journal.len) s3_attr_put(w, SLICE_LIT(JOURNAL_ATTR), slice_of(journal.data, journal.len));
   w->failed |= journal.failed;
 }
 
 static struct slice value_at(struct slice attrs, enum field field, uint64_t at_ms) {
-  const struct slice journal = attr_find(attrs, JOURNAL_ATTR);
+  const struct slice journal = s3_attr_find(attrs, JOURNAL_ATTR);
   for (struct undo u = {0}; !SITE_MUTANT(journal_unread) && undo_next(journal, &u);)
     if (u.field == field && u.until_ms > at_ms) return u.value;
-  return attr_find(attrs, field_names[field]);
+  return s3_attr_find(attrs, field_names[field]);
 }
 
 struct attr s3_arrival_attr(const struct s3_arrival *arrival, uint8_t out[S3_ARRIVAL_BYTES]) {
@@ -118,7 +118,7 @@ struct slice s3_loss_encode(bool lost, uint64_t now_ms, uint8_t out[S3_LOSS_BYTE
 struct s3_history_entry s3_history_entry_at(const struct row *row, struct slice attrs,
                                             uint64_t at_ms) {
   const struct slice loss = value_at(attrs, FIELD_LOSS, at_ms);
-  const struct slice sender = attr_find(attrs, S3_SENDER_ATTR);
+  const struct slice sender = s3_attr_find(attrs, S3_SENDER_ATTR);
   struct s3_arrival arrival = {row->mtime_ms};
   arrival_find(row, &arrival);
   struct s3_history_entry e = {arrival.time_ms, arrival.time_ms, .sender = arrival.sender};
@@ -145,8 +145,8 @@ int s3_history_attrs_at(const struct row *row, struct slice attrs, uint64_t at_m
   if (retention.data && s3_lock_decode(retention, &source.lock) < 0) return ERR_CORRUPT;
   if (SITE_MUTANT(own_lock_restored)) source.lock = own;
   source.lock.hold = own.hold; /* The legal hold of a replica is always that of its source. */
-  if (rights.data) attr_put(w, SLICE_LIT(S3_RIGHTS_ATTR), rights);
-  if (tags.data) attr_put(w, SLICE_LIT(S3_TAGS_ATTR), tags);
-  attr_put(w, SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&source.lock, text));
+  if (rights.data) s3_attr_put(w, SLICE_LIT(S3_RIGHTS_ATTR), rights);
+  if (tags.data) s3_attr_put(w, SLICE_LIT(S3_TAGS_ATTR), tags);
+  s3_attr_put(w, SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&source.lock, text));
   return 0;
 }

@@ -18,6 +18,10 @@
 #define S3_LOSS_ATTR ATTR_FOREIGN ":loss"
 #define S3_SENDER_ATTR ATTR_FOREIGN ":sender" /* It replaces the sender of the arrival. */
 
+/* These read and write attributes that are encoded as in a row. */
+struct slice s3_attr_find(struct slice attrs, const char *name);
+void s3_attr_put(struct byte_writer *w, struct slice name, struct slice value);
+
 #define S3_ARRIVAL_BYTES 33
 struct s3_arrival {
   uint64_t time_ms;

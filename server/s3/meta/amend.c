@@ -200,7 +200,7 @@ static void amend_row(struct s3_op *op, const struct row *row) {
                                    .latch = op->latch,
                                    .attrs = op->write.attrs,
                                    .attr_count = op->write.attr_count};
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   const struct s3_change change = amend_change(op);
   int err = s3_change_note(&change, amend_kind(a), &note, &args.note);
   if (err == 0) err = object_amend_start(op->s3->objects, &args, amend_done, op);

@@ -103,11 +103,10 @@ static void want_copies(const struct s3_change *c, enum feed_kind kind, struct b
   }
 }
 
-int s3_change_note(const struct s3_change *c, enum feed_kind kind, struct s3_note *note,
+int s3_change_note(const struct s3_change *c, enum feed_kind kind, struct byte_writer *w,
                    struct slice *ret_bytes) {
   _cleanup_(byte_writer_free) struct byte_writer wants = {.max = NOTE_ROOM_BYTES};
   _cleanup_(byte_writer_free) struct byte_writer detail = {.max = NOTE_ROOM_BYTES};
-  struct byte_writer *w = &note->bytes;
   want_events(c, kind, &wants, &detail);
   want_copies(c, kind, &wants);
   if (wants.len > 0) {
@@ -135,7 +134,7 @@ struct renewal {
 
 static void renewal_configured(void *arg, int err, struct s3_settings *settings) {
   struct renewal *r = arg;
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   struct slice bytes = {0};
   r->change.settings = settings;
   if (err == 0) err = s3_change_note(&r->change, r->kind, &note, &bytes);
@@ -168,7 +167,7 @@ static bool renewal_begin(void *arg, struct object_put *put) {
 
 int s3_change_put(struct s3_change change, const struct object_put_args *args, object_put_cb cb,
                   void *arg, struct object_put **ret_put) {
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   struct object_put_args noted = *args;
   noted.compression = s3_compression(change.settings);
   enum feed_kind kind = FEED_CREATED;
@@ -189,7 +188,7 @@ int s3_change_put(struct s3_change change, const struct object_put_args *args, o
 
 int s3_change_complete(struct s3_change change, const struct upload_complete_args *args,
                        upload_complete_cb cb, void *arg) {
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   struct upload_complete_args noted = *args;
   int err = s3_change_note(&change, FEED_CREATED, &note, &noted.note);
   return err < 0 ? err : upload_complete_start(change.s3->objects, &noted, cb, arg);

@@ -29,17 +29,10 @@ static inline struct s3_change s3_change_by(const struct s3_op *op, struct slice
   return (struct s3_change){op->s3, op, &op->bucket, op->settings, key, type, .latch = op->latch};
 }
 
-/* The caller zeroes this, and frees it once the write has started. */
-struct s3_note {
-  struct byte_writer bytes;
-};
-static inline void s3_note_free(struct s3_note *note) {
-  byte_writer_free(&note->bytes);
-}
-/* ret_bytes borrows from `note`, and is empty if no consumer wants the change. The error is
- * -ENOMEM. */
+/* The caller zeroes `note`, and frees it once the write has started. ret_bytes borrows from it, and
+ * is empty if no consumer wants the change. The error is -ENOMEM. */
 _must_check_ int s3_change_note(const struct s3_change *change, enum feed_kind kind,
-                                struct s3_note *note, struct slice *ret_bytes);
+                                struct byte_writer *note, struct slice *ret_bytes);
 
 /* These work like object_put_start and upload_complete_start, with the change's note. Where
  * the configuration has remotes, a PUT looks at the settings again after its body, so what the

@@ -276,9 +276,8 @@ struct attr s3_import_claim(const char *name) {
 }
 
 enum s3_error s3_import_may_set(struct s3_op *op, struct slice attrs, const char *name) {
-  const struct row has = {.attrs_raw = attrs};
   const bool yields = op->import.on && !op->import.version.replica;
-  return yields && row_attr_find(&has, claim_name(name)).data ? refuse_change(op) : S3E_NONE;
+  return yields && s3_attr_find(attrs, claim_name(name)).data ? refuse_change(op) : S3E_NONE;
 }
 
 enum s3_error s3_import_register(struct s3_op *op, const struct s3_register *r, const char *name,

@@ -66,7 +66,7 @@ int s3_lock_change(struct s3_change change, const struct object_version *version
 struct version_kill {
   struct s3 *s3;
   struct s3_change change;
-  struct s3_note note;
+  struct byte_writer note;
   struct slice note_bytes;
   struct bucket_info bucket;
   uint8_t key_bytes[OBJECT_KEY_BYTES_MAX];
@@ -88,7 +88,7 @@ static void kill_end(struct version_kill *k, const struct object_kill_result *re
   latch_free(k->latch);
   k->s3->objects->running--;
   k->cb(k->arg, result);
-  s3_note_free(&k->note);
+  byte_writer_free(&k->note);
   free(k);
 }
 

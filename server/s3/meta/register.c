@@ -20,11 +20,6 @@ bool s3_register_raced(int err) {
 
 /* ---- attributes ---- */
 
-static void attr_write(struct byte_writer *w, struct slice name, struct slice value) {
-  put_str16(w, name);
-  put_str16(w, value);
-}
-
 int s3_register_parse(struct slice attrs, struct slice *ret_attrs) {
   const struct row said = {.attrs_raw = attrs};
   struct attr attr;
@@ -41,8 +36,8 @@ void s3_register_set(struct slice attrs, struct slice name, struct slice value,
   struct attr attr;
   size_t at = 0;
   while (row_attr(&said, &at, &attr))
-    if (!slice_eq(attr.name, name)) attr_write(w, attr.name, attr.value);
-  attr_write(w, name, value);
+    if (!slice_eq(attr.name, name)) s3_attr_put(w, attr.name, attr.value);
+  s3_attr_put(w, name, value);
 }
 
 unsigned s3_register_overlay(const struct row *row, struct slice attrs, struct byte_writer *w) {
@@ -51,22 +46,21 @@ unsigned s3_register_overlay(const struct row *row, struct slice attrs, struct b
   unsigned count = 0;
   size_t at = 0;
   for (; row_attr(&said, &at, &attr); count += attr.value.len > 0)
-    if (attr.value.len > 0) attr_write(w, attr.name, attr.value);
+    if (attr.value.len > 0) s3_attr_put(w, attr.name, attr.value);
   for (size_t own = 0; row_attr(row, &own, &attr);) {
     struct attr newer = {.name = {nullptr, 0}};
     bool replaced = false;
     for (at = 0; !replaced && row_attr(&said, &at, &newer);)
       replaced = slice_eq(newer.name, attr.name);
     if (replaced) continue;
-    attr_write(w, attr.name, attr.value);
+    s3_attr_put(w, attr.name, attr.value);
     count++;
   }
   return count;
 }
 
 struct slice s3_register_get(const struct s3_register *r, const char *name) {
-  const struct row said = {.attrs_raw = r->attrs};
-  return row_attr_find(&said, name);
+  return s3_attr_find(r->attrs, name);
 }
 
 /* ---- find and change ---- */
@@ -112,28 +106,28 @@ struct register_write {
   char etag[ETAG_BYTES_MAX + 1];
   struct latch *latch;
   struct byte_writer text;
-  struct s3_note note;
+  struct byte_writer note;
   void (*cb)(void *arg, int err);
   void *arg;
 };
 
 static void write_free(struct register_write *w) {
   byte_writer_free(&w->text);
-  s3_note_free(&w->note);
+  byte_writer_free(&w->note);
   free(w);
 }
 
 static int write_start(const struct register_write *w) {
   return doc_write_noted_start(w->o, &w->set, slice_of(w->at, w->at_len),
                                slice_of(w->text.data, w->text.len), w->etag[0] ? w->etag : nullptr,
-                               slice_of(w->note.bytes.data, w->note.bytes.len), w->cb, w->arg);
+                               slice_of(w->note.data, w->note.len), w->cb, w->arg);
 }
 
 static void write_stamped(void *arg, int err, const struct id128 *stamp) {
   struct register_write *w = arg;
   latch_set_tentative(w->latch, true); /* The write may need a buffer that a waiter has. */
   if (err == 0) {
-    feed_note_stamp(w->note.bytes.data, stamp);
+    feed_note_stamp(w->note.data, stamp);
     err = write_start(w);
   }
   if (err < 0) w->cb(w->arg, err);

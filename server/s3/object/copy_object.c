@@ -245,7 +245,7 @@ static void copy_amended(void *arg, int err) {
 
 static int copy_amend_start(struct s3_op *op, const struct row *row) {
   struct copy_op *c = op->state;
-  _cleanup_(s3_note_free) struct s3_note note = {};
+  _cleanup_(byte_writer_free) struct byte_writer note = {};
   const struct s3_change change = s3_change_by(op, op->key, S3_EVENT_COPY);
   struct object_amend_args args = {.bucket = &op->bucket,
                                    .key = op->key,

@@ -34,9 +34,8 @@ static _waits_ int loss_write(struct s3_op *op, const struct s3_history_version 
   if (v->entry.lost != i->lost)
     attr_change(&attrs, S3_LOSS_ATTR, s3_loss_encode(i->lost, now_ms, loss), now_ms);
   /* The source has lifted its hold before the deletion, and cannot copy that change any more. */
-  const bool set_here = row_attr_find(&(struct row){.attrs_raw = v->said.text},
-                                      (const char *)s3_import_claim(S3_LOCK_ATTR).name.data)
-                            .data;
+  const bool set_here =
+      s3_attr_find(v->said.text, (const char *)s3_import_claim(S3_LOCK_ATTR).name.data).data;
   if (i->lost && v->lock.hold == S3_HOLD_ON && !set_here) {
     const struct s3_lock lifted = {v->lock.mode, v->lock.until_ms, S3_HOLD_OFF};
     attr_change(&attrs, S3_LOCK_ATTR, s3_lock_encode(&lifted, text), now_ms);

@@ -169,7 +169,7 @@ static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
 
 /* Refuses headers that would fail the complete, when the client has sent all parts. */
 static enum s3_error create_check_size(struct s3_op *op) {
-  _cleanup_(s3_note_free) struct s3_note note = {0};
+  _cleanup_(byte_writer_free) struct byte_writer note = {0};
   const struct s3_change change = s3_change_by(op, op->key, S3_EVENT_COMPLETE);
   struct slice bytes;
   if (s3_change_note(&change, FEED_CREATED, &note, &bytes) < 0) return S3E_SLOW_DOWN;
