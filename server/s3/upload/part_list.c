@@ -148,13 +148,15 @@ static enum s3_error part_sizes_check(const struct s3_parts *list, const struct 
   return S3E_NONE;
 }
 
-static enum s3_error etag_compose(const struct upload_part *parts, struct upload_choice *choice) {
+/* Writes the ETag of an object of the listed parts. S3E_INTERNAL: a part's ETag is no MD5. */
+static enum s3_error etag_compose(const struct s3_parts *list, char *etag, size_t etag_bytes) {
   struct digest d;
   uint8_t md5[MD5_LEN];
   char hex[2 * MD5_LEN + 1];
   if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
-  for (unsigned i = 0; i < choice->count; i++) {
-    if (hex_decode(slice_str(parts[choice->chosen[i]].md5), md5, sizeof md5) < 0) {
+  for (unsigned i = 0; i < list->count; i++) {
+    const struct slice listed = s3_etag_bare(xml_child_text(list->listed[i].node, "ETag"));
+    if (hex_decode(listed, md5, sizeof md5) < 0) {
       digest_abort(&d);
       return S3E_INTERNAL;
     }
@@ -162,7 +164,7 @@ static enum s3_error etag_compose(const struct upload_part *parts, struct upload
   }
   digest_end(&d, md5);
   hex_encode(md5, sizeof md5, hex);
-  snprintf(choice->etag, sizeof choice->etag, "%s-%u", hex, choice->count);
+  snprintf(etag, etag_bytes, "%s-%u", hex, list->count);
   return S3E_NONE;
 }
 
@@ -272,20 +274,10 @@ static enum s3_error size_check(const struct upload_part *parts, const struct up
 }
 
 enum s3_error s3_parts_match(const struct s3_parts *list, const char *etag) {
-  struct digest d;
-  uint8_t md5[MD5_LEN] = {0};
-  char hex[2 * MD5_LEN + 1], listed[ETAG_BYTES_MAX + 1];
-  bool same = true;
-  if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
-  for (unsigned i = 0; i < list->count; i++) {
-    same &= hex_decode(s3_etag_bare(xml_child_text(list->listed[i].node, "ETag")), md5,
-                       sizeof md5) >= 0;
-    digest_update(&d, md5, sizeof md5);
-  }
-  digest_end(&d, md5);
-  hex_encode(md5, sizeof md5, hex);
-  snprintf(listed, sizeof listed, "%s-%u", hex, list->count);
-  return same && strcmp(listed, etag) == 0 ? S3E_NONE : S3E_NO_SUCH_UPLOAD;
+  char listed[ETAG_BYTES_MAX + 1];
+  const enum s3_error refused = etag_compose(list, listed, sizeof listed);
+  if (refused == S3E_SLOW_DOWN) return refused;
+  return !refused && strcmp(listed, etag) == 0 ? S3E_NONE : S3E_NO_SUCH_UPLOAD;
 }
 
 enum s3_error s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
@@ -303,7 +295,7 @@ enum s3_error s3_parts_choose(const struct s3_parts *list, const struct s3_parts
   if (!refused && !claim->small_parts)
     refused = part_sizes_check(list, parts, choice->chosen, words);
   if (!refused) refused = size_check(parts, choice, claim, words);
-  if (!refused) refused = etag_compose(parts, choice);
+  if (!refused) refused = etag_compose(list, choice->etag, sizeof choice->etag);
   if (!refused) refused = sum_choose(list, parts, claim, sum, choice, words);
   if (!refused && sum->demanded) refused = sums_listed_check(list, parts, choice, sum, words);
   if (refused) free(TAKE(choice->chosen));

@@ -3,7 +3,6 @@
 #include "server/s3/upload/upload.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "config/base/alloc.h"
 #include "server/s3/dialect/behaviour.h"
@@ -26,7 +25,6 @@
 #define UPLOAD_IMPORTED "upload-imported" /* Its object gets no default checksum. */
 
 int s3_upload_id_parse(struct slice text, struct id128 *ret_id) {
-  if (text.len != UPLOAD_ID_TEXT_LEN) return ERR_INVALID;
   return hex_decode(text, ret_id->bytes, sizeof ret_id->bytes);
 }
 
@@ -93,35 +91,26 @@ void s3_upload_sum_xml(struct byte_writer *w, const struct s3_upload_sum *sum) {
 
 /* ---- looking one up ---- */
 
-struct upload_look {
-  struct s3_op *op;
-  struct s3_upload *upload;
-  void (*next)(struct s3_op *op);
-};
-
 static void upload_found(void *arg, int err, const struct row *row) {
-  struct upload_look look = *(struct upload_look *)arg;
-  free(arg);
-  if (err == 0 && !look.op->gone) {
-    s3_upload_of_row(row, look.upload);
-    look.next(look.op);
+  struct s3_upload *upload = arg;
+  struct s3_op *op = upload->op;
+  if (s3_answer_if_gone(op)) return;
+  if (err < 0) {
+    s3_answer_error(op, s3_upload_error(op, err));
     return;
   }
-  s3_answer_error(look.op, look.op->gone ? S3E_INTERNAL : s3_upload_error(look.op, err));
+  s3_upload_of_row(row, upload);
+  upload->next(op);
 }
 
 void s3_upload_need(struct s3_op *op, struct s3_upload *upload, void (*next)(struct s3_op *op)) {
-  if (s3_upload_id_parse(s3_param(op, "uploadId"), &upload->id) < 0) {
+  upload->op = op;
+  upload->next = next;
+  if (s3_upload_id_parse(s3_param(op, "uploadId"), &upload->id) < 0)
     s3_answer_error(op, S3E_NO_SUCH_UPLOAD);
-    return;
-  }
-  struct upload_look *look = malloc(sizeof *look);
-  if (look) *look = (struct upload_look){op, upload, next};
-  if (look && upload_find_start(op->s3->objects, &op->bucket, op->key, &upload->id, upload_found,
-                                look) == 0)
-    return;
-  free(look);
-  s3_answer_error(op, S3E_SLOW_DOWN);
+  else if (upload_find_start(op->s3->objects, &op->bucket, op->key, &upload->id, upload_found,
+                             upload) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 /* ---- create ---- */

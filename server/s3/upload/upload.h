@@ -20,6 +20,9 @@ struct s3_upload {
   char sse[S3_SSE_TEXT_BYTES];                 /* how its parts are encrypted */
   char digest_key_id[DIGEST_KEY_ID_LEN + 1];   /* and their digests */
   bool imported;
+  /* These belong to s3_upload_need. */
+  struct s3_op *op;
+  void (*next)(struct s3_op *op);
 };
 
 /* An upload id as text, or ERR_INVALID. */
