@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/request/answer.h"
 
 void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, struct slice stored) {
   const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : nullptr;
@@ -27,12 +28,10 @@ void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, str
 void s3_lifecycle_abort_header(struct s3_op *op, uint64_t begun_ms) {
   const struct s3_lifecycle *rules = op->settings ? op->settings->lifecycle : nullptr;
   const struct s3_lifecycle_rule *rule;
-  char date[30];
   uint64_t at =
       rules ? s3_lifecycle_upload_ms(rules, op->key, begun_ms, DAY_MS, &rule) : UINT64_MAX;
   if (at == UINT64_MAX) return;
-  http_date_format(at, date);
-  http_header_add(op->req, "x-amz-abort-date", date);
+  s3_date_header(op, "x-amz-abort-date", at);
   http_header_add_slice(op->req, SLICE_LIT("x-amz-abort-rule-id"), rule->id);
 }
 

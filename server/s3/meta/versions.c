@@ -92,11 +92,9 @@ void s3_version_written(struct s3_op *op, bool keep, const struct id128 *op_id) 
 }
 
 void s3_version_marker_headers(struct s3_op *op, int err, const struct row *marker) {
-  char date[30];
   http_header_add(op->req, "x-amz-delete-marker", "true");
   s3_version_show(op, marker);
   if (err != ERR_DELETE_MARKER) return;
-  http_date_format(marker->mtime_ms, date);
-  http_header_add(op->req, "Last-Modified", date);
+  s3_date_header(op, "Last-Modified", marker->mtime_ms);
   http_header_add(op->req, "Allow", "DELETE");
 }

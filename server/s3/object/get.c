@@ -1,7 +1,6 @@
 /* get.c: GetObject and HeadObject: conditions and ranges on the version that was found, then the
  * stream. */
 #include <stdlib.h>
-#include <strings.h>
 
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
@@ -25,18 +24,6 @@
 #include "server/xml/read.h"
 #include "storage/object/digests.h"
 
-/* Attributes are stored in lower case; some scripts match the usual spelling. x-amz-* stay lower,
- * as S3 sends them. */
-static struct slice get_spelling(struct slice name) {
-  static const char *const usual[] = {"Content-Type",     "Content-Encoding", "Content-Disposition",
-                                      "Content-Language", "Cache-Control",    "Expires"};
-  for (size_t i = 0; i < ARRAY_LEN(usual); i++)
-    if (name.len == strlen(usual[i]) &&
-        strncasecmp((const char *)name.data, usual[i], name.len) == 0)
-      return slice_str(usual[i]);
-  return name;
-}
-
 /* Query parameters that replace what is stored, for this answer. */
 static const struct {
   const char *param, *header;
@@ -47,11 +34,16 @@ static const struct {
                  {"response-cache-control", "Cache-Control"},
                  {"response-expires", "Expires"}};
 
-static bool get_is_overridden(const struct s3_op *op, struct slice header) {
-  for (size_t i = 0; i < ARRAY_LEN(overrides); i++)
-    if (slice_eq(header, slice_str(overrides[i].header)) && s3_param(op, overrides[i].param).data)
-      return true;
-  return false;
+/* Attributes are stored in lower case; some scripts match the usual spelling. x-amz-* stay lower,
+ * as S3 sends them. */
+static void get_stored_header(struct s3_op *op, struct slice name, struct slice value) {
+  for (size_t i = 0; i < ARRAY_LEN(overrides); i++) {
+    if (!http_slice_is(name, overrides[i].param + strlen("response-"))) continue;
+    if (s3_param(op, overrides[i].param).data) return;
+    name = slice_str(overrides[i].header);
+    break;
+  }
+  http_header_add_slice(op->req, name, value);
 }
 
 /* Only signed requests may override headers. Otherwise any link could show a public object as an
@@ -97,8 +89,7 @@ static void get_attr_header(struct s3_op *op, const struct row *row, const struc
   if (slice_eq(attr->name, SLICE_LIT("x-amz-storage-class")) &&
       slice_eq(attr->value, SLICE_LIT("STANDARD")))
     return;
-  struct slice name = get_spelling(attr->name);
-  if (!get_is_overridden(op, name)) http_header_add_slice(op->req, name, attr->value);
+  get_stored_header(op, attr->name, attr->value);
 }
 
 static bool get_wants_sums(const struct s3_op *op) {
@@ -109,7 +100,6 @@ static bool get_wants_sums(const struct s3_op *op) {
 static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   struct attr attr;
   size_t at = 0;
-  char date[30];
   bool sums = whole && get_wants_sums(op);
   bool has_sum = false, has_type = false;
   while (row_attr(row, &at, &attr)) {
@@ -122,8 +112,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   }
   if (has_sum && !has_type) http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
   get_overrides(op);
-  http_date_format(row->mtime_ms, date);
-  http_header_add(op->req, "Last-Modified", date);
+  s3_date_header(op, "Last-Modified", row->mtime_ms);
   http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
   http_header_add(op->req, "Accept-Ranges", "bytes");
   http_header_add(op->req, "X-Content-Type-Options", "nosniff");
@@ -146,9 +135,7 @@ static bool get_if_range_holds(const struct s3_op *op, const struct row *row) {
 }
 
 static void get_not_modified(struct s3_op *op, const struct row *row) {
-  char date[30];
-  http_date_format(row->mtime_ms, date);
-  http_header_add(op->req, "Last-Modified", date);
+  s3_date_header(op, "Last-Modified", row->mtime_ms);
   http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
   s3_answer(op, 304, (struct slice){nullptr, 0});
 }
@@ -175,11 +162,6 @@ static void get_part_sum(struct s3_op *op, const struct row *row, const struct u
 /* Sends the object or a range. If `part` is not NULL, the range is that part, one of `parts`. */
 static void get_send(struct s3_op *op, struct object_get *get, const struct row *row,
                      const struct s3_range *range, const struct upload_part *part, unsigned parts) {
-  enum s3_error refused = part ? S3E_NONE : s3_sse_object(op, get, row);
-  if (refused) {
-    get_refuse(op, get, refused);
-    return;
-  }
   get_headers(op, row, !part && range->len == row->size);
   if (part) {
     get_part_sum(op, row, part);
@@ -209,11 +191,10 @@ struct get_part {
   unsigned number;
 };
 
-static void get_part_missing(struct s3_op *op, struct object_get *get, uint64_t number,
-                             unsigned count) {
+static enum s3_error get_part_missing(struct s3_op *op, uint64_t number, unsigned count) {
   s3_detail_number(op, "PartNumberRequested", number);
   s3_detail_number(op, "ActualPartCount", count);
-  get_refuse(op, get, S3E_INVALID_PART_NUMBER);
+  return S3E_INVALID_PART_NUMBER;
 }
 
 /* An object's parts count from 1, whatever numbers they were uploaded under: clients that ask for
@@ -227,7 +208,7 @@ static void get_part_found(void *arg, int err, const struct upload_part *parts, 
     return;
   }
   if (p.number > count) {
-    get_part_missing(p.op, p.get, p.number, count);
+    get_refuse(p.op, p.get, get_part_missing(p.op, p.number, count));
     return;
   }
   for (unsigned i = 0; i + 1 < p.number; i++) range.offset += parts[i].size;
@@ -236,77 +217,59 @@ static void get_part_found(void *arg, int err, const struct upload_part *parts, 
   get_send(p.op, p.get, p.row, &range, &parts[p.number - 1], count);
 }
 
-static void get_part(struct s3_op *op, struct object_get *get, const struct row *row) {
+static enum s3_error get_part(struct s3_op *op, struct object_get *get, const struct row *row) {
   uint64_t number;
-  if (http_header_find(op->req, "range").data) {
-    get_refuse(op, get, S3E_INVALID_REQUEST);
-    return;
-  }
-  if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) < 0 || number == 0) {
-    get_refuse(op, get, S3E_INVALID_ARGUMENT);
-    return;
-  }
-  if (row->manifest_len == 0) { /* an object of one PUT is one part */
-    struct s3_range range = {.partial = row->size > 0, .offset = 0, .len = row->size};
-    if (number == 1)
-      get_send(op, get, row, &range, nullptr, 0);
-    else
-      get_part_missing(op, get, number, 1);
-    return;
-  }
+  if (http_header_find(op->req, "range").data) return S3E_INVALID_REQUEST;
+  if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) < 0 || number == 0)
+    return S3E_INVALID_ARGUMENT;
+  if (row->manifest_len == 0 && number > 1) return get_part_missing(op, number, 1);
   enum s3_error refused = s3_sse_object(op, get, row); /* The seal covers the list of parts. */
-  if (refused) {
-    get_refuse(op, get, refused);
-    return;
+  if (refused) return refused;
+  if (row->manifest_len == 0) { /* an object of one PUT is one part */
+    get_send(op, get, row, &(struct s3_range){.partial = row->size > 0, .len = row->size}, nullptr,
+             0);
+    return S3E_NONE;
   }
   struct get_part *p = malloc(sizeof *p);
-  if (!p) {
-    get_refuse(op, get, S3E_SLOW_DOWN);
-    return;
-  }
+  if (!p) return S3E_SLOW_DOWN;
   *p = (struct get_part){op, get, row, (unsigned)number};
   op->running.get = nullptr; /* nothing to cancel: the parts come soon */
   s3_object_parts(op, get, row, p->number - 1, get_wants_sums(op) ? 1 : 0, get_part_found, p);
+  return S3E_NONE;
 }
 
-static void get_answer(struct s3_op *op, struct object_get *get, const struct row *row) {
+/* Answers, perhaps later, or returns an error for get_refuse. So does get_part. */
+static enum s3_error get_answer(struct s3_op *op, struct object_get *get, const struct row *row) {
   struct s3_range range = {.partial = false, .offset = 0, .len = row->size};
   struct slice asked = http_header_find(op->req, "range");
   uint64_t now = env_wall_ms(op->s3->objects->env);
   int condition = s3_conditions(op->req, row->etag, row->mtime_ms, now);
-  if (!get_overrides_are_safe(op, row)) {
-    op->refusal = "An anonymous request cannot override headers so that the object becomes a page.";
-    get_refuse(op, get, S3E_INVALID_REQUEST);
-    return;
-  }
-  if (condition == 412 && http_header_find(op->req, "if-match").data &&
-      object_get_etag_is_unknown(get)) {
-    op->refusal = "This host lacks the key that the ETag is encrypted with.";
-    get_refuse(op, get, S3E_UNAVAILABLE);
-    return;
-  }
+  if (!get_overrides_are_safe(op, row))
+    return s3_refuse(
+        op, S3E_INVALID_REQUEST,
+        "An anonymous request cannot override headers so that the object becomes a page.");
   if (condition == 304) {
     get_not_modified(op, row);
     object_get_close(get);
-    return;
+    return S3E_NONE;
   }
   if (condition == 412) {
     bool by_etag = http_header_find(op->req, "if-match").data; /* It overrides the date. */
+    if (by_etag && object_get_etag_is_unknown(get))
+      return s3_refuse(op, S3E_UNAVAILABLE,
+                       "This host lacks the key that the ETag is encrypted with.");
     s3_detail(op, "Condition", slice_str(by_etag ? "If-Match" : "If-Unmodified-Since"));
-    get_refuse(op, get, S3E_PRECONDITION);
-    return;
+    return S3E_PRECONDITION;
   }
-  if (s3_param(op, "partNumber").data) {
-    get_part(op, get, row);
-    return;
-  }
+  if (s3_param(op, "partNumber").data) return get_part(op, get, row);
   if (asked.data && get_if_range_holds(op, row) && s3_range_parse(asked, row->size, &range) < 0) {
     http_header_addf(op->req, "Content-Range", "bytes */%llu", (unsigned long long)row->size);
     s3_detail_range(op, asked, row->size);
-    get_refuse(op, get, S3E_INVALID_RANGE);
-    return;
+    return S3E_INVALID_RANGE;
   }
-  get_send(op, get, row, &range, nullptr, 0);
+  const enum s3_error refused = s3_sse_object(op, get, row);
+  if (!refused) get_send(op, get, row, &range, nullptr, 0);
+  return refused;
 }
 
 static void get_known(void *arg, struct object_get *get, int err, const struct row *row) {
@@ -320,12 +283,10 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
     s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
-  if (op->gone) {
-    get_refuse(op, get, S3E_INTERNAL); /* The answer only ends the op. */
-    return;
-  }
   op->running.get = get;
-  get_answer(op, get, row);
+  /* For a client that has gone, the answer only ends the op. */
+  const enum s3_error refused = op->gone ? S3E_INTERNAL : get_answer(op, get, row);
+  if (refused) get_refuse(op, get, refused);
 }
 
 static void get_found(void *arg, struct object_get *get, int err, const struct row *row) {

@@ -115,12 +115,10 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
   struct s3_op *op = arg;
   const struct attributes_op *a = op->state;
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  char date[30];
   if (err == 0) {
     attributes_xml(&w, a, parts, count);
     s3_version_show(op, a->row);
-    http_date_format(a->row->mtime_ms, date);
-    http_header_add(op->req, "Last-Modified", date);
+    s3_date_header(op, "Last-Modified", a->row->mtime_ms);
   }
   object_get_close(a->get);
   if (!s3_answer_failed(op, err, false)) s3_answer_xml(op, &w);

@@ -76,6 +76,12 @@ void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
   byte_writer_free(w);
 }
 
+void s3_date_header(struct s3_op *op, const char *name, uint64_t wall_ms) {
+  char date[30];
+  http_date_format(wall_ms, date);
+  http_header_add(op->req, name, date);
+}
+
 void s3_op_note_reason(struct s3_op *op, const char *reason) {
   free(op->log.reason);
   op->log.reason = strdup(reason);

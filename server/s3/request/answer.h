@@ -8,6 +8,8 @@
 void s3_answer(struct s3_op *op, int status, struct slice body);
 /* Answers with the XML in `w`, and frees that. */
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
+/* Adds a header with an HTTP date to the coming answer. */
+void s3_date_header(struct s3_op *op, const char *name, uint64_t wall_ms);
 void s3_op_note_reason(struct s3_op *op, const char *reason); /* of the coming 403, for the log */
 void s3_answer_error(struct s3_op *op, enum s3_error e);
 /* Answers if `err` is an error, as s3_op_error names it, and returns whether it has. */
