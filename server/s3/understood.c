@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/request/answer.h"
@@ -30,9 +31,8 @@ static const char *const list_params[] = {
 
 /* Signatures of version 2, jQuery's cache buster, the hints of MinIO's and Ceph's clients, and what
  * the redirect after a form's upload adds. */
-static const char *const harmless_params[] = {
-    "AWSAccessKeyId", "Expires",         "Signature", "_",   "metadata",
-    "unsorted",       "allow-unordered", "bucket",    "key", "etag"};
+static const char harmless_params[] =
+    "AWSAccessKeyId Expires Signature _ metadata unsorted allow-unordered bucket key etag";
 
 /* An operation that ignored one of these headers would do something else than the client asks. */
 static const struct {
@@ -56,12 +56,6 @@ static const char *const extension_headers[] = {"x-minio-source-etag", "x-minio-
                                                 "x-minio-source-replication-request",
                                                 "x-minio-source-replication-check"};
 static const char *const extension_params[] = {"minio-inventory", "ping"};
-
-static bool is_among(struct slice name, const char *const *names, size_t count) {
-  for (size_t i = 0; i < count; i++)
-    if (slice_eq(name, slice_str(names[i]))) return true;
-  return false;
-}
 
 /* ---- the query ---- */
 
@@ -87,7 +81,7 @@ static bool param_is_foreign(const struct s3_op *op, const struct s3_route *rout
   if (object || route->method == HTTP_M_HEAD) return false;
   /* S3 leaves the names that begin with "x-" to its clients. */
   return !http_slice_starts(p->name, "x-") && !asks_for_list(op) &&
-         !is_among(p->name, harmless_params, ARRAY_LEN(harmless_params));
+         !words_have(harmless_params, p->name);
 }
 
 static enum s3_error params_check(struct s3_op *op, const struct s3_route *route) {

@@ -1,8 +1,6 @@
 /* bucket.c: CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation. */
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "config/config.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
@@ -30,9 +28,7 @@ struct bucket_put {
 /* ---- PUT /bucket ---- */
 
 static void bucket_put_answer(struct s3_op *op) {
-  char location[S3_BUCKET_NAME_MAX + 2] = "/";
-  memcpy(location + 1, op->bucket_name, strlen(op->bucket_name) + 1);
-  http_header_add(op->req, "Location", location);
+  http_header_addf(op->req, "Location", "/%s", op->bucket_name);
   s3_answer(op, 200, (struct slice){nullptr, 0});
 }
 
@@ -82,31 +78,31 @@ static void bucket_put_done(void *arg, int err, const struct bucket_info *info) 
 /* ---- what S3 can be asked for and kofn cannot: directory buckets, namespaces, what is to come
  * ---- */
 
-static void bucket_put_not_offered(struct s3_op *op, struct slice name) {
-  char words[128];
-  snprintf(words, sizeof words, "CreateBucket with %.*s is not offered by this server.",
-           (int)MIN(name.len, (size_t)64), (const char *)name.data);
-  s3_answer_error_words(op, S3E_NOT_IMPLEMENTED, words);
+static enum s3_error bucket_put_not_offered(struct s3_op *op, struct slice name) {
+  return s3_refuse(op, S3E_NOT_IMPLEMENTED, "CreateBucket with %.*s is not offered by this server.",
+                   (int)MIN(name.len, (size_t)64), (const char *)name.data);
 }
 
-/* Returns the name of the first header that asks for a kind of bucket that kofn lacks, or data ==
- * NULL. All buckets share the global namespace. */
-static struct slice bucket_put_strange_header(const struct http_request *req) {
+/* Refuses a header that asks for a kind of bucket that kofn lacks. All buckets share the global
+ * namespace. */
+static enum s3_error bucket_put_check_headers(struct s3_op *op) {
+  const struct http_request *req = op->req;
   for (unsigned i = 0; i < req->header_count; i++) {
     const struct http_header *h = &req->headers[i];
     bool global = slice_eq(h->name, SLICE_LIT("x-amz-bucket-namespace")) &&
                   slice_eq(h->value, SLICE_LIT("global"));
     bool known = global || slice_eq(h->name, SLICE_LIT("x-amz-bucket-object-lock-enabled"));
-    if (slice_starts_with(h->name, SLICE_LIT("x-amz-bucket-")) && !known) return h->name;
+    if (slice_starts_with(h->name, SLICE_LIT("x-amz-bucket-")) && !known)
+      return bucket_put_not_offered(op, h->name);
   }
-  return (struct slice){nullptr, 0};
+  return S3E_NONE;
 }
 
 /* Does the same for the elements of the body. */
-static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
+static enum s3_error bucket_put_check_elements(struct s3_op *op, const struct xml_doc *doc) {
   const struct xml_node *n = doc->root ? xml_child(doc->root, nullptr) : nullptr;
   while (n && (xml_is(n, "LocationConstraint") || xml_is(n, "Tags"))) n = xml_next(n, nullptr);
-  return n ? n->name : (struct slice){nullptr, 0};
+  return n ? bucket_put_not_offered(op, n->name) : S3E_NONE;
 }
 
 /* ---- what CreateBucket takes ---- */
@@ -114,8 +110,6 @@ static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
 /* Reads the initial settings from the headers. */
 static enum s3_error bucket_put_headers(struct s3_op *op) {
   struct bucket_put *put = op->state;
-  static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
-                                      "ObjectWriter"};
   const struct http_request *req = op->req;
   struct slice locked = http_header_find(req, "x-amz-bucket-object-lock-enabled");
   if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
@@ -123,13 +117,11 @@ static enum s3_error bucket_put_headers(struct s3_op *op) {
   put->lock = locked.data && http_slice_is(locked, "true");
   if (s3_acl_is_ignored(op)) return S3E_NONE;
   put->ownership = http_header_find(req, "x-amz-object-ownership");
-  const bool enforced = put->ownership.data ? slice_eq(put->ownership, slice_str(kinds[0]))
+  const bool enforced = put->ownership.data ? slice_eq(put->ownership, SLICE_LIT(S3_OWNER_ENFORCED))
                                             : !op->s3->config->server.acls;
   enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
   enum s3_error refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
-  bool known = !put->ownership.data;
-  for (size_t i = 0; !known && i < ARRAY_LEN(kinds); i++)
-    known = slice_eq(put->ownership, slice_str(kinds[i]));
+  const bool known = !put->ownership.data || words_have(S3_OWNERSHIPS, put->ownership);
   if (!refused && !known) refused = S3E_INVALID_ARGUMENT;
   if (!refused && enforced && put->acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
   return refused;
@@ -149,7 +141,7 @@ static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc
   struct bucket_put *put = op->state;
   const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : nullptr;
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
-  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   if (!set) return S3E_NONE;
   int err = s3_tags_from_set(&tags, set);
   op->refusal = tags.words;
@@ -157,7 +149,6 @@ static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc
   if (tags.count == 0) return S3E_NONE;
   s3_tags_xml(&tags, &w);
   if (!w.failed) put->tags = s3_attrs_keep(op, slice_of(w.data, w.len));
-  byte_writer_free(&w);
   return put->tags.data ? s3_authorize_bucket_tags(op) : S3E_SLOW_DOWN;
 }
 
@@ -170,14 +161,10 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
   enum s3_error refused = S3E_NONE;
   if (body.len > 0)
     refused = s3_xml_read(body, S3_NEW_BUCKET_ELEMENTS_MAX, "CreateBucketConfiguration", &doc);
+  if (!refused) refused = bucket_put_check_elements(op, &doc);
+  if (!refused) refused = bucket_put_tags(op, &doc);
   if (s3_answer_if_refused(op, refused)) return;
   if (doc.root) location = xml_child_text(doc.root, "LocationConstraint");
-  struct slice strange = bucket_put_strange_element(&doc);
-  if (strange.data) {
-    bucket_put_not_offered(op, strange);
-    return;
-  }
-  if (s3_answer_if_refused(op, bucket_put_tags(op, &doc))) return;
   int pool = bucket_put_pool(op, location);
   if (pool < 0 && s3_behaviour(s3_bucket_dialect_for(op))->takes_any_location) {
     location.len = 0;
@@ -224,15 +211,10 @@ void s3_bucket_put(struct s3_op *op) {
                           "access key from `kofn site prepare`.");
     return;
   }
-  struct slice strange = bucket_put_strange_header(op->req);
-  if (strange.data) {
-    bucket_put_not_offered(op, strange);
-    return;
-  }
-  op->state = calloc(1, sizeof(struct bucket_put));
-  enum s3_error refused = op->state ? bucket_put_headers(op) : S3E_SLOW_DOWN;
-  if (s3_answer_if_refused(op, refused)) return;
-  s3_body_read(op, S3_TAGS_XML_BYTES_MAX, bucket_put_body);
+  if (s3_answer_if_refused(op, bucket_put_check_headers(op))) return;
+  if (!s3_op_state_new(op, sizeof(struct bucket_put))) return;
+  if (!s3_answer_if_refused(op, bucket_put_headers(op)))
+    s3_body_read(op, S3_TAGS_XML_BYTES_MAX, bucket_put_body);
 }
 
 /* ---- HEAD, DELETE, ?location ---- */

@@ -16,8 +16,6 @@ struct s3_cors {
   struct xml_doc doc;
 };
 
-static const char *const methods[] = {"GET", "PUT", "POST", "DELETE", "HEAD"};
-
 /* At most one '*'. */
 static bool one_star(struct slice s) {
   const uint8_t *star = s.len ? memchr(s.data, '*', s.len) : nullptr;
@@ -42,7 +40,7 @@ static int rule_check(const struct xml_node *rule) {
       fine = one_star(text) && header_text(text);
       origins++;
     } else if (xml_is(n, "AllowedMethod")) {
-      for (size_t i = 0; i < ARRAY_LEN(methods); i++) fine |= slice_eq(text, slice_str(methods[i]));
+      fine = words_have("GET PUT POST DELETE HEAD", text);
       verbs++;
     } else if (xml_is(n, "AllowedHeader")) {
       fine = one_star(text) && header_text(text);
@@ -117,7 +115,7 @@ static bool headers_allowed(const struct xml_node *rule, struct slice asked) {
 
 static void add_joined(struct http_request *req, const char *header, const struct xml_node *rule,
                        const char *name) {
-  struct byte_writer w = {.max = S3_CORS_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_CORS_BYTES_MAX};
   const struct xml_node *n = xml_child(rule, name);
   for (; n; n = xml_next(n, name)) {
     if (w.len > 0) put_bytes(&w, SLICE_LIT(", "));
@@ -125,12 +123,11 @@ static void add_joined(struct http_request *req, const char *header, const struc
   }
   if (w.len > 0 && !w.failed)
     http_header_add_slice(req, slice_str(header), slice_of(w.data, w.len));
-  byte_writer_free(&w);
 }
 
 /* The names that were asked for, as S3 writes them: in lower case, with a comma and a space. */
 static void add_asked(struct http_request *req, struct slice asked) {
-  struct byte_writer w = {.max = HTTP_HEAD_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = HTTP_HEAD_BYTES_MAX};
   while (asked.len > 0) {
     struct slice name = http_trim(http_cut(&asked, ','));
     if (name.len > 0 && w.len > 0) put_bytes(&w, SLICE_LIT(", "));
@@ -138,7 +135,6 @@ static void add_asked(struct http_request *req, struct slice asked) {
   }
   if (w.len > 0 && !w.failed)
     http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Headers"), slice_of(w.data, w.len));
-  byte_writer_free(&w);
 }
 
 static void add_origin(struct http_request *req, struct slice pattern) {

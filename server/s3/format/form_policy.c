@@ -7,6 +7,7 @@
 
 #include "config/util/decimal.h"
 #include "config/util/format.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
 
@@ -127,11 +128,8 @@ static enum s3_error policy_condition(struct policy_run *r, json_t *condition) {
 
 /* Fields that need no condition. */
 static bool policy_exempt(struct slice name) {
-  static const char *const exempt[] = {"policy", "signature", "awsaccesskeyid", "x-amz-signature",
-                                       "bucket"};
-  for (size_t i = 0; i < ARRAY_LEN(exempt); i++)
-    if (slice_eq(name, slice_str(exempt[i]))) return true;
-  return slice_starts_with(name, SLICE_LIT("x-ignore-")) ||
+  return words_have("policy signature awsaccesskeyid x-amz-signature bucket", name) ||
+         slice_starts_with(name, SLICE_LIT("x-ignore-")) ||
          slice_starts_with(name, SLICE_LIT("x-amz-checksum-"));
 }
 
@@ -178,10 +176,8 @@ enum s3_error form_policy_check(const struct form_policy_args *args, struct form
   *ret = (struct form_policy){.min = 0, .max = UINT64_MAX};
   if (args->document.len > FORM_POLICY_BYTES_MAX || args->field_count > ARRAY_LEN(r.covered))
     return policy_invalid(&r, "it is larger than 20 KiB");
-  json_error_t error;
   json_auto_t *doc = json_loadb((const char *)args->document.data, args->document.len,
-                                JSON_REJECT_DUPLICATES, &error);
+                                JSON_REJECT_DUPLICATES, nullptr);
   if (!doc) return policy_invalid(&r, "it is not valid JSON");
-  enum s3_error refused = policy_run(&r, doc);
-  return refused;
+  return policy_run(&r, doc);
 }

@@ -2,6 +2,7 @@
 #include "server/s3/meta/acl.h"
 
 #include "config/config.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/dialect.h"
@@ -39,11 +40,10 @@ enum s3_acls s3_acls_of(const struct s3_op *op) {
 /* ---- canned ---- */
 
 enum s3_error s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
-  static const char *const never[] = {"aws-exec-read", "log-delivery-write"};
   struct slice acl = s3_grants_canned(name);
-  bool known = acl.data, bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
-  for (size_t i = 0; i < ARRAY_LEN(never); i++) known |= slice_eq(name, slice_str(never[i]));
-  if (!known) return S3E_INVALID_ARGUMENT;
+  bool bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
+  if (!acl.data && !words_have("aws-exec-read log-delivery-write", name))
+    return S3E_INVALID_ARGUMENT;
   bool fits = acls == S3_ACLS_ALL || acl.len == 0 ||
               (acls == S3_ACLS_CANNED && slice_eq(name, SLICE_LIT("public-read")));
   if (!bucket_owner && !(acl.data && fits)) return S3E_ACL_NOT_SUPPORTED;
@@ -58,7 +58,7 @@ enum grantee { GRANTEE_ID, GRANTEE_EMAIL, GRANTEE_GROUP };
 
 static bool is_canonical_id(struct slice id) {
   uint8_t bytes[CONFIG_CANONICAL_ID_LEN / 2];
-  return id.len == CONFIG_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
+  return hex_decode(id, bytes, sizeof bytes) == 0;
 }
 
 /* Translates a grantee into the form of access/grants.h. It does not check that a canonical id
@@ -86,7 +86,8 @@ static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct sl
 }
 
 /* Stores private and public-read under their canned names, which are shorter. */
-static enum s3_error grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *ret_acl) {
+static enum s3_error grants_keep(struct s3_op *op, const struct byte_writer *w,
+                                 struct slice *ret_acl) {
   struct slice made = slice_of(w->data, w->len);
   if (w->len == 0)
     *ret_acl = SLICE_LIT("-");
@@ -97,9 +98,7 @@ static enum s3_error grants_keep(struct s3_op *op, struct byte_writer *w, struct
     *ret_acl = SLICE_LIT("public-read");
   else
     *ret_acl = s3_attrs_keep(op, made);
-  bool failed = w->failed || !ret_acl->data;
-  byte_writer_free(w);
-  return failed ? S3E_METADATA_TOO_LARGE : S3E_NONE;
+  return w->failed || !ret_acl->data ? S3E_METADATA_TOO_LARGE : S3E_NONE;
 }
 
 /* Reads one grantee of a header, such as `id="..."`, and leaves the rest in `left`. */
@@ -159,11 +158,9 @@ enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct h
     return s3_refuse_words(op, S3E_INVALID_REQUEST,
                            "Specifying both Canned ACLs and Header Grants is not allowed");
   if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : S3E_NONE;
-  struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
   enum s3_error refused = header_grants(op, headers, count, &w);
-  if (!refused) return grants_keep(op, &w, ret_acl);
-  byte_writer_free(&w);
-  return refused;
+  return refused ?: grants_keep(op, &w, ret_acl);
 }
 
 /* ---- documents ---- */
@@ -196,7 +193,7 @@ static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
                                      const struct xml_node *list, struct slice owner,
                                      struct byte_writer *w) {
   unsigned count = 0;
-  bool canned = acls != S3_ACLS_ALL, public = false;
+  bool canned = acls != S3_ACLS_ALL, is_public = false;
   for (const struct xml_node *n = xml_child(list, nullptr); n; n = xml_next(n, nullptr)) {
     struct s3_grant grant;
     enum s3_error refused = document_grant(op, n, owner, &grant);
@@ -204,11 +201,10 @@ static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
     if (!refused && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED;
     if (!refused && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL;
     if (refused) return refused;
-   public
-    |= slice_eq(grant.to, SLICE_LIT("*"));
+    is_public |= slice_eq(grant.to, SLICE_LIT("*"));
     if (!canned) s3_grants_put(w, &grant);
   }
-  if (canned) put_bytes(w, slice_str(public ? "READ *,FULL_CONTROL ." : "FULL_CONTROL ."));
+  if (canned) put_bytes(w, slice_str(is_public ? "READ *,FULL_CONTROL ." : "FULL_CONTROL ."));
   return S3E_NONE;
 }
 
@@ -244,11 +240,9 @@ static enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct
     s3_op_note_reason(op, "the ACL names another owner, and ownership cannot be given away");
     return S3E_ACCESS_DENIED;
   }
-  struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
   enum s3_error refused = document_grants(op, acls, list, owner, &w);
-  if (!refused) return grants_keep(op, &w, ret_acl);
-  byte_writer_free(&w);
-  return refused;
+  return refused ?: grants_keep(op, &w, ret_acl);
 }
 
 enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner,

@@ -18,6 +18,7 @@
 #define S3_OWNER_ATTR ":owner" /* its canonical id; absent: the bucket's owner */
 #define S3_OWNER_ENFORCED "BucketOwnerEnforced"
 #define S3_OWNER_PREFERRED "BucketOwnerPreferred"
+#define S3_OWNERSHIPS S3_OWNER_ENFORCED " " S3_OWNER_PREFERRED " ObjectWriter"
 
 struct s3;
 struct s3_op;

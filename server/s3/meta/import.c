@@ -3,6 +3,7 @@
 
 #include "config/base/alloc.h"
 #include "config/util/copy_id.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -20,25 +21,12 @@
 #define HEADER_BENEATH HEADER_PREFIX "beneath"
 #define SHOWN(text) (int)MIN((text).len, (size_t)64), (const char *)(text).data
 
-static const char *const operations[] = {"PutObject",
-                                         "DeleteObject",
-                                         "CreateMultipartUpload",
-                                         "UploadPart",
-                                         "CompleteMultipartUpload",
-                                         "AbortMultipartUpload",
-                                         "PutObjectTagging",
-                                         "DeleteObjectTagging",
-                                         "PutObjectAcl",
-                                         "PutObjectRetention",
-                                         "PutObjectLegalHold"};
+static const char operations[] =
+    "PutObject DeleteObject CreateMultipartUpload UploadPart CompleteMultipartUpload "
+    "AbortMultipartUpload PutObjectTagging DeleteObjectTagging PutObjectAcl PutObjectRetention "
+    "PutObjectLegalHold";
 
 /* ---- the request ---- */
-
-static bool is_offered(const struct s3_route *route) {
-  for (size_t i = 0; i < ARRAY_LEN(operations); i++)
-    if (strcmp(route->name, operations[i]) == 0) return true;
-  return false;
-}
 
 static bool etag_valid(struct slice etag) {
   return version_id_valid(etag) && etag.len <= ETAG_BYTES_MAX && !memchr(etag.data, '"', etag.len);
@@ -114,7 +102,7 @@ enum s3_error s3_import_read(struct s3_op *op) {
     refused = header_read(op, h);
   }
   if (refused || !first.data) return refused;
-  if (!is_offered(op->route))
+  if (!words_have(operations, slice_str(op->route->name)))
     return s3_refuse(op, S3E_INVALID_REQUEST, "%s does not take %.*s.", op->route->name,
                      SHOWN(first));
   if (!op->import.on)

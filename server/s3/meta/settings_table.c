@@ -6,12 +6,14 @@
 #include <stdlib.h>
 
 #include "config/config.h"
+#include "config/words.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/logging.h"
 #include "server/s3/format/notification.h"
+#include "server/s3/format/schema.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
@@ -26,6 +28,16 @@
 
 static enum s3_error refuse_parse(int err, enum s3_error e) {
   return err == -ENOMEM ? S3E_SLOW_DOWN : e;
+}
+
+/* Writes the stored text, or else a document that says nothing. */
+static void text_write(struct byte_writer *w, struct slice text, const char *root) {
+  if (text.data) {
+    put_bytes(w, text);
+    return;
+  }
+  xml_begin(w, root);
+  xml_close(w, root);
 }
 
 /* ---- settings that are stored ---- */
@@ -101,12 +113,7 @@ static int logging_load(struct s3_settings *settings, struct slice text) {
 }
 
 static void logging_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  if (text.data) {
-    put_bytes(w, text);
-    return;
-  }
-  xml_begin(w, "BucketLoggingStatus");
-  xml_close(w, "BucketLoggingStatus");
+  text_write(w, text, "BucketLoggingStatus");
 }
 
 /* A lock protects a version, so the bucket must have versioning enabled. */
@@ -123,20 +130,15 @@ static int object_lock_load(struct s3_settings *settings, struct slice text) {
 }
 
 static enum s3_error ownership_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
-  static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
-                                      "ObjectWriter"};
   _cleanup_(xml_doc_free) struct xml_doc doc = {nullptr};
-  int err = xml_read(body, OWNERSHIP_ELEMENTS_MAX, &doc);
-  if (err < 0) return refuse_parse(err, S3E_MALFORMED_XML);
-  const struct xml_node *rule = xml_child(doc.root, nullptr);
-  if (!xml_is(doc.root, "OwnershipControls") || !rule || !xml_is(rule, "Rule") ||
-      xml_next(rule, nullptr))
-    return S3E_MALFORMED_XML;
+  const enum s3_error refused =
+      s3_xml_read(body, OWNERSHIP_ELEMENTS_MAX, "OwnershipControls", &doc);
+  if (refused) return refused;
+  const struct xml_node *rule = doc.root->child;
+  if (!rule || !xml_is(rule, "Rule") || rule->next) return S3E_MALFORMED_XML;
   struct slice kind = xml_child_text(rule, "ObjectOwnership");
-  bool known = false;
-  for (size_t i = 0; i < ARRAY_LEN(kinds); i++) known |= slice_eq(kind, slice_str(kinds[i]));
-  if (!known) return S3E_MALFORMED_XML;
-  if (slice_eq(kind, slice_str(kinds[0])) && op->settings->text[S3_SECTION_ACL].len > 0)
+  if (!words_have(S3_OWNERSHIPS, kind)) return S3E_MALFORMED_XML;
+  if (slice_eq(kind, SLICE_LIT(S3_OWNER_ENFORCED)) && op->settings->text[S3_SECTION_ACL].len > 0)
     return S3E_INVALID_ACL_OWNERSHIP;
   put_bytes(w, kind);
   return S3E_NONE;
@@ -215,12 +217,9 @@ static enum s3_error tagging_parse(struct s3_op *op, struct slice body, struct b
 /* ---- settings that are always off ---- */
 
 static bool settings_say_off(const struct xml_node *root) {
-  static const char *const roots[] = {"AccelerateConfiguration", "NotificationConfiguration",
-                                      "RequestPaymentConfiguration"};
-  const struct xml_node *first = xml_child(root, nullptr);
-  bool known = false;
-  for (size_t i = 0; i < ARRAY_LEN(roots); i++) known |= xml_is(root, roots[i]);
-  if (!known || !first) return known;
+  const bool known = words_have(
+      "AccelerateConfiguration NotificationConfiguration RequestPaymentConfiguration", root->name);
+  if (!known || !root->child) return known;
   return slice_eq(xml_child_text(root, "Payer"), SLICE_LIT("BucketOwner")) ||
          slice_eq(xml_child_text(root, "Status"), SLICE_LIT("Suspended"));
 }
@@ -233,13 +232,8 @@ static enum s3_error off_parse(struct s3_op *op, struct slice body, struct byte_
   return settings_say_off(doc.root) ? S3E_NONE : S3E_NOT_IMPLEMENTED;
 }
 
-static void empty_write(struct byte_writer *w, const char *root) {
-  xml_begin(w, root);
-  xml_close(w, root);
-}
-
 static void accelerate_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  empty_write(w, "AccelerateConfiguration");
+  text_write(w, text, "AccelerateConfiguration");
 }
 
 static void request_payment_write(const struct s3_op *op, struct slice text,
@@ -268,10 +262,7 @@ static int notification_load(struct s3_settings *settings, struct slice text) {
 }
 
 static void notification_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  if (text.data)
-    put_bytes(w, text);
-  else
-    empty_write(w, "NotificationConfiguration");
+  text_write(w, text, "NotificationConfiguration");
 }
 
 /* ---- the table; tests/cluster/bed/routes.py reads it too ---- */

@@ -2,14 +2,14 @@
  * Source: RFC 9110, 13 and 14; S3 GetObject. */
 #include "server/s3/request/conditions.h"
 
+#include "config/base/text.h"
 #include "server/http/revision.h"
 #include "server/http/token.h"
 
 static bool strip_around(struct slice *s, const char *mark) {
   size_t n = strlen(mark);
   struct slice m = slice_str(mark);
-  if (s->len < 2 * n || !slice_starts_with(*s, m)) return false;
-  if (!slice_eq(slice_of(s->data + s->len - n, n), m)) return false;
+  if (s->len < 2 * n || !slice_starts_with(*s, m) || !slice_ends_with(*s, m)) return false;
   *s = slice_of(s->data + n, s->len - 2 * n);
   return true;
 }
