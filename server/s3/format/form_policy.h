@@ -19,7 +19,7 @@ struct form_policy_args {
   struct slice bucket, key; /* of the request */
   uint64_t now_wall_ms;
   bool lenient;            /* A length may be written like 1e6. */
-  bool key_may_be_cleaned; /* afterwards, as in key/clean.h */
+  bool key_may_be_cleaned; /* afterwards, as in key/keys.h */
 };
 
 struct form_policy {

@@ -2,7 +2,6 @@
 #include "server/s3/key/keys.h"
 
 #include "server/s3/dialect/behaviour.h"
-#include "server/s3/key/clean.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/request/answer.h"
 #include "storage/object/upload/upload.h"
@@ -10,7 +9,7 @@
 #define KEY_RUNS_MAX 64 /* in one loop; anyone can cause one, and fibers are limited */
 
 bool s3_key_may_change(const struct bucket_info *bucket, struct slice key) {
-  return s3_key_has_leading_slash(key) && key.len <= OBJECT_KEY_BYTES_MAX &&
+  return key.len > 0 && key.data[0] == '/' && key.len <= OBJECT_KEY_BYTES_MAX &&
          s3_behaviour(bucket->dialect)->drops_leading_slashes;
 }
 
@@ -45,9 +44,31 @@ static _waits_ int has_upload(struct s3_op *op, struct slice key) {
 
 /* ---- one key ---- */
 
+/* Writes MinIO's spelling of a key, without its empty segments and ".", but with a trailing slash.
+ * `out` has room for key.len bytes. Returns the length, or ERR_INVALID if nothing is left, or for
+ * "." in a key that comes from a URL's path. ".." and a final "." are always invalid: they could
+ * leave the prefix that a form's policy has signed. */
+static int key_spell(struct slice key, bool from_path, uint8_t *out) {
+  size_t len = 0;
+  for (size_t at = 0; at < key.len;) {
+    const uint8_t *start = key.data + at, *slash = memchr(start, '/', key.len - at);
+    const struct slice segment = slice_of(start, slash ? (size_t)(slash - start) : key.len - at);
+    const bool is_dot = slice_eq(segment, SLICE_LIT("."));
+    if (slice_eq(segment, SLICE_LIT("..")) || (is_dot && (from_path || !slash))) return ERR_INVALID;
+    at += segment.len + 1;
+    if (segment.len == 0 || is_dot) continue;
+    if (len > 0) out[len++] = '/';
+    memcpy(out + len, segment.data, segment.len);
+    len += segment.len;
+  }
+  if (len == 0) return ERR_INVALID;
+  if (key.data[key.len - 1] == '/') out[len++] = '/';
+  return (int)len;
+}
+
 static int key_clean(struct slice *key, bool from_path) {
   uint8_t clean[OBJECT_KEY_BYTES_MAX];
-  const int len = s3_key_clean(*key, from_path, clean);
+  const int len = key_spell(*key, from_path, clean);
   if (len < 0) return len;
   key->len = (size_t)len;
   memcpy((uint8_t *)key->data, clean, key->len);
@@ -82,7 +103,7 @@ static bool removes_by_key(const struct s3_op *op, struct slice version) {
 /* Once a stored /x is gone, it means x. A client that repeats its DELETE would then lose x too. */
 static _waits_ int check_no_twin(struct s3_op *op, struct slice key) {
   uint8_t clean[OBJECT_KEY_BYTES_MAX];
-  const int len = s3_key_clean(key, op->route->on == S3_ON_OBJECT, clean);
+  const int len = key_spell(key, op->route->on == S3_ON_OBJECT, clean);
   const int twin =
       len < 0 ? 0 : s3_key_is_stored(op->s3, &op->bucket, slice_of(clean, (size_t)len));
   return twin > 0 ? ERR_REFUSED : twin;
@@ -173,7 +194,7 @@ static _waits_ int need_key(void *arg) {
 static _waits_ int need_prefix(void *arg) {
   struct s3_op *op = arg;
   const struct slice sent = s3_param(op, "prefix");
-  const int len = s3_key_clean(sent, true, op->key_bytes);
+  const int len = key_spell(sent, true, op->key_bytes);
   if (len < 0) return 0;
   const int slashes = s3_slashes_decide(op->s3, &op->bucket, false);
   if (slashes != S3_SLASHES_DROPPED) return MIN(slashes, 0);
