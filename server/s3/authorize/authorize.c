@@ -127,20 +127,7 @@ void may_start(const struct s3_may *asked, const struct object_version *version)
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg) {
-  s3_may_if_match(op, bucket, key, version, (struct slice){nullptr, 0}, action, cb, arg);
-}
-
-void s3_may_if_match(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
-                     const struct object_version *version, struct slice etag, const char *action,
-                     void (*cb)(void *arg, int err), void *arg) {
-  may_start(&(struct s3_may){.op = op,
-                             .bucket = *bucket,
-                             .key = key,
-                             .item_etag = etag,
-                             .action = action,
-                             .cb = cb,
-                             .arg = arg},
-            version);
+  may_start(&(struct s3_may){op, *bucket, key, .action = action, .cb = cb, .arg = arg}, version);
 }
 
 void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, struct slice key,

@@ -18,10 +18,6 @@
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg);
-/* Like s3_may, for a key of DeleteObjects. Policies see its `etag` as s3:if-match. */
-void s3_may_if_match(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
-                     const struct object_version *version, struct slice etag, const char *action,
-                     void (*cb)(void *arg, int err), void *arg);
 /* Like s3_may, but only an explicit Deny refuses. */
 void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
                           const struct object_version *version, const char *action,

@@ -24,7 +24,7 @@ struct s3_may {
   void (*cb)(void *arg, int err);
   void *arg;
   struct s3_settings *settings;
-  struct slice item_etag, copied_tags;
+  struct slice item_etag, copied_tags; /* as in struct s3_subject */
   struct s3_values values;
   const struct s3_values *given; /* further values, of an explanation; may be NULL */
   struct reason why, *explained; /* The second, if set, gets the verdict in place of `cb`. */

@@ -51,10 +51,7 @@ struct slice s3_header_or_field(const struct s3_op *op, const char *name) {
   const char *field = name;
   if (strcmp(name, "x-amz-acl") == 0) field = "acl";
   if (strcmp(name, "x-amz-tagging") == 0) field = "tagging";
-  for (unsigned i = 0; i < op->authorize.field_count; i++)
-    if (slice_eq(op->authorize.fields[i].name, slice_str(field)))
-      return op->authorize.fields[i].value;
-  return (struct slice){nullptr, 0};
+  return http_headers_find(op->authorize.fields, op->authorize.field_count, field);
 }
 
 /* ---- the signature ---- */
@@ -64,16 +61,11 @@ static enum s3_scheme scheme_of(const struct s3_auth *a) {
   return a->policy->signature_v2.data ? S3_SCHEME_V2 : S3_SCHEME_V4;
 }
 
-static bool is_presigned(const struct s3_auth *a) {
-  return (a->scheme == S3_SCHEME_V4 && a->v4.presigned) ||
-         (a->scheme == S3_SCHEME_V2 && a->v2.presigned);
-}
-
 static void from_auth_type(const struct lookup *l) {
   if (l->op->auth.policy)
     give_text(l, "POST");
   else if (l->op->identity)
-    give_text(l, is_presigned(&l->op->auth) ? "REST-QUERY-STRING" : "REST-HEADER");
+    give_text(l, s3_auth_is_presigned(&l->op->auth) ? "REST-QUERY-STRING" : "REST-HEADER");
 }
 
 static void from_signature_version(const struct lookup *l) {
@@ -86,7 +78,7 @@ static void from_signature_version(const struct lookup *l) {
 static void from_signature_age(const struct lookup *l) {
   const struct s3_auth *a = &l->op->auth;
   uint64_t now = now_ms(l), signed_ms;
-  if (!a->policy && !is_presigned(a)) return;
+  if (!a->policy && !s3_auth_is_presigned(a)) return;
   if (scheme_of(a) == S3_SCHEME_V2)
     signed_ms = now;
   else if (!a->policy)
@@ -122,12 +114,10 @@ static void from_version(const struct lookup *l) {
 }
 
 static void from_bucket_owner(const struct lookup *l) {
-  if (!l->subject->bucket->owner[0]) {
-    s3_values_add(l->out, l->key,
-                  slice_str(l->op->identity ? l->op->identity->principal->canonical_id : nullptr));
-    return;
-  }
-  give_text(l, l->subject->bucket->owner);
+  if (l->subject->bucket->owner[0])
+    give_text(l, l->subject->bucket->owner);
+  else
+    give_text(l, l->op->identity ? l->op->identity->principal->canonical_id : nullptr);
 }
 
 /* The steps of a multipart upload need s3:PutObject, but only the last one creates an object. */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
-#include "server/s3/authorize/authorize.h"
+#include "server/s3/authorize/may.h"
 #include "server/s3/key/keys.h"
 #include "server/s3/key/slashes.h"
 #include "server/s3/meta/changes.h"
@@ -202,8 +202,10 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   bool named = item->version.data && s3_version_parse(item->version, &version) == 0 &&
                d->op->bucket.versioning != VERSIONING_OFF;
   const char *action = item->version.data ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
-  s3_may_if_match(d->op, &d->op->bucket, item->key, named ? &version : nullptr,
-                  item->conditions.if_match, action, delete_allowed, slot);
+  may_start(
+      &(struct s3_may){d->op, d->op->bucket, item->key, .action = action,
+                       .item_etag = item->conditions.if_match, .cb = delete_allowed, .arg = slot},
+      named ? &version : nullptr);
 }
 
 /* Returns how many keys the requests of this loop may delete at a time in the bucket's pool. */

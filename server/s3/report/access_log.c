@@ -97,8 +97,7 @@ static void details_fill(struct details *d, const struct s3_outcome *o) {
   const struct http_request *req = o->req;
   const struct http_facts facts = http_facts_of(req);
   enum s3_scheme form = op->log.form_scheme, scheme = form ? form : op->auth.scheme;
-  const bool presigned = (scheme == S3_SCHEME_V4 && op->auth.v4.presigned) ||
-                         (scheme == S3_SCHEME_V2 && op->auth.v2.presigned);
+  const bool presigned = s3_auth_is_presigned(&op->auth);
   *d = (struct details){.owner = o->subject ? o->subject->bucket->owner : op->bucket.owner,
                         .signature = signatures[scheme],
                         .cipher = req->origin.proxied ? nullptr : facts.tls_cipher,

@@ -310,6 +310,7 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
  * signed as well; they mean the same there. */
 static enum s3_error auth_hoist(struct s3_op *op) {
   struct slice left = op->req->query, name, value;
+  if (!s3_auth_is_presigned(&op->auth)) return S3E_NONE;
   op->auth.hoisted = malloc(MAX(left.len, 1u));
   if (!op->auth.hoisted) return S3E_SLOW_DOWN;
   uint8_t *at = op->auth.hoisted;
@@ -320,18 +321,11 @@ static enum s3_error auth_hoist(struct s3_op *op) {
   return S3E_NONE;
 }
 
-static void auth_v4_done(struct s3_op *op) {
-  enum s3_error refused = op->auth.v4.presigned ? auth_hoist(op) : 0;
-  if (!s3_answer_if_refused(op, refused)) op->auth.next(op);
-}
-
 /* Version 2 signs those headers as such, wherever they stand. */
 static void auth_v2(struct s3_op *op, struct slice secret) {
-  enum s3_error refused = op->auth.v2.presigned ? auth_hoist(op) : 0;
+  if (s3_answer_if_refused(op, auth_hoist(op))) return;
   struct sigv4_request r = sigv4_request_of(op->req);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
+  if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
     op->auth.next(op);
   else
     auth_mismatch(op, (struct slice){nullptr, 0}, nullptr);
@@ -379,10 +373,10 @@ static void auth_verify(struct s3_op *op, struct slice secret) {
       sigv4_keys_get(&op->s3->keys, secret, a->v4.date, a->v4.region, a->signing_key);
       if (!a->v4.payload.data)
         auth_unnamed(op);
-      else if (sigv4_verify(&r, &a->v4, a->v4.payload, a->signing_key))
-        auth_v4_done(op);
-      else
+      else if (!sigv4_verify(&r, &a->v4, a->v4.payload, a->signing_key))
         auth_mismatch(op, a->v4.payload, nullptr);
+      else if (!s3_answer_if_refused(op, auth_hoist(op)))
+        a->next(op);
       return;
   }
   s3_limits_sign_in_failed(op);

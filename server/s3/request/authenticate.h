@@ -50,6 +50,11 @@ struct s3_auth {
   uint8_t *hoisted;           /* the bytes of headers taken from a presigned query; owned */
 };
 
+static inline bool s3_auth_is_presigned(const struct s3_auth *a) {
+  return (a->scheme == S3_SCHEME_V4 && a->v4.presigned) ||
+         (a->scheme == S3_SCHEME_V2 && a->v2.presigned);
+}
+
 /* Parses the credentials. An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_auth_parse(struct s3_op *op);
 /* Runs all three steps. `next` runs with op->identity set, which is NULL for a request without
