@@ -26,14 +26,12 @@ static void check_run(struct env_work *work) {
 
 static void check_done(struct env_work *work) {
   struct aws_body *b = container_of(work, struct aws_body, work);
-  b->working = false;
   if (b->check_err < 0) body_fail(b, b->check_err);
   b->end_checked = b->ended;
   body_step(b);
 }
 
 static void check_start(struct aws_body *b) {
-  b->working = true;
   b->work =
       (struct env_work){.run = check_run, .done = check_done, .cost_bytes = b->got - b->checked};
   env_work(b->env, &b->work);

@@ -32,7 +32,7 @@ struct aws_body {
   size_t len, got, checked;
   body_cb cb;
   void *arg;
-  bool reading, working, end_checked;
+  bool reading, end_checked;
   uint8_t *raw_dst;
   size_t raw_asked;
   struct env_work work;

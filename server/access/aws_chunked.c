@@ -194,7 +194,7 @@ void aws_chain_init(struct aws_chain *chain, const uint8_t signing_key[SHA256_LE
 /* Signs "ALGORITHM, time, scope, previous signature, rest" and compares. */
 static int chain_check(struct aws_chain *chain, const char *algorithm, const char *rest,
                        const uint8_t signature[SHA256_LEN]) {
-  struct byte_writer w = {.max = 4096};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 4096};
   uint8_t made[SHA256_LEN];
   const struct slice parts[] = {slice_str(algorithm), slice_str(chain->timestamp), chain->scope,
                                 slice_str(chain->previous)};
@@ -208,7 +208,6 @@ static int chain_check(struct aws_chain *chain, const char *algorithm, const cha
     hmac_sha256(slice_of(chain->signing_key, SHA256_LEN), slice_of(w.data, w.len), made);
     same = digest_equal(made, signature, SHA256_LEN);
   }
-  byte_writer_free(&w);
   hex_encode(signature, SHA256_LEN, chain->previous);
   return same ? 0 : ERR_BAD_DIGEST;
 }
@@ -244,7 +243,7 @@ int aws_chain_chunks(struct aws_chain *chain, const struct aws_chunked *c, const
 }
 
 int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c) {
-  struct byte_writer w = {.max = 2 * AWS_CHUNK_TRAILER_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 2 * AWS_CHUNK_TRAILER_BYTES_MAX};
   uint8_t hash[SHA256_LEN];
   char rest[2 * SHA256_LEN + 1];
   for (unsigned i = 0; i < c->trailer_count; i++) {
@@ -254,10 +253,8 @@ int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c) {
     put_bytes(&w, c->trailers[i].value);
     put_u8(&w, '\n');
   }
-  bool failed = w.failed;
+  if (w.failed) return ERR_BAD_DIGEST;
   sha256(w.data, w.len, hash);
-  byte_writer_free(&w);
-  if (failed) return ERR_BAD_DIGEST;
   hex_encode(hash, SHA256_LEN, rest);
   return chain_check(chain, "AWS4-HMAC-SHA256-TRAILER", rest, c->trailer_signature);
 }

@@ -204,11 +204,10 @@ bool sigv2_string_to_sign(const struct sigv4_request *r, const struct sigv2 *a, 
 
 static bool signed_as(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
                       struct slice secret) {
-  struct byte_writer w = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = SIGV4_CANONICAL_BYTES_MAX};
   uint8_t made[SHA1_LEN] = {0};
   bool ok = sigv2_string_to_sign(r, a, bucket, &w);
   if (ok) hmac_sha1(secret, slice_of(w.data, w.len), made);
-  byte_writer_free(&w);
   return digest_equal(made, a->signature, SHA1_LEN) && ok;
 }
 

@@ -306,17 +306,15 @@ void sigv4_signing_key_for_sts(struct slice secret, struct slice date, struct sl
 void sigv4_keys_get(struct sigv4_keys *keys, struct slice secret, struct slice date,
                     struct slice region, uint8_t ret_key[SHA256_LEN]) {
   const struct slice parts[] = {secret, date, region};
-  struct byte_writer w = {.max = 4096};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 4096};
   uint8_t of[SHA256_LEN];
   for (size_t i = 0; i < ARRAY_LEN(parts); i++) put_str16(&w, parts[i]);
   if (w.failed) {
-    byte_writer_free(&w);
     sigv4_signing_key(secret, date, region, ret_key);
     return;
   }
   sha256(w.data, w.len, of);
   explicit_bzero(w.data, w.len);
-  byte_writer_free(&w);
   uint8_t *slot_of = keys->slots[of[0] % SIGV4_KEYS].of;
   uint8_t *slot_key = keys->slots[of[0] % SIGV4_KEYS].key;
   if (!digest_equal(slot_of, of, SHA256_LEN)) {
@@ -329,8 +327,8 @@ void sigv4_keys_get(struct sigv4_keys *keys, struct slice secret, struct slice d
 bool sigv4_verify(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
                   const uint8_t signing_key[SHA256_LEN]) {
   bool same = false;
-  struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
-  struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
   for (unsigned spelling = 0; spelling < SIGV4_SPELLINGS && !same; spelling++) {
     uint8_t made[SHA256_LEN];
     canonical.len = to_sign.len = 0;
@@ -340,8 +338,6 @@ bool sigv4_verify(const struct sigv4_request *r, const struct sigv4 *a, struct s
     hmac_sha256(slice_of(signing_key, SHA256_LEN), slice_of(to_sign.data, to_sign.len), made);
     same = digest_equal(made, a->signature, SHA256_LEN);
   }
-  byte_writer_free(&canonical);
-  byte_writer_free(&to_sign);
   return same;
 }
 

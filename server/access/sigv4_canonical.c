@@ -35,47 +35,32 @@ static int pair_cmp(const void *a, const void *b) {
   return c != 0 ? c : slice_cmp(x->value, y->value);
 }
 
-/* Offsets while the buffer may still move, slices afterwards. */
 static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice query) {
-  struct byte_writer texts = {.max = 4 * HTTP_TARGET_BYTES_MAX};
+  /* An escape triples a byte. The buffer gets that room at once, so the pairs in it never move. */
+  _cleanup_(byte_writer_free) struct byte_writer texts = {.max = 3 * query.len};
   struct pair pairs[SIGV4_PAIRS_MAX];
-  struct {
-    size_t at, name_len, value_len;
-  } spans[SIGV4_PAIRS_MAX];
   unsigned count = 0;
   struct slice name, value;
-  /* The buffer must exist even if all names and values are empty, as in "?=". */
-  byte_writer_reserve(&texts, query.len);
-  bool ok = texts.data || query.len == 0;
-  while (ok && http_query_next(&query, &name, &value)) {
-    size_t at = texts.len;
-    if (count == SIGV4_PAIRS_MAX || !put_recoded(&texts, name, false)) {
-      ok = false;
-      break;
-    }
-    size_t name_len = texts.len - at;
-    ok = !value.data || put_recoded(&texts, value, false);
-    if (a->presigned && !texts.failed &&
-        slice_eq(slice_of(texts.data + at, name_len), SLICE_LIT("X-Amz-Signature")))
-      continue;
-    spans[count].at = at;
-    spans[count].name_len = name_len;
-    spans[count++].value_len = texts.len - at - name_len;
+  byte_writer_reserve(&texts, texts.max);
+  if (!texts.data) return query.len == 0;
+  while (http_query_next(&query, &name, &value)) {
+    const size_t name_at = texts.len;
+    if (count == SIGV4_PAIRS_MAX || !put_recoded(&texts, name, false)) return false;
+    const size_t value_at = texts.len;
+    if (value.data && !put_recoded(&texts, value, false)) return false;
+    pairs[count] = (struct pair){slice_of(texts.data + name_at, value_at - name_at),
+                                 slice_of(texts.data + value_at, texts.len - value_at)};
+    if (!a->presigned || !slice_eq(pairs[count].name, SLICE_LIT("X-Amz-Signature"))) count++;
   }
-  ok = ok && !texts.failed;
-  for (unsigned i = 0; ok && i < count; i++)
-    pairs[i] =
-        (struct pair){slice_of(texts.data + spans[i].at, spans[i].name_len),
-                      slice_of(texts.data + spans[i].at + spans[i].name_len, spans[i].value_len)};
-  if (ok && count > 1) qsort(pairs, count, sizeof *pairs, pair_cmp);
-  for (unsigned i = 0; ok && i < count; i++) {
+  if (texts.failed) return false;
+  if (count > 1) qsort(pairs, count, sizeof *pairs, pair_cmp);
+  for (unsigned i = 0; i < count; i++) {
     if (i > 0) put_u8(w, '&');
     put_bytes(w, pairs[i].name);
     put_u8(w, '=');
     put_bytes(w, pairs[i].value);
   }
-  byte_writer_free(&texts);
-  return ok;
+  return true;
 }
 
 /* Returns the length of the white space character at text[at], or 0 if there is none. */
@@ -154,11 +139,9 @@ bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struc
   put_bytes(w, r->method);
   put_u8(w, '\n');
   if (spelling & SIGV4_RAW_PATH) {
-    struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
-    bool same =
-        put_recoded(&usual, r->path, true) && slice_eq(slice_of(usual.data, usual.len), r->path);
-    byte_writer_free(&usual);
-    if (same) return false;
+    _cleanup_(byte_writer_free) struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
+    if (put_recoded(&usual, r->path, true) && slice_eq(slice_of(usual.data, usual.len), r->path))
+      return false;
     put_bytes(w, r->path);
   } else if (!put_recoded(w, r->path, true)) {
     return false;
@@ -167,11 +150,9 @@ bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struc
   if (spelling & SIGV4_RAW_QUERY) {
     /* A presigned query holds its own signature, so no client signs it in its raw form. */
     if (a->presigned || !r->query.data) return false;
-    struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
-    bool same =
-        put_query(&usual, a, r->query) && slice_eq(slice_of(usual.data, usual.len), r->query);
-    byte_writer_free(&usual);
-    if (same) return false;
+    _cleanup_(byte_writer_free) struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
+    if (put_query(&usual, a, r->query) && slice_eq(slice_of(usual.data, usual.len), r->query))
+      return false;
     put_bytes(w, r->query);
   } else if (!put_query(w, a, r->query)) {
     return false;
