@@ -195,8 +195,7 @@ _waits_ struct admin_reply admin_bucket_set(struct worker *w, struct http_reques
   struct bucket_info b;
   int err = await_bucket_lookup_anew(o, slice_of(name, name_len), &b);
   if (err < 0) return admin_bucket_failure(err);
-  struct fiber_wait wait = FIBER_WAIT(nullptr);
-  err = fiber_await(&wait, s3_bucket_dialect_change(o, &b, dialect, await_bucket_done, &wait));
+  err = s3_bucket_dialect_change(o, &b, dialect);
   if (err == ERR_INVALID)
     return admin_message(409,
                          "the bucket's policy is not valid in that dialect; replace it first, or "

@@ -1,22 +1,19 @@
 /* dialect.c: see dialect.h. */
 #include "server/s3/meta/dialect.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #include "config/base/err.h"
 #include "config/config.h"
 #include "server/identity/policy/policy_flaw.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/op.h"
+#include "storage/await/await.h"
 #include "storage/object/bucket/settings.h"
 
 struct dialect_change {
   struct bucket_info bucket;
   enum dialect dialect;
-  bucket_cb cb;
-  void *arg;
+  struct fiber_wait wait;
 };
 
 enum dialect s3_bucket_dialect_for(const struct s3_op *op) {
@@ -35,7 +32,7 @@ int s3_slashes_carry_over(struct slice document, enum dialect previous, struct b
 }
 
 static int change_check(void *arg, struct slice document, struct byte_writer *ret) {
-  const struct dialect_change *c = arg;
+  const struct dialect_change *c = container_of(arg, struct dialect_change, wait);
   struct s3_settings *settings = nullptr;
   if (document.len == 0) return 0;
   char flaw[POLICY_FLAW_BYTES];
@@ -50,17 +47,9 @@ static int change_check(void *arg, struct slice document, struct byte_writer *re
   return err == ERR_CORRUPT ? ERR_INVALID : err;
 }
 
-static void change_done(void *arg, int err, const struct bucket_info *info) {
-  struct dialect_change *c = arg;
-  c->cb(c->arg, err, info);
-  free(c);
-}
-
-int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
-                             enum dialect dialect, bucket_cb cb, void *arg) {
-  struct dialect_change *c = malloc(sizeof *c);
-  if (!c) return -ENOMEM;
-  *c = (struct dialect_change){*bucket, dialect, cb, arg};
-  bucket_settings_change_dialect(o, bucket, dialect, change_check, change_done, c);
-  return 0;
+_waits_ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
+                                     enum dialect dialect) {
+  struct dialect_change c = {*bucket, dialect, FIBER_WAIT(nullptr)};
+  bucket_settings_change_dialect(o, bucket, dialect, change_check, await_bucket_done, &c.wait);
+  return fiber_await(&c.wait, 0);
 }

@@ -2,6 +2,7 @@
 #ifndef KOFN_SERVER_S3_META_DIALECT_H
 #define KOFN_SERVER_S3_META_DIALECT_H
 
+#include "storage/fiber/fiber.h"
 #include "storage/object/object.h"
 
 struct s3_op;
@@ -14,10 +15,10 @@ enum dialect s3_bucket_dialect_for(const struct s3_op *op);
 _must_check_ int s3_slashes_carry_over(struct slice document, enum dialect previous,
                                        struct byte_writer *ret);
 
-/* Changes the dialect, and keeps the settings as they were written.
- * If this returns 0, cb runs once, later. Its errors are those of bucket_settings_change_dialect,
- * and ERR_INVALID if the bucket's policy is not valid in the new dialect. */
-_must_check_ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
-                                          enum dialect dialect, bucket_cb cb, void *arg);
+/* Changes the dialect, and keeps the settings as they were written. The errors are those of
+ * bucket_settings_change_dialect, and ERR_INVALID if the bucket's policy is not valid in the new
+ * dialect. */
+_waits_ int s3_bucket_dialect_change(struct object_layer *o, const struct bucket_info *bucket,
+                                     enum dialect dialect);
 
 #endif
