@@ -77,7 +77,7 @@ static void setting_store(struct s3_op *op, struct slice text, int status) {
 
 static void setting_put_body(struct s3_op *op, struct slice body) {
   const struct s3_setting *setting = op->route->setting;
-  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   enum s3_error refused = setting->parse(op, body, &w);
   struct slice text = slice_of(w.data, w.len);
   if (!refused && setting->parse == s3_replication_take)
@@ -94,7 +94,6 @@ static void setting_put_body(struct s3_op *op, struct slice body) {
     s3_answer(op, status, none);
   else
     setting_store(op, text, status);
-  byte_writer_free(&w);
 }
 
 void s3_bucket_setting_put(struct s3_op *op) {

@@ -1,8 +1,6 @@
 /* form.c: see form.h. */
 #include "server/s3/format/form.h"
 
-#include <strings.h>
-
 #include "config/base/err.h"
 #include "server/http/token.h"
 
@@ -89,8 +87,7 @@ int form_begin(struct form *f, struct slice content_type) {
 
 static struct slice form_keep(struct form *f, const uint8_t *at, size_t len, bool lower) {
   uint8_t *to = f->bytes + f->used;
-  for (size_t i = 0; i < len; i++)
-    to[i] = lower && at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i];
+  for (size_t i = 0; i < len; i++) to[i] = lower ? http_lower(at[i]) : at[i];
   f->used += len;
   return slice_of(to, len);
 }
@@ -115,7 +112,7 @@ struct form_part {
 static int part_line(struct slice line, struct form_part *p) {
   static const char header[] = "content-disposition:";
   size_t n = strlen(header);
-  if (line.len < n || strncasecmp((const char *)line.data, header, n) != 0) return 0;
+  if (!http_slice_starts(line, header)) return 0;
   struct slice s = skip_blanks(slice_of(line.data + n, line.len - n)), name;
   n = token_len(s);
   if (!http_slice_is(slice_of(s.data, n), "form-data")) return ERR_BODY_INVALID;

@@ -18,7 +18,6 @@ struct s3_lifecycle {
   struct xml_doc doc;
   unsigned count;
   struct s3_lifecycle_rule *rules;
-  bool stored; /* Released hosts have stored a rule that does nothing without any action. */
 };
 
 /* The state of reading one rule. `why` stays NULL if the rule merely breaks the schema
@@ -192,7 +191,8 @@ static int ids_unique(const struct s3_lifecycle *l) {
   return twice ? ERR_INVALID : 0;
 }
 
-static int read_rules(struct s3_lifecycle *l, const char **why) {
+/* Released hosts have `stored` a rule that does nothing without any action. */
+static int read_rules(struct s3_lifecycle *l, bool stored, const char **why) {
   unsigned count = 0;
   for (const struct xml_node *n = xml_child(l->doc.root, nullptr); n; n = xml_next(n, nullptr))
     count++;
@@ -200,7 +200,7 @@ static int read_rules(struct s3_lifecycle *l, const char **why) {
   l->rules = calloc(count, sizeof *l->rules);
   if (!l->rules) return -ENOMEM;
   for (const struct xml_node *n = xml_child(l->doc.root, nullptr); n; n = xml_next(n, nullptr)) {
-    struct rule_reader r = {.rule = &l->rules[l->count++], .has_action = l->stored};
+    struct rule_reader r = {.rule = &l->rules[l->count++], .has_action = stored};
     if (xml_is(n, "Rule") && read_rule(&r, n)) continue;
     *why = r.why;
     return r.not_offered ? -ENOTSUP : ERR_INVALID;
@@ -215,9 +215,8 @@ static int lifecycle_read(struct slice xml, bool stored, struct s3_lifecycle **r
   struct s3_lifecycle *l = calloc(1, sizeof *l);
   *ret_why = nullptr;
   if (!l) return -ENOMEM;
-  l->stored = stored;
   int err = xml_read_root(xml, S3_LIFECYCLE_ELEMENTS_MAX, "LifecycleConfiguration", &l->doc);
-  if (err == 0) err = read_rules(l, ret_why);
+  if (err == 0) err = read_rules(l, stored, ret_why);
   if (err < 0) {
     s3_lifecycle_free(l);
     return err;

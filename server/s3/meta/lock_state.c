@@ -76,6 +76,7 @@ struct version_kill {
   bool conditional;
   bool claimed; /* this delete wrote "deleted" into the register */
   bool unsure;  /* it may have done so */
+  bool absent;  /* the version was not found */
   bool bypass;
   unsigned rounds;
   struct latch *latch; /* after a lost race for the register */
@@ -110,16 +111,8 @@ static void kill_done(void *arg, const struct object_kill_result *result) {
 static void kill_now(struct version_kill *k) {
   latch_free(TAKE(k->latch));
   const struct object_kill_note note = {
-      k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != nullptr};
-  int err =
-      object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
-  if (err < 0) kill_fail(k, err);
-}
-
-/* Makes the change without a kill, which would pass by the lock of a version that has just come. */
-static void kill_absent(struct version_kill *k) {
-  latch_free(TAKE(k->latch));
-  const struct object_kill_note note = {k->note_bytes, .absent_counts = true, .known_absent = true};
+      k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != nullptr,
+      .known_absent = k->absent};
   int err =
       object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
   if (err < 0) kill_fail(k, err);
@@ -196,7 +189,9 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
     object_get_close(get);
   }
   if (err == ERR_NO_SUCH_VERSION && !k->conditional && k->note_bytes.len && k->change.op) {
-    kill_absent(k);
+    /* The change is made without a kill, which would pass by the lock of a new version. */
+    k->absent = true;
+    kill_now(k);
     return;
   }
   if (err < 0) kill_fail(k, err);

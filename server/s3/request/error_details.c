@@ -2,16 +2,13 @@
 #include "server/s3/request/error_details.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 void s3_detail(struct s3_op *op, const char *element, struct slice value) {
   if (value.len > 0) xml_text(&op->details, element, value);
 }
 
 void s3_detail_number(struct s3_op *op, const char *element, uint64_t value) {
-  char text[24];
-  snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-  s3_detail(op, element, slice_str(text));
+  xml_u64(&op->details, element, value);
 }
 
 void s3_detail_hex(struct s3_op *op, const char *element, const uint8_t *digest, size_t len) {
