@@ -214,40 +214,34 @@ static void now_configured(void *arg, int err, struct s3_settings *settings) {
   if (err < 0 || !said) now_end(n, err);
 }
 
-static struct version_now *now_new(struct s3 *s3, const struct bucket_info *bucket,
-                                   struct slice key, struct object_get *get, const struct row *row,
-                                   s3_version_known known, void *arg) {
+static void now_start(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                      struct object_get *get, const struct row *row, s3_version_known known,
+                      void *arg, uint64_t at_ms) {
   struct version_now *n = malloc(sizeof *n);
   if (n) {
-    *n = (struct version_now){s3, *bucket, key, get, row, known, arg};
+    *n = (struct version_now){s3, *bucket, key, get, row, known, arg, at_ms};
+    s3_settings_get(s3, &n->bucket, now_configured, n);
   } else {
     object_get_close(get);
     known(arg, nullptr, ERR_SLOW_DOWN, nullptr);
   }
-  return n;
 }
 
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,
                     void *arg) {
-  if (err < 0 || id128_is_zero(&bucket->settings)) {
+  if (err < 0 || id128_is_zero(&bucket->settings))
     known(arg, get, err, row);
-    return;
-  }
-  struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
-  if (n) s3_settings_get(s3, &n->bucket, now_configured, n);
+  else
+    now_start(s3, bucket, key, get, row, known, arg, 0);
 }
 
 void s3_version_as_asked(struct s3_op *op, struct object_get *get, int err, const struct row *row,
                          s3_version_known known) {
-  if (err < 0 || !op->import.at_ms || !s3_keeps_history(&op->bucket, op->settings)) {
+  if (err < 0 || !op->import.at_ms || !s3_keeps_history(&op->bucket, op->settings))
     s3_version_now(op->s3, &op->bucket, op->key, get, err, row, known, op);
-    return;
-  }
-  struct version_now *n = now_new(op->s3, &op->bucket, op->key, get, row, known, op);
-  if (!n) return;
-  n->at_ms = op->import.at_ms;
-  s3_settings_get(op->s3, &n->bucket, now_configured, n);
+  else
+    now_start(op->s3, &op->bucket, op->key, get, row, known, op, op->import.at_ms);
 }
 
 static void now_found(void *arg, struct object_get *get, int err, const struct row *row) {
