@@ -28,7 +28,7 @@ struct xml_doc {
 /* Parses a document and copies what it needs. Returns ERR_INVALID if it is not well-formed, has a
  * DTD or exceeds a limit, or -ENOMEM. */
 _must_check_ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc);
-/* Also returns ERR_INVALID for a root of another name. The caller frees `doc` even after an error. */
+/* Also returns ERR_INVALID for a root of another name. The caller frees `doc` in any case. */
 _must_check_ int xml_read_root(struct slice xml, unsigned elements_max, const char *root,
                                struct xml_doc *doc);
 void xml_doc_free(struct xml_doc *doc);
