@@ -49,7 +49,7 @@ static int beneath_gather(struct object_put *put) {
 
 static void beneath_found(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
-  put->beneath.look = nullptr;
+  put->look = nullptr;
   if (err == 0) {
     put->beneath.upper = (struct dated_version){version_of_id(&row->op_id), row->mtime_ms};
     err = beneath_gather(put);
@@ -65,7 +65,7 @@ bool put_needs_all(const struct object_put *put) {
 void put_beneath_begin(struct object_put *put) {
   put->state = PUT_PLACE;
   if (key_read_promised_start(&put->promise.round, &put->beneath.name, beneath_found, put,
-                              &put->beneath.look) < 0)
+                              &put->look) < 0)
     put_fail(put, ERR_UNAVAILABLE);
 }
 
@@ -81,7 +81,7 @@ bool put_beneath_step(struct object_put *put) {
   uint64_t random = 0;
   env_random(put->env, &random, sizeof random);
   b->promised = put->promise.round.ver;
-  put_beneath_stop(put);
+  gather_close(TAKE(b->gather));
   promise_close(&put->promise.round);
   if (version_between(&lower, &b->upper, put->accept.mtime_ms, random, &ver)) {
     put_accept_start(put, &ver);
@@ -90,9 +90,4 @@ bool put_beneath_step(struct object_put *put) {
     put_fail(put, ERR_PRECONDITION);
   }
   return true;
-}
-
-void put_beneath_stop(struct object_put *put) {
-  key_read_close(TAKE(put->beneath.look));
-  gather_close(TAKE(put->beneath.gather));
 }

@@ -71,7 +71,7 @@ static bool foreign_may_be_below(const struct object_put *put, const struct clas
 static void foreign_null_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   struct foreign has;
-  put->foreign.look = nullptr;
+  put->look = nullptr;
   put->foreign.null_taken = err == 0 && row->kind == ROW_PUT && row_foreign(row, &has);
   if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
   put_advance(put);
@@ -80,14 +80,14 @@ static void foreign_null_looked(void *arg, int err, const struct row *row) {
 static void foreign_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   struct put_foreign *f = &put->foreign;
-  const bool killed = key_read_was_killed(TAKE(f->look));
+  const bool killed = key_read_was_killed(TAKE(put->look));
   f->found = err == ERR_NO_SUCH_VERSION && killed ? CONDITION_FOREIGN_KILLED : CONDITION_NONE;
   if (err == 0 && foreign_is(put, row)) {
     f->found = CONDITION_FOREIGN_THERE;
     f->there = row->op_id;
   } else if (f->version.guarded && (err == 0 || err == ERR_NO_SUCH_VERSION)) {
     err = key_read_promised_start(&put->promise.round, &(struct id128){{0}}, foreign_null_looked,
-                                  put, &f->look);
+                                  put, &put->look);
   }
   if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
   put_advance(put);
@@ -96,11 +96,10 @@ static void foreign_looked(void *arg, int err, const struct row *row) {
 bool put_foreign_looks(struct object_put *put) {
   struct put_foreign *f = &put->foreign;
   const struct classification *base = &put->promise.round.base;
-  if (f->look) return true;
   if (f->looked_round == put->promise.rounds || !foreign_may_be_below(put, base)) return false;
   f->looked_round = put->promise.rounds;
   if (key_read_promised_start(&put->promise.round, &f->version.name, foreign_looked, put,
-                              &f->look) < 0)
+                              &put->look) < 0)
     put_fail(put, ERR_UNAVAILABLE);
   return true;
 }

@@ -13,9 +13,8 @@
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
   put_quota_end(put);
-  key_read_close(put->name.look);
-  key_read_close(put->foreign.look);
-  put_beneath_stop(put);
+  key_read_close(put->look);
+  gather_close(put->beneath.gather);
   gather_close(put->query.gather);
   promise_close(&put->promise.round);
   env_timer_stop(put->env, &put->timer);
@@ -107,9 +106,8 @@ void put_fail(struct object_put *put, int err) {
   put->state = PUT_FAIL;
   put->fail.err = err;
   latch_free(TAKE(put->latch));
-  key_read_close(TAKE(put->name.look));
-  key_read_close(TAKE(put->foreign.look));
-  put_beneath_stop(put);
+  key_read_close(TAKE(put->look));
+  gather_close(TAKE(put->beneath.gather));
   gather_close(TAKE(put->query.gather));
   promise_close(&put->promise.round);
   put_body_stop(put);
@@ -256,11 +254,6 @@ static void put_give_up(struct object_put *put) {
   }
 }
 
-/* A look may have to resolve the key, which takes the latch. That is tentative meanwhile. */
-static bool put_looks(const struct object_put *put) {
-  return put->name.look || put->foreign.look || put->beneath.look;
-}
-
 /* Does what the state allows; true when the state changed and there may be more to do. */
 static bool put_step(struct object_put *put) {
   if (put->cancelled && !put->answered && put->state != PUT_FAIL) {
@@ -277,11 +270,11 @@ static bool put_step(struct object_put *put) {
     case PUT_FOLLOW:
       return put_follow_then(put);
     case PUT_PROMISE:
-      return !put_looks(put) && put_latch_step(put) && put_promise_step(put);
+      return !put->look && put_latch_step(put) && put_promise_step(put);
     case PUT_SETTLE:
       return put_settle_step(put);
     case PUT_PLACE:
-      return !put_looks(put) && put_latch_step(put) && put_beneath_step(put);
+      return !put->look && put_latch_step(put) && put_beneath_step(put);
     case PUT_LOOK:
       return false;
     case PUT_NAME:
@@ -302,7 +295,7 @@ static bool put_step(struct object_put *put) {
 void put_advance(struct object_put *put) {
   put->refs++;
   while (put_step(put)) continue;
-  if (put->state > PUT_BODY) latch_set_tentative(put->latch, put_looks(put) || put->follow.copy);
+  if (put->state > PUT_BODY) latch_set_tentative(put->latch, put->look || put->follow.copy);
   put_lag_update(put);
   if (--put->refs == 0 && put->answered) put_free(put);
 }

@@ -273,7 +273,6 @@ struct put_name {
   bool again; /* it did so before this PUT began */
   bool done;  /* object_put_named has reported `err` */
   int err;
-  struct key_read *look;
 };
 
 /* PUT_PROMISE of a foreign version. */
@@ -281,7 +280,6 @@ struct put_foreign {
   bool on;
   struct foreign version;
   unsigned looked_round; /* as in struct put_promise; 0: none */
-  struct key_read *look;
   enum write_condition found;
   bool null_taken;    /* A guarded version would replace another foreign one. */
   struct id128 there; /* the op_id, with CONDITION_FOREIGN_THERE */
@@ -290,8 +288,7 @@ struct put_foreign {
 /* PUT_PLACE. */
 struct put_beneath {
   bool on;
-  struct id128 name; /* of the newer version, as in struct object_put_args */
-  struct key_read *look;
+  struct id128 name;          /* of the newer version, as in struct object_put_args */
   struct dated_version upper; /* where lists show that version */
   struct gather *gather;      /* of the rows below it */
   struct version promised;
@@ -357,6 +354,9 @@ struct object_put {
   struct put_follow follow;
   struct put_promise promise;
   struct put_settle settle;
+  /* The READ of one version, for any of the next three. It may have to resolve the key, which takes
+   * the latch. That is tentative meanwhile. */
+  struct key_read *look;
   struct put_name name;
   struct put_foreign foreign;
   struct put_beneath beneath;
@@ -527,7 +527,7 @@ void put_note_free(struct object_put *put);
 _must_check_ int put_foreign_begin(struct object_put *put);
 /* Returns whether the row gets KEEP. It is right for every PUT. */
 bool put_keeps(const struct object_put *put);
-/* Starts the READ that may have to follow the promises, and returns true until it has ended. */
+/* Starts the READ that may have to follow the promises, and returns true if it had to. */
 bool put_foreign_looks(struct object_put *put);
 /* Returns 0 if the version may be proposed on this base, or the error to answer with. */
 _must_check_ int put_foreign_condition(struct object_put *put, const struct classification *base);
@@ -538,7 +538,6 @@ bool put_needs_all(const struct object_put *put);
 /* Enters PUT_PLACE, with the promises still held. */
 void put_beneath_begin(struct object_put *put);
 bool put_beneath_step(struct object_put *put);
-void put_beneath_stop(struct object_put *put);
 
 /* upload.c */
 void put_upload_begin(struct object_put *put);

@@ -106,7 +106,7 @@ bool put_upload_gives_up(const struct object_put *put, int err) {
 
 static void put_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
-  put->name.look = nullptr;
+  put->look = nullptr;
   put->result.below = true;
   if (err == 0) put_deliver_found(put, row);
   if (err == 0 && id128_eq(&row->op_id, &put->op_id))
@@ -121,7 +121,7 @@ bool put_upload_look(struct object_put *put, const struct classification *base) 
   if (id128_eq(&base->row.op_id, &put->op_id)) return false;
   struct object_version version = {.is_null = !put_keeps(put), .op_id = put->op_id};
   int err = key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->args.key,
-                                   &version, put_looked, put, &put->name.look);
+                                   &version, put_looked, put, &put->look);
   if (err < 0)
     put_fail(put, ERR_UNAVAILABLE);
   else
