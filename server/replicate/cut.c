@@ -210,7 +210,8 @@ static _waits_ int feed_read(struct reading *r) {
   r->scan = (struct feed_scan){r->site->o,         consumer.text,
                                FEED_SCAN_PAGE_LEN, .found = reading_found,
                                .gap = reading_gap, .done = reading_done};
-  const int err = fiber_await(&wait, feed_scan_start(&r->scan));
+  feed_scan_start(&r->scan);
+  const int err = fiber_await(&wait, 0);
   r->wait = nullptr;
   r->scan.consumer = nullptr;
   return err;

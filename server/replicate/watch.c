@@ -39,8 +39,8 @@ static _waits_ int feed_read(struct object_layer *o, const char *consumer,
   const uint64_t asked_ms = env_date_ms(o->env);
   struct feed_backlog backlog;
   struct fiber_wait wait = FIBER_WAIT(&backlog);
-  const int err =
-      fiber_await(&wait, feed_backlog_start(o, consumer, nullptr, backlog_counted, &wait));
+  feed_backlog_start(o, consumer, backlog_counted, &wait);
+  const int err = fiber_await(&wait, 0);
   if (err < 0) return err;
   /* A change whose date is ahead may have been made at any time. */
   const bool ahead = s3_date_is_ahead(backlog.newest_ms, asked_ms);

@@ -1,8 +1,7 @@
 /* acks.c: see acks.h. */
 #include "storage/object/feed/acks.h"
 
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "storage/object/feed/call.h"
 
 #define ACKS_BYTES_MAX (1u << 20) /* for one drive in one round */
@@ -44,7 +43,7 @@ static void drive_send(struct feed_acks_drive *d, struct version fence) {
   if (len) req.feed_ack.acks = slice_of(d->bytes.data + d->sent, len);
   d->sent += len;
   d->call = feed_call_start(a->o, (unsigned)(d - a->round), &req, drive_answered, d);
-  a->pending += d->call != nullptr;
+  a->pending++;
 }
 
 static void drive_answered(void *arg) {
@@ -76,7 +75,7 @@ static void round_impatient(struct env_timer *t) {
 
 void feed_acks_send(struct feed_acks *a) {
   struct object_layer *o = a->o;
-  if (a->sending || !(a->round = calloc(o->map->drive_count, sizeof *a->round))) return;
+  a->round = xcalloc(o->map->drive_count, sizeof *a->round);
   a->round_len = o->map->drive_count;
   a->sending = true;
   a->begun_ms = env_now_ms(o->env);

@@ -29,7 +29,7 @@ struct feed_acks {
 void feed_acks_add(struct feed_acks *a, unsigned drive, const struct feed_ack *ack);
 /* Makes the next round ask every drive to raise its floor towards this version. */
 void feed_acks_fence(struct feed_acks *a, const struct version *ver);
-/* Begins a round, unless one runs. If `sending` is set afterwards, `done` runs later. */
+/* Begins a round, which must not be done while `sending`. `done` runs later. */
 void feed_acks_send(struct feed_acks *a);
 void feed_acks_free(struct feed_acks *a);
 

@@ -1,8 +1,7 @@
 /* backlog.c: counts the open changes of a consumer, from any loop (feed.h). */
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "storage/object/feed/feed.h"
 #include "storage/object/feed/scan.h"
@@ -10,8 +9,6 @@
 struct backlog_count {
   struct feed_scan scan;
   char consumer[FEED_NAME_BYTES_MAX + 1];
-  bool of_bucket;
-  struct id128 bucket;
   struct feed_backlog backlog;
   unsigned gap_drive, drive_gaps;
   feed_backlog_cb cb;
@@ -33,17 +30,15 @@ static bool count_found(struct feed_scan *s, const struct feed_found *found) {
   if (row_decode(e->row, &e->bucket, e->key, &row) < 0 ||
       feed_change_of(e->key, &row, &change, &wants) < 0)
     return true;
-  if (b->of_bucket && !id128_eq(&change.bucket, &b->bucket)) return true;
   count_age(b, change.time_ms);
   if (++b->backlog.count < FEED_WINDOW) return true;
-  if (!b->of_bucket) b->backlog.count = MAX(b->backlog.count, feed_scan_estimate(s, found));
+  b->backlog.count = MAX(b->backlog.count, feed_scan_estimate(s, found));
   return false;
 }
 
 /* The drives have much the same gaps, so the one with the most counts. */
 static void count_gap(struct feed_scan *s, unsigned drive, const struct feed_gap *gap) {
   struct backlog_count *b = container_of(s, struct backlog_count, scan);
-  if (b->of_bucket && !id128_eq(&gap->bucket, &b->bucket)) return;
   if (drive != b->gap_drive) b->drive_gaps = 0;
   b->gap_drive = drive;
   b->drive_gaps++;
@@ -60,13 +55,10 @@ static void count_done(struct feed_scan *s, int err) {
   free(b);
 }
 
-int feed_backlog_start(struct object_layer *o, const char *consumer, const struct id128 *bucket,
-                       feed_backlog_cb cb, void *arg) {
-  struct backlog_count *b = calloc(1, sizeof *b);
-  if (!b) return -ENOMEM;
+void feed_backlog_start(struct object_layer *o, const char *consumer, feed_backlog_cb cb,
+                        void *arg) {
+  struct backlog_count *b = xcalloc(1, sizeof *b);
   snprintf(b->consumer, sizeof b->consumer, "%s", consumer);
-  b->of_bucket = bucket;
-  if (bucket) b->bucket = *bucket;
   b->cb = cb;
   b->arg = arg;
   b->scan = (struct feed_scan){.o = o,
@@ -76,10 +68,6 @@ int feed_backlog_start(struct object_layer *o, const char *consumer, const struc
                                .found = count_found,
                                .gap = count_gap,
                                .done = count_done};
-  int err = feed_scan_start(&b->scan);
-  if (err < 0)
-    free(b);
-  else
-    o->running++;
-  return err;
+  feed_scan_start(&b->scan);
+  o->running++;
 }

@@ -1,7 +1,7 @@
 /* call.c: see call.h. */
 #include "storage/object/feed/call.h"
 
-#include <stdlib.h>
+#include "config/base/alloc.h"
 
 static void call_answered(struct peer_call *call) {
   struct feed_call *c = container_of(call, struct feed_call, call);
@@ -18,8 +18,7 @@ struct feed_call *feed_call_start(struct object_layer *o, unsigned drive,
                                   void *arg) {
   const bool lists = req->verb == PEER_FEED_LIST;
   const struct slice more = lists ? req->keys.cursor : req->feed_ack.acks;
-  struct feed_call *c = malloc(sizeof *c + req->key.len + more.len);
-  if (!c) return nullptr;
+  struct feed_call *c = xcalloc(1, sizeof *c + req->key.len + more.len);
   *c = (struct feed_call){{.req = *req, .done = call_answered}, o, done, arg, .pending = true};
   struct peer_request *own = &c->call.req;
   own->timeout_ms = o->peer_timeout_ms;

@@ -15,8 +15,8 @@ struct feed_call {
   uint8_t bytes[];
 };
 
-/* Sends a FEED_LIST or FEED_ACK, and sets its epoch and deadline. Returns NULL without memory.
- * Otherwise `done` runs once, later, unless the call is closed before. */
+/* Sends a FEED_LIST or FEED_ACK, and sets its epoch and deadline. `done` runs once, later,
+ * unless the call is closed before. */
 struct feed_call *feed_call_start(struct object_layer *o, unsigned drive,
                                   const struct peer_request *req, void (*done)(void *arg),
                                   void *arg);

@@ -83,11 +83,10 @@ struct feed_backlog feed_backlog(const struct feed *f);
 /* Returns whether this host has seen a gap of the bucket that is not done, due or not. */
 bool feed_has_gap(const struct feed *f, const struct id128 *bucket);
 
-/* Asks the drives, from any loop and without an open feed. Unless `bucket` is NULL, only that
- * bucket counts, and `count` ends at FEED_WINDOW. The arguments are copied. The error is
- * ERR_UNAVAILABLE. If this returns 0, cb runs exactly once, later. */
+/* Asks the drives, from any loop and without an open feed. `consumer` is copied. cb runs exactly
+ * once, later, and its error is ERR_UNAVAILABLE. */
 typedef void (*feed_backlog_cb)(void *arg, int err, const struct feed_backlog *backlog);
-_must_check_ int feed_backlog_start(struct object_layer *o, const char *consumer,
-                                    const struct id128 *bucket, feed_backlog_cb cb, void *arg);
+void feed_backlog_start(struct object_layer *o, const char *consumer, feed_backlog_cb cb,
+                        void *arg);
 
 #endif

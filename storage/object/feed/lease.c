@@ -23,7 +23,7 @@ int lease_parse(int err, struct slice text, struct lease_text *ret_text) {
   return 0;
 }
 
-void lease_put(struct byte_writer *w, const struct lease_text *text) {
+static void lease_put(struct byte_writer *w, const struct lease_text *text) {
   for (unsigned i = 0; i < ARRAY_LEN(text->marks); i++) put_u64(w, text->marks[i]);
   put_str16(w, slice_str(text->holder));
 }

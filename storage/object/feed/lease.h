@@ -17,7 +17,6 @@ struct lease_text {
 };
 /* Takes what a doc_read_cb got. A lease that was never written is all zero. */
 _must_check_ int lease_parse(int err, struct slice text, struct lease_text *ret_text);
-void lease_put(struct byte_writer *w, const struct lease_text *text);
 
 /* The owner zeroes this and sets the first three members. It must not free it while `pending`. */
 struct lease {

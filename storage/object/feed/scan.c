@@ -1,9 +1,7 @@
 /* scan.c: see scan.h, and docs/internals/feed.md for the rules of the verdict. */
 #include "storage/object/feed/scan.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "storage/object/feed/call.h"
 #include "storage/protocol/slots.h"
@@ -333,17 +331,15 @@ static void scan_ask(struct feed_scan *s) {
     struct feed_scan_drive *d = &s->drives[i];
     feed_call_close(TAKE(d->call));
     if (d->answers) d->call = feed_call_start(s->o, i, &req, drive_answered, d);
-    d->answers = d->call;
     s->pending += d->answers;
   }
   s->asked_ms = env_now_ms(s->o->env);
   env_timer_start(s->o->env, &s->patience, s->pending ? SCAN_PATIENCE_MS : 0);
 }
 
-int feed_scan_start(struct feed_scan *s) {
+void feed_scan_start(struct feed_scan *s) {
   struct object_layer *o = s->o;
-  s->drives = calloc(o->map->drive_count, sizeof *s->drives);
-  if (!s->drives) return -ENOMEM;
+  s->drives = xcalloc(o->map->drive_count, sizeof *s->drives);
   s->drive_count = o->map->drive_count;
   s->map = o->map;
   s->placement = placement_hold(o->placement);
@@ -364,5 +360,4 @@ int feed_scan_start(struct feed_scan *s) {
     for (unsigned i = 0; i < s->drive_count; i++)
       s->drives[i].answers = o->used[i] && o->peers[i]->up;
   scan_ask(s);
-  return 0;
 }

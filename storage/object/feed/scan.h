@@ -65,8 +65,8 @@ struct feed_scan {
   struct byte_writer flagged; /* the ids that a first reading of the page has found chosen */
 };
 
-/* If this returns 0, `done` runs exactly once, later. */
-_must_check_ int feed_scan_start(struct feed_scan *s);
+/* `done` runs exactly once, later. */
+void feed_scan_start(struct feed_scan *s);
 /* Returns about how many changes there are, if all are in the pool of this open one. */
 static inline uint64_t feed_scan_estimate(const struct feed_scan *s, const struct feed_found *f) {
   return s->entries / s->placement->n[f->entry.pool];

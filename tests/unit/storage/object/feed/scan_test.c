@@ -20,7 +20,7 @@ Test(feed_scan, waits_for_the_system_pool_while_another_pool_is_uncovered) {
   fake_peer_down(&c->drives[2]);
   c->drives[1].delay_ms = 1000;
   struct feed_scan s = {.o = &c->objects, .consumer = "c", .page_len = 10, .done = scanned};
-  cr_assert_eq(feed_scan_start(&s), 0);
+  feed_scan_start(&s);
   fake_run(&bed);
   cr_assert_eq(result, 0, "%s", err_name(result));
   cr_assert(s.ended && !s.covered);
@@ -37,7 +37,7 @@ Test(feed_scan, asks_suspect_drives_if_the_rest_are_too_few) {
     peer_set_suspect(c->objects.peers[i], true);
   }
   struct feed_scan s = {.o = &c->objects, .consumer = "c", .page_len = 10, .done = scanned};
-  cr_assert_eq(feed_scan_start(&s), 0);
+  feed_scan_start(&s);
   fake_run(&bed);
   cr_assert_eq(result, 0, "%s", err_name(result));
   cr_assert(s.ended && s.covered);
