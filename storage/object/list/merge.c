@@ -144,8 +144,7 @@ static void list_leave_out(struct list_merge *m) {
 static void list_begin(struct list_merge *m, const struct list_merge_args *args) {
   uint8_t at[KEY_BYTES_MAX];
   struct slice start = args->from;
-  struct version below = args->below;
-  bool after = args->from.len > 0 && !args->at_from && version_is_zero(&below);
+  bool after = args->from.len > 0 && !args->at_from;
   struct slice common = key_common_prefix(args->from, m->query.prefix, m->query.delimiter);
   if (common.len && common.len == args->from.len && after) {
     if (!key_after_prefix(args->from, at, &start.len)) return;
@@ -155,14 +154,12 @@ static void list_begin(struct list_merge *m, const struct list_merge_args *args)
   if (slice_cmp(start, m->query.prefix) < 0) {
     start = m->query.prefix;
     after = false;
-    below = (struct version){0};
   }
   const struct pool_holders *pool = &m->o->holders[m->pool];
   for (unsigned i = 0; i < pool->count; i++) {
     struct list_stream *s = &m->streams[i];
     list_stream_init(s, m->o, m->o->peers[pool->drives[i]], &m->query, start, after,
                      list_stream_changed);
-    s->from_ver = below;
     s->owner = m;
     m->stream_of[pool->drives[i]] = (int)i;
   }

@@ -37,9 +37,7 @@ struct list_merge {
 struct list_merge_args {
   const struct bucket_info *bucket;
   struct slice prefix, delimiter, from;
-  /* The list continues below this version of `from`, or after that key if it is zero. */
-  struct version below;
-  bool at_from; /* or with it */
+  bool at_from; /* The list begins with the key `from`, and not after it. */
   unsigned limit;
   bool versions, with_attrs;
   const bool *frozen; /* by drive; NULL: all are asked */
