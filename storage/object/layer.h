@@ -44,6 +44,11 @@ static inline struct slice slice_copy(void *room, struct slice s) {
   return slice_of(room, s.len);
 }
 
+/* Compares two ids, or two structs that begin with one. It suits qsort and bsearch. */
+static inline int id128_order(const void *a, const void *b) {
+  return memcmp(a, b, sizeof(struct id128));
+}
+
 struct cache;
 struct config;
 

@@ -20,10 +20,6 @@ struct cursor {
   size_t len;
 };
 
-static int by_uuid(const void *a, const void *b) {
-  return memcmp(a, b, sizeof(struct id128));
-}
-
 /* Returns whether the other rows of this bucket can tell nothing new. */
 static bool search_knows(const struct nameless_search *s, const struct id128 *space) {
   const struct nameless_bucket *all = (const void *)s->found.data;
@@ -91,7 +87,7 @@ static _waits_ int drive_search(void *arg, size_t drive) {
     enough = env_now_ms(s->o->env) >= s->until_ms ||
              s->found.len >= NAMELESS_ENOUGH * sizeof(struct nameless_bucket);
   }
-  if (!s->more || by_uuid(&at, &s->next) < 0) s->next = at;
+  if (!s->more || id128_order(&at, &s->next) < 0) s->next = at;
   s->more = true;
   return 0;
 }
@@ -103,8 +99,8 @@ static _waits_ int found_report(struct nameless_search *s) {
   const size_t count = s->found.len / sizeof *all;
   const int err = bucket_names_read(&again, s->o, s->votes);
   if (err < 0) return err;
-  qsort(all, count, sizeof *all, by_uuid);
-  for (size_t i = 0; i < count && !(s->more && by_uuid(&all[i], &s->next) >= 0); i++)
+  qsort(all, count, sizeof *all, id128_order);
+  for (size_t i = 0; i < count && !(s->more && id128_order(&all[i], &s->next) >= 0); i++)
     if (!bucket_names_find_any(&again, &all[i].uuid)) s->report(s->arg, &all[i]);
   return 0;
 }

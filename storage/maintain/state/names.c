@@ -16,15 +16,15 @@ struct sighting {
   struct version ver; /* of the register on one drive; zero if a quorum has given it */
 };
 
-static int by_uuid(const void *a, const void *b) {
-  const struct bucket_info *x = a, *y = b;
-  return memcmp(&x->uuid, &y->uuid, sizeof x->uuid);
+static int by_identity(const void *space, const void *bucket) {
+  const struct bucket_info *b = bucket;
+  return bucket_is_same(space, &b->uuid) ? 0 : id128_order(space, &b->uuid);
 }
 
 static int by_bucket_newest_first(const void *a, const void *b) {
   const struct sighting *x = a, *y = b;
-  return bucket_is_same(&x->info.uuid, &y->info.uuid) ? version_cmp(&y->ver, &x->ver)
-                                                      : by_uuid(a, b);
+  const int order = by_identity(&x->info.uuid, &y->info);
+  return order ? order : version_cmp(&y->ver, &x->ver);
 }
 
 static void names_add(struct bucket_names *n, const struct bucket_info *info, struct version ver) {
@@ -98,14 +98,8 @@ _waits_ int bucket_names_read(struct bucket_names *n, struct object_layer *o,
 
 const struct bucket_info *bucket_names_find(const struct bucket_names *n,
                                             const struct id128 *uuid) {
-  const struct sighting like = {.info.uuid = *uuid};
-  if (!n->sorted.len) return nullptr;
-  return bsearch(&like, n->sorted.data, n->sorted.len / sizeof like, sizeof like, by_uuid);
-}
-
-static int by_identity(const void *space, const void *bucket) {
-  const struct bucket_info *b = bucket;
-  return bucket_is_same(space, &b->uuid) ? 0 : memcmp(space, &b->uuid, sizeof b->uuid);
+  const struct bucket_info *b = bucket_names_find_any(n, uuid);
+  return b && id128_eq(&b->uuid, uuid) ? b : nullptr;
 }
 
 const struct bucket_info *bucket_names_find_any(const struct bucket_names *n,

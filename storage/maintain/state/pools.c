@@ -11,10 +11,6 @@ struct bucket_pool {
   uint8_t pool;
 };
 
-static int by_uuid(const void *a, const void *b) {
-  return memcmp(a, b, sizeof(struct id128));
-}
-
 static void pools_add(struct bucket_pools *p, const struct bucket_info *b) {
   struct bucket_pool one = {b->uuid, (uint8_t)b->pool};
   put_bytes(&p->sorted, slice_of(&one, sizeof one));
@@ -26,7 +22,7 @@ static void pools_add(struct bucket_pools *p, const struct bucket_info *b) {
 /* Returns false if an entry could not be added. */
 static bool pools_sort(struct bucket_pools *p) {
   const size_t size = sizeof(struct bucket_pool);
-  if (p->sorted.len) qsort(p->sorted.data, p->sorted.len / size, size, by_uuid);
+  if (p->sorted.len) qsort(p->sorted.data, p->sorted.len / size, size, id128_order);
   return !p->sorted.failed;
 }
 
@@ -53,7 +49,7 @@ _waits_ int bucket_pools_salvage(struct bucket_pools *p, const bool drives[MAP_D
 static const struct bucket_pool *pools_find(const struct bucket_pools *p,
                                             const struct id128 *instance) {
   const size_t size = sizeof(struct bucket_pool);
-  return p->sorted.len ? bsearch(instance, p->sorted.data, p->sorted.len / size, size, by_uuid)
+  return p->sorted.len ? bsearch(instance, p->sorted.data, p->sorted.len / size, size, id128_order)
                        : nullptr;
 }
 

@@ -32,10 +32,6 @@ struct votes {
   bool flagged, undecided, mixed;
 };
 
-static int id_cmp(const struct id128 *a, const struct id128 *b) {
-  return memcmp(a->bytes, b->bytes, sizeof a->bytes);
-}
-
 /* ---- the verdict ---- */
 
 static void votes_add(struct votes *v, uint32_t bit, const struct feed_listed *listed,
@@ -128,7 +124,7 @@ static int drive_open_page(struct feed_scan_drive *d, struct id128 *ret_last) {
   struct id128 last = s->cursor;
   while (!r.failed && byte_reader_left(&r) > 0) {
     const struct id128 id = feed_listed_get(&r).id;
-    if (id_cmp(&id, &last) <= 0) return ERR_PROTOCOL;
+    if (id128_order(&id, &last) <= 0) return ERR_PROTOCOL;
     last = id;
   }
   *ret_last = last;
@@ -148,7 +144,7 @@ static void scan_gather(struct feed_scan *s, struct feed_found *f, bool drives[M
     const struct feed_scan_drive *d = &s->drives[i];
     struct feed_entry e;
     all = all && (d->answers || !s->o->used[i]);
-    drives[i] = d->has_next && id_cmp(&d->next.id, &f->id) == 0;
+    drives[i] = d->has_next && id128_order(&d->next.id, &f->id) == 0;
     if (!drives[i] || feed_entry_decode(d->next.entry, &e) < 0) continue;
     version_raise(&f->ver, &e.ver);
     if (readable) continue;
@@ -173,8 +169,8 @@ static bool scan_merge(struct feed_scan *s, const struct id128 *horizon) {
   for (;;) {
     const struct id128 *least = nullptr;
     for (const struct feed_scan_drive *d = s->drives; d < s->drives + s->drive_count; d++)
-      if (d->has_next && (!least || id_cmp(&d->next.id, least) < 0)) least = &d->next.id;
-    if (!least || (horizon && id_cmp(least, horizon) > 0)) return true;
+      if (d->has_next && (!least || id128_order(&d->next.id, least) < 0)) least = &d->next.id;
+    if (!least || (horizon && id128_order(least, horizon) > 0)) return true;
     struct feed_found found = {.id = *least};
     scan_gather(s, &found, drives);
     /* A second reading is only for what the first could not judge. */
@@ -251,7 +247,7 @@ static void scan_paged(struct feed_scan *s) {
   env_timer_stop(s->o->env, &s->patience);
   for (struct feed_scan_drive *d = s->drives; d < s->drives + s->drive_count; d++) {
     d->answers = d->answers && drive_open_page(d, &last) == 0;
-    if (!d->answers || !d->page.more || (more && id_cmp(&last, &horizon) >= 0)) continue;
+    if (!d->answers || !d->page.more || (more && id128_order(&last, &horizon) >= 0)) continue;
     horizon = last;
     more = true;
   }

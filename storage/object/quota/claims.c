@@ -61,16 +61,12 @@ int claims_write_start(struct claims *c, const struct quota_amount *amount,
 
 /* ---- reading ---- */
 
-static int sighting_cmp(const void *a, const void *b) {
-  return memcmp(a, b, sizeof(struct id128));
-}
-
 /* Returns when this loop first saw the claim as it is now. */
 static uint64_t claim_watch(struct claims *c, const struct id128 *stamp) {
   struct sighting now = {*stamp, env_now_ms(c->o->env)};
   size_t count = c->watched.len / sizeof now;
   const struct sighting *before =
-      count ? bsearch(stamp, c->watched.data, count, sizeof now, sighting_cmp) : nullptr;
+      count ? bsearch(stamp, c->watched.data, count, sizeof now, id128_order) : nullptr;
   if (before) now = *before;
   put_bytes(&c->watching, slice_of(&now, sizeof now));
   return now.first_ms;
@@ -114,7 +110,7 @@ static void claims_listed(void *arg, const struct object_list_result *page) {
     byte_writer_free(&c->watched);
     c->watched = c->watching;
     c->watching = (struct byte_writer){0};
-    if (c->watched.len) qsort(c->watched.data, c->watched.len / each, each, sighting_cmp);
+    if (c->watched.len) qsort(c->watched.data, c->watched.len / each, each, id128_order);
   }
   c->done(c, err);
 }
