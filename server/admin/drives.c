@@ -6,7 +6,7 @@
 #include "server/admin/request/broadcast.h"
 #include "storage/cluster/report.h"
 #include "storage/drive/salvage/salvage.h"
-#include "storage/maintain/operator/order.h"
+#include "storage/maintain/operator/operator.h"
 
 struct admin_reply admin_drive_param(struct worker *w, const struct http_request *req,
                                      unsigned *ret_drive) {

@@ -6,7 +6,7 @@
  * list ends with `next`, which ?from= takes: the drive's number and its cursor, in hex. */
 #include "server/admin/handlers.h"
 #include "storage/await/iter.h"
-#include "storage/maintain/operator/browse.h"
+#include "storage/maintain/operator/operator.h"
 
 #define ADMIN_HEAL_ENTRIES_MAX 10000
 

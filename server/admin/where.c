@@ -1,6 +1,6 @@
 /* where.c: answers with the rows of one key, and the state of its chunks, on each of its drives. */
 #include "server/admin/handlers.h"
-#include "storage/maintain/operator/inspect.h"
+#include "storage/maintain/operator/operator.h"
 
 #define WHERE_VERIFY_MS 10000 /* The command waits for 30 s. */
 
