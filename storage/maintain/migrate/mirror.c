@@ -246,15 +246,13 @@ struct mirror *mirror_new(struct runner *r, const struct bucket_info *bucket) {
   *m = (struct mirror){.walk.runner = r, .from = *bucket, .to = bucket_other_instance(bucket)};
   list_init(&m->copies);
   m->placement = placement_hold(r->poll->placement);
-  m->parts = calloc(partition_count, sizeof *m->parts);
-  m->drives = calloc(MAP_DRIVES_MAX, sizeof *m->drives);
-  m->filter = malloc(partition_count);
+  m->parts = xcalloc(partition_count, sizeof *m->parts);
+  m->drives = xcalloc(MAP_DRIVES_MAX, sizeof *m->drives);
+  m->filter = xcalloc(partition_count, 1);
   m->copied_count =
       MIN(r->o->map->drive_count * MIRROR_COPIED_PAGES * MIRROR_PAGE, MIRROR_COPIED_MAX);
-  m->copied = calloc(m->copied_count, sizeof *m->copied);
-  if (m->parts && m->drives && m->filter && m->copied) return m;
-  mirror_free(m);
-  return nullptr;
+  m->copied = xcalloc(m->copied_count, sizeof *m->copied);
+  return m;
 }
 
 void mirror_free(struct mirror *m) {

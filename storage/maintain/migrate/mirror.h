@@ -33,7 +33,6 @@ struct mirror {
   size_t copied_count;
 };
 
-/* Returns NULL without memory. */
 struct mirror *mirror_new(struct runner *r, const struct bucket_info *bucket);
 /* Frees a mirror that does not run. NULL is allowed. */
 void mirror_free(struct mirror *m);

@@ -220,8 +220,7 @@ static bool tranche_add(struct tranche *w, unsigned pool, unsigned part) {
   if (slot < 0 || !tranche_has_room(w, pool, slots[slot], target[slot]) ||
       !tranche_is_safe(w, pool, part, slots[slot]))
     return false;
-  if (!p->moves[pool]) p->moves[pool] = calloc(partition_count, sizeof(struct slot_move));
-  if (!p->moves[pool]) return false;
+  if (!p->moves[pool]) p->moves[pool] = xcalloc(partition_count, sizeof(struct slot_move));
   p->moves[pool][part] = (struct slot_move){true, (uint8_t)slot, slots[slot]};
   w->gets[target[slot]].former = slots[slot];
   w->gets[target[slot]].slots++;

@@ -25,16 +25,14 @@ static unsigned removal_count(const struct removal *r, enum pool_state state) {
 /* Stores the present members with another state of the pools. */
 static _waits_ int removal_mark(const struct removal *r, enum pool_state state) {
   const struct state_poll *c = r->poll;
-  struct cluster_map *map = cluster_map_new();
   struct placement *next = layout_next(c->placement);
-  int err = map && next ? 0 : -ENOMEM;
-  if (err == 0) {
-    *map = *c->map;
-    for (unsigned i = 0; i < map->pool_count; i++)
-      if (removal_takes(r, i)) map->pools[i].state = (uint8_t)state;
-    free(TAKE(next->members));
-    err = cluster_map_encode(map, &next->members, &next->members_len);
-  }
+  if (!next) return -ENOMEM;
+  struct cluster_map *map = cluster_map_new();
+  *map = *c->map;
+  for (unsigned i = 0; i < map->pool_count; i++)
+    if (removal_takes(r, i)) map->pools[i].state = (uint8_t)state;
+  free(TAKE(next->members));
+  int err = cluster_map_encode(map, &next->members, &next->members_len);
   if (err == 0) err = await_layout_change(c->o, next);
   placement_free(next);
   cluster_map_free(map);
