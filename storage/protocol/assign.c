@@ -8,10 +8,9 @@
  * keeps the caps even if it passes through one partition twice. */
 #include "storage/protocol/assign.h"
 
-#include <errno.h>
 #include <limits.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "storage/protocol/layout.h"
 
@@ -94,12 +93,8 @@ static struct assign *assign_open(const struct cluster_map *map, const struct ma
                                   const struct placement *p, unsigned pool, const uint16_t *from) {
   assert(mp->n > 0);
   const unsigned total = p->partitions * mp->n;
-  struct assign *a = malloc(sizeof *a);
-  uint16_t *table = a ? malloc(total * sizeof *table) : nullptr;
-  if (!table) {
-    free(a);
-    return nullptr;
-  }
+  struct assign *a = xcalloc(1, sizeof *a);
+  uint16_t *table = xcalloc(total, sizeof *table);
   *a = (struct assign){map, mp, caps_of(map, mp), mp->n, total, p->slots[pool], table};
   memset(table, 0xff, total * sizeof *table);
   for (unsigned at = 0; from && at < total; at++) slot_set(a, at, from[at]);
@@ -300,15 +295,13 @@ static int assign_pools(const struct cluster_map *map, struct placement *next, b
     }
     if (map->pools[pool].drive_count < map->pools[pool].n) return ERR_INVALID;
     struct assign *a = assign_open(map, &map->pools[pool], next, pool, next->slots[pool]);
-    if (!a) return -ENOMEM;
     assign_pool(a, first_start);
     assign_close(a, next, pool);
     next->n[pool] = map->pools[pool].n;
   }
   next->pool_count = map->pool_count;
   for (unsigned drive = 0; drive < map->drive_count; drive++)
-    if (next->drives[drive].status != PLACED_IN && assign_without(map, next, drive) < 0)
-      return -ENOMEM;
+    if (next->drives[drive].status != PLACED_IN) assign_without(map, next, drive);
   return 0;
 }
 
@@ -366,7 +359,6 @@ static int pool_without(const struct cluster_map *map, const struct map_pool *mp
   if (mp->drive_count < mp->n) return 0;
   struct assign *a =
       assign_open(map, mp, next, pool, next->target[pool] ? next->target[pool] : next->slots[pool]);
-  if (!a) return -ENOMEM;
   a->drives[drive].weight = 0;
   /* A host that got a quorum of its own would keep it after an abandoned drive has returned. */
   const unsigned needed =
@@ -382,11 +374,8 @@ static int pool_without(const struct cluster_map *map, const struct map_pool *mp
 
 int assign_without(const struct cluster_map *map, struct placement *next, unsigned drive) {
   int redirected = 0;
-  for (unsigned pool = 0; pool < next->pool_count; pool++) {
-    int count = pool_without(map, &map->pools[pool], next, pool, drive);
-    if (count < 0) return count;
-    redirected += count;
-  }
+  for (unsigned pool = 0; pool < next->pool_count; pool++)
+    redirected += pool_without(map, &map->pools[pool], next, pool, drive);
   return redirected;
 }
 
@@ -405,18 +394,15 @@ int assign_abandon(const struct cluster_map *map, struct placement *next, unsign
   return redirected;
 }
 
-int assign_system(const struct cluster_map *map, struct placement *next) {
+void assign_system(const struct cluster_map *map, struct placement *next) {
   const unsigned pool = MAP_POOL_SYSTEM;
   struct map_pool mp = map->pools[pool];
   pool_set_copies(&mp, next->n[pool]);
   if (!next->copies && mp.drive_count >= mp.n) {
     struct assign *a = assign_open(map, &mp, next, pool, next->slots[pool]);
-    if (!a) return -ENOMEM;
     assign_pool(a, false);
     assign_close(a, next, pool);
   }
   for (unsigned drive = 0; drive < map->drive_count; drive++)
-    if (next->drives[drive].status != PLACED_IN && pool_without(map, &mp, next, pool, drive) < 0)
-      return -ENOMEM;
-  return 0;
+    if (next->drives[drive].status != PLACED_IN) pool_without(map, &mp, next, pool, drive);
 }

@@ -21,7 +21,7 @@ _must_check_ int assign_first(const struct cluster_map *map, struct placement **
 
 /* Changes the targets so that just the slots of `drive` go to drives of PLACED_IN. It leaves a slot
  * alone if a host would get more of its partition than reads can lose (m if the drive is
- * destroyed), and more than any has now. Returns how many slots it has redirected, or -ENOMEM. */
+ * destroyed), and more than any has now. Returns how many slots it has redirected. */
 int assign_without(const struct cluster_map *map, struct placement *next, unsigned drive);
 /* Marks the drive as PLACED_OUT, and does the same. Drives of its host that do not vote get
  * nothing, or the last drive of an offline host would collect the slots of all the others. */
@@ -29,6 +29,6 @@ int assign_abandon(const struct cluster_map *map, struct placement *next, unsign
                    const bool *votes);
 
 /* Does the work of assign_all for the system pool alone, with the N that it has in `next`. */
-_must_check_ int assign_system(const struct cluster_map *map, struct placement *next);
+void assign_system(const struct cluster_map *map, struct placement *next);
 
 #endif

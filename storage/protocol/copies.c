@@ -1,8 +1,7 @@
 /* copies.c: see copies.h. Each step chooses greedily, and assign.c evens the last table. */
 #include "storage/protocol/copies.h"
 
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/slots.h"
@@ -87,37 +86,31 @@ bool copies_begin(const struct cluster_map *map, struct placement *next,
   struct step s = {map, parts, next->n[pool]};
   const bool gains = next->copies > s.n;
   const size_t width = s.n + gains;
-  uint16_t *table = calloc(next->partitions * width, sizeof *table);
-  struct slot_move *moves = calloc(next->partitions, sizeof *moves);
-  bool ok = table && moves;
+  _cleanup_free_ uint16_t *table = xcalloc(next->partitions * width, sizeof *table);
+  _cleanup_free_ struct slot_move *moves = xcalloc(next->partitions, sizeof *moves);
   assert(next->copies && !next->moves[pool]);
   for (unsigned at = 0; at < next->partitions * s.n; at++) s.held[next->slots[pool][at]]++;
-  for (unsigned part = 0; ok && part < next->partitions; part++) {
+  for (unsigned part = 0; part < next->partitions; part++) {
     uint16_t *slots = table + part * width;
     memcpy(slots, placement_slots(next, pool, part), s.n * sizeof *slots);
-    ok = gains ? partition_gain(&s, slots, &moves[part]) : partition_drop(&s, slots, &moves[part]);
-  }
-  if (!ok) {
-    free(table);
-    free(moves);
-    return false;
+    if (!(gains ? partition_gain : partition_drop)(&s, slots, &moves[part])) return false;
   }
   free(next->slots[pool]);
   free(TAKE(next->target[pool]));
-  next->slots[pool] = table;
-  next->moves[pool] = moves;
+  next->slots[pool] = TAKE(table);
+  next->moves[pool] = TAKE(moves);
   next->n[pool] = (unsigned)width;
   next->resize = gains ? RESIZE_GAIN : RESIZE_DROP;
   for (unsigned part = 0; part < next->partitions; part++) {
     slots_foreach(i, placement_filling(next, pool, part)) {
-      const unsigned drive = table[part * width + i];
+      const unsigned drive = placement_slots(next, pool, part)[i];
       if (parts[drive] != PART_NONE) next->drives[drive].arriving = true;
     }
   }
   return true;
 }
 
-int copies_end(const struct cluster_map *map, struct placement *next) {
+void copies_end(const struct cluster_map *map, struct placement *next) {
   const unsigned pool = MAP_POOL_SYSTEM;
   if (next->resize == RESIZE_DROP) {
     const size_t n = --next->n[pool];
@@ -133,5 +126,5 @@ int copies_end(const struct cluster_map *map, struct placement *next) {
   free(TAKE(next->target[pool]));
   next->resize = RESIZE_NONE;
   copies_aim(next, next->copies);
-  return assign_system(map, next);
+  assign_system(map, next);
 }

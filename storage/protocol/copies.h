@@ -19,11 +19,11 @@ enum drive_part { PART_NONE, PART_VOTES, PART_TAKES /* It votes, and has room fo
 void copies_aim(struct placement *next, unsigned copies);
 
 /* Begins the next tranche towards next->copies, but leaves its number to the caller. Returns false,
- * with `next` unchanged, if a partition has too few drives for it or memory is short. */
+ * with `next` unchanged, if a partition has too few drives for it. */
 bool copies_begin(const struct cluster_map *map, struct placement *next,
                   const enum drive_part parts[MAP_DRIVES_MAX]);
 
-/* Ends the tranche, and sets the pool's target. After -ENOMEM the caller frees `next`. */
-_must_check_ int copies_end(const struct cluster_map *map, struct placement *next);
+/* Ends the tranche, and sets the pool's target. */
+void copies_end(const struct cluster_map *map, struct placement *next);
 
 #endif

@@ -121,7 +121,7 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
   while (then->resize || (then->copies && copies_begin(map, then, parts))) {
     survived_in_resize(&o.during, map, then, drives);
     o.moves += p->partitions;
-    if (copies_end(map, then) < 0) break;
+    copies_end(map, then);
   }
   pool_set_copies(&mp, then->n[pool]);
   const struct outlook rest = outlook_moves(map, &mp, then, pool, drives);

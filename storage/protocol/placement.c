@@ -8,8 +8,8 @@
 #include "storage/protocol/placement.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/base/invariant.h"
@@ -105,23 +105,17 @@ static void place_partition(const struct cluster_map *map, const struct map_pool
   INVARIANT(taken == pool->n);
 }
 
-static int placement_new(const struct cluster_map *map, struct placement **ret_placement) {
-  struct placement *p = calloc(1, sizeof *p);
-  if (!p) return -ENOMEM;
+static struct placement *placement_new(const struct cluster_map *map) {
+  struct placement *p = xcalloc(1, sizeof *p);
   p->epoch = PLACEMENT_EPOCH_FIRST;
   INVARIANT(map->partitions > 0);
   p->partitions = map->partitions;
   p->pool_count = map->pool_count;
   for (unsigned i = 0; i < map->pool_count; i++) {
     p->n[i] = map->pools[i].n;
-    p->slots[i] = calloc((size_t)p->partitions * p->n[i], sizeof p->slots[i][0]);
-    if (!p->slots[i]) {
-      placement_discard(p);
-      return -ENOMEM;
-    }
+    p->slots[i] = xcalloc((size_t)p->partitions * p->n[i], sizeof p->slots[i][0]);
   }
-  *ret_placement = p;
-  return 0;
+  return p;
 }
 
 int placement_build(const struct cluster_map *map, struct placement **ret_placement) {
@@ -129,9 +123,7 @@ int placement_build(const struct cluster_map *map, struct placement **ret_placem
     const struct map_pool *pool = &map->pools[i];
     if (pool->n == 0 || pool->n > MAP_SLOTS_MAX || pool->n > pool->drive_count) return ERR_INVALID;
   }
-  struct placement *p = nullptr;
-  int err = placement_new(map, &p);
-  if (err < 0) return err;
+  struct placement *p = placement_new(map);
   for (unsigned i = 0; i < map->pool_count; i++) {
     const struct map_pool *pool = &map->pools[i];
     uint64_t seeds[MAP_DRIVES_MAX];
@@ -255,9 +247,7 @@ int placement_decode(struct slice bytes, const struct cluster_map *map,
   int err = decode_names(&r, map, index, &drive_count);
   if (err < 0) return err;
 
-  struct placement *p = nullptr;
-  err = placement_new(map, &p);
-  if (err < 0) return err;
+  struct placement *p = placement_new(map);
   p->epoch = epoch;
   err = decode_pools(&r, map, index, drive_count, p);
   if (err < 0) {

@@ -132,7 +132,10 @@ static bool tranche_advance(struct rebalance *b, struct placement *next) {
     changed = true;
   }
   if (!tranche_is_settled(b, next)) return changed;
-  if (next->resize) return copies_end(c->map, next) == 0;
+  if (next->resize) {
+    copies_end(c->map, next);
+    return true;
+  }
   for (unsigned pool = 0; pool < next->pool_count; pool++) {
     for (unsigned part = 0; next->moves[pool] && part < partition_count; part++)
       if (next->moves[pool][part].runs)

@@ -50,7 +50,7 @@ static void take_tranche(void) {
   cr_assert(copies_begin(&map, p, parts));
   cr_assert_eq(layout_slots_left(p), left);
   cr_assert_eq(stored_again(), 0);
-  cr_assert_eq(copies_end(&map, p), 0);
+  copies_end(&map, p);
   cr_assert_eq(stored_again(), 0);
   cr_assert(p->n[0] == n + 1 || p->n[0] == n - 1);
   pool_set_copies(&map.pools[0], p->n[0]);
