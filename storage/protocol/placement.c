@@ -52,22 +52,23 @@ static int ranked_cmp(const void *a, const void *b) {
   return x->drive < y->drive ? -1 : x->drive > y->drive;
 }
 
-/* The most drives that a partition can take under the caps. */
-static unsigned caps_reach(const struct cluster_map *map, const struct map_pool *pool,
-                           struct caps caps) {
-  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0}, total = 0;
-  for (unsigned i = 0; i < pool->drive_count; i++) {
-    unsigned host = map->drives[pool->drives[i]].host, zone = map->hosts[host].zone_index;
+/* Takes up to N of the pool's drives in this order, as far as the caps allow. Returns how many. */
+static unsigned caps_take(const struct cluster_map *map, const struct map_pool *pool,
+                          struct caps caps, const uint16_t *order, uint16_t *slots) {
+  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0}, taken = 0;
+  for (unsigned i = 0; i < pool->drive_count && taken < pool->n; i++) {
+    unsigned host = map->drives[order[i]].host, zone = map->hosts[host].zone_index;
     if (hosts[host] == caps.host || zones[zone] == caps.zone) continue;
     hosts[host]++;
     zones[zone]++;
-    total++;
+    slots[taken++] = order[i];
   }
-  return total;
+  return taken;
 }
 
 struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool) {
   bool hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0};
+  uint16_t slots[MAP_SLOTS_MAX];
   unsigned host_count = 0, zone_count = 0;
   for (unsigned i = 0; i < pool->drive_count; i++) {
     unsigned host = map->drives[pool->drives[i]].host, zone = map->hosts[host].zone_index;
@@ -78,9 +79,9 @@ struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool) 
   assert(host_count > 0 && zone_count > 0);
   /* Zones first, with hosts unbounded; then hosts under the zones' cap. */
   struct caps caps = {.zone = DIV_UP(pool->n, zone_count), .host = pool->n};
-  while (caps_reach(map, pool, caps) < pool->n) caps.zone++;
+  while (caps_take(map, pool, caps, pool->drives, slots) < pool->n) caps.zone++;
   caps.host = DIV_UP(pool->n, host_count);
-  while (caps_reach(map, pool, caps) < pool->n) caps.host++;
+  while (caps_take(map, pool, caps, pool->drives, slots) < pool->n) caps.host++;
   return caps;
 }
 
@@ -93,15 +94,9 @@ static void place_partition(const struct cluster_map *map, const struct map_pool
     ranked[i] = (struct ranked){mix64(seeds[i] ^ salt), pool->drives[i]};
   qsort(ranked, pool->drive_count, sizeof ranked[0], ranked_cmp);
 
-  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0}, taken = 0;
-  for (unsigned i = 0; i < pool->drive_count && taken < pool->n; i++) {
-    unsigned drive = ranked[i].drive, host = map->drives[drive].host,
-             zone = map->hosts[host].zone_index;
-    if (hosts[host] == caps.host || zones[zone] == caps.zone) continue;
-    hosts[host]++;
-    zones[zone]++;
-    slots[taken++] = (uint16_t)drive;
-  }
+  uint16_t order[MAP_DRIVES_MAX];
+  for (unsigned i = 0; i < pool->drive_count; i++) order[i] = ranked[i].drive;
+  const unsigned taken = caps_take(map, pool, caps, order, slots);
   INVARIANT(taken == pool->n);
 }
 

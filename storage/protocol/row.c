@@ -93,8 +93,7 @@ static void row_put_fields(struct byte_writer *w, const struct row *row) {
   put_u8(w, (uint8_t)(row->kind | (row->keep ? ROW_KEEP_BIT : 0) |
                       (row->marker ? ROW_MARKER_BIT : 0) | (row->manifest_len ? ROW_PARTS_BIT : 0) |
                       (row->sealed ? ROW_SEALED_BIT : 0) | row->rule << ROW_RULE_SHIFT));
-  put_u64(w, row->ver.hlc);
-  put_u64(w, row->ver.nonce);
+  put_version(w, &row->ver);
   put_id(w, &row->op_id);
   put_id(w, &row->data_id);
   put_u8(w, row->profile.technique);
@@ -185,8 +184,7 @@ static void row_get_fields(struct byte_reader *r, struct row *row) {
   row->sealed = kind & ROW_SEALED_BIT;
   row->rule = (kind & ROW_RULE_BITS) >> ROW_RULE_SHIFT;
   row->kind = kind & ROW_KIND_BITS;
-  row->ver.hlc = get_u64(r);
-  row->ver.nonce = get_u64(r);
+  row->ver = get_version(r);
   row->op_id = get_id(r);
   row->data_id = get_id(r);
   row->profile.technique = get_u8(r);
@@ -240,8 +238,7 @@ int row_peek(struct slice bytes, struct row_peek *ret_peek) {
   struct row_peek peek = {
       .kind = kind & ROW_KIND_BITS, .keep = kind & ROW_KEEP_BIT, .marker = kind & ROW_MARKER_BIT};
   peek.rule = (kind & ROW_RULE_BITS) >> ROW_RULE_SHIFT;
-  peek.ver.hlc = get_u64(&r);
-  peek.ver.nonce = get_u64(&r);
+  peek.ver = get_version(&r);
   peek.op_id = get_id(&r);
   if (peek.kind < ROW_PUT || peek.rule > RULE_HOLDERS) return ERR_CORRUPT;
   *ret_peek = peek;
