@@ -1,9 +1,7 @@
 /* buckets.c: see buckets.h. */
 #include "storage/rescue/buckets.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "storage/object/bucket/row.h"
@@ -43,10 +41,8 @@ static int buckets_add(struct rescue_buckets *b, struct rescue_bucket bucket) {
   if (buckets_find(b, &bucket.uuid, &at)) return 0;
   if (b->count == RESCUE_BUCKETS_MAX) return ERR_TOO_LARGE;
   if (b->count == b->cap) {
-    struct rescue_bucket *more = realloc(b->all, (2 * b->cap + 1) * sizeof *more);
-    if (!more) return -ENOMEM;
-    b->all = more;
     b->cap = 2 * b->cap + 1;
+    b->all = alloc_checked(realloc(b->all, b->cap * sizeof *b->all));
   }
   memmove(b->all + at + 1, b->all + at, (b->count++ - at) * sizeof *b->all);
   b->all[at] = bucket;

@@ -2,10 +2,10 @@
 #include "storage/rescue/chunks.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
+#include "config/base/alloc.h"
 #include "storage/drive/chunk/segment_file.h"
 
 #define INLINE_VALUE_BYTES_MAX (1 + 8 * PEER_UNITS_MAX + PEER_INLINE_BYTES_MAX)
@@ -35,18 +35,16 @@ static int file_add(struct rescue_chunks *chunks, struct rescue_drives *drives,
 }
 
 /* Parses count u8 | (length u32, CRC u32)... | units, and moves the units to the front. */
-static int inline_parse(struct rescue_chunk *c, size_t len) {
+static void inline_parse(struct rescue_chunk *c, size_t len) {
   struct byte_reader r = byte_reader_of(slice_of(c->bytes, len));
   c->info.unit_count = get_u8(&r);
   struct slice table = get_bytes(&r, 8 * c->info.unit_count);
-  if (r.failed || c->info.unit_count == 0) return 0;
-  c->info.crcs = calloc(c->info.unit_count, sizeof *c->info.crcs);
-  if (!c->info.crcs) return -ENOMEM;
+  if (r.failed || c->info.unit_count == 0) return;
+  c->info.crcs = xcalloc(c->info.unit_count, sizeof *c->info.crcs);
   for (size_t i = 0; i < c->info.unit_count; i++)
     c->info.crcs[i] = load_be32(table.data + 8 * i + 4);
   c->info.len = byte_reader_left(&r);
   memmove(c->bytes, r.at, c->info.len);
-  return 0;
 }
 
 /* Appends the pieces of a value that was cut (blobs.c), and returns the new length. */
@@ -60,13 +58,12 @@ static size_t pieces_add(struct index_file *f, struct slice key, uint8_t *value,
   return len;
 }
 
-static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d, struct index_file *f,
-                      struct index_cursor *cursor, const struct id128 *data_id) {
+static void inline_add(struct rescue_chunks *chunks, struct rescue_drive *d, struct index_file *f,
+                       struct index_cursor *cursor, const struct id128 *data_id) {
   struct slice id = slice_of(data_id->bytes, sizeof data_id->bytes);
   struct index_entry e;
-  int err = 0;
   index_seek(cursor, f, STORE_INLINE, id);
-  while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(cursor, &e) &&
+  while (chunks->count < ARRAY_LEN(chunks->all) && index_next(cursor, &e) &&
          e.key.len == id.len + 1 && slice_starts_with(e.key, id)) {
     struct rescue_chunk *c = &chunks->all[chunks->count++];
     const bool may_be_cut = e.value_len == STORE_PAGE_VALUE_BYTES;
@@ -75,13 +72,11 @@ static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d, stru
     *c = (struct rescue_chunk){.drive = d,
                                .info = {.data_id = *data_id, .index = e.key.data[id.len]},
                                .fd = -1,
-                               .bytes = calloc(1, cap + 1)};
-    if (!c->bytes) return -ENOMEM;
+                               .bytes = xcalloc(1, cap + 1)};
     if (!index_value(f, &e, c->bytes, cap)) continue;
     if (may_be_cut) len = pieces_add(f, e.key, c->bytes, len);
-    err = inline_parse(c, len);
+    inline_parse(c, len);
   }
-  return err;
 }
 
 int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drives,
@@ -90,9 +85,8 @@ int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drive
   int count = inventory_take(inventory, data_id, files), err = MIN(count, 0);
   for (int i = 0; i < count && err == 0; i++) err = file_add(chunks, drives, &files[i]);
   for (struct rescue_drive *d = drives->all; d < drives->all + drives->count && err == 0; d++) {
-    err = inline_add(chunks, d, &d->index, &d->inline_cursor, data_id);
-    if (err == 0 && d->former.fd >= 0)
-      err = inline_add(chunks, d, &d->former, &d->former_cursor, data_id);
+    inline_add(chunks, d, &d->index, &d->inline_cursor, data_id);
+    if (d->former.fd >= 0) inline_add(chunks, d, &d->former, &d->former_cursor, data_id);
   }
   return err;
 }

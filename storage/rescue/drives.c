@@ -5,9 +5,9 @@
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/file.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "storage/drive/id_file.h"
 #include "storage/drive/store/fd.h"
@@ -87,8 +87,7 @@ static int open_one(struct rescue_drive *d, const char *path, struct drive_error
 
 int rescue_drives_open(struct rescue_drives *drives, const char *const *paths, unsigned count,
                        struct drive_error *ret_error) {
-  *drives = (struct rescue_drives){.all = calloc(count, sizeof *drives->all)};
-  if (!drives->all) return refuse(ret_error, paths[0], err_words(-ENOMEM), "");
+  *drives = (struct rescue_drives){.all = xcalloc(count, sizeof *drives->all)};
   for (unsigned i = 0; i < count; i++) {
     struct rescue_drive *d = &drives->all[drives->count++];
     int err = open_one(d, paths[i], ret_error);

@@ -7,8 +7,8 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "storage/object/get/manifest.h"
 #include "storage/protocol/placement.h"
 #include "storage/protocol/upload_key.h"
@@ -75,14 +75,11 @@ static int part_list_add(void *arg, const struct rescue_version *v) {
 
 static int manifest_from_rows(struct rescue_reader *r, const struct rescue_version *v,
                               struct byte_writer *manifest) {
-  struct part_list *list = calloc(1, sizeof *list);
-  if (!list) return -ENOMEM;
+  _cleanup_free_ struct part_list *list = xcalloc(1, sizeof *list);
   byte_writer_free(manifest);
   int err = parts_walk(r, v, 0, part_list_add, list);
-  if (err == 0 && list->count > 0)
-    err = manifest_encode(list->parts, list->order, list->count, &manifest->data, &manifest->len);
-  free(list);
-  return err;
+  if (err != 0 || list->count == 0) return err;
+  return manifest_encode(list->parts, list->order, list->count, &manifest->data, &manifest->len);
 }
 
 static int manifest_sink(void *arg, struct slice bytes) {
@@ -124,7 +121,7 @@ static int part_digests(void *arg, const struct rescue_version *v) {
 int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
                        const struct object_key *key, rescue_sink sink, void *arg) {
   if (!v->row.manifest_len) return rescue_blob_read(r, &v->bucket, &v->row, key, 0, sink, arg);
-  struct upload_part *parts = nullptr;
+  _cleanup_free_ struct upload_part *parts = nullptr;
   unsigned count = 0;
   int err = parts_find(r, v, key, &parts, &count);
   for (unsigned i = 0; i < count && err == 0; i++) {
@@ -140,6 +137,5 @@ int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
     if (err == ERR_UNAVAILABLE)
       snprintf(r->why + len, sizeof r->why - len, " (in part %u)", parts[i].number);
   }
-  free(parts);
   return err;
 }

@@ -1,9 +1,7 @@
 /* versions.c: see versions.h. */
 #include "storage/rescue/versions.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
+#include "config/base/alloc.h"
 #include "storage/rescue/rows.h"
 
 struct merge {
@@ -86,8 +84,7 @@ static bool merge_pass(struct merge *m) {
 static int merge_walk(struct rescue_drives *drives, bool with_former, const struct id128 *bucket,
                       struct slice prefix, rescue_version_cb cb, void *arg) {
   const unsigned count_max = drives->count * (with_former ? 2 : 1);
-  struct merge *m = calloc(1, sizeof *m + count_max * sizeof m->drives[0]);
-  if (!m) return -ENOMEM;
+  _cleanup_free_ struct merge *m = xcalloc(1, sizeof *m + count_max * sizeof m->drives[0]);
   m->version.bucket = *bucket;
   m->count = m->present_count = drives->count;
   for (unsigned i = 0; i < m->count; i++)
@@ -103,7 +100,6 @@ static int merge_walk(struct rescue_drives *drives, bool with_former, const stru
     m->version.newest = false;
   }
   for (unsigned i = 0; i < m->count; i++) rescue_rows_close(&m->drives[i]);
-  free(m);
   return err;
 }
 

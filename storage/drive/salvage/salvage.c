@@ -1,8 +1,8 @@
 /* salvage.c: see salvage.h. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 
+#include "config/base/alloc.h"
 #include "storage/drive/salvage/state.h"
 #include "storage/drive/store/fd.h"
 
@@ -40,20 +40,16 @@ static int log_keep(const struct salvage *s) {
 /* ---- the replay ---- */
 
 /* The drive deletes a flag right after its row. That proves the flag even if its record is lost. */
-static int dropped_note(struct salvage *s, struct slice key) {
+static void dropped_note(struct salvage *s, struct slice key) {
   struct slice v;
   if (s->dropped.len) {
     struct dropped_row *last = (void *)(s->dropped.data + s->dropped.len - sizeof *last);
     if (slice_eq(last->row_key, slice_of(key.data, key.len - 1))) last->chosen = true;
   }
-  if (!row_key_is_valid(key) || store_get(s->txn, STORE_ROWS, key, &v) < 0) return 0;
-  struct dropped_row row = {.row_key = key, .bytes = malloc(v.len), .len = v.len};
-  if (!row.bytes) return -ENOMEM;
-  memcpy(row.bytes, v.data, row.len);
+  if (!row_key_is_valid(key) || store_get(s->txn, STORE_ROWS, key, &v) < 0) return;
+  const struct dropped_row row = {.row_key = key, .bytes = xmemdup(v.data, v.len), .len = v.len};
   put_bytes(&s->dropped, slice_of(&row, sizeof row));
-  if (!s->dropped.failed) return 0;
-  free(row.bytes);
-  return -ENOMEM;
+  if (s->dropped.failed) free(row.bytes);
 }
 
 static int record_replay(struct salvage *s, struct slice body) {
@@ -64,8 +60,9 @@ static int record_replay(struct salvage *s, struct slice body) {
     if (named_key_decode(&e, &named)) put_bytes(&s->named, slice_of(&named, sizeof named));
     if (e.kind == WAL_DEL && e.table == STORE_UNDECIDED && s->lost_count)
       put_bytes(&s->flagged, slice_of(&e.key, sizeof e.key));
-    if (e.kind == WAL_DEL && e.table == STORE_ROWS && s->lost_count) err = dropped_note(s, e.key);
-    if (e.kind == WAL_DEL && err == 0) err = store_forget(s->txn, e.table, e.key);
+    if (e.kind == WAL_DEL && e.table == STORE_ROWS && s->lost_count) dropped_note(s, e.key);
+    if (s->dropped.failed) return -ENOMEM;
+    if (e.kind == WAL_DEL) err = store_forget(s->txn, e.table, e.key);
     if (e.kind == WAL_PUT) err = store_put(s->txn, e.table, e.key, e.value);
     if (err < 0) return err;
   }
@@ -173,8 +170,7 @@ static void salvage_free(struct salvage *s) {
 
 int salvage_run(const struct drive_options *opt, bool shared, bool commits, char **ret_report) {
   struct drive_error why;
-  struct salvage *s = calloc(1, sizeof *s);
-  if (!s) return -ENOMEM;
+  struct salvage *s = xcalloc(1, sizeof *s);
   s->opt = opt;
   s->shared = shared;
   s->commits = commits;
