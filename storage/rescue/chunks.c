@@ -19,10 +19,11 @@ static void chunk_blame(struct rescue_chunk *c) {
 static int file_add(struct rescue_chunks *chunks, struct rescue_drives *drives,
                     const struct inventory_file *f) {
   struct rescue_chunk *c = &chunks->all[chunks->count++];
-  struct chunk_name name = inventory_file_name(f);
+  const struct chunk_name name = {f->data_id,  f->gen,    (uint8_t)f->index,
+                                  f->span > 0, f->offset, f->span};
   struct lone_file lone;
   struct store_file *file;
-  lone_file_init(&lone, inventory_file_open(drives, f));
+  lone_file_open(&lone, &drives->all[f->drive], &name);
   *c = (struct rescue_chunk){
       .drive = &drives->all[f->drive],
       .info = {.data_id = name.data_id, .index = name.index, .units_at = CHUNK_HEADER_BYTES},

@@ -38,23 +38,21 @@ static uint64_t lone_seek_data(struct store_file *f, uint64_t offset) {
   return errno == ENXIO ? UINT64_MAX : offset;
 }
 
-void lone_file_init(struct lone_file *lone, int fd) {
+void lone_file_open(struct lone_file *lone, const struct rescue_drive *d,
+                    const struct chunk_name *name) {
   static const struct store_ops ops = {.file_open = lone_open,
                                        .file_read = lone_read,
                                        .file_seek_data = lone_seek_data,
                                        .file_close = lone_close};
-  *lone = (struct lone_file){.store.ops = &ops, .file.store = &lone->store, .fd = fd};
-}
-
-static int name_open(const struct rescue_drive *d, const struct chunk_name *name) {
   char path[PATH_BYTES_MAX], text[CHUNK_NAME_BYTES_MAX];
   chunk_name_print(name, text);
   snprintf(path, sizeof path, "data/%02x/%s", chunk_name_dir(name), text);
-  int fd = openat(d->dir_fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  return fd < 0 ? -errno : fd;
+  const int fd = openat(d->dir_fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  *lone =
+      (struct lone_file){.store.ops = &ops, .file.store = &lone->store, .fd = fd < 0 ? -errno : fd};
 }
 
-static uint64_t place_first(const struct inventory *c, const struct id128 *data_id) {
+static uint64_t place_first(const struct id128 *data_id) {
   return crc32c(0, data_id->bytes, sizeof data_id->bytes);
 }
 
@@ -71,7 +69,7 @@ static int inventory_add(struct inventory *c, const struct inventory_file *f) {
   c->file_count++;
   if (c->place_count == 0) return 0;
   if (c->file_count == c->place_count) return ERR_BUSY; /* the drives are being written to */
-  for (uint64_t at = place_first(c, &f->data_id);; at++) {
+  for (uint64_t at = place_first(&f->data_id);; at++) {
     struct inventory_file there;
     int err = place_read(c, at, &there);
     if (err < 0) return err;
@@ -94,7 +92,7 @@ static int list_segment(struct inventory *c, struct rescue_drive *d, unsigned dr
   struct lone_file lone;
   struct segment_scan scan = {.id = name.gen};
   int err = 0;
-  lone_file_init(&lone, name_open(d, &name));
+  lone_file_open(&lone, d, &name);
   if (lone.fd == -EACCES)
     d->denied = true;
   else if (lone.fd < 0 || lone_open(&lone.store, &name, &scan.file, &scan.end) < 0)
@@ -153,7 +151,7 @@ int inventory_build(struct inventory *c, struct rescue_drives *drives, int fd) {
 int inventory_take(struct inventory *c, const struct id128 *data_id,
                    struct inventory_file out[INVENTORY_FILES_MAX]) {
   int count = 0;
-  for (uint64_t at = place_first(c, data_id);; at++) {
+  for (uint64_t at = place_first(data_id);; at++) {
     struct inventory_file f;
     int err = place_read(c, at, &f);
     if (err < 0) return err;
@@ -176,14 +174,4 @@ int inventory_next_left(struct inventory *c, uint64_t *at, struct id128 *ret_dat
     return 1;
   }
   return 0;
-}
-
-struct chunk_name inventory_file_name(const struct inventory_file *f) {
-  return (struct chunk_name){f->data_id,  f->gen,    (uint8_t)f->index,
-                             f->span > 0, f->offset, f->span};
-}
-
-int inventory_file_open(const struct rescue_drives *drives, const struct inventory_file *f) {
-  struct chunk_name name = inventory_file_name(f);
-  return name_open(&drives->all[f->drive], &name);
 }

@@ -33,17 +33,14 @@ _must_check_ int inventory_take(struct inventory *c, const struct id128 *data_id
                                 struct inventory_file out[INVENTORY_FILES_MAX]);
 /* Returns 1 and the next blob that was never taken, or 0 at the end. Start with *at = 0. */
 _must_check_ int inventory_next_left(struct inventory *c, uint64_t *at, struct id128 *ret_data_id);
-/* Opens a chunk file for reading, and returns its descriptor or the drive's error. */
-_must_check_ int inventory_file_open(const struct rescue_drives *drives,
-                                     const struct inventory_file *f);
-struct chunk_name inventory_file_name(const struct inventory_file *f);
 
 /* This is as much of a store as the readers of chunks need: one file that is already open. */
 struct lone_file {
   struct store store;
   struct store_file file;
-  int fd;
+  int fd; /* or the drive's error; the caller closes it */
 };
-void lone_file_init(struct lone_file *lone, int fd);
+void lone_file_open(struct lone_file *lone, const struct rescue_drive *d,
+                    const struct chunk_name *name);
 
 #endif
