@@ -3,10 +3,10 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "config/base/alloc.h"
 #include "config/config.h"
 #include "storage/drive/store/fd.h"
 
@@ -24,8 +24,7 @@ struct warmer {
 struct warmer *warmer_new(const char *drive_dir, uint64_t limit_bytes) {
   char file[CONFIG_PATH_BYTES_MAX + 32];
   snprintf(file, sizeof file, "%s/index/data.mdb", drive_dir);
-  struct warmer *w = calloc(1, sizeof *w);
-  if (!w) return nullptr;
+  struct warmer *w = xcalloc(1, sizeof *w);
   w->fd = open(file, O_RDONLY | O_CLOEXEC);
   w->limit_bytes = limit_bytes;
   if (w->fd < 0) free(TAKE(w));

@@ -7,10 +7,10 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
+#include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "config/base/log.h"
 #include "config/util/clock.h"
@@ -300,9 +300,7 @@ void pages_close(struct pages *p) {
 int pages_load(const struct pages_options *o, struct pages **ret_pages) {
   const int fd = o->sums_file ? open(o->sums_file, O_RDWR | O_CREAT | O_CLOEXEC, 0600) : -1;
   if (o->sums_file && fd < 0 && errno != ENOSPC && errno != EDQUOT) return -errno;
-  struct pages *p = calloc(1, sizeof *p);
-  if (!p && fd >= 0) close(fd);
-  if (!p) return -ENOMEM;
+  struct pages *p = xcalloc(1, sizeof *p);
   pthread_mutex_init(&p->mutex, nullptr);
   snprintf(p->name, sizeof p->name, "%s", o->tree_file);
   p->tables = o->tables;

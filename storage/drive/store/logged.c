@@ -3,9 +3,9 @@
  * The writer builds its record in a buffer, and enters each change into the active memtable at
  * once, where only it sees them. After the sync the record gets its number, and its values are read
  * from the map of the log. Memory therefore holds only keys. */
-#include <stdlib.h>
 #include <sys/mman.h>
 
+#include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "storage/drive/store/logged_state.h"
 
@@ -482,8 +482,7 @@ static int replay(struct logged *l) {
 }
 
 int logged_open(const struct logged_options *options, const char *dir, struct logged **ret_logged) {
-  struct logged *l = *ret_logged = calloc(1, sizeof *l);
-  if (!l) return -ENOMEM;
+  struct logged *l = *ret_logged = xcalloc(1, sizeof *l);
   pthread_condattr_t monotonic;
   pthread_condattr_init(&monotonic);
   pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);

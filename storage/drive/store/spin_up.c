@@ -1,9 +1,9 @@
 /* spin_up.c: see spin_up.h. */
 #include "storage/drive/store/spin_up.h"
 
-#include <stdlib.h>
 #include <sys/stat.h>
 
+#include "config/base/alloc.h"
 #include "storage/drive/store/rotation.h"
 #include "storage/drive/store/store_files.h"
 
@@ -27,8 +27,8 @@ static void *spin_up_main(void *arg) {
 
 void spin_up_drives(const char *const *paths, unsigned count, enum config_switch told,
                     enum config_switch *ret_rotational) {
-  struct spin_up *all = calloc(count, sizeof *all);
-  for (unsigned i = 0; all && i < count; i++) {
+  _cleanup_free_ struct spin_up *all = xcalloc(count, sizeof *all);
+  for (unsigned i = 0; i < count; i++) {
     struct spin_up *s = &all[i];
     struct stat st;
     *s = (struct spin_up){.first = s, .rotational = told};
@@ -40,8 +40,7 @@ void spin_up_drives(const char *const *paths, unsigned count, enum config_switch
     s->runs = s->first == s && pthread_create(&s->thread, nullptr, spin_up_main, s) == 0;
   }
   for (unsigned i = 0; i < count; i++) {
-    if (all && all[i].runs) pthread_join(all[i].thread, nullptr);
-    ret_rotational[i] = all ? all[i].first->rotational : told;
+    if (all[i].runs) pthread_join(all[i].thread, nullptr);
+    ret_rotational[i] = all[i].first->rotational;
   }
-  free(all);
 }

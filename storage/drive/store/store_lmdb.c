@@ -16,11 +16,11 @@
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "storage/drive/store/btrfs.h"
 #include "storage/drive/store/logged.h"
 #include "storage/drive/store/maps.h"
@@ -282,8 +282,7 @@ static void lmdb_open_run(void *arg) {
 }
 
 static int lmdb_open(struct open_call call, uint64_t index_map_bytes, struct store **ret_store) {
-  struct store_lmdb *s = calloc(1, sizeof *s);
-  if (!s) return -ENOMEM;
+  struct store_lmdb *s = xcalloc(1, sizeof *s);
   s->files.store.ops = &front_ops;
   s->tree.ops = &tree_ops;
   s->witness_fd = s->sigbus_slot = -1;
