@@ -10,7 +10,6 @@
 #include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/internal.h"
-#include "storage/drive/rules/feed.h"
 #include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4

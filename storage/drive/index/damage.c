@@ -1,6 +1,8 @@
-/* damage.c: see damage.h. */
-#include "storage/drive/index/damage.h"
-
+/* damage.c: keeps a damaged chunk in the heal queue, whichever of its rows survives.
+ *
+ * The queue's entries belong to rows, but all proposals of a version share one chunk. The sweep or
+ * a change of tags may supersede the row in which the damage was found. Each row that names the
+ * chunk therefore gets an entry, whether it is flagged or not. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/alias.h"
 

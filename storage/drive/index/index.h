@@ -7,7 +7,6 @@
 
 #include "config/base/err.h"
 #include "storage/drive/index/state.h"
-#include "storage/drive/index/steady.h"
 #include "storage/protocol/upload_key.h"
 
 /* A LIST, HEAL_LIST or UNDECIDED page ends at about this size. */
@@ -264,6 +263,15 @@ void heal_read_sizes(struct drive *d, struct store_txn *txn);
 /* Appends the tallies, or returns -ENOMEM if they are not to be trusted. */
 _must_check_ int heal_tallies_put(struct drive *d, bool with_sizes, struct byte_writer *w);
 void heal_tallies_free(struct drive *d);
+
+/* ---- damage.c ---- */
+
+/* Applies REPAIR_DAMAGE. The reply says `needless` if no row has gained an entry. */
+_must_check_ int damage_note(struct drive *d, const struct peer_request *req,
+                             struct peer_reply *reply);
+/* Queues the drive's slot for a row that was just stored, if it is queued for another proposal. */
+_must_check_ int damage_inherit(struct drive *d, const struct peer_request *req,
+                                const struct index_key *prefix, const struct row *row);
 
 /* ---- purge_queue.c ---- */
 

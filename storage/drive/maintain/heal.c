@@ -4,9 +4,7 @@
  * REPAIR stores only what is chosen, so it ignores promises and the floor. That is why it needs a
  * ticket (look.c): without one, a late REPAIR could store a row whose tombstone has been purged. */
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/damage.h"
 #include "storage/drive/maintain/maintain.h"
-#include "storage/drive/rules/feed.h"
 
 /* Returns true if the request copies a slot onto a drive that is rejoining or taking it over. */
 static bool heal_copies(const struct peer_request *req) {

@@ -6,7 +6,6 @@
 #include <errno.h>
 
 #include "storage/drive/maintain/maintain.h"
-#include "storage/drive/rules/feed.h"
 
 /* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
 #define BUCKET_GONE_AFTER_MS 5000u

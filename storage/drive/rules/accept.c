@@ -4,8 +4,6 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/damage.h"
-#include "storage/drive/rules/feed.h"
 #include "storage/drive/rules/rules.h"
 
 /* The state of a key that ACCEPT and PROMISE depend on. */

@@ -8,9 +8,8 @@
  * An entry shares the transaction of its vote, and does not depend on its row afterwards. It
  * outlasts an overwrite, the deletion or move of its bucket, and the drive's loss of the slot. Only
  * the consumer takes it away: even a row that is discarded may once have been chosen. */
-#include "storage/drive/rules/feed.h"
-
 #include "config/base/sim_mutant.h"
+#include "storage/drive/rules/rules.h"
 
 #define GAP_BYTES_MAX 256
 /* A row that has been undecided for longer no longer holds up the gap of its bucket. */

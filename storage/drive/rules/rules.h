@@ -6,6 +6,7 @@
 #define KOFN_STORAGE_DRIVE_RULES_RULES_H
 
 #include "storage/drive/index/alias.h"
+#include "storage/protocol/feed/entry.h"
 
 /* ---- read.c and list.c ---- */
 
@@ -113,6 +114,19 @@ _must_check_ int drive_upload_end(struct drive *d, const struct key_ref *ref,
                                   const struct id128 *upload);
 /* Leaves the trace of an upload whose claimed register is imported; a migration copies no trace. */
 _must_check_ int drive_register_imported(struct drive *d, const struct key_ref *reg);
+
+/* ---- feed.c ---- */
+
+drive_reader drive_feed_list;
+drive_writer drive_feed_ack;
+
+/* Records the drive's vote for `row`, which req->row encodes, for each consumer in its note. */
+_must_check_ int feed_vote(struct drive *d, const struct peer_request *req, const struct row *row);
+
+/* Describes a record of STORE_FEED for WORK_FEED. Returns false if there is nothing to copy. */
+bool feed_describe(struct slice key, struct slice value, struct peer_work *ret_work);
+/* Applies REPAIR_FEED. */
+_must_check_ int feed_copy(struct drive *d, const struct peer_request *req);
 
 /* ---- upload_view.c ---- */
 

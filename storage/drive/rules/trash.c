@@ -17,8 +17,8 @@
  * The trash also holds the chunks of writes on which the drive could not vote during a rebalance,
  * until heal brings their rows (docs/internals/moves.md). So it does if a promise refuses the row.
  *
- * Deadlines are times of steady.h. Those of an earlier start may be wrong, so none ends within
- * trash_delay of this start, and one that is too far ahead is set anew. */
+ * Deadlines are times of drive_steady_ms. Those of an earlier start may be wrong, so none ends
+ * within trash_delay of this start, and one that is too far ahead is set anew. */
 #include <stdlib.h>
 
 #include "config/base/sim_mutant.h"

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "storage/drive/rules/feed.h"
+#include "storage/drive/rules/rules.h"
 #include "storage/protocol/feed/entry.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
