@@ -15,8 +15,6 @@ void drive_let_go(struct drive *d, const char *why);
 /* Between these two calls any thread may use the store, unless it finds the drive failed. */
 void drive_visit_begin(struct drive *d);
 void drive_visit_end(struct drive *d);
-/* Sleeps until the visits of a dismissed drive have ended. */
-void drive_visits_wait(struct drive *d);
 /* FETCH begins its own transactions. */
 void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply);
 
