@@ -493,7 +493,7 @@ int logged_open(const struct logged_options *options, const char *dir, struct lo
   list_init(&l->generations);
   list_init(&l->txns);
   l->options = *options;
-  l->wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
+  l->wal = WAL_UNOPENED;
   void *record =
       mmap(nullptr, RECORD_BYTES_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (record == MAP_FAILED) return -ENOMEM;

@@ -197,7 +197,7 @@ static int wal_load(int fd) {
   return err;
 }
 
-static int wal_open_file(struct wal *wal, const char *dir, bool needed) {
+int wal_open(struct wal *wal, const char *dir, bool needed) {
   char path[PATH_MAX];
   struct stat st;
   snprintf(path, sizeof path, "%s/" WAL_NAME, dir);
@@ -220,19 +220,11 @@ static int wal_open_file(struct wal *wal, const char *dir, bool needed) {
   return MIN(wal->sigbus_slot, 0);
 }
 
-int wal_open(struct wal *wal, const char *dir, bool needed) {
-  *wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
-  int err = wal_open_file(wal, dir, needed);
-  if (err < 0) wal_close(wal);
-  return err;
-}
-
 void wal_close(struct wal *wal) {
   sigbus_map_remove(wal->sigbus_slot);
   if (wal->map) munmap((void *)(uintptr_t)wal->map, WAL_BYTES_MAX);
   if (wal->fd >= 0) close(wal->fd);
   if (wal->dir_fd >= 0) close(wal->dir_fd);
-  *wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
 }
 
 bool wal_has_blocks(const struct wal *wal, uint32_t bytes) {

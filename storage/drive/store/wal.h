@@ -65,10 +65,11 @@ struct wal {
   uint32_t file_bytes;
   uint32_t capacity; /* of the ring */
 };
+#define WAL_UNOPENED ((struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1})
 
 /* Opens and maps the log in the directory of an index. It creates an empty one unless the log is
  * `needed`. A needed log is synced and read from the disk, and ERR_CORRUPT says that it is missing.
- * After an error nothing is left to close. */
+ * `wal` is WAL_UNOPENED beforehand, and the caller closes it even after an error. */
 _must_check_ int wal_open(struct wal *wal, const char *dir, bool needed);
 void wal_close(struct wal *wal);
 bool wal_has_blocks(const struct wal *wal, uint32_t bytes);
