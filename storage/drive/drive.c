@@ -19,28 +19,14 @@
 
 /* Returns true for an answer that the rules give. Any other error comes from the store. */
 static bool is_refusal(int err) {
-  switch (err) {
-    case ERR_INVALID:
-    case ERR_CORRUPT:
-    case ERR_PROMISED:
-    case ERR_FLOOR:
-    case ERR_CLOCK:
-    case ERR_STALE_EPOCH:
-    case ERR_BUCKET_DELETING:
-    case ERR_BUCKET_MOVING:
-    case ERR_UPLOAD_OVER:
-    case ERR_VER_REUSED:
-    case ERR_NO_CHUNK:
-    case ERR_NO_SPACE:
-    case ERR_TOO_LARGE:
-    case ERR_CONFLICT:
-    case ERR_NO_VOTE:
-    case ERR_TICKET:
-    case ERR_NO_REGISTER:
-      return true;
-    default:
-      return false;
-  }
+  static const int refusals[] = {
+      ERR_INVALID,     ERR_CORRUPT,         ERR_PROMISED,      ERR_FLOOR,       ERR_CLOCK,
+      ERR_STALE_EPOCH, ERR_BUCKET_DELETING, ERR_BUCKET_MOVING, ERR_UPLOAD_OVER, ERR_VER_REUSED,
+      ERR_NO_CHUNK,    ERR_NO_SPACE,        ERR_TOO_LARGE,     ERR_CONFLICT,    ERR_NO_VOTE,
+      ERR_TICKET,      ERR_NO_REGISTER};
+  for (size_t i = 0; err < 0 && i < ARRAY_LEN(refusals); i++)
+    if (err == refusals[i]) return true;
+  return false;
 }
 
 /* ---- dispatch ---- */

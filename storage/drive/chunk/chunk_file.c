@@ -126,7 +126,8 @@ static int trailer_read(struct store_file *f, uint64_t size, uint64_t len, uint8
   return f->store->ops->file_read(f, &iov, 1, size - len);
 }
 
-static int chunk_trailer_read(struct store_file *f, uint64_t size, struct chunk_info *ret_info) {
+/* The caller frees info->crcs even after an error. */
+static int chunk_trailer_read(struct store_file *f, uint64_t size, struct chunk_info *info) {
   if (size < CHUNK_HEADER_BYTES + TRAILER_END_BYTES) return ERR_CORRUPT;
   uint8_t guess[TRAILER_GUESS_BYTES];
   size_t have = (size_t)MIN(size - CHUNK_HEADER_BYTES, (uint64_t)sizeof guess);
@@ -136,23 +137,11 @@ static int chunk_trailer_read(struct store_file *f, uint64_t size, struct chunk_
   uint32_t len = load_be32(guess + have - TRAILER_END_BYTES);
   if (len < TRAILER_END_BYTES || len > CHUNK_TRAILER_BYTES_MAX || len > size - CHUNK_HEADER_BYTES)
     return ERR_CORRUPT;
-  struct chunk_info info = {0};
-  if (len <= have) {
-    err = chunk_trailer_decode(slice_of(guess + have - len, len), &info);
-  } else {
-    uint8_t *all = malloc(len);
-    if (!all) return -ENOMEM;
-    err = trailer_read(f, size, len, all);
-    if (err == 0) err = chunk_trailer_decode(slice_of(all, len), &info);
-    free(all);
-  }
-  if (err < 0) return err;
-  if (size != CHUNK_HEADER_BYTES + info.len + len) {
-    free(info.crcs);
-    return ERR_CORRUPT;
-  }
-  *ret_info = info;
-  return 0;
+  uint8_t *all = len > have ? malloc(len) : nullptr;
+  if (len > have) err = all ? trailer_read(f, size, len, all) : -ENOMEM;
+  if (err == 0) err = chunk_trailer_decode(slice_of(all ?: guess + have - len, len), info);
+  free(all);
+  return err == 0 && size != CHUNK_HEADER_BYTES + info->len + len ? ERR_CORRUPT : err;
 }
 
 int chunk_file_open(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
@@ -165,11 +154,10 @@ int chunk_file_open(struct store *s, const struct chunk_name *name, struct store
   struct chunk_name entry = *name;
   err = name->in_segment ? segment_entry_read(file, &entry, &info)
                          : chunk_trailer_read(file, size, &info);
-  if (err == 0 && (!id128_eq(&info.data_id, &name->data_id) || info.index != name->index)) {
-    free(info.crcs);
+  if (err == 0 && (!id128_eq(&info.data_id, &name->data_id) || info.index != name->index))
     err = ERR_CORRUPT;
-  }
   if (err < 0) {
+    free(info.crcs);
     store_file_close(file);
     return err;
   }

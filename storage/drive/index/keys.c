@@ -59,11 +59,9 @@ static int ctx_make(struct store_txn *txn, enum store_table table, struct slice 
   err = ctx_get(txn, STORE_CTX, name, &ctx);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
   err = ctx_put(txn, STORE_CTX, name, ctx + 1);
-  if (err < 0) return err;
-  err = ctx_put(txn, table, key, ctx);
-  if (err < 0) return err;
-  *ret_ctx = ctx;
-  return 0;
+  if (err == 0) err = ctx_put(txn, table, key, ctx);
+  if (err == 0) *ret_ctx = ctx;
+  return err;
 }
 
 static int keys_resolve(struct store_txn *txn, const struct id128 *bucket, struct slice key,

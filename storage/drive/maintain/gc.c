@@ -55,7 +55,6 @@ static int gc_promises(struct drive *d, unsigned *budget) {
 
 /* Drops the first row of a space. Returns ERR_NOT_FOUND if it has none. */
 static int space_drop_row(struct drive *d, const struct id128 *space) {
-  uint8_t key[KEY_BYTES_MAX];
   struct key_walk walk;
   struct key_row at = {0};
   struct index_key prefix;
@@ -64,8 +63,7 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   key_walk_close(&walk);
   if (err <= 0) return err < 0 ? err : ERR_NOT_FOUND;
   if (!keys_valid(walk.key)) return ERR_CORRUPT;
-  memcpy(key, walk.key.data, walk.key.len);
-  struct key_ref ref = {.bucket = *space, .key = slice_of(key, walk.key.len)};
+  struct key_ref ref = {.bucket = *space, .key = walk.key};
   err = keys_find(d->batch.txn, space, ref.key, &prefix);
   if (err < 0) return err;
   err = drive_remove_row(d, &prefix, &ref, &at.ver);

@@ -306,8 +306,7 @@ static int kill_rows(struct drive *d, const struct key_ref *ref, const struct ro
   struct row_peek peek;
   unsigned count = 0;
   int err = named_rows_open(d->batch.txn, prefix, mark->op_id, &it);
-  while (err == 0 && count < KILL_ROWS_MAX && (err = named_rows_next(&it, &at)) > 0) {
-    err = 0;
+  while (err >= 0 && count < KILL_ROWS_MAX && (err = named_rows_next(&it, &at)) > 0) {
     if (version_cmp(&at.ver, &mark->ver) < 0) break;
     if (row_peek(at.value, &peek) == 0 && id128_eq(&peek.op_id, &mark->op_id))
       vers[count++] = at.ver;

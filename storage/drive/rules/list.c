@@ -77,6 +77,14 @@ static void list_entry_begin(const struct key_walk *w, uint8_t key[KEY_BYTES_MAX
   e->more = e->skipped = e->corrupt = false;
 }
 
+/* Passes the remaining rows of an entry's key. `more` is what key_walk_next has last returned. */
+static int list_skip_rest(struct key_walk *w, const struct peer_list_entry *e, struct key_row *at,
+                          int more) {
+  if (more <= 0 || !slice_eq(w->key, e->key)) return more;
+  const int err = key_walk_seek(w, e->key, true);
+  return err < 0 ? err : key_walk_next(w, at);
+}
+
 /* Collects as many rows of one key as fit, in the order of versions. *at holds the first on entry
  * and the next row, of this key or another, on return. Returns 1 if there is a next row, or 0 at
  * the end. */
@@ -89,10 +97,7 @@ static int list_entry_versions(struct key_walk *w, const struct peer_request *re
     list_add_row(e, req, at);
     more = key_walk_next(w, at);
   }
-  if (more > 0 && e->corrupt && slice_eq(w->key, e->key)) { /* skip the corrupt key */
-    int err = key_walk_seek(w, e->key, true);
-    return err < 0 ? err : key_walk_next(w, at);
-  }
+  if (e->corrupt) return list_skip_rest(w, e, at, more);
   e->more = more > 0 && slice_eq(w->key, e->key);
   return more;
 }
@@ -108,13 +113,8 @@ static int list_entry(struct key_walk *w, const struct peer_request *req, struct
     if (!e->more) list_add_row(e, req, at);
     bool done = e->more || e->corrupt || list_is_last(e, at);
     more = key_walk_next(w, at);
-    if (!done) continue;
-    if (more > 0 && slice_eq(w->key, e->key)) { /* superseded rows that are still to be dropped */
-      int err = key_walk_seek(w, e->key, true);
-      if (err < 0) return err;
-      more = key_walk_next(w, at);
-    }
-    break;
+    /* The rest are superseded rows that are still to be dropped. */
+    if (done) return list_skip_rest(w, e, at, more);
   }
   return more;
 }

@@ -292,10 +292,10 @@ static int parts_page_fill(struct store_txn *txn, const struct key_ref *ref,
   return MIN(err, 0);
 }
 
-/* Rows that cannot be read stay for the scrub to find: *ret_dropped does not count them. */
+/* Returns how many rows it has dropped. Those that cannot be read stay for the scrub to find. */
 static int parts_page_drop(struct drive *d, const struct key_ref *ref,
-                           const struct parts_page *page, unsigned *ret_dropped) {
-  unsigned dropped = 0;
+                           const struct parts_page *page) {
+  int dropped = 0;
   for (unsigned i = 0; i < page->count; i++) {
     struct key_ref part = *ref;
     struct index_key prefix;
@@ -306,21 +306,20 @@ static int parts_page_drop(struct drive *d, const struct key_ref *ref,
     if (err < 0 && (err != ERR_CORRUPT || d->batch.err < 0)) return err;
     dropped += err == 0;
   }
-  *ret_dropped = dropped;
-  return 0;
+  return dropped;
 }
 
 int drive_drop_parts(struct drive *d, const struct index_key *queued, const struct key_ref *ref) {
   struct parts_page page = {0};
   struct id128 upload;
-  unsigned partition, number, dropped = 0;
+  unsigned partition, number;
   uint8_t buf[KEY_REF_BYTES_MAX];
   bool valid = part_key_parse(ref->key, &partition, &upload, &number) == 0 &&
                partition == ref->partition && ref->number <= PART_NUMBER_MAX;
   int err = valid ? parts_page_fill(d->batch.txn, ref, &upload, &page) : 0;
   if (err < 0) return err;
-  err = parts_page_drop(d, ref, &page, &dropped);
-  if (err < 0) return err;
+  const int dropped = parts_page_drop(d, ref, &page);
+  if (dropped < 0) return dropped;
   struct key_ref rest = *ref;
   if (page.more) {
     struct slice last = slice_of(page.rows[page.count - 1].key, PART_KEY_LEN);
