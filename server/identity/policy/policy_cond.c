@@ -1,6 +1,7 @@
 /* policy_cond.c: see policy_cond.h: operators, keys, values, and patterns. */
 #include "server/identity/policy/policy_cond.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 
 #include "config/base/ip.h"
@@ -10,8 +11,6 @@
 #include "server/identity/policy/policy_keys.h"
 #include "server/identity/policy/policy_parsed.h"
 #include "server/xml/read.h"
-
-#define IPV4_FIRST_BIT 96 /* of an IPv4 address in a struct ip */
 
 /* ---- patterns ---- */
 
@@ -147,15 +146,54 @@ static bool date(struct slice text, double *ret) {
   return true;
 }
 
+struct address {
+  int family;
+  uint8_t bytes[16];
+  unsigned bits;
+};
+
+/* Parses "10.0.0.0/8" or "::1". An IPv4-mapped IPv6 address counts as IPv4.
+ *
+ * It differs from ip_net_parse for odd texts, and stored policies must keep their meaning. */
+static bool address_parse(struct slice text, struct address *ret) {
+  static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+  char copy[64];
+  if (text.len == 0 || text.len >= sizeof copy) return false;
+  memcpy(copy, text.data, text.len);
+  copy[text.len] = 0;
+  char *slash = strchr(copy, '/');
+  if (slash) *slash++ = 0;
+  memset(ret, 0, sizeof *ret);
+  ret->family = strchr(copy, ':') ? AF_INET6 : AF_INET;
+  unsigned most = ret->family == AF_INET ? 32 : 128;
+  ret->bits = most;
+  if (inet_pton(ret->family, copy, ret->bytes) != 1) return false;
+  uint64_t bits;
+  if (slash) {
+    if (xml_number(slice_str(slash), most, &bits) < 0) return false;
+    ret->bits = (unsigned)bits;
+  }
+  if (ret->family == AF_INET6 && ret->bits >= 96 && memcmp(ret->bytes, mapped, 12) == 0) {
+    memmove(ret->bytes, ret->bytes + 12, 4);
+    ret->family = AF_INET;
+    ret->bits -= 96;
+  }
+  return true;
+}
+
 bool policy_cond_is_network(struct slice text) {
-  struct ip_net net;
-  return ip_net_parse(text, &net) == 0;
+  struct address net;
+  return address_parse(text, &net);
 }
 
 bool policy_cond_in_network(struct slice network, struct slice address) {
-  struct ip_net net, who;
-  return ip_net_parse(network, &net) == 0 && ip_net_parse(address, &who) == 0 &&
-         ip_net_contains(&net, &who.ip);
+  struct address net, who;
+  if (!address_parse(network, &net) || !address_parse(address, &who) || net.family != who.family)
+    return false;
+  unsigned whole = net.bits / 8, rest = net.bits % 8;
+  if (memcmp(net.bytes, who.bytes, whole) != 0) return false;
+  uint8_t mask = (uint8_t)(0xff00u >> rest);
+  return rest == 0 || ((net.bytes[whole] ^ who.bytes[whole]) & mask) == 0;
 }
 
 enum { BELOW = 1, SAME = 2, ABOVE = 4 };
@@ -456,10 +494,9 @@ static bool values_narrow(const json_t *values) {
   char room[32];
   for (size_t i = 0; (one = one_or_many(values, i)); i++) {
     struct slice text = value_text(one, room);
-    struct ip_net net;
+    struct address a;
     if (memchr(text.data, '*', text.len) || memchr(text.data, '?', text.len)) return false;
-    if (ip_net_parse(text, &net) < 0) continue;
-    if (net.bits == 0 || (ip_is_v4(&net.ip) && net.bits == IPV4_FIRST_BIT)) return false;
+    if (address_parse(text, &a) && a.bits == 0) return false;
   }
   return true;
 }

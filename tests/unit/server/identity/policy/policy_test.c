@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "server/identity/policy/policy_cond.h"
 
 static const struct policy_principal ann = {.name = {(const uint8_t *)"ann", 3},
                                             .canonical_id = {(const uint8_t *)"c0ffee", 6},
@@ -361,4 +362,12 @@ Test(policy, patterns) {
   memset(text, 'a', sizeof text);
   text[999] = 'b';
   cr_assert(!policy_like(slice_of(stars, sizeof stars), slice_of(text, sizeof text)));
+}
+
+Test(policy, odd_addresses_keep_their_meaning) {
+  const struct slice net = SLICE_LIT("10.0.0.0/8");
+  cr_expect(policy_cond_in_network(net, SLICE_LIT("::ffff:10.1.2.3")));
+  cr_expect(!policy_cond_in_network(net, SLICE_LIT("::ffff:10.1.2.3/64")));
+  cr_expect(policy_cond_in_network(net, SLICE_LIT("10.1.2.3\0x")));
+  cr_expect(!policy_cond_is_network(SLICE_LIT("10.0.0.0/000000000000000000008")));
 }
