@@ -18,22 +18,20 @@ static void layout_chosen(struct object_layer *o, struct slice layout) {
     if (w->peer_hosts[h]) peer_host_trade(w->peer_hosts[h]);
 }
 
-static int adopt_peers(struct worker *w, const struct cluster_map *map) {
+static void adopt_peers(struct worker *w, const struct cluster_map *map) {
   struct cluster *c = w->host->cluster;
-  int err = 0;
-  for (unsigned h = 0; err == 0 && h < map->host_count; h++) {
+  for (unsigned h = 0; h < map->host_count; h++) {
     if (w->peer_hosts[h])
-      err = peer_host_follow(w->peer_hosts[h], map);
+      peer_host_follow(w->peer_hosts[h], map);
     else if (h != map->self)
-      err = peer_host_new_as(w->index == 0 ? PEER_SCOUT : PEER_FOLLOWER, w->env, map, h,
-                             cluster_policy(c), &w->peer_hosts[h]);
+      w->peer_hosts[h] = peer_host_new(w->index == 0 ? PEER_SCOUT : PEER_FOLLOWER, w->env, map, h,
+                                       cluster_policy(c));
   }
-  for (uint16_t d = 0; err == 0 && d < map->drive_count; d++) {
+  for (uint16_t d = 0; d < map->drive_count; d++) {
     struct peer_host *host = w->peer_hosts[map->drives[d].host];
-    if (!host && !w->local[d]) err = peer_local_new(w->env, d, cluster_lanes(c, d), &w->local[d]);
+    if (!host && !w->local[d]) w->local[d] = peer_local_new(w->env, d, cluster_lanes(c, d));
     w->objects.peers[d] = host ? peer_host_drive(host, d) : w->local[d];
   }
-  return err;
 }
 
 static int adopt_listener(struct worker *w, const struct cluster_map *map) {
@@ -51,10 +49,10 @@ static int adopt_listener(struct worker *w, const struct cluster_map *map) {
 
 static int adopt_map(struct worker *w, const struct cluster_map *map) {
   pthread_mutex_lock(&w->host->look);
-  int err = adopt_peers(w, map);
+  adopt_peers(w, map);
   env_uv_raise_buffers(w->env, s3_copy_bytes(map)); /* A new pool may have larger stripes. */
   pthread_mutex_unlock(&w->host->look);
-  return err < 0 ? err : adopt_listener(w, map);
+  return adopt_listener(w, map);
 }
 
 /* An apply removes a pool only when the last loop has learned that it is closed. */

@@ -262,9 +262,7 @@ static int boot_start(struct boot *b) {
     h->boot = b;
     h->host = i;
     if (i == map->self || map->hosts[i].gone) continue;
-    err = peer_host_new(b->env, map, i, &b->c->policy, &h->peer);
-    if (err < 0)
-      return error_words(b->e, err, "cannot connect to host %s: %s", host_id(b, i), err_words(err));
+    h->peer = peer_host_new(PEER_VISITOR, b->env, map, i, &b->c->policy);
   }
   return BOOT_WAITS;
 }

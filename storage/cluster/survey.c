@@ -170,11 +170,7 @@ static _waits_ void host_ask(struct survey *s, unsigned host, struct peer_host *
 
 static _waits_ void host_connect_and_ask(struct survey *s, unsigned host) {
   const uint64_t deadline_ms = env_now_ms(fiber_env()) + SURVEY_WAIT_MS;
-  struct peer_host *peer;
-  if (peer_host_new(s->env, s->map, host, &s->policy, &peer) < 0) {
-    host_failed(s, host, err_words(-ENOMEM));
-    return;
-  }
+  struct peer_host *peer = peer_host_new(PEER_VISITOR, s->env, s->map, host, &s->policy);
   while (fiber_sleep(SURVEY_POLL_MS) == 0 && env_now_ms(fiber_env()) < deadline_ms)
     if (peer_host_connected(peer) || peer_host_away(peer)) break;
   if (peer_host_connected(peer))

@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 
 #define SUSPECT_AFTER_MS 1000
@@ -316,10 +317,8 @@ static void peer_local_cancel(struct peer *peer, struct peer_call *call) {
 static const struct peer_ops peer_local_ops = {.send = peer_local_send,
                                                .cancel = peer_local_cancel};
 
-int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes,
-                   struct peer **ret_peer) {
-  struct peer_local *p = calloc(1, sizeof *p);
-  if (!p) return -ENOMEM;
+struct peer *peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes) {
+  struct peer_local *p = xcalloc(1, sizeof *p);
   p->peer = (struct peer){
       .ops = &peer_local_ops,
       .drive = drive,
@@ -336,8 +335,7 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
   p->refused_mail.deliver = refused_deliver;
   p->turn.run = submit_turn;
   p->watch.fire = watch_fire;
-  *ret_peer = &p->peer;
-  return 0;
+  return &p->peer;
 }
 
 void peer_local_pipe(struct peer *peer, struct peer_call *call, struct span_bulk *bulk) {

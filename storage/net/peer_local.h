@@ -10,8 +10,7 @@
 /* If `lanes` is NULL, the drive is out of service and every call ends with ERR_DRIVE_FAILED.
  * Requests are not copied, so a call that passes its timeout_ms does not end until the lane
  * releases its buffers. A stuck disk therefore ends calls late; `suspect` is set after 1 s. */
-_must_check_ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes,
-                                struct peer **ret_peer);
+struct peer *peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes);
 /* Lets the bytes of a FETCH that was just sent stay in the page cache. Its units must lie together
  * in bulk->copy. If bulk->piped is above 0 when `done` runs, `done` must send or unpipe them. A
  * peer of another kind ignores this. */

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "storage/net/peer_tcp_impl.h"
@@ -337,31 +338,18 @@ void waiting_tick(struct peer_host *h, uint64_t now) {
 
 /* ---- struct peer_host ---- */
 
-static int host_add_drives(struct peer_host *h, const struct cluster_map *map) {
+static void host_add_drives(struct peer_host *h, const struct cluster_map *map) {
   for (uint16_t drive = 0; drive < map->drive_count; drive++) {
     if (map->drives[drive].host != h->host || peer_host_drive(h, drive)) continue;
-    struct drive_peer **all =
-        realloc(h->drives, (h->drive_count + 1) * sizeof(struct drive_peer *));
-    if (!all) return -ENOMEM;
-    h->drives = all;
-    struct drive_peer *d = malloc(sizeof *d);
-    if (!d) return -ENOMEM;
+    h->drives =
+        alloc_checked(reallocarray(h->drives, h->drive_count + 1, sizeof(struct drive_peer *)));
+    struct drive_peer *d = xcalloc(1, sizeof *d);
     *d = (struct drive_peer){.peer = {.ops = &tcp_ops, .drive = drive}, .host = h};
     h->drives[h->drive_count++] = d;
   }
-  return 0;
 }
 
-static void host_free(struct peer_host *h) {
-  free(h->hello);
-  free(h->hello_bytes);
-  free(h->slots);
-  for (unsigned i = 0; i < h->drive_count; i++) free(h->drives[i]);
-  free(h->drives);
-  free(h);
-}
-
-int peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
+void peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
   h->map = map;
   h->name.lookup = 0; /* The address may be another one now. */
   if (!h->stream) {
@@ -369,19 +357,16 @@ int peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
     h->retries = 0;
     link_connect(h);
   }
-  return host_add_drives(h, map);
+  host_add_drives(h, map);
 }
 
-int peer_host_new_as(enum peer_role role, struct env_uv *env, const struct cluster_map *map,
-                     unsigned host, struct hello_policy *policy, struct peer_host **ret_host) {
-  struct peer_host *h = malloc(sizeof *h);
-  if (!h) return -ENOMEM;
+struct peer_host *peer_host_new(enum peer_role role, struct env_uv *env,
+                                const struct cluster_map *map, unsigned host,
+                                struct hello_policy *policy) {
+  struct peer_host *h = xcalloc(1, sizeof *h);
   *h = (struct peer_host){.env = env, .map = map, .host = host, .policy = policy};
   h->loop = env_uv_loop(env);
-  if (host_add_drives(h, map) < 0) {
-    host_free(h);
-    return -ENOMEM;
-  }
+  host_add_drives(h, map);
   h->role = role;
   h->need =
       role == PEER_FOLLOWER && map->host_count > PEER_EAGER_HOSTS_MAX ? NEED_NONE : NEED_ALWAYS;
@@ -400,13 +385,7 @@ int peer_host_new_as(enum peer_role role, struct env_uv *env, const struct clust
   uv_timer_start(&h->tick, tick_fired, PEER_TICK_IDLE_MS, 0);
   snprintf(h->trouble, sizeof h->trouble, "not connected yet");
   link_connect(h);
-  *ret_host = h;
-  return 0;
-}
-
-int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
-                  struct hello_policy *policy, struct peer_host **ret_host) {
-  return peer_host_new_as(PEER_VISITOR, env, map, host, policy, ret_host);
+  return h;
 }
 
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive) {
@@ -474,8 +453,7 @@ bool peer_host_control(struct peer_host *h, struct slice request, uint32_t timeo
     f = flight_start(h, &w, FRAME_CONTROL, nullptr, timeout_ms);
   }
   bool sent = f != nullptr;
-  if (!f) f = calloc(1, sizeof *f);
-  if (!f) abort(); /* without a flight the callback could never run */
+  if (!f) f = xcalloc(1, sizeof *f); /* without a flight the callback could never run */
   f->control_cb = cb;
   f->control_arg = arg;
   if (!sent) control_fail(h, f, err);
@@ -490,11 +468,10 @@ static void traded(void *arg, int err, struct slice reply) {
 
 void peer_host_trade(struct peer_host *h) {
   struct hello_policy *p = h->policy;
-  struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
   if (!p->trade || !peer_host_connected(h) || h->layout_number == hello_layout_number(p)) return;
   p->trade(p, h->layout_number, &w);
   if (!w.failed) peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, traded, p);
-  byte_writer_free(&w);
 }
 
 static void handle_closed(uv_handle_t *handle) {
@@ -502,7 +479,12 @@ static void handle_closed(uv_handle_t *handle) {
   if (--h->handles > 0) return;
   void (*closed)(void *) = h->closed;
   void *arg = h->closed_arg;
-  host_free(h);
+  free(h->hello);
+  free(h->hello_bytes);
+  free(h->slots);
+  for (unsigned i = 0; i < h->drive_count; i++) free(h->drives[i]);
+  free(h->drives);
+  free(h);
   if (closed) closed(arg);
 }
 

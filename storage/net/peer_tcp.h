@@ -28,12 +28,9 @@ enum peer_role {
 };
 
 /* `address` is "hostname:port" and is resolved again for every connection attempt. */
-_must_check_ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
-                               struct hello_policy *policy, struct peer_host **ret_host);
-/* Does the same for another role than PEER_VISITOR. */
-_must_check_ int peer_host_new_as(enum peer_role role, struct env_uv *env,
-                                  const struct cluster_map *map, unsigned host,
-                                  struct hello_policy *policy, struct peer_host **ret_host);
+struct peer_host *peer_host_new(enum peer_role role, struct env_uv *env,
+                                const struct cluster_map *map, unsigned host,
+                                struct hello_policy *policy);
 /* Takes up what other loops have heard: that the host is back, or that a disk was replaced. */
 void peer_host_refresh(struct peer_host *h);
 /* Returns true if the peer leads to a disk that was replaced. Any thread may call this. */
@@ -47,7 +44,7 @@ struct peer_release {
 };
 const struct peer_release *peer_host_release(const struct peer_host *h);
 /* Goes on with a later map. A host that is gone in it loses its connection when that is idle. */
-_must_check_ int peer_host_follow(struct peer_host *h, const struct cluster_map *map);
+void peer_host_follow(struct peer_host *h, const struct cluster_map *map);
 /* Sends or fetches the newer layout, as each HELLO and PONG does if the numbers differ. */
 void peer_host_trade(struct peer_host *h);
 /* Returns true if the last connection, or the attempt to make it, has failed. */

@@ -6,9 +6,9 @@
 #include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/util/backoff.h"
 
@@ -33,11 +33,8 @@ void resolver_use(resolver_lookup_fn *lookup) {
 static struct entry *entry_of(const char *hostname) {
   for (struct entry *e = entries; e; e = e->next)
     if (strcmp(e->hostname, hostname) == 0) return e;
-  struct entry *e = calloc(1, sizeof *e);
-  if (!e || !(e->hostname = strdup(hostname))) {
-    free(e);
-    return nullptr;
-  }
+  struct entry *e = xcalloc(1, sizeof *e);
+  e->hostname = xmemdup(hostname, strlen(hostname));
   e->next = entries;
   entries = e;
   return e;
@@ -69,18 +66,16 @@ static void *lookup_run(void *arg) {
 /* The thread is detached, so it does not delay the exit of the process. It blocks signals, which
  * the main thread handles. */
 static int lookup_start(struct entry *e) {
-  pthread_attr_t attr;
   pthread_t thread;
   sigset_t all, old;
-  int err = pthread_attr_init(&attr);
-  if (err != 0) return -err;
-  pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &old);
-  err = pthread_create(&thread, &attr, lookup_run, e);
+  const int err = pthread_create(&thread, nullptr, lookup_run, e);
   pthread_sigmask(SIG_SETMASK, &old, nullptr);
-  pthread_attr_destroy(&attr);
-  if (err == 0) e->begun++;
+  if (err == 0) {
+    pthread_detach(thread);
+    e->begun++;
+  }
   return err == EAGAIN ? -ENOMEM : -err; /* -EAGAIN would mean "still running" */
 }
 
@@ -115,10 +110,7 @@ int resolver_ask(struct resolver_question *q, const char *hostname, uint16_t por
   int err;
   pthread_mutex_lock(&entries_lock);
   struct entry *e = entry_of(hostname);
-  if (!e) {
-    *ret_why = err_words(-ENOMEM);
-    err = -ENOMEM;
-  } else if (q->lookup == 0) {
+  if (q->lookup == 0) {
     err = question_begin(q, e, ret_why);
   } else if (e->finished < q->lookup) {
     q->poll_ms = (uint32_t)backoff_ms(q->poll_ms, RESOLVER_POLL_MS_MAX, 1);

@@ -83,15 +83,14 @@ static void serve(struct service *s) {
   CHECK(env_uv_open(&s->loop, nullptr, 1 << 20, &s->env) == 0);
   for (uint16_t d = 0; d < DRIVES; d++) {
     uint16_t drive = (uint16_t)(s->host * DRIVES + d);
-    CHECK(peer_local_new(s->env, drive, cluster_lanes(s->node.cluster, drive), &s->local[drive]) ==
-          0);
+    s->local[drive] = peer_local_new(s->env, drive, cluster_lanes(s->node.cluster, drive));
   }
   CHECK(chunk_server_start(s->env, s->node.map, s->local, policy, s->bed->address[s->host],
                            &s->server) == 0);
   s->open = 2;
   for (unsigned i = 0; i < HOSTS; i++) {
     if (i == s->host) continue;
-    CHECK(peer_host_new(s->env, s->node.map, i, policy, &s->peers[i]) == 0);
+    s->peers[i] = peer_host_new(PEER_VISITOR, s->env, s->node.map, i, policy);
     s->open++;
   }
   uv_timer_init(&s->loop, &s->tick);

@@ -133,7 +133,7 @@ static void bed_open(struct bed *b, bool in_service) {
   pthread_cond_init(&b->lanes.wake, nullptr);
   list_init(&b->lanes.queue);
   CHECK(pthread_create(&b->lanes.thread, nullptr, lane_main, &b->lanes) == 0);
-  CHECK(peer_local_new(b->env, 3, in_service ? &b->lanes : nullptr, &b->peer) == 0);
+  b->peer = peer_local_new(b->env, 3, in_service ? &b->lanes : nullptr);
   CHECK(b->peer->local && b->peer->drive == 3);
 }
 

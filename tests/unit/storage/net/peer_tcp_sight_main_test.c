@@ -114,10 +114,10 @@ static void begin_large(void) {
   begin();
   peer_host_close(c.host, nullptr, nullptr);
   while (c.map.host_count <= PEER_EAGER_HOSTS_MAX) c.map.hosts[c.map.host_count++].id = "other";
-  CHECK(peer_host_new_as(PEER_SCOUT, c.env, &c.map, 1, &c.policy.policy, &scout) == 0);
+  scout = peer_host_new(PEER_SCOUT, c.env, &c.map, 1, &c.policy.policy);
   c.host = scout;
   run_connected(&c, true);
-  CHECK(peer_host_new_as(PEER_FOLLOWER, c.env, &c.map, 1, &c.policy.policy, &c.host) == 0);
+  c.host = peer_host_new(PEER_FOLLOWER, c.env, &c.map, 1, &c.policy.policy);
   peer_host_refresh(c.host);
   CHECK(drive()->up && !c.host->stream);
 }

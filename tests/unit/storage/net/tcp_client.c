@@ -17,7 +17,7 @@ void client_open_as(struct client *c) {
   CHECK(uv_loop_init(&c->loop) == 0);
   CHECK(cpu_lanes_start(1, &c->lanes) == 0);
   CHECK(env_uv_open(&c->loop, c->lanes, 16 << 20, &c->env) == 0);
-  CHECK(peer_host_new(c->env, &c->map, 1, &c->policy.policy, &c->host) == 0);
+  c->host = peer_host_new(PEER_VISITOR, c->env, &c->map, 1, &c->policy.policy);
 }
 
 void client_open(struct client *c, const char *address, const char *secret) {
