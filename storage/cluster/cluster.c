@@ -31,18 +31,19 @@ static int record_failed(const struct cluster *c, int err, const char *step,
                      next_file_error(err, dir).text);
 }
 
-int cluster_name_state(const struct cluster *c, struct state *s) {
+void cluster_name_state(const struct cluster *c, struct state *s) {
   snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
   snprintf(s->host_id, sizeof s->host_id, "%s", self_first_id(c));
-  return state_set_canonical(s, c->canonical);
+  free(s->canonical);
+  s->canonical = xmemdup(c->canonical, strlen(c->canonical));
 }
 
 int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  int err = cluster_name_state(c, s);
-  if (err == 0) s->init_id = *id;
+  cluster_name_state(c, s);
+  s->init_id = *id;
   state_unlock(c->dir);
-  if (err == 0) err = state_save(c->dir);
+  const int err = state_save(c->dir);
   return err < 0 ? record_failed(c, err, "record the first start", e) : 0;
 }
 
@@ -73,7 +74,7 @@ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, ui
 
 static int format_all(struct cluster *c, const struct id128 *id, struct drive_error *e) {
   struct placement *placement = nullptr;
-  uint8_t *table = nullptr;
+  _cleanup_free_ uint8_t *table = nullptr;
   size_t table_len = 0;
   int err = founding_table(id, c->first, &placement);
   if (err == 0) err = placement_encode(placement, c->map, &table, &table_len);
@@ -82,7 +83,6 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].state == DRIVE_EMPTY)
       err = cluster_format_drive(&c->own[i], id, 0, slice_of(table, table_len), e);
-  free(table);
   return err;
 }
 
@@ -201,12 +201,11 @@ static int openings_run(struct cluster *c, unsigned *failed, struct drive_error 
 /* A host whose drives have all failed or are empty must run to check or replace them. It builds the
  * first slot table again. Its peers compare the digest, and so does drive.id if there is one. */
 bool table_without_index(struct cluster *c, const struct own_drive *o) {
-  uint8_t *table = nullptr;
+  _cleanup_free_ uint8_t *table = nullptr;
   size_t len = 0;
   if (!c->table && founding_table(&c->id, c->first, &c->table) < 0) return false;
   if (placement_encode(c->table, c->first, &table, &len) < 0) return false;
   placement_digest(slice_of(table, len), c->table_digest);
-  free(table);
   c->epoch = c->table->epoch;
   return o->state != DRIVE_FORMATTED ||
          memcmp(c->table_digest, o->identity.table_digest, SHA256_LEN) == 0;
@@ -249,7 +248,8 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   announce_address(c, s);
   s->cluster_id = c->id;
   s->init_id = (struct id128){{0}};
-  int err = cluster_name_state(c, s);
+  cluster_name_state(c, s);
+  int err = 0;
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].open) err = own_remember(&c->own[i], s);
   state_unlock(c->dir);

@@ -305,7 +305,7 @@ void canonical_difference(const char *theirs, const char *ours, const char *thei
 /* cluster.c */
 
 /* Writes the names and the membership into the state, whose lock the caller holds. */
-_must_check_ int cluster_name_state(const struct cluster *c, struct state *s);
+void cluster_name_state(const struct cluster *c, struct state *s);
 /* `term` is 0 at the first start. A drive with another one has no vote yet. */
 _must_check_ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id,
                                       uint64_t term, struct slice table, struct drive_error *e);

@@ -35,11 +35,11 @@ const char *members_file_address(const struct cluster *c, const struct cluster_m
 /* Adds what this host knows better, and keeps the map until the end, or frees it on failure. */
 static int map_keep(struct cluster *c, struct cluster_map *map, int self) {
   const struct config_host *own = config_self(c->config);
-  struct kept_map *kept = self < 0 ? nullptr : malloc(sizeof *kept);
-  if (!kept) {
+  if (self < 0) {
     cluster_map_free(map);
-    return self < 0 ? self : -ENOMEM;
+    return self;
   }
+  struct kept_map *kept = xcalloc(1, sizeof *kept);
   *kept = (struct kept_map){map, c->maps};
   c->maps = kept;
   map->self = (unsigned)self;
@@ -118,8 +118,8 @@ static void say_file_difference(const struct cluster *c) {
   if (c->config->cluster.managed) return; /* Its file has the members of the day it joined. */
   if (partitions_check(c->map, c->config, &why) < 0) return; /* The host will not start. */
   int err = cluster_map_merge(c->map, c->config, &wanted, &why);
-  char *file = err < 0 ? nullptr : cluster_map_describe(wanted),
-       *runs = cluster_map_describe(c->map);
+  _cleanup_free_ char *file = err < 0 ? nullptr : cluster_map_describe(wanted);
+  _cleanup_free_ char *runs = cluster_map_describe(c->map);
   bool differs = file && runs && strcmp(file, runs) != 0;
   if (differs)
     canonical_difference(file, runs, "the file has", DIFFERENCE_LINES_MAX, words, sizeof words);
@@ -133,8 +133,6 @@ static void say_file_difference(const struct cluster *c) {
         "the configuration differs from the cluster's stored membership, which takes precedence: "
         "%s. Run `kofn cluster apply FILE`, or give this host the file that was applied last",
         differs ? words : why.text);
-  free(file);
-  free(runs);
   cluster_map_free(wanted);
 }
 
@@ -164,18 +162,15 @@ int members_adopt(struct cluster *c, const struct placement *p) {
 /* ---- the start ---- */
 
 /* Starts over with these maps. No other thread uses the cluster yet. */
-static int settle(struct cluster *c, const struct cluster_map *first, const struct cluster_map *map,
-                  const struct placement *p) {
-  char *canonical = cluster_map_canonical(first);
-  if (!canonical) return -ENOMEM;
+static void settle(struct cluster *c, const struct cluster_map *first,
+                   const struct cluster_map *map, const struct placement *p) {
   free(c->canonical);
-  c->canonical = canonical;
-  map_digest(canonical, c->map_digest);
+  c->canonical = alloc_checked(cluster_map_canonical(first));
+  map_digest(c->canonical, c->map_digest);
   c->first = first;
   if (partition_count != first->partitions) partition_count = first->partitions;
   c->own_count = 0;
   publish(c, map, p);
-  return 0;
 }
 
 int members_settle(struct cluster *c) {
@@ -187,8 +182,8 @@ int members_settle(struct cluster *c) {
   if (err == 0 && strcmp(map->name, c->file->name) != 0) err = ERR_NOT_FOUND;
   if (err == 0) err = cluster_map_parse(f->canonical, &first);
   if (err == 0) err = map_keep(c, first, 0);
-  if (err == 0) err = settle(c, first, map, f->layout);
   if (err < 0) return err;
+  settle(c, first, map, f->layout);
   if (c->config->file)
     say_file_difference(c);
   else
@@ -221,15 +216,10 @@ static bool file_only_adds(const struct cluster *c, const struct cluster_map *fi
 static int settle_file(struct cluster *c, const struct cluster_map *first, const char *canonical,
                        const struct placement *p) {
   struct cluster_map *map = cluster_map_as_founded(c->file, c->config, first);
-  char *text = cluster_map_canonical(map);
-  int err = !text ? -ENOMEM : strcmp(text, canonical) == 0 ? 0 : ERR_NOT_FOUND;
-  free(text);
-  if (err < 0) {
-    cluster_map_free(map);
-    return err;
-  }
-  err = map_keep(c, map, (int)map->self);
-  return err < 0 ? err : settle(c, map, map, p);
+  _cleanup_free_ char *text = alloc_checked(cluster_map_canonical(map));
+  const int err = map_keep(c, map, strcmp(text, canonical) == 0 ? (int)map->self : ERR_NOT_FOUND);
+  if (err == 0) settle(c, map, map, p);
+  return err;
 }
 
 int members_settle_older(struct cluster *c) {
@@ -241,20 +231,26 @@ static int settle_first(struct cluster *c, const char *canonical) {
   const struct placement *p = c->layouts.newest ? c->layouts.newest->layout : nullptr;
   struct cluster_map *first = nullptr;
   if (p && p->members) return ERR_NOT_FOUND;
-  if (!canonical || strcmp(canonical, c->canonical) == 0) return settle(c, c->file, c->file, p);
+  if (!canonical || strcmp(canonical, c->canonical) == 0) {
+    settle(c, c->file, c->file, p);
+    return 0;
+  }
   int err = cluster_map_parse(canonical, &first);
   if (err == 0) err = map_keep(c, first, cluster_map_match_host(first, config_self(c->config)));
   if (err == 0 && settle_file(c, first, canonical, p) == 0) return 0;
   struct config_error why; /* cluster_check says it */
-  if (err == 0 && partitions_check(first, c->config, &why) < 0) return settle(c, first, first, p);
+  if (err == 0 && partitions_check(first, c->config, &why) < 0) {
+    settle(c, first, first, p);
+    return 0;
+  }
   if (err < 0 || !file_only_adds(c, first)) return ERR_NOT_FOUND;
   for (unsigned h = 0; h < first->host_count; h++)
     first->hosts[h].address = members_file_address(c, first, h);
   int pool = cluster_map_find_pool(first, slice_str(c->file->pools[c->file->pool_default].name));
   if (pool >= 0) first->pool_default = (unsigned)pool;
-  err = settle(c, first, first, p);
-  if (err == 0) say_file_difference(c);
-  return err;
+  settle(c, first, first, p);
+  say_file_difference(c);
+  return 0;
 }
 
 /* The error leaves the drive as it was. */
@@ -297,30 +293,26 @@ static void recall_layout(struct cluster *c, const char *dir) {
     log_warn("cluster", "%s/" LAYOUT_FILE " is damaged; another copy or host will replace it", dir);
 }
 
-static int older_make(struct cluster *c) {
+static void older_make(struct cluster *c) {
   struct cluster_map *map = cluster_map_as_founded(c->file, c->config, nullptr);
-  c->older.canonical = cluster_map_canonical(map);
+  c->older.canonical = alloc_checked(cluster_map_canonical(map));
   cluster_map_free(map);
-  if (!c->older.canonical) return -ENOMEM;
   map_digest(c->older.canonical, c->older.digest);
-  return 0;
 }
 
 int members_open(struct cluster *c) {
-  int err = older_make(c);
-  if (err == 0) err = settle(c, c->file, c->file, nullptr);
-  if (err < 0) return err;
-  char *canonical = recall_first(c);
+  older_make(c);
+  settle(c, c->file, c->file, nullptr);
+  _cleanup_free_ char *canonical = recall_first(c);
   if (!id128_is_zero(&c->id)) {
     recall_layout(c, c->config->server.state_dir);
     c->layouts.stored = hello_layout_number(&c->policy);
     for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
       if (!own_is_silent(o)) recall_layout(c, own_path(o));
   }
-  err = members_settle(c);
+  int err = members_settle(c);
   if (err == ERR_NOT_FOUND)
     err = settle_first(c, c->layouts.newest ? c->layouts.newest->canonical : canonical);
-  free(canonical);
   if (err == ERR_NOT_FOUND && c->file->host_count > 1 && !c->dry_run) {
     bootstrap_ask(c); /* The file may have been applied while this host was away. */
     err = members_settle(c);

@@ -118,14 +118,13 @@ int replace_join(struct cluster *c, const struct hello *member, struct drive_err
                        err_words(err));
   struct state *s = state_lock(c->dir);
   incarnations_take(c, s, member);
-  err = cluster_name_state(c, s);
-  if (err == 0) s->cluster_id = member->cluster_id;
+  cluster_name_state(c, s);
+  s->cluster_id = member->cluster_id;
   s->init_id = (struct id128){{0}};
   s->level = CLUSTER_LEVEL;
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
     if (!own_is_gone(o)) own_say_empty(o, &o->trouble);
   state_unlock(c->dir);
-  if (err < 0) return error_words(e, err, "out of memory");
   log_info("cluster", "this machine %s host %s",
            added ? "joins the cluster as" : "takes the place of", c->map->hosts[c->map->self].id);
   return 0;

@@ -93,10 +93,10 @@ static json_t *json_text(const char *text) {
 static char *json_text_get(const json_t *j) {
   const char *s = json_string_value(j);
   if (!s || strlen(s) != json_string_length(j)) return nullptr;
-  if (strncmp(s, HEX_PREFIX, sizeof HEX_PREFIX - 1) != 0) return strdup(s);
+  if (strncmp(s, HEX_PREFIX, sizeof HEX_PREFIX - 1) != 0) return xmemdup(s, strlen(s));
   struct slice hex = slice_str(s + sizeof HEX_PREFIX - 1);
-  char *text = calloc(1, hex.len / 2 + 1);
-  if (text && hex_decode(hex, (uint8_t *)text, hex.len / 2) < 0) free(TAKE(text));
+  char *text = xcalloc(1, hex.len / 2 + 1);
+  if (hex_decode(hex, (uint8_t *)text, hex.len / 2) < 0) free(TAKE(text));
   return text;
 }
 
@@ -324,14 +324,6 @@ struct state_drive *state_drive(struct state *s, const char *name, bool add) {
   return d;
 }
 
-int state_set_canonical(struct state *s, const char *canonical) {
-  char *copy = strdup(canonical);
-  if (!copy) return -ENOMEM;
-  free(s->canonical);
-  s->canonical = copy;
-  return 0;
-}
-
 struct state *state_lock(struct state_dir *dir) {
   pthread_mutex_lock(&dir->lock);
   return &dir->state;
@@ -433,7 +425,7 @@ static int read_state(struct state_dir *dir, struct drive_error *e) {
   if (fd < 0 && errno == ENOENT) return 0;
   if (fd < 0) return fail(e, -errno, dir, "cannot open " STATE_FILE);
   struct stat st;
-  char *text = nullptr;
+  _cleanup_free_ char *text = nullptr;
   ssize_t len = -1;
   if (fstat(fd, &st) == 0 && st.st_size <= (off_t)STATE_FILE_BYTES_MAX) {
     text = malloc((size_t)st.st_size + 1);
@@ -441,15 +433,12 @@ static int read_state(struct state_dir *dir, struct drive_error *e) {
   }
   int err = len < 0 ? fail(e, errno ? -errno : -EIO, dir, "cannot read " STATE_FILE) : 0;
   close(fd);
-  if (err == 0) {
-    json_error_t json_err;
-    json_auto_t *root = json_loadb(text, (size_t)len, JSON_REJECT_DUPLICATES, &json_err);
-    const char *wrong = root ? state_from_json(root, &dir->state) : json_err.text;
-    if (!wrong && !document_take_crc(root)) wrong = "it fails its checksum";
-    if (wrong) err = damaged(e, dir, wrong);
-  }
-  free(text);
-  return err;
+  if (err < 0) return err;
+  json_error_t json_err;
+  json_auto_t *root = json_loadb(text, (size_t)len, JSON_REJECT_DUPLICATES, &json_err);
+  const char *wrong = root ? state_from_json(root, &dir->state) : json_err.text;
+  if (!wrong && !document_take_crc(root)) wrong = "it fails its checksum";
+  return wrong ? damaged(e, dir, wrong) : 0;
 }
 
 static int open_dir(struct state_dir *dir, struct drive_error *e) {

@@ -89,6 +89,5 @@ _must_check_ int state_save(struct state_dir *dir);
 /* Finds a drive's entry or, with `add`, creates it. Returns NULL if it is absent or does not
  * fit. */
 struct state_drive *state_drive(struct state *s, const char *name, bool add);
-_must_check_ int state_set_canonical(struct state *s, const char *canonical);
 
 #endif
