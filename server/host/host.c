@@ -160,13 +160,13 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
   host.started_wall_ms = realtime_ms();
   int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
-  if (err == 0) err = throttle_new(s, host.connections_max, &host.throttle);
   if (err < 0) {
     s3_logs_close(&host.logs);
     free(host.workers);
     free(runs);
     return err;
   }
+  host.throttle = throttle_new(s, host.connections_max);
   observe_open(&host);
   struct clock_watch clocks;
   clock_watch_open(&clocks, cluster, s->server.state_dir);

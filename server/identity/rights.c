@@ -208,8 +208,7 @@ int rights_new(struct object_layer *o, struct rights **ret_rights) {
                                   .value_bytes = sizeof(struct known *),
                                   .release = known_release};
   const char *why;
-  struct rights *r = calloc(1, sizeof *r);
-  if (!r) return -ENOMEM;
+  struct rights *r = xcalloc(1, sizeof *r);
   r->o = o;
   int err = o ? cache_new(&args, &r->cache) : 0;
   for (int i = 0; i < BUILTIN_POLICIES && err == 0; i++) {

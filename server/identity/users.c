@@ -46,8 +46,7 @@ struct users_read {
 /* ---- the users of the configuration ---- */
 
 static struct principal *configured_principal(const struct config_user *from) {
-  struct principal *p = principal_new(from->name, from->canonical_id);
-  if (!p) return nullptr;
+  struct principal *p = alloc_checked(principal_new(from->name, from->canonical_id));
   if (from->display_name)
     snprintf(p->display_name, sizeof p->display_name, "%s", from->display_name);
   snprintf(p->email, sizeof p->email, "%s", from->email ? from->email : "");
@@ -57,8 +56,7 @@ static struct principal *configured_principal(const struct config_user *from) {
 }
 
 static struct s3_identity *configured_new(struct principal *p, const struct config_key *key) {
-  struct s3_identity *i = s3_identity_new(p);
-  if (!i) return nullptr;
+  struct s3_identity *i = alloc_checked(s3_identity_new(p));
   snprintf(i->access_key, sizeof i->access_key, "%s", key->access_key);
   snprintf(i->secret_key, sizeof i->secret_key, "%s", key->secret_key);
   const char *why;
@@ -73,14 +71,13 @@ static struct s3_identity *configured_new(struct principal *p, const struct conf
 static int configured_fill(struct users *u, const struct config *s) {
   unsigned count = 0;
   for (unsigned i = 0; i < s->user_count; i++) count += 1 + s->users[i].key_count;
-  u->configured = calloc(count + 1, sizeof(struct s3_identity *)); /* never of size 0 */
-  u->admitted = calloc(count + 1, sizeof *u->admitted);
-  if (!u->configured || !u->admitted) return -ENOMEM;
+  u->configured = xcalloc(count, sizeof(struct s3_identity *));
+  u->admitted = xcalloc(count, sizeof *u->admitted);
   for (unsigned i = 0; i < s->user_count; i++) {
     const struct config_user *from = &s->users[i];
     const struct config_key first = {from->access_key, from->secret_key, from->policy};
     struct principal *p = configured_principal(from);
-    for (unsigned k = 0; p && k <= from->key_count; k++) {
+    for (unsigned k = 0; k <= from->key_count; k++) {
       struct s3_identity *one = configured_new(p, k == 0 ? &first : &from->keys[k - 1]);
       if (one) u->configured[u->configured_count++] = one;
     }
@@ -180,15 +177,14 @@ void users_reload_secrets(struct users *u, const struct config *loaded) {
 }
 
 int users_new(struct object_layer *o, const struct config *s, struct users **ret_users) {
-  struct users *u = calloc(1, sizeof *u);
-  if (!u) return -ENOMEM;
+  struct users *u = xcalloc(1, sizeof *u);
   u->o = o;
   u->config = s;
   list_init(&u->reads);
   list_init(&u->scans);
   list_init(&u->queue);
-  int err = users_cache_new(&u->cache);
-  if (err == 0) err = rights_new(o, &u->rights);
+  u->cache = users_cache_new();
+  int err = rights_new(o, &u->rights);
   if (err == 0) err = configured_fill(u, s);
   if (err < 0) {
     users_free(u);

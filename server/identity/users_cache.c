@@ -1,9 +1,9 @@
 /* users_cache.c: one cache of access keys that exist, and one of keys that do not. */
 #include "server/identity/users_cache.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/cache.h"
 
 struct users_cache {
@@ -16,9 +16,8 @@ static void present_release(void *value) {
   s3_identity_unref(*(struct s3_identity **)value);
 }
 
-int users_cache_new(struct users_cache **ret_cache) {
-  struct users_cache *cache = calloc(1, sizeof *cache);
-  if (!cache) return -ENOMEM;
+struct users_cache *users_cache_new(void) {
+  struct users_cache *cache = xcalloc(1, sizeof *cache);
   struct cache_args present = {.sets = USERS_CACHE_SETS,
                                .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX,
                                .value_bytes = sizeof(struct s3_identity *),
@@ -26,14 +25,9 @@ int users_cache_new(struct users_cache **ret_cache) {
   struct cache_args absent = {.sets = USERS_ABSENT_SETS,
                               .name_bytes_max = CONFIG_ACCESS_KEY_BYTES_MAX,
                               .value_bytes = sizeof(struct users_refusal)};
-  int err = cache_new(&present, &cache->present);
-  if (err == 0) err = cache_new(&absent, &cache->absent);
-  if (err < 0) {
-    users_cache_free(cache);
-    return err;
-  }
-  *ret_cache = cache;
-  return 0;
+  if (cache_new(&present, &cache->present) < 0 || cache_new(&absent, &cache->absent) < 0)
+    alloc_checked(nullptr);
+  return cache;
 }
 
 void users_cache_free(struct users_cache *cache) {

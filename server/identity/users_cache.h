@@ -18,7 +18,7 @@
 
 struct users_cache;
 
-_must_check_ int users_cache_new(struct users_cache **ret_cache);
+struct users_cache *users_cache_new(void);
 void users_cache_free(struct users_cache *cache);
 
 /* Borrowed until the next store or drop; NULL where there is none of at most that age. */

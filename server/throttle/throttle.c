@@ -5,12 +5,11 @@
  * with the least load, so a crowd of light clients cannot push out a heavy one. */
 #include "server/throttle/throttle.h"
 
-#include <errno.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 #include "config/base/alloc.h"
 #include "config/base/log_limit.h"
+#include "config/base/random.h"
 #include "config/config.h"
 
 #define WAYS 8
@@ -119,18 +118,13 @@ void throttle_configure(struct throttle *t, const struct config *config) {
   }
 }
 
-int throttle_new(const struct config *config, unsigned connections_max,
-                 struct throttle **ret_throttle) {
-  uint64_t seed;
-  if (getentropy(&seed, sizeof seed) < 0) return -errno;
-  struct throttle *t = calloc(1, sizeof *t);
-  if (!t) return -ENOMEM;
-  t->seed = seed;
+struct throttle *throttle_new(const struct config *config, unsigned connections_max) {
+  struct throttle *t = xcalloc(1, sizeof *t);
+  random_fill(&t->seed, sizeof t->seed);
   t->set_count = MAX(SETS_MIN, connections_max);
   for (size_t i = 0; i < LOCKS; i++) pthread_mutex_init(&t->locks[i], nullptr);
   throttle_configure(t, config);
-  *ret_throttle = t;
-  return 0;
+  return t;
 }
 
 void throttle_free(struct throttle *t) {

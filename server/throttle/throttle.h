@@ -34,8 +34,7 @@ struct throttle_ticket {
   uint64_t *count;
 };
 
-_must_check_ int throttle_new(const struct config *config, unsigned connections_max,
-                              struct throttle **ret_throttle);
+struct throttle *throttle_new(const struct config *config, unsigned connections_max);
 void throttle_free(struct throttle *t);
 /* Takes the limits of a reload. Calls must not overlap. */
 void throttle_configure(struct throttle *t, const struct config *config);

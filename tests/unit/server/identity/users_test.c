@@ -246,7 +246,7 @@ static struct s3_identity *identity(const char *access_key) {
 Test(users_cache, ages_and_absences) {
   struct users_cache *c;
   struct slice key = SLICE_LIT("KEY1");
-  cr_assert_eq(users_cache_new(&c), 0);
+  c = users_cache_new();
   struct s3_identity *i = identity("KEY1");
   users_cache_store(c, i, 1000);
   cr_assert_eq(i->refs, 2u);
@@ -272,7 +272,7 @@ Test(users_cache, a_flood_of_unknown_keys_leaves_the_known_ones_alone) {
   struct users_cache *c;
   char name[32];
   unsigned allowed = 0;
-  cr_assert_eq(users_cache_new(&c), 0);
+  c = users_cache_new();
   struct s3_identity *i = identity("KNOWN");
   users_cache_store(c, i, 10000);
   for (unsigned n = 0; n < 100000; n++) {

@@ -10,7 +10,7 @@ static struct throttle *t;
 static void set_up(void) {
   static const struct config config = {
       .server = {.failed_sign_ins_per_minute = 3, .address_requests_max = 1}};
-  cr_assert_eq(throttle_new(&config, 0, &t), 0);
+  t = throttle_new(&config, 0);
 }
 
 static void tear_down(void) {
