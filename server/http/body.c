@@ -10,20 +10,12 @@
 #include "server/http/conn.h"
 
 bool http_body_over(const struct http_exchange *ex) {
-  switch (ex->framing) {
-    case HTTP_FRAMING_LENGTH:
-      return ex->left == 0;
-    case HTTP_FRAMING_CHUNKED:
-      return ex->chunked.state == HTTP_CHUNK_DONE;
-    default:
-      return true;
-  }
+  return ex->framing == HTTP_FRAMING_LENGTH ? ex->left == 0 : ex->chunked.state == HTTP_CHUNK_DONE;
 }
 
 bool http_body_is_in_input(const struct http_exchange *ex) {
   const struct http_conn *conn = ex->req.conn;
   if (ex->framing == HTTP_FRAMING_LENGTH) return ex->left <= conn->in_len;
-  if (ex->framing != HTTP_FRAMING_CHUNKED) return true;
   struct http_chunked ahead = ex->chunked;
   struct slice in = {conn->in, conn->in_len};
   size_t n;

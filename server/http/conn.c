@@ -251,7 +251,8 @@ static void refuse(struct http_conn *conn, const struct http_refusal *why) {
   struct http_exchange *ex = conn->ex;
   struct byte_writer body = {.max = HTTP_OUT_HEADERS_BYTES_MAX};
   HTTP_COUNT(s->stats.bad_requests, 1);
-  ex->framing = HTTP_FRAMING_NONE;
+  ex->framing = HTTP_FRAMING_LENGTH;
+  ex->left = 0;
   ex->close_after = true;
   ex->req.expect_continue = false;
   /* A refused HEAD gets no body either, because the client would take it for the next answer. */

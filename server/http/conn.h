@@ -40,7 +40,7 @@
 #define HTTP_SPARE_BYTES_MAX 16384u /* a buffer that a spare exchange may keep */
 #define HTTP_OVERFLOW_MAX 64u       /* connections beyond connections_max that are told so */
 
-enum http_framing { HTTP_FRAMING_NONE, HTTP_FRAMING_LENGTH, HTTP_FRAMING_CHUNKED };
+enum http_framing { HTTP_FRAMING_LENGTH, HTTP_FRAMING_CHUNKED };
 
 /* A body read of the handler. */
 struct http_read {
@@ -81,7 +81,7 @@ struct http_exchange {
   /* body */
   enum http_framing framing;
   struct http_chunked chunked;
-  uint64_t left; /* HTTP_FRAMING_LENGTH */
+  uint64_t left; /* HTTP_FRAMING_LENGTH; a request without a body has 0 */
   int body_err;  /* sticky: framing broken or timed out */
   struct http_read read;
   uint64_t skipped;

@@ -324,7 +324,6 @@ static int read_framing(struct http_exchange *ex, struct http_refusal *ret_why) 
     req->has_length = true;
     req->has_body = length > 0;
     req->body.length = ex->left = length;
-    if (length) ex->framing = HTTP_FRAMING_LENGTH;
   }
   return 0;
 }
