@@ -73,8 +73,7 @@ enum dialect s3_identity_dialect(const struct s3_identity *i, const struct confi
 }
 
 static bool has_minio_credential(const struct s3_identity *i) {
-  return i->key_dialect == DIALECT_MINIO ||
-         (i->session && policy_dialect(i->session) == DIALECT_MINIO);
+  return i->key_dialect == DIALECT_MINIO || policy_dialect(i->session) == DIALECT_MINIO;
 }
 
 bool s3_identity_follows_minio(const struct s3_identity *i) {
@@ -106,8 +105,8 @@ uint64_t s3_identity_keys_used(const struct s3_identity *i) {
 }
 
 bool s3_identity_wants_tags(const struct s3_identity *i) {
-  return i && (i->principal->wants_tags || (i->json && policy_wants_tags(i->json)) ||
-               (i->session && policy_wants_tags(i->session)));
+  return i &&
+         (i->principal->wants_tags || policy_wants_tags(i->json) || policy_wants_tags(i->session));
 }
 
 bool s3_action_reads(struct slice action) {

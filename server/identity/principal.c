@@ -77,8 +77,8 @@ int principal_add_grant(struct principal *p, struct policy *policy, const char *
   grants[p->grant_count++] = (struct principal_grant){policy_ref(policy), copy, group, only_denies};
   p->has_live_grant |= !only_denies;
   p->condition_keys |= policy_keys_used(policy);
-  p->has_minio_policy |= policy && policy_dialect(policy) == DIALECT_MINIO;
-  p->wants_tags |= policy && policy_wants_tags(policy);
+  p->has_minio_policy |= policy_dialect(policy) == DIALECT_MINIO;
+  p->wants_tags |= policy_wants_tags(policy);
   return 0;
 }
 

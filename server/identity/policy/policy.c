@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/identity/policy/minio.h"
 #include "server/identity/policy/policy_bound.h"
@@ -32,7 +33,6 @@ static bool strings_ok(const json_t *value) {
 }
 
 static const char *principal_check(const json_t *principal) {
-  static const char *const kinds[] = {"AWS", "CanonicalUser", "Service", "Federated"};
   const char *kind;
   json_t *value;
   if (json_is_string(principal))
@@ -40,8 +40,7 @@ static const char *principal_check(const json_t *principal) {
   if (!json_is_object(principal) || json_object_size(principal) == 0)
     return "Invalid principal in policy";
   json_object_foreach((json_t *)(uintptr_t)principal, kind, value) {
-    bool known = false;
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) known |= strcmp(kind, kinds[i]) == 0;
+    const bool known = words_have("AWS CanonicalUser Service Federated", slice_str(kind));
     if (!known || !strings_ok(value)) return "Invalid principal in policy";
   }
   return nullptr;
@@ -104,16 +103,13 @@ static const json_t *either(const json_t *from, const char *name, const char *no
 }
 
 static const char *statement_fields(const json_t *json) {
-  static const char *const names[] = {"Sid",          "Effect",      "Principal",
-                                      "NotPrincipal", "Action",      "NotAction",
-                                      "Resource",     "NotResource", "Condition"};
+  static const char names[] =
+      "Sid Effect Principal NotPrincipal Action NotAction Resource NotResource Condition";
   const char *name;
   json_t *value;
   if (!json_is_object(json)) return "Policies must be valid JSON: a statement is an object";
   json_object_foreach((json_t *)(uintptr_t)json, name, value) {
-    bool known = false;
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) known |= strcmp(name, names[i]) == 0;
-    if (!known) return "Unknown field in a statement";
+    if (!words_have(names, slice_str(name))) return "Unknown field in a statement";
   }
   const json_t *sid = json_object_get(json, "Sid");
   return sid && !json_is_string(sid) ? "Sid is a string" : nullptr;
@@ -417,7 +413,7 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
 }
 
 enum dialect policy_dialect(const struct policy *p) {
-  return p->dialect;
+  return p ? p->dialect : DIALECT_UNSET;
 }
 
 void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w) {
@@ -468,7 +464,7 @@ bool policy_allows_others(const struct policy *p) {
 }
 
 bool policy_wants_tags(const struct policy *p) {
-  return p->wants_tags;
+  return p && p->wants_tags;
 }
 
 uint64_t policy_keys_used(const struct policy *p) {

@@ -76,7 +76,7 @@ enum policy_verdict policy_eval(const struct policy *p, const struct policy_requ
  * index. */
 enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
                                  unsigned *ret_statement);
-enum dialect policy_dialect(const struct policy *p);
+enum dialect policy_dialect(const struct policy *p); /* DIALECT_UNSET for NULL */
 /* Writes `text`, from which `p` was parsed. If that is no strict JSON, which MinIO's dialect
  * allows, it writes the document as it was understood. */
 void policy_text_write(const struct policy *p, struct slice text, struct byte_writer *w);
@@ -91,7 +91,7 @@ bool policy_admits_anonymous(const struct policy *p);
 bool policy_allows_others(const struct policy *p);
 /* Returns whether a Principal or NotPrincipal has this user's name. `p` may be NULL. */
 bool policy_names_user(const struct policy *p, struct slice name);
-/* Returns whether a condition needs the object's current tags. */
+/* Returns whether a condition needs the object's current tags. `p` may be NULL. */
 bool policy_wants_tags(const struct policy *p);
 /* Returns the condition keys that the policy mentions, also as variables. Bit i stands for row i of
  * POLICY_KEYS (policy_keys.h). `p` may be NULL. */

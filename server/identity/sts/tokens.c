@@ -427,10 +427,6 @@ static int issue_refuse(struct tokens_issued *issued, const char *why) {
   return ERR_REFUSED;
 }
 
-static bool grant_is_minio(const struct principal_grant *grant) {
-  return grant->policy && policy_dialect(grant->policy) == DIALECT_MINIO;
-}
-
 /* Only MinIO's policies can deny the exchange, and their conditions see only the duration. */
 static int issue_admit(const struct tokens_grant *grant, const struct principal *p,
                        struct tokens_issued *issued) {
@@ -443,7 +439,8 @@ static int issue_admit(const struct tokens_grant *grant, const struct principal 
   if (!p->has_live_grant && !memchr(p->group_is_disabled, false, p->group_count))
     return issue_refuse(issued, "The token names no policy and no enabled group that kofn has.");
   for (unsigned i = 0; i < p->grant_count; i++)
-    if (grant_is_minio(&p->grants[i]) && policy_eval(p->grants[i].policy, &r) == POLICY_DENY)
+    if (policy_dialect(p->grants[i].policy) == DIALECT_MINIO &&
+        policy_eval(p->grants[i].policy, &r) == POLICY_DENY)
       return issue_refuse(issued, "A policy denies sts:AssumeRoleWithWebIdentity.");
   return 0;
 }
