@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/config.h"
 #include "storage/cluster/impl.h"
 
@@ -36,13 +37,10 @@ static void *knock_main(void *arg) {
 
 /* Returns the socket of the answer, or -1 if the drive cannot be asked. */
 static int knock_start(const char *path) {
-  struct knock *k = malloc(sizeof *k);
   pthread_t thread;
   int fds[2];
-  if (!k || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) {
-    free(k);
-    return -1;
-  }
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) return -1;
+  struct knock *k = xcalloc(1, sizeof *k);
   k->fd = fds[1];
   snprintf(k->lock_path, sizeof k->lock_path, "%s/lock", path);
   if (cluster_thread_start(&thread, knock_main, k) == 0) {
