@@ -2,6 +2,7 @@
 #include "server/identity/secrets_stored.h"
 
 #include "config/config.h"
+#include "server/identity/cipher_keys.h"
 #include "server/identity/seed.h"
 #include "server/identity/users_record.h"
 #include "storage/await/iter.h"
@@ -37,9 +38,7 @@ static _waits_ int walk_run(struct walk *w, const char *prefix, walk_visit *visi
 }
 
 static bool is_current(const struct walk *w, const char *sealed) {
-  char fingerprint[SECRET_FINGERPRINT_LEN + 1];
-  secret_fingerprint(w->key->key, fingerprint);
-  return strncmp(sealed, fingerprint, SECRET_FINGERPRINT_LEN) == 0;
+  return strncmp(sealed, key_fingerprint_of(w->key->key).hex, SECRET_FINGERPRINT_LEN) == 0;
 }
 
 static int seed_rewrite(struct walk *w, struct slice text, struct byte_writer *replacement) {
