@@ -2,11 +2,11 @@
  *
  * The expected sums come from tests/golden/golden.py, which shares no code with this. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "codec/codec.h"
 #include "codec/stripe.h"
 #include "codec/sum/crc32c.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 
 #define SELF_TEST_LEN 1111 /* odd: heads and tails of every loop run */
@@ -88,13 +88,11 @@ static bool self_test_crc(uint8_t *memory) {
 }
 
 int codec_self_test(void) {
-  uint8_t *memory = malloc((size_t)2 * MAP_SLOTS_MAX * SELF_TEST_LEN);
-  if (!memory) return -ENOMEM;
+  _cleanup_free_ uint8_t *memory = xcalloc((size_t)2 * MAP_SLOTS_MAX, SELF_TEST_LEN);
   uint8_t *scratch = memory + (size_t)MAP_SLOTS_MAX * SELF_TEST_LEN;
   int err = self_test_crc(memory) ? 0 : ERR_CORRUPT;
   for (unsigned i = 0; err == 0 && i < ARRAY_LEN(self_tests); i++) {
     err = self_test_run(&self_tests[i], memory, scratch);
   }
-  free(memory);
   return err == -ENOMEM ? err : err < 0 ? ERR_CORRUPT : 0;
 }

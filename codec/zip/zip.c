@@ -2,11 +2,10 @@
  * as a stream has none before its files. */
 #include "codec/zip/zip.h"
 
-#include <errno.h>
 #include <isa-l/igzip_lib.h>
-#include <stdlib.h>
 
 #include "codec/sum/checksum.h"
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 
 #define END_LEN 22
@@ -42,15 +41,13 @@ int zip_open(struct slice bytes, struct zip *ret_zip) {
 }
 
 static int inflate_all(struct slice packed, uint8_t *out, uint32_t len) {
-  struct inflate_state *state = malloc(sizeof *state);
-  if (!state) return -ENOMEM;
+  _cleanup_free_ struct inflate_state *state = xcalloc(1, sizeof *state);
   isal_inflate_init(state);
   state->next_in = (uint8_t *)(uintptr_t)packed.data;
   state->avail_in = (uint32_t)packed.len;
   state->next_out = out;
   state->avail_out = len;
   const bool whole = isal_inflate_stateless(state) == ISAL_DECOMP_OK && state->avail_out == 0;
-  free(state);
   return whole ? 0 : ERR_CORRUPT;
 }
 

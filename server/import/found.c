@@ -5,20 +5,18 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "config/base/alloc.h"
 #include "server/catalog/document.h"
 #include "server/catalog/parse.h"
 #include "server/catalog/write.h"
 #include "server/identity/builtin.h"
 #include "server/identity/principal.h"
 
-int import_found_open(struct import_found *f) {
-  *f = (struct import_found){catalog_new(), catalog_new(), json_object(),
-                             json_object(), json_object(), json_object(),
-                             json_object(), json_object(), json_object()};
-  return f->catalog && f->named && f->left && f->notes && f->warnings && f->kms_keys &&
-                 f->webhooks && f->minor && f->unknown
-             ? 0
-             : -ENOMEM;
+void import_found_open(struct import_found *f) {
+  json_t **sets[] = {&f->left,     &f->notes, &f->warnings, &f->kms_keys,
+                     &f->webhooks, &f->minor, &f->unknown};
+  *f = (struct import_found){alloc_checked(catalog_new()), alloc_checked(catalog_new())};
+  for (size_t i = 0; i < ARRAY_LEN(sets); i++) *sets[i] = alloc_checked(json_object());
 }
 
 void import_found_close(struct import_found *f) {

@@ -29,8 +29,7 @@ struct import_found {
   int err;                   /* the first -ENOMEM; the caller checks it at the end */
 };
 
-/* The caller closes `f` also after -ENOMEM. */
-_must_check_ int import_found_open(struct import_found *f);
+void import_found_open(struct import_found *f);
 void import_found_close(struct import_found *f);
 
 void import_remark(struct import_found *f, json_t *into, enum catalog_section section,

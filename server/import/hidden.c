@@ -251,11 +251,7 @@ static _waits_ void groups_join(struct search *s) {
 
 static _waits_ void key_add(struct search *s, struct slice key, size_t shared) {
   while (s->top && s->top->shared > shared) groups_join(s);
-  struct group *g = malloc(sizeof *g);
-  if (!g) {
-    search_fail(s, err_words(-ENOMEM));
-    return;
-  }
+  struct group *g = xcalloc(1, sizeof *g);
   *g = (struct group){s->top, shared, key.len, .keys = 1, .patterns = json_array()};
   s->top = g;
   size_t depth = 0;
@@ -288,16 +284,11 @@ enum pass { PASS_MEASURE, PASS_SEARCH, PASS_DROP_LISTED };
 static _waits_ void key_visit(struct search *s, enum pass pass, struct slice key) {
   if (slice_eq(key, key_of(s->last))) return;
   const size_t shared = common_len(key, key_of(s->last));
-  json_t *copy = json_stringn_nocheck((const char *)key.data, key.len);
-  if (!copy) {
-    search_fail(s, err_words(-ENOMEM));
-    return;
-  }
   if (pass == PASS_MEASURE) key_measure(s, key, shared);
   if (pass == PASS_SEARCH) key_add(s, key, s->top ? shared : 0);
   if (pass == PASS_DROP_LISTED) json_object_deln(s->found, (const char *)key.data, key.len);
   json_decref(s->last);
-  s->last = copy;
+  s->last = alloc_checked(json_stringn_nocheck((const char *)key.data, key.len));
 }
 
 static _waits_ void bucket_list(struct search *s, enum pass pass) {

@@ -314,9 +314,8 @@ int import_run_steps(struct import_run *r, void (*steps)(void *r)) {
   r->ended = json_object();
   r->late = json_object();
   r->counted = json_object();
+  import_found_open(&r->found);
   int status = r->o->from ? import_profile_read(r) : import_drives_open(r);
-  if (status == CMD_OK && import_found_open(&r->found) < 0)
-    status = import_report_error(r, CMD_FAILED, "out of memory");
   if (status == CMD_OK) status = run_on_loop(r, steps);
   json_t *all[] = {r->profile,  r->status,  r->s3,    r->cluster,     r->base,
                    r->recorded, r->ended,   r->usage, r->offered,     r->needs.variables,

@@ -41,7 +41,7 @@ static int file_load(const struct zip *zip, const char *name, json_t **ret_file)
   if (err == ERR_NOT_FOUND) return 0;
   if (err == 0) *ret_file = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, nullptr);
   if (text.data) explicit_bzero(text.data, text.len);
-  return err == -ENOMEM ? err : *ret_file ? 0 : ERR_CORRUPT;
+  return *ret_file ? 0 : ERR_CORRUPT;
 }
 
 static bool is_enabled(const json_t *record) {
@@ -211,10 +211,9 @@ static void export_read(struct export *e, const char *secret_key) {
 
 int import_users_take(struct import_found *f, const json_t *files, const char *access_key,
                       const char *secret_key) {
-  json_auto_t *groups_of = json_object();
+  json_auto_t *groups_of = alloc_checked(json_object());
   struct export e = {f, .groups_of = groups_of};
   for (unsigned i = 0; i < FILES; i++) e.files[i] = json_object_get(files, file_names[i]);
-  if (!groups_of) return -ENOMEM;
   if (!e.files[POLICIES]) return ERR_CORRUPT;
   if (access_key && !json_object_get(e.files[USERS], access_key) &&
       !json_object_get(e.files[ACCOUNTS], access_key))

@@ -99,7 +99,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   _cleanup_(import_found_close) struct import_found f;
   WRITER export = {.max = BYTES_MAX}, file = {.max = BYTES_MAX};
   struct zip zip;
-  FUZZ_CHECK(import_found_open(&f) == 0);
+  import_found_open(&f);
   if (zip_open(input, &zip) == 0 && zip_read(&zip, SLICE_LIT("a"), &file) < 0) return 0;
   bucket_read(&f, input, true);
   bucket_read(&f, input, false);

@@ -12,6 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/words.h"
@@ -367,14 +368,12 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
 
 /* The value is NAME:BASE64. */
 static int cipher_key_add(struct config *s, const struct minio_value *v, struct config_error *e) {
-  struct config_cipher_key *keys = reallocarray(s->encryption.keys, 1, sizeof *keys);
-  if (!keys) return start_refuse(e, "out of memory");
+  struct config_cipher_key *keys = alloc_checked(realloc(s->encryption.keys, sizeof *keys));
   assert(s->encryption.key_count == 0); /* Only a file could have others. */
   s->encryption.keys = keys;
   s->encryption.key_count = 1;
   const char *colon = strchrnul(v->text, ':');
-  *keys = (struct config_cipher_key){.name = strndup(v->text, (size_t)(colon - v->text))};
-  if (!keys->name) return start_refuse(e, "out of memory");
+  *keys = (struct config_cipher_key){.name = xmemdup(v->text, (size_t)(colon - v->text))};
   if (*colon && value_is_name(keys->name, CONFIG_NAME_BYTES_MAX) &&
       value_parse_cipher_key(slice_str(colon + 1), keys->key) == 0)
     return 0;
