@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/schema.h"
 #include "config/trim.h"
 #include "config/url.h"
@@ -96,12 +96,11 @@ static _printf_(3, 4) void line_put(struct check *c, const char *section, const 
 /* A string of JSON is one of YAML too. */
 static void text_put(struct check *c, const char *section, const char *field, const char *text) {
   json_auto_t *value = json_string(text);
-  char *quoted = json_dumps(value, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+  _cleanup_free_ char *quoted = json_dumps(value, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
   if (quoted)
     line_put(c, section, "%s: %s", field, quoted);
   else
     c->f->err = -ENOMEM;
-  free(quoted);
 }
 
 /* ---- encryption ---- */
@@ -119,7 +118,7 @@ static void key_put(struct check *c, const char *name, bool first) {
 static void encryption_check(struct check *c) {
   const json_t *ours = json_object_get(c->needs->s3, "encryption_keys");
   const bool automatic = strcmp(variable(c, "MINIO_KMS_AUTO_ENCRYPTION"), "on") == 0;
-  const char **names = catalog_sorted_keys(c->f->kms_keys);
+  _cleanup_free_ const char **names = catalog_sorted_keys(c->f->kms_keys);
   unsigned added = 0;
   if (!names) c->f->err = -ENOMEM;
   for (const char **name = names; name && *name; name++) {
@@ -131,7 +130,6 @@ static void encryption_check(struct check *c) {
          valid ? "has" : "can have", *name);
     if (valid) key_put(c, *name, added++ == 0);
   }
-  free(names);
   if (!added && !json_array_size(ours) && (automatic || json_object_size(c->f->kms_keys))) {
     NOTE(c, "the source encrypts objects, and kofn has no encryption.keys");
     key_put(c, "main", true);

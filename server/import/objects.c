@@ -1,6 +1,4 @@
 /* objects.c: has server/copy walk one bucket after the other, and shows how far that is. */
-#include <stdlib.h>
-
 #include "config/base/err.h"
 #include "config/util/clock.h"
 #include "server/copy/history.h"
@@ -407,7 +405,8 @@ static _waits_ int bucket_walk(struct walk *w, enum copy_mode mode) {
 _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
                         const struct copy_progress *whole, struct copy_progress *ret_sum) {
   struct walk w = {.r = r, .quiet = quiet, .whole = r->o->in_place ? r->o->whole : whole};
-  const char **names = catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
+  _cleanup_free_ const char **names =
+      catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
   int status = names ? CMD_OK : import_report_error(r, CMD_FAILED, "out of memory");
   fiber_sleep(0); /* The loop's clock has stood still during the calls to the admin port. */
   w.began_ms = w.seen_ms = env_now_ms(fiber_env());
@@ -418,7 +417,6 @@ _waits_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
     if (needs_bucket && !catalog_entry(r->cluster, CATALOG_BUCKETS, *name)) continue;
     status = bucket_walk(&w, mode);
   }
-  free(names);
   *ret_sum = w.sum;
   return status;
 }

@@ -3,7 +3,6 @@
  * MinIO gives all that in two exports, if the key may ask for them. Any other store is asked for
  * each setting of each bucket, and has no users that S3 could show. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "codec/zip/zip.h"
 #include "config/base/err.h"
@@ -375,11 +374,10 @@ static _waits_ int buckets_read(struct import_run *r, const json_t *names) {
   if (status == CMD_OK && call.answer.len && zip_open(answer_of(&call), &export) < 0)
     return import_report_error(r, CMD_FAILED, "MinIO's export of its buckets is cut short");
   if (status == CMD_OK && call.answer.len) export_check(r, &export, names);
-  const char **sorted = catalog_sorted_keys(names);
+  _cleanup_free_ const char **sorted = catalog_sorted_keys(names);
   if (!sorted) r->found.err = -ENOMEM;
   for (const char **name = sorted; name && *name && status == CMD_OK; name++)
     status = bucket_read(r, *name, call.answer.len ? &export : nullptr, users);
-  free(sorted);
   return status;
 }
 

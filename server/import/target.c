@@ -127,9 +127,8 @@ static int key_make(struct import_run *r) {
   stale_keys_remove(r, prefix);
   json_auto_t *order = json_pack("{s:s, s:o}", "user", S3_ROOT_NAME, "name",
                                  catalog_words("%s%d", prefix, (int)getpid()));
-  char *body = json_dumps(order, JSON_COMPACT);
+  _cleanup_free_ char *body = json_dumps(order, JSON_COMPACT);
   const int status = body ? cmd_ask(r->o->address, "POST", KEYS, body, &answer) : -ENOMEM;
-  free(body);
   if (status / 100 != 2)
     return import_report_error(r, CMD_FAILED,
                                "cannot create an access key for root: %s; set KOFN_ROOT_ACCESS_KEY "

@@ -81,11 +81,10 @@ int minio_drive_read_json(const struct minio_drive *d, const char *path, json_t 
   _cleanup_(minio_drive_closep) int fd = minio_drive_open_file(d, path, &st);
   if (fd < 0) return fd;
   if (st.st_size > MINIO_DOCUMENT_BYTES_MAX) return ERR_TOO_LARGE;
-  char *text = xcalloc((size_t)st.st_size, 1);
+  _cleanup_free_ char *text = xcalloc((size_t)st.st_size, 1);
   const int err = st.st_size ? minio_drive_read(fd, text, (size_t)st.st_size, 0) : ERR_BODY_SHORT;
-  json_auto_t *doc = err < 0 ? nullptr : json_loadb(text, (size_t)st.st_size, 0, nullptr);
-  free(text);
   if (err < 0) return err;
+  json_auto_t *doc = json_loadb(text, (size_t)st.st_size, 0, nullptr);
   if (!json_is_object(doc)) return ERR_INVALID;
   *ret_doc = json_incref(doc);
   return 0;

@@ -18,7 +18,7 @@
 #include "server/minio/settings/minio_value.h"
 
 #define COPY_FILE "settings.json"
-#define COPY_FORM "{s:I, s:b, s:i, s:i, s:O}"
+#define COPY_FORM "{s:I, s:b, s:i, s:i, s:o}"
 #define PARITY "MINIO_STORAGE_CLASS_STANDARD"
 #define CORS "MINIO_API_CORS_ALLOW_ORIGIN"
 #define WEBHOOK "MINIO_NOTIFY_WEBHOOK_"
@@ -146,13 +146,12 @@ static json_t *variables_seal(json_t *variables, const struct config_cipher_key 
 static void variables_open(json_t *variables, struct start_notes *notes) {
   struct config_cipher_key key = {nullptr};
   struct config keys = {.encryption = {.keys = &key}};
-  struct minio_value given = {""};
+  _cleanup_(minio_value_free) struct minio_value given = {""};
   struct config_error unused;
   if (minio_value_read("MINIO_KMS_SECRET_KEY", &given, &unused) == 0 && given.text) {
     const char *colon = strchr(given.text, ':');
     keys.encryption.key_count = colon && value_parse_cipher_key(slice_str(colon + 1), key.key) == 0;
   }
-  minio_value_free(&given);
   const char *name;
   json_t *value;
   json_object_foreach(variables, name, value) {
@@ -172,15 +171,13 @@ static void copy_take_if_newer(const char *volume, struct minio_stored *newest) 
   struct minio_stored s = {0};
   int applies = 0;
   if (json_unpack(doc, COPY_FORM, "serial", &s.serial, "applies", &applies, "k", &s.k, "m", &s.m,
-                  "variables", &s.variables) < 0)
+                  "variables", &s.variables) < 0 ||
+      s.serial <= newest->serial)
     return;
   s.applies = applies;
-  if (s.serial > newest->serial) {
-    minio_stored_free(newest);
-    *newest = s;
-  } else {
-    minio_stored_free(&s);
-  }
+  minio_stored_free(newest);
+  *newest = s;
+  json_incref(newest->variables);
 }
 
 static bool any_is_formatted(const struct dirs *volumes) {
@@ -243,7 +240,7 @@ int minio_stored_save(const struct minio_stored *stored, const struct config *s)
   json_auto_t *variables = variables_seal(stored->variables, secret_key_current(s));
   if (!variables) return -ENOMEM;
   json_auto_t *doc = json_pack(COPY_FORM, "serial", stored->serial, "applies", stored->applies, "k",
-                               stored->k, "m", stored->m, "variables", variables);
+                               stored->k, "m", stored->m, "variables", TAKE(variables));
   int result = -ENOENT;
   for (unsigned i = 0; i < self->drive_count; i++) {
     struct path drive = path_in(self->drives[i].path, "");

@@ -64,7 +64,7 @@ bool minio_name_next(char *const **at, char name[MINIO_NAME_BYTES]) {
 
 int minio_value_read(const char *name, struct minio_value *v, struct config_error *e) {
   char path[PATH_MAX];
-  struct minio_value in_file = {""};
+  _cleanup_(minio_value_free) struct minio_value in_file = {""};
   size_t len = 0;
   snprintf(in_file.name, sizeof in_file.name, "%.150s" MINIO_FILE_SUFFIX, name);
   const char *file = minio_env_text(in_file.name), *plain = minio_env_text(name);
@@ -80,11 +80,8 @@ int minio_value_read(const char *name, struct minio_value *v, struct config_erro
                         next_file_error(err, path).text);
   memcpy(v->name, in_file.name, sizeof v->name);
   if (len == 0 || strlen(in_file.text) < len)
-    err = start_refuse(e, "environment: %s: %s holds no text in UTF-8", v->name, path);
-  else
-    err = value_keep(v, in_file.text, e);
-  minio_value_free(&in_file);
-  return err;
+    return start_refuse(e, "environment: %s: %s holds no text in UTF-8", v->name, path);
+  return value_keep(v, in_file.text, e);
 }
 
 void minio_value_free(struct minio_value *v) {
