@@ -82,10 +82,8 @@ static _waits_ bool key_is_gone(struct search *s, const struct copy_version *our
 
 static _waits_ void bucket_search(struct search *s) {
   struct copy_store *source = &s->source.store;
-  struct store_traits traits = {0};
   const struct copy_version *v = side_seek(s, &s->target, SLICE_LIT(""), true);
-  if (v) s->failure = source->ops->survey(source, SLICE_LIT(""), &traits, s->why);
-  source->traits = traits;
+  if (v) s->failure = source->ops->survey(source, SLICE_LIT(""), &source->traits, s->why);
   for (; v; v = side_seek(s, &s->target, slice_str(s->key), true)) {
     if (!slice_eq(folder_of(v->key), folder_of(slice_str(s->key)))) folder_end(s);
     free(s->key);

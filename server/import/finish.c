@@ -2,8 +2,6 @@
  *
  * The operator then empties the bucket at the source, which a later --delete would repeat in kofn.
  * The mark lies in the cluster, and holds for every machine and source. */
-#include <time.h>
-
 #include "server/import/run.h"
 
 /* A mark ends with kofn's bucket, which may have been a rehearsal. */
@@ -52,18 +50,14 @@ bool import_is_finished(struct import_run *r, const char *bucket, uint64_t creat
 /* The commands remove only the versions up to the newest one that was compared. What a forgotten
  * client has uploaded since then stays, and makes `mc rb` fail. */
 static json_t *removal_commands(const struct import_run *r, const char *bucket) {
-  const long long before_ms = number_of(r->mark, "before_ms");
-  const time_t before_s = (time_t)(before_ms / 1000);
-  char before[32];
-  struct tm tm;
-  strftime(before, sizeof before, "%FT%T", gmtime_r(&before_s, &tm));
+  const struct words before = time_iso_ms((uint64_t)number_of(r->mark, "before_ms"));
   return json_pack(
       "[o*, o*, o, o]",
       r->found.replicates ? json_sprintf("mc replicate rm --all --force MINIO/%s", bucket)
                           : nullptr,
       r->found.notifies ? json_sprintf("mc event rm --force MINIO/%s", bucket) : nullptr,
-      json_sprintf("mc rm --recursive --versions --force --rewind %s.%03lldZ MINIO/%s", before,
-                   before_ms % 1000, bucket),
+      json_sprintf("mc rm --recursive --versions --force --rewind %s MINIO/%s", before.text,
+                   bucket),
       json_sprintf("mc rb MINIO/%s", bucket));
 }
 

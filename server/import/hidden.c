@@ -294,10 +294,8 @@ static _waits_ void key_visit(struct search *s, enum pass pass, struct slice key
 static _waits_ void bucket_list(struct search *s, enum pass pass) {
   struct copy_store store = {&copy_store_s3, s->r->source, .bucket = slice_str(s->bucket)};
   _cleanup_(lister_free) struct lister l = {&store};
-  struct store_traits traits = {0};
   char why[WHY_BYTES];
-  enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &traits, why);
-  store.traits = traits;
+  enum outcome outcome = store.ops->survey(&store, SLICE_LIT(""), &store.traits, why);
   for (uint64_t n = 0; !outcome && !import_stopped && !(pass == PASS_SEARCH && s->why[0]); n++) {
     if (n % LIST_PAGE_MAX == 0)
       import_report_progress(s->r, &(struct import_progress){IMPORT_SEARCHING, s->bucket, n});

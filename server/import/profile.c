@@ -3,10 +3,10 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "config/config.h"
 #include "config/trim.h"
+#include "server/http/token.h"
 #include "server/import/run.h"
 
 /* An empty value sets nothing, and the first one prevails. */
@@ -51,8 +51,7 @@ static void aws_file_read(const char *path, const char *name, json_t *profile) {
     if (!inside || !equals) continue;
     const struct slice key = trim(slice_of(text, (size_t)(equals - text)));
     for (size_t i = 0; i < ARRAY_LEN(members); i++)
-      if (key.len == strlen(members[i][0]) &&
-          strncasecmp((const char *)key.data, members[i][0], key.len) == 0)
+      if (http_slice_is(key, members[i][0]))
         profile_set(profile, members[i][1], trim(slice_str(equals + 1)));
   }
   if (text) explicit_bzero(text, cap);

@@ -85,12 +85,8 @@ bool import_deletion_is_drastic(uint64_t keys, uint64_t gone, bool of_folder) {
 
 bool import_change_may_grant_or_expire(const json_t *change) {
   static const char *const risky[] = {"policy", "acl", "grants", "cors", "lifecycle"};
-  const json_t *field;
-  size_t i;
-  json_array_foreach(json_object_get(change, "fields"), i, field) {
-    for (size_t j = 0; j < ARRAY_LEN(risky); j++)
-      if (strcmp(text_of(field, "field"), risky[j]) == 0) return true;
-  }
+  for (size_t i = 0; i < ARRAY_LEN(risky); i++)
+    if (catalog_change_has(change, risky[i])) return true;
   return catalog_change_section(change) != CATALOG_BUCKETS;
 }
 

@@ -244,8 +244,7 @@ void import_report_found(struct import_run *r);
 void import_bar_clear(struct import_run *r);
 
 static inline bool import_bucket_is_locked(const struct import_run *r, const char *bucket) {
-  return json_is_true(
-      json_object_get(catalog_entry(r->found.catalog, CATALOG_BUCKETS, bucket), "object_lock"));
+  return flag_of(catalog_entry(r->found.catalog, CATALOG_BUCKETS, bucket), "object_lock");
 }
 
 static inline bool import_only_reads(const struct import_run *r) {

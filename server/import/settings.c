@@ -90,10 +90,8 @@ static int base_keep(struct import_run *r, json_t *next) {
 
 /* Returns what the admin port says of kofn's bucket, or NULL. */
 static json_t *bucket_ask(const struct import_run *r, const char *bucket) {
-  char path[PATH_MAX] = "/admin/v1/buckets?bucket=";
   json_auto_t *report = nullptr;
-  if (!cmd_path_append(path, sizeof path, bucket) ||
-      cmd_ask(r->o->address, "GET", path, nullptr, &report) != 200)
+  if (cmd_ask_about(r->o->address, "/admin/v1/buckets?bucket=", bucket, &report) != 200)
     return nullptr;
   return json_incref(json_array_get(json_object_get(report, "buckets"), 0));
 }
@@ -354,10 +352,8 @@ _waits_ bool import_is_of_other_sources(struct import_run *r, const char *bucket
   const struct copy_source from = import_copy_source(r);
   struct copy_store source = {from.ops, from.arg, .bucket = slice_str(bucket)};
   struct copy_store target = import_target_store(r, bucket);
-  struct store_traits traits = {0};
   char why[WHY_BYTES];
-  if (source.ops->survey(&source, SLICE_LIT(""), &traits, why)) return false;
-  source.traits = traits;
+  if (source.ops->survey(&source, SLICE_LIT(""), &source.traits, why)) return false;
   return others_explain(&o, &source, false) && (stamps || others_explain(&o, &target, true));
 }
 

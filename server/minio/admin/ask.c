@@ -3,8 +3,8 @@
 
 #include "config/base/invariant.h"
 #include "config/base/log.h"
+#include "server/catalog/model.h"
 #include "server/identity/operator.h"
-#include "server/json/member.h"
 
 static const char *const lists[] = {[DIRECTORY_USERS] = "users",
                                     [DIRECTORY_KEYS] = "keys",
@@ -132,19 +132,9 @@ bool names_have(const json_t *names, const char *name) {
   return false;
 }
 
-json_t *names_sorted(const json_t *names) {
-  json_t *sorted = json_array();
-  for (size_t i = 0; i < json_array_size(names); i++) {
-    size_t at = json_array_size(sorted);
-    while (at > 0 && strcmp(names_at(sorted, at - 1), names_at(names, i)) > 0) at--;
-    json_array_insert(sorted, at, json_array_get(names, i));
-  }
-  return sorted;
-}
-
 json_t *names_joined(const json_t *names) {
   _cleanup_(byte_writer_free) struct byte_writer w = {.max = ADMIN_TEXT_BYTES_MAX};
-  json_auto_t *sorted = names_sorted(names);
+  json_auto_t *sorted = catalog_sorted_set(names);
   for (size_t i = 0; i < json_array_size(sorted); i++) {
     if (i > 0) put_u8(&w, ',');
     put_bytes(&w, slice_str(names_at(sorted, i)));

@@ -39,7 +39,6 @@ bool madmin_entry_is_minio(const json_t *entry);
 /* These take an array of strings, or NULL for an empty one. */
 const char *names_at(const json_t *names, size_t i); /* "" if that is no string */
 bool names_have(const json_t *names, const char *name);
-json_t *names_sorted(const json_t *names);
 json_t *names_joined(const json_t *names); /* sorted, with commas between them */
 /* Returns the array, or null in place of an empty one, as Go writes it. */
 json_t *list_or_null(json_t *list);

@@ -1,6 +1,7 @@
 /* attach.c: who has which policy: `mc admin policy attach`, `detach` and `entities`, and the `set`
  * of older clients. */
 #include "config/util/format.h"
+#include "config/words.h"
 #include "server/catalog/model.h"
 #include "server/minio/admin/handlers.h"
 
@@ -54,11 +55,10 @@ _waits_ bool madmin_policy_set(struct madmin_call *call) {
   if (madmin_caller_is_minio(call) && !madmin_may(call, "admin:AttachUserOrGroupPolicy"))
     return madmin_deny(call, "no policy allows admin:AttachUserOrGroupPolicy");
   json_t *names = json_array();
-  for (const char *at = madmin_param(call, "policyName"); *(at += strspn(at, ", "));) {
-    const size_t len = strcspn(at, ", ");
-    if (json_array_append_new(names, json_stringn(at, len)) < 0) json_decref(TAKE(names));
-    at += len;
-  }
+  const char *text = madmin_param(call, "policyName");
+  for (struct slice word; words_next(&text, &word);)
+    if (json_array_append_new(names, json_stringn((const char *)word.data, word.len)) < 0)
+      json_decref(TAKE(names));
   json_t *in = json_pack("{s:o}", "policies", names);
   return madmin_change(call, is_group ? DIRECTORY_GROUPS : DIRECTORY_USERS, name, in) &&
          madmin_answer_empty(call, 200);
@@ -74,7 +74,7 @@ static json_t *group_mappings(const json_t *groups, const json_t *names) {
     const char *name = text_of(group, "name");
     if (names_have(names, name) && json_array_size(policies) > 0)
       json_array_append_new(
-          list, json_pack("{s:s, s:o}", "group", name, "policies", names_sorted(policies)));
+          list, json_pack("{s:s, s:o}", "group", name, "policies", catalog_sorted_set(policies)));
   }
   return list;
 }
@@ -89,7 +89,7 @@ static json_t *user_mappings(const json_t *users, const json_t *groups, const js
     if (json_array_size(policies) + json_array_size(through) > 0)
       json_array_append_new(
           list, json_pack("{s:s, s:o, s:O}", "user", name, "policies",
-                          list_or_null(names_sorted(policies)), "memberOfMappings", through));
+                          list_or_null(catalog_sorted_set(policies)), "memberOfMappings", through));
   }
   return list;
 }

@@ -104,8 +104,8 @@ _waits_ bool madmin_key_add(struct madmin_call *call) {
   if (!madmin_read_encrypted(call)) return false;
   const char *user = madmin_user_named(call, text_of(call->body, "targetUser"));
   const char *access_key = text_of(call->body, "accessKey");
-  const struct directory_request find = {DIRECTORY_KEYS, DIRECTORY_LIST, access_key};
-  if (access_key[0] && !call->only_own && !madmin_ask_as_root(call, find, &taken)) return false;
+  if (access_key[0] && !call->only_own && !madmin_peek(call, DIRECTORY_KEYS, access_key, &taken))
+    return false;
   if (strcmp(access_key, user) == 0)
     return madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED,
                          "a service account cannot have the same name as its user");

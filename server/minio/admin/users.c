@@ -3,7 +3,7 @@
  *
  * Each step can be repeated, so the same command finishes what a failure has left half done. */
 #include "config/config.h"
-#include "server/json/member.h"
+#include "server/catalog/model.h"
 #include "server/minio/admin/handlers.h"
 
 #define SECRET_BYTES_MIN 8
@@ -67,7 +67,7 @@ bool madmin_is_service_account(const json_t *key) {
 static json_t *user_json(const json_t *user) {
   return json_pack("{s:s, s:o, s:o}", "status", madmin_status_of(user), "policyName",
                    names_joined(json_object_get(user, "policies")), "memberOf",
-                   list_or_null(names_sorted(json_object_get(user, "groups"))));
+                   list_or_null(catalog_sorted_set(json_object_get(user, "groups"))));
 }
 
 _waits_ bool madmin_user_list(struct madmin_call *call) {

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <signal.h>
 
+#include "config/words.h"
 #include "server/minio/mc/run.h"
 #include "server/minio/settings/minio_value.h"
 #include "storage/loop/env_uv_fiber.h"
@@ -98,11 +99,8 @@ struct run {
 /* Returns how many words the name has, or -1 if the command line does not begin with it. */
 static int name_match(const struct mc *m, const char *name) {
   int count = 0;
-  for (; *name; count++) {
-    const size_t len = strcspn(name, " ");
-    if (!slice_eq(slice_of(name, len), slice_str(m->words[count]))) return -1;
-    name += len + (name[len] == ' ');
-  }
+  for (struct slice word; words_next(&name, &word); count++)
+    if (!slice_eq(word, slice_str(m->words[count]))) return -1;
   return count;
 }
 
