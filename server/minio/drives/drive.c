@@ -149,16 +149,3 @@ int minio_drive_list(const struct minio_drive *d, const char *path,
     }
   }
 }
-
-/* This is wider than kofn's rule for names, so that the import reports a bucket it cannot take. */
-static int bucket_add(void *names, const char *name, int type) {
-  const size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
-  if (type == DT_REG || name[len] || len < 3 || len > 63 || strchr(".-", name[0]) ||
-      strcmp(name, "minio") == 0)
-    return 0;
-  return json_array_append_new(names, json_string(name)) < 0 ? -ENOMEM : 0;
-}
-
-int minio_drive_buckets(const struct minio_drive *d, json_t *names) {
-  return minio_drive_list(d, ".", bucket_add, names);
-}

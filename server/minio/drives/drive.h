@@ -66,8 +66,6 @@ int minio_drive_list(const struct minio_drive *d, const char *path,
                      int (*each)(void *arg, const char *name, int type), void *arg);
 /* Words an error of the functions above. */
 const char *minio_drive_error(int err);
-/* Appends to an array the names of the directories that can be buckets. */
-_must_check_ int minio_drive_buckets(const struct minio_drive *d, json_t *names);
 
 /* Returns a number that changes whenever MinIO writes or deletes an object on the drive. */
 uint64_t minio_drive_stamp(const struct minio_drive *d);

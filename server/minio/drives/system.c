@@ -88,20 +88,26 @@ static bool any_drive_has_settings(const struct minio_volume *v, const char *buc
   return false;
 }
 
+/* This is wider than kofn's rule for names, so that the import reports a bucket it cannot take. */
+static int bucket_count(void *counts, const char *name, int type) {
+  const size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+  if (type == DT_REG || name[len] || len < 3 || len > 63 || strchr(".-", name[0]) ||
+      strcmp(name, "minio") == 0)
+    return 0;
+  json_t *count = json_integer(number_of(counts, name) + 1);
+  return json_object_set_new(counts, name, count) < 0 ? -ENOMEM : 0;
+}
+
 static int set_buckets_list(struct minio_volume *v, const struct minio_set *set, json_t *names,
                             struct config_error *e) {
-  json_auto_t *seen = json_array(), *counts = json_object();
+  json_auto_t *counts = json_object();
   unsigned unknown = set->missing;
   const char *name;
   json_t *count;
   for (const struct minio_drive *d = set->drives; d < set->drives + set->width; d++) {
-    const int err = d->path ? minio_drive_buckets(d, seen) : 0;
+    const int err = d->path ? minio_drive_list(d, ".", bucket_count, counts) : 0;
     if (err < 0 && ++unknown > set->width / 2)
       return minio_fail(e, err, "%s: %s", d->path, minio_drive_error(err));
-  }
-  for (size_t i = 0; i < json_array_size(seen); i++) {
-    name = json_string_value(json_array_get(seen, i));
-    json_object_set_new(counts, name, json_integer(number_of(counts, name) + 1));
   }
   json_object_foreach(counts, name, count) {
     if (2 * (json_integer_value(count) + unknown) >= set->width)
