@@ -4,7 +4,6 @@
 #include <uv.h>
 
 #include "config/config.h"
-#include "server/minio/move/space.h"
 #include "server/minio/move/state.h"
 #include "server/minio/move/steps.h"
 #include "storage/drive/store/rotation.h"

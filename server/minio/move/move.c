@@ -9,7 +9,6 @@
 #include "config/config.h"
 #include "server/host/supervisor.h"
 #include "server/minio/files/minio_files.h"
-#include "server/minio/move/space.h"
 #include "server/minio/move/state.h"
 #include "server/minio/move/steps.h"
 #include "server/minio/settings/minio_value.h"

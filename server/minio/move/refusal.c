@@ -6,7 +6,6 @@
 #include "codec/sum/digest.h"
 #include "server/catalog/model.h"
 #include "server/minio/files/minio_files.h"
-#include "server/minio/move/space.h"
 #include "server/minio/move/steps.h"
 
 #define LOOK_MS 2000              /* for files that were changed by hand, on all volumes together */

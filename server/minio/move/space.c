@@ -1,6 +1,4 @@
-/* space.c: see space.h. */
-#include "server/minio/move/space.h"
-
+/* space.c: estimates whether MinIO's data fits a second time, for each file system. */
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -8,6 +6,7 @@
 #include "config/config.h"
 #include "config/util/format.h"
 #include "server/minio/files/minio_files.h"
+#include "server/minio/move/steps.h"
 #include "storage/cluster/file_system.h"
 
 #define DRIVE_BYTES (88 << 20) /* what an index and its log allocate ahead */

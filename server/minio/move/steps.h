@@ -99,6 +99,21 @@ bool findings_permit_copy(const struct attempt *a);
 bool findings_offer_deletion(const struct attempt *a);
 bool findings_order_deletion(const struct attempt *a);
 
+/* space.c */
+struct drive_space {
+  uint32_t device;
+  double size, free; /* of its file system. The size is 0 for a drive that has failed. */
+  double taken;      /* by what counts towards the copy already */
+  /* The results for a file system stand in the first of its drives. */
+  double needed, reserve, missing;
+};
+/* Fills in the results without I/O. `reserve_bytes` is drive.reserve_bytes. */
+void space_estimate(const struct map_pool *pool, uint64_t reserve_bytes,
+                    const struct copy_progress *to_copy, struct drive_space *drives,
+                    unsigned count);
+/* Measures the drives, and returns whether so much fits. If not, it says how much is missing. */
+bool space_suffices(const struct attempt *a, const struct copy_progress *to_copy);
+
 /* refusal.c: asks for the record's code, and puts the question into the record. */
 void refusal_announce(struct attempt *a);
 /* Stores that the data does not fit. */

@@ -1,7 +1,7 @@
 /* space_test.c: whether MinIO's data fits a second time. */
-#include "server/minio/move/space.h"
-
 #include <criterion/criterion.h>
+
+#include "server/minio/move/steps.h"
 
 constexpr double MIB = 1 << 20;
 constexpr uint64_t AUTO = UINT64_MAX;
