@@ -56,8 +56,6 @@ int coder_open(struct coder *c, const uint8_t *coefficients, unsigned k, unsigne
 void coder_close(struct coder *c) {
   free(c->tables);
   free(c->products);
-  c->tables = nullptr;
-  c->products = nullptr;
 }
 
 static void run_xor(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
@@ -97,11 +95,6 @@ static void run_products(const struct coder *c, const uint8_t *const *in, uint8_
 
 bool coder_can_sum(const struct coder *c) {
   return c->products && c->rows <= GF_KERNEL_ROWS_MAX && codec_uses_gfni();
-}
-
-void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
-                       size_t len, struct gf_sums *sums) {
-  gf_kernel_run(c->products, c->k, c->rows, in, out, len, sums);
 }
 
 static void run_isal(const struct coder *c, unsigned char **in, unsigned char **out, size_t len) {

@@ -23,9 +23,7 @@ _must_check_ int coder_open(struct coder *c, const uint8_t *coefficients, unsign
 void coder_close(struct coder *c);
 /* `in` has k units, `out` has rows; all of `len` bytes, none overlapping. */
 void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *out, size_t len);
-/* Returns whether coder_run_summing may be called, which is the cheapest way to the checksums. */
+/* Returns whether one gf_kernel_run takes all `products`: the cheapest way to the checksums. */
 bool coder_can_sum(const struct coder *c);
-void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
-                       size_t len, struct gf_sums *sums);
 
 #endif

@@ -120,7 +120,7 @@ static void encode_crc_summing(const struct codec *c, const uint8_t *const *data
     sums.out[i] = ~crcs[k + i];
     if (!linear.members[i]) sums.out_summed |= UINT32_C(1) << i;
   }
-  coder_run_summing(&c->encoder, data, parity, len, &sums);
+  gf_kernel_run(c->encoder.products, k, m, data, parity, len, &sums);
   for (unsigned i = 0; i < k; i++) crcs[i] = ~sums.in[i];
   for (unsigned i = 0; i < m; i++)
     if (!linear.members[i]) crcs[k + i] = ~sums.out[i];
