@@ -237,11 +237,12 @@ static _waits_ enum outcome copy_amend(struct transfer *t) {
     REQUEST call = request_for(&t->target);
     const unsigned group = left & -left;
     send_mark_import(t, &call);
-    amended = check_amend(t, group, &call);
+    const bool accepted = check_amend(t, group, &call);
     transfer_wrote(t, &call);
     if (call_is_silent(&call) || call.status == 404)
       return request_outcome(t->target.store, &call, t->why);
-    if (!amended) transfer_report(t, amendment_refusal(t, group, &call), t->why);
+    if (!accepted) transfer_report(t, amendment_refusal(t, group, &call), t->why);
+    amended |= accepted;
   }
   t->copy->progress.amended += amended;
   return OUTCOME_OK;
