@@ -9,14 +9,6 @@ struct copy_source copy_source_s3(struct remote *remote) {
   return (struct copy_source){&copy_store_s3, remote};
 }
 
-struct copy_source copy_source_local(struct s3 *s3) {
-  return (struct copy_source){&copy_store_local, s3};
-}
-
-struct copy_source copy_source_history(struct copy_history *history) {
-  return (struct copy_source){&copy_store_history, history};
-}
-
 void copy_open(struct copy *copy) {
   struct copy_state *s = copy->state = xcalloc(1, sizeof *s);
   s->source = (struct copy_store){copy->source.ops,

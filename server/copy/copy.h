@@ -9,12 +9,9 @@
 #define KOFN_SERVER_COPY_COPY_H
 
 #include "server/copy/remote/remote.h"
-#include "server/copy/store/history.h"
 
 #define COPY_KEYS_DEFAULT 64
 #define FALSE_ETAGS_FEW 10 /* So many may be damaged objects, even if no ETag is true. */
-
-struct s3;
 
 /* Where a copy reads from (store/store.h). It borrows its argument. */
 struct copy_source {
@@ -22,9 +19,6 @@ struct copy_source {
   void *arg;
 };
 struct copy_source copy_source_s3(struct remote *remote);
-/* The host's own cluster. No policy, rate limit or access log applies to these reads. */
-struct copy_source copy_source_local(struct s3 *s3);
-struct copy_source copy_source_history(struct copy_history *history);
 
 enum copy_mode {
   COPY_COUNT,         /* reads only the source, and reports what has no counterpart */

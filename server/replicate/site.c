@@ -32,7 +32,7 @@ static _waits_ int source_damaged_since(struct copy *copy, uint64_t time_ms) {
 
 struct copy site_copier(const struct site *site, const char *from, const char *to,
                         enum copy_mode mode) {
-  return (struct copy){.source = copy_source_local(site->s3),
+  return (struct copy){.source = {&copy_store_local, site->s3},
                        .target = site->remote,
                        .source_bucket = slice_str(from),
                        .target_bucket = slice_str(to),

@@ -97,7 +97,7 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
     return false;
   }
   *v = (struct view){{copy_stamped_ops(), view_list},
-                     {r->run.source, r->at_ms, store.traits.history},
+                     {copy_history_ops(), r->at_ms, store.traits.history},
                      store.traits.kofn && store.traits.versioned,
                      store.traits.versioned,
                      defaults_of(entry_of(r, source))};
@@ -116,8 +116,8 @@ static _waits_ bool view_open(struct restore *r, const json_t *source, struct vi
     return false;
   }
   r->has_history |= store.traits.history;
-  copy->source = v->of_kofn ? copy_source_history(&v->history)
-                            : (struct copy_source){&v->stamped.ops, r->run.source};
+  copy->source =
+      (struct copy_source){v->of_kofn ? &v->history.ops : &v->stamped.ops, r->run.source};
   copy->source_bucket = store.bucket;
   copy->target = r->run.target;
   copy->target_bucket = slice_str(bucket);

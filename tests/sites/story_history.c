@@ -8,6 +8,7 @@
 #include "tests/sites/story.h"
 
 #include "server/copy/copy.h"
+#include "server/copy/store/history.h"
 #include "server/s3/history/history.h"
 #include "tests/sites/wire.h"
 
@@ -148,8 +149,8 @@ static void finding_trace(struct copy *copy, const struct copy_finding *f) {
 /* With `at_ms` NEVER, it tells the backup that the bucket is complete. */
 static _waits_ bool copy_run(const struct bucket *b, uint64_t at_ms, struct copy_repair *repair) {
   struct remote_writable *near = site_open(SITE_MAIN), *far = site_open(SITE_BACKUP);
-  struct copy_history history = {remote_of(far), at_ms};
-  struct copy copy = {copy_source_history(&history),
+  struct copy_history history = {copy_history_ops(), at_ms};
+  struct copy copy = {{&history.ops, remote_of(far)},
                       near,
                       slice_str(backup.name),
                       slice_str(b->name),

@@ -16,29 +16,23 @@ enum above {
   ABOVE_DELETE, /* A DELETE without versioning also covers what clients have written here. */
 };
 
-static struct copy_store inner_of(const struct copy_store *s) {
-  const struct copy_history *h = s->arg;
-  struct copy_store inner = *s;
-  inner.ops = &copy_store_s3;
-  inner.arg = h->remote;
-  inner.marks_imports = inner.lists_history = true;
-  inner.needs_acls = false;
-  inner.at_ms = h->at_ms;
-  return inner;
+static struct copy_history *history_of(const struct copy_store *s) {
+  return container_of(s->ops, struct copy_history, ops);
 }
 
 static _waits_ enum outcome view_survey(struct copy_store *s, struct slice prefix,
                                         struct store_traits *traits, char *why) {
-  struct copy_history *h = s->arg;
-  struct copy_store inner = inner_of(s);
-  const enum outcome outcome = copy_store_s3.survey(&inner, prefix, traits, why);
+  struct copy_history *h = history_of(s);
+  s->marks_imports = s->lists_history = true;
+  s->needs_acls = false;
+  s->at_ms = h->at_ms;
+  const enum outcome outcome = copy_store_s3.survey(s, prefix, traits, why);
   if (!outcome) h->recorded = traits->history;
   return outcome;
 }
 
 static bool is_shown(struct copy_history *h, const struct copy_version *v, enum above *above) {
   const uint64_t arrived_ms = v->arrived_ms ? v->arrived_ms : v->time_ms;
-  if (h->listed) h->listed(h->arg, v);
   if (version_is_stand_in(v) || v->lost) return false;
   if (h->at_ms && arrived_ms > (v->replica ? h->at_ms : MAX(h->at_ms, h->clients_ms))) {
     h->later_replicas += v->replica;
@@ -56,19 +50,18 @@ static bool is_shown(struct copy_history *h, const struct copy_version *v, enum 
 static _waits_ enum outcome view_list(struct copy_store *s, struct slice prefix,
                                       const struct place *from, unsigned count_max,
                                       struct page *ret_page, char *why) {
-  struct copy_store inner = inner_of(s);
   const struct place place = {from->key, from->id ? from->id + 1 : nullptr};
   enum above above = from->id ? (enum above)from->id[0] : ABOVE_NO_NULL;
   struct slice key = slice_str(from->key);
   _cleanup_(versions_free) struct list hidden;
   list_init(&hidden);
-  const enum outcome outcome = copy_store_s3.list(&inner, prefix, &place, count_max, ret_page, why);
+  const enum outcome outcome = copy_store_s3.list(s, prefix, &place, count_max, ret_page, why);
   if (outcome) return outcome;
   list_foreach_safe(it, &ret_page->versions) {
     struct copy_version *v = version_of(it);
     if (!slice_eq(v->key, key)) above = ABOVE_NO_NULL;
     key = v->key;
-    if (!is_shown(s->arg, v, &above)) {
+    if (!is_shown(history_of(s), v, &above)) {
       list_remove(it);
       list_push_back(&hidden, it);
     } else if (version_copies_null(v)) {
@@ -104,36 +97,16 @@ static _waits_ enum outcome listed_find(const struct copy_object *o, char *why) 
 
 static _waits_ enum outcome view_exists(const struct copy_object *o, char *why) {
   if (!o->store->traits.history || slice_eq(o->id, SLICE_LIT("null"))) return listed_find(o, why);
-  struct copy_store inner = inner_of(o->store);
-  REQUEST call = request_for(&(struct copy_object){&inner, o->key, o->id});
+  REQUEST call = request_for(&(struct copy_object){o->store, o->key, o->id});
   remote_call_header(&call, S3_HISTORY_EXISTS, SLICE_LIT("true"));
-  return request_send(&inner, REMOTE_HEAD, &call) ? OUTCOME_OK
-                                                  : request_outcome(&inner, &call, why);
+  return request_send(o->store, REMOTE_HEAD, &call) ? OUTCOME_OK
+                                                    : request_outcome(o->store, &call, why);
 }
 
-static _waits_ enum outcome view_describe(struct copy_object *o, unsigned flags, char *why) {
-  struct copy_store *outer = o->store, inner = inner_of(outer);
-  o->store = &inner;
-  const enum outcome outcome = copy_store_s3.describe(o, flags, why);
-  o->store = outer;
-  return outcome;
+struct copy_store_ops copy_history_ops(void) {
+  struct copy_store_ops ops = copy_store_s3;
+  ops.survey = view_survey;
+  ops.list = view_list;
+  ops.exists = view_exists;
+  return ops;
 }
-
-static _waits_ enum outcome view_parts(struct copy_object *o, char *why) {
-  struct copy_store *outer = o->store, inner = inner_of(outer);
-  o->store = &inner;
-  const enum outcome outcome = copy_store_s3.parts(o, why);
-  o->store = outer;
-  return outcome;
-}
-
-static _waits_ enum outcome view_read(const struct copy_object *o, uint64_t offset, uint64_t length,
-                                      struct ring *ring, char *why) {
-  struct copy_store inner = inner_of(o->store);
-  struct copy_object object = *o;
-  object.store = &inner;
-  return copy_store_s3.read(&object, offset, length, ring, why);
-}
-
-const struct copy_store_ops copy_store_history = {view_survey,   view_list,  view_exists,
-                                                  view_describe, view_parts, view_read};

@@ -6,12 +6,11 @@
 #ifndef KOFN_SERVER_COPY_STORE_HISTORY_H
 #define KOFN_SERVER_COPY_STORE_HISTORY_H
 
-#include "config/base/base.h"
+#include "server/copy/store/store.h"
 
-struct copy_version;
-
+/* The source of a copy is {&ops, the remote}. */
 struct copy_history {
-  struct remote *remote;
+  struct copy_store_ops ops;
   uint64_t at_ms; /* What has arrived later, by the second site's clock, is left out. 0: now */
 
   /* The store sets these. Unless the bucket has `recorded` its source's history, the versions are
@@ -23,9 +22,9 @@ struct copy_history {
 
   /* The caller may set it, to get what the second site's clients wrote up to a later time. */
   uint64_t clients_ms;
-  /* It may be NULL, and runs for each version of a list, including those that are left out. */
-  void (*listed)(void *arg, const struct copy_version *v);
-  void *arg;
 };
+
+/* Their survey gives the store its `marks_imports`, `lists_history` and `at_ms`. */
+struct copy_store_ops copy_history_ops(void);
 
 #endif

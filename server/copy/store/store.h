@@ -154,8 +154,8 @@ struct copy_store_ops {
                        struct ring *ring, char *why);
 };
 
-extern const struct copy_store_ops copy_store_s3;      /* `arg` is a struct remote. */
-extern const struct copy_store_ops copy_store_local;   /* `arg` is a struct s3. */
-extern const struct copy_store_ops copy_store_history; /* `arg` is a struct copy_history. */
+extern const struct copy_store_ops copy_store_s3; /* `arg` is a struct remote. */
+/* `arg` is a struct s3. No policy, rate limit or access log applies to these reads. */
+extern const struct copy_store_ops copy_store_local;
 
 #endif

@@ -212,9 +212,10 @@ static _waits_ bool store_open(struct run *run) {
       point_can_cut(&s->traits), json_is_true(json_object_get(c->manifest, "whole")),
       s->traits.clock_slack_ms};
   if (s->traits.history) {
-    run->history = (struct copy_history){c->remote, c->cut_ms, .clients_ms = UINT64_MAX};
-    s->ops = &copy_store_history;
-    s->arg = &run->history;
+    run->history = (struct copy_history){copy_history_ops(), c->cut_ms, .clients_ms = UINT64_MAX};
+    s->ops = &run->history.ops;
+    s->lists_history = true;
+    s->at_ms = c->cut_ms;
   }
   run->tombstones = (struct tombstones){c->place->bucket, .cut_ms = c->cut_ms};
   return s->traits.kofn || c->is_rolling || !tombstones_load(&run->tombstones, s, run->why);
