@@ -3,7 +3,6 @@
  * Each side holds at most two pages. A key with more versions than a window is only counted here,
  * and key.c lists it again. Nothing relies on the order of the lists: key.c asks again before it
  * reports or deletes what one of them seems to lack. */
-#include "server/copy/store/fences.h"
 #include "server/copy/transfer.h"
 
 struct walk_side {
@@ -105,7 +104,7 @@ static bool is_skipped(const struct walk *w, struct slice key) {
   const struct copy *copy = w->copy;
   if (copy->after.len && slice_cmp(key, copy->after) <= 0) return true;
   return copy->replica && copy->mode != COPY_WRITE && !w->source.gathered.count &&
-         key_names_fence(key);
+         name_is_fence(key);
 }
 
 /* Takes what has been gathered before it first waits. */

@@ -1,9 +1,11 @@
 /* names.c: see names.h. */
 #include "server/copy/format/names.h"
 
+#include "config/base/hex.h"
 #include "config/base/text.h"
 #include "server/http/token.h"
 
+#define FENCE_NAME ".kofn-replaced-" /* A cluster's id follows, and ends the key. */
 #define UNFIT "the target cannot hold it; "
 #define FOLDS(shape) UNFIT "it would take a key with " shape " for another key"
 
@@ -53,6 +55,15 @@ struct slice name_plain_folder(struct slice key) {
 
 bool name_is_probe(struct slice key) {
   return slice_eq(key, SLICE_LIT(PROBE_KEY)) || slice_ends_with(key, SLICE_LIT("/" PROBE_KEY));
+}
+
+bool name_is_fence(struct slice key) {
+  const size_t len = strlen(FENCE_NAME) + ID128_HEX_LEN;
+  struct id128 id;
+  if (key.len < len) return false;
+  const uint8_t *end = key.data + key.len;
+  return slice_starts_with(slice_of(end - len, len), SLICE_LIT(FENCE_NAME)) &&
+         hex_decode(slice_of(end - ID128_HEX_LEN, ID128_HEX_LEN), id.bytes, sizeof id.bytes) == 0;
 }
 
 bool name_is_ascii(struct slice key) {

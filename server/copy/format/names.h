@@ -35,6 +35,8 @@ const char *shapes_refusal(unsigned shapes);
 /* Returns the key's leading folders as far as they have no shape, with their last slash. */
 struct slice name_plain_folder(struct slice key);
 bool name_is_probe(struct slice key);
+/* Returns whether the key is named like a marker of release 0.5.0; see store/s3.c. */
+bool name_is_fence(struct slice key);
 bool name_is_ascii(struct slice key);
 /* Returns true if two keys may differ only in case or in Unicode normalization, or are like a and
  * a/b. */

@@ -1,7 +1,6 @@
 /* s3.c: reads a bucket of another S3 store, with as few requests as it allows; see store.h. */
 #include <inttypes.h>
 
-#include "server/copy/store/fences.h"
 #include "server/copy/store/request.h"
 #include "server/http/http.h"
 #include "server/http/token.h"
@@ -11,7 +10,8 @@
 #define CLOCK_SLACK_MS 2000 /* Date and Last-Modified may have whole seconds. */
 #define SETTING_ELEMENTS_MAX 256
 #define ATTRIBUTES_BYTES_MAX (512u << 10)
-#define READ_TRIES_MAX 8 /* in a row without a byte */
+#define FENCE_VERSIONS_MAX 16 /* So many of the newest ones of a key are checked. */
+#define READ_TRIES_MAX 8      /* in a row without a byte */
 
 static _waits_ bool subresource_get(const struct copy_store *s, struct remote_call *call,
                                     const char *name) {
@@ -21,6 +21,64 @@ static _waits_ bool subresource_get(const struct copy_store *s, struct remote_ca
 
 static bool is_not_implemented(const struct remote_call *call) {
   return call->status == 405 || call->status == 501;
+}
+
+/* ---- fences ----
+ *
+ * Release 0.5.0 has left these markers in targets, to stop a replaced cluster. They were never part
+ * of the bucket, so restores and recovery points leave them out. A bucket that is another site's
+ * target has markers of its own. Their replicas count like any other. */
+
+/* A marker is empty or holds an id. At another store, only its stamp shows that it is a replica. */
+static _waits_ enum outcome fence_version_check(struct copy_store *s, const struct copy_version *v,
+                                                bool *ret_is_fence, char *why) {
+  *ret_is_fence = !v->imported && !v->replica && (!v->size || v->size == ID128_HEX_LEN);
+  if (!*ret_is_fence || v->marker || s->traits.kofn) return OUTCOME_OK;
+  REQUEST call = request_for(&(struct copy_object){s, v->key, v->id});
+  *ret_is_fence = request_send(s, REMOTE_HEAD, &call) ? !remote_call_answer(&call, FACT_STAMP).len
+                                                      : call.status == 404;
+  return call_is_silent(&call) ? request_failure(s, &call, why) : OUTCOME_OK;
+}
+
+/* A delete marker has no stamp, so all versions of a key get the same answer. */
+static _waits_ enum outcome fence_key_check(struct copy_store s, struct slice key,
+                                            bool *ret_is_fence, char *why) {
+  struct page page;
+  s.hides_fences = false;
+  s.marks_imports = true;
+  enum outcome outcome =
+      copy_store_s3.list(&s, key, &(struct place){0}, FENCE_VERSIONS_MAX, &page, why);
+  if (outcome) return outcome;
+  *ret_is_fence = true;
+  list_foreach(it, &page.versions) {
+    if (!outcome && *ret_is_fence && slice_eq(version_of(it)->key, key))
+      outcome = fence_version_check(&s, version_of(it), ret_is_fence, why);
+  }
+  page_free(&page);
+  return outcome;
+}
+
+/* Removes the keys of markers that have no replica. Frees the page after a failure. */
+static _waits_ enum outcome fences_drop(const struct copy_store *s, struct page *page, char *why) {
+  _cleanup_(versions_free) struct list dropped;
+  struct slice last = SLICE_LIT("");
+  bool is_fence = false;
+  list_init(&dropped);
+  list_foreach_safe(it, &page->versions) {
+    const struct slice key = version_of(it)->key;
+    if (!name_is_fence(key)) continue;
+    const enum outcome outcome =
+        slice_eq(key, last) ? OUTCOME_OK : fence_key_check(*s, key, &is_fence, why);
+    if (outcome) {
+      page_free(page);
+      return outcome;
+    }
+    last = key;
+    if (!is_fence) continue;
+    list_remove(it);
+    list_push_back(&dropped, it);
+  }
+  return OUTCOME_OK;
 }
 
 /* ---- lists ---- */

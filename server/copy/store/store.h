@@ -72,7 +72,7 @@ struct copy_store {
   struct slice bucket;
   bool is_target;
   bool marks_imports;           /* Its lists are to set `imported` and `replica`. */
-  bool hides_fences;            /* Its lists are to leave out markers; see fences.h. */
+  bool hides_fences;            /* Its lists are to leave out markers; see s3.c. */
   bool needs_acls, needs_locks; /* The survey is to ask for these traits. */
   bool lists_history;           /* If it keeps history, its lists are to show that. */
   uint64_t at_ms;               /* of that history, and of the tags and locks; 0: now */
