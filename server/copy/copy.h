@@ -205,7 +205,6 @@ struct copy {
   bool (*follows_losses)(struct copy *copy, struct slice key);
   /* Returns whether an undelete or a rollback by id is to reach a target that is no kofn. */
   bool (*follows_current)(struct copy *copy);
-  bool stamps_encryption; /* A stamp (format/align.h) also says how the original is encrypted. */
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

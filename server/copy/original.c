@@ -55,18 +55,17 @@ static unsigned headers_count(struct slice headers) {
 
 void original_stamp(const struct transfer *t, bool keeps_kms_key, struct remote_call *call) {
   static const char *const kinds[] = {ORIGINAL_PLAIN, "AES256", KMS_PREFIX};
-  const struct copy *copy = t->copy;
   const struct encryption e = original_encryption(t);
   const struct slice headers = written(&call->headers);
   const bool exact = t->rules->target.exact;
   char text[2 * sizeof(struct stamp)];
-  if (exact &&
-      (!copy->backup || !e.key.len || keeps_kms_key || headers_count(headers) > KOFN_HEADERS_MAX))
+  if (exact && (!t->copy->backup || !e.key.len || keeps_kms_key ||
+                headers_count(headers) > KOFN_HEADERS_MAX))
     return;
   if (!proof_stamp_fits(strlen(align_stamp(t->source.listed).text), headers)) return;
   snprintf(text, sizeof text, "%s %s%.*s", align_stamp(t->source.listed).text, kinds[e.kind],
            (int)MIN(e.key.len, 256), e.key.len ? (const char *)e.key.data : "");
-  if (copy->stamps_encryption && proof_stamp_fits(strlen(text), headers))
+  if (proof_stamp_fits(strlen(text), headers))
     remote_call_header(call, FACT_STAMP, slice_str(text));
   else if (!exact)
     remote_call_header(call, FACT_STAMP, stamp_bare(slice_str(text)));

@@ -40,8 +40,7 @@ struct copy site_copier(const struct site *site, const char *from, const char *t
                        .keys_max = DIV_UP(site->config->connections, 2),
                        .replica = true,
                        .catalog_bucket = site->config->catalog_bucket,
-                       .damaged_since = source_damaged_since,
-                       .stamps_encryption = true};
+                       .damaged_since = source_damaged_since};
 }
 
 struct point_place site_point_place(const struct site *site) {
