@@ -89,11 +89,9 @@ static struct copy_version *version_show(struct copy_version v, bool with_id, st
 }
 
 static struct place place_unwrap(const struct place *from, struct above *above) {
-  uint8_t *bytes = (uint8_t *)above;
-  if (!from->id) return *from;
-  for (size_t i = 0; i < sizeof *above; i++)
-    bytes[i] = (uint8_t)(16 * hex_value((uint8_t)from->id[2 * i]) +
-                         hex_value((uint8_t)from->id[2 * i + 1]));
+  if (!from->id ||
+      hex_decode(slice_of(from->id, ABOVE_HEX_LEN), (uint8_t *)above, sizeof *above) < 0)
+    return *from;
   return (struct place){from->key, from->id[ABOVE_HEX_LEN] ? from->id + ABOVE_HEX_LEN : nullptr};
 }
 

@@ -172,21 +172,18 @@ bool facts_add_tags(struct byte_writer *facts, struct slice query) {
   size_t count = 0, used = 0;
   if (query.len == 0) return true;
   const size_t cap = query.len;
-  uint8_t *plain = malloc(cap);
-  bool good = plain != nullptr;
-  for (struct slice name, value; good && http_query_next(&query, &name, &value);) {
+  _cleanup_free_ uint8_t *plain = malloc(cap);
+  if (!plain) return false;
+  for (struct slice name, value; http_query_next(&query, &name, &value);) {
     const int name_len = http_query_decode(name, plain + used, cap - used);
     const size_t at = used + (size_t)MAX(name_len, 0);
     const int value_len = http_query_decode(value, plain + at, cap - at);
-    good = name_len >= 0 && value_len >= 0 && count < TAGS_MAX;
-    if (!good) break;
+    if (name_len < 0 || value_len < 0 || count == TAGS_MAX) return false;
     tags[count++] = (struct fact_tag){slice_of(plain + used, at - used),
                                       slice_of(plain + at, (size_t)value_len)};
     used = at + (size_t)value_len;
   }
-  good = good && facts_add_tag_set(facts, tags, count);
-  free(plain);
-  return good;
+  return facts_add_tag_set(facts, tags, count);
 }
 
 bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
