@@ -208,8 +208,8 @@ static _waits_ bool search_excuses(struct comparison *c, struct slice key,
 
 static void search_found(struct comparison *c, enum match_verdict verdict, struct slice key,
                          const struct manifest_line *line) {
-  c->stops |=
-      !(line && line->replica && point_omits_replicas(container_of(c, struct search, c)->entry));
+  c->stops |= !(line && line->replica &&
+                flag_of(container_of(c, struct search, c)->entry, "omits_replicas"));
 }
 
 /* Unlike the target's `loss`, the record outlives a restart. */
@@ -238,10 +238,9 @@ static _waits_ void copy_compare(struct shipper *s, const json_t *entry, bool pa
                           entry};
   REQUEST call = {0};
   char why[WHY_BYTES];
-  bool versioned;
   if (SITE_MUTANT(copies_not_audited)) return;
   if (paced) search_pace(&search);
-  const bool exists = site_probe(&s->site, &call, bucket, nullptr, &versioned);
+  const bool exists = site_probe(&s->site, &call, bucket, nullptr, nullptr);
   const enum outcome outcome = exists ? comparison_run(&search.c, why) : OUTCOME_FAILED;
   const bool lacks = search.c.stops || call.status == 404;
   struct target *t = fiber_cancelled() ? nullptr : target_of_entry(s, entry);
@@ -345,12 +344,11 @@ static _waits_ bool copy_retire(struct shipper *s, const char *hex, const json_t
   REQUEST call = {0};
   struct bucket_info bucket;
   char why[WHY_BYTES];
-  bool versioned;
   if (hex_decode(slice_str(hex), r.copy.sender.bytes, sizeof r.copy.sender) < 0) return true;
   const int err = await_bucket_lookup_anew(s->site.o, slice_str(name), &bucket);
   if (err == 0 ? bucket_is_same(&bucket.uuid, &r.copy.sender) : err != ERR_NO_SUCH_BUCKET)
     return false;
-  if (!site_probe(&s->site, &call, target, nullptr, &versioned)) return call.status == 404;
+  if (!site_probe(&s->site, &call, target, nullptr, nullptr)) return call.status == 404;
   if (store.ops->survey(&store, SLICE_LIT(""), &store.traits, why)) return false;
   if (!store.traits.history || target_find(s, target)) return true;
   /* What a restore has given the bucket may still have the lost one as its sender. */

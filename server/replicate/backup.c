@@ -194,10 +194,9 @@ static _waits_ int rule_remove(struct job *j) {
 static _waits_ bool was_made_before(struct site *site, const struct remote_call *creation,
                                     const char *bucket) {
   REQUEST call = {.timeout_ms = BACKUP_REQUEST_MS};
-  bool versioned;
   return code_is(creation, "BucketAlreadyOwnedByYou") ||
          (code_is(creation, "BucketAlreadyExists") &&
-          site_probe(site, &call, bucket, nullptr, &versioned));
+          site_probe(site, &call, bucket, nullptr, nullptr));
 }
 
 _waits_ bool backup_make_bucket(struct site *site, struct remote_call *call, const char *bucket,

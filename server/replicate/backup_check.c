@@ -181,9 +181,8 @@ static _waits_ void rights_check(struct check *c, const char *bucket) {
 static _waits_ bool catalog_check(struct check *c, bool *ret_prepared) {
   const char *bucket = c->site->config->catalog_bucket;
   struct bucket_info own;
-  bool versioned;
   const bool has_own = await_bucket_lookup_anew(c->site->o, slice_str(bucket), &own) == 0;
-  const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : nullptr, &versioned);
+  const bool exists = site_probe(c->site, &c->call, bucket, has_own ? &own : nullptr, nullptr);
   *ret_prepared = remote_call_answer(&c->call, S3_BACKUP_HEADER).len > 0;
   if (!exists && !code_is(&c->call, "NoSuchBucket"))
     return fail(c, "read", bucket, "s3:Get* and s3:List*");

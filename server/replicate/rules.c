@@ -3,6 +3,7 @@
 
 #include "config/base/invariant.h"
 #include "config/config.h"
+#include "config/util/format.h"
 #include "server/replicate/report.h"
 #include "server/s3/meta/replication.h"
 #include "server/s3/meta/settings_document.h"
@@ -14,22 +15,15 @@
 #define CLAIM_PATIENCE_MS (CLAIM_MS + 10000)
 #define WRITE_MS 5000 /* that must be left of a claim when the rules are written */
 
+#define refuse(c, err, ...) reason_write(err, (c)->refusal, sizeof((c)->refusal), __VA_ARGS__)
+
 static const struct id128 claims = {
     {'k', 'o', 'f', 'n', ' ', 't', 'a', 'r', 'g', 'e', 't', ' ', 'a', 'd', 'd', 's'}};
 
 void rule_change_free(struct rule_change *c) {
   json_decref(TAKE(c->rules));
   json_decref(TAKE(c->replaced));
-  free(TAKE(c->refusal));
-}
-
-_printf_(3, 4) static int refuse(struct rule_change *c, int err, const char *format, ...) {
-  va_list args;
-  va_start(args, format);
-  free(c->refusal);
-  if (vasprintf(&c->refusal, format, args) < 0) c->refusal = nullptr;
-  va_end(args);
-  return err;
+  c->refusal[0] = 0;
 }
 
 /* ---- the stored rules ---- */

@@ -15,9 +15,9 @@ struct rule_change {
   /* What an add has found and done (docs/reference/admin.md). */
   bool made, versioned, loses_locks, unmatched;
   json_t *rules, *replaced;
-  /* Why the change is refused, or NULL after an error of the cluster. With a message, the errors
+  /* Why the change is refused, or "" after an error of the cluster. With a message, the errors
    * are ERR_INVALID, ERR_NOT_FOUND, ERR_REFUSED, ERR_PEER_DOWN (the remote) and ERR_TIMEOUT. */
-  char *refusal;
+  char refusal[4096]; /* It may quote the remote's URL. */
 };
 void rule_change_free(struct rule_change *c);
 

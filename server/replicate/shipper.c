@@ -138,9 +138,8 @@ static _waits_ void job_run(void *arg) {
 static _waits_ void standby_probe(void *arg) {
   REQUEST call = {0};
   struct shipper *s = arg;
-  bool versioned;
-  const bool answers = site_probe(&s->site, &call, s->probe.to.bucket, nullptr, &versioned) ||
-                       !call_is_silent(&call);
+  const bool answers =
+      site_probe(&s->site, &call, s->probe.to.bucket, nullptr, nullptr) || !call_is_silent(&call);
   if (answers && !SITE_MUTANT(cut_off_for_ever)) s->cut_off = false;
   s->probe.due_ms = env_now_ms(fiber_env()) + PROBE_EVERY_MS;
 }

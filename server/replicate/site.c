@@ -90,6 +90,7 @@ _waits_ bool site_probe(struct site *site, struct remote_call *call, const char 
   remote_call_param(call, "versioning", SLICE_LIT(""));
   if (!await_remote_read(remote_of(site->remote), call) && !(call->status == 501 && call->code[0]))
     return false;
+  if (!ret_versioned) return true;
   *ret_versioned = xml_read(written(&call->answer), ANSWER_ELEMENTS_MAX, &doc) == 0 &&
                    slice_eq(xml_child_text(doc.root, "Status"), SLICE_LIT("Enabled"));
   return true;

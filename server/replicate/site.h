@@ -81,7 +81,7 @@ _waits_ bool site_send(struct site *site, struct remote_call *call, const char *
  * a success. */
 
 /* Asks whether a bucket has versions. It fails if that bucket is `source` itself, which would pass
- * every comparison. `source` may be NULL. */
+ * every comparison. `source` and `ret_versioned` may be NULL. */
 _waits_ bool site_probe(struct site *site, struct remote_call *call, const char *bucket,
                         const struct bucket_info *source, bool *ret_versioned);
 /* With `for_backup`, a kofn that is prepared for a backup chooses the settings itself. */

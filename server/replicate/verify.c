@@ -60,7 +60,6 @@ static _waits_ void verify_compare(void *arg) {
   struct verify *v = arg;
   const struct s3_replication_target *to = &v->of.settings->replication->targets[v->index];
   struct site *site = replicator_site(v->replicator, to->remote);
-  bool versioned;
   v->copy = site_copier(site, v->of.bucket.name, to->bucket,
                         v->bytes ? COPY_COMPARE_BYTES : COPY_COMPARE);
   v->copy.prefix = to->prefix;
@@ -70,7 +69,7 @@ static _waits_ void verify_compare(void *arg) {
   v->copy.follows_losses = verify_wants_loss;
   v->copy.found = verify_found;
   copy_open(&v->copy);
-  const bool ok = site_probe(site, &call, to->bucket, &v->of.bucket, &versioned);
+  const bool ok = site_probe(site, &call, to->bucket, &v->of.bucket, nullptr);
   if (!ok) verify_found(&v->copy, &(struct copy_finding){COPY_FAILED, .words = call.words});
   v->err = ok ? copy_walk(&v->copy) : ERR_UNAVAILABLE;
   copy_close(&v->copy);

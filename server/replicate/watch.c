@@ -34,8 +34,8 @@ static void backlog_counted(void *wait, int err, const struct feed_backlog *back
   fiber_done(wait, err);
 }
 
-static _waits_ int feed_read(struct object_layer *o, const char *consumer,
-                             struct s3_board_remote *ret, uint64_t *ret_generation) {
+_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
+                               struct s3_board_remote *ret, uint64_t *ret_generation) {
   const uint64_t asked_ms = env_date_ms(o->env);
   struct feed_backlog backlog;
   struct fiber_wait wait = FIBER_WAIT(&backlog);
@@ -55,14 +55,9 @@ static _waits_ int feed_read(struct object_layer *o, const char *consumer,
   return 0;
 }
 
-_waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
-                               struct s3_board_remote *ret) {
-  return feed_read(o, consumer, ret, &(uint64_t){0});
-}
-
 _waits_ uint64_t watch_read_generation(struct object_layer *o, const char *remote) {
   uint64_t generation = 0;
-  feed_read(o, s3_remote_consumer(remote).text, &(struct s3_board_remote){0}, &generation);
+  watch_read_backlog(o, s3_remote_consumer(remote).text, &(struct s3_board_remote){0}, &generation);
   return generation;
 }
 
@@ -329,8 +324,8 @@ static _waits_ int round_run(struct watch *w, bool with_rules) {
   uint64_t generation = 0;
   int err = 0;
   for (unsigned i = 0; err == 0 && i < config->remote_count; i++)
-    err = feed_read(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text, &feeds[i],
-                    &generation);
+    err = watch_read_backlog(w->s3->objects, s3_remote_consumer(config->remotes[i].name).text,
+                             &feeds[i], &generation);
   if (err < 0) return err;
   struct watched_records records = {.generation = generation};
   if (is_current(w->records.generation, generation)) {

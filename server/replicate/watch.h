@@ -92,7 +92,7 @@ bool watch_has_target(const struct watch *w, const struct s3_target_key *key);
 bool watch_is_unused(const struct watch *w);
 /* Asks the drives what waits for any consumer of the feed. */
 _waits_ int watch_read_backlog(struct object_layer *o, const char *consumer,
-                               struct s3_board_remote *ret);
+                               struct s3_board_remote *ret, uint64_t *ret_generation);
 /* Asks the drives for the `generation` of struct feed_backlog. Returns 0 after an error. */
 _waits_ uint64_t watch_read_generation(struct object_layer *o, const char *remote);
 /* Returns an empty record if there is none. */

@@ -9,7 +9,6 @@
 #include "server/replicate/report.h"
 #include "server/replicate/state/restore_record.h"
 
-#define CHECK_MS_MAX 60000
 #define HASH_DIGITS 4
 #define NOT_THE_WRITER                                                                          \
   "the rule is idle, because this cluster is not the backup's writer. `kofn site resume "       \
@@ -167,8 +166,7 @@ static bool is_final_refusal(const struct remote_call *call) {
 
 static _waits_ bool remote_check(struct site *site, struct site_gate *gate, const char *etag,
                                  struct remote_call *call) {
-  const uint64_t until_ms =
-      env_now_ms(site->o->env) + MIN(site->config->catalog_every_ms, CHECK_MS_MAX);
+  const uint64_t until_ms = env_now_ms(site->o->env) + recorder_check_ms(site);
   uint64_t last = 0;
   site->writer.poll_ms = until_ms;
   if (gate->generation.number && !generation_check(site, gate->generation, call, &last))
@@ -226,6 +224,6 @@ void writer_tick(struct site *site) {
   if (!site->has_points || writer_refusal(site, true) || site->writer.poller.count ||
       now_ms < site->writer.poll_ms)
     return;
-  site->writer.poll_ms = now_ms + MIN(site->config->catalog_every_ms, CHECK_MS_MAX);
+  site->writer.poll_ms = now_ms + recorder_check_ms(site);
   (void)!fiber_start(site->o->env, &site->writer.poller, "replicate writer", writer_poll, site);
 }

@@ -33,7 +33,7 @@ uint64_t restore_point_cut(const struct restore *r, const json_t *source) {
 
 bool restore_point_is_exclusive(const struct restore *r, const json_t *source) {
   const json_t *entry = entry_find(r, source);
-  return point_get(entry, "cut_ms") && !point_omits_replicas(entry);
+  return point_get(entry, "cut_ms") && !flag_of(entry, "omits_replicas");
 }
 
 /* A repair must not delete what only the backup lacks. */

@@ -71,7 +71,7 @@ static struct admin_reply change_reply(const struct rule_change *c, int err) {
                      : err == ERR_REFUSED   ? 409
                      : err == ERR_PEER_DOWN ? 502
                                             : 503;
-  return c->refusal ? admin_message(status, "%s", c->refusal) : admin_error(503, err);
+  return c->refusal[0] ? admin_message(status, "%s", c->refusal) : admin_error(503, err);
 }
 
 static bool rule_read(const struct http_request *req, uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1],

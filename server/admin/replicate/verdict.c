@@ -198,7 +198,7 @@ static _waits_ json_t *webhooks_json(struct worker *w, json_t *summary) {
     const struct notify_consumer consumer = notify_consumer(w->s3.config->webhooks[i].name);
     const char *name = consumer.text + strlen(NOTIFY_CONSUMER_PREFIX);
     struct s3_board_remote feed;
-    const int err = watch_read_backlog(&w->objects, consumer.text, &feed);
+    const int err = watch_read_backlog(&w->objects, consumer.text, &feed, &(uint64_t){0});
     if (err < 0) {
       degrade_unknown(summary, "webhook ", name, err);
       continue;

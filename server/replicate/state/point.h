@@ -56,8 +56,4 @@ static inline bool point_may_have_folder(const struct store_traits *traits,
          v->key.data[v->key.len - 1] == '/';
 }
 
-static inline bool point_omits_replicas(const json_t *entry) {
-  return json_is_true(json_object_get(entry, "omits_replicas"));
-}
-
 #endif

@@ -4,6 +4,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/invariant.h"
 #include "config/base/log_limit.h"
+#include "server/s3/meta/register.h"
 
 #define SPAN_AHEAD_MS 60000 /* so that not every change widens the span, and needs a write */
 #define REPEAT_AFTER_MS 3600000
@@ -14,10 +15,6 @@ static void close_on_error(struct tracker *tr, int err) {
   log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, nullptr, "replicate",
               "bucket %s: its replication state: %s", tr->bucket->name, err_words(err));
   tr->closed = true;
-}
-
-static bool lost_race(int err) {
-  return err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_NO_SUCH_KEY;
 }
 
 /* ---- the record ---- */
@@ -267,7 +264,7 @@ _waits_ void tracker_add_failure(struct tracker *tr, struct slice key, struct fa
   struct failure_row old = {0};
   int err = ERR_CONFLICT;
   delete_inherit(tr, key, &failure);
-  for (unsigned i = 0; i < ROW_TRIES && lost_race(err); i++) {
+  for (unsigned i = 0; i < ROW_TRIES && s3_register_raced(err); i++) {
     old = tracker_find(tr, key);
     const bool changed = !old.found || failure_merge(&failure, &old.failure);
     err = changed ? row_replace(tr, key, &failure, old.etag) : 0;
@@ -304,7 +301,7 @@ _waits_ void tracker_clear_failure(struct tracker *tr, struct slice key,
                                    const struct failure_row *row) {
   INVARIANT(row->found);
   const int err = row_replace(tr, key, nullptr, row->etag);
-  if (!lost_race(err)) close_on_error(tr, err);
+  if (!s3_register_raced(err)) close_on_error(tr, err);
   tr->retry.attempts = 0;
   if (err < 0) return;
   /* The target accepts this key again, so it may accept the others too. */
