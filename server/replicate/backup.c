@@ -133,7 +133,7 @@ static _waits_ int reservation_read(struct site *site, const struct bucket_info 
   const char *remote = site->config->name;
   struct s3_replication_target to;
   struct site_gate gate;
-  int err = site_gate_read(site->o, remote, &doc, &gate);
+  int err = site_gate_read(site->o, remote, &gate);
   if (err < 0) return err;
   err =
       await_doc_read(site->o, &backup_docs, slice_str(s3_target_key_of(bucket, remote).text), &doc);

@@ -21,10 +21,9 @@ void resume_free(struct resume *r) {
 }
 
 _waits_ bool resume_read(struct resume *r) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct site *site = r->site;
   struct report_cursor at = {0};
-  if (!writer_gate_load(site, &doc, &r->call, &r->gate) ||
+  if (!writer_gate_load(site, &r->call, &r->gate) ||
       !call_set_result(&r->call, watch_refresh(site->watch)))
     return false;
   r->has_backup |= json_object_get(site->watch->buckets.plans, site->config->name) != nullptr;
@@ -187,9 +186,9 @@ static _waits_ int gate_replace(struct object_layer *o, const char *remote,
                                 const struct site_gate *gate) {
   int err = ERR_CONFLICT;
   for (unsigned i = 0; i < GATE_TRIES && (err == ERR_CONFLICT || err == ERR_PRECONDITION); i++) {
-    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
-    err = site_gate_read(o, remote, &doc, &(struct site_gate){false});
-    if (err == 0) err = site_gate_write(o, remote, doc.etag, gate);
+    struct site_gate stored;
+    err = site_gate_read(o, remote, &stored);
+    if (err == 0) err = site_gate_write(o, remote, stored.etag, gate);
   }
   return err;
 }
@@ -211,15 +210,13 @@ _waits_ int resume_pause(struct s3 *s3, bool all) {
   int err = 0;
   /* Each wait may replace the configuration. */
   for (unsigned i = 0; err == 0 && i < s3->config->remote_count; i++) {
-    _cleanup_(doc_copy_free) struct doc_copy doc = {0};
     char remote[CONFIG_NAME_BYTES_MAX + 1];
-    struct site_gate gate;
+    struct site_gate stored, gate = {true};
     snprintf(remote, sizeof remote, "%s", s3->config->remotes[i].name);
-    err = site_gate_read(s3->objects, remote, &doc, &gate);
-    if (err < 0 || (gate.exists && !all)) continue;
-    gate = (struct site_gate){true};
+    err = site_gate_read(s3->objects, remote, &stored);
+    if (err < 0 || (stored.exists && !all)) continue;
     site_gate_pause(&gate, remote, "this cluster was restored from a backup");
-    err = site_gate_write(s3->objects, remote, doc.etag, &gate);
+    err = site_gate_write(s3->objects, remote, stored.etag, &gate);
   }
   return err;
 }

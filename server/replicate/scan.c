@@ -85,9 +85,8 @@ static _waits_ bool earlier_tasks_await(struct target *t) {
 }
 
 _waits_ void target_whole_read(struct target *t) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct site_gate gate = {false};
-  int result = t->copy.backup ? site_gate_read(t->site->o, t->to.remote, &doc, &gate) : 0;
+  int result = t->copy.backup ? site_gate_read(t->site->o, t->to.remote, &gate) : 0;
   /* Others may write to a plain rule's target too, so only its first scan follows the restore. */
   if (result == 0 && (t->copy.backup || !t->tracker.record.spared.known))
     result = whole_bucket_find(t->site->o, &gate, &t->bucket, t->to.name);

@@ -123,15 +123,14 @@ static _waits_ bool gate_derive(struct site *site, struct remote_call *call,
   return true;
 }
 
-_waits_ bool writer_gate_load(struct site *site, struct doc_copy *doc, struct remote_call *call,
-                              struct site_gate *ret) {
+_waits_ bool writer_gate_load(struct site *site, struct remote_call *call, struct site_gate *ret) {
   const char *remote = site->config->name;
   struct site_gate derived = {false};
-  if (!call_set_result(call, site_gate_read(site->o, remote, doc, ret))) return false;
+  if (!call_set_result(call, site_gate_read(site->o, remote, ret))) return false;
   if (ret->exists) return true;
   if (!gate_derive(site, call, &derived)) return false;
   const int err = derived.exists ? site_gate_write(site->o, remote, nullptr, &derived) : 0;
-  if (!call_set_result(call, site_gate_read(site->o, remote, doc, ret))) return false;
+  if (!call_set_result(call, site_gate_read(site->o, remote, ret))) return false;
   return ret->exists || call_set_result(call, err); /* Another host may have been faster. */
 }
 
@@ -164,7 +163,7 @@ static bool is_final_refusal(const struct remote_call *call) {
          !code_is(call, "SignatureDoesNotMatch");
 }
 
-static _waits_ bool remote_check(struct site *site, struct site_gate *gate, const char *etag,
+static _waits_ bool remote_check(struct site *site, struct site_gate *gate,
                                  struct remote_call *call) {
   const uint64_t until_ms = env_now_ms(site->o->env) + recorder_check_ms(site);
   uint64_t last = 0;
@@ -176,7 +175,7 @@ static _waits_ bool remote_check(struct site *site, struct site_gate *gate, cons
     snprintf(cause, sizeof cause, "the backup has a new writer (generation %llu)",
              (unsigned long long)last);
     site_gate_pause(gate, site->config->name, cause);
-    const int err = site_gate_write(site->o, site->config->name, etag, gate);
+    const int err = site_gate_write(site->o, site->config->name, gate->etag, gate);
     if (err == 0) log_warn("replicate", "remote %s: %s", site->config->name, gate->paused);
     watch_hurry(site->watch);
     return call_set_result(call, err);
@@ -191,15 +190,14 @@ static _waits_ bool remote_check(struct site *site, struct site_gate *gate, cons
 }
 
 _waits_ bool writer_confirm(struct site *site, bool backup, struct remote_call *call) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   typeof(site->writer) *w = &site->writer;
   struct site_gate gate;
   /* Thousands of targets share one check, but do not queue for a remote that fails. */
   while (w->checking && fiber_cond_wait(&w->checked, FIBER_FOREVER) == 0) continue;
   const bool is_due = site->config->catalog_bucket && env_now_ms(site->o->env) >= w->valid_ms;
   w->checking = is_due && !w->failing;
-  bool ok = writer_gate_load(site, &doc, call, &gate);
-  if (ok && is_due && !gate_refusal(&gate, backup)) ok = remote_check(site, &gate, doc.etag, call);
+  bool ok = writer_gate_load(site, call, &gate);
+  if (ok && is_due && !gate_refusal(&gate, backup)) ok = remote_check(site, &gate, call);
   if (is_due) {
     w->failing = !ok || env_now_ms(site->o->env) >= w->valid_ms;
     w->checking = false;

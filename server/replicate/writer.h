@@ -17,8 +17,7 @@ const char *writer_refusal(const struct site *site, bool backup);
 /* Returns whether such a rule may send now. If not, `call` says why. */
 _waits_ bool writer_confirm(struct site *site, bool backup, struct remote_call *call);
 /* Reads the gate. A cluster that has replicated before there were gates gets one first. */
-_waits_ bool writer_gate_load(struct site *site, struct doc_copy *doc, struct remote_call *call,
-                              struct site_gate *ret);
+_waits_ bool writer_gate_load(struct site *site, struct remote_call *call, struct site_gate *ret);
 /* The serving host calls it several times a second. */
 void writer_tick(struct site *site);
 

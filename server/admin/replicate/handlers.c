@@ -102,9 +102,8 @@ static struct admin_reply target_check(const struct s3 *s3,
 
 /* A new rule would create its bucket at a remote to which this cluster must not write. */
 static _waits_ struct admin_reply pause_check(struct worker *w, const char *remote) {
-  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   struct site_gate gate;
-  const int err = site_gate_read(&w->objects, remote, &doc, &gate);
+  const int err = site_gate_read(&w->objects, remote, &gate);
   if (err < 0) return admin_error(503, err);
   return gate.paused[0] ? admin_message(409, "%s", gate.paused) : ADMIN_CONTINUE;
 }

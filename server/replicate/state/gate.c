@@ -27,12 +27,13 @@ void site_gate_pause(struct site_gate *gate, const char *remote, const char *cau
            cause, remote);
 }
 
-_waits_ int site_gate_read(struct object_layer *o, const char *remote, struct doc_copy *doc,
-                           struct site_gate *ret) {
+_waits_ int site_gate_read(struct object_layer *o, const char *remote, struct site_gate *ret) {
+  _cleanup_(doc_copy_free) struct doc_copy doc = {0};
   const int err =
-      await_doc_read(o, &record_docs, slice_str(record_key_of(RECORD_GATE, remote).text), doc);
+      await_doc_read(o, &record_docs, slice_str(record_key_of(RECORD_GATE, remote).text), &doc);
   if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
-  *ret = err == 0 ? site_gate_decode(doc->text) : (struct site_gate){false};
+  *ret = err == 0 ? site_gate_decode(doc.text) : (struct site_gate){false};
+  memcpy(ret->etag, doc.etag, sizeof ret->etag);
   return 0;
 }
 

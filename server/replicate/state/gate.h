@@ -17,6 +17,7 @@ struct site_gate {
   struct generation generation;    /* It stays while the gate is paused. */
   uint64_t whole_ms;               /* Buckets from before this date count as whole; see below. */
   char paused[RECORD_ERROR_BYTES]; /* why, and what to do, or "" */
+  char etag[ETAG_BYTES_MAX + 1];   /* site_gate_read sets it, for a write. */
 };
 
 /* Damaged bytes give a paused gate. */
@@ -24,10 +25,8 @@ struct site_gate site_gate_decode(struct slice bytes);
 /* Sets `paused` to the cause, followed by the command that ends the pause. */
 void site_gate_pause(struct site_gate *gate, const char *remote, const char *cause);
 
-/* `doc` gets the ETag, which a write needs. The error of a lost race is ERR_PRECONDITION or
- * ERR_CONFLICT. */
-_waits_ int site_gate_read(struct object_layer *o, const char *remote, struct doc_copy *doc,
-                           struct site_gate *ret);
+/* The error of a lost race is ERR_PRECONDITION or ERR_CONFLICT. */
+_waits_ int site_gate_read(struct object_layer *o, const char *remote, struct site_gate *ret);
 _waits_ int site_gate_write(struct object_layer *o, const char *remote, const char *etag,
                             const struct site_gate *gate);
 
