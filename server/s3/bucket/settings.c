@@ -103,12 +103,16 @@ void s3_bucket_setting_put(struct s3_op *op) {
 void s3_bucket_setting_get(struct s3_op *op) {
   const struct s3_setting *setting = op->route->setting;
   struct slice text = setting_text(op);
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   revision_answer(op->req, revision_of(none, text));
   if (text.data && setting->headers) text = setting->headers(op, text);
   if (!text.data && setting->absent) {
     s3_answer_error(op, setting->absent);
+  } else if (!text.data && setting->empty) {
+    xml_begin(&w, setting->empty);
+    xml_close(&w, setting->empty);
+    s3_answer_xml(op, &w);
   } else if (setting->write) {
-    struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
     setting->write(op, text, &w);
     s3_answer_xml(op, &w);
   } else {

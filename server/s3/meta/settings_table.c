@@ -30,16 +30,6 @@ static enum s3_error refuse_parse(int err, enum s3_error e) {
   return err == -ENOMEM ? S3E_SLOW_DOWN : e;
 }
 
-/* Writes the stored text, or else a document that says nothing. */
-static void text_write(struct byte_writer *w, struct slice text, const char *root) {
-  if (text.data) {
-    put_bytes(w, text);
-    return;
-  }
-  xml_begin(w, root);
-  xml_close(w, root);
-}
-
 /* ---- settings that are stored ---- */
 
 static enum s3_error acl_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
@@ -110,10 +100,6 @@ static int logging_load(struct s3_settings *settings, struct slice text) {
   settings->logging = malloc(sizeof *settings->logging);
   if (!settings->logging) return -ENOMEM;
   return s3_logging_read(text, settings->logging, nullptr, &why) ? ERR_CORRUPT : 0;
-}
-
-static void logging_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  text_write(w, text, "BucketLoggingStatus");
 }
 
 /* A lock protects a version, so the bucket must have versioning enabled. */
@@ -232,10 +218,6 @@ static enum s3_error off_parse(struct s3_op *op, struct slice body, struct byte_
   return settings_say_off(doc.root) ? S3E_NONE : S3E_NOT_IMPLEMENTED;
 }
 
-static void accelerate_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  text_write(w, text, "AccelerateConfiguration");
-}
-
 static void request_payment_write(const struct s3_op *op, struct slice text,
                                   struct byte_writer *w) {
   xml_begin(w, "RequestPaymentConfiguration");
@@ -259,10 +241,6 @@ static enum s3_error notification_parse(struct s3_op *op, struct slice body,
 static int notification_load(struct s3_settings *settings, struct slice text) {
   char words[S3_NOTIFICATION_WORDS_BYTES];
   return s3_notification_parse(text, words, &settings->notification);
-}
-
-static void notification_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  text_write(w, text, "NotificationConfiguration");
 }
 
 /* ---- the table; tests/cluster/bed/routes.py reads it too ---- */
@@ -317,7 +295,7 @@ const struct s3_setting s3_settings_table[] = {
                                  .parse = notification_parse,
                                  .body_bytes_max = S3_NOTIFICATION_BYTES_MAX,
                                  .load = notification_load,
-                                 .write = notification_write,
+                                 .empty = "NotificationConfiguration",
                                  .skip_unchanged = true},
     [S3_SECTION_LOGGING] = {.sub_resource = "logging",
                             .section = "logging",
@@ -326,7 +304,7 @@ const struct s3_setting s3_settings_table[] = {
                             .parse = logging_parse,
                             .body_bytes_max = S3_XML_BODY_BYTES_MAX,
                             .load = logging_load,
-                            .write = logging_write},
+                            .empty = "BucketLoggingStatus"},
     [S3_SECTION_OBJECT_LOCK] = {.sub_resource = "object-lock",
                                 .section = "objectLock",
                                 .get = {"GetObjectLockConfiguration",
@@ -402,7 +380,7 @@ const struct s3_setting s3_settings_table[] = {
      .put = {"PutBucketAccelerateConfiguration", "s3:PutAccelerateConfiguration"},
      .parse = off_parse,
      .body_bytes_max = S3_XML_BODY_BYTES_MAX,
-     .write = accelerate_write},
+     .empty = "AccelerateConfiguration"},
     {.sub_resource = "requestPayment",
      .get = {"GetBucketRequestPayment", "s3:GetBucketRequestPayment"},
      .put = {"PutBucketRequestPayment", "s3:PutBucketRequestPayment"},

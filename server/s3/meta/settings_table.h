@@ -31,7 +31,8 @@ struct s3_setting {
   void (*write)(const struct s3_op *op, struct slice text, struct byte_writer *w);
   /* Optional: adds the headers stored in `text` to the answer of a GET or PUT; returns the rest. */
   struct slice (*headers)(struct s3_op *op, struct slice text);
-  enum s3_error absent; /* GET's answer while nothing is stored; S3E_NONE: `write` answers */
+  enum s3_error absent; /* GET's answer while nothing is stored, if that is an error */
+  const char *empty;    /* or else the root of an empty document; NULL: `write` answers */
 
   bool json;             /* the stored text is JSON, not XML */
   bool put_no_content;   /* PUT answers 204, not 200 */

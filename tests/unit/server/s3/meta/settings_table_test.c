@@ -43,7 +43,8 @@ Test(settings_table, every_row_is_complete_routed_and_signed) {
     for (unsigned k = 0; s->section && k < i; k++)
       cr_assert_not(slice_eq(slice_str(s->section), slice_str(s3_settings_table[k].section)));
     if (!s->sub_resource) continue;
-    cr_assert(s->get.name && (s->absent || s->write), "GET ?%s has no answer", s->sub_resource);
+    cr_assert(s->get.name && (s->absent || s->empty || s->write), "GET ?%s has no answer",
+              s->sub_resource);
     cr_assert(!s->parse || (s->put.name && s->body_bytes_max > 0), "PUT ?%s", s->sub_resource);
     cr_assert(!s->section || s->parse, "?%s cannot be set", s->sub_resource);
     cr_assert(s->section || !(s->load || (s->parse && s->absent)), "?%s is not stored",
