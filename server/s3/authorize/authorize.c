@@ -130,19 +130,6 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
   may_start(&(struct s3_may){op, *bucket, key, .action = action, .cb = cb, .arg = arg}, version);
 }
 
-void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
-                          const struct object_version *version, const char *action,
-                          void (*cb)(void *arg, int err), void *arg) {
-  may_start(&(struct s3_may){.op = op,
-                             .bucket = *bucket,
-                             .key = key,
-                             .action = action,
-                             .deny_only = true,
-                             .cb = cb,
-                             .arg = arg},
-            version);
-}
-
 /* ---- more about the request's own target, without I/O ---- */
 
 /* The caller collects the values and frees them. A route without a look-up has no settings. */
@@ -155,12 +142,10 @@ static struct s3_may may_of_target(struct s3_op *op) {
 static bool authorize_may_know(struct s3_op *op) {
   const bool minio = follows_minio(op, &op->bucket);
   if (minio && !s3_operation_is(op, "GetObjectAttributes")) return true;
-  struct s3_may m = may_of_target(op);
+  _cleanup_(may_clear) struct s3_may m = may_of_target(op);
   may_collect(&m, no_tags);
-  bool may =
-      minio ? m.values.err == 0 && may_action(&m, "s3:ListBucket", op->key) : may_know(&m, op->key);
-  s3_values_free(&m.values);
-  return may;
+  if (!minio) return may_know(&m, op->key);
+  return m.values.err == 0 && may_action(&m, "s3:ListBucket", op->key);
 }
 
 /* Judges an action on what the request makes, so the owner and ACL of an object that it replaces
@@ -187,14 +172,13 @@ static enum s3_error authorize_more(struct s3_op *op, const char *const *needed,
                                     const char *undenied, struct slice copied_tags) {
   if (count == 0 && !undenied) return S3E_NONE;
   const struct byte_writer *stored = &op->authorize.stored_tags;
-  struct s3_may m = may_of_target(op);
+  _cleanup_(may_clear) struct s3_may m = may_of_target(op);
   m.copied_tags = copied_tags;
   may_collect(&m, slice_of(stored->data, stored->len));
   enum s3_error refused = m.values.err < 0 ? s3_op_error(op, m.values.err, true) : S3E_NONE;
   for (unsigned i = 0; i < count && !refused; i++)
     if (!may_bring(&m, needed[i])) refused = refuse_action(&m, needed[i]);
   if (!refused && undenied && may_denied(&m, undenied)) refused = refuse_action(&m, undenied);
-  s3_values_free(&m.values);
   return refused;
 }
 
@@ -209,21 +193,18 @@ enum s3_error s3_authorize_bucket_tags(struct s3_op *op) {
 }
 
 bool s3_may_see(struct s3_op *op, const struct row *row, const char *action) {
-  struct s3_may m = may_of_target(op);
+  _cleanup_(may_clear) struct s3_may m = may_of_target(op);
   may_learn(&m, row);
-  bool may = m.values.err == 0 && may_action(&m, s3_action_for_version(op, action), op->key);
-  s3_values_free(&m.values);
-  return may;
+  return m.values.err == 0 && may_action(&m, s3_action_for_version(op, action), op->key);
 }
 
 /* Judges by the caller's own policies. Root needs no Allow, except that of its credential. */
 static bool caller_may(struct s3_op *op, const char *bucket, struct slice key, const char *action) {
-  struct s3_may m = {.op = op, .key = key};
+  _cleanup_(may_clear) struct s3_may m = {.op = op, .key = key};
   snprintf(m.bucket.name, sizeof m.bucket.name, "%s", bucket);
   may_collect(&m, no_tags);
   const enum policy_verdict verdict =
       m.values.err < 0 ? POLICY_DENY : may_caller(&m, action, m.key);
-  s3_values_free(&m.values);
   return verdict == POLICY_ALLOW || (verdict == POLICY_NOTHING && op->identity->principal->is_root);
 }
 
@@ -248,7 +229,7 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
   const bool by_list = i->policy.kind == KEY_POLICY_BUCKETS, owns = s3_identity_owns(i, bucket);
   if (!by_list && owns && !s3_identity_follows_minio(i)) return true;
   if (!by_list && !owns && i->principal->grant_count == 0) return false;
-  struct s3_may m = {.op = op, .bucket = *bucket, .any_listing = true};
+  _cleanup_(may_clear) struct s3_may m = {.op = op, .bucket = *bucket, .any_listing = true};
   bool may = false;
   may_collect(&m, no_tags);
   for (size_t n = 0; n < ARRAY_LEN(listing) && !may; n++) {
@@ -260,9 +241,7 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
     may = s3_identity_follows_minio(i)
               ? caller_may(op, "", op->key, "s3:ListAllMyBuckets")
               : may_caller(&m, "s3:ListAllMyBuckets", m.key) == POLICY_ALLOW;
-  may = may && m.values.err == 0;
-  s3_values_free(&m.values);
-  return may;
+  return may && m.values.err == 0;
 }
 
 /* ---- the request itself ---- */
@@ -335,11 +314,10 @@ static void authorize_in_bucket(struct s3_op *op) {
 static bool authorize_bare(struct s3_op *op) {
   /* MinIO filters the list of buckets, even for a caller that is denied s3:ListAllMyBuckets. */
   if (op->route->on == S3_ON_SERVICE && s3_identity_follows_minio(op->identity)) return true;
-  struct s3_may m = may_of_target(op);
+  _cleanup_(may_clear) struct s3_may m = may_of_target(op);
   may_collect(&m, no_tags);
   bool may = m.values.err == 0 && may_without_bucket(&m, op->route->action);
   if (!may) may_note(&m, op->route->action);
-  s3_values_free(&m.values);
   return may;
 }
 

@@ -18,10 +18,6 @@
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg);
-/* Like s3_may, but only an explicit Deny refuses. */
-void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
-                          const struct object_version *version, const char *action,
-                          void (*cb)(void *arg, int err), void *arg);
 /* Returns whether an answer about the request's own object, `row`, may show what `action` reads. */
 bool s3_may_see(struct s3_op *op, const struct row *row, const char *action);
 /* Returns whether ListBuckets shows this bucket: the caller owns it, or its key or a named policy

@@ -34,6 +34,10 @@ struct s3_may {
   unsigned object_grants;
 };
 
+static inline void may_clear(struct s3_may *m) {
+  s3_values_free(&m->values);
+}
+
 /* Returns the condition keys that the bucket's policy or one of the caller's mentions. */
 uint64_t may_keys_used(const struct s3_op *op, const struct s3_settings *settings);
 bool may_wants_tags(const struct s3_may *m);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "server/identity/policy/policy_keys.h"
 #include "server/s3/format/tags.h"
@@ -197,15 +196,6 @@ static void from_lock_days(const struct lookup *l) {
 
 /* ---- tags, and the body of CreateBucket ---- */
 
-static struct s3_tags *tags_new(const struct lookup *l, unsigned max) {
-  struct s3_tags *tags = malloc(sizeof *tags);
-  if (tags)
-    s3_tags_init(tags, max);
-  else
-    l->out->err = ERR_SLOW_DOWN;
-  return tags;
-}
-
 /* A key that ends in '/' gets each tag's value under the tag's name. Other keys get the names. */
 static void give_tags(const struct lookup *l, const struct s3_tags *tags) {
   struct slice key = slice_str(l->key);
@@ -218,13 +208,12 @@ static void give_tags(const struct lookup *l, const struct s3_tags *tags) {
 }
 
 static void give_stored_tags(const struct lookup *l, struct slice stored) {
-  struct s3_tags *tags = stored.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : nullptr;
-  if (!tags) return;
-  if (s3_tags_decode(tags, stored) == 0)
-    give_tags(l, tags);
+  _uninitialized_ struct s3_tags tags;
+  s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
+  if (s3_tags_decode(&tags, stored) == 0)
+    give_tags(l, &tags);
   else
     l->out->err = ERR_CORRUPT;
-  free(tags);
 }
 
 static void from_existing_tags(const struct lookup *l) {
@@ -236,13 +225,13 @@ static void from_request_tags(const struct lookup *l) {
   bool in_body = s3_operation_is(l->op, "PutObjectTagging");
   struct slice text =
       in_body ? l->op->whole_body.verified : s3_header_or_field(l->op, "x-amz-tagging");
-  struct s3_tags *tags = text.data ? tags_new(l, S3_OBJECT_TAGS_MAX) : nullptr;
-  if (!tags) return;
-  int err = in_body || l->op->authorize.fields ? s3_tags_from_xml(tags, text)
-                                               : s3_tags_from_query(tags, text);
-  if (err == 0) give_tags(l, tags);
+  _uninitialized_ struct s3_tags tags;
+  if (!text.data) return;
+  s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
+  int err = in_body || l->op->authorize.fields ? s3_tags_from_xml(&tags, text)
+                                               : s3_tags_from_query(&tags, text);
+  if (err == 0) give_tags(l, &tags);
   if (err == -ENOMEM) l->out->err = ERR_SLOW_DOWN;
-  free(tags);
 }
 
 /* Gives the text of the element that the row names, or else the new bucket's tags. */
@@ -257,9 +246,8 @@ static void from_new_bucket(const struct lookup *l) {
     return;
   }
   const struct xml_node *set = xml_child(doc.root, "Tags");
-  struct s3_tags *tags = set ? tags_new(l, S3_BUCKET_TAGS_MAX) : nullptr;
-  if (tags && s3_tags_from_set(tags, set) == 0) give_tags(l, tags);
-  free(tags);
+  struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
+  if (set && s3_tags_from_set(&tags, set) == 0) give_tags(l, &tags);
 }
 
 /* ---- the table ---- */

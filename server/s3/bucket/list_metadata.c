@@ -51,17 +51,14 @@ static bool may_read(struct s3_op *read, const struct s3_route *route, const str
   read->key = slice_of(mark->key, mark->key_len);
   read->params.items[0] = (struct s3_param){SLICE_LIT("versionId"), slice_str(id)};
   read->params.count = mark->named;
-  struct s3_may m = {.op = read,
-                     .bucket = read->bucket,
-                     .key = read->key,
-                     .version = mark->version,
-                     .named = mark->named,
-                     .settings = read->settings};
+  _cleanup_(may_clear) struct s3_may m = {.op = read,
+                                          .bucket = read->bucket,
+                                          .key = read->key,
+                                          .version = mark->version,
+                                          .named = mark->named,
+                                          .settings = read->settings};
   may_learn(&m, row);
-  const bool may =
-      m.values.err == 0 && may_action(&m, s3_action_for_version(read, route->action), m.key);
-  s3_values_free(&m.values);
-  return may;
+  return m.values.err == 0 && may_action(&m, s3_action_for_version(read, route->action), m.key);
 }
 
 /* MinIO writes "content-type" but "X-Amz-Meta-Owner". Not every header's name is valid in XML. */

@@ -5,6 +5,7 @@
  *
  * Source: Amazon S3 API reference, CopyObject. */
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/authorize/may.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/changes.h"
@@ -321,9 +322,10 @@ static void copy_tags_judged(void *arg, int err) {
 /* S3's reference asks for no right to the source's tags, so only a Deny keeps them from a copy. */
 static void copy_tags_judge(struct s3_op *op) {
   const struct s3_copy_source *s = &((const struct copy_op *)op->state)->source;
-  s3_may_unless_denied(op, &s->info, s->key, s->named ? &s->asked : nullptr,
-                       s->named ? "s3:GetObjectVersionTagging" : "s3:GetObjectTagging",
-                       copy_tags_judged, op);
+  const char *action = s->named ? "s3:GetObjectVersionTagging" : "s3:GetObjectTagging";
+  may_start(&(struct s3_may){op, s->info, s->key, .action = action, .deny_only = true,
+                             .cb = copy_tags_judged, .arg = op},
+            s->named ? &s->asked : nullptr);
 }
 
 static void copy_cancel(struct s3_op *op) {

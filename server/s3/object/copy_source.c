@@ -3,6 +3,7 @@
 
 #include "server/http/query.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/authorize/may.h"
 #include "server/s3/dialect/behaviour.h"
 #include "server/s3/key/keys.h"
 #include "server/s3/meta/encryption.h"
@@ -183,7 +184,9 @@ static void source_authorize_spelling(struct s3_copy_source *source) {
   }
   source->sent = sent;
   source_header_set(op, slice_of(w->data, w->len));
-  s3_may_unless_denied(op, &op->bucket, op->key, nullptr, "s3:PutObject", source_authorize, source);
+  may_start(&(struct s3_may){op, op->bucket, op->key, .action = "s3:PutObject", .deny_only = true,
+                             .cb = source_authorize, .arg = source},
+            nullptr);
 }
 
 /* From here on the source's bucket logs the request, also if it is denied. */

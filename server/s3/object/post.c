@@ -240,13 +240,9 @@ static enum s3_error post_tags(struct post_op *p) {
   if (!xml.data) return S3E_NONE;
   enum s3_error refused = s3_schema_check(xml, op->refusal_text);
   if (refused) return s3_refuse_words(op, refused, op->refusal_text);
-  struct s3_tags *tags = malloc(sizeof *tags);
-  if (!tags) return S3E_SLOW_DOWN;
-  s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
-  refused = s3_tags_from_xml(tags, xml) < 0 ? s3_tags_error(tags) : s3_attrs_add_tags(op, tags);
-  op->refusal = tags->words;
-  free(tags);
-  return refused;
+  struct s3_tags tags = {.max = S3_OBJECT_TAGS_MAX};
+  refused = s3_tags_from_xml(&tags, xml) < 0 ? s3_tags_error(&tags) : s3_attrs_add_tags(op, &tags);
+  return s3_refuse_words(op, refused, tags.words);
 }
 
 /* Reads the field that carries the file's checksum, if the form has one. */

@@ -5,8 +5,6 @@
  * Tags are an attribute of the version: a HEAD tells their number. */
 #include "server/s3/format/tags.h"
 
-#include <stdlib.h>
-
 #include "server/s3/meta/amend.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/stored_headers.h"
@@ -24,16 +22,14 @@ struct tags_op {
 };
 
 static void tags_show(struct s3_op *op, const struct row *row) {
-  struct s3_tags *tags = calloc(1, sizeof *tags);
+  struct s3_tags tags = {.max = S3_OBJECT_TAGS_MAX};
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   const struct object_version version = s3_version_of_row(row);
   revision_answer(op->req, s3_amend_revision(&version, row_attr_find(row, S3_TAGS_ATTR)));
-  if (tags) tags->max = S3_OBJECT_TAGS_MAX;
-  if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
+  if (s3_tags_decode(&tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
     w.failed = true;
   else
-    s3_tags_xml(tags, &w);
-  free(tags);
+    s3_tags_xml(&tags, &w);
   s3_answer_xml(op, &w);
 }
 
@@ -70,7 +66,7 @@ static void tags_change(struct s3_op *op, const struct row *row) {
 
 static void tags_read(struct s3_op *op, struct slice body) {
   struct tags_op *t = op->state;
-  _cleanup_(byte_writer_free) struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
+  struct byte_writer w = {t->stored, .cap = sizeof t->stored, .max = sizeof t->stored};
   int err = s3_tags_from_xml(&t->tags, body);
   if (err < 0) {
     op->refusal = t->tags.words;
@@ -78,12 +74,9 @@ static void tags_read(struct s3_op *op, struct slice body) {
     return;
   }
   if (t->tags.count > 0) s3_tags_encode(&t->tags, &w);
-  if (w.len > 0) memcpy(t->stored, w.data, w.len);
+  assert(!w.failed);
   t->stored_len = w.len;
-  if (w.failed)
-    s3_answer_error(op, S3E_SLOW_DOWN);
-  else
-    s3_amend_begin(op);
+  s3_amend_begin(op);
 }
 
 void s3_object_tagging_get(struct s3_op *op) {
