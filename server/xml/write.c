@@ -70,26 +70,9 @@ static bool xml_char_allowed(const uint8_t *at, unsigned len) {
   return !(len == 3 && at[0] == 0xef && at[1] == 0xbf && at[2] >= 0xbe);
 }
 
-static const char *xml_escape_of(uint8_t c) {
-  switch (c) {
-    case '&':
-      return "&amp;";
-    case '<':
-      return "&lt;";
-    case '>':
-      return "&gt;";
-    case '"':
-      return "&quot;";
-    case '\r':
-      return "&#13;";
-    case '\n':
-      return "&#10;";
-    case '\t':
-      return "&#9;";
-    default:
-      return nullptr;
-  }
-}
+static const char *const escapes[0x80] = {['&'] = "&amp;",  ['<'] = "&lt;",   ['>'] = "&gt;",
+                                          ['"'] = "&quot;", ['\r'] = "&#13;", ['\n'] = "&#10;",
+                                          ['\t'] = "&#9;"};
 
 static void xml_escape(struct byte_writer *w, struct slice s, bool references) {
   char reference[sizeof "&#xffff;"];
@@ -102,7 +85,7 @@ static void xml_escape(struct byte_writer *w, struct slice s, bool references) {
     }
     unsigned n = utf8_sequence(slice_of(at, s.len - plain));
     bool allowed = n > 0 && xml_char_allowed(at, n);
-    const char *instead = !allowed ? "\xef\xbf\xbd" : n == 1 ? xml_escape_of(*at) : nullptr;
+    const char *instead = !allowed ? "\xef\xbf\xbd" : n == 1 ? escapes[*at] : nullptr;
     if (!instead) {
       plain += n;
       continue;

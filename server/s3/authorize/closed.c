@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "config/base/alloc.h"
+#include "config/words.h"
 #include "server/identity/policy/policy_actions.h"
 
 #define MARK "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Sid\":\"KofnSettingsWereLost\","
@@ -19,12 +20,10 @@ char *s3_closed_settings(const char *bucket) {
 }
 
 static bool may_end_versions(struct slice action) {
-  static const char *const actions[] = {"s3:DeleteObjectVersion", "s3:PutBucketVersioning",
-                                        "s3:PutLifecycleConfiguration", "s3:DeleteBucket",
-                                        POLICY_IMPORT_ACTION};
-  for (size_t i = 0; i < ARRAY_LEN(actions); i++)
-    if (slice_eq(action, slice_str(actions[i]))) return true;
-  return false;
+  return words_have(
+      "s3:DeleteObjectVersion s3:PutBucketVersioning s3:PutLifecycleConfiguration "
+      "s3:DeleteBucket " POLICY_IMPORT_ACTION,
+      action);
 }
 
 bool s3_closed_denies(const struct s3_may *m, const struct policy_request *r) {

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "config/util/format.h"
+#include "config/words.h"
 #include "server/xml/write.h"
 #include "storage/object/object.h"
 
@@ -33,12 +34,10 @@ static int refuse(struct parse *p, int err, struct slice what, const char *fault
   return err;
 }
 
-/* `names` has a blank before and behind each. Of them only Tag may be there twice. */
+/* Of the `names`, only Tag may be there twice. */
 static int children_check(struct parse *p, const struct xml_node *node, const char *names) {
   for (const struct xml_node *n = node ? node->child : nullptr; n; n = n->next) {
-    char name[48];
-    snprintf(name, sizeof name, " %.*s ", (int)MIN(n->name.len, 40), (const char *)n->name.data);
-    if (!strstr(names, name)) return refuse(p, ERR_CORRUPT, n->name, "is not expected here");
+    if (!words_have(names, n->name)) return refuse(p, ERR_CORRUPT, n->name, "is not expected here");
     for (const struct xml_node *before = node->child; before != n; before = before->next)
       if (slice_eq(before->name, n->name) && !xml_is(n, "Tag"))
         return refuse(p, ERR_CORRUPT, n->name, "is given twice");
@@ -78,15 +77,15 @@ static int tag_parse(struct parse *p, const struct xml_node *node) {
     if (slice_eq(rule->tags[i].key, key->text))
       return refuse(p, ERR_INVALID, key->text, "is the key of two tags");
   rule->tags[rule->tag_count++] = (struct s3_tag){key->text, value->text};
-  return children_check(p, node, " Key Value ");
+  return children_check(p, node, "Key Value");
 }
 
 /* MinIO's clients send an empty And and an empty Tag beside what they mean. */
 static int filter_parse(struct parse *p, const struct xml_node *rule) {
   const struct xml_node *filter = xml_child(rule, "Filter");
   const struct xml_node *places[] = {rule, filter, filter ? xml_child(filter, "And") : nullptr};
-  int err = children_check(p, filter, " Prefix Tag And ");
-  if (err == 0) err = children_check(p, places[2], " Prefix Tag ");
+  int err = children_check(p, filter, "Prefix Tag And");
+  if (err == 0) err = children_check(p, places[2], "Prefix Tag");
   for (size_t i = 0; i < ARRAY_LEN(places); i++) {
     for (const struct xml_node *n = places[i] ? places[i]->child : nullptr; n && !err;
          n = n->next) {
@@ -162,7 +161,7 @@ static int destination_parse(struct parse *p, const struct xml_node *node) {
   if (class.len && !slice_eq(class, SLICE_LIT("STANDARD")))
     return refuse(p, -ENOTSUP, class,
                   "is not offered; replicas get the target's default storage class");
-  int err = children_check(p, node, " Bucket Account StorageClass Metrics ReplicationTime ");
+  int err = children_check(p, node, "Bucket Account StorageClass Metrics ReplicationTime");
   if (err == 0)
     err = status_forbid(p, xml_child(node, "ReplicationTime"), "is not offered by this server");
   return err < 0 ? err : target_parse(p, xml_child_text(node, "Bucket"));
@@ -171,7 +170,7 @@ static int destination_parse(struct parse *p, const struct xml_node *node) {
 static int criteria_parse(struct parse *p, const struct xml_node *node) {
   bool kms = true;
   if (!node) return 0;
-  int err = children_check(p, node, " SseKmsEncryptedObjects ReplicaModifications ");
+  int err = children_check(p, node, "SseKmsEncryptedObjects ReplicaModifications");
   if (err == 0) err = status_parse(p, xml_child(node, "SseKmsEncryptedObjects"), &kms);
   if (err < 0) return err;
   if (!kms)
@@ -190,9 +189,9 @@ static int rule_parse(struct parse *p, const struct xml_node *node) {
                                                 xml_child_text(node, "AuthorKey")};
   rule->markers = !xml_child(node, "Filter"); /* as in the first form of the document */
   int err = children_check(p, node,
-                           " ID Priority Status Prefix Filter Destination DeleteMarkerReplication "
+                           "ID Priority Status Prefix Filter Destination DeleteMarkerReplication "
                            "ExistingObjectReplication SourceSelectionCriteria DeleteReplication "
-                           "Author AuthorKey ");
+                           "Author AuthorKey");
   if (err == 0) err = status_parse(p, node, &rule->enabled);
   if (err == 0) err = filter_parse(p, node);
   if (err == 0) err = destination_parse(p, xml_child(node, "Destination"));

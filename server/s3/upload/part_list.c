@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "config/base/err.h"
 #include "config/util/format.h"
+#include "server/http/token.h"
 #include "server/s3/format/schema.h"
 #include "server/s3/request/conditions.h"
 
@@ -16,10 +16,6 @@
 static_assert(PARTS_ELEMENTS_MAX <= S3_SCHEMA_ELEMENTS_MAX, "the longest list is checked");
 
 /* ---- how the parts are checked ---- */
-
-static bool type_is(struct slice type, const char *name) {
-  return type.len == strlen(name) && strncasecmp((const char *)type.data, name, type.len) == 0;
-}
 
 const char *s3_upload_sum_type(const struct s3_upload_sum *sum) {
   return sum->full ? "FULL_OBJECT" : "COMPOSITE";
@@ -37,9 +33,9 @@ int s3_upload_sum_parse(struct slice algorithm, struct slice type, struct s3_upl
   if (!sum.on && type.data) return ERR_INVALID;
   *ret_words = S3_CHECKSUM_UNKNOWN;
   if (sum.on && checksum_kind_of(algorithm, &sum.kind) < 0) return ERR_INVALID;
-  sum.full = type.data ? type_is(type, "FULL_OBJECT") : sum.kind == CHECKSUM_CRC64NVME;
+  sum.full = type.data ? http_slice_is(type, "full_object") : sum.kind == CHECKSUM_CRC64NVME;
   *ret_words = "Value for x-amz-checksum-type header is invalid.";
-  if (type.data && !sum.full && !type_is(type, "COMPOSITE")) return ERR_INVALID;
+  if (type.data && !sum.full && !http_slice_is(type, "composite")) return ERR_INVALID;
   *ret_words = "The FULL_OBJECT checksum type can only be used with the CRC checksum algorithms.";
   if (sum.full && !checksum_combines(sum.kind)) return ERR_INVALID;
   *ret_words = "The COMPOSITE checksum type cannot be used with the crc64nvme checksum algorithm.";
@@ -252,7 +248,8 @@ static enum s3_error claim_check(const struct s3_parts_claim *claim,
              sum->on ? checksum_name(sum->kind) : "null", checksum_name(claim->kind));
     return sum->on && sum->full ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST;
   }
-  if (claim->type.data && sum->on && !type_is(claim->type, s3_upload_sum_type(sum)))
+  if (claim->type.data && sum->on &&
+      !http_slice_is(claim->type, sum->full ? "full_object" : "composite"))
     return reason_write(S3E_INVALID_REQUEST, words, WORDS_BYTES,
                         "The upload was begun with the checksum type %s.", s3_upload_sum_type(sum));
   return S3E_NONE;
