@@ -90,7 +90,6 @@ static void body_step(struct aws_body *b) {
     check_start(b);
     return;
   }
-  b->reading = false;
   body_cb cb = TAKE(b->cb);
   cb(b->arg, b->err, b->err < 0 ? 0 : b->got);
 }
@@ -101,13 +100,12 @@ static void body_later(struct env_timer *t) {
 
 static void body_read(struct body *body, uint8_t *dst, size_t len, body_cb cb, void *arg) {
   struct aws_body *b = container_of(body, struct aws_body, body);
-  assert(!b->reading && len > 0);
+  assert(!b->cb && len > 0);
   b->dst = dst;
   b->len = len;
   b->got = b->checked = 0;
   b->cb = cb;
   b->arg = arg;
-  b->reading = true;
   if (b->err == 0 && b->pending.len == 0 && !b->raw_ended)
     body_raw_read(b);
   else
@@ -116,7 +114,7 @@ static void body_read(struct body *body, uint8_t *dst, size_t len, body_cb cb, v
 
 static void body_cancel(struct body *body) {
   struct aws_body *b = container_of(body, struct aws_body, body);
-  if (b->reading) body_fail(b, ERR_CANCELLED);
+  if (b->cb) body_fail(b, ERR_CANCELLED);
   b->raw->ops->cancel(b->raw);
 }
 
@@ -141,6 +139,6 @@ void aws_body_init(struct aws_body *b, struct env *env, struct body *raw,
 }
 
 void aws_body_close(struct aws_body *b) {
-  assert(!b->reading);
+  assert(!b->cb);
   env_timer_stop(b->env, &b->later);
 }

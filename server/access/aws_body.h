@@ -30,9 +30,9 @@ struct aws_body {
   /* the read that goes on */
   uint8_t *dst;
   size_t len, got, checked;
-  body_cb cb;
+  body_cb cb; /* NULL: there is none */
   void *arg;
-  bool reading, end_checked;
+  bool end_checked;
   uint8_t *raw_dst;
   size_t raw_asked;
   struct env_work work;

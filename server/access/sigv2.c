@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/util/decimal.h"
 #include "server/http/query.h"
@@ -171,14 +172,11 @@ static bool put_resources(struct byte_writer *w, const struct sigv4_request *r,
     put_u8(w, i == 0 ? '?' : '&');
     put_bytes(w, slice_str(names[i]));
     if (!raw.data || raw.len == 0) continue;
-    uint8_t *decoded = malloc(raw.len);
+    _cleanup_free_ uint8_t *decoded = malloc(raw.len);
     int len = decoded ? http_query_decode(raw, decoded, raw.len) : ERR_TOO_LARGE;
-    if (len >= 0) {
-      put_u8(w, '=');
-      put_bytes(w, slice_of(decoded, (size_t)len));
-    }
-    free(decoded);
     if (len < 0) return false;
+    put_u8(w, '=');
+    put_bytes(w, slice_of(decoded, (size_t)len));
   }
   return true;
 }

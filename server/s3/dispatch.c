@@ -178,11 +178,7 @@ static void route_begin(struct s3_op *op) {
 }
 
 static void route_preflight(struct s3_op *op) {
-  enum s3_error refused = route_path(op);
-  if (refused)
-    s3_answer_error(op, refused);
-  else
-    s3_preflight(op);
+  if (!s3_answer_if_refused(op, route_path(op))) s3_preflight(op);
 }
 
 /* Reports a request that never became an op. */

@@ -361,7 +361,7 @@ const char *s3_lifecycle_minimum_take(struct slice *text) {
 
 /* ---- what rules say ---- */
 
-bool s3_lifecycle_fits(const struct s3_lifecycle_rule *rule, const struct s3_lifecycle_object *o) {
+static bool rule_fits(const struct s3_lifecycle_rule *rule, const struct s3_lifecycle_object *o) {
   if (!rule->enabled || !slice_starts_with(o->key, rule->prefix)) return false;
   if (rule->has_larger && o->size <= rule->larger_than) return false;
   if (rule->has_smaller && o->size >= rule->smaller_than) return false;
@@ -414,7 +414,7 @@ uint64_t s3_lifecycle_expires_ms(const struct s3_lifecycle *l, const struct s3_l
   uint64_t first = UINT64_MAX;
   for (unsigned i = 0; i < l->count; i++) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
-    uint64_t at = s3_lifecycle_fits(rule, o) ? rule_ends(rule, o->mtime_ms, day_ms) : UINT64_MAX;
+    uint64_t at = rule_fits(rule, o) ? rule_ends(rule, o->mtime_ms, day_ms) : UINT64_MAX;
     if (at >= first) continue;
     first = at;
     *ret_rule = rule;
@@ -430,7 +430,7 @@ uint64_t s3_lifecycle_noncurrent_ms(const struct s3_lifecycle *l,
     const struct s3_lifecycle_rule *rule = &l->rules[i];
     /* MinIO also has rules with a number of versions and no days. */
     if (!rule->noncurrent_days && !rule->noncurrent_keep) continue;
-    if (newer >= rule->noncurrent_keep && s3_lifecycle_fits(rule, o))
+    if (newer >= rule->noncurrent_keep && rule_fits(rule, o))
       first = MIN(first, days_after(since_ms, rule->noncurrent_days, day_ms));
   }
   return first;
@@ -441,7 +441,7 @@ uint64_t s3_lifecycle_marker_ms(const struct s3_lifecycle *l, const struct s3_li
   uint64_t first = UINT64_MAX;
   for (unsigned i = 0; i < l->count; i++) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
-    if (!s3_lifecycle_fits(rule, o)) continue;
+    if (!rule_fits(rule, o)) continue;
     first = MIN(first, rule->delete_marker ? o->mtime_ms : rule_ends(rule, o->mtime_ms, day_ms));
   }
   return first;

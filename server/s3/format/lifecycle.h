@@ -67,7 +67,6 @@ struct s3_lifecycle_object {
   const struct s3_tags *tags;
   bool any_tags;
 };
-bool s3_lifecycle_fits(const struct s3_lifecycle_rule *rule, const struct s3_lifecycle_object *o);
 /* Returns whether an enabled rule asks for tags. */
 bool s3_lifecycle_wants_tags(const struct s3_lifecycle *l);
 /* Returns when the object expires, or UINT64_MAX, and by which rule. Days end at midnight UTC if

@@ -88,7 +88,7 @@ static bool tag_plain(struct slice s) {
   return true;
 }
 
-int s3_tags_take(struct s3_tags *t, struct slice key, struct slice value) {
+static int tags_take(struct s3_tags *t, struct slice key, struct slice value) {
   if (!tag_plain(key)) return tags_refuse(t, "The TagKey you have provided is invalid");
   if (!tag_plain(value)) return tags_refuse(t, "The TagValue you have provided is invalid");
   return s3_tags_add(t, key, value);
@@ -101,7 +101,7 @@ int s3_tags_from_query(struct s3_tags *t, struct slice text) {
     struct slice key, value;
     if (tag_part(raw_key, key_bytes, &key) < 0 || tag_part(raw_value, value_bytes, &value) < 0)
       return tags_refuse(t, "The tags are not encoded as a URL's query, or one is too long.");
-    int err = s3_tags_take(t, key, value);
+    int err = tags_take(t, key, value);
     if (err < 0) return err;
   }
   return 0;
@@ -112,7 +112,7 @@ int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
     const struct xml_node *key = xml_child(n, "Key"), *value = xml_child(n, "Value");
     if (!xml_is(n, "Tag") || !key || !value) return ERR_INVALID;
     if (xml_next(key, "Key") || xml_next(value, "Value")) return ERR_INVALID;
-    int err = s3_tags_take(t, key->text, value->text);
+    int err = tags_take(t, key->text, value->text);
     if (err < 0) return err;
   }
   return 0;

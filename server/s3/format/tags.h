@@ -55,8 +55,6 @@ static inline void s3_tags_init(struct s3_tags *t, unsigned max) {
 /* Copies one tag into the set. Returns ERR_INVALID with `words` for too many or too long tags, a
  * repeated key, a forbidden character or invalid UTF-8. */
 _must_check_ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value);
-/* Adds a tag that a client sent, for which S3 allows only letters, digits and a few signs. */
-_must_check_ int s3_tags_take(struct s3_tags *t, struct slice key, struct slice value);
 /* Parses the URL-encoded value of x-amz-tagging, such as "a=1&b=2". */
 _must_check_ int s3_tags_from_query(struct s3_tags *t, struct slice text);
 struct xml_node;

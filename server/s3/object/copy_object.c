@@ -151,7 +151,7 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
   s3_sse_put(op, put);
   s3_op_note_size(op, row->size);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
+  return s3_slow_begin(op, S3_SLOW_AFTER_MS) ? S3E_NONE : S3E_SLOW_DOWN;
 }
 
 static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {

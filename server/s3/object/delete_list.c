@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/s3/format/schema.h"
@@ -138,8 +139,8 @@ static int read_list(struct delete_reader *r, const struct xml_doc *doc, size_t 
 int s3_delete_read(struct slice body, struct s3_delete_list *ret) {
   struct s3_delete_list list = {0};
   struct delete_reader r = {.list = &list};
-  struct xml_doc doc = {0};
-  uint8_t *text = nullptr;
+  _cleanup_(xml_doc_free) struct xml_doc doc = {0};
+  _cleanup_free_ uint8_t *text = nullptr;
   /* A document that has such characters of its own is taken as it is. */
   bool plain = controls_absent(body) || memmem(body.data, body.len, hidden, sizeof hidden);
   if (!plain) {
@@ -150,8 +151,6 @@ int s3_delete_read(struct slice body, struct s3_delete_list *ret) {
   }
   int err = xml_read(body, 6 * S3_DELETE_KEYS_MAX + 16, &doc);
   if (err == 0) err = read_list(&r, &doc, body.len);
-  xml_doc_free(&doc);
-  free(text);
   if (err < 0)
     s3_delete_free(&list);
   else

@@ -289,7 +289,7 @@ static void delete_read(struct s3_op *op, struct slice body) {
     s3_answer_error(op, err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN);
     return;
   }
-  if (!s3_slow_begin(op)) {
+  if (!s3_slow_begin(op, S3_SLOW_AFTER_MS)) {
     s3_delete_free(&d->list);
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;

@@ -1,7 +1,5 @@
 /* get_attributes.c: GetObjectAttributes: what is known of an object, as asked for in a header.
  * Source: Amazon S3 API reference, GetObjectAttributes. */
-#include <stdlib.h>
-
 #include "server/http/token.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/stored_headers.h"
@@ -30,28 +28,18 @@ static unsigned ask_of(struct slice one) {
   return 0;
 }
 
-/* Adds the listed attributes. Returns false for an unknown name. */
-static bool asks_add(struct slice list, unsigned *asked) {
-  while (list.len > 0) {
-    unsigned bit = ask_of(http_trim(http_cut(&list, ',')));
-    if (!bit) return false;
-    *asked |= bit;
-  }
-  return true;
-}
-
-/* Returns the attributes that the request asks for, or 0. */
-static unsigned attributes_asked(struct s3_op *op) {
+/* Returns the attributes that the request asks for, or 0 if it names an unknown one. */
+static unsigned attributes_asked(const struct http_request *req) {
   unsigned asked = 0;
-  bool good = true;
-  for (unsigned i = 0; i < op->req->header_count && good; i++)
-    if (slice_eq(op->req->headers[i].name, SLICE_LIT("x-amz-object-attributes")))
-      good = asks_add(op->req->headers[i].value, &asked);
-  if (good && asked) return asked;
-  s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
-                        "x-amz-object-attributes lists ETag, Checksum, ObjectParts, StorageClass "
-                        "and ObjectSize.");
-  return 0;
+  for (unsigned i = 0; i < req->header_count; i++) {
+    if (!slice_eq(req->headers[i].name, SLICE_LIT("x-amz-object-attributes"))) continue;
+    for (struct slice list = req->headers[i].value; list.len > 0;) {
+      const unsigned bit = ask_of(http_trim(http_cut(&list, ',')));
+      if (!bit) return 0;
+      asked |= bit;
+    }
+  }
+  return asked;
 }
 
 /* A request, from the object that was found to the answer. */
@@ -144,15 +132,20 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
     attributes_answer(op, 0, nullptr, 0);
 }
 
-static enum s3_error attributes_page(struct s3_op *op, struct attributes_op *a) {
+static enum s3_error attributes_read(struct s3_op *op, struct attributes_op *a) {
   struct slice after = http_header_find(op->req, "x-amz-part-number-marker");
   uint64_t marker = 0;
-  op->refusal = "x-amz-max-parts and x-amz-part-number-marker are numbers from 0 to 2147483647.";
+  a->asked = attributes_asked(op->req);
+  if (!a->asked)
+    return s3_refuse(op, S3E_INVALID_ARGUMENT,
+                     "x-amz-object-attributes lists ETag, Checksum, ObjectParts, StorageClass "
+                     "and ObjectSize.");
   if (s3_list_max_keys(http_header_find(op->req, "x-amz-max-parts"), &a->max_parts) < 0 ||
       (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0))
-    return S3E_INVALID_ARGUMENT;
+    return s3_refuse(
+        op, S3E_INVALID_ARGUMENT,
+        "x-amz-max-parts and x-amz-part-number-marker are numbers from 0 to 2147483647.");
   a->after = (unsigned)marker;
-  op->refusal = nullptr;
   return S3E_NONE;
 }
 
@@ -160,15 +153,13 @@ void s3_object_attributes(struct s3_op *op) {
   static const struct object_get_ops ops = {attributes_found, s3_version_unread};
   struct object_version version;
   bool named;
-  unsigned asked = attributes_asked(op);
-  if (!asked) return;
-  struct attributes_op *a = op->state = calloc(1, sizeof *a);
-  enum s3_error refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN;
+  struct attributes_op *a = s3_op_state_new(op, sizeof *a);
+  if (!a) return;
+  enum s3_error refused = attributes_read(op, a);
   if (!refused) refused = s3_version_asked(op, &version, &named);
   if (s3_answer_if_refused(op, refused)) return;
-  a->asked = asked;
   /* Listing the parts needs the manifest, which is data. */
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : nullptr,
-                               asked & ASK_PARTS, &ops, op, &op->running.get) < 0)
+                               a->asked & ASK_PARTS, &ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -159,9 +159,8 @@ static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
   struct s3_op *op = arg;
   const struct lock_op *l = op->state;
   if (l->unsure && (err < 0 || !state->lock.deleted)) err = ERR_UNKNOWN_OUTCOME;
-  if (err < 0 || op->gone)
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false));
-  else if (l->put && !l->hold && op->import.version.replica && s3_import_keeps_history(op))
+  if (s3_answer_if_gone(op) || s3_answer_failed(op, err, false)) return;
+  if (l->put && !l->hold && op->import.version.replica && s3_import_keeps_history(op))
     lock_follow(op, state);
   else if (l->put && l->foreign)
     lock_judge_foreign(op, state);
@@ -189,8 +188,7 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
     struct foreign foreign;
     /* An import follows its source. The key that has sent a replica may be stolen with that. */
     l->bypass |= op->import.on && row_foreign(row, &foreign) && !foreign.replica;
-    l->version = (struct object_version){.is_null = !row->keep, .op_id = row->op_id};
-    row_version_id(row, l->version.id);
+    l->version = s3_version_of_row(row);
     if (!unfit && !s3_lock_is_possible(row))
       unfit = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
     if (unfit) refused = unfit;
@@ -215,11 +213,7 @@ static void lock_may_bypass(void *arg, int err) {
   struct lock_op *l = op->state;
   l->bypass = err == 0;
   op->latch = latch_try_exclusive(op->s3->objects, op->bucket.pool, &op->bucket.uuid, op->key);
-  /* The answer only ends the op. */
-  if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL);
-  else
-    lock_begin(op);
+  if (!s3_answer_if_gone(op)) lock_begin(op);
 }
 
 static void lock_read(struct s3_op *op, struct slice body) {
@@ -230,10 +224,8 @@ static void lock_read(struct s3_op *op, struct slice body) {
   enum s3_error refused = l->hold ? s3_lock_hold_read(body, &l->to)
                                   : s3_lock_retention_read(body, now_ms, &l->to, &op->refusal);
   if (!refused) refused = s3_version_asked(op, &version, &named);
-  if (refused)
-    s3_answer_refusal(op, refused);
-  else
-    s3_lock_may_bypass(op, op->key, named ? &version : nullptr, lock_may_bypass, op);
+  if (s3_answer_if_refused(op, refused)) return;
+  s3_lock_may_bypass(op, op->key, named ? &version : nullptr, lock_may_bypass, op);
 }
 
 static void lock_start(struct s3_op *op, bool hold, bool put) {

@@ -73,11 +73,7 @@ static void slow_timer(struct env_timer *t) {
   slow_write(s, slow_prolog());
 }
 
-bool s3_slow_begin(struct s3_op *op) {
-  return s3_slow_begin_after(op, S3_SLOW_AFTER_MS);
-}
-
-bool s3_slow_begin_after(struct s3_op *op, unsigned delay_ms) {
+bool s3_slow_begin(struct s3_op *op, unsigned delay_ms) {
   struct s3_slow *s = calloc(1, sizeof *s);
   if (!s) return false;
   s->op = op;

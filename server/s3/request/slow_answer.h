@@ -19,8 +19,7 @@
 
 /* Call when nothing can be refused quickly any more. Headers of the answer that must be there in
  * any case are added before. False without memory. */
-_must_check_ bool s3_slow_begin(struct s3_op *op);
-_must_check_ bool s3_slow_begin_after(struct s3_op *op, unsigned delay_ms);
+_must_check_ bool s3_slow_begin(struct s3_op *op, unsigned delay_ms);
 /* Ends the op with the document in `w`, which begins with xml_prolog and is freed. It works without
  * s3_slow_begin too. */
 void s3_slow_xml(struct s3_op *op, struct byte_writer *w);

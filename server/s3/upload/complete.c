@@ -215,7 +215,7 @@ static void complete_listed(struct s3_op *op, struct slice body) {
                                       .choose = complete_choose};
   /* An answer that begins early cannot have the ETag in a header. */
   const bool early = op->import.on || !s3_behaviour(op->bucket.dialect)->sends_etag_header;
-  if (!s3_slow_begin_after(op, early ? S3_SLOW_AFTER_MS : S3_SLOW_LATE_MS) ||
+  if (!s3_slow_begin(op, early ? S3_SLOW_AFTER_MS : S3_SLOW_LATE_MS) ||
       s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args, complete_done, op) <
           0)
     complete_refuse(op, S3E_SLOW_DOWN, nullptr);

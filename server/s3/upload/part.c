@@ -175,7 +175,7 @@ static enum s3_error part_copy_found(void *arg, struct object_get *get, const st
   put->cipher_key = s3_sse_key(op);
   s3_op_note_size(op, *len);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
+  return s3_slow_begin(op, S3_SLOW_AFTER_MS) ? S3E_NONE : S3E_SLOW_DOWN;
 }
 
 static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
