@@ -89,7 +89,7 @@ int admin_param(const struct http_request *req, const char *name, uint8_t *out, 
   while (http_query_next(&left, &found, &value)) {
     if (!value.data || !slice_eq(found, slice_str(name))) continue;
     int len = http_percent_decode(value, out, cap - 1);
-    if (len < 0) return len;
+    if (len < 0) return ERR_INVALID;
     out[len] = 0;
     *ret_len = (size_t)len;
     return 0;

@@ -65,7 +65,7 @@ def test_what_opens_a_bucket(c):
         "current": ["object ACL"], "older": ["object ACL"], "amended": ["object ACL"]}
     assert re.search(r"\nolder .* aws +public \(object ACL\)\n", kofn(c, "bucket", "list"))
     assert f"a (version {ids['older']}) has a public ACL" in kofn(c, "bucket", "info", "older")
-    for query in ("versions=1001", "versions=x", "from=00", "from=" + "z" * 40):
+    for query in ("versions=1001", "versions=x", "from=00", "from=" + "z" * 40, "from=" + "61" * 1041):
         admin(c, "GET", f"buckets/access?bucket=older&{query}", status=400)
 
 
@@ -155,6 +155,7 @@ def test_space(c):
                  "0 B in 999 delete markers", "600 B in 101 incomplete uploads; .*AbortIncompleteMultipartUpload"):
         assert re.search(f"  {line}", said), said
     admin(c, "GET", "buckets/space?bucket=used&from=zz", status=400)
+    admin(c, "GET", "buckets/space?bucket=used&from=" + "61" * 1041, status=400)
     admin(c, "GET", "buckets/space?bucket=absent", status=404)
 
 
