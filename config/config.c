@@ -247,28 +247,29 @@ static void fields_free(enum section section, void *base) {
   }
 }
 
-/* Frees the strings and lists of a section. The calls nest as deep as the schema. */
-static void section_free(enum section section, void *base) {
-  fields_free(section, base);
-  for (enum section inner = SECTION_TOP + 1; inner < SECTION_COUNT; inner++) {
-    const struct section_row *row = &schema_sections[inner];
-    if (row->parent != section) continue;
-    if (!row->is_list) {
-      section_free(inner, base);
-      continue;
-    }
-    void *item;
-    for (unsigned i = 0; (item = schema_item_at(inner, base, i)); i++) {
-      section_free(inner, item);
-      explicit_bzero(item, row->item_bytes); /* It may hold an encryption key. */
-    }
-    free(*(void **)(void *)((char *)base + row->array_offset));
+/* Frees a list whose items have no list of their own any more. */
+static void list_free(enum section list, void *owner) {
+  const struct section_row *row = &schema_sections[list];
+  void *item;
+  for (unsigned i = 0; (item = schema_item_at(list, owner, i)); i++) {
+    fields_free(list, item);
+    explicit_bzero(item, row->item_bytes); /* It may hold an encryption key. */
   }
+  free(*(void **)(void *)((char *)owner + row->array_offset));
 }
 
 void config_free(struct config *s) {
   if (!s) return;
-  section_free(SECTION_TOP, s);
+  for (enum section section = 0; section < SECTION_COUNT; section++) {
+    const struct section_row *row = &schema_sections[section];
+    if (!row->is_list) fields_free(section, s);
+    if (!row->is_list || schema_sections[row->parent].is_list) continue;
+    const enum section inner = schema_inner_list(section);
+    void *item;
+    for (unsigned i = 0; inner != SECTION_TOP && (item = schema_item_at(section, s, i)); i++)
+      list_free(inner, item);
+    list_free(section, s);
+  }
   free(s->file);
   explicit_bzero(s, sizeof *s); /* the struct contains the cluster secret */
   free(s);

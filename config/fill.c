@@ -359,10 +359,9 @@ static int item_finish(struct raw *raw, struct place p, const struct raw_item *i
   return 0;
 }
 
-/* Gives `owner` the array of a list. The calls nest as deep as the lists of the schema. */
-static int fill_list(struct raw *raw, struct place p, const struct raw_list *list, void *owner) {
+/* Gives `owner` the array of a list, whose items have only their line numbers so far. */
+static int list_make(struct raw *raw, struct place p, const struct raw_list *list, void *owner) {
   const struct section_row *row = &schema_sections[p.section];
-  const enum section inner = schema_inner_list(p.section);
   const bool takes_empty = row->parent == SECTION_TOP || p.section == SECTION_CLAIM_RULES;
   if (list->count == 0 && (row->required || (list->line > 0 && !takes_empty)))
     return list_missing(raw, p, list);
@@ -370,17 +369,36 @@ static int fill_list(struct raw *raw, struct place p, const struct raw_list *lis
   char *array = xcalloc(list->count, row->item_bytes);
   memcpy((char *)owner + row->array_offset, &array, sizeof array);
   memcpy((char *)owner + row->count_offset, &list->count, sizeof list->count);
-  int *index = p.index < 0 ? &p.index : &p.sub_index;
-  int err = 0;
+  for (unsigned i = 0; row->line_offset && i < list->count; i++)
+    memcpy(array + i * row->item_bytes + row->line_offset, &list->items[i].line, sizeof(int));
+  return 0;
+}
+
+/* Fills the list that the item at `p` holds, if its section has one. */
+static int fill_inner_list(struct raw *raw, struct place p, const struct raw_list *list,
+                           void *owner) {
+  p.section = schema_inner_list(p.section);
+  int err = p.section == SECTION_TOP ? 0 : list_make(raw, p, list, owner);
+  for (unsigned i = 0; err == 0 && i < list->count; i++) {
+    void *base = schema_item_at(p.section, owner, i);
+    p.sub_index = (int)i;
+    p.line = list->items[i].line;
+    err = fill_item(raw, p, &list->items[i], base);
+    if (err == 0) err = item_finish(raw, p, &list->items[i], base);
+  }
+  return err;
+}
+
+static int fill_list(struct raw *raw, struct place p, struct config *s) {
+  const struct raw_list *list = &raw->lists[p.section];
+  int err = list_make(raw, p, list, s);
   for (unsigned i = 0; err == 0 && i < list->count; i++) {
     const struct raw_item *item = &list->items[i];
-    char *base = array + i * row->item_bytes;
-    *index = (int)i;
+    void *base = schema_item_at(p.section, s, i);
+    p.index = (int)i;
     p.line = item->line;
-    if (row->line_offset) memcpy(base + row->line_offset, &item->line, sizeof item->line);
     err = fill_item(raw, p, item, base);
-    if (err == 0 && inner != SECTION_TOP)
-      err = fill_list(raw, (struct place){inner, p.index, -1, nullptr, p.line}, &item->sub, base);
+    if (err == 0) err = fill_inner_list(raw, p, &item->sub, base);
     if (err == 0) err = item_finish(raw, p, item, base);
   }
   return err;
@@ -400,7 +418,7 @@ static int fill_lists(struct raw *raw, struct config *s, int root_line) {
   }
   for (size_t i = 0; err == 0 && i < ARRAY_LEN(order); i++) {
     p.section = order[i];
-    err = fill_list(raw, p, &raw->lists[p.section], s);
+    err = fill_list(raw, p, s);
   }
   return err;
 }

@@ -136,23 +136,28 @@ static void print_drive(FILE *f, const struct config_drive *d) {
   if (braced) fputc('}', f);
 }
 
-/* An empty list is left out. The calls nest as deep as the lists of the schema. */
-static void print_list(FILE *f, enum section section, const void *owner, int indent) {
-  const enum section inner = schema_inner_list(section);
-  const void *item;
-  for (unsigned i = 0; (item = schema_item_at(section, owner, i)); i++) {
-    if (i == 0) fprintf(f, "%*s%s:\n", indent, "", schema_sections[section].name);
-    if (section == SECTION_HOST_DRIVES || section == SECTION_POOL_DRIVES) {
-      fprintf(f, "%*s  - ", indent, "");
-      if (section == SECTION_HOST_DRIVES)
-        print_drive(f, item);
-      else
-        print_quoted(f, *(char *const *)item);
-      fputc('\n', f);
-    } else {
-      print_fields(f, section, item, indent + 4);
-      if (inner != SECTION_TOP) print_list(f, inner, item, indent + 4);
-    }
+/* The list's name comes with its first item, so an empty list is left out. */
+static void print_item(FILE *f, enum section list, const void *item, bool is_first, int indent) {
+  if (is_first) fprintf(f, "%*s%s:\n", indent, "", schema_sections[list].name);
+  if (list != SECTION_HOST_DRIVES && list != SECTION_POOL_DRIVES) {
+    print_fields(f, list, item, indent + 4);
+    return;
+  }
+  fprintf(f, "%*s  - ", indent, "");
+  if (list == SECTION_HOST_DRIVES)
+    print_drive(f, item);
+  else
+    print_quoted(f, *(char *const *)item);
+  fputc('\n', f);
+}
+
+static void print_list(FILE *f, enum section list, const struct config *s, int indent) {
+  const enum section inner = schema_inner_list(list);
+  const void *item, *sub;
+  for (unsigned i = 0; (item = schema_item_at(list, s, i)); i++) {
+    print_item(f, list, item, i == 0, indent);
+    for (unsigned j = 0; inner != SECTION_TOP && (sub = schema_item_at(inner, item, j)); j++)
+      print_item(f, inner, sub, j == 0, indent + 4);
   }
 }
 

@@ -165,63 +165,63 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
   return 0;
 }
 
-/* Reads one list item: a mapping, or a scalar as shorthand for one of its fields. */
-static int read_item(struct walk *w, struct place p, const yaml_node_t *node, struct raw_item *item,
-                     const yaml_node_t **ret_list) {
-  const char *shorthand = schema_sections[p.section].shorthand;
-  if (node->type == YAML_MAPPING_NODE) return read_mapping(w, p, node, item, ret_list);
-  if (node->type == YAML_SCALAR_NODE && shorthand) {
-    int at = schema_field_find(p.section, shorthand, strlen(shorthand));
-    return set_scalar(w, schema_field_at(p.section, (unsigned)at), p, node, &item->values[at]);
-  }
-  p.line = node_line(node);
-  return refuse_no_mapping(w, &p, node);
+static size_t item_count(const yaml_node_t *sequence) {
+  return (size_t)(sequence->data.sequence.items.top - sequence->data.sequence.items.start);
 }
 
-static int list_check(struct walk *w, const struct place *p, const yaml_node_t *node) {
-  const struct section_row *row = &schema_sections[p->section];
+/* Appends the sequence's next item: a mapping, or a scalar as shorthand for one of its fields. */
+static int read_item(struct walk *w, struct place p, const yaml_node_t *sequence,
+                     struct raw_list *list, const yaml_node_t **ret_list) {
+  const char *shorthand = schema_sections[p.section].shorthand;
+  const yaml_node_t *node =
+      yaml_document_get_node(w->doc, sequence->data.sequence.items.start[list->count]);
+  p.line = node_line(node);
+  struct raw_item *item = raw_list_add(list, p.line);
+  if (!item) return schema_no_memory(w->raw);
+  if (node->type == YAML_MAPPING_NODE) return read_mapping(w, p, node, item, ret_list);
+  if (node->type != YAML_SCALAR_NODE || !shorthand) return refuse_no_mapping(w, &p, node);
+  int at = schema_field_find(p.section, shorthand, strlen(shorthand));
+  return set_scalar(w, schema_field_at(p.section, (unsigned)at), p, node, &item->values[at]);
+}
+
+static int list_begin(struct walk *w, struct place p, const yaml_node_t *node,
+                      struct raw_list *list) {
+  const struct section_row *row = &schema_sections[p.section];
+  p.line = list->line = node_line(node);
   if (node->type != YAML_SEQUENCE_NODE) {
-    return schema_refuse(w->raw, p, "must be a list, not %s", node_kind(node));
+    return schema_refuse(w->raw, &p, "must be a list, not %s", node_kind(node));
   }
-  size_t count = (size_t)(node->data.sequence.items.top - node->data.sequence.items.start);
-  if (count > row->items_max) {
-    return schema_refuse(w->raw, p, "%zu is out of range (a list of %d to %u)", count,
+  if (item_count(node) > row->items_max) {
+    return schema_refuse(w->raw, &p, "%zu is out of range (a list of %d to %u)", item_count(node),
                          row->required ? 1 : 0, row->items_max);
   }
   return 0;
 }
 
-/* The calls nest as deep as the lists of the schema. */
-static int read_list(struct walk *w, struct place p, const yaml_node_t *node,
-                     struct raw_list *list) {
-  p.line = list->line = node_line(node);
-  int *index = p.index < 0 ? &p.index : &p.sub_index;
-  int err = list_check(w, &p, node);
-  if (err < 0) return err;
-  for (yaml_node_item_t *it = node->data.sequence.items.start; it < node->data.sequence.items.top;
-       it++) {
-    const yaml_node_t *child = yaml_document_get_node(w->doc, *it), *sub = nullptr;
-    struct raw_item *item = raw_list_add(list, node_line(child));
-    if (!item) return schema_no_memory(w->raw);
-    *index = (int)list->count - 1;
-    err = read_item(w, p, child, item, &sub);
-    if (err == 0 && sub)
-      err =
-          read_list(w, (struct place){schema_inner_list(p.section), p.index, -1}, sub, &item->sub);
-    if (err < 0) return err;
+/* An item may hold a list of its own, whose items hold none. */
+static int read_list(struct walk *w, enum section section, const yaml_node_t *node) {
+  struct raw_list *list = &w->raw->lists[section];
+  int err = list_begin(w, (struct place){section, -1, -1}, node, list);
+  for (int i = 0; err == 0 && (size_t)i < item_count(node); i++) {
+    const enum section inner = schema_inner_list(section);
+    const yaml_node_t *sub = nullptr, *none = nullptr;
+    err = read_item(w, (struct place){section, i, -1}, node, list, &sub);
+    if (err < 0 || !sub) continue;
+    err = list_begin(w, (struct place){inner, i, -1}, sub, &list->items[i].sub);
+    for (int j = 0; err == 0 && (size_t)j < item_count(sub); j++)
+      err = read_item(w, (struct place){inner, i, j}, sub, &list->items[i].sub, &none);
   }
-  return 0;
+  return err;
 }
 
 static int read_section(struct walk *w, enum section section, const yaml_node_t *node) {
   struct place p = {section, -1, -1, nullptr, node_line(node), nullptr};
-  if (schema_sections[section].is_list) return read_list(w, p, node, &w->raw->lists[section]);
+  if (schema_sections[section].is_list) return read_list(w, section, node);
   if (node->type != YAML_MAPPING_NODE) return refuse_no_mapping(w, &p, node);
   const yaml_node_t *list = nullptr;
   w->raw->singles[section].line = p.line;
   int err = read_mapping(w, p, node, &w->raw->singles[section], &list);
-  p.section = schema_inner_list(section);
-  return err == 0 && list ? read_list(w, p, list, &w->raw->lists[p.section]) : err;
+  return err == 0 && list ? read_list(w, schema_inner_list(section), list) : err;
 }
 
 static int read_root(struct walk *w, const yaml_node_t *root) {
