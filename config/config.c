@@ -90,10 +90,11 @@ int config_load(const char *path, struct config **ret_config, struct config_erro
   return config_load_proposal(path, nullptr, ret_config, ret_error);
 }
 
-int raw_put(struct raw_item *item, enum section section, const char *field, const char *text,
-            const char *env) {
-  int at = schema_field_find(section, field, strlen(field));
-  return at < 0 ? at : raw_set(&item->values[at], text, strlen(text), 0, env);
+void raw_put(struct raw_item *item, enum section section, const char *field, const char *text,
+             const char *env) {
+  const int at = schema_field_find(section, field, strlen(field));
+  assert(at >= 0);
+  raw_set(&item->values[at], slice_str(text), 0, env);
 }
 
 /* Resolves the part of a path that exists, so that a lost drive such as ./d2/ keeps its name. */
@@ -132,16 +133,14 @@ static int absolute_path(const char *dir, char out[PATH_MAX]) {
 static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   char path[PATH_MAX];
   struct raw_item *host = raw_list_add(&raw->lists[SECTION_HOSTS], 0);
-  if (!host) return -ENOMEM;
-  int err = raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID, nullptr);
-  if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, nullptr);
-  for (unsigned i = 0; err == 0 && i < dir_count; i++) {
-    err = absolute_path(dirs[i], path);
+  raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID, nullptr);
+  raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, nullptr);
+  for (unsigned i = 0; i < dir_count; i++) {
+    const int err = absolute_path(dirs[i], path);
     if (err < 0) return config_refuse_file(raw->error, dirs[i], next_file_error(err, dirs[i]).text);
-    struct raw_item *drive = raw_list_add(&host->sub, 0);
-    err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, nullptr) : -ENOMEM;
+    raw_put(raw_list_add(&host->sub, 0), SECTION_HOST_DRIVES, "path", path, nullptr);
   }
-  return err;
+  return 0;
 }
 
 struct pool_shape pool_shape_for(unsigned dir_count) {
@@ -150,13 +149,12 @@ struct pool_shape pool_shape_for(unsigned dir_count) {
   return shapes[MIN(dir_count, (unsigned)ARRAY_LEN(shapes)) - 1];
 }
 
-static int local_pool(struct raw *raw, unsigned dir_count) {
+static void local_pool(struct raw *raw, unsigned dir_count) {
   const struct pool_shape shape = pool_shape_for(dir_count);
   struct raw_item *pool = raw_list_add(&raw->lists[SECTION_POOLS], 0);
-  int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, nullptr) : -ENOMEM;
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shape.k, nullptr);
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shape.m, nullptr);
-  return err;
+  raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, nullptr);
+  raw_put(pool, SECTION_POOLS, "k", shape.k, nullptr);
+  raw_put(pool, SECTION_POOLS, "m", shape.m, nullptr);
 }
 
 int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
@@ -169,12 +167,9 @@ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
   }
   _cleanup_free_ struct raw *raw = xcalloc(1, sizeof *raw);
   raw->error = ret_error;
+  local_pool(raw, dir_count);
+  raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN, nullptr);
   int err = local_host(raw, dirs, dir_count);
-  if (err == 0) err = local_pool(raw, dir_count);
-  if (err == 0) {
-    struct raw_item *server = &raw->singles[SECTION_SERVER];
-    err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN, nullptr);
-  }
   if (err == 0 && adjust) err = adjust(raw, arg);
   if (err == -ENOMEM) schema_no_memory(raw);
   if (err == 0) err = config_from_raw(raw, ret_config);

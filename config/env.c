@@ -85,10 +85,9 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   struct raw_value *twin = v + (f->type == FIELD_SECRET) - (f->type == FIELD_SECRET_FILE);
   if (raw->proposal && (is_the_clusters(v) || is_the_clusters(twin)))
     return schema_refuse(raw, p, "it would override the cluster's value; remove one of the two");
-  const struct slice meant = field_trim(f, slice_str(text));
-  if (raw_set(v, (const char *)meant.data, meant.len, 0, p->env) < 0) return schema_no_memory(raw);
+  raw_set(v, field_trim(f, slice_str(text)), 0, p->env);
   /* A secret in the environment replaces a secret_file in the file, and vice versa. */
-  if (!twin->env && raw_set(twin, nullptr, 0, 0, nullptr) < 0) return schema_no_memory(raw);
+  if (!twin->env) raw_set(twin, (struct slice){0}, 0, nullptr);
   return 0;
 }
 
@@ -102,9 +101,7 @@ static int env_root(struct raw *raw, const struct place *p, const char *field, c
   if (!root) {
     if (users->count == CONFIG_USERS_MAX) return schema_refuse(raw, p, "too many users");
     root = raw_list_add(users, 0);
-    if (!root || raw_put(root, SECTION_USERS, "name", ROOT_USER, nullptr) < 0) {
-      return schema_no_memory(raw);
-    }
+    raw_put(root, SECTION_USERS, "name", ROOT_USER, nullptr);
   }
   return env_set(raw, SECTION_USERS, root, p, field, text);
 }
@@ -115,9 +112,7 @@ static int env_tls(struct raw *raw, const struct place *p, const char *rest, con
   unsigned index;
   if (rest[0] != '_' || !env_index(rest + 1, &index, &rest) || index >= CONFIG_TLS_PAIRS_MAX)
     return schema_refuse(raw, p, "there is no such field (KOFN_SERVER_TLS_0_CERT_FILE is one)");
-  while (pairs->count <= index) {
-    if (!raw_list_add(pairs, 0)) return schema_no_memory(raw);
-  }
+  while (pairs->count <= index) raw_list_add(pairs, 0);
   return env_set(raw, SECTION_TLS, &pairs->items[index], p, rest, text);
 }
 
@@ -156,27 +151,22 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
 }
 
 /* Adds list items that only the environment defines. */
-static int env_add_items(struct raw *raw, enum section section, char *const *environment) {
-  struct raw_list *list = &raw->lists[section];
-  unsigned count = list->count;
+static void env_add_items(struct raw *raw, enum section section, char *const *environment) {
   char name[ENV_NAME_BYTES_MAX];
   for (char *const *it = environment; *it; it++) {
     const char *field;
     unsigned index;
     if (!env_name(*it, name) || env_section(name, &field) != (int)section) continue;
-    if (env_index(field, &index, &field) && index < schema_sections[section].items_max)
-      count = MAX(count, index + 1);
+    if (!env_index(field, &index, &field) || index >= schema_sections[section].items_max) continue;
+    while (raw->lists[section].count <= index) raw_list_add(&raw->lists[section], 0);
   }
-  while (list->count < count) {
-    if (!raw_list_add(list, 0)) return schema_no_memory(raw);
-  }
-  return 0;
 }
 
 int raw_read_env(struct raw *raw, char *const *environment) {
-  int err = env_add_items(raw, SECTION_USERS, environment);
-  if (err == 0) err = env_add_items(raw, SECTION_REMOTES, environment);
-  if (err == 0) err = env_add_items(raw, SECTION_OPENID, environment);
+  env_add_items(raw, SECTION_USERS, environment);
+  env_add_items(raw, SECTION_REMOTES, environment);
+  env_add_items(raw, SECTION_OPENID, environment);
+  int err = 0;
   char name[ENV_NAME_BYTES_MAX];
   for (char *const *it = environment; err == 0 && *it; it++) {
     if (env_name(*it, name)) err = env_apply(raw, *it, name);

@@ -160,8 +160,7 @@ static int fill_text(struct raw *raw, const struct field *f, const struct place 
       return refuse_value(raw, f, p, text, "is not a valid path");
     text = path;
   }
-  char *copy = strdup(text);
-  if (!copy) return schema_no_memory(raw);
+  char *copy = alloc_checked(strdup(text));
   if (f->type == FIELD_KEY_POLICY) key_policy_trim(copy);
   *(char **)at = copy;
   const char *fault = text_fault(f, copy);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/cluster_map.h"
@@ -576,24 +577,17 @@ void raw_free(struct raw *raw) {
 }
 
 struct raw_item *raw_list_add(struct raw_list *list, int line) {
-  struct raw_item *items = reallocarray(list->items, list->count + 1, sizeof *items);
-  if (!items) return nullptr;
-  list->items = items;
-  struct raw_item *item = &items[list->count++];
+  list->items = alloc_checked(reallocarray(list->items, list->count + 1, sizeof *list->items));
+  struct raw_item *item = &list->items[list->count++];
   *item = (struct raw_item){.line = line};
   return item;
 }
 
-int raw_set(struct raw_value *v, const char *text, size_t len, int line, const char *env) {
-  struct raw_value next = {.line = line};
-  if (text && !(next.text = strndup(text, len))) return -ENOMEM;
-  if (text && env && !(next.env = strdup(env))) {
-    raw_value_free(&next);
-    return -ENOMEM;
-  }
+void raw_set(struct raw_value *v, struct slice text, int line, const char *env) {
   raw_value_free(v);
-  *v = next;
-  return 0;
+  v->line = line;
+  if (text.data) v->text = xmemdup(text.data, text.len);
+  if (text.data && env) v->env = alloc_checked(strdup(env));
 }
 
 const struct raw_value *raw_get(const struct raw_item *item, enum section section,

@@ -150,14 +150,13 @@ struct raw {
 };
 
 void raw_free(struct raw *raw);
-/* Appends an empty item. Returns NULL if memory runs out. */
+/* Appends an empty item. */
 struct raw_item *raw_list_add(struct raw_list *list, int line);
-/* Copies `text` into the value, or clears it if `text` is NULL. May return -ENOMEM. */
-_must_check_ int raw_set(struct raw_value *v, const char *text, size_t len, int line,
-                         const char *env);
-/* Does the same for the field of an item that has this name. `env` may be NULL. */
-_must_check_ int raw_put(struct raw_item *item, enum section section, const char *field,
-                         const char *text, const char *env);
+/* Copies `text` into the value, or clears it if `text` has no data. */
+void raw_set(struct raw_value *v, struct slice text, int line, const char *env);
+/* Does the same for the field that has this name, which must exist. `env` may be NULL. */
+void raw_put(struct raw_item *item, enum section section, const char *field, const char *text,
+             const char *env);
 /* Returns the value of the field that has this name, which must exist. */
 const struct raw_value *raw_get(const struct raw_item *item, enum section section,
                                 const char *field);

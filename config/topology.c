@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/base/next_step.h"
@@ -40,10 +41,9 @@ static void topology_take(struct raw *from, struct raw *to) {
 static int topology_read(struct raw *raw, struct slice text, char *const *environment,
                          struct config **ret_config) {
   struct raw whole = {.file = raw->file, .error = raw->error};
-  struct config *s = calloc(1, sizeof *s);
-  if (s) s->file = strdup(raw->file);
-  int err = s && s->file ? raw_read_yaml(&whole, (const char *)text.data, text.len)
-                         : schema_no_memory(raw);
+  struct config *s = xcalloc(1, sizeof *s);
+  s->file = alloc_checked(strdup(raw->file));
+  int err = raw_read_yaml(&whole, (const char *)text.data, text.len);
   if (err == 0 && environment && raw_is_managed(&whole))
     err = schema_refuse(&whole, &(struct place){.index = -1}, MANAGED_TOPOLOGY_WORDS);
   if (err == 0 && environment) err = raw_read_env(&whole, environment);

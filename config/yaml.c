@@ -59,14 +59,14 @@ bool field_names_file(const struct field *f) {
 }
 
 /* An absolute folder keeps its symbolic links, so that the path follows them when they change. */
-static int path_complete(const char *file, struct raw_value *value) {
+static void path_complete(const char *file, struct raw_value *value) {
   char folder[PATH_MAX], whole[2 * PATH_MAX];
-  if (!file || !value->text[0] || value->text[0] == '/') return 0;
+  if (!file || !value->text[0] || value->text[0] == '/') return;
   snprintf(whole, sizeof whole, "%s", file);
   const char *given = dirname(whole);
-  if (value_clean_path(given, folder) < 0 && !realpath(given, folder)) return 0;
+  if (value_clean_path(given, folder) < 0 && !realpath(given, folder)) return;
   snprintf(whole, sizeof whole, "%s/%s", folder, value->text);
-  return raw_set(value, whole, strlen(whole), value->line, nullptr);
+  raw_set(value, slice_str(whole), value->line, nullptr);
 }
 
 static int set_scalar(struct walk *w, const struct field *f, struct place p,
@@ -81,10 +81,9 @@ static int set_scalar(struct walk *w, const struct field *f, struct place p,
   const char *text = (const char *)node->data.scalar.value;
   size_t len = node->data.scalar.length;
   if (strlen(text) != len) return schema_refuse(w->raw, &p, "holds a NUL byte (%s)", range);
-  const struct slice meant = field_trim(f, slice_of(text, len));
-  int err = raw_set(value, (const char *)meant.data, meant.len, p.line, nullptr);
-  if (err == 0 && field_names_file(f)) err = path_complete(w->raw->file, value);
-  return err < 0 ? schema_no_memory(w->raw) : 0;
+  raw_set(value, field_trim(f, slice_of(text, len)), p.line, nullptr);
+  if (field_names_file(f)) path_complete(w->raw->file, value);
+  return 0;
 }
 
 /* Joins a list into the text that a variable would hold. Each item is checked here, where its line
@@ -106,8 +105,8 @@ static int set_networks(struct walk *w, const struct field *f, struct place p,
   }
   put_u8(&text, ']');
   if (text.failed) return schema_refuse(w->raw, &p, "is too long");
-  int err = raw_set(value, (const char *)text.data, text.len, node_line(node), nullptr);
-  return err < 0 ? schema_no_memory(w->raw) : 0;
+  raw_set(value, slice_of(text.data, text.len), node_line(node), nullptr);
+  return 0;
 }
 
 /* Joins a list into the text that a variable would hold. */
@@ -123,9 +122,8 @@ static int set_words(struct walk *w, const struct field *f, struct place p, cons
     put_bytes(&text, slice_str(value->text));
   }
   if (text.failed) return schema_refuse(w->raw, &p, "is too long");
-  int err = raw_set(value, text.len ? (const char *)text.data : nullptr, text.len, node_line(node),
-                    nullptr);
-  return err < 0 ? schema_no_memory(w->raw) : 0;
+  raw_set(value, slice_of(text.len ? text.data : nullptr, text.len), node_line(node), nullptr);
+  return 0;
 }
 
 /* Reads the fields of one mapping. The node of a list field goes to *ret_list for the caller to
@@ -177,7 +175,6 @@ static int read_item(struct walk *w, struct place p, const yaml_node_t *sequence
       yaml_document_get_node(w->doc, sequence->data.sequence.items.start[list->count]);
   p.line = node_line(node);
   struct raw_item *item = raw_list_add(list, p.line);
-  if (!item) return schema_no_memory(w->raw);
   if (node->type == YAML_MAPPING_NODE) return read_mapping(w, p, node, item, ret_list);
   if (node->type != YAML_SCALAR_NODE || !shorthand) return refuse_no_mapping(w, &p, node);
   int at = schema_field_find(p.section, shorthand, strlen(shorthand));

@@ -213,8 +213,8 @@ static void start_stored(struct start *st) {
 
 /* ---- before the KOFN_* variables ---- */
 
-static int server_put(struct raw *raw, const char *field, const char *text) {
-  return raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, nullptr);
+static void server_put(struct raw *raw, const char *field, const char *text) {
+  raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, nullptr);
 }
 
 /* Like MinIO, a host without a certificate serves HTTP. MINIO_SCHEME=https refuses that. */
@@ -235,29 +235,30 @@ static int put_certificate(struct raw *raw, const char *dir, struct start_notes 
     snprintf(path, sizeof path, "%s/%s", whole, files[i][1]);
     if (i == 0 && access(path, F_OK) < 0 && errno == ENOENT) return 0;
     if (!pair) pair = raw_list_add(&raw->lists[SECTION_TLS], 0);
-    if (!pair || raw_put(pair, SECTION_TLS, files[i][0], path, nullptr) < 0) return -ENOMEM;
+    raw_put(pair, SECTION_TLS, files[i][0], path, nullptr);
   }
   return 0;
 }
 
 /* A published port makes every client look as if it came from another machine. */
-static int put_container(struct raw *raw) {
+static void put_container(struct raw *raw) {
   const bool tls = raw->lists[SECTION_TLS].count > 0 || getenv("KOFN_SERVER_TLS_0_CERT_FILE");
-  int err = server_put(raw, "s3_listen", CONTAINER_S3);
-  return err < 0 || tls ? err : server_put(raw, "allow_plain_basic", "true");
+  server_put(raw, "s3_listen", CONTAINER_S3);
+  if (!tls) server_put(raw, "allow_plain_basic", "true");
 }
 
 static int start_adjust(struct raw *raw, void *arg) {
   const struct start *st = arg;
   const struct start_options *o = st->options;
   int err = o->certs_dir ? put_certificate(raw, o->certs_dir, st->notes) : 0;
-  if (err == 0 && st->container) err = put_container(raw);
+  if (err == 0 && st->container) put_container(raw);
   if (err == 0 && st->drives.count > 0) {
     _cleanup_free_ char *state_dir = volumes_state_dir(&st->dirs);
-    err = state_dir ? server_put(raw, "state_dir", state_dir) : -ENOMEM;
+    if (!state_dir) return -ENOMEM;
+    server_put(raw, "state_dir", state_dir);
   }
   if (err == 0 && st->minio) err = minio_env_translate(raw, st->notes);
-  if (err == 0) err = minio_stored_translate(&st->stored, raw);
+  if (err == 0) minio_stored_translate(&st->stored, raw);
   if (err == 0 && (st->minio || st->stored.applies))
     err = minio_env_add_webhooks(raw, minio_stored_variables(&st->stored), st->notes);
   if (err < 0 || !st->minio || st->drives.count == 0) return err;

@@ -32,14 +32,10 @@ struct translation {
 
 /* ---- fields ---- */
 
-static int set(struct translation *t, enum section section, struct raw_item *item,
-               const char *field, const char *text, const char *from) {
-  return raw_put(item, section, field, text, from) < 0 ? schema_no_memory(t->raw) : 0;
-}
-
 static int set_server(struct translation *t, const char *field, const char *text,
                       const char *from) {
-  return set(t, SECTION_SERVER, &t->raw->singles[SECTION_SERVER], field, text, from);
+  raw_put(&t->raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, from);
+  return 0;
 }
 
 static int take_text(struct translation *t, const char *field, struct minio_value *v) {
@@ -77,9 +73,9 @@ static int bucket_add(struct translation *t, const char *name, const char *anony
     return start_refuse(t->raw->error, "%s: a start makes at most %d buckets", name,
                         CONFIG_BUCKETS_MAX);
   struct raw_item *item = raw_list_add(list, 0);
-  if (!item) return schema_no_memory(t->raw);
-  int err = set(t, SECTION_BUCKETS, item, "name", name, from);
-  return err < 0 ? err : set(t, SECTION_BUCKETS, item, "anonymous", anonymous, from);
+  raw_put(item, SECTION_BUCKETS, "name", name, from);
+  raw_put(item, SECTION_BUCKETS, "anonymous", anonymous, from);
+  return 0;
 }
 
 /* The value is like "photos:download,logs". */
@@ -150,17 +146,15 @@ static int webhook_add(struct translation *t, const char *enable, const char *su
   if (list->count == CONFIG_WEBHOOKS_MAX)
     return start_refuse(t->raw->error, "environment: %s: too many webhooks", enable);
   struct raw_item *item = raw_list_add(list, 0);
-  if (!item) return schema_no_memory(t->raw);
-  int err = set(t, SECTION_WEBHOOKS, item, "name", suffix[0] ? suffix + 1 : "_", enable);
-  if (err == 0) err = set(t, SECTION_WEBHOOKS, item, "format", "minio", enable);
-  if (err < 0) return err;
+  raw_put(item, SECTION_WEBHOOKS, "name", suffix[0] ? suffix + 1 : "_", enable);
+  raw_put(item, SECTION_WEBHOOKS, "format", "minio", enable);
   snprintf(name, sizeof name, WEBHOOK "ENDPOINT%.100s", suffix);
   if (!webhook_text(t, name))
     return start_refuse(t->raw->error, "environment: %s: %s is missing", enable, name);
-  err = set(t, SECTION_WEBHOOKS, item, "url", webhook_text(t, name), name);
+  raw_put(item, SECTION_WEBHOOKS, "url", webhook_text(t, name), name);
   snprintf(name, sizeof name, WEBHOOK "AUTH_TOKEN%.100s", suffix);
-  if (err < 0 || !webhook_text(t, name)) return err;
-  return set(t, SECTION_WEBHOOKS, item, "secret", webhook_text(t, name), name);
+  if (webhook_text(t, name)) raw_put(item, SECTION_WEBHOOKS, "secret", webhook_text(t, name), name);
+  return 0;
 }
 
 /* Returns what follows ENABLE in the name of a webhook's switch, or NULL for any other name. */
@@ -277,7 +271,6 @@ void minio_env_spend_directories(const struct config *s) {
 
 /* kofn's reserve of 1 GiB would leave nothing of the small tmpfs that tests like to use. */
 int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes) {
-  struct translation t = {raw};
   uint64_t smallest = SMALL_DISK_BYTES;
   struct statvfs fs;
   char text[24];
@@ -286,7 +279,8 @@ int minio_env_fit_reserve(struct raw *raw, const struct dirs *volumes) {
       smallest = MIN(smallest, (uint64_t)fs.f_blocks * fs.f_frsize);
   if (smallest == SMALL_DISK_BYTES) return 0;
   snprintf(text, sizeof text, "%llu", (unsigned long long)(smallest / 20));
-  return set(&t, SECTION_DRIVE, &raw->singles[SECTION_DRIVE], "reserve_bytes", text, nullptr);
+  raw_put(&raw->singles[SECTION_DRIVE], SECTION_DRIVE, "reserve_bytes", text, nullptr);
+  return 0;
 }
 
 /* ACLs have no effect in the dialect minio, so a host that asks for them keeps kofn's default. */
@@ -310,7 +304,8 @@ static int defaults_set(struct translation *t) {
   /* No name ends so. Under kofn's default, minio.localhost would address a bucket. */
   if (err == 0) err = set_server(t, "domain", "invalid", nullptr);
   struct raw_item *drive = &t->raw->singles[SECTION_DRIVE];
-  return err < 0 ? err : set(t, SECTION_DRIVE, drive, "allow_any_filesystem", "true", nullptr);
+  raw_put(drive, SECTION_DRIVE, "allow_any_filesystem", "true", nullptr);
+  return err;
 }
 
 int minio_env_translate(struct raw *raw, struct start_notes *notes) {

@@ -272,24 +272,23 @@ static const char *region_of(const json_t *variables) {
   return text_or_null(variables, "MINIO_REGION_NAME");
 }
 
-static int pool_put(struct raw *raw, const char *field, int number) {
+static void pool_put(struct raw *raw, const char *field, int number) {
   char text[16];
   snprintf(text, sizeof text, "%d", number);
-  return raw_put(raw->lists[SECTION_POOLS].items, SECTION_POOLS, field, text, nullptr);
+  raw_put(raw->lists[SECTION_POOLS].items, SECTION_POOLS, field, text, nullptr);
 }
 
-int minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
+void minio_stored_translate(const struct minio_stored *stored, struct raw *raw) {
   const json_t *variables = minio_stored_variables(stored);
   const char *region = region_of(variables), *origins = text_or_null(variables, CORS);
   struct raw_item *server = &raw->singles[SECTION_SERVER];
-  int err = region ? raw_put(server, SECTION_SERVER, "region", region, nullptr) : 0;
-  if (err == 0 && origins && !is_given(CORS))
-    err = raw_put(server, SECTION_SERVER, "cors_origins", origins, nullptr);
+  if (region) raw_put(server, SECTION_SERVER, "region", region, nullptr);
+  if (origins && !is_given(CORS)) raw_put(server, SECTION_SERVER, "cors_origins", origins, nullptr);
   /* With fewer directories, the store has moved to another pool, or will name the missing one. */
   const unsigned drives = raw->lists[SECTION_HOSTS].items->sub.count;
-  if (!stored->k || stored->k + stored->m > (int)drives) return err;
-  if (err == 0) err = pool_put(raw, "k", stored->k);
-  return err < 0 ? err : pool_put(raw, "m", stored->m);
+  if (!stored->k || stored->k + stored->m > (int)drives) return;
+  pool_put(raw, "k", stored->k);
+  pool_put(raw, "m", stored->m);
 }
 
 int minio_stored_finish(const struct minio_stored *stored, struct config *s,

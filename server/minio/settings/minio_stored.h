@@ -39,7 +39,7 @@ void minio_stored_free(struct minio_stored *stored);
 /* Returns the variables that take effect, or NULL. */
 json_t *minio_stored_variables(const struct minio_stored *stored);
 /* Sets the pool, and the server's fields that no variable gives. minio_env.h adds the webhooks. */
-_must_check_ int minio_stored_translate(const struct minio_stored *stored, struct raw *raw);
+void minio_stored_translate(const struct minio_stored *stored, struct raw *raw);
 /* Adds root's stored key pair if `s` has no user, and refuses a pool with less parity.
  * If the store has served, that is only a warning. */
 _must_check_ int minio_stored_finish(const struct minio_stored *stored, struct config *s,
