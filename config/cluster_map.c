@@ -6,7 +6,6 @@
  * the file, on addresses, or on which host is asking (`self` apart). */
 #include "config/cluster_map.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +24,6 @@ struct map_owned {
   struct cluster_map map;
   char **texts;
   size_t text_count;
-  bool failed;
 };
 
 static const char *const technique_names[TECHNIQUE_COUNT] = {
@@ -68,14 +66,13 @@ struct cluster_map *cluster_map_new(void) {
 
 const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) {
   struct map_owned *o = container_of(map, struct map_owned, map);
-  char **texts = reallocarray(o->texts, o->text_count + 1, sizeof *texts);
-  if (texts) o->texts = texts;
+  o->texts = alloc_checked(reallocarray(o->texts, o->text_count + 1, sizeof *o->texts));
+  char *text;
   va_list args;
   va_start(args, fmt);
-  bool made = texts && vasprintf(&texts[o->text_count], fmt, args) >= 0;
+  if (vasprintf(&text, fmt, args) < 0) text = nullptr;
   va_end(args);
-  o->failed = o->failed || !made;
-  return made ? texts[o->text_count++] : "";
+  return o->texts[o->text_count++] = alloc_checked(text);
 }
 
 int map_refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...) {
@@ -114,7 +111,7 @@ static int text_order(const void *a, const void *b) {
   return strcmp(*x, *y);
 }
 
-int cluster_map_finish(struct cluster_map *map) {
+void cluster_map_number_zones(struct cluster_map *map) {
   const char *zones[MAP_HOSTS_MAX];
   for (unsigned h = 0; h < map->host_count; h++) zones[h] = map->hosts[h].zone;
   qsort(zones, map->host_count, sizeof(char *), text_order);
@@ -125,7 +122,6 @@ int cluster_map_finish(struct cluster_map *map) {
       if (strcmp(h->zone, zones[i]) == 0) h->zone_index = (uint16_t)map->zone_count;
     map->zone_count++;
   }
-  return container_of(map, struct map_owned, map)->failed ? -ENOMEM : 0;
 }
 
 int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host) {
@@ -175,7 +171,7 @@ static void add_drives(struct cluster_map *map, const struct config_host *h, uin
   }
 }
 
-static int add_hosts(struct cluster_map *map, const struct config *s) {
+static void add_hosts(struct cluster_map *map, const struct config *s) {
   const struct config_host *sorted[MAP_HOSTS_MAX];
   assert(s->host_count > 0 && s->host_count <= MAP_HOSTS_MAX);
   for (unsigned i = 0; i < s->host_count; i++) sorted[i] = &s->hosts[i];
@@ -188,7 +184,7 @@ static int add_hosts(struct cluster_map *map, const struct config *s) {
     map->host_count++;
     add_drives(map, h, (uint16_t)i);
   }
-  return cluster_map_finish(map);
+  cluster_map_number_zones(map);
 }
 
 /* Finds a drive by its "host/name" in a pool's list. If the name is a path, both "n1/data/d1" and
@@ -328,8 +324,8 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                       struct config_error *ret_error) {
   struct cluster_map *map = cluster_map_new();
   map->name = s->cluster.name;
-  int err = add_hosts(map, s);
-  if (err >= 0) err = add_pools(map, s, ret_error);
+  add_hosts(map, s);
+  int err = add_pools(map, s, ret_error);
   if (err >= 0 && !(s->server.host == nullptr && map->host_count == 1)) {
     int self = s->server.host ? cluster_map_find_host(map, s->server.host) : ERR_NOT_FOUND;
     if (self < 0) {
@@ -340,7 +336,6 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
     }
   }
   if (err < 0) {
-    if (err == -ENOMEM) map_refuse(ret_error, s, 0, "out of memory");
     cluster_map_free(map);
     return err;
   }
@@ -374,8 +369,7 @@ static void canonical_pool(FILE *f, const struct cluster_map *map, const struct 
 char *cluster_map_canonical(const struct cluster_map *map) {
   char *text = nullptr;
   size_t len = 0;
-  FILE *f = open_memstream(&text, &len);
-  if (!f) return nullptr;
+  FILE *f = alloc_checked(open_memstream(&text, &len));
   fprintf(f, "cluster %s\n", map->name ? map->name : "");
   if (map->partitions != PARTITIONS_USUAL) fprintf(f, "partitions %u\n", map->partitions);
   for (unsigned i = 0; i < map->host_count; i++) {
@@ -385,21 +379,16 @@ char *cluster_map_canonical(const struct cluster_map *map) {
     if (!map->drives[i].removed) fprintf(f, "drive %s\n", map->drives[i].name);
   for (unsigned i = 0; i < map->pool_count; i++)
     if (!pool_is_removed(map, i)) canonical_pool(f, map, &map->pools[i]);
-  bool failed = ferror(f) != 0;
-  if (fclose(f) != 0 || failed) {
-    free(text);
-    return nullptr;
-  }
-  return text;
+  const bool failed = ferror(f) != 0;
+  return alloc_checked(fclose(f) == 0 && !failed ? text : nullptr);
 }
 
 char *cluster_map_describe(const struct cluster_map *map) {
-  char *canonical = cluster_map_canonical(map), *text = nullptr;
-  if (canonical &&
-      asprintf(&text, "%sdefault_pool %s\n", canonical, map->pools[map->pool_default].name) < 0)
-    text = nullptr;
-  free(canonical);
-  return text;
+  _cleanup_free_ char *canonical = cluster_map_canonical(map);
+  char *text;
+  const int len =
+      asprintf(&text, "%sdefault_pool %s\n", canonical, map->pools[map->pool_default].name);
+  return alloc_checked(len < 0 ? nullptr : text);
 }
 
 int cluster_map_find_host(const struct cluster_map *map, const char *id) {

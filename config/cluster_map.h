@@ -125,10 +125,10 @@ _must_check_ int cluster_map_build(const struct config *s, struct cluster_map **
 void cluster_map_free(struct cluster_map *map);
 
 /* These serve the other makers of maps. cluster_map_text returns a string that lives as long as the
- * map, and cluster_map_finish returns -ENOMEM if one had to be "". It also numbers the zones. */
+ * map. */
 struct cluster_map *cluster_map_new(void);
 const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) _printf_(2, 3);
-_must_check_ int cluster_map_finish(struct cluster_map *map);
+void cluster_map_number_zones(struct cluster_map *map);
 /* Sets the `index_disk` of the drives that `s` names. */
 void cluster_map_note_index_disks(struct cluster_map *map, const struct config *s);
 /* Returns the number of a configured host in `map`, or ERR_NOT_FOUND. */

@@ -96,14 +96,14 @@ static int map_complete(struct cluster_map *map, bool ok, struct cluster_map **r
        map->pool_default < map->pool_count && !map->pools[MAP_POOL_SYSTEM].state &&
        !map->pools[map->pool_default].state;
   for (unsigned i = 0; ok && i < map->pool_count; i++) ok = pool_complete(map, &map->pools[i]);
-  for (unsigned d = 0; ok && d < map->drive_count; d++)
-    map->hosts[map->drives[d].host].drive_count++;
-  int err = ok ? cluster_map_finish(map) : ERR_CORRUPT;
-  if (err < 0)
+  if (!ok) {
     cluster_map_free(map);
-  else
-    *ret_map = map;
-  return err;
+    return ERR_CORRUPT;
+  }
+  for (unsigned d = 0; d < map->drive_count; d++) map->hosts[map->drives[d].host].drive_count++;
+  cluster_map_number_zones(map);
+  *ret_map = map;
+  return 0;
 }
 
 /* ---- bytes ---- */
