@@ -100,13 +100,12 @@ static _waits_ json_t *heal_entries_named(struct object_layer *o, json_t *entrie
 
 static bool heal_resume(const struct http_request *req, unsigned *drive,
                         struct heal_cursor *cursor) {
-  uint8_t text[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1], bytes[2 + HEAL_CURSOR_BYTES_MAX];
+  uint8_t bytes[2 + HEAL_CURSOR_BYTES_MAX];
   size_t len = 0;
-  int err = admin_param(req, "from", text, sizeof text, &len);
-  if (err < 0 || len < 4 || hex_decode(slice_of(text, len), bytes, len / 2) < 0)
-    return err == ERR_NOT_FOUND;
+  const int err = admin_param_hex(req, "from", bytes, sizeof bytes, &len);
+  if (len < 2) return err == ERR_NOT_FOUND;
   *drive = load_be16(bytes);
-  cursor->len = len / 2 - 2;
+  cursor->len = len - 2;
   memcpy(cursor->bytes, bytes + 2, cursor->len);
   return true;
 }

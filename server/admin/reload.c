@@ -37,8 +37,7 @@ static void warn_of_undropped(json_t *answer, const char *drop_keys, const json_
 
 _waits_ struct admin_reply admin_reload(struct worker *w, struct http_request *req) {
   char drop_keys[CONFIG_CIPHER_KEYS_MAX * (CONFIG_NAME_BYTES_MAX + 1) + 1] = "";
-  size_t len;
-  const int err = admin_param(req, "drop_keys", (uint8_t *)drop_keys, sizeof drop_keys, &len);
+  const int err = admin_param(req, "drop_keys", drop_keys, sizeof drop_keys, nullptr);
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400, "the parameter drop_keys is a comma-separated list of key names");
   struct reload *reload = w->host->fronts.reload;

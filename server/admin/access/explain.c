@@ -102,12 +102,6 @@ static _waits_ struct admin_reply find_user(struct explain *e) {
 
 /* ---- the question ---- */
 
-static bool take_param(const struct explain *e, const char *name, char *out, size_t cap) {
-  size_t len = 0;
-  const int err = admin_param(e->req, name, (uint8_t *)out, cap, &len);
-  return err == ERR_NOT_FOUND || (err == 0 && strlen(out) == len);
-}
-
 /* As in a policy, case does not matter. "s3:" may be left out. */
 static struct admin_reply take_action(struct explain *e) {
   const char *typed = e->typed, *bare = strncasecmp(typed, "s3:", 3) == 0 ? typed + 3 : typed;
@@ -171,10 +165,10 @@ static struct admin_reply take_context(struct explain *e) {
 
 _waits_ struct admin_reply admin_explain(struct worker *w, struct http_request *req) {
   _cleanup_(explain_free) struct explain e = {w, req};
-  if (!take_param(&e, "user", e.user, sizeof e.user) || !e.user[0] ||
-      !take_param(&e, "key", e.access_key, sizeof e.access_key) ||
-      !take_param(&e, "action", e.typed, sizeof e.typed) ||
-      !take_param(&e, "resource", e.resource, sizeof e.resource))
+  if (admin_param_text(req, "user", e.user, sizeof e.user) < 0 || !e.user[0] ||
+      admin_param_text(req, "key", e.access_key, sizeof e.access_key) == ERR_INVALID ||
+      admin_param_text(req, "action", e.typed, sizeof e.typed) == ERR_INVALID ||
+      admin_param_text(req, "resource", e.resource, sizeof e.resource) == ERR_INVALID)
     return admin_message(400, "user, action, resource or key is missing or too long");
   struct admin_reply refusal = take_action(&e);
   if (!refusal.status) refusal = take_resource(&e);

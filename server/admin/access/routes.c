@@ -9,16 +9,9 @@
 
 /* Returns NULL if the parameter is absent. One that is malformed becomes a text that is no name. */
 static const char *param(const struct http_request *req, const char *name, char *out, size_t cap) {
-  size_t len = 0;
-  const int err = admin_param(req, name, (uint8_t *)out, cap, &len);
+  const int err = admin_param_text(req, name, out, cap);
   if (err == ERR_NOT_FOUND) return nullptr;
-  return err == 0 && strlen(out) == len ? out : "/";
-}
-
-static bool param_is_true(const struct http_request *req, const char *name) {
-  char text[8];
-  const char *value = param(req, name, text, sizeof text);
-  return value && strcmp(value, "true") == 0;
+  return err == 0 ? out : "/";
 }
 
 /* Fills r->dialect and r->in. */
@@ -72,9 +65,9 @@ static _waits_ struct admin_reply serve(struct worker *w, struct http_request *r
   if (verb != DIRECTORY_CREATE || kind == DIRECTORY_GROUPS)
     r.name = param(req, kind == DIRECTORY_KEYS ? "access_key" : "name", name, sizeof name);
   if (verb == DIRECTORY_LIST) r.user = param(req, "user", user, sizeof user);
-  r.secrets = verb == DIRECTORY_LIST && param_is_true(req, "secrets");
-  r.only_existing = param_is_true(req, "existing");
-  r.only_unattached = !param_is_true(req, "force");
+  r.secrets = verb == DIRECTORY_LIST && admin_param_is_true(req, "secrets");
+  r.only_existing = admin_param_is_true(req, "existing");
+  r.only_unattached = !admin_param_is_true(req, "force");
 
   struct admin_reply reply = input_read(req, &r);
   if (!reply.status) reply = request_run(w, &r);
@@ -108,7 +101,7 @@ _waits_ struct admin_reply admin_users(struct worker *w, struct http_request *re
 _waits_ struct admin_reply admin_keys(struct worker *w, struct http_request *req,
                                       const struct s3_identity *key) {
   const struct admin_reply reply = serve(w, req, key, DIRECTORY_KEYS);
-  if (reply.status == 200 && req->method == HTTP_M_GET && param_is_true(req, "last_use"))
+  if (reply.status == 200 && req->method == HTTP_M_GET && admin_param_is_true(req, "last_use"))
     last_use_add(w, reply.doc);
   return reply;
 }

@@ -26,11 +26,7 @@ struct scanned_version {
   struct access_scan *scan;
   unsigned index; /* in the page */
   struct object_version version;
-  struct {
-    struct id128 op_id;
-    char key[OBJECT_KEY_BYTES_MAX + 1];
-  } cursor; /* In hex, this is `next` and `from`. */
-  size_t key_len;
+  struct list_cursor cursor;
 };
 
 struct access_scan {
@@ -38,7 +34,8 @@ struct access_scan {
   struct bucket_info bucket;
   const struct s3_settings *settings;
   uint64_t limit;
-  struct scanned_version from, last;
+  struct list_cursor from;
+  struct scanned_version last;
   struct scanned_version example; /* the first public one, if `found` */
   bool found, truncated;
   unsigned unreadable;
@@ -83,14 +80,14 @@ static json_t *warnings_json(const struct policy *policy) {
 static json_t *example_json(const struct scanned_version *v) {
   char id[S3_VERSION_ID_BYTES];
   s3_version_text(&v->version, id);
-  return json_pack("{s:o, s:s}", "key", admin_text(v->cursor.key), "version", id);
+  return json_pack("{s:o, s:s}", "key", admin_text(v->cursor.at.key), "version", id);
 }
 
 static json_t *report_json(const struct access_scan *scan) {
-  const struct scanned_version *last = &scan->last;
-  char next[2 * sizeof last->cursor] = "";
+  const struct list_cursor *last = &scan->last.cursor;
+  char next[2 * sizeof last->at] = "";
   if (scan->truncated && last->key_len)
-    hex_encode((const uint8_t *)&last->cursor, sizeof last->cursor.op_id + last->key_len, next);
+    hex_encode(&last->at, sizeof last->at.id + last->key_len, next);
   return json_pack("{s:s, s:o, s:o, s:o, s:b, s:i, s:s}", "dialect",
                    dialect_name(scan->bucket.dialect), "warnings",
                    warnings_json(scan->settings->policy), "by", causes_json(scan), "example",
@@ -102,7 +99,7 @@ static _waits_ void version_check(void *arg) {
   const struct scanned_version v = *(struct scanned_version *)arg;
   struct access_scan *scan = v.scan;
   _cleanup_(object_head_free) struct object_head head = {0};
-  const struct slice key = slice_of(v.cursor.key, v.key_len);
+  const struct slice key = slice_of(v.cursor.at.key, v.cursor.key_len);
   const int err = await_version_now(scan->s3, &scan->bucket, key, &v.version, &head);
   if (err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION || err == ERR_DELETE_MARKER) return;
   scan->unreadable += err < 0;
@@ -113,20 +110,18 @@ static _waits_ void version_check(void *arg) {
 }
 
 static _waits_ int page_scan(struct access_scan *scan) {
-  const struct scanned_version *from = &scan->from;
-  _cleanup_(iter_free) struct iter it = {
-      scan->s3->objects,
-      &scan->bucket,
-      .after = slice_of(from->cursor.key, from->key_len),
-      .after_op_id = from->key_len ? &from->cursor.op_id : nullptr,
-      .page_items = (unsigned)scan->limit,
-      .shows_undecided = true};
+  const struct list_cursor *from = &scan->from;
+  _cleanup_(iter_free) struct iter it = {scan->s3->objects,
+                                         &scan->bucket,
+                                         .after = slice_of(from->at.key, from->key_len),
+                                         .after_op_id = from->key_len ? &from->at.id : nullptr,
+                                         .page_items = (unsigned)scan->limit,
+                                         .shows_undecided = true};
   struct fiber_group reads = {0};
   const struct object_version_item *item;
   for (unsigned i = 0; i < scan->limit && !scan->found && (item = iter_next_version(&it)); i++) {
-    scan->last =
-        (struct scanned_version){scan, i, s3_version_of_item(item), {item->op_id}, item->key.len};
-    memcpy(scan->last.cursor.key, item->key.data, item->key.len);
+    scan->last = (struct scanned_version){scan, i, s3_version_of_item(item),
+                                          list_cursor_of(item->key, &item->op_id)};
     if (!item->marker) fiber_spawn(&reads, READS_MAX, version_check, &scan->last);
   }
   fiber_join(&reads);
@@ -135,16 +130,10 @@ static _waits_ int page_scan(struct access_scan *scan) {
 }
 
 static bool params_read(struct access_scan *scan, const struct http_request *req) {
-  char text[2 * (sizeof(struct id128) + OBJECT_KEY_BYTES_MAX) + 1] = "0";
-  size_t len = 0;
-  if (admin_param(req, "versions", (uint8_t *)text, sizeof text, &len) == ERR_INVALID ||
-      value_parse_uint(text, &scan->limit) < 0 || scan->limit > PAGE_VERSIONS_MAX)
-    return false;
-  const int err = admin_param(req, "from", (uint8_t *)text, sizeof text, &len);
-  if (err < 0 || len == 0) return err != ERR_INVALID;
-  if (len / 2 <= sizeof(struct id128)) return false;
-  scan->from.key_len = len / 2 - sizeof(struct id128);
-  return hex_decode(slice_of(text, len), (uint8_t *)&scan->from.cursor, len / 2) == 0;
+  char text[64] = "0";
+  return admin_param(req, "versions", text, sizeof text, nullptr) != ERR_INVALID &&
+         value_parse_uint(text, &scan->limit) == 0 && scan->limit <= PAGE_VERSIONS_MAX &&
+         list_cursor_read(req, &scan->from);
 }
 
 struct buckets_page {

@@ -226,8 +226,7 @@ static const char *obstacle_of(const struct restore *r) {
 
 static int param_number(const struct http_request *req, const char *name, uint64_t *ret_number) {
   char text[24];
-  size_t len;
-  int err = admin_param(req, name, (uint8_t *)text, sizeof text, &len);
+  int err = admin_param(req, name, text, sizeof text, nullptr);
   return err < 0 ? err : value_parse_uint(text, ret_number);
 }
 
@@ -247,21 +246,20 @@ static _waits_ void restore_begin(struct restore *r, const struct cluster_map *m
 
 /* Reads all parameters but the bucket. */
 static bool params_read(struct restore *r, const struct http_request *req) {
-  char hex[2 * OBJECT_KEY_BYTES_MAX + 1], dry[8] = "false";
-  size_t hex_len = 0, len = 0;
+  char dry[8] = "false";
+  r->from.data = r->from_bytes;
   r->prefix.data = r->prefix_bytes;
   /* That is a route of its own, because a host of 0.5.0 would ignore `key` and restore all keys. */
   r->one_key = slice_eq(req->path, SLICE_LIT("/admin/v1/buckets/restore/key"));
-  const bool fine = param_number(req, "at", &r->at_ms) == 0 &&
-                    optional(param_number(req, "began", &r->scope.began_ms)) &&
-                    optional(admin_param(req, r->one_key ? "key" : "prefix", r->prefix_bytes,
-                                         sizeof r->prefix_bytes, &r->prefix.len)) &&
-                    optional(admin_param(req, "from", (uint8_t *)hex, sizeof hex, &hex_len)) &&
-                    optional(admin_param(req, "dry_run", (uint8_t *)dry, sizeof dry, &len));
-  r->from = slice_of(r->from_bytes, hex_len / 2);
+  const bool fine =
+      param_number(req, "at", &r->at_ms) == 0 &&
+      optional(param_number(req, "began", &r->scope.began_ms)) &&
+      optional(admin_param(req, r->one_key ? "key" : "prefix", r->prefix_bytes,
+                           sizeof r->prefix_bytes, &r->prefix.len)) &&
+      optional(admin_param_hex(req, "from", r->from_bytes, sizeof r->from_bytes, &r->from.len)) &&
+      optional(admin_param(req, "dry_run", dry, sizeof dry, nullptr));
   return fine && (r->prefix.len || !r->one_key) && value_parse_bool(dry, &r->scope.dry_run) == 0 &&
-         r->scope.began_ms <= INT64_MAX &&
-         (!hex_len || hex_decode(slice_of(hex, hex_len), r->from_bytes, r->from.len) == 0);
+         r->scope.began_ms <= INT64_MAX;
 }
 
 _waits_ struct admin_reply admin_bucket_restore(struct worker *w, struct http_request *req,

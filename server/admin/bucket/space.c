@@ -14,14 +14,6 @@
 #define PAGE_UPLOADS 100
 #define READS_MAX 8
 
-struct space_cursor {
-  struct {
-    struct id128 id;
-    uint8_t key[OBJECT_KEY_BYTES_MAX];
-  } at; /* In hex, this is `next` and `from`. */
-  size_t key_len;
-};
-
 struct space_sum {
   json_int_t count, bytes;
 };
@@ -29,27 +21,11 @@ struct space_sum {
 struct space_scan {
   struct object_layer *o;
   struct bucket_info bucket;
-  struct space_cursor last;
+  struct list_cursor last;
   struct space_sum current, noncurrent, markers, uploads;
   json_t *folders;
   int err;
 };
-
-static void cursor_set(struct space_cursor *c, struct slice key, const struct id128 *id) {
-  c->at.id = *id;
-  c->key_len = key.len;
-  memcpy(c->at.key, key.data, key.len);
-}
-
-static bool cursor_parse(const struct http_request *req, struct space_cursor *c) {
-  char text[2 * sizeof c->at + 1];
-  size_t len = 0;
-  const int err = admin_param(req, "from", (uint8_t *)text, sizeof text, &len);
-  if (err < 0 || len == 0) return err != ERR_INVALID;
-  if (len / 2 <= sizeof c->at.id) return false;
-  c->key_len = len / 2 - sizeof c->at.id;
-  return hex_decode(slice_of(text, len), (uint8_t *)&c->at, len / 2) == 0;
-}
 
 /* Adds a version to its folder, which is its key up to the first slash after the prefix. */
 static void folder_add(json_t *folders, size_t prefix_len, const struct object_version_item *item) {
@@ -77,13 +53,13 @@ static _waits_ void versions_add(struct space_scan *scan, struct iter *it) {
     sum->count++;
     sum->bytes += (json_int_t)item->size;
     folder_add(scan->folders, it->prefix.len, item);
-    cursor_set(&scan->last, item->key, &item->op_id);
+    scan->last = list_cursor_of(item->key, &item->op_id);
   }
 }
 
 static _waits_ void upload_add(void *arg) {
   struct space_scan *scan = arg;
-  const struct space_cursor c = scan->last;
+  const struct list_cursor c = scan->last;
   _cleanup_(part_list_free) struct part_list list = {0};
   const int err =
       await_upload_parts(scan->o, &scan->bucket, slice_of(c.at.key, c.key_len), &c.at.id, &list);
@@ -96,7 +72,7 @@ static _waits_ void uploads_add(struct space_scan *scan, struct iter *it) {
   struct fiber_group reads = {0};
   const struct upload_item *item;
   for (unsigned i = 0; i < PAGE_UPLOADS && !scan->err && (item = iter_next_upload(it)); i++) {
-    cursor_set(&scan->last, item->key, &item->upload);
+    scan->last = list_cursor_of(item->key, &item->upload);
     fiber_spawn(&reads, READS_MAX, upload_add, scan);
   }
   fiber_join(&reads);
@@ -109,14 +85,14 @@ static json_t *sum_json(struct space_sum sum) {
 _waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_request *req,
                                               const struct s3_identity *key) {
   char name[S3_BUCKET_NAME_MAX + 1];
-  struct space_cursor from = {0};
+  struct list_cursor from = {0};
   json_auto_t *folders = alloc_checked(json_array());
   struct space_scan scan = {&w->objects, .folders = folders};
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX + 1];
   struct slice prefix = {prefix_bytes};
   const bool uploads = admin_param_is_true(req, "uploads");
   int err = admin_param(req, "prefix", prefix_bytes, sizeof prefix_bytes, &prefix.len);
-  if (admin_param_text(req, "bucket", name, sizeof name) < 0 || !cursor_parse(req, &from) ||
+  if (admin_param_text(req, "bucket", name, sizeof name) < 0 || !list_cursor_read(req, &from) ||
       (err < 0 && err != ERR_NOT_FOUND))
     return admin_message(400,
                          "the parameters are bucket, and optionally prefix, uploads=true and from "
@@ -141,7 +117,7 @@ _waits_ struct admin_reply admin_bucket_space(struct worker *w, struct http_requ
   if (it.err < 0 || scan.err < 0) return admin_bucket_failure(it.err < 0 ? it.err : scan.err);
   char next[2 * sizeof from.at + 1] = "";
   if (iter_may_have_more(&it))
-    hex_encode((const uint8_t *)&scan.last.at, sizeof from.at.id + scan.last.key_len, next);
+    hex_encode(&scan.last.at, sizeof from.at.id + scan.last.key_len, next);
   json_t *sums =
       uploads ? json_pack("{s:o}", "uploads", sum_json(scan.uploads))
               : json_pack("{s:o, s:o, s:o}", "current", sum_json(scan.current), "noncurrent",

@@ -76,6 +76,5 @@ _waits_ struct admin_reply admin_catalog_apply(struct worker *w, struct http_req
 
 _waits_ struct admin_reply admin_catalog_job(struct worker *w, struct http_request *req) {
   char id[ID128_HEX_LEN + 1];
-  size_t len;
-  return job_await(w, req, admin_param(req, "id", (uint8_t *)id, sizeof id, &len) == 0 ? id : "");
+  return job_await(w, req, admin_param(req, "id", id, sizeof id, nullptr) == 0 ? id : "");
 }

@@ -65,13 +65,12 @@ static _waits_ int lost_note(struct lost_scan *scan, const struct bucket_info *b
 }
 
 static bool position_read(const struct http_request *req, struct scan_position *at) {
-  uint8_t from[LOST_NEXT_BYTES_MAX], hex[2 * sizeof from + 1];
-  size_t len;
-  const int err = admin_param(req, "from", hex, sizeof hex, &len);
-  if (err < 0) return err == ERR_NOT_FOUND;
-  if (len < 6 || hex_decode(slice_of(hex, len), from, len / 2) < 0) return false;
+  uint8_t from[LOST_NEXT_BYTES_MAX];
+  size_t len = 0;
+  const int err = admin_param_hex(req, "from", from, sizeof from, &len);
+  if (len < 3) return err == ERR_NOT_FOUND;
   *at = (struct scan_position){from[0], load_be16(from + 1)};
-  scan_position_set_cursor(at, slice_of(from + 3, len / 2 - 3));
+  scan_position_set_cursor(at, slice_of(from + 3, len - 3));
   return true;
 }
 

@@ -53,8 +53,7 @@ static struct admin_reply names_read(const struct http_request *req, char bucket
 /* Returns whether the parameter is true, false or absent. In the last case *ret stays. */
 static bool flag_read(const struct http_request *req, const char *name, bool *ret) {
   char text[sizeof "false"];
-  size_t len;
-  const int err = admin_param(req, name, (uint8_t *)text, sizeof text, &len);
+  const int err = admin_param(req, name, text, sizeof text, nullptr);
   if (err < 0) return err == ERR_NOT_FOUND;
   *ret = strcmp(text, "true") == 0;
   return *ret || strcmp(text, "false") == 0;
@@ -171,10 +170,9 @@ static _waits_ struct admin_reply prefix_read(struct worker *w, const struct htt
                                               char prefix[BACKUP_PREFIX_BYTES_MAX + 1]) {
   json_auto_t *plans = nullptr;
   char sample[NAME_BYTES];
-  size_t len;
   int err = backup_plans_read(&w->objects, &plans);
   if (err < 0) return admin_error(503, err);
-  err = admin_param(req, "bucket_prefix", (uint8_t *)prefix, BACKUP_PREFIX_BYTES_MAX + 1, &len);
+  err = admin_param(req, "bucket_prefix", prefix, BACKUP_PREFIX_BYTES_MAX + 1, nullptr);
   if (err < 0)
     snprintf(prefix, BACKUP_PREFIX_BYTES_MAX + 1, "%s",
              text_of(json_object_get(plans, remote), "bucket_prefix"));
@@ -364,8 +362,7 @@ _waits_ struct admin_reply admin_replication_verify(struct worker *w, struct htt
 
 struct admin_reply admin_replication_job(struct worker *w, struct http_request *req) {
   char id[ID128_HEX_LEN + 1];
-  size_t len;
-  const bool named = admin_param(req, "job", (uint8_t *)id, sizeof id, &len) == 0;
+  const bool named = admin_param(req, "job", id, sizeof id, nullptr) == 0;
   json_t *doc = named && w->replicator ? verify_poll(w->replicator, id) : nullptr;
   return doc ? admin_json(200, doc)
              : admin_message(404,
@@ -392,15 +389,14 @@ _waits_ struct admin_reply admin_replication_failed(struct worker *w, struct htt
   size_t len = 0;
   const struct admin_reply reply = names_read(req, bucket, &to);
   if (reply.status) return reply;
-  int err = admin_param(req, "after", (uint8_t *)marker, sizeof marker, &len);
-  if (err == 0) err = hex_decode(slice_of(marker, len), after, len / 2);
+  int err = admin_param_hex(req, "after", after, sizeof after, &len);
   if (err < 0 && err != ERR_NOT_FOUND)
     return admin_message(400,
                          "the parameter after must be the `next` value of an earlier response");
   err = w->replicator ? report_find(w->replicator, bucket, to.name, &t) : ERR_NOT_FOUND;
   if (err == 0)
-    err = rows_read_page(&w->objects, &t.record->failed.rows, slice_of(after, len / 2), PAGE_KEYS,
-                         &page);
+    err =
+        rows_read_page(&w->objects, &t.record->failed.rows, slice_of(after, len), PAGE_KEYS, &page);
   if (err < 0) return target_error(err, bucket, to.name);
   if (page.more)
     hex_encode(page.items[page.count - 1].key.data, page.items[page.count - 1].key.len, marker);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/hex.h"
 #include "config/base/invariant.h"
 #include "server/http/query.h"
 #include "server/xml/write.h"
@@ -83,23 +84,33 @@ json_t *admin_words(const char *fmt, ...) {
   return admin_text(text);
 }
 
-int admin_param(const struct http_request *req, const char *name, uint8_t *out, size_t cap,
+int admin_param(const struct http_request *req, const char *name, void *out, size_t cap,
                 size_t *ret_len) {
   struct slice left = req->query, found, value;
   while (http_query_next(&left, &found, &value)) {
     if (!value.data || !slice_eq(found, slice_str(name))) continue;
     int len = http_percent_decode(value, out, cap - 1);
     if (len < 0) return ERR_INVALID;
-    out[len] = 0;
-    *ret_len = (size_t)len;
+    ((char *)out)[len] = 0;
+    if (ret_len) *ret_len = (size_t)len;
     return 0;
   }
   return ERR_NOT_FOUND;
 }
 
+int admin_param_hex(const struct http_request *req, const char *name, void *out, size_t cap,
+                    size_t *ret_len) {
+  _cleanup_free_ char *hex = xcalloc(2 * cap + 1, 1);
+  size_t len = 0;
+  int err = admin_param(req, name, hex, 2 * cap + 1, &len);
+  if (err == 0) err = hex_decode(slice_of(hex, len), out, len / 2);
+  if (err == 0) *ret_len = len / 2;
+  return err;
+}
+
 int admin_param_text(const struct http_request *req, const char *name, char *out, size_t cap) {
   size_t len = 0;
-  int err = admin_param(req, name, (uint8_t *)out, cap, &len);
+  int err = admin_param(req, name, out, cap, &len);
   if (err == 0 && strlen(out) != len) err = ERR_INVALID;
   if (err < 0) out[0] = 0;
   return err;

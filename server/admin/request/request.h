@@ -42,9 +42,12 @@ void admin_body_free(struct slice *body);
 json_t *admin_text(const char *text);
 json_t *admin_words(const char *fmt, ...) _printf_(1, 2);
 /* Decodes a query parameter into `out`, with a NUL after it. Returns ERR_NOT_FOUND if the request
- * lacks it, and ERR_INVALID if it is malformed or too long. */
-_must_check_ int admin_param(const struct http_request *req, const char *name, uint8_t *out,
+ * lacks it, and ERR_INVALID if it is malformed or too long. `ret_len` may be NULL. */
+_must_check_ int admin_param(const struct http_request *req, const char *name, void *out,
                              size_t cap, size_t *ret_len);
+/* The same for up to `cap` bytes that are given in hex. They get no NUL. */
+_must_check_ int admin_param_hex(const struct http_request *req, const char *name, void *out,
+                                 size_t cap, size_t *ret_len);
 /* The same for a text. `out` is empty after an error, and a NUL in the value is ERR_INVALID. */
 int admin_param_text(const struct http_request *req, const char *name, char *out, size_t cap);
 bool admin_param_is_true(const struct http_request *req, const char *name);
