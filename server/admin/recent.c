@@ -42,7 +42,7 @@ _waits_ struct admin_reply admin_traffic(struct worker *w, struct http_request *
   const json_int_t end_ms = (json_int_t)realtime_ms();
   const uint32_t span_ms = (scale->points - 1) * scale->step_ms +
                            traffic_request(w->host->traffic, monotonic_ms(), range, &request);
-  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request);
+  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request, nullptr);
   _cleanup_free_ struct traffic_point *points = xcalloc(scale->points, sizeof *points);
   for (struct host_answer *a = b->hosts; a < b->hosts + b->count; a++)
     if (a->err == 0) a->err = traffic_merge(a->bytes, range, points);
@@ -90,7 +90,7 @@ static json_t *warning_json(const struct warning *w) {
 
 _waits_ struct admin_reply admin_warnings(struct worker *w, struct http_request *req) {
   _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_WARNINGS);
-  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request);
+  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request, nullptr);
   _cleanup_free_ struct warning *all = xcalloc(b->count, LOG_WARNINGS_MAX * sizeof *all);
   size_t count = 0;
   for (unsigned h = 0; h < b->count; h++) count += warnings_read(&b->hosts[h], all + count);

@@ -55,7 +55,7 @@ _waits_ struct admin_reply admin_trace(struct worker *w, struct http_request *re
   if (fault) return admin_message(400, "%s", fault);
   _cleanup_(byte_writer_free) struct byte_writer request = poll_of(w, req, OBSERVE_TRACE);
   _cleanup_(byte_writer_free) struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request);
+  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request, nullptr);
   bool opened = false;
   put_bytes(&out, SLICE_LIT("{\"hosts\":["));
   for (unsigned h = 0; h < b->count; h++) {
@@ -96,7 +96,7 @@ _waits_ struct admin_reply admin_history(struct worker *w, struct http_request *
     if (wanted[h] && host->gone) page_put(&out, w, h, "removed", SLICE_LIT(""));
   }
   for (bool waits = true, is_late = false; waits;) {
-    _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send_to(w, &request, wanted);
+    _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request, wanted);
     waits = false;
     for (const struct host_answer *a = b->hosts; a < b->hosts + b->count; a++) {
       waits |= wanted[a->index] = a->err == 0 && !a->bytes.len && !is_late;

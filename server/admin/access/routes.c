@@ -80,7 +80,7 @@ static _waits_ struct admin_reply serve(struct worker *w, struct http_request *r
 /* Asks all hosts when each of the listed keys was last used. */
 static _waits_ void last_use_add(struct worker *w, json_t *doc) {
   _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_LAST_USE);
-  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request);
+  _cleanup_(broadcast_freep) struct broadcast *b = broadcast_send(w, &request, nullptr);
   json_auto_t *times = json_object();
   json_t *missing = json_array(), *key;
   uint64_t since_ms = 0;

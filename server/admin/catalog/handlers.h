@@ -5,6 +5,6 @@
 #include "server/admin/request/gate.h"
 
 admin_handler_fn admin_catalog_export, admin_catalog_plan, admin_catalog_apply, admin_catalog_job;
-admin_handler_fn admin_imports_read, admin_imports_write;
+admin_handler_fn admin_imports;
 
 #endif

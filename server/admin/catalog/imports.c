@@ -81,8 +81,8 @@ static bool batch_is_valid(json_t *asked) {
   return json_is_object(asked) && json_object_size(asked) <= RECORDS_MAX;
 }
 
-static _waits_ struct admin_reply batch_run(struct worker *w, struct http_request *req,
-                                            fiber_fn *fn) {
+_waits_ struct admin_reply admin_imports(struct worker *w, struct http_request *req) {
+  fiber_fn *fn = req->method == HTTP_M_PUT ? record_write : record_read;
   _cleanup_(admin_body_free) struct slice body = {0};
   json_auto_t *asked = nullptr, *answer = json_object();
   if (admin_body_read(req, ADMIN_BODY_BYTES_MAX, &body) >= 0)
@@ -97,12 +97,4 @@ static _waits_ struct admin_reply batch_run(struct worker *w, struct http_reques
   }
   fiber_join(&fibers);
   return b.err < 0 ? admin_error(503, b.err) : admin_json(200, TAKE(answer));
-}
-
-_waits_ struct admin_reply admin_imports_read(struct worker *w, struct http_request *req) {
-  return batch_run(w, req, record_read);
-}
-
-_waits_ struct admin_reply admin_imports_write(struct worker *w, struct http_request *req) {
-  return batch_run(w, req, record_write);
 }

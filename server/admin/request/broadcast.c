@@ -34,8 +34,8 @@ static void host_ask(struct worker *w, unsigned host, const struct byte_writer *
     fiber_done(&a->wait, ERR_PEER_DOWN);
 }
 
-_waits_ struct broadcast *broadcast_send_to(struct worker *w, const struct byte_writer *request,
-                                            const bool wanted[MAP_HOSTS_MAX]) {
+_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request,
+                                         const bool wanted[MAP_HOSTS_MAX]) {
   const struct cluster_map *map = w->objects.map;
   struct broadcast *b = xcalloc(1, sizeof *b + map->host_count * sizeof *b->hosts);
   for (unsigned h = 0; h < map->host_count; h++)
@@ -47,10 +47,6 @@ _waits_ struct broadcast *broadcast_send_to(struct worker *w, const struct byte_
     a->bytes = a->err == 0 && a->reply.len ? slice_of(a->reply.data, a->reply.len) : SLICE_LIT("");
   }
   return b;
-}
-
-_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request) {
-  return broadcast_send_to(w, request, nullptr);
 }
 
 void broadcast_freep(struct broadcast **b) {
@@ -74,7 +70,7 @@ _waits_ int admin_damage_announce(struct worker *w) {
   if (err < 0) return err;
   _cleanup_(byte_writer_free) struct byte_writer request = broadcast_request(OBSERVE_DAMAGE);
   put_u16(&request, (uint16_t)w->objects.map->self);
-  struct broadcast *answers = broadcast_send(w, &request);
+  struct broadcast *answers = broadcast_send(w, &request, nullptr);
   broadcast_freep(&answers);
   return 0;
 }

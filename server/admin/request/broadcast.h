@@ -20,11 +20,10 @@ struct broadcast {
 
 /* Returns an empty request, to which the caller adds the topic's parameters. */
 struct byte_writer broadcast_request(enum observe_topic topic);
-/* Waits until every host has answered or timed out. */
-_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request);
-/* Does the same for the hosts whose index in the map is set in `wanted`; NULL means all. */
-_waits_ struct broadcast *broadcast_send_to(struct worker *w, const struct byte_writer *request,
-                                            const bool wanted[MAP_HOSTS_MAX]);
+/* Waits until every host has answered or timed out. It asks those whose index in the map is set in
+ * `wanted`, or with NULL all. */
+_waits_ struct broadcast *broadcast_send(struct worker *w, const struct byte_writer *request,
+                                         const bool wanted[MAP_HOSTS_MAX]);
 void broadcast_freep(struct broadcast **b);
 /* Returns the `state` that the admin API shows for a host's error. */
 const char *broadcast_failure(int err);
