@@ -47,10 +47,9 @@ static void print_pool(FILE *f, const struct cluster_map *map, const struct map_
 }
 
 static json_t *topology_json(const struct config *own, const struct moves *m) {
-  char *text = nullptr;
+  _cleanup_free_ char *text = nullptr;
   size_t len = 0;
-  FILE *f = open_memstream(&text, &len);
-  if (!f) return nullptr;
+  FILE *f = alloc_checked(open_memstream(&text, &len));
   fprintf(f, "cluster: {name: '%s'", m->map->name);
   if (partition_count != PARTITIONS_USUAL) fprintf(f, ", partitions: %u", partition_count);
   fprintf(f, "%s}\ndefault_pool: '%s'\npools:\n",
@@ -61,9 +60,7 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
     if (!pool_is_removed(m->map, i)) print_pool(f, m->map, &m->map->pools[i]);
   fputs("hosts:\n", f);
   for (unsigned h = 0; h < m->map->host_count; h++) print_host(f, m, h);
-  json_t *doc = fclose(f) == 0 ? json_string(text) : nullptr;
-  free(text);
-  return doc;
+  return fclose(f) == 0 ? json_string(text) : nullptr;
 }
 
 /* ---- where clients reach S3 ---- */

@@ -95,10 +95,9 @@ _waits_ struct admin_reply admin_lost_accept(struct worker *w, struct http_reque
 static json_t *lines_of(struct slice text) {
   if (!text.len) return nullptr;
   json_t *lines = json_array();
-  char *copy = strndup((const char *)text.data, text.len);
+  _cleanup_free_ char *copy = xmemdup(text.data, text.len);
   for (char *rest = copy; rest && *rest;)
     json_array_append_new(lines, admin_text(strsep(&rest, "\n")));
-  free(copy);
   return lines;
 }
 

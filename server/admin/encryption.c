@@ -39,10 +39,8 @@ static json_t *key_json(const struct key_keeper *k, const struct key_entry *e) {
 
 static void key_append(const struct key_keeper *k, json_t *keys, const char *name,
                        struct key_fingerprint fingerprint) {
-  for (size_t i = 0; i < json_array_size(keys); i++) {
-    const json_t *listed = json_object_get(json_array_get(keys, i), "fingerprint");
-    if (strcmp(json_string_value(listed), fingerprint.hex) == 0) return;
-  }
+  for (size_t i = 0; i < json_array_size(keys); i++)
+    if (strcmp(text_of(json_array_get(keys, i), "fingerprint"), fingerprint.hex) == 0) return;
   const struct key_entry *recorded = known_keys_find(&k->record, fingerprint.hex, nullptr);
   struct key_entry e = recorded ? *recorded : (struct key_entry){.fingerprint = fingerprint};
   snprintf(e.name, sizeof e.name, "%s", name);

@@ -69,21 +69,17 @@ static void put_without_urls(struct byte_writer *out, char *yaml) {
 
 static json_t *support_settings(const struct config *config) {
   _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = ADMIN_ANSWER_BYTES_MAX};
-  char *text = nullptr;
+  _cleanup_free_ char *text = nullptr;
   size_t len;
-  FILE *f = open_memstream(&text, &len);
-  if (!f) return nullptr;
+  FILE *f = alloc_checked(open_memstream(&text, &len));
   config_print(config, f);
   if (fclose(f) == 0) put_without_urls(&utf8, text);
-  free(text);
   return utf8.failed ? nullptr : json_stringn((const char *)utf8.data, utf8.len);
 }
 
 static json_t *support_log(void) {
-  char *text = malloc(LOG_RECENT_BYTES);
-  json_t *string = text ? json_stringn(text, log_recent(text)) : nullptr;
-  free(text);
-  return string;
+  _cleanup_free_ char *text = xcalloc(LOG_RECENT_BYTES, 1);
+  return json_stringn(text, log_recent(text));
 }
 
 static _waits_ json_t *support_metrics(struct worker *w) {

@@ -28,11 +28,6 @@ static _waits_ struct admin_reply ready_for_room(struct worker *w) {
   return admin_message(200, "ready");
 }
 
-/* Without memory for the words, the obstacle must still count. */
-static json_t *obstacle_of(json_t *words) {
-  return words ? words : json_null();
-}
-
 static _waits_ struct admin_reply ready_for_stop(struct worker *w) {
   json_t *words;
   const enum stop_answer answer = admin_check_stop(w, &words);
@@ -51,7 +46,7 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
     const struct map_pool *pool = &map->pools[i];
     unsigned needed = for_write ? pool->w : MAX(pool->d, pool->r), up = admin_pool_up(w, i);
     if (up >= needed) continue;
-    return obstacle_of(
+    return alloc_checked(
         admin_words("pool %s: %u drives of its worst partition are reachable, %u are needed",
                     pool->name, up, needed));
   }
@@ -73,11 +68,11 @@ _waits_ struct admin_reply admin_ready(struct worker *w, struct http_request *re
   if (for_stop) return ready_for_stop(w);
   json_t *obstacle = admin_quorum_obstacle(w, for_write);
   if (!obstacle && admin_is_starting(w))
-    obstacle = obstacle_of(admin_text(
+    obstacle = alloc_checked(admin_text(
         users_are_outdated(w->users) ? "the host is catching up with the cluster's configuration"
                                      : "the host is applying server.catalog_file"));
   if (!obstacle && !fd_admits_clients())
-    obstacle = obstacle_of(admin_words("the host has no file descriptor for another client"));
+    obstacle = alloc_checked(admin_words("the host has no file descriptor for another client"));
   if (obstacle) http_header_add(req, "Retry-After", "1");
   if (obstacle) return admin_json(503, json_pack("{s:o}", "error", obstacle));
   return for_write ? ready_for_room(w) : admin_message(200, "ready");

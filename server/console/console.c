@@ -121,27 +121,21 @@ static const char *console_neighbour(const struct cluster_map *map, const char *
   return nullptr;
 }
 
-int console_new(const struct config *config, const struct cluster_map *map,
-                struct host_console **ret_console) {
+struct host_console *console_new(const struct config *config, const struct cluster_map *map) {
   const char *address = config->server.console_listen;
   const bool optional = strcmp(address, CONFIG_CONSOLE_LISTEN) == 0;
   const char *neighbour = optional ? console_neighbour(map, address) : nullptr;
   if (neighbour)
     log_warn("server", "no console: host %s may need %s; set server.console_listen to another port",
              neighbour, address);
-  if (neighbour || strcmp(address, "off") == 0) {
-    *ret_console = nullptr;
-    return 0;
-  }
-  struct console *c = calloc(1, sizeof *c);
-  if (!c) return -ENOMEM;
+  if (neighbour || strcmp(address, "off") == 0) return nullptr;
+  struct console *c = xcalloc(1, sizeof *c);
   uint8_t hash[SHA256_LEN];
   hmac_sha256(slice_str(map->hosts[map->self].id), slice_str(address), hash);
   snprintf(c->cookie_name, sizeof c->cookie_name, S3_CONSOLE_COOKIE "%08x", load_be32(hash));
   c->config = config;
   c->port = (struct host_console){address, optional, console_handler};
-  *ret_console = &c->port;
-  return 0;
+  return &c->port;
 }
 
 void console_free(struct host_console *console) {

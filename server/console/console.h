@@ -20,9 +20,8 @@
 
 #include "server/host/host.h"
 
-/* Sets *ret_console to NULL if this host is to serve none. */
-_must_check_ int console_new(const struct config *config, const struct cluster_map *map,
-                             struct host_console **ret_console);
+/* Returns NULL if this host is to serve none. */
+struct host_console *console_new(const struct config *config, const struct cluster_map *map);
 /* The host must have stopped. NULL is allowed. */
 void console_free(struct host_console *console);
 

@@ -276,7 +276,7 @@ static int server_start(struct server *server) {
   struct move *m = &server->move;
   if (server_claim_ports(m->config, m->map->host_count > 1 || m->config->cluster.managed) < 0)
     return CMD_REFUSED;
-  if (console_new(m->config, m->map, &server->console) < 0) return CMD_FAILED;
+  server->console = console_new(m->config, m->map);
   const struct host_console *console = server->console;
   if (console && console->optional && listen_claim(console->address, false) < 0)
     log_debug("server", "cannot claim %s for the console yet", console->address);
