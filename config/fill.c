@@ -167,16 +167,19 @@ static int fill_text(struct raw *raw, const struct field *f, const struct place 
   return fault ? refuse_value(raw, f, p, text, fault) : 0;
 }
 
-static int fill_switch(struct raw *raw, const struct field *f, const struct place *p,
-                       const char *text, enum config_switch *at) {
-  bool on;
-  if (strcasecmp(text, "auto") == 0)
-    *at = CONFIG_AUTO;
-  else if (value_parse_bool(text, &on) == 0)
-    *at = on ? CONFIG_ON : CONFIG_OFF;
-  else
-    return refuse_value(raw, f, p, text, "is not one of the choices");
-  return 0;
+static int fill_choice(struct raw *raw, const struct field *f, const struct place *p,
+                       const char *text, void *at) {
+  bool on = false;
+  int err = 0;
+  if (f->type == FIELD_BOOL)
+    err = value_parse_bool(text, at);
+  else if (f->type == FIELD_DIALECT)
+    err = dialect_parse(slice_str(text), at);
+  else if (strcasecmp(text, "auto") == 0)
+    *(enum config_switch *)at = CONFIG_AUTO;
+  else if ((err = value_parse_bool(text, &on)) == 0)
+    *(enum config_switch *)at = on ? CONFIG_ON : CONFIG_OFF;
+  return err < 0 ? refuse_value(raw, f, p, text, "is not one of the choices") : 0;
 }
 
 static int fill_level(struct raw *raw, const struct field *f, const struct place *p,
@@ -195,15 +198,9 @@ static int fill_field(struct raw *raw, const struct field *f, const struct place
     case FIELD_SECRET_FILE:
       return 0; /* the callers handle these types */
     case FIELD_BOOL:
-      return value_parse_bool(text, at) < 0
-                 ? refuse_value(raw, f, p, text, "is not one of the choices")
-                 : 0;
     case FIELD_DIALECT:
-      return dialect_parse(slice_str(text), at) < 0
-                 ? refuse_value(raw, f, p, text, "is not one of the choices")
-                 : 0;
     case FIELD_SWITCH:
-      return fill_switch(raw, f, p, text, at);
+      return fill_choice(raw, f, p, text, at);
     case FIELD_NETWORKS:
       return networks_parse(raw, f, p, text, at);
     case FIELD_LEVEL:
