@@ -15,15 +15,15 @@ struct heal_list {
   json_t *entries; /* "bucket uuid hex/key hex" -> entry */
 };
 
-/* Returns NULL unless the uuid, in hex, is a space in some instance of a known bucket. */
+/* Returns "" unless the uuid, in hex, is a space in some instance of a known bucket. */
 static const char *heal_bucket_name(const json_t *names, const char *hex) {
   char identity[ID128_HEX_LEN + 1];
   struct id128 uuid;
-  if (!hex || hex_decode(slice_str(hex), uuid.bytes, sizeof uuid) < 0 || !space_is_of_bucket(&uuid))
-    return nullptr;
+  if (hex_decode(slice_str(hex), uuid.bytes, sizeof uuid) < 0 || !space_is_of_bucket(&uuid))
+    return "";
   uuid = bucket_identity(&uuid);
   id128_hex(&uuid, identity);
-  return json_string_value(json_object_get(names, identity));
+  return text_of(names, identity);
 }
 
 static json_t *heal_entry_new(const struct object_layer *o, const struct peer_key_entry *e,
@@ -43,8 +43,7 @@ static void heal_entry_slots(const struct object_layer *o, const struct peer_key
     bool known = false;
     if (!(e->missing & 1u << i)) continue;
     for (size_t j = 0; j < json_array_size(slots); j++)
-      known |=
-          json_integer_value(json_object_get(json_array_get(slots, j), "slot")) == (json_int_t)i;
+      known |= number_of(json_array_get(slots, j), "slot") == i;
     if (!known)
       json_array_append_new(slots, json_pack("{s:i, s:o}", "slot", (int)i, "drive",
                                              admin_text(o->map->drives[drives[i]].name)));
@@ -67,7 +66,7 @@ static void heal_entry(void *arg, const struct peer_key_entry *e) {
   snprintf(ver, sizeof ver, "%016llx-%016llx", (unsigned long long)e->ver.hlc,
            (unsigned long long)e->ver.nonce);
   json_t *entry = json_object_get(list->entries, id);
-  int newer = entry ? strcmp(ver, json_string_value(json_object_get(entry, "version"))) : 1;
+  int newer = entry ? strcmp(ver, text_of(entry, "version")) : 1;
   if (newer < 0) return;
   if (newer > 0) {
     entry = heal_entry_new(o, e, uuid, hex, ver);
@@ -90,9 +89,8 @@ static _waits_ json_t *heal_entries_named(struct object_layer *o, json_t *entrie
   json_t *list = json_array(), *entry;
   const char *id;
   json_object_foreach(entries, id, entry) {
-    const char *uuid = json_string_value(json_object_get(entry, "bucket_uuid"));
-    const char *name = heal_bucket_name(names, uuid);
-    json_object_set_new(entry, "bucket", json_string(name ? name : ""));
+    const char *name = heal_bucket_name(names, text_of(entry, "bucket_uuid"));
+    json_object_set_new(entry, "bucket", json_string(name));
     json_array_append(list, entry);
   }
   return list;

@@ -519,8 +519,7 @@ void catalog_problems_place(json_t *problems, const json_t *lines) {
     char where[CATALOG_WORDS_BYTES], *dot;
     snprintf(where, sizeof where, "%s", text_of(problem, "where"));
     while (!json_object_get(lines, where) && (dot = strrchr(where, '.'))) *dot = 0;
-    json_object_set_new(problem, "line",
-                        json_integer(json_integer_value(json_object_get(lines, where))));
+    json_object_set_new(problem, "line", json_integer(number_of(lines, where)));
   }
 }
 

@@ -56,8 +56,8 @@ int catalog_revoked_add_orphan(struct catalog_stored *s, const char *access_key,
                                const json_t *key) {
   char name[PAIR_NAME_BYTES], id[PAIR_NAME_BYTES];
   tombstone_pair_name(access_key, text_of(key, "secret_key"), name);
-  json_auto_t *origin = catalog_words("%s %lld", text_of(key, "canonical_id"),
-                                      json_integer_value(json_object_get(key, "created")));
+  json_auto_t *origin =
+      catalog_words("%s %lld", text_of(key, "canonical_id"), number_of(key, "created"));
   if (!origin) return -ENOMEM;
   tombstone_pair_name(access_key, json_string_value(origin), id);
   const int err = entry_add(s, name, "secret");

@@ -38,8 +38,7 @@ static char *record_merge(struct slice old, json_t *changes) {
   json_t *value;
   if (!record) record = json_object();
   json_object_foreach(changes, member, value) {
-    const json_int_t was = json_integer_value(json_object_get(record, member));
-    if (json_is_integer(value) && json_integer_value(value) < was) continue;
+    if (json_is_integer(value) && json_integer_value(value) < number_of(record, member)) continue;
     if (json_is_null(value))
       json_object_del(record, member);
     else if (json_object_set(record, member, value) < 0)
