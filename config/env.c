@@ -7,7 +7,6 @@
  * must not be ignored. Others are left alone: test harnesses set their own, and so does Kubernetes
  * (service_link.h). */
 #include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
