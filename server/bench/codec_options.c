@@ -97,10 +97,8 @@ static void options_defaults(struct bench_codec_options *o) {
     return;
   }
   if (o->sizes.count == 0 && o->quick) o->sizes = (struct bench_numbers){{4 << 10, 1 << 20}, 2};
-  for (uint64_t size = 4 << 10; o->sizes.count < BENCH_LIST_MAX && size <= 64 << 20; size *= 4) {
-    if (o->quick || (o->sizes.count && o->sizes.at[o->sizes.count - 1] >= size)) break;
-    o->sizes.at[o->sizes.count++] = size;
-  }
+  if (o->sizes.count == 0)
+    for (uint64_t size = 4 << 10; size <= 64 << 20; size *= 4) o->sizes.at[o->sizes.count++] = size;
   if (o->threads.count == 0) {
     o->threads = (struct bench_numbers){{1}, 1};
     if (cores > 1 && !o->quick) o->threads.at[o->threads.count++] = cores;

@@ -91,6 +91,14 @@ Test(bench_options, the_grid_has_five_rounds_and_every_plugin) {
   cr_assert_eq(o.sizes.at[o.sizes.count - 1], 64 << 20);
 }
 
+Test(bench_options, the_grid_runs_only_the_sizes_that_are_given) {
+  struct bench_codec_options o;
+  char why[BENCH_WHY_BYTES] = "";
+  cr_assert_eq(codec_options("--grid --size 1024", &o, why), 0, "%s", why);
+  cr_assert_eq(o.sizes.count, 1);
+  cr_assert_eq(o.sizes.at[0], 1024);
+}
+
 static const struct {
   const char *line, *words;
 } codec_refused[] = {
