@@ -214,21 +214,18 @@ int bench_cell_run(struct bench_bed *bed, const struct bench_cell *cell,
                    unsigned *ret_count, char why[BENCH_WHY_BYTES]) {
   struct sample samples[BENCH_PLUGINS_MAX];
   unsigned used = 0;
-  int err = ERR_INVALID;
-  for (unsigned i = 0; i < count && used < BENCH_PLUGINS_MAX; i++) {
+  int err = 0, open_err = ERR_INVALID;
+  for (unsigned i = 0; i < count && used < BENCH_PLUGINS_MAX && err == 0; i++) {
     struct sample *s = &samples[used];
     *s = (struct sample){.cell = cell, .plugin = plugins[i]};
-    err = plugin_open(plugins[i], cell, &s->self, why);
-    if (err < 0) continue;
+    open_err = plugin_open(plugins[i], cell, &s->self, why);
+    if (open_err < 0) continue;
     s->unit = plugins[i]->unit(&cell->shape);
     ret_figures[used] = (struct bench_figures){.plugin = plugins[i], .iterations = iterations};
     if (iterations == 0) err = cell_iterations(bed, s, sample_ns, &ret_figures[used].iterations);
-    s->iterations = ret_figures[used].iterations;
-    used++;
-    if (err < 0) break;
+    s->iterations = ret_figures[used++].iterations;
   }
-  if (used > 0 && err < 0 && samples[used - 1].iterations == 0) goto out;
-  err = used > 0 ? 0 : err;
+  if (used == 0) return open_err;
   for (unsigned round = 0; round < rounds && err == 0 && !bench_stop; round++) {
     for (unsigned turn = 0; turn < used && err == 0; turn++) {
       unsigned i = (turn + round) % used;
@@ -238,7 +235,6 @@ int bench_cell_run(struct bench_bed *bed, const struct bench_cell *cell,
       samples[i].first += samples[i].iterations;
     }
   }
-out:
   for (unsigned i = 0; i < used; i++) samples[i].plugin->close(samples[i].self);
   if (err == 0) *ret_count = used;
   return err;

@@ -155,10 +155,10 @@ void bench_row_head(bool decode, bool grid);
 void bench_rows_add(const struct bench_cell *cell, const struct bench_figures *figures,
                     unsigned count, bool grid, json_t *cells);
 
-/* Each adds to `doc` and prints; 0 or the command's exit status. */
+/* Each adds to `doc` and prints. A result is the command's exit status. */
+void bench_codec_crc(const struct bench_codec_options *o, json_t *doc);
+void bench_codec_md5(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_grid(const struct bench_codec_options *o, json_t *doc);
-int bench_codec_crc(const struct bench_codec_options *o, json_t *doc);
-int bench_codec_md5(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_passes(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_xor(const struct bench_codec_options *o, json_t *doc);
 /* Runs `kofn bench codec` with parsed options, and returns the exit status. */

@@ -75,14 +75,12 @@ static int libec_open(const struct bench_shape *shape, void **ret_self, char *wh
                             .w = 8,
                             .hd = (int)shape->m,
                             .checksum = LIBEC_CHECKSUM_NONE};
+  const int desc = libec.create(cauchy ? LIBEC_ISA_L_RS_CAUCHY : LIBEC_ISA_L_RS_VAND, &args);
+  if (desc <= 0)
+    return bench_refuse(why, "liberasurecode refuses %s of %u+%u (error %d)",
+                        cauchy ? "isa_l_rs_cauchy" : "isa_l_rs_vand", shape->k, shape->m, -desc);
   struct libec_self *self = xcalloc(1, sizeof *self);
-  self->desc = libec.create(cauchy ? LIBEC_ISA_L_RS_CAUCHY : LIBEC_ISA_L_RS_VAND, &args);
-  if (self->desc <= 0) {
-    snprintf(why, BENCH_WHY_BYTES, "liberasurecode refuses %s of %u+%u (error %d)",
-             cauchy ? "isa_l_rs_cauchy" : "isa_l_rs_vand", shape->k, shape->m, -self->desc);
-    free(self);
-    return ERR_INVALID;
-  }
+  self->desc = desc;
   pthread_mutex_init(&self->lock, nullptr);
   self->ring_wanted = (unsigned)MIN(MAX(LIBEC_RING_BYTES_MAX / shape->size, 1), LIBEC_RING_MAX);
   *ret_self = self;
@@ -244,9 +242,8 @@ static int jerasure_open(const struct bench_shape *shape, void **ret_self, char 
       self->schedule = jerasure.smart_schedule(k, m, JERASURE_W, self->bitmatrix);
   }
   if (!self->matrix || (cauchy && !self->schedule)) {
-    snprintf(why, BENCH_WHY_BYTES, "jerasure makes no matrix for %d+%d", k, m);
     jerasure_close(self);
-    return ERR_INVALID;
+    return bench_refuse(why, "jerasure makes no matrix for %d+%d", k, m);
   }
   *ret_self = self;
   return 0;

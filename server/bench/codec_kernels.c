@@ -20,7 +20,7 @@ struct race {
   void (*run)(void *arg, unsigned v, uint64_t i);
   void *arg;
   unsigned variants, rounds;
-  uint64_t sample_ns;
+  bool quick;
   double ns[VARIANTS_MAX][BENCH_ROUNDS_MAX]; /* of one call */
 };
 
@@ -32,11 +32,13 @@ static uint64_t race_sample(struct race *r, unsigned v, uint64_t n, uint64_t *fi
 }
 
 static void race_run(struct race *r) {
+  const uint64_t sample_ns = r->quick ? SAMPLE_NS_QUICK : SAMPLE_NS;
   uint64_t n[VARIANTS_MAX] = {}, first = 0;
+  assert(r->variants <= VARIANTS_MAX);
   for (unsigned v = 0; v < r->variants; v++) {
     uint64_t ns;
-    for (n[v] = 1; (ns = race_sample(r, v, n[v], &first)) * 4 < r->sample_ns; n[v] *= 4) continue;
-    n[v] = MAX(n[v] * r->sample_ns / ns, 1u);
+    for (n[v] = 1; (ns = race_sample(r, v, n[v], &first)) * 4 < sample_ns; n[v] *= 4) continue;
+    n[v] = MAX(n[v] * sample_ns / ns, 1u);
   }
   for (unsigned round = 0; round < r->rounds && !bench_stop; round++)
     for (unsigned turn = 0; turn < r->variants; turn++) {
@@ -51,18 +53,6 @@ static void figure_add(json_t *figures, const char *name, const double *values, 
   const struct bench_spread s = bench_spread_of(values, rounds);
   printf("\t%.*f", digits, s.median);
   json_object_set_new(figures, name, bench_spread_json(s));
-}
-
-static struct race *race_new(const struct bench_codec_options *o,
-                             void (*run)(void *, unsigned, uint64_t), void *arg,
-                             unsigned variants) {
-  struct race *r = xcalloc(1, sizeof *r);
-  r->run = run;
-  r->arg = arg;
-  r->variants = MIN(variants, (unsigned)VARIANTS_MAX);
-  r->rounds = (unsigned)o->rounds;
-  r->sample_ns = o->quick ? SAMPLE_NS_QUICK : SAMPLE_NS;
-  return r;
 }
 
 /* ---- CRC32C ---- */
@@ -83,28 +73,27 @@ static void crc_once(void *arg, unsigned v, uint64_t i) {
                                   : crc32c(b->sum, b->bytes, b->len);
 }
 
-int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
+void bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
   _cleanup_free_ struct crc_bench *b = xcalloc(1, sizeof *b);
   json_t *rows = json_array();
   json_object_set_new(doc, "crc32c", rows);
   for (size_t i = 0; i < sizeof b->bytes; i++) b->bytes[i] = (uint8_t)(i * 167 + 13);
   while (crc32c_at(b->implementations)) b->implementations++;
-  _cleanup_free_ struct race *r = race_new(o, crc_once, b, b->implementations + 1);
+  struct race r = {crc_once, b, b->implementations + 1, (unsigned)o->rounds, o->quick};
   printf("CRC32C, ns a call (warm)\nBytes");
-  for (unsigned v = 0; v < r->variants - 1; v++) printf("\t%s", crc32c_at(v));
+  for (unsigned v = 0; v < r.variants - 1; v++) printf("\t%s", crc32c_at(v));
   printf("\tcrc32c()\n");
   for (size_t l = 0; l < ARRAY_LEN(crc_lengths) && !bench_stop; l++) {
     b->len = crc_lengths[l];
-    race_run(r);
+    race_run(&r);
     json_t *ns = json_object();
     printf("%zu", b->len);
-    for (unsigned v = 0; v < r->variants; v++)
-      figure_add(ns, v < b->implementations ? crc32c_at(v) : "crc32c()", r->ns[v], r->rounds, 1);
+    for (unsigned v = 0; v < r.variants; v++)
+      figure_add(ns, v < b->implementations ? crc32c_at(v) : "crc32c()", r.ns[v], r.rounds, 1);
     printf("%s%s\n", "\t= ", crc32c_name(b->len));
     json_array_append_new(rows, json_pack("{s:I, s:o, s:s}", "bytes", (json_int_t)b->len, "ns", ns,
                                           "chosen", crc32c_name(b->len)));
   }
-  return BENCH_OK;
 }
 
 /* ---- checksums beside encoding ---- */
@@ -190,7 +179,7 @@ static int pass_row(struct pass_bench *b, struct race *r, size_t s, bool cold, j
 
 int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   struct pass_bench b = {.sum = 0};
-  _cleanup_free_ struct race *r = race_new(o, pass_once, &b, PASS_COUNT);
+  struct race r = {pass_once, &b, PASS_COUNT, (unsigned)o->rounds, o->quick};
   json_t *rows = json_array();
   json_object_set_new(doc, "encode_crc", rows);
   int err = bench_arena_open(&b.arena, bench_cold_bytes());
@@ -205,7 +194,7 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   for (size_t s = 0; s < ARRAY_LEN(pass_shapes) && err == 0; s++)
     for (int cold = 0; cold <= 1 && err == 0 && !bench_stop; cold++) {
       bench_progress("encode and CRC: %zu of %zu", s + 1, ARRAY_LEN(pass_shapes));
-      err = pass_row(&b, r, s, cold, rows);
+      err = pass_row(&b, &r, s, cold, rows);
     }
   bench_progress_end();
   bench_arena_close(&b.arena);
@@ -229,22 +218,21 @@ static void md5_once(void *arg, unsigned v, uint64_t i) {
   lane_jobs_advance(batch, 1u << v, SIZE_MAX);
 }
 
-int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
+void bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
   _cleanup_free_ uint8_t *bytes = xcalloc(LANE_WIDTH_MAX, MD5_STREAM_BYTES);
   lane_calibrate(bench_now_ns);
   unsigned variants = 1 + (unsigned)__builtin_ctz(LANE_WIDTH_MAX);
-  _cleanup_free_ struct race *r = race_new(o, md5_once, bytes, variants);
+  struct race r = {md5_once, bytes, variants, (unsigned)o->rounds, o->quick};
   memset(bytes, 1, LANE_WIDTH_MAX * MD5_STREAM_BYTES);
-  race_run(r);
+  race_run(&r);
   json_t *rows = json_array();
   json_object_set_new(doc, "md5", rows);
   printf("\nMD5 on one core (warm)\nstreams\tGB/s\n");
   for (unsigned v = 0; v < variants && !bench_stop; v++) {
-    double rate = (double)(MD5_STREAM_BYTES << v) / bench_spread_of(r->ns[v], r->rounds).median;
+    double rate = (double)(MD5_STREAM_BYTES << v) / bench_spread_of(r.ns[v], r.rounds).median;
     printf("%u\t%.2f\n", 1u << v, rate);
     json_array_append_new(rows, json_pack("{s:i, s:f}", "streams", 1 << v, "gb_s", rate));
   }
-  return BENCH_OK;
 }
 
 /* ---- XOR ---- */
@@ -306,7 +294,7 @@ static void xor_row(struct xor_bench *b, struct race *r, bool cold, json_t *rows
 int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
   struct xor_bench b = {.kernels = 0};
   while (xor_kernel_at(b.kernels)) b.kernels++;
-  _cleanup_free_ struct race *r = race_new(o, xor_once, &b, b.kernels + 2);
+  struct race r = {xor_once, &b, b.kernels + 2, (unsigned)o->rounds, o->quick};
   json_t *rows = json_array();
   json_object_set_new(doc, "xor", rows);
   size_t longest = (XOR_SOURCES_MAX + 1) * xor_lengths[ARRAY_LEN(xor_lengths) - 1];
@@ -316,7 +304,7 @@ int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
     return BENCH_FAILED;
   }
   printf("\nXOR kernels, GB/s of source bytes (memcpy: of copied bytes)\nsources\tblock\tcache");
-  for (unsigned v = 0; v < r->variants; v++) printf("\t%s", xor_name(&b, v));
+  for (unsigned v = 0; v < r.variants; v++) printf("\t%s", xor_name(&b, v));
   printf("\tchosen over isal\n");
   for (size_t l = 0; l < ARRAY_LEN(xor_lengths); l++) {
     for (size_t s = 0; s < ARRAY_LEN(xor_sources); s++) {
@@ -326,7 +314,7 @@ int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
       for (int cold = 0; cold <= 1 && !bench_stop; cold++) {
         if (!cold && (b.n + 1) * b.len >= bench_cold_bytes()) continue;
         bench_progress("XOR: block %zu of %zu, %u sources", l + 1, ARRAY_LEN(xor_lengths), b.n);
-        xor_row(&b, r, cold, rows);
+        xor_row(&b, &r, cold, rows);
       }
     }
   }

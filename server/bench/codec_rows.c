@@ -164,10 +164,9 @@ static bool wants(const struct bench_codec_options *o, const char *part) {
 }
 
 static int grid_run(const struct bench_codec_options *o, json_t *doc) {
-  int result = BENCH_OK;
-  if (result == BENCH_OK && wants(o, "crc")) result = bench_codec_crc(o, doc);
-  if (result == BENCH_OK && wants(o, "md5")) result = bench_codec_md5(o, doc);
-  if (result == BENCH_OK && wants(o, "passes")) result = bench_codec_passes(o, doc);
+  if (wants(o, "crc")) bench_codec_crc(o, doc);
+  if (wants(o, "md5")) bench_codec_md5(o, doc);
+  int result = wants(o, "passes") ? bench_codec_passes(o, doc) : BENCH_OK;
   if (result == BENCH_OK && wants(o, "xor")) result = bench_codec_xor(o, doc);
   if (result == BENCH_OK && wants(o, "table")) result = bench_codec_grid(o, doc);
   return result;
