@@ -21,6 +21,7 @@
 #include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/base/random.h"
+#include "config/schema.h"
 #include "config/util/file.h"
 #include "server/bench/system.h"
 #include "server/fetch/fetch.h"
@@ -294,14 +295,12 @@ void bench_cluster_stop(struct bench_cluster *c) {
 }
 
 bool bench_process_times(pid_t pid, double *ret_user, double *ret_system) {
-  char path[64], text[1024];
+  char path[64];
+  _cleanup_free_ char *text = nullptr;
+  size_t len;
   unsigned long long user, system;
   snprintf(path, sizeof path, "/proc/%ld/stat", (long)pid);
-  FILE *f = fopen(path, "re");
-  if (!f) return false;
-  size_t n = fread(text, 1, sizeof text - 1, f);
-  fclose(f);
-  text[n] = 0;
+  if (value_read_file(path, 4096, &text, &len) < 0) return false;
   const char *at = strrchr(text, ')'); /* the name before it may hold anything */
   if (!at ||
       sscanf(at + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu", &user, &system) != 2)

@@ -52,32 +52,21 @@ static int option_set(const struct bench_option *o, char *text, void *into, char
     default: /* a list */
       break;
   }
-  for (char *comma; (comma = strchr(text, ',')) != nullptr; text = comma + 1) {
-    *comma = 0;
-    int err = option_add(o, text, at, why);
-    if (err < 0) return err;
-  }
-  return option_add(o, text, at, why);
+  int err = 0;
+  while (err == 0 && text) err = option_add(o, strsep(&text, ","), at, why);
+  return err;
 }
 
 /* "--name", "--name=value" or "-x". */
 static const struct bench_option *option_find(const struct bench_option *table, char *arg,
                                               char **ret_value) {
-  *ret_value = nullptr;
   if (arg[0] != '-' || !arg[1]) return nullptr;
-  bool letter = arg[1] != '-';
-  const char *name = letter ? arg + 1 : arg + 2;
-  size_t len = strlen(name);
-  char *equals = letter ? nullptr : strchr(arg, '=');
-  if (equals) {
-    len = (size_t)(equals - name);
-    *ret_value = equals + 1;
-  }
-  for (const struct bench_option *o = table; o->name; o++) {
-    bool hit = letter ? len == 1 && o->letter == name[0]
-                      : strlen(o->name) == len && memcmp(o->name, name, len) == 0;
-    if (hit) return o;
-  }
+  const bool letter = arg[1] != '-';
+  char *end = strchrnul(arg + 2, '=');
+  const struct slice name = slice_of(arg + 2, (size_t)(end - arg - 2));
+  *ret_value = *end ? end + 1 : nullptr;
+  for (const struct bench_option *o = table; o->name; o++)
+    if (letter ? o->letter == arg[1] && !arg[2] : slice_eq(name, slice_str(o->name))) return o;
   return nullptr;
 }
 

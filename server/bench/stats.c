@@ -132,27 +132,15 @@ void bench_catch_signals(void) {
 
 /* ---- the machine ---- */
 
-/* The text behind the colon of the first line of /proc/cpuinfo that begins with `name`. */
-static void cpuinfo(const char *name, char *out, size_t cap) {
-  char line[512];
-  FILE *f = fopen("/proc/cpuinfo", "re");
-  snprintf(out, cap, "unknown");
-  while (f && fgets(line, sizeof line, f)) {
-    char *colon = strchr(line, ':');
-    if (strncmp(line, name, strlen(name)) != 0 || !colon) continue;
-    colon[1 + strcspn(colon + 1, "\n")] = 0;
-    snprintf(out, cap, "%s", colon + 1 + (colon[1] == ' '));
-    break;
-  }
-  if (f) fclose(f);
-}
-
 json_t *bench_machine(void) {
-  char cpu[256];
-  struct utsname name;
+  char line[512], cpu[256] = "unknown";
+  struct utsname name = {};
   double load[1] = {0};
-  cpuinfo("model name", cpu, sizeof cpu);
-  if (uname(&name) < 0) memset(&name, 0, sizeof name);
+  FILE *f = fopen("/proc/cpuinfo", "re");
+  while (f && fgets(line, sizeof line, f))
+    if (sscanf(line, "model name : %255[^\n]", cpu) == 1) break;
+  if (f) fclose(f);
+  uname(&name);
   if (getloadavg(load, 1) < 1) load[0] = 0;
   return json_pack("{s:s, s:s, s:i, s:I, s:I, s:s, s:f}", "cpu", cpu, "architecture", name.machine,
                    "cores", (int)sysconf(_SC_NPROCESSORS_ONLN), "cache_l2",

@@ -19,13 +19,8 @@ static const char *const colours[] = {"#1f6feb", "#d1242f", "#1a7f37", "#9a6700"
 
 /* The other run's line has the colour of the line that it is compared with. */
 static const char *colour_of(const struct bench_chart *c, unsigned series) {
-  unsigned at = 0;
-  for (unsigned s = 0; s < series; s++) {
-    if (c->series[series].dashed &&
-        strcmp(c->series[s].name.text, c->series[series].name.text) == 0)
-      break;
-    at++;
-  }
+  unsigned at = c->series[series].dashed ? 0 : series;
+  while (at < series && strcmp(c->series[at].name.text, c->series[series].name.text) != 0) at++;
   return colours[at % ARRAY_LEN(colours)];
 }
 
