@@ -31,12 +31,14 @@ void print_json(json_t *doc) {
   putchar('\n');
 }
 
+bool printed_as_json(json_t *doc, bool json) {
+  if (json) print_json(doc);
+  return json;
+}
+
 int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc)) {
   if (!doc) return CMD_FAILED;
-  if (json)
-    print_json(doc);
-  else
-    print(doc);
+  if (!printed_as_json(doc, json)) print(doc);
   return CMD_OK;
 }
 

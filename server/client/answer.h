@@ -22,6 +22,8 @@ bool cmd_confirmed(const char *command);
 _must_check_ int cmd_file_write(const char *path, const char *text);
 
 void print_json(json_t *doc);
+/* Prints `doc` if `json` is set. Otherwise it returns false, and the caller prints its text. */
+bool printed_as_json(json_t *doc, bool json);
 /* Prints an answer as JSON or with `print`. Returns CMD_OK, or CMD_FAILED if `doc` is NULL. */
 int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc));
 /* These print a text, or each text of a list, as sentence_print does, unless it is empty. */

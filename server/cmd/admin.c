@@ -169,7 +169,6 @@ void print_status_detail(const json_t *doc) {
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
   printf("heal: ");
   print_heal(doc);
-  putchar('\n');
   print_undecided(json_object_get(doc, "undecided"));
   print_moves(json_object_get(doc, "moves"));
   status_bucket_moves(json_object_get(doc, "bucket_moves"));

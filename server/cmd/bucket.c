@@ -136,10 +136,7 @@ static int bucket_one(const struct order *o) {
     print_warning(o, json_string_value(json_array_get(warnings, i)));
   if (o->wait) bucket_wait(o, &doc);
   if (!doc) return CMD_FAILED;
-  if (o->json)
-    print_json(doc);
-  else
-    print_progress(first_of(doc), 0);
+  if (!printed_as_json(doc, o->json)) print_progress(first_of(doc), 0);
   if (o->pool && !o->json && !has_phase(first_of(doc), "none"))
     printf("The move is scheduled; `kofn bucket status %s` shows its progress.\n", o->bucket);
   if (o->pool && !o->json && has_phase(first_of(doc), "copying"))

@@ -95,7 +95,7 @@ void sentence_add_point(struct sentence *s, const json_t *point, bool is_cached)
 void print_status_detail(const json_t *status);
 /* Returns whether two of the status' hosts were last seen with the same release. */
 bool same_release(const json_t *a, const json_t *b);
-/* Prints the status' "heal" as one line without its end. */
+/* Prints the status' "heal" as one line. */
 void print_heal(const json_t *status);
 /* Prints the status' "moves", or nothing if there is nothing to say. */
 void print_moves(const json_t *moves);

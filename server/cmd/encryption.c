@@ -54,17 +54,15 @@ int cmd_encryption_move(const struct cmd_args *a) {
     return cmd_misused("encryption", "NAME is the name of an encryption key");
   json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
   if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    printf(
-        "The key %s now opens everything that was encrypted with %s.\n"
-        "No object was encrypted again, so %s still decrypts its objects: keep that key secret.\n"
-        "%s%s`.\n",
-        text_of(doc, "moved_to"), name, name,
-        flag_of(doc, "managed")
-            ? "Remove it with `kofn config unset encryption.keys."
-            : "On each host, remove it from encryption.keys and run `kofn reload --drop-key ",
-        name);
+  if (printed_as_json(doc, a->json)) return CMD_OK;
+  printf(
+      "The key %s now opens everything that was encrypted with %s.\n"
+      "No object was encrypted again, so %s still decrypts its objects: keep that key secret.\n"
+      "%s%s`.\n",
+      text_of(doc, "moved_to"), name, name,
+      flag_of(doc, "managed")
+          ? "Remove it with `kofn config unset encryption.keys."
+          : "On each host, remove it from encryption.keys and run `kofn reload --drop-key ",
+      name);
   return CMD_OK;
 }

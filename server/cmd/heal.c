@@ -98,18 +98,14 @@ static void print_progress(const json_t *status, bool watching) {
 
 void print_heal(const json_t *status) {
   print_progress(status, false);
+  putchar('\n');
 }
 
 int cmd_heal_status(const struct cmd_args *a) {
   json_auto_t *status = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
   json_t *heal = json_object_get(status, "heal");
   if (!heal) return CMD_FAILED;
-  if (a->json) {
-    print_json(heal);
-  } else {
-    print_heal(status);
-    putchar('\n');
-  }
+  if (!printed_as_json(heal, a->json)) print_heal(status);
   return CMD_OK;
 }
 
@@ -178,10 +174,7 @@ int cmd_heal_list(const struct cmd_args *a) {
   json_t *heal = json_object_get(status, "heal");
   if (heal) json_object_set(doc, "progress", heal);
   print_answer(doc, a->json, list_print);
-  if (!a->json && heal && !flag_of(heal, "whole")) {
-    print_heal(status);
-    putchar('\n');
-  }
+  if (!a->json && heal && !flag_of(heal, "whole")) print_heal(status);
   return CMD_OK;
 }
 

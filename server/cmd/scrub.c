@@ -41,12 +41,12 @@ static void scrub_print(const char *name, const json_t *s) {
 }
 
 int cmd_scrub_status(const struct cmd_args *a) {
-  json_t *scrubs = scrubs_get(a->address), *scrub;
+  json_auto_t *scrubs = scrubs_get(a->address);
+  const json_t *scrub;
   const char *name;
   if (!scrubs) return CMD_FAILED;
-  if (a->json) print_json(scrubs);
-  json_object_foreach(a->json ? nullptr : scrubs, name, scrub) scrub_print(name, scrub);
-  json_decref(scrubs);
+  if (printed_as_json(scrubs, a->json)) return CMD_OK;
+  json_object_foreach(scrubs, name, scrub) scrub_print(name, scrub);
   return CMD_OK;
 }
 

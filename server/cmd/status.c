@@ -455,10 +455,7 @@ int cmd_drive_list(const struct cmd_args *a) {
   json_auto_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
   if (!doc) return CMD_FAILED;
   json_auto_t *hosts = json_pack("{s:O?}", "hosts", json_object_get(doc, "hosts"));
-  if (a->json)
-    print_json(hosts);
-  else
-    print_table(doc);
+  if (!printed_as_json(hosts, a->json)) print_table(doc);
   return CMD_OK;
 }
 

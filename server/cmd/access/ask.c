@@ -69,13 +69,9 @@ json_t *access_ask(const struct cmd_args *a, const char *method, const char *rou
 
 int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const char *name) {
   if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else if (a->dialect)
-    printf("%s %s: %s; its dialect is %s\n", what, name, text_of(doc, "status"),
-           text_of(doc, "dialect"));
-  else
-    printf("%s %s: %s\n", what, name, text_of(doc, "status"));
+  if (!printed_as_json(doc, a->json))
+    printf("%s %s: %s%s%s\n", what, name, text_of(doc, "status"),
+           a->dialect ? "; its dialect is " : "", a->dialect ? text_of(doc, "dialect") : "");
   json_decref(doc);
   return CMD_OK;
 }

@@ -42,9 +42,8 @@ int cmd_group_list(const struct cmd_args *a) {
   const json_t *g;
   size_t i;
   if (!doc) return CMD_FAILED;
-  if (a->json) print_json(doc);
+  if (printed_as_json(doc, a->json)) return CMD_OK;
   json_array_foreach(json_object_get(doc, "groups"), i, g) {
-    if (a->json) break;
     const json_t *members = json_object_get(g, "members");
     const size_t count = json_array_size(members);
     printf("%-20s %-8s %zu member%s", text_of(g, "name"),

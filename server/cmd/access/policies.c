@@ -60,9 +60,8 @@ int cmd_policy_list(const struct cmd_args *a) {
   const json_t *p;
   size_t i;
   if (!doc) return CMD_FAILED;
-  if (a->json) print_json(doc);
+  if (printed_as_json(doc, a->json)) return CMD_OK;
   json_array_foreach(json_object_get(doc, "policies"), i, p) {
-    if (a->json) break;
     printf("%s%s\n", text_of(p, "name"), label_of(p));
     access_print_warnings(p, text_of(p, "name"));
   }

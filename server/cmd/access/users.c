@@ -47,8 +47,8 @@ static void warn_of_bucket_policies(const struct cmd_args *a, const json_t *buck
 }
 
 /* Scripts read the lists from a pipe, and expect only entries there. */
-static bool prints_header(const struct cmd_args *a) {
-  return !a->json && isatty(STDOUT_FILENO);
+static bool prints_header(void) {
+  return isatty(STDOUT_FILENO);
 }
 
 int cmd_user_add(const struct cmd_args *a) {
@@ -62,11 +62,9 @@ int cmd_user_add(const struct cmd_args *a) {
   if (a->adopt_files) json_object_set_new(body, "adopt_files", json_true());
   json_auto_t *doc = access_ask(a, "POST", "users", nullptr, body);
   if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    printf("user %s: canonical id %s\n`kofn key create %s` creates an access key for it.\n", name,
-           text_of(doc, "canonical_id"), name);
+  if (printed_as_json(doc, a->json)) return CMD_OK;
+  printf("user %s: canonical id %s\n`kofn key create %s` creates an access key for it.\n", name,
+         text_of(doc, "canonical_id"), name);
   return CMD_OK;
 }
 
@@ -79,10 +77,9 @@ int cmd_user_list(const struct cmd_args *a) {
   const json_t *u;
   json_auto_t *doc = access_ask(a, "GET", "users", nullptr, nullptr);
   if (!doc) return CMD_FAILED;
-  if (a->json) print_json(doc);
-  if (prints_header(a)) printf("%-20s %-8s %-64s  DETAILS\n", "USER", "STATE", "CANONICAL ID");
+  if (printed_as_json(doc, a->json)) return CMD_OK;
+  if (prints_header()) printf("%-20s %-8s %-64s  DETAILS\n", "USER", "STATE", "CANONICAL ID");
   json_array_foreach(json_object_get(doc, "users"), i, u) {
-    if (a->json) break;
     printf("%-20s %-8s %s  %s%s%s (%s)", text_of(u, "name"),
            flag_of(u, "enabled") ? "enabled" : "DISABLED", text_of(u, "canonical_id"),
            text_of(u, "display_name"), text_of(u, "email")[0] ? " " : "", text_of(u, "email"),
@@ -251,11 +248,8 @@ int cmd_key_list(const struct cmd_args *a) {
   const json_t *k;
   json_auto_t *doc = keys_fetch(a, a->user);
   if (!doc) return CMD_FAILED;
-  if (a->json) {
-    print_json(doc);
-    return CMD_OK;
-  }
-  const bool terminal = prints_header(a);
+  if (printed_as_json(doc, a->json)) return CMD_OK;
+  const bool terminal = prints_header();
   json_auto_t *restricted = terminal ? nullptr : users_restricted(a);
   if (terminal) printf("%-24s %-20s %-8s PERMISSIONS\n", "ACCESS KEY", "USER", "STATE");
   json_array_foreach(json_object_get(doc, "keys"), i, k) {

@@ -106,9 +106,8 @@ int cmd_bucket_list(const struct cmd_args *a) {
   } while (text_of(page, "next")[0]);
   name_owners(a, buckets);
   const int checked = anonymous_check(a, buckets);
-  if (a->json)
-    print_json(all);
-  else if (json_array_size(buckets))
+  if (printed_as_json(all, a->json)) return checked;
+  if (json_array_size(buckets))
     print_table(buckets);
   else
     printf("There are no buckets; `kofn bucket create NAME` creates one.\n");
@@ -298,15 +297,12 @@ int cmd_bucket_create(const struct cmd_args *a) {
   json_decref(TAKE(doc));
   if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
   const int result = ask(a, "POST", BUCKETS, body, &doc);
-  if (result != CMD_OK) return result;
-  if (a->json)
-    print_json(doc);
-  else
-    printf("Made bucket %s in pool %s%s.%s\n", text_of(doc, "name"), text_of(doc, "pool"),
-           a->lock         ? ", with versioning and object lock"
-           : a->versioning ? ", with versioning"
-                           : "",
-           strcmp(text_of(doc, "dialect"), "minio") == 0 ? " Its dialect is minio." : "");
+  if (result != CMD_OK || printed_as_json(doc, a->json)) return result;
+  printf("Made bucket %s in pool %s%s.%s\n", text_of(doc, "name"), text_of(doc, "pool"),
+         a->lock         ? ", with versioning and object lock"
+         : a->versioning ? ", with versioning"
+                         : "",
+         strcmp(text_of(doc, "dialect"), "minio") == 0 ? " Its dialect is minio." : "");
   return CMD_OK;
 }
 
@@ -339,15 +335,13 @@ static int set_slashes(const struct cmd_args *a) {
     return cmd_misused("bucket", "--leading-slashes is drop or keep");
   const int result =
       bucket_request(a, "PUT", drops ? "?leading_slashes=drop&" : "?leading_slashes=keep&", &doc);
-  if (result != CMD_OK) return result;
-  if (a->json)
-    print_json(doc);
-  else if (drops)
+  if (result != CMD_OK || printed_as_json(doc, a->json)) return result;
+  if (drops)
     printf("In bucket %s, the key /x now means x, except while an object is stored as /x.\n",
            a->words[0]);
   else
     printf("In bucket %s, /x and x are now two keys.\n", a->words[0]);
-  if (!a->json && text_of(doc, "warning")[0]) printf("Warning: %s.\n", text_of(doc, "warning"));
+  if (text_of(doc, "warning")[0]) printf("Warning: %s.\n", text_of(doc, "warning"));
   return CMD_OK;
 }
 
@@ -358,8 +352,7 @@ static int set_compression(const struct cmd_args *a) {
   if (!words) return cmd_misused("bucket", "--compression is on, off or all");
   snprintf(route, sizeof route, "?compression=%s&", a->compression);
   const int result = bucket_request(a, "PUT", route, &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result == CMD_OK && !a->json)
+  if (result == CMD_OK && !printed_as_json(doc, a->json))
     printf("Compression in bucket %s is now %s. Existing objects stay as they are.\n", a->words[0],
            words);
   return result;
@@ -372,11 +365,7 @@ static int set_owner(const struct cmd_args *a) {
     return cmd_misused("bucket", "--owner is %s", a->owner[0] ? "too long" : "empty");
   snprintf(route, sizeof route, "?owner=%s&", owner);
   const int result = bucket_request(a, "PUT", route, &doc);
-  if (result != CMD_OK) return result;
-  if (a->json) {
-    print_json(doc);
-    return CMD_OK;
-  }
+  if (result != CMD_OK || printed_as_json(doc, a->json)) return result;
   printf(
       "Bucket %s now belongs to %s.\n"
       "- Its policy, ACLs, quota and rules are unchanged; `kofn bucket info %s` shows its "
@@ -403,19 +392,16 @@ int cmd_bucket_set(const struct cmd_args *a) {
   json_object_set_new(doc, "name", json_string(a->words[0]));
   json_auto_t *buckets = json_pack("[O]", doc);
   const int checked = anonymous_check(a, buckets);
-  if (a->json) {
-    print_json(doc);
-  } else {
-    print_dialect_change(doc, dialect);
-    anonymous_print(doc);
-  }
+  if (printed_as_json(doc, a->json)) return checked;
+  print_dialect_change(doc, dialect);
+  anonymous_print(doc);
   return checked;
 }
 
 int cmd_bucket_remove(const struct cmd_args *a) {
   json_auto_t *doc = nullptr;
   const int result = bucket_request(a, "DELETE", "?", &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result == CMD_OK && !a->json) printf("Removed bucket %s.\n", a->words[0]);
+  if (result == CMD_OK && !printed_as_json(doc, a->json))
+    printf("Removed bucket %s.\n", a->words[0]);
   return result;
 }

@@ -140,8 +140,7 @@ int bucket_prefix_info(const struct cmd_args *a, json_t *bucket) {
   const long long bytes = number_of(json_object_get(bucket, "space"), "bytes");
   if (!bytes && a->prefix[0] == '/')
     fputs("note: nothing is stored there; try it without the first slash\n", stderr);
-  if (a->json) print_json(bucket);
-  if (a->json) return CMD_OK;
+  if (printed_as_json(bucket, a->json)) return CMD_OK;
   printf("bucket:      %s\nprefix:      ", a->words[0]);
   print_text(a->prefix[0] ? a->prefix : "(all keys)");
   printf("\nsize:        %s\n", bytes_words(bytes).text);

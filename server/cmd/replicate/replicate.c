@@ -65,8 +65,7 @@ int cmd_replicate_add(const struct cmd_args *a) {
   path_add(&p, "existing_objects", a->new_only ? "false" : nullptr);
   path_add(&p, "prefix", a->prefix);
   const int result = replicate_ask(a, "POST", &p, &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result != CMD_OK || a->json) return result;
+  if (result != CMD_OK || printed_as_json(doc, a->json)) return result;
   const char *to = text_of(doc, "to");
   if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
   printf("%s now replicates to %s. `kofn replicate status` shows its progress.\n",
@@ -93,8 +92,7 @@ int cmd_replicate_remove(const struct cmd_args *a) {
   json_auto_t *doc = nullptr;
   const struct path p = target_path("", a->words[0], a->words[1]);
   const int result = replicate_ask(a, "DELETE", &p, &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result == CMD_OK && !a->json)
+  if (result == CMD_OK && !printed_as_json(doc, a->json))
     printf(
         "%s is no longer replicated to %s. Existing replicas are kept, and pending changes are "
         "dropped.\n",
@@ -107,8 +105,7 @@ int cmd_replicate_resync(const struct cmd_args *a) {
   struct path p = {ROUTE "/resync"};
   path_add(&p, "bucket", a->words[0]);
   const int result = replicate_ask(a, "POST", &p, &doc);
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result == CMD_OK && !a->json)
+  if (result == CMD_OK && !printed_as_json(doc, a->json))
     printf(
         "A full scan of %s and its targets has started. `kofn replicate wait %s` waits for it.\n",
         text_of(doc, "bucket"), text_of(doc, "bucket"));
@@ -288,8 +285,7 @@ int cmd_replicate_status(const struct cmd_args *a) {
   const int result = a->word_count ? replicate_targets_ask(a, 0, &doc) : status_ask(a, 0, &doc);
   const json_t *targets = json_object_get(doc, "targets"), *item;
   size_t i;
-  if (result == CMD_OK && a->json) print_json(doc);
-  if (result != CMD_OK || a->json) return result;
+  if (result != CMD_OK || printed_as_json(doc, a->json)) return result;
   json_array_foreach(targets, i, item) replicate_target_print(item);
   if (json_array_size(json_object_get(doc, "remotes")) == 0) {
     puts("note: " NO_REMOTES ". Every host needs the same `remotes`.");

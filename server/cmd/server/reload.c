@@ -59,10 +59,7 @@ int cmd_reload(const struct cmd_args *a) {
   json_auto_t *doc = cmd_ask_ok(a->address, "POST", path);
   if (!doc) return CMD_FAILED;
   const int result = flag_of(doc, "catalog_unapplied") ? CMD_FAILED : CMD_OK;
-  if (a->json) {
-    print_json(doc);
-    return result;
-  }
+  if (printed_as_json(doc, a->json)) return result;
   printf("Host %s has reloaded its configuration.\n", text_of(doc, "host"));
   bool any = print_labels(doc, "added", "added");
   any |= print_labels(doc, "changed", "changed");
