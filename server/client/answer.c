@@ -43,14 +43,21 @@ int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc)) {
 }
 
 void print_sentence(const char *lead, const char *text) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s", text);
+  const struct sentence s = sentence_of("%s", text);
   if (text[0]) sentence_print(lead, &s);
 }
 
 void print_sentences(const char *lead, const json_t *texts) {
   for (size_t i = 0; i < json_array_size(texts); i++)
     print_sentence(lead, json_string_value(json_array_get(texts, i)) ?: "");
+}
+
+void print_lines(const char *lead, const json_t *texts) {
+  for (size_t i = 0; i < json_array_size(texts); i++) {
+    fputs(lead, stdout);
+    print_text(json_string_value(json_array_get(texts, i)) ?: "");
+    putchar('\n');
+  }
 }
 
 bool cmd_confirmed(const char *command) {

@@ -29,6 +29,8 @@ int print_answer(json_t *doc, bool json, void (*print)(const json_t *doc));
 /* These print a text, or each text of a list, as sentence_print does, unless it is empty. */
 void print_sentence(const char *lead, const char *text);
 void print_sentences(const char *lead, const json_t *texts);
+/* Prints each text of a list on one line behind `lead`, as print_text does. */
+void print_lines(const char *lead, const json_t *texts);
 /* Prints a text so that a shell reads it as one word. */
 void print_shell_word(FILE *out, const char *text);
 /* Prints a user's text with its control characters escaped. */

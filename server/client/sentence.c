@@ -25,8 +25,24 @@ void sentence_add(struct sentence *s, const char *fmt, ...) {
                             is_control_byte(piece, i) ? "\\x%02x" : "%c", (uint8_t)piece[i]);
 }
 
+struct sentence sentence_of(const char *fmt, ...) {
+  struct sentence plain, s = {""};
+  va_list ap;
+  va_start(ap, fmt);
+  vsnprintf(plain.text, sizeof plain.text, fmt, ap);
+  va_end(ap);
+  sentence_add(&s, "%s", plain.text);
+  return s;
+}
+
+struct words plural_words(long long count, const char *noun) {
+  struct words w;
+  snprintf(w.text, sizeof w.text, "%lld %s%s", count, noun, count == 1 ? "" : "s");
+  return w;
+}
+
 void sentence_add_count(struct sentence *s, long long count, const char *noun) {
-  sentence_add(s, "%lld %s%s", count, noun, count == 1 ? "" : "s");
+  sentence_add(s, "%s", plural_words(count, noun).text);
 }
 
 void sentence_add_estimate(struct sentence *s, long long seconds) {

@@ -2,7 +2,7 @@
 #ifndef KOFN_SERVER_CLIENT_SENTENCE_H
 #define KOFN_SERVER_CLIENT_SENTENCE_H
 
-#include "config/base/base.h"
+#include "config/util/format.h"
 
 #define COLUMNS_MAX 100
 
@@ -13,7 +13,10 @@ struct sentence {
 
 /* Appends as much as fits. Control characters, which a name may have, are escaped. */
 void sentence_add(struct sentence *s, const char *fmt, ...) _printf_(2, 3);
-/* Appends "1 drive" or "2 drives". */
+/* Returns a new sentence with this text. */
+struct sentence sentence_of(const char *fmt, ...) _printf_(1, 2);
+/* These return and append "1 drive" or "2 drives". */
+struct words plural_words(long long count, const char *noun);
 void sentence_add_count(struct sentence *s, long long count, const char *noun);
 /* Appends a time that is an estimate, such as "about 3 min". */
 void sentence_add_estimate(struct sentence *s, long long seconds);

@@ -25,10 +25,9 @@ static bool has_phase(const json_t *bucket, const char *phase) {
 }
 
 static void print_use(const json_t *use) {
-  const long long objects = number_of(use, "objects");
   if (json_is_object(use))
-    printf("%s in %lld object%s", bytes_words(number_of(use, "bytes")).text, objects,
-           objects == 1 ? "" : "s");
+    printf("%s in %s", bytes_words(number_of(use, "bytes")).text,
+           plural_words(number_of(use, "objects"), "object").text);
   else
     printf("an unknown amount");
 }

@@ -14,20 +14,12 @@
 
 /* ---- a plan ---- */
 
-static const char *plural(long long count) {
-  return count == 1 ? "" : "s";
-}
-
-static struct words losses_words(const json_t *l, bool has_zones) {
-  long long drives = number_of(l, "drives"), hosts = number_of(l, "hosts"),
-            zones = number_of(l, "zones");
-  struct words w = {"SOME FAIL"};
-  if (drives < 0) return w;
-  int len = snprintf(w.text, sizeof w.text, "%d drive%s, %d host%s", (int)drives, plural(drives),
-                     (int)hosts, plural(hosts));
-  if (has_zones)
-    snprintf(w.text + len, sizeof w.text - (size_t)len, ", %d zone%s", (int)zones, plural(zones));
-  return w;
+static struct sentence losses_words(const json_t *l, bool has_zones) {
+  if (number_of(l, "drives") < 0) return sentence_of("SOME FAIL");
+  struct sentence s = sentence_of("%s, %s", plural_words(number_of(l, "drives"), "drive").text,
+                                  plural_words(number_of(l, "hosts"), "host").text);
+  if (has_zones) sentence_add(&s, ", %s", plural_words(number_of(l, "zones"), "zone").text);
+  return s;
 }
 
 /* The members of a plan's or a status' drives, now and afterwards. */
@@ -104,11 +96,10 @@ static void print_plan_caution(const json_t *pool) {
   if (flag_of(pool, "system") || !number_of(pool, "moves")) return;
   for (size_t i = 0; i < ARRAY_LEN(worst_first); i++) {
     if (!loses_tolerance(pool, worst_first[i].requests, worst_first[i].units)) continue;
-    struct sentence s = {""};
-    sentence_add(&s,
-                 "pool %s %s while a step of the rebalance copies metadata. If a host fails then, "
-                 "some requests get 503 until that copy is complete.",
-                 text_of(pool, "name"), worst_first[i].effect);
+    const struct sentence s = sentence_of(
+        "pool %s %s while a step of the rebalance copies metadata. If a host fails then, "
+        "some requests get 503 until that copy is complete.",
+        text_of(pool, "name"), worst_first[i].effect);
     sentence_print("CAUTION: ", &s);
     return;
   }
@@ -199,10 +190,8 @@ void add_moves(struct sentence *s, const json_t *moves) {
   const long long bytes = number_of(moves, "bytes_left");
   if (!number_of(moves, "slots_left")) return;
   sentence_add(s, "moving %s%s", bytes ? "about " : "", bytes ? bytes_words(bytes).text : "data");
-  if (number_of(moves, "drives_receiving")) {
-    sentence_add(s, " to ");
-    sentence_add_count(s, number_of(moves, "drives_receiving"), "drive");
-  }
+  if (number_of(moves, "drives_receiving"))
+    sentence_add(s, " to %s", plural_words(number_of(moves, "drives_receiving"), "drive").text);
   if (!json_array_size(json_object_get(moves, "waits")))
     add_time_left(s, number_of(moves, "seconds_left"));
 }

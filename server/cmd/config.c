@@ -120,9 +120,7 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
   printf("These figures apply to the layout that this host has stored.\n");
   if (s->cluster.managed) return; /* Its file has the members of the day it joined. */
   if (cluster_map_merge(map, s, &wanted, &why) < 0) {
-    struct sentence warning = {"`kofn cluster apply` would refuse the file: "};
-    sentence_add(&warning, "%s", why.text);
-    print_warning(warning.text);
+    print_warning(sentence_of("`kofn cluster apply` would refuse the file: %s", why.text).text);
     return;
   }
   _cleanup_free_ char *file = cluster_map_canonical(wanted), *runs = cluster_map_canonical(map);
@@ -152,9 +150,9 @@ static int config_check(const struct config *s, const struct cluster_map *map,
   if (err == 0 && (started || preflight_is_its_machine(s)))
     err = stored_check_start(s, map, print_warning, e);
   if (err == 0)
-    printf("%s: cluster `%s`: %u host%s, %u drive%s, this host is `%s`\n", s->file, map->name,
-           map->host_count, map->host_count == 1 ? "" : "s", map->drive_count,
-           map->drive_count == 1 ? "" : "s", map->hosts[map->self].id);
+    printf("%s: cluster `%s`: %s, %s, this host is `%s`\n", s->file, map->name,
+           plural_words(map->host_count, "host").text, plural_words(map->drive_count, "drive").text,
+           map->hosts[map->self].id);
   if (err == 0 && started) describe_stored(s, stored, layout);
   if (err == 0 && !started) describe_first_start(s, map);
   placement_free(layout);
@@ -236,9 +234,7 @@ static int check_readable(const char *path, const char *real_path, struct config
   if (access(real_path, R_OK) == 0) return 0;
   snprintf(e->text, sizeof e->text, "%s: %.700s", path, next_file_error(-errno, path).text);
   if (strncmp(real_path, SERVICE_DIR, strlen(SERVICE_DIR)) == 0) return ERR_CONFIG;
-  struct sentence warning = {"the host's user cannot read "};
-  sentence_add(&warning, "%s", e->text);
-  print_warning(warning.text);
+  print_warning(sentence_of("the host's user cannot read %s", e->text).text);
   return 0;
 }
 

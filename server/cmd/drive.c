@@ -36,11 +36,7 @@ static json_t *trust_run(const struct cmd_args *a, const char *drive) {
 /* Returns false if the job has found no damaged log. */
 static bool losses_print(const json_t *job) {
   const json_t *lines = json_object_get(job, "losses");
-  const char *line;
-  for (size_t i = 0; (line = json_string_value(json_array_get(lines, i))); i++) {
-    print_text(line);
-    putchar('\n');
-  }
+  print_lines("", lines);
   fflush(stdout);
   return json_array_size(lines) > 0;
 }
@@ -84,8 +80,7 @@ static const char *drive_await(const char *address, const char *name) {
     if (code == 403) return "was opened, and seeing its state needs admin:ServerInfo";
     if (flag_of(drive, "up")) return "is in service";
     if (!drive || us >= RETURN_US) {
-      struct sentence why = {""};
-      sentence_add(&why, "%s was opened, but ", name);
+      struct sentence why = sentence_of("%s was opened, but ", name);
       if (drive)
         sentence_add(&why, "is still down: %s", text_of(drive, "reason"));
       else
@@ -185,15 +180,14 @@ static void replace_explain(const char *address, const json_t *progress, bool of
                             struct sentence *said) {
   const json_t *order;
   json_auto_t *status = nullptr;
-  struct sentence why = {""};
   for (size_t i = 0; (order = json_array_get(json_object_get(progress, "drives"), i)); i++)
     if (text_of(order, "waits_for")[0] && json_is_false(json_object_get(order, "checking"))) break;
   if (!order || cmd_ask(address, "GET", "/admin/v1/status", nullptr, &status) < 0) return;
   const json_t *drive = status_drive(status, text_of(order, "name"));
-  sentence_add(&why, "%s cannot be replaced yet: %s", text_of(order, "name"),
-               flag_of(drive, "up")
-                   ? "its old disk is still in service; stop its host and swap the disk"
-                   : text_of(drive, "reason"));
+  const struct sentence why = sentence_of(
+      "%s cannot be replaced yet: %s", text_of(order, "name"),
+      flag_of(drive, "up") ? "its old disk is still in service; stop its host and swap the disk"
+                           : text_of(drive, "reason"));
   if (flag_of(drive, "to_be_replaced") && strcmp(why.text, said->text) != 0) {
     sentence_print("problem: ", &why);
     const json_t *advice = json_object_get(drive, "advice");

@@ -60,10 +60,8 @@ void add_heal(struct sentence *s, const json_t *status) {
   const json_t *heal = json_object_get(status, "heal");
   const long long objects = number_of(heal, "objects"), bytes = number_of(heal, "bytes_left");
   const long long parts = number_of(heal, "parts");
-  if (parts && objects > parts) {
-    sentence_add_count(s, objects - parts, "object");
-    sentence_add(s, " and ");
-  }
+  if (parts && objects > parts)
+    sentence_add(s, "%s and ", plural_words(objects - parts, "object").text);
   if (parts)
     sentence_add_count(s, parts, "upload part");
   else if (objects)
@@ -142,12 +140,6 @@ static json_t *list_all(const char *address) {
   return page;
 }
 
-static void print_unheard(const json_t *doc) {
-  const json_t *drives = json_object_get(doc, "drives_not_heard");
-  for (size_t i = 0; i < json_array_size(drives); i++)
-    printf("not heard: %s\n", json_string_value(json_array_get(drives, i)));
-}
-
 static void list_print(const json_t *doc) {
   size_t i, j;
   json_t *entry, *slot;
@@ -164,7 +156,7 @@ static void list_print(const json_t *doc) {
   }
   printf("%zu to be healed%s\n", json_array_size(entries),
          flag_of(doc, "truncated") ? " (the list is truncated)" : "");
-  print_unheard(doc);
+  print_lines("not heard: ", json_object_get(doc, "drives_not_heard"));
 }
 
 int cmd_heal_list(const struct cmd_args *a) {
@@ -232,6 +224,6 @@ int cmd_heal_bandwidth(const struct cmd_args *a) {
   if (!doc) return CMD_FAILED;
   cmd_report(doc);
   printf("the bandwidth of heal and scrub is now %s\n", size);
-  print_unheard(doc);
+  print_lines("not heard: ", json_object_get(doc, "drives_not_heard"));
   return CMD_OK;
 }

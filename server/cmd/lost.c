@@ -203,12 +203,11 @@ static bool can_forget(const struct tally *t) {
 }
 
 static void forget_print_erasure(const struct tally *t) {
-  struct sentence s = {
+  const struct sentence s = sentence_of(
       "If you still have a disk that was replaced or declared destroyed, or a drive has a file "
       "named index.damaged, first try to save these objects; `kofn help rescue` says how. "
-      "`kofn lost forget` then erases all that is left of "};
-  sentence_add_count(&s, t->lost - t->no_record_lost, "lost item");
-  sentence_add(&s, " with %s.", bytes_words(t->lost_bytes).text);
+      "`kofn lost forget` then erases all that is left of %s with %s.",
+      plural_words(t->lost - t->no_record_lost, "lost item").text, bytes_words(t->lost_bytes).text);
   sentence_print("", &s);
 }
 

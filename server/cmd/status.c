@@ -35,16 +35,14 @@ static void print_labelled(const char *label, const struct sentence *s) {
 }
 
 static void print_plain(const char *label, const char *text) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s", text);
+  const struct sentence s = sentence_of("%s", text);
   print_labelled(label, &s);
 }
 
 /* ---- the verdict and its advice ---- */
 
 static void print_step(const char *label, const json_t *step) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s", text_of(step, "action"));
+  struct sentence s = sentence_of("%s", text_of(step, "action"));
   if (text_of(step, "next")[0]) sentence_add(&s, " `%s`", text_of(step, "next"));
   print_labelled(label, &s);
 }
@@ -66,11 +64,10 @@ static struct words in_capitals(const char *text) {
 }
 
 static void print_verdict(const json_t *summary) {
-  struct sentence state = {""};
   const char *verdict = text_of(summary, "verdict");
-  sentence_add(&state, "%s; ",
-               is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
-  sentence_add(&state, "%s", text_of(summary, "tolerance"));
+  const struct sentence state =
+      sentence_of("%s; %s", is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text,
+                  text_of(summary, "tolerance"));
   print_labelled("state", &state);
   print_plain("problem", text_of(summary, "problem"));
   print_advice(summary);
@@ -97,19 +94,16 @@ static void print_holdings(const json_t *doc, const json_t *summary) {
     sentence_add(&space, "%s usable: ", bytes_words(number_of(summary, "usable_bytes")).text);
   add_space(&space, summary);
   print_labelled("space", &space);
-  if (has_number(summary, "objects")) {
-    sentence_add_count(&data, number_of(summary, "objects"), "object");
-    sentence_add(&data, " in ");
-    sentence_add_count(&data, number_of(summary, "buckets"), "bucket");
-  } else {
+  if (has_number(summary, "objects"))
+    sentence_add(&data, "%s in %s", plural_words(number_of(summary, "objects"), "object").text,
+                 plural_words(number_of(summary, "buckets"), "bucket").text);
+  else
     sentence_add(&data, "the objects cannot be counted now");
-  }
   print_labelled("data", &data);
   for (size_t i = 0; (pool = json_array_get(pools, i)); i++) {
-    struct sentence s = {""};
     if (flag_of(pool, "system")) continue;
-    sentence_add(&s, "%s, %lld+%lld", text_of(pool, "name"), number_of(pool, "k"),
-                 number_of(pool, "m"));
+    struct sentence s = sentence_of("%s, %lld+%lld", text_of(pool, "name"), number_of(pool, "k"),
+                                    number_of(pool, "m"));
     if (json_array_size(pools) > 2) { /* One is the pool system. */
       sentence_add(&s, ": ");
       add_space(&s, pool);
@@ -133,9 +127,9 @@ static void print_scrubs(const json_t *doc) {
     longest_s = MAX(longest_s, number_of(scrub, "seconds_left"));
   }
   if (!count) return;
-  struct sentence s = {"scrubbing "};
-  sentence_add_count(&s, count, "drive");
-  sentence_add(&s, ", %.0f %% of the rows done", all > 0 ? 100 * done / all : 0);
+  struct sentence s =
+      sentence_of("scrubbing %s, %.0f %% of the rows done", plural_words(count, "drive").text,
+                  all > 0 ? 100 * done / all : 0);
   add_time_left(&s, longest_s);
   add_limit(&s, doc);
   print_labelled("work", &s);
@@ -195,11 +189,10 @@ static void print_work(const json_t *doc, const json_t *summary) {
 /* ---- notes, which a check does not report ---- */
 
 static void print_order(const char *drive) {
-  struct sentence s = {""};
-  sentence_add(&s,
-               "a replacement of %s is still pending, and would format an empty directory in its "
-               "place; to cancel it, run `kofn drive replace %s --cancel`",
-               drive, shell_word(drive).text);
+  const struct sentence s = sentence_of(
+      "a replacement of %s is still pending, and would format an empty directory in its "
+      "place; to cancel it, run `kofn drive replace %s --cancel`",
+      drive, shell_word(drive).text);
   print_labelled("note", &s);
 }
 
@@ -219,19 +212,17 @@ static void print_slow_drives(const json_t *doc) {
 
 static void print_paused_hosts(const json_t *hosts) {
   const char *first = json_string_value(json_array_get(hosts, 0));
-  struct sentence s = {""};
   if (!first) return;
-  sentence_add(&s, "heal and scrub are paused on host %s", first);
+  struct sentence s = sentence_of("heal and scrub are paused on host %s", first);
   if (json_array_size(hosts) > 1) sentence_add(&s, " and %zu more", json_array_size(hosts) - 1);
   sentence_add(&s, " until `kofn heal bandwidth auto`");
   print_labelled("note", &s);
 }
 
 static void print_minio_files(const json_t *files) {
-  struct sentence s = {""};
   if (!files) return;
-  sentence_add(
-      &s, "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
+  const struct sentence s = sentence_of(
+      "MinIO's files still take %s%s", bytes_words(number_of(files, "bytes")).text,
       flag_of(files, "all_copied")
           ? "; `kofn minio remove` frees that space, after which you cannot return to MinIO"
           : ", and may have objects that kofn could not migrate; `kofn minio remove` frees what "
@@ -274,8 +265,7 @@ static void print_notes(const json_t *doc) {
 
 /* Prints the first two columns without a line's end. A name that is too long has its own line. */
 static void print_row(const char *indent, const char *name, const char *state, size_t width) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s", name);
+  const struct sentence s = sentence_of("%s", name);
   const size_t used = strlen(indent) + columns_of(s.text);
   if (used > width)
     sentence_print(indent, &s);
@@ -293,8 +283,7 @@ static void print_figures(const char *state, const char *size, const char *used,
 }
 
 static void print_remark(const char *indent, const char *before, const char *text) {
-  struct sentence s = {""};
-  sentence_add(&s, "%s%s", before, text);
+  const struct sentence s = sentence_of("%s%s", before, text);
   if (text[0]) sentence_print(indent, &s);
 }
 
@@ -401,8 +390,7 @@ static void print_copies(const json_t *replication) {
   const json_t *points =
       flag_of(replication, "stale") ? nullptr : json_object_get(replication, "points");
   for (size_t i = 0; i < json_array_size(points); i++) {
-    s = (struct sentence){""};
-    sentence_add(&s, "at %s, ", text_of(json_array_get(points, i), "remote"));
+    s = sentence_of("at %s, ", text_of(json_array_get(points, i), "remote"));
     sentence_add_point(&s, json_array_get(points, i), flag_of(replication, "cached"));
     print_labelled("backup", &s);
   }
@@ -442,13 +430,9 @@ static void print_check(const json_t *summary, const json_t *warnings) {
   static const char *const names[] = {"OK", "WARNING", "CRITICAL"};
   const char *verdict = text_of(summary, "verdict"),
              *warning = json_string_value(json_array_get(warnings, 0));
-  struct sentence s = {""};
-  sentence_add(&s, "%s: %s; ", names[check_of(verdict, warnings)], verdict);
-  if (text_of(summary, "problem")[0] || warning)
-    sentence_add(&s, "%s", text_of(summary, "problem")[0] ? text_of(summary, "problem") : warning);
-  else
-    sentence_add(&s, "%s", text_of(summary, "tolerance"));
-  puts(s.text);
+  const char *detail = text_of(summary, "problem");
+  if (!detail[0]) detail = warning ?: text_of(summary, "tolerance");
+  puts(sentence_of("%s: %s; %s", names[check_of(verdict, warnings)], verdict, detail).text);
 }
 
 int cmd_drive_list(const struct cmd_args *a) {

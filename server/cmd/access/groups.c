@@ -46,11 +46,11 @@ int cmd_group_list(const struct cmd_args *a) {
   json_array_foreach(json_object_get(doc, "groups"), i, g) {
     const json_t *members = json_object_get(g, "members");
     const size_t count = json_array_size(members);
-    printf("%-20s %-8s %zu member%s", text_of(g, "name"),
+    printf("%-20s %-8s %s", text_of(g, "name"),
            flag_of(g, "unreadable") ? "UNREADABLE"
            : flag_of(g, "enabled")  ? "enabled"
                                     : "DISABLED",
-           count, count == 1 ? "" : "s");
+           plural_words((long long)count, "member").text);
     print_names("  policies: ", json_object_get(g, "policies"));
     putchar('\n');
     for (size_t n = 0; name && n < count; n++)

@@ -96,7 +96,7 @@ static void folders_print(const json_t *space) {
              flag_of(json_object_get(space, "current"), "complete") ? "" : " of those counted");
     printf("             %10s  ", bytes_words(number_of(folder, "bytes")).text);
     print_text(text_of(folder, "name"));
-    printf("  (%lld version%s", count, count == 1 ? "" : "s");
+    printf("  (%s", plural_words(count, "version").text);
     if (old) printf("; %s noncurrent", bytes_words(old).text);
     puts(")");
   }
@@ -122,8 +122,8 @@ void bucket_space_print(const json_t *bucket) {
     const json_t *sum = json_object_get(space, rows[i].kind);
     const long long count = number_of(sum, "count");
     if (!sum || !rows[i].possible) continue;
-    printf("             %s%s in %lld %s%s%s%s\n", flag_of(sum, "complete") ? "" : "at least ",
-           bytes_words(number_of(sum, "bytes")).text, count, rows[i].noun, count == 1 ? "" : "s",
+    printf("             %s%s in %s%s%s\n", flag_of(sum, "complete") ? "" : "at least ",
+           bytes_words(number_of(sum, "bytes")).text, plural_words(count, rows[i].noun).text,
            count ? "; " : "", count ? rows[i].remedy : "");
   }
   if (text_of(space, "uncounted")[0])

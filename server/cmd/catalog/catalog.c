@@ -52,14 +52,6 @@ static void field_print(const json_t *field, const char *side, char sign) {
   putchar('\n');
 }
 
-static void sentences_print(const char *label, const json_t *sentences) {
-  for (size_t i = 0; i < json_array_size(sentences); i++) {
-    printf("%s: ", label);
-    print_text(json_string_value(json_array_get(sentences, i)));
-    putchar('\n');
-  }
-}
-
 static void report_print(const json_t *report, bool applied) {
   static const char *const actions[] = {"create", "change", "delete"};
   const json_t *changes = json_object_get(report, "changes"), *item, *field;
@@ -75,8 +67,8 @@ static void report_print(const json_t *report, bool applied) {
       field_print(field, "to", '+');
     }
   }
-  sentences_print("note", json_object_get(report, "notes"));
-  sentences_print("warning", json_object_get(report, "warnings"));
+  print_lines("note: ", json_object_get(report, "notes"));
+  print_lines("warning: ", json_object_get(report, "warnings"));
   if (json_array_size(changes))
     printf(applied ? "%zu created, %zu changed, %zu deleted.\n"
                    : "%zu to create, %zu to change, %zu to delete.\n",

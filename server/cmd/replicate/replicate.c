@@ -211,10 +211,9 @@ static void key_print(const json_t *key) {
 void replicate_target_print(const json_t *t) {
   const long long lag = number_of(t, "lag_seconds"), refused = number_of(t, "refused");
   const json_t *keys = json_object_get(t, "refused_keys"), *key;
-  struct sentence s = {""};
+  struct sentence s =
+      sentence_of("%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), text_of(t, "state"));
   size_t i;
-  const char *state = text_of(t, "state");
-  sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), state);
   if (number_of(t, "compared"))
     sentence_add(&s, " (%lld versions so far)", number_of(t, "compared"));
   if (lag)
@@ -250,12 +249,11 @@ static long long remote_failing_count(const char *name, const json_t *targets) {
 void replicate_remote_print(const json_t *remote, const json_t *targets) {
   const long long failing = remote_failing_count(text_of(remote, "name"), targets);
   const json_t *catalog = json_object_get(remote, "catalog");
-  struct sentence s = {""};
-  sentence_add(&s, "remote %s at %s: ", text_of(remote, "name"), text_of(remote, "url"));
-  sentence_add_count(&s, number_of(remote, "waiting"), "change");
-  sentence_add(&s, failing ? " to copy; " : " to copy");
-  if (failing) sentence_add_count(&s, failing, "target");
-  printf("%s%s\n", s.text, failing ? " failing" : "");
+  struct sentence s =
+      sentence_of("remote %s at %s: %s to copy", text_of(remote, "name"), text_of(remote, "url"),
+                  plural_words(number_of(remote, "waiting"), "change").text);
+  if (failing) sentence_add(&s, "; %s failing", plural_words(failing, "target").text);
+  puts(s.text);
   s = (struct sentence){""};
   if (!json_is_object(catalog))
     sentence_add(&s, "not copied, because the remote has no catalog_bucket");
@@ -382,13 +380,11 @@ static int target_verify(const struct cmd_args *a, const json_t *target) {
   if (result != CMD_OK) return result;
   const long long found = number_of(doc, "found"), notes = number_of(doc, "notes");
   const bool whole = strcmp(text_of(doc, "state"), "done") == 0;
-  struct sentence s = {""};
-  sentence_add(&s, "%s -> %s: ", bucket, to);
-  sentence_add_count(&s, number_of(doc, "versions"), "version");
-  sentence_add(&s, " (%s), ", bytes_words(number_of(doc, "bytes")).text);
-  sentence_add_count(&s, found - number_of(doc, "failed"), "difference");
-  if (notes) sentence_add(&s, " and ");
-  if (notes) sentence_add_count(&s, notes, "note");
+  struct sentence s = sentence_of(
+      "%s -> %s: %s (%s), %s", bucket, to, plural_words(number_of(doc, "versions"), "version").text,
+      bytes_words(number_of(doc, "bytes")).text,
+      plural_words(found - number_of(doc, "failed"), "difference").text);
+  if (notes) sentence_add(&s, " and %s", plural_words(notes, "note").text);
   if (found + notes > shown)
     sentence_add(&s, ", of which %lld are not shown", found + notes - shown);
   fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");

@@ -26,9 +26,9 @@ static void import_recommend(void) {
 
 static int forecast_print(const struct move_forecast *f, const struct map_pool *pool) {
   const double downtime_s = f->has_hard_disks ? f->hard_disk_downtime_s : f->ssd_downtime_s;
-  struct sentence versions = {""}, s = {""};
-  sentence_add_count(&versions, (long long)f->versions, "version");
-  printf("data: %s with %s, for a pool of %u+%u\n", versions.text,
+  struct sentence s = {""};
+  printf("data: %s with %s, for a pool of %u+%u\n",
+         plural_words((long long)f->versions, "version").text,
          bytes_words((long long)f->bytes).text, pool->profile.k, pool->profile.m);
   sentence_add_estimate(&s, (long long)downtime_s);
   sentence_add(&s, " on %s, within a factor of two",
