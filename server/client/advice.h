@@ -5,7 +5,7 @@
 #ifndef KOFN_SERVER_CLIENT_ADVICE_H
 #define KOFN_SERVER_CLIENT_ADVICE_H
 
-#include "config/base/base.h"
+#include "server/client/outcome.h"
 
 #define ADVICE_FIELDS "`kofn config fields` lists the fields and their values"
 #define ADVICE_ADMIN "`kofn help status` explains how to connect to a host"
@@ -14,6 +14,8 @@
 /* Prints a line to cmd_errors(). Unless it names a step already, it ends with `otherwise`.
  * Returns CMD_FAILED. */
 int advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
+/* Does the same, and then acts like cmd_cause. */
+#define advice_fail(cause, ...) (advice_print(__VA_ARGS__), cmd_cause(cause))
 /* Returns the last text of advice_print or cmd_misused, or "". */
 const char *advice_last(void);
 /* Acts like advice_print for a refused start, as an error in the log. */

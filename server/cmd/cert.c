@@ -78,9 +78,8 @@ static void cert_explain(const struct cert_args *a, const struct config_tls *fil
 }
 
 static int cert_fail(const char *what, const char *why) {
-  advice_print("choose another --dir (`kofn help cert`)", "kofn cert: cannot make %s: %s", what,
-               why);
-  return CMD_FAILED;
+  return advice_print("choose another --dir (`kofn help cert`)", "kofn cert: cannot make %s: %s",
+                      what, why);
 }
 
 int cmd_cert(const struct cmd_args *typed) {

@@ -266,10 +266,8 @@ int cmd_cluster_change(const struct cmd_args *a) {
            file ? "file=" : "own=true");
   if (file && !cmd_path_append(path, sizeof path, file))
     return cmd_misused("cluster", "the file's name is too long");
-  if (file && topology_load(file, &body, &error) < 0) {
-    advice_print(ADVICE_FIELDS, "kofn: %s", error.text);
-    return CMD_REFUSED;
-  }
+  if (file && topology_load(file, &body, &error) < 0)
+    return advice_fail(CAUSE_REFUSED, ADVICE_FIELDS, "kofn: %s", error.text);
   int result = ask_plan(a->address, "POST", path, body, &plan);
   free(body);
   if (result != CMD_OK) return result;

@@ -212,10 +212,8 @@ int cmd_cluster_grow(const struct cmd_args *a) {
     err = dirs_add(&dirs, a->words[i], &g.error);
   for (unsigned i = 0; err == 0 && i < dirs.count; i++) err = growth_add(&g, dirs.paths[i]);
   if (err == 0) err = growth_check_disks(&g, a->force != nullptr);
-  if (err != 0) {
-    advice_print("see `kofn help cluster`", "kofn: %s", g.error.text);
-    return CMD_REFUSED;
-  }
+  if (err != 0)
+    return advice_fail(CAUSE_REFUSED, "see `kofn help cluster`", "kofn: %s", g.error.text);
   const int result = growth_run(&g, a->address);
   if (result == CMD_OK)
     printf(

@@ -1,10 +1,10 @@
 /* users.c: `kofn user ...` and `kofn key ...`: users and access keys by way of a host's admin
  * port. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "config/config.h"
 #include "config/schema.h"
@@ -92,16 +92,12 @@ int cmd_user_list(const struct cmd_args *a) {
   return CMD_OK;
 }
 
-/* Puts the first line of a file into `body` as its secret. On an error it prints the reason and
- * returns false. */
-static bool secret_read(const char *path, json_t *body) {
-  char *text = nullptr;
+/* Puts the first line of a file into `body` as its secret. Returns the exit status. */
+static int secret_read(const char *path, json_t *body) {
+  _cleanup_free_ char *text = nullptr;
   size_t len = 0;
   int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
-  if (err < 0) {
-    cmd_misused("key", "cannot read %s: %s", path, err_words(err));
-    return false;
-  }
+  if (err < 0) return cmd_misused("key", "cannot read %s: %s", path, err_words(err));
   const struct slice all = trim(slice_of(text, len));
   const struct slice line =
       trim(slice_of(all.data, MIN(all.len, strcspn((const char *)all.data, "\r\n"))));
@@ -110,27 +106,26 @@ static bool secret_read(const char *path, json_t *body) {
   if (secret && (text[0] == ' ' || line.data[line.len] == ' '))
     fprintf(stderr, "warning: the blanks around the secret in %s are not part of it\n", path);
   explicit_bzero(text, len);
-  free(text);
-  if (!secret) cmd_misused("key", "%s %s", path, all.len ? "is not in UTF-8" : "is empty");
-  return secret && json_object_set_new(body, "secret_key", secret) == 0;
+  if (!secret) return cmd_misused("key", "%s %s", path, all.len ? "is not in UTF-8" : "is empty");
+  json_object_set_new(body, "secret_key", secret);
+  return CMD_OK;
 }
 
 /* Takes "never", a span from now such as 30d, or a point in time. */
-static bool end_set(const struct cmd_args *a, json_t *body) {
+static int end_set(const struct cmd_args *a, json_t *body) {
   const int64_t now_ms = (int64_t)time(nullptr) * 1000;
+  const bool never = strcasecmp(a->expires, "never") == 0;
   int64_t ms = 0;
-  if (!a->expires) return true;
-  if (strcasecmp(a->expires, "never") == 0)
-    return json_object_set_new(body, "expires", json_null()) == 0;
-  if (!moment_parse_end(a->expires, now_ms, &ms)) {
-    cmd_misused("key",
-                "--expires is a duration such as 12h, 30d, 2w or 1y, a date or time in UTC such as "
-                "2030-01-31 or \"2030-01-31 12:00\", or never");
-    return false;
-  }
-  if (ms > now_ms) return access_set_text(a, body, "expires", moment_utc(ms).text);
-  cmd_misused("key", "--expires is in the past; `kofn key disable` blocks a key immediately");
-  return false;
+  if (!never && !moment_parse_end(a->expires, now_ms, &ms))
+    return cmd_misused(
+        "key",
+        "--expires is a duration such as 12h, 30d, 2w or 1y, a date or time in UTC such as "
+        "2030-01-31 or \"2030-01-31 12:00\", or never");
+  if (!never && ms <= now_ms)
+    return cmd_misused("key",
+                       "--expires is in the past; `kofn key disable` blocks a key immediately");
+  json_object_set_new(body, "expires", never ? json_null() : json_string(moment_utc(ms).text));
+  return CMD_OK;
 }
 
 /* Returns the fields that `create` and `set` share, or NULL after a printed error. */
@@ -142,8 +137,9 @@ static json_t *key_fields(const struct cmd_args *a) {
   bool good = !a->policy ||
               (a->policy[0] && json_object_set_new(body, "policy", json_string(a->policy)) == 0);
   if (!good) cmd_misused("key", "--policy is %s", a->policy[0] ? "not in UTF-8" : "empty");
-  good = good && access_set_text(a, body, "name", a->key_name) && end_set(a, body) &&
-         (!a->secret_file || secret_read(a->secret_file, body));
+  good = good && access_set_text(a, body, "name", a->key_name) &&
+         (!a->expires || end_set(a, body) == CMD_OK) &&
+         (!a->secret_file || secret_read(a->secret_file, body) == CMD_OK);
   if (!good) json_decref(TAKE(body));
   return body;
 }

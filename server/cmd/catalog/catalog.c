@@ -96,10 +96,9 @@ static int problems_refuse(const struct cmd_args *a, json_t *problems) {
     print_json(report);
   }
   problems_print(problems, file);
-  advice_print(
-      ADVICE_CATALOG, "kofn: the file is refused%s",
+  return advice_fail(
+      CAUSE_REFUSED, ADVICE_CATALOG, "kofn: the file is refused%s",
       json_array_size(problems) < CATALOG_PROBLEMS_MAX ? "" : ", and may have more errors");
-  return CMD_REFUSED;
 }
 
 static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *parsed,
@@ -155,12 +154,10 @@ int cmd_catalog_change(const struct cmd_args *a) {
   if (err == 0 && a->before_import) err = catalog_hold_back(parsed.catalog);
   if (err == 0) err = catalog_write(parsed.catalog, true, &text);
   put_u8(&text, 0);
-  if (err < 0 || text.failed) {
-    advice_print(
-        ADVICE_CATALOG, "kofn: %s: %s", a->words[0],
+  if (err < 0 || text.failed)
+    return advice_fail(
+        CAUSE_REFUSED, ADVICE_CATALOG, "kofn: %s: %s", a->words[0],
         text.failed ? "with its aliases expanded it is larger than 32 MiB" : err_words(err));
-    return CMD_REFUSED;
-  }
   const int status = catalog_send(a, &parsed, (const char *)text.data);
   explicit_bzero(text.data, text.len);
   return status;

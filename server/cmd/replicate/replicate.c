@@ -154,11 +154,9 @@ int cmd_replicate_remove_all(const struct cmd_args *a) {
   struct path p = {ROUTE "/all"};
   path_add(&p, "remote", a->words[0]);
   int result = replicate_ask(a, "DELETE", &p, &doc);
-  if (result == CMD_OK && !flag_of(doc, "found")) {
-    advice_print("`kofn replicate status` lists the targets", "kofn: no backup goes to %s",
-                 a->words[0]);
-    return cmd_cause(CAUSE_NOT_FOUND);
-  }
+  if (result == CMD_OK && !flag_of(doc, "found"))
+    return advice_fail(CAUSE_NOT_FOUND, "`kofn replicate status` lists the targets",
+                       "kofn: no backup goes to %s", a->words[0]);
   while (result == CMD_OK && number_of(doc, "removed"))
     result = replicate_ask(a, "DELETE", &p, &doc);
   if (result == CMD_OK)
@@ -193,11 +191,10 @@ int replicate_targets_ask(const struct cmd_args *a, long long since_ms, json_t *
   if (has_remotes && !a->word_count && json_object_size(json_object_get(*ret_doc, "backups")))
     return CMD_OK;
   if (!has_remotes)
-    advice_print("give every host the same `remotes`", "kofn: " NO_REMOTES);
-  else
-    advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
-                 a->word_count ? a->words[0] : "no bucket", a->word_count ? "no" : "a");
-  return cmd_cause(CAUSE_NOT_FOUND);
+    return advice_fail(CAUSE_NOT_FOUND, "give every host the same `remotes`", "kofn: " NO_REMOTES);
+  return advice_fail(CAUSE_NOT_FOUND, "`kofn replicate add` gives a bucket one",
+                     "kofn: %.70s has %s target", a->word_count ? a->words[0] : "no bucket",
+                     a->word_count ? "no" : "a");
 }
 
 static void key_print(const json_t *key) {

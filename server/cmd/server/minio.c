@@ -90,7 +90,6 @@ static void finding_print(const struct removal_finding *f) {
   if (f->kind == REMOVAL_REFUSED) {
     advice_print(HELP, "kofn minio: nothing is removed: %s", f->why);
   } else if (f->kind == REMOVAL_FAILED) {
-    fflush(stdout);
     advice_print(HELP, "kofn minio: %s: %s; `kofn minio remove` resumes from here", f->path,
                  f->why);
   } else {

@@ -363,9 +363,7 @@ static int init_finish(struct init *in, const struct config *c) {
     print_next(in, c);
     return CMD_OK;
   }
-  fflush(stdout);
-  advice_print("see `kofn help init`", "kofn init: %s", in->files.error.text);
-  return CMD_FAILED;
+  return advice_print("see `kofn help init`", "kofn init: %s", in->files.error.text);
 }
 
 static int init_run(struct init *in) {

@@ -148,7 +148,6 @@ static bool text_store(const struct config_file *f, const char *text, const char
   struct stat was;
   if (stat(f->path, &was) < 0 || config_from_text(f->path, slice_str(text), &checked, &e) < 0) {
     printf("These lines belong under `%s` in %s:\n%s", section, f->path, lines);
-    fflush(stdout);
     advice_print("add them by hand, and run `kofn config check`",
                  "kofn: the file is unchanged, because it would be refused: %s", e.text);
     return false;
