@@ -102,7 +102,7 @@ static void describe_first_start(const struct config *s, const struct cluster_ma
 
 static void describe_stored(const struct config *s, const struct cluster_map *map,
                             const struct placement *layout) {
-  struct cluster_map *wanted = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *wanted = nullptr;
   struct config_error why;
   struct drive_facts drives[MAP_DRIVES_MAX] = {};
   const struct config_host *self = config_self(s);
@@ -126,7 +126,6 @@ static void describe_stored(const struct config *s, const struct cluster_map *ma
   _cleanup_free_ char *file = cluster_map_canonical(wanted), *runs = cluster_map_canonical(map);
   if (file && runs && strcmp(file, runs) != 0)
     printf("The file differs from it, and `kofn cluster plan` says what an apply would change.\n");
-  cluster_map_free(wanted);
 }
 
 static void warn_of_capacity(const struct config *s, const struct cluster_map *map) {
@@ -138,28 +137,6 @@ static void warn_of_capacity(const struct config *s, const struct cluster_map *m
   if (capacity_warning(&capacity, &machine, words)) print_warning(words);
 }
 
-static int config_check(const struct config *s, const struct cluster_map *map,
-                        struct config_error *e) {
-  struct cluster_map *stored = nullptr;
-  const struct placement *layout = nullptr;
-  const bool started = stored_layout(s, map, &stored, &layout) == 0;
-  int err = preflight_config(s, e);
-  if (err == 0) err = preflight_secrets(s, !started, print_warning, e);
-  if (err == 0) err = preflight_machine(s, started, print_warning, e);
-  log_level_set(LOG_ERROR); /* The checks of a start would log its warnings. */
-  if (err == 0 && (started || preflight_is_its_machine(s)))
-    err = stored_check_start(s, map, print_warning, e);
-  if (err == 0)
-    printf("%s: cluster `%s`: %s, %s, this host is `%s`\n", s->file, map->name,
-           plural_words(map->host_count, "host").text, plural_words(map->drive_count, "drive").text,
-           map->hosts[map->self].id);
-  if (err == 0 && started) describe_stored(s, stored, layout);
-  if (err == 0 && !started) describe_first_start(s, map);
-  placement_free(layout);
-  cluster_map_free(stored);
-  return err;
-}
-
 static void config_describe_tls(const struct config *s, struct tls *tls) {
   for (unsigned i = 0; i < s->server.tls_count; i++) {
     struct tls_cert_state state;
@@ -167,6 +144,38 @@ static void config_describe_tls(const struct config *s, struct tls *tls) {
     printf("certificate %s: valid until %s\n", s->server.tls[i].cert_file, state.not_after);
     if (state.warning[0]) print_warning(state.warning);
   }
+}
+
+static int config_check(const struct config *s, const struct cluster_map *map, struct tls *tls,
+                        struct config_error *e) {
+  int err = catalog_file_check(s->server.catalog_file, e);
+  if (err < 0) return err;
+  _cleanup_(cluster_map_freep) struct cluster_map *stored = nullptr;
+  const struct placement *layout = nullptr;
+  const bool started = stored_layout(s, map, &stored, &layout) == 0;
+  err = preflight_config(s, e);
+  if (err == 0) err = preflight_secrets(s, !started, print_warning, e);
+  if (err == 0) err = preflight_machine(s, started, print_warning, e);
+  log_level_set(LOG_ERROR); /* The checks of a start would log its warnings. */
+  if (err == 0 && (started || preflight_is_its_machine(s)))
+    err = stored_check_start(s, map, print_warning, e);
+  if (err == 0) {
+    const char *self = map->hosts[map->self].id;
+    printf("%s: cluster `%s`: %s, %s, this host is `%s`\n", s->file, map->name,
+           plural_words(map->host_count, "host").text, plural_words(map->drive_count, "drive").text,
+           self);
+    if (started)
+      describe_stored(s, stored, layout);
+    else
+      describe_first_start(s, map);
+    config_describe_tls(s, tls);
+    warn_of_capacity(s, map);
+    cmd_report_item("warnings", nullptr);
+    cmd_report_new(json_pack("{s:s, s:s, s:i, s:i}", "cluster", map->name, "host", self, "hosts",
+                             map->host_count, "drives", map->drive_count));
+  }
+  placement_free(layout);
+  return err;
 }
 
 /* Prints the configuration, and then as comments what a start on this machine would derive from
@@ -261,36 +270,21 @@ static int load_as_service(const char *path, const char *user, char who[WHO_BYTE
 int cmd_config(const struct cmd_args *a) {
   const char *path = a->words[0] ? a->words[0] : CMD_CONFIG_PATH;
   const bool check = strcmp(a->verb, "check") == 0;
-  struct config *s = nullptr;
-  struct cluster_map *map = nullptr;
+  _cleanup_(config_freep) struct config *s = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   struct tls *tls = nullptr;
-  struct config_error err = {""};
+  struct config_error e = {""};
   char who[WHO_BYTES] = "";
-  int result = CMD_REFUSED;
-  if ((check ? load_as_service(path, a->user, who, &s, &err) : config_load(path, &s, &err)) < 0)
-    goto out;
-  if (check) moved_drives_recognise(s);
-  if (cluster_map_build(s, &map, &err) < 0) goto out;
-  if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
-  if (tls_new(s, &tls, &err) < 0) goto out;
-  if (check) {
-    if (catalog_file_check(s->server.catalog_file, &err) < 0 || config_check(s, map, &err) < 0)
-      goto out;
-    config_describe_tls(s, tls);
-    warn_of_capacity(s, map);
-    cmd_report_item("warnings", nullptr);
-    cmd_report_new(json_pack("{s:s, s:s, s:i, s:i}", "cluster", map->name, "host",
-                             map->hosts[map->self].id, "hosts", map->host_count, "drives",
-                             map->drive_count));
-    if (who[0]) printf("The files were %s.\n", who);
-  } else {
-    print_all(s, map);
-  }
-  result = CMD_OK;
-out:
-  if (result != CMD_OK) advice_print(ADVICE_FIELDS, "%s%s%s", err.text, who[0] ? "; " : "", who);
+  int err = check ? load_as_service(path, a->user, who, &s, &e) : config_load(path, &s, &e);
+  if (err == 0 && check) moved_drives_recognise(s);
+  if (err == 0) err = cluster_map_build(s, &map, &e);
+  if (err == 0) err = cmd_check_pools(s, &e);
+  if (err == 0) err = users_check_config(s, &e);
+  if (err == 0) err = tls_new(s, &tls, &e);
+  if (err == 0 && check) err = config_check(s, map, tls, &e);
+  if (err == 0 && !check) print_all(s, map);
+  if (err == 0 && who[0]) printf("The files were %s.\n", who);
+  if (err < 0) advice_print(ADVICE_FIELDS, "%s%s%s", e.text, who[0] ? "; " : "", who);
   tls_free(tls);
-  cluster_map_free(map);
-  config_free(s);
-  return result;
+  return err < 0 ? CMD_REFUSED : CMD_OK;
 }

@@ -32,7 +32,7 @@ static int key_file_read(struct rescue_options *opt, const char *path) {
 }
 
 static int config_read(struct rescue_options *opt, const char *path) {
-  struct config *config = nullptr;
+  _cleanup_(config_freep) struct config *config = nullptr;
   struct config_error error = {""};
   _cleanup_free_ char *text = nullptr;
   size_t len = 0;
@@ -45,7 +45,6 @@ static int config_read(struct rescue_options *opt, const char *path) {
   int status = CMD_OK;
   for (unsigned i = 0; i < config->encryption.key_count && status == CMD_OK; i++)
     status = key_add(opt, config->encryption.keys[i].key);
-  config_free(config);
   return status;
 }
 

@@ -379,14 +379,13 @@ static int server_config_again(void *arg, const char *proposal, struct config **
                                struct config_error *e) {
   const struct source *source = arg;
   const struct cmd_args *a = source->args;
-  struct cluster_map *map = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   value_refuse_pipes();
   int err = a->config ? config_load_proposal(a->config, proposal, ret_config, e)
                       : start_config_again(source->running, a->certs_dir, source->minio_variables,
                                            &source->stored, ret_config, e);
   if (err == 0) moved_drives_recognise(*ret_config);
   if (err == 0) err = cluster_map_build(*ret_config, &map, e);
-  cluster_map_free(map);
   if (err == 0) err = cmd_check_pools(*ret_config, e);
   if (err == 0) err = users_check_config(*ret_config, e);
   if (err == 0) err = catalog_file_check((*ret_config)->server.catalog_file, e);
@@ -407,8 +406,8 @@ static int server_catch_up(struct source *source, struct config **s, struct conf
 }
 
 int server_main(const struct cmd_args *a, const char *trial_dir) {
-  struct config *s = nullptr;
-  struct cluster_map *map = nullptr;
+  _cleanup_(config_freep) struct config *s = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   struct config_error err = {""};
   struct capacity capacity;
   struct tls *tls = nullptr;
@@ -473,8 +472,6 @@ out:
   supervisor_close();
   minio_stored_free(&source.stored);
   tls_free(tls);
-  cluster_map_free(map);
-  config_free(s);
   return result;
 }
 

@@ -75,15 +75,12 @@ static int adopt_run(const struct cmd_args *a, struct files *f, const struct con
 int cmd_config_adopt(const struct cmd_args *a) {
   _cleanup_free_ char *path = realpath(a->words[0] ? a->words[0] : CMD_CONFIG_PATH, nullptr);
   struct files f = {0};
-  struct config *s = nullptr;
+  _cleanup_(config_freep) struct config *s = nullptr;
   if (config_load(path ?: a->words[0] ?: CMD_CONFIG_PATH, &s, &f.error) < 0)
     return cmd_refuse(&f.error);
-  int result =
-      path && files_name(&f, dirname(path)) ? CMD_OK : cmd_misused("config", "FILE must be a file");
+  if (!path || !files_name(&f, dirname(path))) return cmd_misused("config", "FILE must be a file");
   snprintf(f.config, sizeof f.config, "%s", s->file);
-  if (result == CMD_OK) result = adopt_run(a, &f, s);
-  config_free(s);
-  return result;
+  return adopt_run(a, &f, s);
 }
 
 /* ---- import and export ---- */

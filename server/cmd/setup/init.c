@@ -178,20 +178,16 @@ static char *init_text(const struct init *in, const char *host_id, const char *s
 
 /* Checks the file as `kofn config check` will on this host, before anything is written. */
 static int init_check_host(const struct init *in, const struct config_host *host) {
-  struct config *c = nullptr;
+  _cleanup_(config_freep) struct config *c = nullptr;
   struct config_error e = {"out of memory"};
   _cleanup_free_ char *text = init_text(in, host->id, TRIAL_SECRET);
-  int result = CMD_OK;
   fflush(stdout);
-  if (config_from_text(in->files.config, slice_str(text), &c, &e) < 0)
-    result = refuse(&e);
-  else if (preflight_config(c, &e) < 0)
-    result = cmd_misused("init",
-                         "%s could not start: %s. The port after a host is for the other hosts, "
-                         "not for clients; leave it out to get 9001",
-                         host->address, e.text);
-  config_free(c);
-  return result;
+  if (config_from_text(in->files.config, slice_str(text), &c, &e) < 0) return refuse(&e);
+  if (preflight_config(c, &e) == 0) return CMD_OK;
+  return cmd_misused("init",
+                     "%s could not start: %s. The port after a host is for the other hosts, "
+                     "not for clients; leave it out to get 9001",
+                     host->address, e.text);
 }
 
 static void print_warning(const char *words) {
@@ -201,16 +197,14 @@ static void print_warning(const char *words) {
 /* Reads the file as a host would, with the secrets that were there before. */
 static bool init_write(struct init *in, const struct config *c) {
   struct files *f = &in->files;
-  struct config *checked = nullptr;
+  _cleanup_(config_freep) struct config *checked = nullptr;
   _cleanup_free_ char *trial = init_text(in, c->hosts[0].id, nullptr);
   _cleanup_free_ char *text = init_text(in, nullptr, nullptr);
   snprintf(f->error.text, sizeof f->error.text, "out of memory");
-  const bool ok = files_write_secrets(f) &&
-                  config_from_text(f->config, slice_str(trial), &checked, &f->error) == 0 &&
-                  preflight_secrets(checked, true, print_warning, &f->error) == 0 &&
-                  files_write_config(f, text);
-  config_free(checked);
-  return ok;
+  return files_write_secrets(f) &&
+         config_from_text(f->config, slice_str(trial), &checked, &f->error) == 0 &&
+         preflight_secrets(checked, true, print_warning, &f->error) == 0 &&
+         files_write_config(f, text);
 }
 
 /* ---- what to do next ---- */
@@ -367,8 +361,8 @@ static int init_finish(struct init *in, const struct config *c) {
 }
 
 static int init_run(struct init *in) {
-  struct config *c = nullptr;
-  struct cluster_map *map = nullptr;
+  _cleanup_(config_freep) struct config *c = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   if (in->a->start ? !install_name(&in->files, in->a->dir)
                    : !files_name(&in->files, in->a->dir ? in->a->dir : FILES_DIR))
     return refuse(&in->files.error);
@@ -381,10 +375,7 @@ static int init_run(struct init *in) {
   if (result == CMD_OK) result = init_choose_pool(in);
   if (result != CMD_OK) return result;
   if (sketch_build(&in->sketch, in->pool.shape, &c, &map) < 0) return refuse(&in->sketch.error);
-  result = init_finish(in, c);
-  cluster_map_free(map);
-  config_free(c);
-  return result;
+  return init_finish(in, c);
 }
 
 int cmd_init(const struct cmd_args *a) {

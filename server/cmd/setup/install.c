@@ -11,6 +11,7 @@
 #include "config/base/alloc.h"
 #include "config/cluster_map.h"
 #include "server/client/answer.h"
+#include "server/cmd/cmd.h"
 #include "server/managed/invitation.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
@@ -165,13 +166,11 @@ bool install_file(struct files *f, json_t *own, const char *id) {
   json_object_update_recursive(own, mark);
   _cleanup_free_ char *yaml = tree_print(own), *old = nullptr;
   json_auto_t *text = alloc_checked(json_sprintf(HEADER "%s", yaml));
-  struct config *checked = nullptr;
+  _cleanup_(config_freep) struct config *checked = nullptr;
   size_t len;
-  struct cluster_map *map = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   int err = config_from_text(f->config, slice_str(json_string_value(text)), &checked, &f->error);
   if (err == 0) err = cluster_map_build(checked, &map, &f->error);
-  cluster_map_free(map);
-  config_free(checked);
   if (err < 0) return false;
   if (value_read_file(f->config, CONFIG_FILE_BYTES_MAX, &old, &len) == 0 &&
       strcmp(old, json_string_value(text)) == 0)

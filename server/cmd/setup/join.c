@@ -66,7 +66,7 @@ static json_t *host_named(struct sketch *s, const char *text) {
 int cmd_host_invite(const struct cmd_args *a) {
   _cleanup_(join_free) struct join j = {.sketch = {"", json_array(), json_array()}};
   json_auto_t *host = host_named(&j.sketch, a->words[0]);
-  struct config *s = nullptr;
+  _cleanup_(config_freep) struct config *s = nullptr;
   uint64_t valid_ms = INVITATION_MS;
   if (!host) return cmd_misused("host", "%s", j.sketch.error.text);
   if (a->expires &&
@@ -82,7 +82,6 @@ int cmd_host_invite(const struct cmd_args *a) {
   _cleanup_free_ char *token =
       s->cluster.managed ? install_invite(&j.files, config_self(s)->address, a->words[0], valid_ms)
                          : nullptr;
-  config_free(s);
   if (!token) return cmd_refuse(&j.files.error);
   const struct words expiry = time_iso(realtime_ms() + valid_ms);
   printf(

@@ -285,8 +285,8 @@ static int check_reach(struct sketch *s) {
 
 int sketch_build(struct sketch *s, struct shape pool, struct config **ret_config,
                  struct cluster_map **ret_map) {
-  struct config *config = nullptr;
-  struct cluster_map *map = nullptr;
+  _cleanup_(config_freep) struct config *config = nullptr;
+  _cleanup_(cluster_map_freep) struct cluster_map *map = nullptr;
   char *text = nullptr;
   size_t len = 0;
   FILE *out = open_memstream(&text, &len);
@@ -304,15 +304,13 @@ int sketch_build(struct sketch *s, struct shape pool, struct config **ret_config
   if (err == 0) err = spread_check(map, nullptr, config, &s->error);
   if (err == 0) err = cmd_check_pools(config, &s->error);
   if (err == 0) {
-    *ret_config = config;
-    *ret_map = map;
+    *ret_config = TAKE(config);
+    *ret_map = TAKE(map);
     return 0;
   }
   /* There is no file yet in which to look up a line. */
   const char *words = strstr(s->error.text, ": ");
   if (words && strncmp(s->error.text, FILE_NAME ":", sizeof FILE_NAME) == 0)
     memmove(s->error.text, words + 2, strlen(words + 2) + 1);
-  cluster_map_free(map);
-  config_free(config);
   return ERR_CONFIG;
 }
