@@ -156,14 +156,14 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   host.connections_max = capacity->connections_max;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
   host.buffer_reserve.bytes = capacity->reserve_bytes;
-  host.workers = calloc_sparse(host.worker_count, sizeof *host.workers);
-  struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
+  _cleanup_free_ struct worker *workers =
+      alloc_checked(calloc_sparse(host.worker_count, sizeof *workers));
+  _cleanup_free_ struct worker_run *runs = xcalloc(host.worker_count, sizeof *runs);
+  host.workers = workers;
   host.started_wall_ms = realtime_ms();
-  int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
+  int err = s3_logs_open(&host.logs, s);
   if (err < 0) {
     s3_logs_close(&host.logs);
-    free(host.workers);
-    free(runs);
     return err;
   }
   host.throttle = throttle_new(s, host.connections_max);
@@ -200,8 +200,6 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   clock_watch_close(&clocks);
   observe_close(&host);
   json_decref(host.managed.version);
-  free(host.workers);
-  free(runs);
   s3_logs_close(&host.logs);
   throttle_free(host.throttle);
   pthread_mutex_destroy(&host.look);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "config/base/alloc.h"
 #include "config/base/err.h"
 #include "server/catalog/cluster/file.h"
 #include "server/catalog/plan.h"
@@ -123,7 +124,7 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
 
 /* Takes out what would expire, announce or refuse the versions while an import brings them.
  * Suspended versioning is enabled, because `kofn bucket restore` needs that. */
-static int catalog_hold_back(json_t *catalog) {
+static void catalog_hold_back(json_t *catalog) {
   static const struct {
     enum catalog_section section;
     const char *field;
@@ -139,11 +140,9 @@ static int catalog_hold_back(json_t *catalog) {
       json_object_del(entry, held[i].field);
     }
   json_object_foreach(catalog_entries(catalog, CATALOG_BUCKETS), name, entry) {
-    if (strcmp(text_of(entry, "versioning"), "suspended") == 0 &&
-        json_object_set_new(entry, "versioning", json_string("enabled")) < 0)
-      return -ENOMEM;
+    if (strcmp(text_of(entry, "versioning"), "suspended") == 0)
+      json_object_set_new(entry, "versioning", alloc_checked(json_string("enabled")));
   }
-  return 0;
 }
 
 int cmd_catalog_change(const struct cmd_args *a) {
@@ -151,7 +150,7 @@ int cmd_catalog_change(const struct cmd_args *a) {
   _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
   int err = catalog_file_read(a->words[0], a->key_file, &parsed);
   if (err == ERR_INVALID) return problems_refuse(a, parsed.problems);
-  if (err == 0 && a->before_import) err = catalog_hold_back(parsed.catalog);
+  if (err == 0 && a->before_import) catalog_hold_back(parsed.catalog);
   if (err == 0) err = catalog_write(parsed.catalog, true, &text);
   put_u8(&text, 0);
   if (err < 0 || text.failed)

@@ -47,8 +47,7 @@ void cmd_form_print(FILE *out, const struct cmd *c, const struct cmd_form *f, bo
 static void add_usage(json_t *doc, const struct cmd *c, const struct cmd_form *f) {
   _cleanup_free_ char *rest = nullptr;
   size_t len;
-  FILE *out = open_memstream(&rest, &len);
-  if (!out) return;
+  FILE *out = alloc_checked(open_memstream(&rest, &len));
   cmd_form_print(out, c, f, true);
   if (fclose(out) != 0 || !rest) return;
   json_array_append_new(json_object_get(doc, "usage"),
