@@ -66,7 +66,8 @@ class Tree:
 
     def shell(self, commands, check=True, env=None):
         prelude = "set -eo pipefail\n" + (". ./.env\n" if "curl " in commands else "")
-        r = subprocess.run(["timeout", "1800", "bash", "-c", prelude + with_compose(commands)], cwd=self.dir,
+        limit = "4800" if "docker build " in commands else "1800"  # A build gets little CPU beside the slow tests.
+        r = subprocess.run(["timeout", limit, "bash", "-c", prelude + with_compose(commands)], cwd=self.dir,
                            capture_output=True, stdin=subprocess.DEVNULL, text=True, env=env)
         if check and r.returncode != 0:
             raise AssertionError(f"{commands}\nexit status {r.returncode}\n{r.stdout[-3000:]}{r.stderr[-3000:]}")
